@@ -9,6 +9,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
 set(COTERIE_SANITIZE "" CACHE STRING "address+undefined, thread, or empty")
 option(COTERIE_FUZZ "build libFuzzer targets" OFF)
+option(COTERIE_BATCHES "compile several sources as one: quicker from nothing, slower after a small change" ON)
 
 include(cmake/coterie.cmake)
 enable_testing()
@@ -20,3 +21,7 @@ foreach(dir test bench fuzz tools)
     add_subdirectory(${dir})
   endif()
 endforeach()
+
+if(COTERIE_BATCHES)
+  coterie_make_batches()
+endif()

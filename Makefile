@@ -74,9 +74,11 @@ fuzz: packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only
 	ninja -C build/fuzz -j $(JOBS) $(or $(TARGET),fuzzers)
 	tools/fuzz.sh build/fuzz/bin $(or $(FUZZ_SECONDS),30) $(TARGET)
 
-tidy: configure ## the project's own rules, then clang-tidy on FILES= (default: what differs from main)
+tidy: packages ## the project's own rules, then clang-tidy on FILES= (default: what differs from main)
 	tools/tidy
-	tools/clang-tidy.sh $(BUILD) $(FILES)
+	@cmake --preset dev -Wno-dev --log-level=WARNING >/dev/null
+	@ninja -C build/dev -j $(JOBS) --quiet coterie_precompiled_test coterie_proto_kurrent coterie_proto_coterie coterie_door_kafka_protocol
+	tools/clang-tidy.sh build/dev $(FILES)
 
 format: packages ## rewrite sources in the project's layout
 	@$(SOURCES) | xargs -0 -r clang-format-19 -i

@@ -2,7 +2,8 @@
 find_program(PYTHON3 python3 REQUIRED)
 add_test(NAME tidy COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --report)
 add_test(NAME tidy_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --self-test)
-set_tests_properties(tidy tidy_self_test PROPERTIES LABELS tidy TIMEOUT 600)
+add_test(NAME batches COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/batches_test.py)
+set_tests_properties(tidy tidy_self_test batches PROPERTIES LABELS tidy TIMEOUT 600)
 
 # Only in a build directory: the documents say build/release/coterie, which stands for this build's.
 add_test(NAME docs_readme

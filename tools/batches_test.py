@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Sources share a batch unless one of them could mean something else there."""
+
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+
+def local(code):
+    return f"namespace coterie {{\nnamespace {{\n{code}\n}}  // namespace\n}}\n"
+
+
+def batch(a, b, **headers):
+    """In which order the two are compiled together; None: they are not."""
+    with tempfile.TemporaryDirectory() as name:
+        src, out, listed = Path(name, "src"), Path(name, "out"), Path(name, "list")
+        src.mkdir()
+        for file, text in {"a.cc": a, "b.cc": b, **{f"{header}.h": text for header, text in headers.items()}}.items():
+            (src / file).write_text(text)
+        listed.write_text(f"room\t{src}/a.cc\t{src}/b.cc\n")
+        subprocess.run([sys.executable, Path(__file__).with_name("batches.py"), src, listed, out], check=True)
+        made = list(out.glob("room/*.cc"))
+        return "".join(line.split('"')[1][0] for line in made[0].read_text().splitlines()) if made else None
+
+
+class Batches(unittest.TestCase):
+    def test_strangers_go_together(self):
+        self.assertEqual(batch(local("int One() { return 1; }"), local('// One\nint Two() { return x.One("One"); }')), "ab")
+        self.assertEqual(batch("using runtime::Task;\nTask F();\n", "using runtime::Task;\nTask G();\n"), "ab")
+
+    def test_the_same_local_name_keeps_apart(self):
+        for code in ("constexpr Duration kPatience = 2s;", "struct Wish : Base {};", "std::map<int, Row> Read(\n    int n) {}",
+                     "template <class T>\nT Read() {}", "enum { kFirst, kSecond };", "constexpr char kName[] = {};", "using Row = int;"):
+            self.assertIsNone(batch(local(code), local(code)), code)
+        self.assertIsNone(batch(local("const NodeId kA(1), kC(3);"), local("const NodeId kB(2), kC(3);")))
+
+    def test_who_means_another_function_of_that_name_comes_first(self):
+        self.assertEqual(batch(local("int Read(long n) {}"), "int x = Read(1L);\n"), "ba")
+
+    def test_a_local_name_meets_no_header_that_it_did_not_meet_alone(self):
+        self.assertIsNone(batch(local("struct Kind {};"), '#include "outer.h"\n', outer='#include "inner.h"\n', inner="class Kind {};\n"))
+        self.assertIsNone(batch('#include "cells.h"\nusing cells::Kind;\n', '#include "node.h"\n', cells="enum class Kind {};\n", node="class Kind {};\n"))
+
+    def test_what_reaches_beyond_a_source_leaves_it_alone(self):
+        for code in ("#define EXCEPTIONS 1\n", "using namespace std;\n", "#pragma pack(1)\n"):
+            self.assertIsNone(batch(code, ""), code)
+        self.assertEqual(batch("#define ROW(x) x\n#undef ROW\n", ""), "ab")
+
+    def test_planted_mistakes_are_replaced_as_a_whole(self):
+        self.assertIsNone(batch('#include "mutants.h"\n', "", mutants=""))
+        self.assertEqual(batch('#include "mutants.h"\n', '#include "mutants.h"\n', mutants=""), "ab")
+
+
+if __name__ == "__main__":
+    unittest.main()
