@@ -283,6 +283,32 @@ TEST_F(Locking, TablesAreWhatTheyWere) {
   EXPECT_EQ(db_.Line("SELECT max(id) FROM t WHERE n > 0 AND state > ''"), "4");
 }
 
+// Claim: transactions that make tables stand in line, so none is sent back for another; who makes
+// a table of its own session, or only writes rows, waits for none of them.
+TEST_F(Locking, TablesAreMadeInTurns) {
+  db_.Ask(*a_, "CREATE TABLE IF NOT EXISTS u (id int)");
+  const Pending same = db_.Start(*b_, "CREATE TABLE IF NOT EXISTS u (id int)");
+  const auto c = db_.ConnectElsewhere();
+  const Pending alone = db_.Start(*c, "CREATE TABLE v (id int)");
+  EXPECT_EQ(After(same), "(waits)");
+  EXPECT_EQ(After(alone), "(waits)");
+  EXPECT_EQ(db_.Ask(*a_, "COMMIT").tag, "COMMIT");
+  EXPECT_EQ(After(same), "CREATE TABLE");
+  EXPECT_EQ(db_.Ask(*b_, "CREATE TABLE w (id int); COMMIT").tag, "COMMIT");
+  EXPECT_EQ(After(alone), "CREATE TABLE");
+  EXPECT_EQ(db_.Line("SELECT count(*) FROM u, v, w"), "0");
+}
+
+// Claim: who leaves such a transaction open holds up others for a while only, and one that has
+// failed not at all.
+TEST_F(Locking, NobodyKeepsItsTurnForEver) {
+  db_.Ask(*a_, "CREATE TABLE u (id int)");
+  EXPECT_EQ(db_.Ask("CREATE TABLE v (id int)").tag, "CREATE TABLE");
+  EXPECT_EQ(db_.Ask(*a_, "COMMIT").state, "40001");
+  db_.Ask(*b_, "CREATE TABLE u (id int); SELECT 1/0");
+  EXPECT_EQ(After(db_.Start(*a_, "CREATE TABLE u (id int)")), "CREATE TABLE");
+}
+
 // Claim: an index can be built while others write: it has their rows and those that were there, and
 // those who began after it are not sent back.
 TEST_F(Locking, IndexesAreBuiltWhileOthersWrite) {

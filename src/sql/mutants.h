@@ -8,19 +8,20 @@
 namespace coterie::sql {
 enum class Mutant {
   kNone,
-  kOldCatalog,     ///< a prepared statement runs although the tables have changed
-  kTablesChange,   ///< nobody looks at a commit whether written tables are still the same
-  kNoSecondLook,   ///< who has waited for a row changes it as it was found
-  kNoRowLocks,     ///< rows that UPDATE and DELETE find are not locked
-  kKnowsTooMuch,   ///< what a savepoint takes back is still taken for the value of a locked row
-  kOneSearchPath,  ///< a plan is found again along another search path
-  kNowForEver,     ///< a plan is kept though it has the time in it
-  kTwins,          ///< a statement may insert the same key twice
-  kNullsAreEqual,  ///< a unique index takes one NULL only
-  kOrphans,        ///< nobody keeps a row while another begins to refer to it
-  kKeepsLocks,     ///< advisory locks of a transaction outlast it
-  kTestsTurned,    ///< leaders test a value against a column as if it were the other way round
-  kPositionApart,  ///< how far a view has come is written after its rows, by itself
+  kOldCatalog,       ///< a prepared statement runs although the tables have changed
+  kTablesChange,     ///< nobody looks at a commit whether written tables are still the same
+  kNoTurns,          ///< who changes the catalog does not wait for another who does
+  kNoSecondLook,     ///< who has waited for a row changes it as it was found
+  kNoRowLocks,       ///< rows that UPDATE and DELETE find are not locked
+  kKnowsTooMuch,     ///< what a savepoint takes back is still taken for the value of a locked row
+  kOneSearchPath,    ///< a plan is found again along another search path
+  kNowForEver,       ///< a plan is kept though it has the time in it
+  kTwins,            ///< a statement may insert the same key twice
+  kNullsAreEqual,    ///< a unique index takes one NULL only
+  kOrphans,          ///< nobody keeps a row while another begins to refer to it
+  kKeepsLocks,       ///< advisory locks of a transaction outlast it
+  kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
+  kPositionApart,    ///< how far a view has come is written after its rows, by itself
 };
 extern Mutant active_mutant;
 }  // namespace coterie::sql

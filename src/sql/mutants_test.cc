@@ -51,6 +51,11 @@ const Story kIndexed = {
     {0, "INSERT INTO t VALUES (1, 10)", ""},
     {1, "CREATE INDEX late ON t (n)", ""},
     {0, "COMMIT", "40001 could not serialize access due to a concurrent change of a table"}};
+const Story kMigrations = {{0, "BEGIN", ""},
+                           {0, "CREATE TABLE a (id int)", ""},
+                           {1, "CREATE TABLE b (id int)", "..."},
+                           {0, "COMMIT", ""},
+                           {1, "SELECT count(*) FROM a, b", "0"}};
 const Story kWaited = {{0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
                        {0, "INSERT INTO t VALUES (1, 10), (2, 10)", ""},
                        {0, "BEGIN", ""},
@@ -121,6 +126,7 @@ INSTANTIATE_TEST_SUITE_P(
     All, SqlMutant,
     ::testing::Values(Case{"OldCatalog", Mutant::kOldCatalog, &kPlanned},
                       Case{"TablesChange", Mutant::kTablesChange, &kIndexed},
+                      Case{"NoTurns", Mutant::kNoTurns, &kMigrations},
                       Case{"NoSecondLook", Mutant::kNoSecondLook, &kWaited},
                       Case{"NoRowLocks", Mutant::kNoRowLocks, &kWaited},
                       Case{"KnowsTooMuch", Mutant::kKnowsTooMuch, &kTakenBack},

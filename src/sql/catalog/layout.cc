@@ -44,6 +44,7 @@ std::unexpected<SqlError> NotOurs() {
 }  // namespace
 
 std::string VersionKey() { return {kLayout, 'v'}; }
+std::string TurnKey() { return {kLayout, 'w'}; }
 std::string StoragesKey() { return {kLayout, 'n'}; }
 std::string AdvisoryKey(std::string_view lock) { return std::string{kLayout, 'a'}.append(lock); }
 std::string TenureKey(std::uint64_t tenure) {

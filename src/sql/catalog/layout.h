@@ -16,6 +16,8 @@ namespace coterie::sql {
 
 /// Of the catalog: catalog::Version.
 std::string VersionKey();
+/// Holds nothing. Whoever is about to change the catalog locks it, and so stands in line.
+std::string TurnKey();
 /// Of what the catalog says of an object: catalog::Entry. Behind kLayout "c" are all of them.
 std::string EntryKey(Oid oid);
 /// Of a sequence's state: catalog::SequenceState.

@@ -41,12 +41,23 @@ SessionState::Temporary::AtCommit AtCommitOf(PgQuery__OnCommitAction action) {
                                                                       : AtCommit::kKeep;
 }
 
+bool IsTemporary(const PgQuery__RangeVar& name) {
+  return name.relpersistence[0] == 't' || std::string_view(name.schemaname) == "pg_temp";
+}
+
 }  // namespace
+
+bool Definer::MakesTemporary(const Node* statement) {
+  if (statement->node_case == COT_NODE(CREATE_STMT))
+    return IsTemporary(*statement->create_stmt->relation);
+  return statement->node_case == COT_NODE(CREATE_TABLE_AS_STMT) &&
+         IsTemporary(*statement->create_table_as_stmt->into->rel);
+}
 
 SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
                                                   std::string_view kind) {
   Oid schema = kTemporary;
-  if (name.relpersistence[0] == 't' || std::string_view(name.schemaname) == "pg_temp") {
+  if (IsTemporary(name)) {
     BeTemporary();
   } else {
     COT_ASSIGN(schema, session_.CreationSchema(name.schemaname));

@@ -25,6 +25,8 @@ class Definer {
 
   /// Whether it is such a statement.
   static bool Takes(const Node* statement);
+  /// Whether it is CREATE TEMP TABLE, which leaves everybody's catalog as it is.
+  static bool MakesTemporary(const Node* statement);
   /// Answers its tag. Errors: 42P07, 42P01, 2BP01, 0A000 ...
   runtime::Task<SqlResult<std::string>> Run(const Node* statement);
 

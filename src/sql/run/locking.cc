@@ -20,7 +20,6 @@ using runtime::Task;
 
 namespace {
 
-constexpr Duration kPatience = std::chrono::minutes(5);
 constexpr Duration kLookEvery = 100ms;  ///< whether who waits is cancelled
 
 using Answer = std::optional<SqlResult<Work::Held>>;
@@ -40,11 +39,12 @@ Task<void> LockInto(Work* work, Wish wish, Answer* answer, runtime::Notification
 }  // namespace
 
 Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
-                                     txn::LockMode mode, txn::IfLocked if_locked) {
+                                     txn::LockMode mode, txn::IfLocked if_locked,
+                                     Duration patience) {
   Execution& x = *execution;
   const std::int64_t limit_ms = Milliseconds(x.session.settings.Get("lock_timeout")).value_or(0);
   const Instant deadline =
-      x.world.Now() + (limit_ms > 0 ? Duration(std::chrono::milliseconds(limit_ms)) : kPatience);
+      x.world.Now() + (limit_ms > 0 ? Duration(std::chrono::milliseconds(limit_ms)) : patience);
   // There is nothing to wait for.
   if (std::ranges::all_of(keys, [&](const std::string& key) { return x.work.Knows(key, mode); }))
     co_return co_await x.work.Lock(std::move(keys), mode, if_locked, deadline);

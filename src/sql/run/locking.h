@@ -14,11 +14,12 @@
 
 namespace coterie::sql {
 
-/// Work::Lock for a statement: waits as long as `lock_timeout` allows, or else for five minutes,
-/// and ends when the statement is cancelled. Errors: 55P03, 57014, 40001, 54000.
+/// Work::Lock for a statement: waits as long as `lock_timeout` allows, or else for `patience`, and
+/// ends when the statement is cancelled. Errors: 55P03, 57014, 40001, 54000.
 runtime::Task<SqlResult<Work::Held>> LockKeys(Execution* execution, std::vector<std::string> keys,
                                               txn::LockMode mode = txn::LockMode::kExclusive,
-                                              txn::IfLocked if_locked = txn::IfLocked::kWait);
+                                              txn::IfLocked if_locked = txn::IfLocked::kWait,
+                                              Duration patience = std::chrono::minutes(5));
 
 /// The key of the only row that a scan by its primary key finds; nullopt: it finds none, or that
 /// cannot be told at once.

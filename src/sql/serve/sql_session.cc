@@ -361,6 +361,8 @@ Task<SqlStatus> SqlSession::EnterToPlan() {
 
 Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const Statement* statement) {
   COT_CO_TRY(CheckFailed(nullptr));
+  if (manner == Manner::kDefines && turn_ == nullptr && !COT_SQL_MUTANT(kNoTurns))
+    COT_CO_TRY(co_await AwaitTurn());
   const txn::Isolation wanted = manner == Manner::kAsTold
                                     ? IsolationOf(state_.settings.Get("transaction_isolation"))
                                     : txn::Isolation::kSerializable;
@@ -402,6 +404,7 @@ Task<SqlStatus> SqlSession::CheckTables(Work* work) {
   COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.CatalogOf(work));
   const CatalogPtr now = state_.WithTemporary(std::move(shared));
   for (const auto& [table, then] : work->written()) {
+    if (table >= kFirstTemporaryOid) continue;  // nobody else has changed it
     if (RulesIn(*then, table) == RulesIn(*now, table) || COT_SQL_MUTANT(kTablesChange)) continue;
     co_return Refuse("40001", "could not serialize access due to a concurrent change of a table");
   }
@@ -413,6 +416,7 @@ void SqlSession::Close(bool committed) {
     return !committed && cursor.second.generation == generation_;
   });
   ++generation_;
+  turn_.reset();
   savepoints_.clear();
   state_.deferred.clear();
   state_.settings.EndTransaction(committed);
@@ -487,7 +491,9 @@ void SqlSession::Fail() {
   }
   transaction_ = Transaction::kFailed;
   // Nobody waits for what its client does now, unless it can still go back.
-  if (work_ != nullptr && savepoints_.empty()) work_->Abandon();
+  if (!savepoints_.empty()) return;
+  if (work_ != nullptr) work_->Abandon();
+  turn_.reset();
 }
 
 SqlStatus SqlSession::Set(std::string_view name, std::string value) {

@@ -63,7 +63,7 @@ class SqlSession final : public Session {
   enum class Manner : std::uint8_t {
     kAsTold,   ///< at the transaction's level
     kAtOnce,   ///< it is all there is: serializable, which needs no locks and does for all levels
-    kDefines,  ///< it changes the catalog: serializable, if that can still be chosen
+    kDefines,  ///< it changes the catalog: in its turn; serializable, if that can still be chosen
   };
   /// The transaction that a statement which begins now is part of; begins one if there is none.
   /// Outlives the call. `statement`: if it is planned already, it may turn out to be planned in an
@@ -75,6 +75,7 @@ class SqlSession final : public Session {
   runtime::Task<SqlStatus> ReadCatalog();
   /// Whether its level can still be chosen: no statement has run in it.
   bool is_untouched() const { return work_ == nullptr || untouched_; }
+  bool has_savepoints() const { return !savepoints_.empty(); }
   /// Ends it, whoever began it. Errors: see Work::Commit.
   runtime::Task<SqlStatus> Commit();
   void Abandon();
@@ -124,6 +125,9 @@ class SqlSession final : public Session {
   SqlStatus SetModes(Nodes options);
   runtime::Task<SqlResult<std::string>> MoveSavepoint(const PgQuery__TransactionStmt* statement);
   runtime::Task<SqlResult<std::string>> Chain(PgQuery__TransactionStmt statement);
+  /// Waits until no other open transaction changes the catalog, but not for long: then both go on,
+  /// and who commits later gets 40001. Error: 57014.
+  runtime::Task<SqlStatus> AwaitTurn();
   // prepared.cc
   runtime::Task<SqlResult<std::string>> PrepareTransaction(std::string gid);
   runtime::Task<SqlStatus> PrepareWork(std::string gid);
@@ -148,6 +152,9 @@ class SqlSession final : public Session {
   SessionState state_;
   PlanCache plans_;
   std::unique_ptr<Work> work_;
+  /// Has locked TurnKey, or tried to. Apart from `work_`, which is to see what was committed while
+  /// this one waited.
+  std::unique_ptr<Work> turn_;
   Transaction transaction_ = Transaction::kIdle;
   std::uint64_t generation_ = 0;
   bool failed_ = false;     // of a transaction without BEGIN

@@ -4,11 +4,29 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/layout.h"
+#include "sql/run/locking.h"
 #include "sql/serve/sql_session.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
+
+Task<SqlStatus> SqlSession::AwaitTurn() {
+  // PostgreSQL has only those wait who change the same, and one client may have both connections.
+  constexpr Duration kTurnPatience = 5s;
+  turn_ = std::make_unique<Work>(state_.database, txn::Isolation::kReadCommitted);
+  const Row none;
+  Execution x({.world = state_.database.world(), .work = *turn_, .session = state_}, none,
+              state_.MakeContext());
+  std::vector<std::string> key(1, TurnKey());
+  const auto locked = co_await LockKeys(&x, std::move(key), txn::LockMode::kExclusive,
+                                        txn::IfLocked::kWait, kTurnPatience);
+  if (locked) co_return SqlStatus();
+  turn_->Abandon();
+  if (locked.error().state == "57014") co_return std::unexpected(locked.error());
+  co_return SqlStatus();
+}
 
 SqlStatus SqlSession::SetModes(Nodes options) {
   for (const Node* node : options) {
