@@ -292,10 +292,14 @@ TEST_F(Locking, TablesAreMadeInTurns) {
   const Pending alone = db_.Start(*c, "CREATE TABLE v (id int)");
   EXPECT_EQ(After(same), "(waits)");
   EXPECT_EQ(After(alone), "(waits)");
+  const auto d = db_.Connect();
+  EXPECT_EQ(After(db_.Start(*d, "BEGIN; CREATE TEMP TABLE own AS SELECT 4 AS id")), "SELECT 1");
+  EXPECT_EQ(After(db_.Start(*d, "INSERT INTO t SELECT id FROM own")), "INSERT 0 1");
   EXPECT_EQ(db_.Ask(*a_, "COMMIT").tag, "COMMIT");
   EXPECT_EQ(After(same), "CREATE TABLE");
   EXPECT_EQ(db_.Ask(*b_, "CREATE TABLE w (id int); COMMIT").tag, "COMMIT");
   EXPECT_EQ(After(alone), "CREATE TABLE");
+  EXPECT_EQ(db_.Ask(*d, "COMMIT").tag, "COMMIT");
   EXPECT_EQ(db_.Line("SELECT count(*) FROM u, v, w"), "0");
 }
 

@@ -14,6 +14,7 @@ enum class Mutant {
   kNoSecondLook,     ///< who has waited for a row changes it as it was found
   kNoRowLocks,       ///< rows that UPDATE and DELETE find are not locked
   kKnowsTooMuch,     ///< what a savepoint takes back is still taken for the value of a locked row
+  kSweepsWhatStays,  ///< rows go with a table whose DROP was taken back by a savepoint
   kOneSearchPath,    ///< a plan is found again along another search path
   kNowForEver,       ///< a plan is kept though it has the time in it
   kTwins,            ///< a statement may insert the same key twice

@@ -72,6 +72,9 @@ const Story kTakenBack = {{0, "CREATE TABLE t (id int PRIMARY KEY, n int)", ""},
                           {0, "UPDATE t SET n = 11 WHERE id = 1", ""},
                           {0, "ROLLBACK TO s", ""},
                           {0, "SELECT n FROM t WHERE id = 1", "10"}};
+const Story kNotDropped = {{0, "CREATE TABLE t AS SELECT 1 AS n", ""},
+                           {0, "BEGIN; SAVEPOINT s; DROP TABLE t; ROLLBACK TO s; COMMIT", ""},
+                           {0, "SELECT n FROM t", "1"}};
 const Story kTwoSchemas = {{0, "CREATE SCHEMA a", ""},
                            {0, "CREATE SCHEMA b", ""},
                            {0, "CREATE TABLE a.t AS SELECT 1 AS n", ""},
@@ -130,6 +133,7 @@ INSTANTIATE_TEST_SUITE_P(
                       Case{"NoSecondLook", Mutant::kNoSecondLook, &kWaited},
                       Case{"NoRowLocks", Mutant::kNoRowLocks, &kWaited},
                       Case{"KnowsTooMuch", Mutant::kKnowsTooMuch, &kTakenBack},
+                      Case{"SweepsWhatStays", Mutant::kSweepsWhatStays, &kNotDropped},
                       Case{"OneSearchPath", Mutant::kOneSearchPath, &kTwoSchemas},
                       Case{"NowForEver", Mutant::kNowForEver, &kTimePasses},
                       Case{"Twins", Mutant::kTwins, &kKeys},

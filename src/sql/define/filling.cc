@@ -50,7 +50,7 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   // Rows that are written meanwhile are only noticed by who is serializable.
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads && table.storage() != 0 && work_.isolation() != txn::Isolation::kSerializable &&
-      !work_.IsOwn(StorageKey(table.storage()))) {
+      !work_.HasBegun(table.storage())) {
     SqlError error{.state = "0A000"};
     error.message = "this change of a table is not supported after changes of rows";
     error.hint = "Do it first, in a transaction of its own, or at SERIALIZABLE.";

@@ -331,6 +331,15 @@ void Settings::EndTransaction(bool committed) {
   }
   before_.reset();
   after_.clear();
+  Replace(std::move(now));
+}
+
+void Settings::GoBackTo(const Settings& then) {
+  after_ = then.after_;
+  Replace(then.values_);
+}
+
+void Settings::Replace(Values now) {
   const Values was = std::exchange(values_, std::move(now));
   for (const SettingInfo& info : kSettings) {
     if (!info.reported) continue;

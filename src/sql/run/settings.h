@@ -40,12 +40,17 @@ class Settings {
 
   void BeginTransaction() { in_transaction_ = true; }
   void EndTransaction(bool committed);
+  /// ROLLBACK TO: `then` is a copy from earlier in this transaction.
+  void GoBackTo(const Settings& then);
 
   /// Changes that clients have to be told.
   std::vector<std::pair<std::string, std::string>> TakeReported();
 
  private:
   using Values = std::map<std::string, std::string, std::less<>>;
+  /// Notes what clients have to be told of it.
+  void Replace(Values now);
+
   Values values_;  // of those that differ from what everybody has
   Values initial_;
   bool in_transaction_ = false;

@@ -37,7 +37,7 @@ Work::~Work() {
 }
 
 bool Work::IsOwn(const std::string& key) const {
-  return !own_.empty() && own_.contains(StorageOf(key));
+  return !own_.empty() && isolation_ != txn::Isolation::kSnapshot && HasBegun(StorageOf(key));
 }
 
 SqlResult<node::OpenTransaction*> Work::Open() {
@@ -226,17 +226,23 @@ void Work::Abandon() {
 
 SqlResult<Work::Savepoint> Work::Mark() {
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  return Savepoint{.mark = transaction->Mark(), .own_writes = own_writes_};
+  return Savepoint{
+      .mark = transaction->Mark(), .own = own_, .ended = ended_.size(), .written = written_};
 }
 
 Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
-  if (own_writes_ != savepoint.own_writes) {
+  if (!std::ranges::includes(own_, savepoint.own)) {
     co_return Refuse(
         "0A000", "rows of a table that the transaction made cannot be rolled back to a savepoint");
   }
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   if (!COT_SQL_MUTANT(kKnowsTooMuch)) known_.clear();
   known_bytes_ = 0;
+  if (!COT_SQL_MUTANT(kSweepsWhatStays)) ended_.resize(savepoint.ended);
+  for (const auto& [storage, writes] : own_) {
+    if (writes > 0 && !savepoint.own.contains(storage)) ended_.push_back(storage);
+  }
+  written_ = std::move(savepoint.written);
   const Status done = co_await transaction->RollBackTo(savepoint.mark);
   if (!done) co_return std::unexpected(ErrorOf(done.error()));
   co_return SqlStatus();
@@ -255,7 +261,7 @@ SqlStatus Work::Remove(std::string key) { return Write(std::move(key), std::null
 SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   has_written_ = true;
   if (IsOwn(key)) {
-    ++own_writes_;
+    ++own_[StorageOf(key)];
     pending_bytes_ += key.size() + (value ? value->size() : 0);
     pending_[std::move(key)] = std::move(value);
     return {};
@@ -295,12 +301,13 @@ Task<SqlStatus> Work::Flush() {
 
 Task<SqlResult<std::uint32_t>> Work::BeginStorage() {
   COT_CO_ASSIGN(const std::uint32_t storage, co_await database_.NewStorage());
-  own_.insert(storage);
+  own_.emplace(storage, 0);
   co_return storage;
 }
 
 SqlStatus Work::EndStorage(std::uint32_t storage) {
   ended_.push_back(storage);
+  if (IsOwn(StorageKey(storage))) return {};  // it stays noted as begun, if anything is in it
   const std::int64_t now_ns = database_.world().WallNow().earliest_ns;
   return Put(GarbageKey(storage), EncodeGarbage({.ended = true, .noted_ns = now_ns}));
 }
@@ -326,6 +333,8 @@ void Work::PassPrepared(bool passes) {
 
 Task<SqlStatus> Work::Commit() {
   COT_CO_TRY(co_await Flush());
+  // What it has noted itself is nothing that others have written since its last statement began.
+  if (!noted_.empty() && transaction_ != nullptr) transaction_->BeginStatement();
   for (const std::uint32_t storage : noted_) {
     if (std::ranges::find(ended_, storage) == ended_.end() && !own_tables_.contains(storage)) {
       COT_CO_TRY(Remove(GarbageKey(storage)));
@@ -338,9 +347,10 @@ Task<SqlStatus> Work::Commit() {
   }
   if (transaction_ != nullptr && has_written_) {
     COT_CO_TRY(Open());
+    // Who may have committed must not have its storages swept, also if nobody awaits the answer.
+    committed_ = true;
     const Status done = co_await transaction_->Commit();
     if (!done) {
-      // Who may have committed must not have its storages swept.
       committed_ = done.error().outcome == Outcome::kUnknown;
       co_return std::unexpected(ErrorOf(done.error()));
     }

@@ -21,7 +21,8 @@ namespace coterie::sql {
 /// A storage that the transaction itself began (CREATE TABLE, TRUNCATE, CREATE INDEX) is nobody
 /// else's before the catalog says so. So what is written there goes in portions, each committed at
 /// once, and a COPY or an index of any size is still one transaction: if that ends without effect,
-/// what is left is swept.
+/// what is left is swept. Not so at repeatable read, to which its own portions would be what others
+/// have written since.
 class Work {
  public:
   /// The state of an error that no client sees: what was assumed of the catalog is not so.
@@ -91,7 +92,8 @@ class Work {
     const auto known = known_.find(key);
     return known != known_.end() && known->second.mode >= mode;
   }
-  /// Whether the key is in a storage that this transaction began.
+  bool HasBegun(std::uint32_t storage) const { return own_.contains(storage); }
+  /// Whether the key is in a storage that this transaction began, and writes in portions.
   bool IsOwn(const std::string& key) const;
 
   /// Rows of a table are about to be written as a catalog says.
@@ -100,11 +102,13 @@ class Work {
 
   struct Savepoint {
     std::uint64_t mark = 0;
-    std::uint64_t own_writes = 0;
+    std::map<std::uint32_t, std::uint64_t> own;
+    std::size_t ended = 0;
+    std::map<Oid, CatalogPtr> written;
   };
   SqlResult<Savepoint> Mark();
   /// What was written after it has not been. Error: 0A000, some of that is in storages that the
-  /// transaction began, and is not taken back.
+  /// transaction began before it, and is not taken back.
   runtime::Task<SqlStatus> RollBackTo(Savepoint savepoint);
   void Release(Savepoint savepoint);
 
@@ -114,7 +118,7 @@ class Work {
 
   /// A new storage for an object of this transaction's.
   runtime::Task<SqlResult<std::uint32_t>> BeginStorage();
-  /// What is in it goes when the transaction is committed.
+  /// What is in it goes when the transaction is committed, unless it has gone back to before this.
   SqlStatus EndStorage(std::uint32_t storage);
   /// The catalog will say nothing of a storage: a session's own table has it. So it stays noted as
   /// begun, and is swept when nobody says any more that it is wanted (Database::Keep).
@@ -157,12 +161,11 @@ class Work {
 
   Database& database_;
   txn::Isolation isolation_;
-  std::uint64_t own_writes_ = 0;
   std::unique_ptr<node::OpenTransaction> transaction_;
   std::unique_ptr<node::OpenTransaction> reader_;  // of own storages: sees every portion
-  std::set<std::uint32_t> own_;
-  std::set<std::uint32_t> noted_;       // of those: something was written there
-  std::set<std::uint32_t> own_tables_;  // that stay noted
+  std::map<std::uint32_t, std::uint64_t> own_;     // storages, and how often each was written
+  std::set<std::uint32_t> noted_;                  // of those: something was written there
+  std::set<std::uint32_t> own_tables_;             // that stay noted
   std::vector<std::uint32_t> ended_;
   std::map<std::string, std::optional<std::string>> pending_;
   std::size_t pending_bytes_ = 0;

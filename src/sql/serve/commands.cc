@@ -296,6 +296,26 @@ std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
   }
 }
 
+Answer RunSetConstraints(SqlSession* session, bool deferred) {
+  COT_CO_ASSIGN(Work* const work, co_await session->Enter());
+  if (!deferred) {
+    COT_CO_TRY(co_await RunDeferred(&session->state(), work));
+    // What makes them hold may yet be taken back.
+    if (!session->has_savepoints()) session->state().deferred.clear();
+  }
+  co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
+}
+
+Answer RunDefinition(SqlSession* session, StatementPtr statement) {
+  const Node* const node = statement->node();
+  const auto manner =
+      Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
+  COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
+  Definer definer(session->state(), *work, statement->text);
+  COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
+  co_return CommandAnswer{.tag = std::move(tag)};
+}
+
 }  // namespace
 
 bool EndsTransaction(const Node* statement) {
@@ -340,12 +360,7 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
   const Node* const node = statement->node();
   if (node->node_case == COT_NODE(INDEX_STMT) && node->index_stmt->concurrent)
     co_return co_await CreateIndexOnline(session, statement);
-  if (Definer::Takes(node)) {
-    COT_CO_ASSIGN(Work* const work, co_await session->Enter(SqlSession::Manner::kDefines));
-    Definer definer(session->state(), *work, statement->text);
-    COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
-    co_return CommandAnswer{.tag = std::move(tag)};
-  }
+  if (Definer::Takes(node)) co_return co_await RunDefinition(session, statement);
   switch (node->node_case) {
     case COT_NODE(TRANSACTION_STMT): {
       COT_CO_ASSIGN(std::string tag, co_await session->Transact(node->transaction_stmt));
@@ -378,12 +393,8 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
       co_return co_await RunDiscard(session, node->discard_stmt->target);
     case COT_NODE(VACUUM_STMT):
       co_return co_await RunVacuum(session, statement);
-    case COT_NODE(CONSTRAINTS_SET_STMT): {
-      COT_CO_ASSIGN(Work* const work, co_await session->Enter());
-      if (!node->constraints_set_stmt->deferred)
-        COT_CO_TRY(co_await RunDeferred(&session->state(), work));
-      co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
-    }
+    case COT_NODE(CONSTRAINTS_SET_STMT):
+      co_return co_await RunSetConstraints(session, node->constraints_set_stmt->deferred);
     case COT_NODE(LISTEN_STMT):
       session->state().listening.changes.emplace_back(node->listen_stmt->conditionname, true);
       co_return CommandAnswer{.tag = "LISTEN"};

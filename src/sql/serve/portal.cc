@@ -225,7 +225,6 @@ Task<SqlStatus> RunDeferred(SessionState* session, Work* work) {
     }
     if (broken) co_return std::unexpected(check.error);
   }
-  session->deferred.clear();
   co_return SqlStatus();
 }
 

@@ -144,6 +144,8 @@ class SqlSession final : public Session {
     std::size_t changes;  // of what it listens to,
     std::size_t notifications;
     std::size_t role_changes;
+    std::size_t deferred;
+    Settings settings;
   };
   std::vector<Savepoint> savepoints_;
   SessionState::Temporaries temporary_before_;  // the transaction

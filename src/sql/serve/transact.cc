@@ -63,7 +63,9 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
                            .temporary = state_.temporary,
                            .changes = state_.listening.changes.size(),
                            .notifications = state_.listening.notifications.size(),
-                           .role_changes = role_changes.size()});
+                           .role_changes = role_changes.size(),
+                           .deferred = state_.deferred.size(),
+                           .settings = state_.settings});
     co_return "SAVEPOINT";
   }
   const auto last =
@@ -82,6 +84,8 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
   if (state_.temporary_changed) state_.ChangeTemporary(savepoints_[at].temporary);
   Unsay(&state_, savepoints_[at].changes, savepoints_[at].notifications);
   role_changes.resize(savepoints_[at].role_changes);
+  state_.deferred.resize(savepoints_[at].deferred);
+  state_.settings.GoBackTo(savepoints_[at].settings);
   state_.catalog = savepoints_[at].catalog;
   state_.catalog_changed = savepoints_[at].catalog_changed;
   transaction_ = Transaction::kOpen;
