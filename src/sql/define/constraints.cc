@@ -205,6 +205,10 @@ SqlResult<std::vector<std::uint32_t>> Definer::FindReferences(const PgQuery__Con
     std::ranges::sort(parts);
     if (index.unique() && index.predicate().empty() && parts == sorted) return references;
   }
+  if (references.empty()) {
+    return Refuse(
+        "42704", fmt::format("there is no primary key for referenced table \"{}\"", parent.name()));
+  }
   return Refuse("42830", fmt::format("there is no unique constraint matching given keys for "
                                      "referenced table \"{}\"",
                                      parent.name()));

@@ -165,17 +165,6 @@ SqlStatus Definer::Forget(Oid oid) {
   return work_.Remove(EntryKey(oid));
 }
 
-Task<SqlStatus> Definer::PlaceSequences() {
-  const SessionState::Temporaries own = session_.temporary;
-  for (const auto& [oid, one] : own) {
-    if (one.table->stored.kind() != "S" || one.table->stored.storage() != 0) continue;
-    Relation sequence = one.table->stored;
-    COT_CO_TRY(co_await Place(&sequence));
-    COT_CO_TRY(Save(std::move(sequence)));
-  }
-  co_return SqlStatus();
-}
-
 std::string Definer::NameOf(const Relation& table) const {
   return Quoted(catalog_->SchemaName(table.schema())) + "." + Quoted(table.name());
 }

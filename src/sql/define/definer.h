@@ -163,8 +163,12 @@ class Definer {
   SqlStatus NoteVersion();
   /// The catalog that everybody sees changes. Error: 42501.
   SqlStatus Touch();
-  /// Sequences of the session's own tables have storages, too.
+  /// Numbers are drawn outside of transactions. So a sequence that is new, or begins anew, has
+  /// where it is in a storage that only this transaction knows of yet.
   Done PlaceSequences();
+  bool MayMove(const Relation& sequence) const;
+  /// `next`: what it gives first; nullopt: its start.
+  Done Restart(Relation sequence, std::optional<std::int64_t> next);
   /// Has the session see what was saved so far.
   void Show() { session_.catalog = std::make_shared<Catalog>(*catalog_); }
   SqlResult<TablePtr> Find(const PgQuery__RangeVar& name, std::string_view kinds);

@@ -267,8 +267,9 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
     COT_CO_TRY(co_await Place(&table));
     for (const catalog::Column& column : table.columns()) {
       if (!s->restart_seqs || column.sequence() == 0) continue;
-      COT_CO_TRY(work_.Remove(catalog_->Find(column.sequence())->prefix));
-      session_.drawn.erase(column.sequence());
+      const TablePtr sequence = catalog_->Find(column.sequence());
+      COT_CO_TRY(work_.Remove(sequence->prefix));
+      COT_CO_TRY(co_await Restart(sequence->stored, std::nullopt));
     }
     COT_CO_TRY(Save(std::move(table)));
   }

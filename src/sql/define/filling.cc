@@ -65,6 +65,7 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
     }
   }
   COT_CO_TRY(co_await Place(&table));
+  COT_CO_TRY(co_await PlaceSequences());  // before its rows draw from one
   const Oid oid = table.oid();
   COT_CO_TRY(Save(std::move(table)));
   Show();

@@ -7,6 +7,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
+#include "sql/run/sequences.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -114,13 +115,43 @@ Task<SqlStatus> Definer::AlterSequence(const PgQuery__AlterSeqStmt* s) {
   Relation changed = old->stored;
   std::optional<std::int64_t> restart;
   COT_CO_TRY(ReadOptions(COT_NODES(s, options), changed.mutable_sequence(), &restart));
-  if (restart) {
-    catalog::SequenceState state;
-    state.set_last(*restart);
-    COT_CO_TRY(work_.Put(old->prefix, state.SerializeAsString()));
-    session_.drawn.erase(old->oid());
-  }
+  // Where it was stays: transactions that are under way draw on from there.
+  if (restart) co_return co_await Restart(std::move(changed), restart);
   co_return Save(std::move(changed));
+}
+
+/// Nodes of older versions look for a sequence by its number alone.
+bool Definer::MayMove(const Relation& sequence) const {
+  return sequence.schema() == kTemporary || session_.database.host.knows_types();
+}
+
+Task<SqlStatus> Definer::PlaceSequences() {
+  std::vector<Relation> made;
+  for (const auto& [oid, table] : catalog_->tables()) {
+    const Relation& one = table->stored;
+    if (one.kind() == "S" && one.storage() == 0 && before_->Find(oid) == nullptr && MayMove(one))
+      made.push_back(one);
+  }
+  for (Relation& sequence : made) COT_CO_TRY(co_await Restart(std::move(sequence), std::nullopt));
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> Definer::Restart(Relation sequence, std::optional<std::int64_t> next) {
+  Database& database = session_.database;
+  const Oid oid = sequence.oid();
+  const bool moves = MayMove(sequence);
+  if (moves) {
+    COT_CO_ASSIGN(const std::uint32_t storage, co_await database.NewStorage());
+    sequence.set_storage(storage);
+  }
+  catalog::SequenceState state;
+  state.set_last(next.value_or(sequence.sequence().start()));
+  COT_CO_TRY(Save(std::move(sequence)));
+  session_.drawn.erase(oid);
+  std::string key = catalog_->Find(oid)->prefix;
+  if (!moves) co_return work_.Put(std::move(key), state.SerializeAsString());
+  if (!next) co_return SqlStatus();
+  co_return co_await StoreSequence(&database, std::move(key), state.SerializeAsString());
 }
 
 }  // namespace coterie::sql

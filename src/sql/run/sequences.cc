@@ -124,12 +124,8 @@ Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
   catalog::SequenceState state;
   state.set_last(value);
   state.set_called(arguments.size() < 3 || arguments[2].boolean());
-  const std::string key = sequence->prefix;
-  const std::string record = state.SerializeAsString();
-  const auto done = co_await x->session.database.ranges().Run(
-      x->session.database.keyspace(), [&](RangeTransaction& t) { return Store(&t, key, record); },
-      x->world.Now() + kPatience);
-  if (!done) co_return std::unexpected(ErrorOf(done.error()));
+  COT_CO_TRY(
+      co_await StoreSequence(&x->session.database, sequence->prefix, state.SerializeAsString()));
   x->session.drawn.erase(sequence->oid());
   if (state.called()) x->session.sequence_values[sequence->oid()] = value;
   co_return Datum(value);
@@ -151,6 +147,14 @@ SqlResult<Datum> LastValue(std::span<const Datum>, Execution& x) {
 }
 
 }  // namespace
+
+Task<SqlStatus> StoreSequence(Database* database, std::string key, std::string state) {
+  const auto done = co_await database->ranges().Run(
+      database->keyspace(), [&](RangeTransaction& t) { return Store(&t, key, state); },
+      database->world().Now() + kPatience);
+  if (!done) co_return std::unexpected(ErrorOf(done.error()));
+  co_return SqlStatus();
+}
 
 Task<void> ReturnSequenceNumbers(SessionState* session) {
   for (auto& [oid, ours] : session->drawn) {
