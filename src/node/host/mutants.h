@@ -30,6 +30,7 @@ enum class Mutant {
   kFullStopsRemovals,       ///< a full disk refuses what only removes, too
   kServeAfterRemoval,       ///< a node that learns that it was removed goes on
   kRaiseVersionAlone,       ///< a version becomes active before all nodes know it
+  kTakeAllEntries,          ///< a follower takes entries however many wait to be applied
   kRenewUnheard,            ///< a renewal is the leader's alone: the others do not hear of it
 };
 extern Mutant active_mutant;

@@ -1,5 +1,6 @@
 // What the log forgets: in memory what no member lacks, as soon as it is applied; on disk what a
-// restart does not need, once the engine is durable that far.
+// restart does not need, once the engine is durable that far. What is not applied cannot be
+// forgotten, so a replica that applies slowly has its leader wait.
 
 #include <algorithm>
 
@@ -17,6 +18,17 @@ namespace {
 constexpr Duration kQuietGroupLooks = 10s;
 constexpr int kForgottenMax = 4096;  // entries in one turn
 }  // namespace
+
+/// A leader sends a window beyond what it was told, and no more. It is always safe to tell of fewer
+/// entries than there are, and unlike silence it deposes nobody and holds up no read.
+std::optional<raft::Message> RaftReplica::Understated(const raft::Message& message) const {
+  const auto* reply = std::get_if<raft::AppendEntriesReply>(&message);
+  if (reply == nullptr || !reply->success || !IsSwamped()) return std::nullopt;
+  if (COT_NODE_MUTANT(kTakeAllEntries)) return std::nullopt;
+  raft::AppendEntriesReply less = *reply;
+  less.match_index = std::min(less.match_index, machine_.applied());
+  return less;
+}
 
 /// Entries after it are to be sent to members that lag, as far as is known here. One that lacks
 /// what is forgotten already is sent a whole state, and needs what follows that.

@@ -176,7 +176,7 @@ void RaftReplica::Pump() {
     if (COT_NODE_MUTANT(kApplyBeforeCommit)) output.committed = output.entries;
     for (raft::EntryPtr& entry : output.committed) {
       // A state that was taken over may cover entries which the log had already.
-      if (entry->index > machine_.applied()) to_apply_.push_back(std::move(entry));
+      if (entry->index > machine_.applied()) to_apply_.Add(std::move(entry));
     }
     for (const raft::ReadReady& read : output.reads) {
       const auto waiting = reads_.find(read.id);
@@ -232,8 +232,9 @@ void RaftReplica::SendAll(const std::vector<raft::Envelope>& messages,
     if (append == nullptr || encoded == nullptr || *append != *encoded) {
       encoded = append;
       const bool as_records = append != nullptr && sends_records_;
+      const std::optional<raft::Message> less = Understated(envelope.message);
       bytes = as_records ? EncodeAppendHead(options_.shard, *append, clock, AwaitsOthers())
-                         : EncodeRaft(options_.shard, envelope.message, clock);
+                         : EncodeRaft(options_.shard, less ? *less : envelope.message, clock);
       rest = {};
       if (as_records && append->entries == entries) {
         rest = records;
@@ -350,8 +351,7 @@ void RaftReplica::ApplyCommitted() {
   std::vector<raft::EntryPtr> taken;
   std::size_t bytes = 0;
   while (!to_apply_.empty() && taken.size() < apply_at_once_ && bytes < kApplyBytesMax) {
-    taken.push_back(std::move(to_apply_.front()));
-    to_apply_.pop_front();
+    taken.push_back(to_apply_.Take());
     const raft::Entry& entry = *taken.back();
     bytes += entry.payload.size();
     if (entry.kind != raft::EntryKind::kCommand) continue;
@@ -380,7 +380,7 @@ void RaftReplica::ApplyCommitted() {
   }
   COT_ASSERT(answers->size() <= commands.size());
   for (; !taken.empty() && taken.back()->index > machine_.applied(); taken.pop_back()) {
-    to_apply_.push_front(taken.back());
+    to_apply_.PutBack(taken.back());
   }
   for (std::size_t i = 0; i < answers->size(); ++i) {
     if (commands[i].answer_wanted) proposals_.Resolve(numbers[i], std::move((*answers)[i]));
@@ -444,6 +444,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
 }
 
 Status RaftReplica::CheckSpaceFor(std::string_view payload) const {
+  if (IsSwamped()) return Fail(ErrorCode::kOverloaded, "commands that wait to be applied");
   Status space = CheckDiskSpace(world_);
   if (space && admit_) space = admit_();
   if (space || COT_NODE_MUTANT(kFullStopsRemovals)) return space;

@@ -19,6 +19,7 @@
 #include "node/kind/replica.h"
 #include "node/ordered/proposals.h"
 #include "node/ordered/raft_metrics.h"
+#include "node/ordered/unapplied.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -184,8 +185,8 @@ class RaftReplica final : public Replica,
     RaftReplica& owner_;
   };
 
-  /// Whether the core may take the command of `payload`, as this node's disk and the keyspace's
-  /// quota are.
+  /// Whether the core may take the command of `payload`, as this node's memory and disk and the
+  /// keyspace's quota are.
   Status CheckSpaceFor(std::string_view payload) const;
   void Schedule();
   void Tick();
@@ -243,6 +244,10 @@ class RaftReplica final : public Replica,
   runtime::Task<bool> WaitApplied(LogIndex index, Instant deadline);
 
   // raft_compaction.cc
+  /// As much waits to be applied as may wait to be committed: it is to be given no more.
+  bool IsSwamped() const { return to_apply_.bytes() > options_.raft.uncommitted_bytes_max; }
+  /// What a swamped follower says instead of `message`; nullopt: that itself.
+  std::optional<raft::Message> Understated(const raft::Message& message) const;
   void ForgetEntries();
   LogIndex LackedAfter() const;
   LogIndex MayForget() const;
@@ -273,7 +278,7 @@ class RaftReplica final : public Replica,
 
   std::deque<PendingWrite> writes_;   // given to the WAL, in order
   std::deque<PendingWrite> written_;  // durable, but the core stood still
-  std::deque<raft::EntryPtr> to_apply_;
+  Unapplied to_apply_;
   std::size_t apply_at_once_ = 64;   // entries
   bool apply_due_ = false;           // what is gathered has waited long enough
   LogIndex flushed_;                 // the engine is durable up to here
