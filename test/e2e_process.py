@@ -9,6 +9,7 @@ import resource
 import select
 import signal
 import socket
+import struct
 import subprocess
 import tempfile
 import time
@@ -269,6 +270,22 @@ def the_largest_requests_are_taken():
         claim(served and code == 0, "a node starts with the largest bound that its settings allow", code, text)
 
 
+def the_error_of_the_date_is_what_its_source_says():
+    clock = lambda: json.loads(page(f"http://{HOST}:7070/status")[1])["clock"]
+    with tempfile.TemporaryDirectory() as home:
+        words = ["--data-dir", f"{home}/d", *LISTEN, "--clock-source"]
+        with waiting_node(*words, "7ms", until="node: serving"):
+            claim(clock()["synchronized"] and 7 <= clock()["bound_ms"] < 8, "an operator's word", clock())
+        with waiting_node(*words, f"clockbound:{home}/shm0", until="node: serving"):
+            claim(not clock()["synchronized"], "ClockBound's daemon has not started yet", clock())
+            now = int(time.clock_gettime(time.CLOCK_MONOTONIC))
+            segment = lambda status: struct.pack("=IIIHHqqqqqQIi8x", 0x414D5A4E, 0x43420200, 80, 2, 2, now, 0, now + 1000, 0, 3_000_000, 0, 1, status)
+            Path(home, "shm0").write_bytes(segment(1))
+            wait_for("it knows", lambda: 3 <= clock()["bound_ms"] < 4, evidence=clock)
+            Path(home, "shm0").write_bytes(segment(3))
+            wait_for("it knows no more", lambda: not clock()["synchronized"], evidence=clock)
+
+
 def signals_end_a_node_that_replays_its_log():
     with tempfile.TemporaryDirectory() as home:
         words = ["--data-dir", f"{home}/d", *LISTEN, "--memory", "4GiB"]
@@ -346,4 +363,4 @@ if __name__ == "__main__":
     main(idle_connections_do_not_end_a_node, too_few_descriptors_are_named_at_the_start, too_little_memory_is_named,
          too_few_threads_are_named, too_small_files_are_named, signals_end_a_node_that_still_waits,
          signals_end_a_node_that_reads_its_settings, signals_end_a_node_that_replays_its_log, nodes_may_be_told_names,
-         the_largest_requests_are_taken)
+         the_largest_requests_are_taken, the_error_of_the_date_is_what_its_source_says)

@@ -98,6 +98,8 @@ TEST(Config, BadValuesAreRefused) {
       {"memory = \"64MiB\"", "from 128MiB"},
       {"log_level = \"loud\"", "debug, info, warn or error"},
       {"log_format = \"xml\"", "text or json"},
+      {"clock_source = \"sundial\"", "kernel, clockbound"},
+      {"clock_source = \"0ms\"", "from 1ms to 60s"},
       {"slow_operation = 0", "needs a unit"},
       {"election_timeout = \"200ms\"", "at least 3 times heartbeat_interval"},
       {"admin_listen = \"127.0.0.1:2379\"", "the same address"},

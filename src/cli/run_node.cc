@@ -19,6 +19,7 @@
 #include "node/host/descriptors.h"
 #include "node/host/memory.h"
 #include "node/settings/live_settings.h"
+#include "runtime/real/clock_bound.h"
 #include "runtime/real/process_limits.h"
 #include "runtime/real/reactor_ground.h"
 #include "runtime/real/real_world.h"
@@ -57,6 +58,13 @@ runtime::Task<void> AwaitSignal(Life* life) {
 /// Of every World of the process; signals are the first one's.
 runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr& level) {
   runtime::RealOptions options{.log_level = level};
+  if (config.clock_error_max != Duration()) {
+    options.ask_clock = [error_max = config.clock_error_max] {
+      return runtime::ClockDiscipline{.synchronized = true, .error_max_ns = error_max.count()};
+    };
+  } else if (!config.clock_bound_file.empty()) {
+    options.ask_clock = [path = config.clock_bound_file] { return runtime::AskClockBound(path); };
+  }
   if (config.log_format == LogFormat::kJson) {
     options.log_line = [node = config.name](std::string_view date, LogLevel level,
                                             std::string_view room, std::string_view message) {

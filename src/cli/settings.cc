@@ -70,6 +70,24 @@ Status SetLogFormat(std::string_view text, LogFormat& format) {
   return Bad("it must be text or json");
 }
 
+Status SetClockSource(std::string_view text, NodeConfig& config) {
+  constexpr std::string_view kFile = "clockbound:";
+  config.clock_error_max = {};
+  config.clock_bound_file.clear();
+  if (text == "clockbound") {
+    config.clock_bound_file = "/var/run/clockbound/shm0";
+  } else if (text.starts_with(kFile) && text.size() > kFile.size()) {
+    config.clock_bound_file = text.substr(kFile.size());
+  } else if (text != "kernel" && !SetDuration<1, 60'000>(text, config.clock_error_max)) {
+    return Bad("it must be kernel, clockbound, clockbound:PATH, or a duration from 1ms to 60s");
+  }
+  return Ok();
+}
+std::string ClockSourceText(const NodeConfig& config) {
+  if (config.clock_error_max != Duration()) return DurationText(config.clock_error_max);
+  return config.clock_bound_file.empty() ? "kernel" : "clockbound:" + config.clock_bound_file;
+}
+
 /// A list with commas, each item read by `parse`.
 template <class Item>
 Status SetList(std::string_view text, std::vector<Item>& items,
@@ -265,6 +283,9 @@ const std::array kSettings = {
             [](const NodeConfig& c) {
               return c.reactors == 0 ? std::string("auto") : fmt::to_string(c.reactors);
             }},
+    Setting{"clock_source", "kernel|clockbound[:PATH]|DURATION",
+            "who says how wrong the date may be; a duration: you do", SetClockSource,
+            ClockSourceText},
     Live("connections_max"),
     Live("slow_operation"),
     Live("log_level"),

@@ -114,6 +114,10 @@ struct NodeConfig {
   std::uint64_t connections_max = 20'000;  ///< of clients, over all doors, as descriptors allow
   std::uint32_t reactors = 1;    ///< threads that requests run on, kReactorsMax; 0: one a processor
   Duration slow_operation = 1s;  ///< a request that takes so long is noted; 0: none is
+  /// Who says how wrong the system's date may be: the operator, if `clock_error_max` is not 0; else
+  /// ClockBound's daemon in `clock_bound_file`, if that is named; else the kernel.
+  Duration clock_error_max{};
+  std::string clock_bound_file;
   LogLevel log_level = LogLevel::kInfo;
   LogFormat log_format = LogFormat::kText;
 };

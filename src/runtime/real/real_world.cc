@@ -108,7 +108,8 @@ RealWorld::RealWorld(RealOptions options, std::uint64_t seed)
       log_(options.log_minimum, std::move(options.log_sink)),
       random_(seed),
       network_(reactor_),
-      disk_(reactor_, pool_) {}
+      disk_(reactor_, pool_),
+      wall_clock_(std::move(options.ask_clock)) {}
 
 RealWorld::~RealWorld() = default;
 

@@ -28,7 +28,8 @@ struct RealOptions {
   std::function<std::string(std::string_view date, LogLevel level, std::string_view room,
                             std::string_view message)>
       log_line;
-  std::size_t pool_threads = 2;  ///< for blocking work
+  WallClock::Ask ask_clock = AskKernel;  ///< how wrong the date may be; on the World's thread
+  std::size_t pool_threads = 2;          ///< for blocking work
   /// Blocks SIGINT and SIGTERM and delivers them to WaitSignal. The mask is inherited by child
   /// processes: reset it before exec. Otherwise they end the process as usual.
   bool handle_signals = false;

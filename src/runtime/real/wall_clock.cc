@@ -34,9 +34,7 @@ ClockDiscipline AskKernel() {
   return discipline;
 }
 
-WallInterval WallClock::Read() {
-  return Read({Nanoseconds(CLOCK_REALTIME), Nanoseconds(CLOCK_MONOTONIC)});
-}
+ClockReading ReadClocks() { return {Nanoseconds(CLOCK_REALTIME), Nanoseconds(CLOCK_MONOTONIC)}; }
 
 WallInterval WallClock::Read(ClockReading now) {
   std::int64_t elapsed = now.monotonic_ns - asked_at_.monotonic_ns;
