@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """SQL beside Debian's PostgreSQL 15: the same machine, disk, programs and tables, in turns.
 
-usage: bench/sql.py [--only select|tpcb|group] [--nodes 1,3] [--clients N] [--seconds S] [--scale N] [--rows N] [--rounds N]
+usage: bench/sql.py [--only select|tpcb|hot|group] [--nodes 1,3] [--clients N] [--seconds S] [--scale N] [--rows N] [--rounds N]
        [--binary PATH] [--json FILE]
 
 PostgreSQL as Debian sets it up, fsync on; Coterie with one node, and with three of which two have each write on their disks. Load comes
 from PostgreSQL's own pgbench, prepared statements, at one node: -S reads a row by its key, the TPC-B-like transaction is at read
-committed. GROUP BY is one statement over --rows rows, on one core of each. Processor time is that of all servers together, from /proc:
+committed; `hot` has serializable transactions move an amount between two of 100 rows, and counts those that are sent back. GROUP BY is one statement over --rows rows, on one core of each. Processor time is that of all servers together, from /proc:
 on a busy machine that is the figure to go by. Nothing here passes or fails: machines differ, and their neighbours do too.
 """
 
@@ -25,8 +25,15 @@ BIN = Path("/usr/lib/postgresql/15/bin")
 ADDRESS = "127.0.65.1"
 LOADS = {"select": ("point select, pgbench -S", ["-S"]), "tpcb": ("TPC-B-like transaction", [])}
 GROUP = "SELECT shop, count(*), sum(amount), max(id) FROM facts GROUP BY shop ORDER BY shop"
+HOT = """\\set a random(1, 100)
+\\set b random(1, 100)
+BEGIN ISOLATION LEVEL SERIALIZABLE;
+UPDATE hot SET amount = amount - 1 WHERE id = :a;
+UPDATE hot SET amount = amount + 1 WHERE id = :b;
+COMMIT;
+"""
 FIGURES = [("per_second", "calls/s", True), ("latency_ms", "latency ms", False), ("cpu_us", "server CPU us/call", False),
-           ("seconds", "seconds", False), ("cpu_seconds", "server CPU s", False)]
+           ("sent_back", "% sent back (40001, 40P01)", False), ("seconds", "seconds", False), ("cpu_seconds", "server CPU s", False)]
 
 
 class Postgres:
@@ -111,8 +118,20 @@ def measure_load(system, words, options):
     out = run("pgbench", system, *pgbench, "-T", options.seconds)
     spent = system.cpu() - before
     done = int(re.search(r"actually processed: (\d+)", out).group(1))
+    failed = int(re.search(r"failed transactions: (\d+)", out).group(1))
     return {"per_second": float(re.search(r"tps = ([\d.]+)", out).group(1)), "cpu_us": spent * 1e6 / max(done, 1),
-            "latency_ms": float(re.search(r"latency average = ([\d.]+)", out).group(1))}
+            "latency_ms": float(re.search(r"latency average = ([\d.]+)", out).group(1)), "sent_back": 100 * failed / max(done + failed, 1)}
+
+
+def measure_hot(system, options, directory):
+    run("psql", system, "-X", "-c", "CREATE TABLE hot (id int PRIMARY KEY, amount int)", "-c",
+        "INSERT INTO hot SELECT g, 0 FROM generate_series(1, 100) g")
+    script = directory / "hot.sql"
+    script.write_text(HOT)
+    figures = measure_load(system, ["-f", script], options)
+    if (total := run("psql", system, "-XAtc", "SELECT sum(amount) FROM hot").strip()) != "0":
+        raise RuntimeError(f"{system.name}: the amounts add up to {total}")
+    return figures
 
 
 def measure_group(system, options):
@@ -129,7 +148,7 @@ def measure_group(system, options):
     return {"seconds": min(took), "cpu_seconds": min(spent)}
 
 
-def measure(system, options, _directory):
+def measure(system, options, directory):
     wait_until_ready(system)
     results = {}
     wanted = [name for name in LOADS if options.only in (None, name)]
@@ -139,6 +158,8 @@ def measure(system, options, _directory):
     for name in wanted:
         label, words = LOADS[name]
         results[label] = measure_load(system, words, options)
+    if options.only in (None, "hot"):
+        results["100 hot rows, serializable"] = measure_hot(system, options, directory)
     if options.only in (None, "group"):
         results[f"GROUP BY over {options.rows:,} rows"] = measure_group(system, options)
     return results
@@ -160,15 +181,15 @@ def print_table(rounds):
             cells = []
             for name in others:
                 ours = median(name, load, figure)
-                ratio = ours / theirs if more_is_better else theirs / max(ours, 1e-9)
-                cells.append(f"{ours:,.2f} | {ratio:.2f}")
+                over, under = (ours, theirs) if more_is_better else (theirs, ours)
+                cells.append(f"{ours:,.2f} | " + (f"{over / under:.2f}" if under else "-"))
             print(f"| {load} | {label} | {theirs:,.2f} | {' | '.join(cells)} |")
 
 
 def main():
     parser = arguments()
     parser.set_defaults(rounds=1)
-    parser.add_argument("--only", choices=[*LOADS, "group"])
+    parser.add_argument("--only", choices=[*LOADS, "hot", "group"])
     parser.add_argument("--nodes", default="1,3")
     parser.add_argument("--clients", type=int, default=16)
     parser.add_argument("--seconds", type=int, default=10)

@@ -73,9 +73,9 @@ class Load:
                 self.failures.append(f"{name}: {error}")
                 time.sleep(0.02)
 
-    def progress(self, what):
+    def progress(self, what, writes=100):
         before = len(self.acknowledged)
-        wait_for(what, lambda: len(self.acknowledged) > before + 100, evidence=lambda: self.failures[-3:])
+        wait_for(what, lambda: len(self.acknowledged) > before + writes, evidence=lambda: self.failures[-3:])
 
     def stop(self):
         self.stopping.set()
@@ -111,10 +111,10 @@ def sites_go_on_alone_and_become_equal():
             wait_for(f"{site} has a leader", lambda site=site: leader(demo, site))
 
         alone = Load(demo, shop, ("n1", "n2"))
-        alone.progress("one site takes writes")
+        alone.progress("one site takes writes", 1000)
         alone.stop()
         both = Load(demo, shop, ("n1", "n2", "n4", "n5"))
-        both.progress("both sites take writes")
+        both.progress("both sites take writes", 2000)
         print(f"        a write takes {alone.median_ms():.2f} ms in one site alone, {both.median_ms():.2f} ms in both",
               flush=True)
 
@@ -125,14 +125,14 @@ def sites_go_on_alone_and_become_equal():
         while time.monotonic() < until:
             both.progress("both go on")
         claim(demo.coterie("fault", "heal").code == 0, "they hear each other again")
+        healed = time.monotonic()
         delay(demo)
         both.progress("both go on afterwards")
         both.stop()
         claim(not both.failures, "no request has failed", *both.failures[:5])
 
-        begun = time.monotonic()
         wait_for("all copies are equal", lambda: equal(demo), evidence=lambda: demo.coterie("keyspace", "digest", "shop"))
-        print(f"        {len(both.acknowledged)} writes; equal after {time.monotonic() - begun:.1f} s", flush=True)
+        print(f"        {len(both.acknowledged)} writes; equal {time.monotonic() - healed:.1f} s after the link was healed", flush=True)
         expected = alone.counted + both.counted
         for name in demo.nodes:
             there = connect(demo, name, shop)
