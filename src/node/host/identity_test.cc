@@ -37,7 +37,7 @@ Task<void> Check(World* world, std::string content, std::string cluster, NodeId 
   if (identity && last != nullptr) *last = *identity;
 }
 
-class IdentityTest : public testing::Test {
+class IdentityTest : public ::testing::Test {
  protected:
   /// Checks the directory as node `node` of `cluster`, after putting `content` there unless empty.
   Status As(const std::string& cluster, NodeId node, const std::string& content = {},

@@ -39,7 +39,7 @@ struct Left {
   std::optional<std::pair<std::uint64_t, std::uint64_t>> mark;  // index, term
 };
 
-class RecoveryTest : public testing::Test {
+class RecoveryTest : public ::testing::Test {
  protected:
   Result<Recovered> Join(const Left& left) {
     storage::WalShard shard;
