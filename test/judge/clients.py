@@ -1,9 +1,13 @@
 """Clients of the judge, made of nothing that the product is made of: RESP over a socket, and etcd's gRPC with
 messages encoded by hand. Each operation ends in one of three ways: an answer, NotApplied, or Unknown."""
 
+import os
 import socket
 import threading
 
+# A channel that has lost its node connects again only as far as somebody polls, and calls that fail at once do not: with a
+# step every 5 s, as is the default, that took over 10 s, and on a busy machine longer than an attempt may.
+os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "100")
 try:
     import grpc
 except ImportError:  # the judge then goes without watches and leases, and says so
