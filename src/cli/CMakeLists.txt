@@ -15,6 +15,7 @@ coterie_library(coterie_cli
        coterie_node_settings
        coterie_runtime coterie_door_redis_rdb coterie_door_redis_wire coterie_access coterie_model_kv coterie_model_proven
        coterie_proto_etcd fmt::fmt simdjson::simdjson CLI11::CLI11 xxhash zstd)
+target_link_libraries(coterie_cli INTERFACE $<LINK_ONLY:coterie_node_host>)  # what a node would take of this machine
 target_compile_definitions(coterie_cli PUBLIC COTERIE_VERSION="${PROJECT_VERSION}")
 
 add_executable(coterie main.cc)
