@@ -247,12 +247,8 @@ class Etcd:
 
     def renew(self, lease):
         """The TTL that is left; 0: there is no such lease."""
-        call = self.channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
-        try:
-            answers = call(iter([message(f1=lease)]), timeout=TIMEOUT_SECONDS)
-            return signed(first(fields_of(next(answers)), 3))
-        except (grpc.RpcError, StopIteration) as error:
-            raise Unknown(str(error)) from error
+        # On the wire a stream of one message each way. The library's own streams have been seen to outlast their deadline for good.
+        return signed(first(self.unary("Lease/LeaseKeepAlive", message(f1=lease)), 3))
 
     def watch(self, prefix, start, stopping):
         """Yields lists of (revision, key, value or None) until the stream ends. Raises Unknown when it breaks."""

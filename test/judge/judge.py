@@ -41,6 +41,7 @@ from faults import KINDS, Clocks, Faults
 
 CART, MAIN, LOCK, LWW = 0, 1, 2, 5
 ROUND_SECONDS = 9
+STOP_SECONDS = 180  # for a client to end what it has begun: a round that stands still is not time that was judged
 DISK_MEBIBYTES = 1024  # of each of the first nodes, where disks are filled
 EPOCH_SECONDS = 0.6  # a register lives that long, so that histories stay short
 LEASE_TTL = 3
@@ -72,7 +73,9 @@ class Class:
     def stop(self):
         self.stopping.set()
         for thread in self.threads:
-            thread.join()
+            thread.join(STOP_SECONDS)
+            if thread.is_alive():
+                raise RuntimeError(f"a client of {type(self).__name__} has not ended after {STOP_SECONDS} s")
         if self.crashed:
             raise RuntimeError(self.crashed[0])
 
