@@ -82,10 +82,11 @@ class Clients:
 
 
 class Pulse:
-    """For how long each account was not served while a node was killed: a client for each, at another node, that adds nothing."""
+    """For how long each account is not served when `victim`, who leads most of them, is killed: a client for each, at another node, that adds nothing."""
 
     def __init__(self, clients, shards):
         self.led = {name: [shard for shard in shards if shard["begin"] <= name][-1].get("leader") for name in ACCOUNTS}
+        self.victim = max(("n1", "n2", "n3"), key=list(self.led.values()).count)
         self.served = {name: [time.monotonic()] for name in ACCOUNTS}
         self.began, self.stopping = time.monotonic(), threading.Event()
         self.threads = [threading.Thread(target=self.beat, args=(clients, name)) for name in ACCOUNTS]
@@ -94,17 +95,17 @@ class Pulse:
 
     def beat(self, clients, name):
         while not self.stopping.is_set():
-            if clients.transact("n1", {"op": "add", "key": name, "amount": 0}):
+            if clients.transact("n2" if self.victim == "n1" else "n1", {"op": "add", "key": name, "amount": 0}):
                 self.served[name].append(time.monotonic())
 
-    def end(self, dead):
+    def end(self):
         """The longest pauses: of accounts that the dead node led, and of the others."""
         wait_for("every account is served", lambda: all(times[-1] > self.began + 1 for times in self.served.values()))
         self.stopping.set()
         for thread in self.threads:
             thread.join()
         pauses = {name: max(after - before for before, after in zip(times, times[1:])) for name, times in self.served.items()}
-        return [max((pause for name, pause in pauses.items() if (self.led[name] == dead) == led), default=0) for led in (True, False)]
+        return [max((pause for name, pause in pauses.items() if (self.led[name] == self.victim) == led), default=0) for led in (True, False)]
 
 
 def grows_and_shrinks():
@@ -131,17 +132,17 @@ def grows_and_shrinks():
             claim(not clients.failures, "no request has failed", clients.failures[:5])
             held = demo.coterie("shard", "limit", "bank", "--split-bytes", "64MiB", "--merge", "no")
             claim(held.code == 0, "it stays so", held)
-            clients.dead = "n3"
             pulse = Pulse(clients, demo.coterie("shard", "list", "bank", "--output", "json").json()["shards"])
-            claim(demo.coterie("fault", "kill", "n3").code == 0, "n3 is killed")
+            victim = clients.dead = pulse.victim
+            claim(demo.coterie("fault", "kill", victim).code == 0, f"{victim} is killed")
             before = clients.done, len(clients.sums)
-            wait_for("transfers without n3", lambda: clients.done > before[0] + 20 and len(clients.sums) > before[1] + 5)
-            its, others = pulse.end("n3")
-            print(f"        accounts that n3 led paused for {its:.1f} s at most, others for {others:.1f} s", flush=True)
-            claim(demo.coterie("fault", "restart", "n3").code == 0, "n3 is started again")
-            wait_for("n3 is back", lambda: demo.ready("n3"))
+            wait_for(f"transfers without {victim}", lambda: clients.done > before[0] + 20 and len(clients.sums) > before[1] + 5)
+            its, others = pulse.end()
+            print(f"        accounts that {victim} led paused for {its:.1f} s at most, others for {others:.1f} s", flush=True)
+            claim(demo.coterie("fault", "restart", victim).code == 0, f"{victim} is started again")
+            wait_for(f"{victim} is back", lambda: demo.ready(victim))
             before = clients.done
-            wait_for("transfers with n3", lambda: clients.done > before + 20)
+            wait_for(f"transfers with {victim}", lambda: clients.done > before + 20)
             clients.dead = None
             claim(demo.coterie("shard", "limit", "bank", "--merge", "yes").code == 0, "shards may merge")
             wait_for("there are few shards", lambda: shards() <= 3, evidence=shards)
