@@ -8,7 +8,8 @@ find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
   SOURCES engine_rocksdb.cc entry_blocks.cc rocks_files.cc rocks_memtable.cc rocks_reads.cc
   DEPS coterie_storage)
-target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb-shared)
+# Its archive: in the shared library each of its many thread-local counters costs a call.
+target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb)
 
 coterie_library(coterie_storage_testing
   SOURCES testing/test_disk.cc testing/materialise.cc
