@@ -51,9 +51,11 @@ runtime::Task<void> Turns::Next() {
       owner.free_.NotifyAll();
     }
   } leave{*this};
-  // By a timer of the next turn, when sockets have been looked at: a write takes several rounds,
-  // and waits for one step in each.
+  // By a timer of the next turn, when sockets have been looked at; and behind what has come there,
+  // which goes from task to task until it waits for the disk or for another node.
+  constexpr int kTasksOfCall = 8;
   co_await runtime::Sleep(executor_, std::chrono::nanoseconds(1));
+  for (int i = 0; i < kTasksOfCall; ++i) co_await runtime::Yield(executor_);
 }
 
 bool AsksForLeader(const net::GrpcContext& context) {
