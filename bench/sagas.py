@@ -12,9 +12,9 @@ import json
 import math
 import re
 import subprocess
-import threading
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 from compare import Coterie, arguments, cpu_seconds, in_turns, resident_mib
 from queues import Client
@@ -42,11 +42,8 @@ def apply(system, name, steps):
 
 
 def at_once(count, work):
-    threads = [threading.Thread(target=work, args=(number,)) for number in range(count)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    with ThreadPoolExecutor(count) as pool:
+        list(pool.map(work, range(count)))
 
 
 def begin(system, count, clients, name, nodes):

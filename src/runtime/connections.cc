@@ -31,8 +31,11 @@ std::optional<Connections::Slot> Connections::Admit(std::string_view door, From 
   auto found = doors_.find(door);
   if (found == doors_.end()) found = doors_.emplace(door, Door{}).first;
   Door& at = found->second;
-  std::size_t& count = from == From::kOperator ? operators_ : clients_;
-  if (count >= (from == From::kOperator ? kOperatorsMax : max_)) {
+  // Programs come in where operators do. Beyond half of what is kept they are clients like others;
+  // the other half is for when there is no room for those.
+  const bool kept = from == From::kOperator && (operators_ < kOperatorsMax / 2 || clients_ >= max_);
+  std::size_t& count = kept ? operators_ : clients_;
+  if (count >= (kept ? kOperatorsMax : max_)) {
     ++at.refused;
     return std::nullopt;
   }

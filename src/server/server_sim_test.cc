@@ -386,6 +386,34 @@ TEST(ServerSim, IdleClientsDoNotTakeThePeersDescriptors) {
   cluster.sim().Kill(cluster.client(), runtime::Death::kProcess);
 }
 
+Task<void> AskAtOnce(World* world, std::size_t size, std::vector<std::string>* answers) {
+  std::vector<std::unique_ptr<runtime::Stream>> streams;
+  for (std::size_t i = 0; i < size; ++i) {
+    auto stream = co_await world->network().Connect({"10.0.0.1", 7070}, 1s);
+    if (stream) streams.push_back(std::move(*stream));
+  }
+  for (const auto& stream : streams) {
+    std::string answer = co_await Told(stream.get(), "GET /healthz HTTP/1.1\r\nhost: n1\r\n\r\n");
+    answers->push_back(std::move(answer));
+  }
+}
+
+// Sagas, events and transactions are asked for there, by as many programs as at any door.
+TEST(ServerSim, TheAdminPortTakesMoreThanItKeepsForOperators) {
+  constexpr std::size_t kPrograms = 4 * runtime::Connections::kOperatorsMax;
+  Cluster cluster(22, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  cluster.sim().RunFor(2s);
+  std::vector<std::string> answers;
+  cluster.sim().Start(cluster.client(),
+                      [&](World& world) { return AskAtOnce(&world, kPrograms, &answers); });
+  ASSERT_TRUE(cluster.sim().RunUntil([&] { return answers.size() == kPrograms; }, 120s));
+  for (const std::string& answer : answers)
+    EXPECT_TRUE(answer.starts_with("HTTP/1.1 200")) << answer;
+  cluster.sim().Kill(cluster.client(), runtime::Death::kProcess);
+}
+
 Task<void> StopServer(Server* server, bool* stopped) {
   co_await server->Stop(server->node().world().Now() + 3s);
   *stopped = true;

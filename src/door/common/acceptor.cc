@@ -131,8 +131,10 @@ runtime::Task<void> Acceptor::RefuseClient(std::unique_ptr<runtime::Stream> stre
 }
 
 std::size_t Acceptor::NewcomersMax() const {
+  const runtime::Connections& all = world_.connections();
+  const std::size_t free = all.max() - std::min(all.clients(), all.max());
   const std::size_t places =
-      from_ == From::kOperator ? runtime::Connections::kOperatorsMax : world_.connections().max();
+      from_ == From::kOperator ? runtime::Connections::kOperatorsMax + free : all.max();
   return std::min(kNewcomersMax, places / kNewcomersPart + 1);
 }
 
