@@ -121,7 +121,7 @@ void AddImport(CLI::App& app, Run& run) {
   command->require_subcommand(1);
   AddImportEtcd(*command, run);
   CLI::App* redis = command->add_subcommand(
-      "redis", "From an RDB file of Redis 6.0 to 7.2, or a running server.");
+      "redis", "From an RDB file of Redis 6.0 to 7.4, or a running server.");
   const auto options = std::make_shared<ImportOptions>();
   redis
       ->add_option(

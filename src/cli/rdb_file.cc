@@ -1,10 +1,12 @@
 #include "cli/rdb_file.h"
 
+#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "door/redis/rdb/input.h"
+#include "door/redis/rdb/types.h"
 
 namespace coterie::cli {
 namespace {
@@ -24,21 +26,16 @@ enum : std::uint8_t {
   kSelect = 254,
   kEnd = 255,
 };
-constexpr std::uint8_t kSetListpack = 20;  // of Redis 7.2
-constexpr std::uint8_t kStream2 = 19;      // the newest of 7.0
+
+/// Not those of modules, zipmaps, and what only candidates for the release of 7.4 wrote.
+bool IsRead(std::uint8_t type) {
+  constexpr std::uint8_t kOthers[] = {6, 7, 9, 22, 23};
+  return type <= static_cast<std::uint8_t>(rdb::Type::kExpiringHashListpack) &&
+         std::ranges::find(kOthers, type) == std::end(kOthers);
+}
 
 /// The value behind a key, `at` its first byte; nullopt: it is damaged, or not all there.
 std::optional<rdb::Value> TakeValue(std::uint8_t type, std::string& bytes, std::size_t& at) {
-  if (type == kSetListpack) {
-    rdb::Input in(std::string_view(bytes).substr(at));
-    auto elements = rdb::ReadListpack(in.String());
-    if (in.damaged() || !elements) return std::nullopt;
-    at = bytes.size() - in.rest().size();
-    rdb::Value value;
-    value.type = rdb::Value::Type::kSet;
-    value.elements = std::move(*elements);
-    return value;
-  }
   // Decode wants the type right in front: in the place of the key's last byte, which is copied.
   const char last = std::exchange(bytes[at - 1], static_cast<char>(type));
   std::string_view rest = std::string_view(bytes).substr(at - 1);
@@ -53,14 +50,13 @@ std::optional<rdb::Value> TakeValue(std::uint8_t type, std::string& bytes, std::
 
 int RdbVersionOf(std::string_view head) {
   constexpr std::string_view kMagic = "REDIS";
-  constexpr int kNewest = 11;
   if (head.size() != kRdbHeadBytes || !head.starts_with(kMagic)) return 0;
   int version = 0;
   for (const char digit : head.substr(kMagic.size())) {
     if (digit < '0' || digit > '9') return 0;
     version = 10 * version + (digit - '0');
   }
-  return version <= kNewest ? version : 0;
+  return version <= int{rdb::kNewestVersion} ? version : 0;
 }
 
 RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
@@ -110,9 +106,7 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
       default:
         break;
     }
-    if (type > kStream2 && type != kSetListpack) return RdbStep::kUnsupported;
-    constexpr std::uint8_t kModule = 6, kModule2 = 7, kZipmap = 9;
-    if (type == kModule || type == kModule2 || type == kZipmap) return RdbStep::kUnsupported;
+    if (!IsRead(type)) return RdbStep::kUnsupported;
     record.key = in.String();
     if (in.damaged()) break;
     std::size_t value_at = bytes.size() - in.rest().size();

@@ -73,6 +73,11 @@ void AddValue(Batch& batch, const RdbRecord& record) {
     AddElements(batch, "ZADD", record.key, words, 2);
   } else if (value.type == Value::Type::kHash) {
     AddElements(batch, "HSET", record.key, value.elements, 2);
+    for (std::size_t i = 0; i < value.deadlines.size(); ++i) {
+      if (value.deadlines[i] == 0) continue;
+      const std::string at = std::to_string(value.deadlines[i]);
+      batch.Add(record.key, {"HPEXPIREAT", record.key, at, "FIELDS", "1", value.elements[2 * i]});
+    }
   } else {
     const bool list = value.type == Value::Type::kList;
     AddElements(batch, list ? "RPUSH" : "SADD", record.key, value.elements, 1);
@@ -96,7 +101,7 @@ Task<Status> Send(RedisTarget* target, Batch* batch, ImportResult* result) {
 Task<Status> Prove(runtime::File* file, std::uint64_t size) {
   COT_CO_ASSIGN(const std::string head, co_await file->Read(0, kRdbHeadBytes));
   if (RdbVersionOf(head) == 0 || size < kRdbHeadBytes + 1 + kRdbSumBytes)
-    co_return Fail(ErrorCode::kMalformed, "it is no RDB file of Redis up to 7.2");
+    co_return Fail(ErrorCode::kMalformed, "it is no RDB file of Redis up to 7.4");
   const std::uint64_t end = size - kRdbSumBytes;
   std::uint64_t sum = 0;
   for (std::uint64_t at = 0; at < end;) {

@@ -123,6 +123,7 @@ std::string SlowerThan(const runtime::SlowOperations& slow) {
 }
 
 std::string_view WhyFixed(std::string_view name) {
+  if (name == "maxmemory") return "each keyspace has its own: coterie set bytes_max --keyspace";
   if (name == "maxmemory-policy") return "nothing that was acknowledged is evicted";
   if (name == ordered::kEventsSetting)
     return "only keyspaces with one order of changes tell of them: SELECT a raft keyspace";

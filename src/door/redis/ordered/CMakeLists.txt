@@ -1,6 +1,6 @@
 coterie_library(coterie_door_redis_ordered
   SOURCES all_keys.cc bit_fields.cc bits.cc blocked_clients.cc commands.cc common_subsequence.cc counts.cc cursors.cc encodings.cc
-          following.cc functions.cc geo.cc geo_search.cc hashes.cc history.cc hyperloglogs.cc keys.cc known.cc kv.cc large_reads.cc large_removals.cc layout.cc list.cc
+          field_expiry.cc following.cc functions.cc geo.cc geo_search.cc hashes.cc history.cc hyperloglogs.cc keys.cc known.cc kv.cc large_reads.cc large_removals.cc layout.cc list.cc
           list_searches.cc lists.cc notifications.cc numbers.cc objects.cc other_database.cc paxos.cc pick.cc places.cc pops.cc queues.cc raft.cc
           range_jobs.cc range_keys.cc range_lines.cc ranges.cc ranks.cc read_records.cc register_view.cc scan.cc scripting.cc serialized.cc sets.cc sorted_algebra.cc sorted_sets.cc sorting.cc stream.cc
           stream_claims.cc stream_group.cc stream_groups.cc stream_id.cc stream_info.cc stream_reads.cc stream_words.cc streams.cc
@@ -19,5 +19,5 @@ coterie_test(door_redis_ordered_test
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(door_redis_ordered_peer_test SOURCES peer_test.cc scripts_peer_test.cc ${memory_ranges}
   DEPS coterie_door_redis_ordered coterie_net coterie_placement coterie_sql_fold coterie_storage LABELS peers)
-coterie_test(door_redis_range_commands_test SOURCES range_commands_test.cc ${memory_ranges}
+coterie_test(door_redis_range_commands_test SOURCES field_expiry_test.cc range_commands_test.cc ${memory_ranges}
   DEPS coterie_door_redis_ordered_mutants coterie_net coterie_placement coterie_sql_fold coterie_storage)

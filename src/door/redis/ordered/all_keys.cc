@@ -63,7 +63,7 @@ Task<Status> RaftJobs::FindAll(kv::Revision revision, int protocol, Instant dead
     std::vector<std::string> expired;
     COT_CO_TRY(co_await VisitAll(Expiries(), revision, deadline, [&](auto record, auto value) {
       const auto expiry = DecodeExpiry(value);
-      if (!expiry || static_cast<std::int64_t>(expiry->at_ms) > now_ms) return;
+      if (!expiry || expiry->due_ms() > now_ms) return;
       std::string key = KeyOfExpiry(record);
       if (GlobMatch(*found->pattern, key)) expired.push_back(std::move(key));
     }));

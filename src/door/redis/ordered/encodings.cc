@@ -31,7 +31,8 @@ std::string_view EncodingOf(const Call& call, const View::Object& object) {
   constexpr std::size_t kEmbeddedMax = 44;
   switch (object.type) {
     case ObjectType::kHash:
-      return IsSmall(call.objects(), call[2], object.count, true) ? "listpack" : "hashtable";
+      if (!IsSmall(call.objects(), call[2], object.count, true)) return "hashtable";
+      return object.fields_due_ms == 0 ? "listpack" : "listpackex";
     case ObjectType::kSortedSet:
       return IsSmall(call.objects(), call[2], object.count, false) ? "listpack" : "skiplist";
     case ObjectType::kSet:

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/numbers.h"
 #include "door/redis/ordered/objects.h"
 #include "door/redis/ordered/pick.h"
@@ -28,6 +29,9 @@ void HSet(const Call& call) {
   for (std::size_t i = 2; i < call.size(); i += 2) {
     const bool fresh =
         call.objects().Put(call[1], ObjectType::kHash, call[i], std::string(call[i + 1]));
+    if (!fresh && !COT_ORDERED_MUTANT(kKeepDeadline)) {
+      call.objects().SetFieldExpiry(call[1], call[i], 0);
+    }
     added += fresh ? 1 : 0;
   }
   if (call.command.id == CommandId::kHmset) return call.reply.Ok();

@@ -68,6 +68,9 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
   for (int scans = 0; scans < kScansMax; ++scans) {
     const Status ready = co_await reads_.Await(job->need, job->deadline);
     if (!ready) co_return Encoded(ready.error(), job->protocol);
+    std::set<std::string> keys = {key};
+    const Status removed = co_await RemoveExpired(std::move(keys), job->deadline);
+    if (!removed) co_return Encoded(removed.error(), job->protocol);
     if (!ReadsMuch(*job)) co_return std::nullopt;
     const kv::Store& store = keyspace_()->store();
     const kv::Revision revision = store.revision();

@@ -31,7 +31,7 @@ Task<Status> RemovePart(RangeTransaction* transaction, const std::string* key, b
     if (item.key() == head.begin) co_return Ok();  // a string
     collection = collection || item.key() == header;
     const auto known = item.key() == expiry ? DecodeExpiry(item.value()) : std::nullopt;
-    expired = known && static_cast<std::int64_t>(known->at_ms) <= now_ms;
+    expired = known && known->at_ms != 0 && static_cast<std::int64_t>(known->at_ms) <= now_ms;
   }
   if (!collection || (!expired && !live)) co_return Ok();
   part->found = true;

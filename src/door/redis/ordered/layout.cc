@@ -1,5 +1,6 @@
 #include "door/redis/ordered/layout.h"
 
+#include <algorithm>
 #include <limits>
 
 #include "base/coding.h"
@@ -29,6 +30,7 @@ std::string Owned(char kind, std::string_view key) {
 }
 
 constexpr std::size_t kPrefixBytes = kReserved.size() + 2;
+constexpr std::uint64_t kLastMs = std::numeric_limits<std::int64_t>::max();
 
 std::string OfGroup(char kind, std::string_view key, std::string_view group) {
   std::string out = Owned('s', key);
@@ -139,6 +141,7 @@ std::string EncodeHeader(const Header& header) {
     }
     PutVarint(out, header.stream.added);
   }
+  if (header.fields_due_ms != 0) PutBigEndian64(out, header.fields_due_ms);
   return out;
 }
 
@@ -161,6 +164,10 @@ std::optional<Header> DecodeHeader(std::string_view value) {
     const auto stream = DecodeStream(value);
     if (!stream) return std::nullopt;
     header.stream = *stream;
+  }
+  if (type == ObjectType::kHash && !value.empty()) {
+    header.fields_due_ms = GetBigEndian64(value).value_or(0);
+    if (header.fields_due_ms == 0 || header.fields_due_ms > kLastMs) return std::nullopt;
   }
   if (!value.empty()) return std::nullopt;
   return header;
@@ -236,6 +243,23 @@ KeyRange Pending(std::string_view key, std::string_view group) {
   return WithPrefix(OfGroup('p', key, group));
 }
 
+std::string DeadlineRecord(std::string_view key, std::string_view field) {
+  return Owned('s', key).append("d").append(field);
+}
+std::string DueRecord(std::string_view key, std::uint64_t at_ms, std::string_view field) {
+  std::string out = Owned('s', key).append("t");
+  PutBigEndian64(out, at_ms);
+  return out.append(field);
+}
+KeyRange Dues(std::string_view key, std::uint64_t from_ms) {
+  return {DueRecord(key, from_ms, ""), DueRecord(key, kLastMs, "")};
+}
+Due DueOf(std::string_view key, std::string_view record) {
+  record.remove_prefix(kPrefixBytes + 8 + key.size() + 1);
+  const std::uint64_t at_ms = GetBigEndian64(record).value_or(1);  // what is not ours goes at once
+  return {at_ms, record};
+}
+
 std::string ScriptRecord(std::string_view sha1) {
   return std::string(kReserved).append("script/").append(sha1);
 }
@@ -265,6 +289,7 @@ std::string EncodeExpiry(const Expiry& expiry) {
   std::string out;
   PutBigEndian64(out, expiry.at_ms);
   PutBigEndian64(out, static_cast<std::uint64_t>(expiry.belongs_to));
+  if (expiry.fields_due_ms != 0) PutBigEndian64(out, expiry.fields_due_ms);
   return out;
 }
 
@@ -272,9 +297,10 @@ std::optional<Expiry> DecodeExpiry(std::string_view value) {
   const auto at_ms = GetBigEndian64(value);
   if (!at_ms) return std::nullopt;
   const auto belongs_to = GetBigEndian64(value);
-  constexpr std::uint64_t kLast = std::numeric_limits<std::int64_t>::max();
-  if (!belongs_to || !value.empty() || *at_ms == 0 || *at_ms > kLast) return std::nullopt;
-  return Expiry{*at_ms, static_cast<std::int64_t>(*belongs_to)};
+  const std::uint64_t fields_ms = GetBigEndian64(value).value_or(0);
+  const std::uint64_t latest = std::max(*at_ms, fields_ms);
+  if (!belongs_to || !value.empty() || latest == 0 || latest > kLastMs) return std::nullopt;
+  return Expiry{*at_ms, static_cast<std::int64_t>(*belongs_to), fields_ms};
 }
 
 }  // namespace coterie::door::redis::ordered

@@ -63,8 +63,9 @@ std::string KeyOfHeader(std::string_view record);
 struct Header {
   ObjectType type = ObjectType::kNone;
   std::uint64_t count = 0;
-  ListEnds list = {};       ///< of a list
-  StreamState stream = {};  ///< of a stream, which may have no entries
+  ListEnds list = {};               ///< of a list
+  StreamState stream = {};          ///< of a stream, which may have no entries
+  std::uint64_t fields_due_ms = 0;  ///< of a hash: no field expires before; 0: none ever does
 };
 std::string EncodeHeader(const Header& header);
 /// nullopt: no EncodeHeader made it.
@@ -102,6 +103,18 @@ KeyRange Consumers(std::string_view key, std::string_view group);
 std::string PendingRecord(std::string_view key, std::string_view group, StreamId id);
 KeyRange Pending(std::string_view key, std::string_view group);
 
+/// What a hash has there, of each field that expires: when it does (the value, as EncodePosition),
+/// and the same in the order of those times (no value).
+std::string DeadlineRecord(std::string_view key, std::string_view field);
+std::string DueRecord(std::string_view key, std::uint64_t at_ms, std::string_view field);
+/// Those from `from_ms` on.
+KeyRange Dues(std::string_view key, std::uint64_t from_ms);
+struct Due {
+  std::uint64_t at_ms = 0;
+  std::string_view field;  ///< of the record
+};
+Due DueOf(std::string_view key, std::string_view record);
+
 /// The text of a script, by its SHA1 in hexadecimal digits.
 std::string ScriptRecord(std::string_view sha1);
 KeyRange Scripts();
@@ -125,8 +138,14 @@ std::string KeyOfExpiry(std::string_view record);
 struct Expiry {
   static constexpr std::int64_t kSameTransaction = 0;  ///< the put with the record's own revision
   static constexpr std::int64_t kCollection = -1;      ///< the collection, as long as it lives
-  std::uint64_t at_ms = 0;
-  std::int64_t belongs_to = kSameTransaction;  ///< else: mod_revision of the string
+  std::uint64_t at_ms = 0;                             ///< 0: only fields of it expire
+  std::int64_t belongs_to = kSameTransaction;          ///< else: mod_revision of the string
+  std::uint64_t fields_due_ms = 0;  ///< as in its Header: for who looks for what has expired
+  /// From when on something of the key may be gone.
+  std::int64_t due_ms() const {
+    const bool fields = at_ms == 0 || (fields_due_ms != 0 && fields_due_ms < at_ms);
+    return static_cast<std::int64_t>(fields ? fields_due_ms : at_ms);
+  }
 };
 std::string EncodeExpiry(const Expiry& expiry);
 /// nullopt: no EncodeExpiry made it.

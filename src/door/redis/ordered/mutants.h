@@ -21,6 +21,8 @@ enum class Mutant {
   kBelieveTheLost,  ///< a batch is answered although others were faster and it did not happen
   kKeepTurn,        ///< a client that leaves a line while it is its turn lets nobody else try
   kWatchNothing,    ///< in a keyspace of ranges EXEC does not ask who has written what is watched
+  kKeepDeadline,    ///< a field that is set anew expires when its old value would have
+  kAnswerOverdue,   ///< commands are answered though not all fields that have expired are gone
 };
 extern Mutant active_mutant;
 }  // namespace coterie::door::redis::ordered

@@ -136,7 +136,10 @@ void TellOne(Objects& objects, const Command& command, Words words, const Touche
   if (command.id == CommandId::kXgroup) {
     return Tell(objects, ClassOf('t'), "xgroup-" + ToLower(words[1]), touched.key);
   }
-  const std::string_view other = OtherNameOf(command, words);
+  std::string_view other = OtherNameOf(command, words);
+  if (command.group == "hash" && command.name.contains("expire")) {
+    other = now.count < touched.count ? "hdel" : "hexpire";  // a time in the past removes
+  }
   const auto of = command.id == CommandId::kSort ? ClassOf('l') : ClassOfGroup(command.group);
   Tell(objects, of, other.empty() ? command.name : other, touched.key);
   if (command.id == CommandId::kXadd && now.count <= touched.count) {
@@ -207,6 +210,11 @@ std::string ToText(EventClasses classes) {
 }
 
 void TellExpired(View& view, std::string_view key) { Tell(view, kExpired, "expired", key); }
+
+void TellFieldsExpired(View& view, std::string_view key, bool last) {
+  Tell(view, ClassOf('h'), "hexpired", key);
+  if (last) Tell(view, kGeneric, "del", key);
+}
 
 void TellChanges(Objects& objects, const Command& command, Words words) {
   if (objects.events() == 0) return;

@@ -21,8 +21,16 @@ View::Object& Objects::FindMutable(std::string_view key) {
 
 const View::Object& Objects::Find(std::string_view key) { return FindMutable(key); }
 
-// A string hides a collection of the same name: only an etcd client can have put it there.
 View::Object Objects::Load(const std::string& key, bool guarded) {
+  Object object = LoadStored(key, guarded);
+  if (!Past(object.fields_due_ms)) return object;
+  if (!guarded) return Find(key);
+  RemoveDueFields(key, object);
+  return object;
+}
+
+// A string hides a collection of the same name: only an etcd client can have put it there.
+View::Object Objects::LoadStored(const std::string& key, bool guarded) {
   const auto read = [&](const std::string& record) {
     return guarded ? kv_.Get(record) : kv_.Peek(record);
   };
@@ -40,6 +48,7 @@ View::Object Objects::Load(const std::string& key, bool guarded) {
     object.count = header ? static_cast<std::int64_t>(header->count) : 0;
     if (header) object.list = header->list;
     if (header) object.stream = header->stream;
+    if (header) object.fields_due_ms = header->fields_due_ms;
     if (!header) object.value = record->value;
   }
   const auto record = read(ExpiryRecord(key));
@@ -108,12 +117,16 @@ void Objects::SetExpiry(std::string_view key, std::uint64_t expires_at_ms) {
   if (Past(expires_at_ms)) return Remove(key);
   Touch(key, object);
   object.expires_at_ms = expires_at_ms;
+  WriteExpiry(key, object);
+}
+
+void Objects::WriteExpiry(std::string_view key, const Object& object) {
   const std::string record = ExpiryRecord(key);
-  if (expires_at_ms == 0) {
+  if (object.expires_at_ms == 0 && object.fields_due_ms == 0) {
     if (kv_.Get(record)) kv_.Erase(record);
     return;
   }
-  Expiry expiry{.at_ms = expires_at_ms, .belongs_to = Expiry::kCollection};
+  Expiry expiry{object.expires_at_ms, Expiry::kCollection, object.fields_due_ms};
   if (object.type == ObjectType::kString) {
     const auto string = kv_.Get(StringRecord(key));
     expiry.belongs_to = string ? string->mod_revision : 0;  // 0, too, if it is put just now
@@ -125,7 +138,7 @@ void Objects::SetExpiry(std::string_view key, std::uint64_t expires_at_ms) {
 void Objects::WriteHeader(std::string_view key, const Object& object) {
   if (object.count > 0 || object.type == ObjectType::kStream) {
     kv_.Put(HeaderRecord(key), EncodeHeader({object.type, static_cast<std::uint64_t>(object.count),
-                                             object.list, object.stream}));
+                                             object.list, object.stream, object.fields_due_ms}));
     return;
   }
   kv_.Erase(HeaderRecord(key));
@@ -214,6 +227,7 @@ bool Objects::Remove(std::string_view key, std::string_view element) {
   if (!kv_.Peek(record)) return false;
   Touch(key, object);
   kv_.Erase(record);
+  if (object.fields_due_ms != 0) EraseDeadline(key, element);
   --object.count;
   WriteHeader(key, object);
   if (object.count == 0) object = {};
@@ -254,6 +268,7 @@ void Objects::PutCollection(std::string_view key, const Object& object) {
   made = object;
   made.expires_at_ms = 0;
   WriteHeader(key, made);
+  if (made.fields_due_ms != 0) WriteExpiry(key, made);
 }
 
 void Objects::PutStream(std::string_view key, std::int64_t count, const StreamState& state) {
@@ -295,7 +310,7 @@ void Objects::DropExpired(std::vector<std::string>& keys) {
   const KeyRange range{ExpiryRecord(keys.front()), ExpiryRecord(keys.back()) + '\0'};
   for (const auto& entry : kv_.Scan(range, 0)) {
     const auto expiry = DecodeExpiry(entry.value);
-    if (!expiry || !Past(expiry->at_ms)) continue;
+    if (!expiry || expiry->due_ms() > now_ms()) continue;
     const std::string key = KeyOfExpiry(entry.record);
     if (Find(key).type == ObjectType::kNone) std::erase(keys, key);
   }

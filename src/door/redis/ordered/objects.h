@@ -47,6 +47,15 @@ class Objects final : public View {
   /// True if it was there.
   bool Remove(std::string_view key, std::string_view element);
 
+  // Hashes, besides the above, which leaves alone when a field that stays expires.
+  /// Requires of both: the field is there. 0: never.
+  std::uint64_t FieldExpiry(std::string_view key, std::string_view field);
+  /// In the past: it is removed.
+  void SetFieldExpiry(std::string_view key, std::string_view field, std::uint64_t at_ms);
+  /// Hashes of which more fields have expired than one transaction removes: what commands have
+  /// answered is worth nothing. What Find alone has changed may be committed, and comes nearer.
+  std::set<std::string> overdue;
+
   // Sorted sets, besides the above, which keeps no order.
   std::optional<double> Score(std::string_view key, std::string_view member);
   /// True if the member is new.
@@ -127,6 +136,12 @@ class Objects final : public View {
  private:
   Object& FindMutable(std::string_view key);
   Object Load(const std::string& key, bool guarded);
+  /// The same with fields that have expired.
+  Object LoadStored(const std::string& key, bool guarded);
+  void RemoveDueFields(const std::string& key, Object& object);
+  /// False: the field had none.
+  bool EraseDeadline(std::string_view key, std::string_view field);
+  void WriteExpiry(std::string_view key, const Object& object);
   /// Before each change of `object`, which is under `key`.
   void Touch(std::string_view key, const Object& object);
   void Erase(const std::string& key);
@@ -142,6 +157,8 @@ class Objects final : public View {
   KvTransaction kv_;
   std::map<std::string, Object, std::less<>> objects_;
   std::pair<const std::string, Object>* last_ = nullptr;  ///< found last, and likely to be next
+  std::size_t expired_fields_ = 0;                        ///< that it has removed
+  std::size_t expired_bytes_ = 0;                         ///< of their names
   std::vector<Touched> touched_;
   std::set<std::string, std::less<>> touched_keys_;
 };

@@ -152,6 +152,11 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     std::uint64_t* const shown = (*jobs)[i]->shown;
     if (shown != nullptr) *shown = static_cast<std::uint64_t>(keyspace->store().revision());
   }
+  if (!objects.overdue.empty()) {
+    COT_CO_TRY(co_await RemoveExpired(std::move(objects.overdue), deadline));
+    happened.outcome = Happened::kDropped;
+    co_return happened;
+  }
   if (objects.uncounted) {
     const Status counted = co_await counts_.Count(*objects.uncounted, deadline);
     if (!counted) co_return std::unexpected(counted.error());
@@ -318,6 +323,31 @@ Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys
   co_return watched;
 }
 
+Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadline) {
+  while (!keys.empty()) {
+    node::KvKeyspace* keyspace = keyspace_();
+    if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+    if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "fields have expired");
+    Objects objects(keyspace->store(), surroundings());
+    Prepare(objects.kv());
+    for (const std::string& key : keys) objects.Find(key);
+    if (!objects.kv().changed()) break;
+    COT_CO_ASSIGN(std::string command, objects.kv().Encode());
+    auto answer = co_await keyspace->replica().Propose(std::move(command), deadline);
+    if (!answer && Dropped(answer.error())) continue;
+    if (!answer) {
+      answer.error().outcome = Outcome::kNotApplied;
+      co_return std::unexpected(std::move(answer.error()));
+    }
+    COT_CO_ASSIGN(const bool happened, Succeeded(**answer));
+    if (!happened) continue;
+    history_.OnChange();
+    SendMessages(objects);
+    keys = std::move(objects.overdue);
+  }
+  co_return Ok();
+}
+
 Task<std::string> RaftJobs::Sweep(std::string after) {
   constexpr std::size_t kLookedAt = 1000;  // also of what has gone, whose records stay for a while
   constexpr std::size_t kRemoved = 200;
@@ -333,7 +363,7 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
                                     .next = std::move(after)};
   const auto visit = [&](std::string_view record, std::string_view value, kv::Revision) {
     const auto expiry = DecodeExpiry(value);
-    if (expiry && objects.Past(expiry->at_ms)) past.emplace_back(record);
+    if (expiry && expiry->due_ms() <= objects.now_ms()) past.emplace_back(record);
     return past.size() < kRemoved;
   };
   const Status visited =
@@ -342,7 +372,8 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
   for (const std::string& record : past) {
     // Finding it removes it if it has expired; else the record is of an earlier state of the key.
     const auto& object = objects.Find(KeyOfExpiry(record));
-    if (object.expires_at_ms == 0 && objects.kv().Get(record)) objects.kv().Erase(record);
+    const bool expires = object.expires_at_ms != 0 || object.fields_due_ms != 0;
+    if (!expires && objects.kv().Get(record)) objects.kv().Erase(record);
   }
   std::string next = std::move(progress.next);
   if (!objects.kv().changed()) co_return next;
@@ -352,6 +383,7 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
       co_await keyspace->replica().Propose(std::move(*command), world_.Now() + Duration(5s));
   // Lost against another change: the next round sees to it.
   if (answer && Succeeded(**answer).value_or(false)) SendMessages(objects);
+  (void)co_await RemoveExpired(std::move(objects.overdue), world_.Now() + Duration(5s));
   co_return next;
 }
 

@@ -139,6 +139,9 @@ class RaftJobs {
   /// One pass over what may have expired, if this node leads, from `after` on; where to go on, ""
   /// at the end.
   runtime::Task<std::string> Sweep(std::string after);
+  /// Removes what has expired of these keys, by as many transactions as it takes. Errors: those of
+  /// a proposal, as not applied: nothing that a client has asked for is.
+  runtime::Task<Status> RemoveExpired(std::set<std::string> keys, Instant deadline);
   /// Compacts what HistoryBound does not keep, if commands have come through this node.
   runtime::Task<void> CompactHistory();
 

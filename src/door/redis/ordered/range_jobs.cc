@@ -23,18 +23,26 @@ struct NamedElements {
   std::size_t first, step;
 };
 constexpr NamedElements kElements[] = {
-    {CommandId::kHget, 2, 0},        {CommandId::kHmget, 2, 1},   {CommandId::kHset, 2, 2},
-    {CommandId::kHmset, 2, 2},       {CommandId::kHsetnx, 2, 0},  {CommandId::kHdel, 2, 1},
-    {CommandId::kHexists, 2, 0},     {CommandId::kHstrlen, 2, 0}, {CommandId::kHincrby, 2, 0},
-    {CommandId::kSadd, 2, 1},        {CommandId::kSrem, 2, 1},    {CommandId::kSismember, 2, 0},
-    {CommandId::kSmismember, 2, 1},  {CommandId::kZscore, 2, 0},  {CommandId::kZmscore, 2, 1},
-    {CommandId::kZadd, 3, 2},        {CommandId::kZincrby, 3, 0}, {CommandId::kZrem, 2, 1},
-    {CommandId::kHincrbyfloat, 2, 0}};
+    {CommandId::kHget, 2, 0},         {CommandId::kHmget, 2, 1},
+    {CommandId::kHset, 2, 2},         {CommandId::kHmset, 2, 2},
+    {CommandId::kHsetnx, 2, 0},       {CommandId::kHdel, 2, 1},
+    {CommandId::kHexists, 2, 0},      {CommandId::kHstrlen, 2, 0},
+    {CommandId::kHincrby, 2, 0},      {CommandId::kSadd, 2, 1},
+    {CommandId::kSrem, 2, 1},         {CommandId::kSismember, 2, 0},
+    {CommandId::kSmismember, 2, 1},   {CommandId::kZscore, 2, 0},
+    {CommandId::kZmscore, 2, 1},      {CommandId::kZadd, 3, 2},
+    {CommandId::kZincrby, 3, 0},      {CommandId::kZrem, 2, 1},
+    {CommandId::kHincrbyfloat, 2, 0}, {CommandId::kHexpire, 5, 1},
+    {CommandId::kHexpireat, 5, 1},    {CommandId::kHpexpire, 5, 1},
+    {CommandId::kHpexpireat, 5, 1},   {CommandId::kHpersist, 4, 1},
+    {CommandId::kHttl, 4, 1},         {CommandId::kHpttl, 4, 1},
+    {CommandId::kHexpiretime, 4, 1},  {CommandId::kHpexpiretime, 4, 1}};
 
 /// What commands are about, as far as their words say: read together, it is mostly all they need.
 struct Expected {
   std::set<std::string> keys;
   std::vector<std::string> elements;
+  std::vector<std::string> deadlines;  ///< of those that are fields: few hashes have any
 
   void Add(const QueuedCommand& queued) {
     const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
@@ -46,6 +54,7 @@ struct Expected {
     if (found == std::end(kElements)) return;
     for (std::size_t i = found->first; i < words.size(); i += found->step) {
       elements.push_back(ElementRecord(words[1], words[i]));
+      if (queued.command->group == "hash") deadlines.push_back(DeadlineRecord(words[1], words[i]));
       if (found->step == 0) return;
     }
   }
@@ -85,13 +94,15 @@ Task<Result<clock::HybridTime>> RangeJobs::Transact(node::Ranges::Body body, Ins
 }
 
 Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std::vector<Job>& jobs,
-                                              Draw& draw) {
+                                              const std::set<std::string>& overdue, Draw& draw) {
   Random random(draw.seed);
   Objects objects(records, {draw.now_ms, database, random, cursors_, &scripting_});
   objects.fresh = true;
   objects.dates = &draw.dates;
   Decided decided;
+  for (const std::string& key : overdue) objects.Find(key);
   for (const Job& job : jobs) {
+    if (!overdue.empty()) break;
     const bool as_watched = std::ranges::all_of(job.watched, [&](const Watched& one) {
       return (objects.Find(one.key).type != ObjectType::kNone) == one.version.exists;
     });
@@ -102,14 +113,15 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
       Reply(decided.replies.back(), job.protocol).NullArray();
     }
   }
+  if (!overdue.empty() || !objects.overdue.empty()) decided.overdue = std::move(objects.overdue);
+  if (decided.overdue && overdue.empty()) return decided;
   const KeyRange expiries = Expiries();
   COT_TRY(objects.kv().VisitWrites([&](const std::string& record, const auto& value) {
     decided.writes.emplace_back(PlaceOf(record), value);
     const bool expires = value && record.starts_with(expiries.begin);
     const auto expiry = expires ? DecodeExpiry(*value) : std::nullopt;
     if (!expiry) return;
-    decided.expires_at_ms =
-        std::min(decided.expires_at_ms, static_cast<std::int64_t>(expiry->at_ms));
+    decided.expires_at_ms = std::min(decided.expires_at_ms, expiry->due_ms());
   }));
   decided.messages = std::move(objects.messages);
   return decided;
@@ -136,7 +148,7 @@ Task<Result<bool>> RangeJobs::IsAsWatched(RangeTransaction* transaction,
 }
 
 Task<Status> RangeJobs::Try(RangeTransaction* transaction, const std::vector<Job>* jobs,
-                            Decided* decided) {
+                            const std::set<std::string>* overdue, Decided* decided) {
   Expected expected;
   for (const Job& job : *jobs) {
     for (const QueuedCommand& queued : job.commands) expected.Add(queued);
@@ -156,11 +168,16 @@ Task<Status> RangeJobs::Try(RangeTransaction* transaction, const std::vector<Job
   for (;;) {
     std::optional<NotRead> missing;
     try {
-      COT_CO_ASSIGN(*decided, Execute(records, *jobs, draw));
+      COT_CO_ASSIGN(*decided, Execute(records, *jobs, *overdue, draw));
     } catch (const NotRead& lacks) {
       missing = lacks;
     }
     if (!missing) break;
+    const auto& deadlines = expected.deadlines;
+    if (std::ranges::find(deadlines, missing->range.begin) != deadlines.end()) {
+      COT_CO_TRY(co_await records.Expect(transaction, {}, std::exchange(expected.deadlines, {})));
+      continue;
+    }
     COT_CO_TRY(co_await records.Read(transaction, std::move(*missing)));
   }
   for (auto& [place, value] : decided->writes) {
@@ -187,14 +204,19 @@ Task<Result<RangeJobs::Done>> RangeJobs::Decide(const std::vector<Job>* jobs) {
 
 Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs) {
   Decided decided;
-  const auto body = [this, jobs, &decided](RangeTransaction& transaction) {
-    return Try(&transaction, jobs, &decided);
+  std::set<std::string> overdue;
+  const auto body = [this, jobs, &overdue, &decided](RangeTransaction& transaction) {
+    return Try(&transaction, jobs, &overdue, &decided);
   };
   const Instant deadline = std::ranges::max_element(*jobs, {}, &Job::deadline)->deadline;
-  COT_CO_ASSIGN(const clock::HybridTime at, co_await Transact(body, deadline));
-  expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
-  SendMessages(scripting_, std::move(decided.messages));
-  co_return Done{std::move(decided.replies), at};
+  for (;; overdue = std::move(*decided.overdue)) {
+    auto at = co_await Transact(body, deadline);
+    if (!at && !overdue.empty()) at.error().outcome = Outcome::kNotApplied;  // as for the jobs
+    if (!at) co_return std::unexpected(std::move(at.error()));
+    expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
+    SendMessages(scripting_, std::move(decided.messages));
+    if (!decided.overdue) co_return Done{std::move(decided.replies), *at};
+  }
 }
 
 Task<std::vector<std::string>> RangeJobs::RunAll(std::vector<Job> jobs) {

@@ -46,6 +46,8 @@ class RangeJobs {
     std::vector<std::pair<std::string, std::optional<std::string>>> writes;  ///< by place
     std::vector<View::Message> messages;
     std::int64_t expires_at_ms = kNever;  ///< the first key that it has given a time to live
+    /// No job was done: fields that have expired go first, of these hashes too.
+    std::optional<std::set<std::string>> overdue;
   };
   static constexpr std::int64_t kNever = INT64_MAX;
   struct Done {
@@ -70,10 +72,12 @@ class RangeJobs {
   runtime::Task<std::vector<std::string>> RunAll(std::vector<Job> jobs);
   runtime::Task<Result<Done>> Decide(const std::vector<Job>* jobs);
   runtime::Task<Result<Done>> DecideOnce(const std::vector<Job>* jobs);
+  /// If there are `overdue` hashes it only removes fields of those.
   runtime::Task<Status> Try(node::RangeTransaction* transaction, const std::vector<Job>* jobs,
-                            Decided* decided);
+                            const std::set<std::string>* overdue, Decided* decided);
   /// Throws NotRead.
-  Result<Decided> Execute(const Records& records, const std::vector<Job>& jobs, Draw& draw);
+  Result<Decided> Execute(const Records& records, const std::vector<Job>& jobs,
+                          const std::set<std::string>& overdue, Draw& draw);
   runtime::Task<Result<bool>> IsAsWatched(node::RangeTransaction* transaction,
                                           const std::vector<Watched>* watched);
   runtime::Task<Result<clock::HybridTime>> Transact(node::Ranges::Body body, Instant deadline);

@@ -30,7 +30,7 @@ bool Flushes(const Command& command, const OwnedWords& words) {
 std::optional<std::int64_t> ExpiryIn(const KeyReader::Record& one) {
   const auto expiry = one.record == ExpiryRecord(one.key) ? DecodeExpiry(one.value) : std::nullopt;
   if (!expiry) return std::nullopt;
-  return static_cast<std::int64_t>(expiry->at_ms);
+  return expiry->due_ms();
 }
 
 struct AllFound {

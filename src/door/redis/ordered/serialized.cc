@@ -1,6 +1,7 @@
 // Values in Redis's own format: DUMP and RESTORE.
 #include "door/redis/ordered/serialized.h"
 
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -74,6 +75,22 @@ void PutStream(Objects& objects, std::string_view key, const rdb::Stream& value)
       }
     }
   }
+}
+
+/// As rdb::Value has them, of all fields of a hash and their values.
+std::vector<std::uint64_t> DeadlinesOf(Objects& objects, std::string_view key,
+                                       const std::vector<std::string>& elements) {
+  const auto dues = objects.kv().Scan(Dues(key, objects.Find(key).fields_due_ms), 0);
+  std::map<std::string_view, std::uint64_t> by_field;
+  for (const auto& entry : dues) {
+    const Due due = DueOf(key, entry.record);
+    by_field[due.field] = due.at_ms;
+  }
+  std::vector<std::uint64_t> deadlines;
+  for (std::size_t i = 0; i < elements.size() && !dues.empty(); i += 2) {
+    deadlines.push_back(by_field[elements[i]]);
+  }
+  return deadlines;
 }
 
 void Dump(const Call& call) {
@@ -163,6 +180,7 @@ rdb::Value ValueOf(Objects& objects, std::string_view key) {
         out.elements.push_back(std::move(field));
         out.elements.push_back(std::move(value));
       }
+      if (object.fields_due_ms != 0) out.deadlines = DeadlinesOf(objects, key, out.elements);
       break;
     case ObjectType::kSortedSet:
       out.type = rdb::Value::Type::kSortedSet;
@@ -194,7 +212,10 @@ void PutValue(Objects& objects, std::string_view key, const rdb::Value& value) {
       return;
     case rdb::Value::Type::kHash:
       for (std::size_t i = 0; i < value.elements.size(); i += 2) {
+        const std::uint64_t at_ms = value.deadlines.empty() ? 0 : value.deadlines[i / 2];
+        if (objects.Past(at_ms)) continue;
         objects.Put(key, ObjectType::kHash, value.elements[i], value.elements[i + 1]);
+        if (at_ms != 0) objects.SetFieldExpiry(key, value.elements[i], at_ms);
       }
       return;
     case rdb::Value::Type::kSortedSet:

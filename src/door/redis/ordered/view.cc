@@ -23,13 +23,13 @@ void Unwatch(const Call& call) { call.reply.Ok(); }
 Handler Find(CommandId id) {
   if (id == CommandId::kUnwatch) return Unwatch;
   for (const auto family :
-       {StringHandler,      KeyHandler,         BitHandler,         BitFieldHandler,
-        HashHandler,        SetHandler,         SortedSetHandler,   SortedRangeHandler,
-        ListHandler,        PopHandler,         StreamHandler,      StreamReadHandler,
-        StreamClaimHandler, StreamGroupHandler, StreamInfoHandler,  SortedAlgebraHandler,
-        GeoHandler,         HyperLogLogHandler, SubsequenceHandler, SortHandler,
-        SerializedHandler,  EncodingHandler,    ScriptHandler,      FunctionHandler,
-        ToolHandler,        KeyspaceHandler}) {
+       {StringHandler,        KeyHandler,         BitHandler,         BitFieldHandler,
+        HashHandler,          FieldExpiryHandler, SetHandler,         SortedSetHandler,
+        SortedRangeHandler,   ListHandler,        PopHandler,         StreamHandler,
+        StreamReadHandler,    StreamClaimHandler, StreamGroupHandler, StreamInfoHandler,
+        SortedAlgebraHandler, GeoHandler,         HyperLogLogHandler, SubsequenceHandler,
+        SortHandler,          SerializedHandler,  EncodingHandler,    ScriptHandler,
+        FunctionHandler,      ToolHandler,        KeyspaceHandler}) {
     const Handler handler = family(id);
     if (handler != nullptr) return handler;
   }

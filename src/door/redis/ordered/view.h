@@ -30,6 +30,7 @@ class View {
     std::uint64_t expires_at_ms = 0;  ///< 0: never
     ListEnds list = {};               ///< of a list
     StreamState stream = {};          ///< of a stream
+    std::uint64_t fields_due_ms = 0;  ///< of a hash: no field expires before; 0: none ever does
   };
 
   /// What commands need besides the keys; outlives the view.
@@ -130,6 +131,8 @@ Handler EncodingHandler(CommandId id);
 Handler SerializedHandler(CommandId id);
 Handler SortHandler(CommandId id);
 Handler HashHandler(CommandId id);
+/// HEXPIRE, HTTL, HPERSIST and their like.
+Handler FieldExpiryHandler(CommandId id);
 Handler SetHandler(CommandId id);
 Handler SortedSetHandler(CommandId id);
 Handler SortedRangeHandler(CommandId id);

@@ -67,6 +67,32 @@ void ReadScoredPiece(Input& in, Pieces (*read)(std::string_view), Value& value) 
   }
 }
 
+/// Each field behind its deadline, which is 0, or 1 and what it is after the first of all.
+void ReadExpiringHash(Input& in, Value& value) {
+  const std::uint64_t first = in.LittleEndian(8);
+  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+    const std::uint64_t after = in.Length();
+    if (after != 0 && std::max(first, after) > kDeadlineMax) return in.Refuse();
+    value.deadlines.push_back(after == 0 ? 0 : first + after - 1);
+    value.elements.push_back(in.String());
+    value.elements.push_back(in.String());
+  }
+}
+
+/// Behind the first of all deadlines: field, value and deadline in turn.
+void ReadExpiringPiece(Input& in, Value& value) {
+  in.LittleEndian(8);
+  Strings pieces = ReadPiece(in, ReadListpack);
+  if (pieces.size() % 3 != 0) return in.Refuse();
+  for (std::size_t i = 0; i < pieces.size(); i += 3) {
+    const char* const end = pieces[i + 2].data() + pieces[i + 2].size();
+    const auto read = std::from_chars(pieces[i + 2].data(), end, value.deadlines.emplace_back());
+    if (read.ec != std::errc() || read.ptr != end) return in.Refuse();
+    value.elements.push_back(std::move(pieces[i]));
+    value.elements.push_back(std::move(pieces[i + 1]));
+  }
+}
+
 /// A list of pieces, or of elements that are too large for one.
 void ReadQuicklist(Input& in, Type type, Value& value) {
   enum Container : std::uint64_t { kPlain = 1, kPacked = 2 };
@@ -96,7 +122,8 @@ bool IsSound(const Value& value) {
       return !seen.empty() && seen.size() == value.elements.size();
     case Value::Type::kHash:
       for (std::size_t i = 0; i < value.elements.size(); i += 2) seen.insert(value.elements[i]);
-      return !seen.empty() && 2 * seen.size() == value.elements.size();
+      return !seen.empty() && 2 * seen.size() == value.elements.size() &&
+             std::ranges::all_of(value.deadlines, [](auto at) { return at <= kDeadlineMax; });
     case Value::Type::kSortedSet:
       for (const auto& [member, score] : value.scored) {
         if (std::isnan(score) || !seen.insert(member).second) return false;
@@ -134,8 +161,17 @@ void Read(Input& in, Type type, Value& value) {
       value.elements = ReadPiece(in, ReadZiplist);
       break;
     case Type::kSetIntset:
+    case Type::kSetListpack:
       is(Value::Type::kSet);
-      value.elements = ReadPiece(in, ReadIntset);
+      value.elements = ReadPiece(in, type == Type::kSetIntset ? ReadIntset : ReadListpack);
+      break;
+    case Type::kExpiringHash:
+      is(Value::Type::kHash);
+      ReadExpiringHash(in, value);
+      break;
+    case Type::kExpiringHashListpack:
+      is(Value::Type::kHash);
+      ReadExpiringPiece(in, value);
       break;
     case Type::kHashZiplist:
     case Type::kHashListpack:
@@ -154,6 +190,7 @@ void Read(Input& in, Type type, Value& value) {
       break;
     case Type::kStream:
     case Type::kStream2:
+    case Type::kStream3:
       is(Value::Type::kStream);
       ReadStream(in, type, value.stream);
       break;

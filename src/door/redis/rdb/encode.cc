@@ -149,6 +149,23 @@ void PutStream(Output& out, const Stream& stream) {
   for (const auto& group : stream.groups) PutGroup(out, group);
 }
 
+std::string EncodeExpiringHash(const Value& value) {
+  std::uint64_t first = kDeadlineMax;
+  for (const std::uint64_t at_ms : value.deadlines) {
+    if (at_ms != 0) first = std::min(first, at_ms);
+  }
+  Output out;
+  out.Fixed(static_cast<std::uint64_t>(Type::kExpiringHash), 1);
+  out.Fixed(first, 8);
+  out.Length(value.deadlines.size());
+  for (std::size_t i = 0; i < value.deadlines.size(); ++i) {
+    out.Length(value.deadlines[i] == 0 ? 0 : value.deadlines[i] - first + 1);
+    out.String(value.elements[2 * i]);
+    out.String(value.elements[2 * i + 1]);
+  }
+  return out.Take();
+}
+
 }  // namespace
 
 // Every version of Redis since 2.6 reads the plain forms; it makes its compact ones of them.
@@ -169,6 +186,7 @@ std::string Encode(const Value& value) {
       for (const std::string& element : value.elements) out.String(element);
       break;
     case Value::Type::kHash:
+      if (!value.deadlines.empty()) return EncodeExpiringHash(value);
       begin(Type::kHash, value.elements.size() / 2);
       for (const std::string& element : value.elements) out.String(element);
       break;
@@ -205,7 +223,8 @@ std::uint64_t Crc64(std::string_view bytes, std::uint64_t seed) {
 
 std::string Seal(std::string value) {
   Output end;
-  end.Fixed(kVersion, 2);
+  const bool newer = value.starts_with(static_cast<char>(Type::kExpiringHash));
+  end.Fixed(newer ? kNewestVersion : kVersion, 2);
   value += end.Take();
   end.Fixed(Crc64(value), 8);
   return value + end.Take();
@@ -217,7 +236,7 @@ std::optional<std::string_view> Open(std::string_view sealed) {
   const std::string_view summed = sealed.substr(0, sealed.size() - kSumBytes);
   Input sum(sealed.substr(summed.size()));
   Input version(summed.substr(summed.size() - kVersionBytes));
-  if (version.LittleEndian(kVersionBytes) > kVersion) return std::nullopt;
+  if (version.LittleEndian(kVersionBytes) > kNewestVersion) return std::nullopt;
   if (sum.LittleEndian(kSumBytes) != Crc64(summed)) return std::nullopt;
   return summed.substr(0, summed.size() - kVersionBytes);
 }

@@ -81,10 +81,11 @@ StreamId ReadId(Input& in) {
   return {ms, in.Length()};
 }
 
-Stream::Consumer ReadConsumer(Input& in, std::map<StreamId, Stream::Pending>& pending) {
+Stream::Consumer ReadConsumer(Input& in, Type type, std::map<StreamId, Stream::Pending>& pending) {
   Stream::Consumer consumer;
   consumer.name = in.String();
   consumer.seen_ms = static_cast<std::int64_t>(in.LittleEndian(8));
+  if (type == Type::kStream3) in.LittleEndian(8);  // when it last got something: not kept
   for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
     // Each is somebody's, and nobody else's.
     auto found = pending.extract(ReadRawId(in));
@@ -102,7 +103,7 @@ Stream::Group ReadGroup(Input& in, Type type) {
   Stream::Group group;
   group.name = in.String();
   group.last = ReadId(in);
-  if (type == Type::kStream2) group.read = static_cast<std::int64_t>(in.Length());
+  if (type != Type::kStream) group.read = static_cast<std::int64_t>(in.Length());
   std::map<StreamId, Stream::Pending> pending;
   for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
     Stream::Pending one;
@@ -112,7 +113,7 @@ Stream::Group ReadGroup(Input& in, Type type) {
     if (!pending.emplace(one.id, one).second) in.Refuse();
   }
   for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
-    group.consumers.push_back(ReadConsumer(in, pending));
+    group.consumers.push_back(ReadConsumer(in, type, pending));
   }
   if (!pending.empty() || group.read < -1) in.Refuse();
   return group;
@@ -140,7 +141,7 @@ void ReadStream(Input& in, Type type, Stream& stream) {
   stream.last = ReadId(in);
   if (!stream.entries.empty()) stream.first = stream.entries.front().id;
   stream.added = stream.entries.size();
-  if (type == Type::kStream2) {
+  if (type != Type::kStream) {
     ReadId(in);  // the first one's, which is known
     stream.deleted = ReadId(in);
     stream.added = in.Length();

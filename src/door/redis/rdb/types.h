@@ -6,6 +6,8 @@ namespace coterie::door::redis::rdb {
 
 /// The version of what is written; what is read may be as old as any.
 inline constexpr std::uint64_t kVersion = 10;
+/// Of Redis 7.4: the newest that is read, and that of a hash whose fields expire.
+inline constexpr std::uint64_t kNewestVersion = 12;
 
 /// What stands in front of a value.
 enum class Type : std::uint8_t {
@@ -25,6 +27,10 @@ enum class Type : std::uint8_t {
   kSortedSetListpack = 17,
   kListQuicklist2 = 18,
   kStream2 = 19,
+  kSetListpack = 20,
+  kStream3 = 21,
+  kExpiringHash = 24,
+  kExpiringHashListpack = 25,
 };
 
 }  // namespace coterie::door::redis::rdb

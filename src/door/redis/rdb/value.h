@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-// Values as Redis writes them into its files and answers them to DUMP [RDB version 10].
+// Values as Redis writes them into its files and answers them to DUMP [RDB version 12].
 namespace coterie::door::redis::rdb {
 
 struct StreamId {
@@ -48,6 +48,8 @@ struct Value {
   Type type = Type::kString;
   std::string string;
   std::vector<std::string> elements;  ///< of a list or a set; of a hash: fields and values in turn
+  /// Of a hash: when each field expires, in ms since the epoch, 0: never. Empty: none does.
+  std::vector<std::uint64_t> deadlines;
   std::vector<std::pair<std::string, double>> scored;
   Stream stream;
 };
@@ -55,9 +57,12 @@ struct Value {
 /// What decoding makes of a few bytes that were compressed is bounded by this.
 inline constexpr std::size_t kValueBytesMax = std::size_t{64} << 20;
 
+/// The latest time at which a field may expire.
+inline constexpr std::uint64_t kDeadlineMax = (std::uint64_t{1} << 46) - 1;
+
 /// Type and value.
 std::string Encode(const Value& value);
-/// Takes type and value from the front of `in`, whichever version from 2.6 to 7.0 wrote them.
+/// Takes type and value from the front of `in`, whichever version from 2.6 to 7.4 wrote them.
 /// nullopt: they are damaged, or of a module; `in` is in an unspecified state then.
 std::optional<Value> Decode(std::string_view& in);
 

@@ -1,4 +1,4 @@
-// Every command of Redis 7.0, and COTERIE:
+// Every command of Redis 7.0, WAITAOF, the times to live of fields of 7.4, and COTERIE:
 // COT_COMMAND(id, name, arity, flags, first key, last key, key step, group, kinds that serve it,
 //             why leaderless keyspaces do not).
 
@@ -115,6 +115,9 @@ COT_COMMAND(kSubstr, "substr", 4, kRead, 1, 1, 1, "string", kAll, kPlain)
 // -- hash
 COT_COMMAND(kHdel, "hdel", -3, kWrite | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHexists, "hexists", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
+COT_COMMAND(kHexpire, "hexpire", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHexpireat, "hexpireat", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHexpiretime, "hexpiretime", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHget, "hget", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHgetall, "hgetall", 2, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHincrby, "hincrby", 4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kKv, kPlain)
@@ -125,11 +128,17 @@ COT_COMMAND(kHlen, "hlen", 2, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv
 COT_COMMAND(kHmget, "hmget", -3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHmset, "hmset", -4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv,
             kPlain)
+COT_COMMAND(kHpersist, "hpersist", -5, kWrite | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpexpire, "hpexpire", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpexpireat, "hpexpireat", -6, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpexpiretime, "hpexpiretime", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
+COT_COMMAND(kHpttl, "hpttl", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHrandfield, "hrandfield", -2, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHscan, "hscan", -3, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHset, "hset", -4, kWrite | kOom | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 COT_COMMAND(kHsetnx, "hsetnx", 4, kWrite | kOom | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHstrlen, "hstrlen", 3, kRead | kFast, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
+COT_COMMAND(kHttl, "httl", -5, kRead | kFast, 1, 1, 1, "hash", kKv, kDecides)
 COT_COMMAND(kHvals, "hvals", 2, kRead, 1, 1, 1, "hash", kCrdt | kLww | kKv, kPlain)
 
 // -- set
