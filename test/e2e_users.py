@@ -2,12 +2,14 @@
 """Users at every door: unmodified etcdctl, redis-py, redis-cli and curl over TLS, by password, by token and by
 certificate; Redis's own words beside redis-server; what was refused is in the audit log."""
 
+import json
 import subprocess
 import tempfile
+from pathlib import Path
 
 import redis
 
-from demo_cluster import NETWORK, DemoCluster, claim, main, run, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, wait_for
 
 
 def flags(directory):
@@ -164,6 +166,18 @@ def what_is_taken_is_gone(demo):
     told = wait_for("the log has it", lambda: (lambda said: said if "wrong name or password" in said and "UserAdd" in said and
                                                "POST /users" in said else None)(demo.does("audit", "--lines", "1000")))
     claim("r00t" not in told and "pa:ss" not in told, "and no password", told)
+    with tempfile.NamedTemporaryFile("r") as out, open(out.name, "w") as into:
+        follower = subprocess.Popen([BINARY, "audit", "--follow", "--lines", "1", "--output", "json"], stdout=into, env=demo.environment)
+        try:
+            lines = lambda name: [json.loads(line) for line in Path(out.name).read_text().split("\n")[:-1] if name in line]
+            wait_for("who follows the log has its last line", lambda: lines(""))
+            for name, node in (("mallory", "n1"), ("trudy", "n2")):
+                demo.ctl("user", "add", f"{name}:x", user="root:r00t", at=[node])
+                wait_for(f"and what comes at {node}", lambda name=name: lines(name), evidence=lambda: lines(""))
+            claim([line["node"] for line in lines("mallory")] == ["n1"], "each line once", lines(""))
+        finally:
+            follower.terminate()
+            follower.wait()
     demo.does("auth", "disable")
     wait_for("nobody is asked any more", lambda: demo.ctl("get", "app/0").code == 0)
 

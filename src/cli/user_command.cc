@@ -3,10 +3,13 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cstdio>
 #include <ctime>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "access/grant.h"
@@ -38,6 +41,7 @@ struct UserOptions {
   std::string prefix, key, from, to;
   std::string keep, metrics, valid_for = "24h";
   std::size_t lines = 20;
+  bool follow = false;
 };
 
 int Answer(const UserOptions& options, Result<Json> answer, const std::string& text) {
@@ -227,48 +231,98 @@ std::string TimeText(std::int64_t unix_ms) {
   return text;
 }
 
-int AuditCommand(const UserOptions& options) {
-  const Result<std::vector<NodeView>> nodes = FindNodes(options.cluster, kReadPatience);
-  if (!nodes) return Complain(nodes.error());
-  std::vector<AdminRequest> requests;
-  for (const NodeView& node : *nodes) {
-    requests.push_back({node.admin, "GET", "/audit", fmt::format("lines={}", options.lines), ""});
-  }
-  std::multimap<std::int64_t, Json> entries;  // by time; of one time in their order
-  Result<Json> failed = Fail(ErrorCode::kConnectFailed, "No node answers.");
-  std::size_t answered = 0;
-  for (Result<Json>& answer : CallAdmin(std::move(requests), kChangePatience)) {
-    if (!answer) {
-      failed = std::move(answer);
-      continue;
+/// The audit logs of a cluster's nodes, of which each line is given once.
+class AuditLogs {
+ public:
+  using Entries = std::multimap<std::int64_t, Json>;  // by time; of one time in their order
+
+  explicit AuditLogs(std::vector<NodeView> nodes)
+      : nodes_(std::move(nodes)), seen_(nodes_.size()) {}
+
+  /// What is new among the newest `lines` of each. Error: none answers the first time.
+  Result<Entries> Look(std::size_t lines) {
+    std::vector<AdminRequest> requests;
+    for (const NodeView& node : nodes_) {
+      requests.push_back({node.admin, "GET", "/audit", fmt::format("lines={}", lines), ""});
     }
-    ++answered;
-    for (Json entry : (*answer)["entries"].items()) {
-      entry.Set("node", (*answer)["node"]);
-      const std::int64_t at = entry["unix_ms"].Int();
-      entries.emplace(at, std::move(entry));
+    Entries entries;
+    Error failed{ErrorCode::kConnectFailed, Outcome::kNotApplied, "No node answers."};
+    std::size_t answered = 0, node = 0;
+    for (const Result<Json>& answer : CallAdmin(std::move(requests), kChangePatience)) {
+      if (answer) {
+        ++answered;
+        AddNew(*answer, seen_[node], entries);
+      } else {
+        failed = answer.error();
+      }
+      ++node;
     }
+    const std::optional<std::size_t> before = std::exchange(answered_, answered);
+    if (answered == 0 && !before) return std::unexpected(std::move(failed));
+    if (answered < nodes_.size() && answered != before) {
+      fmt::print(stderr, "coterie: {} of {} nodes answered: {}\n", answered, nodes_.size(),
+                 Describe(failed));
+    }
+    return entries;
   }
-  if (answered == 0) return Complain(failed.error());
-  while (entries.size() > options.lines) entries.erase(entries.begin());
+
+ private:
+  /// A node's lines begin with the end of those that it gave last time.
+  static void AddNew(const Json& answer, std::vector<std::string>& seen, Entries& entries) {
+    const auto& items = answer["entries"].items();
+    std::vector<std::string> texts;
+    for (const Json& entry : items) texts.push_back(entry.ToText());
+    auto known = static_cast<std::ptrdiff_t>(std::min(seen.size(), texts.size()));
+    while (!std::equal(seen.end() - known, seen.end(), texts.begin())) --known;
+    if (known == 0 && !seen.empty() && !texts.empty()) {
+      fmt::print(stderr, "coterie: lines of {} may be missing here: see its audit.log\n",
+                 answer["node"].Text());
+    }
+    for (auto at = items.begin() + known; at != items.end(); ++at) {
+      entries.emplace((*at)["unix_ms"].Int(), *at)->second.Set("node", answer["node"]);
+    }
+    seen = std::move(texts);
+  }
+
+  const std::vector<NodeView> nodes_;
+  std::vector<std::vector<std::string>> seen_;  // by node
+  std::optional<std::size_t> answered_;         // nodes, last time
+};
+
+void PrintAudit(const AuditLogs::Entries& entries, const UserOptions& options) {
+  const bool json = options.format == OutputFormat::kJson;
   Json all = Json::Array();
   for (const auto& [at, entry] : entries) {
-    if (options.format == OutputFormat::kJson) {
-      all.Push(entry);
-      continue;
-    }
     const std::string& object = entry["object"].Text();
-    fmt::print("{}  {}  {:<5}  {:<21}  {}: {}{}: {}\n", TimeText(at), entry["node"].Text(),
-               entry["door"].Text(), entry["client"].Text(),
-               entry["user"].Text().empty() ? "-" : entry["user"].Text(), entry["action"].Text(),
-               object.empty() ? "" : " " + object, entry["outcome"].Text());
+    if (json && options.follow) {
+      fmt::print("{}\n", entry.ToText());
+    } else if (json) {
+      all.Push(entry);
+    } else {
+      fmt::print("{}  {}  {:<5}  {:<21}  {}: {}{}: {}\n", TimeText(at), entry["node"].Text(),
+                 entry["door"].Text(), entry["client"].Text(),
+                 entry["user"].Text().empty() ? "-" : entry["user"].Text(), entry["action"].Text(),
+                 object.empty() ? "" : " " + object, entry["outcome"].Text());
+    }
   }
-  if (options.format == OutputFormat::kJson) fmt::print("{}\n", all.ToText(/*indented=*/true));
-  if (answered < nodes->size()) {
-    fmt::print(stderr, "coterie: {} of {} nodes answered: {}\n", answered, nodes->size(),
-               Describe(failed.error()));
+  if (json && !options.follow) fmt::print("{}\n", all.ToText(/*indented=*/true));
+  std::fflush(stdout);
+}
+
+int AuditCommand(const UserOptions& options) {
+  constexpr std::size_t kFollowed = 1000;  // lines of a node, each second
+  Result<std::vector<NodeView>> nodes = FindNodes(options.cluster, kReadPatience);
+  if (!nodes) return Complain(nodes.error());
+  AuditLogs logs(std::move(*nodes));
+  const std::size_t lines = options.follow ? std::max(options.lines, kFollowed) : options.lines;
+  for (bool first = true;; first = false) {
+    auto entries = logs.Look(lines);
+    if (!entries) return Complain(entries.error());
+    while (first && entries->size() > options.lines) entries->erase(entries->begin());
+    PrintAudit(*entries, options);
+    if (!options.follow) return kExitOk;
+    SleepFor(1s);
   }
-  return kExitOk;
 }
 
 // ---- the command line
@@ -381,6 +435,8 @@ void AddUsers(CLI::App& app, Run& run) {
   audit.command.add_option("--lines", audit.options.lines, "how many of the newest")
       ->check(CLI::Range(1, 10'000))
       ->capture_default_str();
+  audit.command.add_flag("--follow", audit.options.follow,
+                         "go on with what comes; as JSON a line each");
 }
 
 }  // namespace coterie::cli
