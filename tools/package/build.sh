@@ -27,7 +27,7 @@ common() {
     "$binary" completion bash >"$stage/$share/bash-completion/completions/coterie"
     "$binary" completion zsh >"$stage/$share/zsh/vendor-completions/_coterie"
     "$binary" completion fish >"$stage/$share/fish/vendor_completions.d/coterie.fish"
-    for page in "$source"/docs/*.{md,yml} "$source"/CHANGELOG.md; do
+    for page in "$source"/docs/*.{json,md,yml} "$source"/CHANGELOG.md; do
         put 644 "$page" "$share/doc/coterie/$(basename "$page")"
     done
     chmod -R u+rwX,go+rX,go-w "$stage/$prefix"
