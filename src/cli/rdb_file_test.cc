@@ -67,7 +67,8 @@ TEST(RdbFile, RecordsAreTakenOneByOne) {
 
 TEST(RdbFile, VersionsAreKnown) {
   EXPECT_EQ(RdbVersionOf("REDIS0009"), 9);
-  EXPECT_EQ(RdbVersionOf("REDIS0012"), 0);
+  EXPECT_EQ(RdbVersionOf("REDIS0012"), 12);
+  EXPECT_EQ(RdbVersionOf("REDIS0013"), 0);
   EXPECT_EQ(RdbVersionOf("RADIS0009"), 0);
   EXPECT_EQ(RdbVersionOf("REDIS00"), 0);
   std::string module = "\x07\x01k";

@@ -35,6 +35,23 @@ TEST(Lzf, CopiesWhatCameBefore) {
       << "cut off";
 }
 
+// What Redis 7.4.7 dumps after HSET h a 1 b 2, HPEXPIREAT h 4102444800000 FIELDS 1 a.
+TEST(RdbValue, FieldsKeepTheirDeadlines) {
+  std::string payload(
+      "\x19\x00\xd8\xc3,\xbb\x03\x00\x00\x1d\x1d\x00\x00\x00\x06\x00\x81"
+      "a\x02\x01\x01\xf4\x00\xd8\xc3,\xbb\x03\x00\x00\t\x81"
+      "b\x02\x02\x01\x00\x01\xff\x0c\x00"
+      "E\xa4y\\\x93\x9a\x9c\x04"sv);
+  for (const char* const whose : {"Redis's", "ours"}) {
+    auto bytes = Open(payload);
+    const auto value = bytes ? Decode(*bytes) : std::nullopt;
+    ASSERT_TRUE(value) << whose;
+    EXPECT_EQ(value->elements, (std::vector<std::string>{"a", "1", "b", "2"})) << whose;
+    EXPECT_EQ(value->deadlines, (std::vector<std::uint64_t>{4102444800000, 0})) << whose;
+    payload = Seal(Encode(*value));
+  }
+}
+
 std::string AnyText(Random& random) {
   if (random.Chance(0.4)) return std::to_string(random.Next() >> random.Below(64));
   if (random.Chance(0.2))
