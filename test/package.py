@@ -88,7 +88,8 @@ def debian_package():
         machine = Machine(root)
         package = build("deb", home)
         about = run("dpkg-deb", "--info", package)
-        claim("librocksdb" in about.out and "libc6" in about.out, "it names what it needs", about)
+        claim("libprotobuf" in about.out and "libc6" in about.out and "Built-Using: rocksdb (= " in about.out,
+              "it names what it needs, and what is in it", about)
         if os.geteuid() != 0:  # dpkg installs for root only: what is in it starts all the same
             claim(run("dpkg-deb", "--extract", package, root).code == 0, "it is unpacked")
             with machine.started():
@@ -144,7 +145,7 @@ def tarball():
         claim(done.returncode == 0 and done.stdout.startswith("coterie "), "and runs", done)
         with (program.parent.parent / "lib/coterie").open("rb") as binary:
             claim(binary.read(4) == b"\x7fELF", "the program is there")
-        for library in ("librocksdb", "libprotobuf", "libcrypto"):
+        for library in ("libprotobuf", "libcrypto"):
             claim(list(program.parent.parent.glob(f"lib/{library}*")), f"{library} goes with it")
 
 

@@ -54,6 +54,7 @@ Architecture: $architecture
 Maintainer: The Coterie authors <coterie@localhost>
 Installed-Size: $(du -sk --exclude=DEBIAN "$stage" | cut -f1)
 Depends: $depends, passwd
+Built-Using: $(dpkg-query -W -f '${source:Package} (= ${source:Version})' librocksdb-dev)
 Section: database
 Priority: optional
 Description: clustered data system in which every keyspace is a declared promise
