@@ -136,6 +136,11 @@ class Comparable {
     text = std::regex_replace(text, kIdle, "\"idle\" <time>");
     return std::regex_replace(text, kPending, "$1<time>$2");
   }
+  /// Into how many pieces Redis has cut a stream, which depends on its past.
+  static std::string WithoutTree(const std::string& text) {
+    static const std::regex kTree("(\"radix-tree-[a-z]+\") [0-9]+");
+    return std::regex_replace(text, kTree, "$1");
+  }
   /// Both refuse to compare very long strings, each by its own bound.
   static std::string WithoutBound(const std::string& text) {
     const bool refused =
@@ -143,7 +148,8 @@ class Comparable {
     return refused ? "<too large>" : text;
   }
   static std::string One(std::string_view& in, const std::string& name) {
-    if (name == "XPENDING" || name == "XINFO") return WithoutTimes(ReplyText::One(in));
+    if (name == "XPENDING") return WithoutTimes(ReplyText::One(in));
+    if (name == "XINFO") return WithoutTree(WithoutTimes(ReplyText::One(in)));
     if (name == "TTL") {
       const std::string text = ReplyText::One(in);
       const bool number = !text.empty() && text[0] >= '0' && text[0] <= '9';
