@@ -39,6 +39,8 @@ struct EventOptions {
   double pace = 0;  // 0: as fast as it goes
   bool backward = false;
   bool tombstone = false;
+  bool snapshot = false;
+  std::int64_t revision = 0;
 };
 
 Result<Json> Ask(const EventOptions& options, std::string method, std::string_view what,
@@ -85,6 +87,44 @@ int Append(const EventOptions& options) {
   return kExitOk;
 }
 
+/// Asks for a change, and says that it was made.
+int Change(const EventOptions& options, std::string_view what, const Json& body,
+           const std::string& words) {
+  const Result<Json> done = Ask(options, "POST", what, "", body.ToText());
+  if (!done) return Complain(done.error());
+  fmt::print("{}\n", options.format == OutputFormat::kJson ? done->ToText() : words);
+  return kExitOk;
+}
+
+int KeepSnapshot(const EventOptions& options) {
+  Result<Json> parsed = Json::Parse(options.data.front());
+  Json body = Json::Object();
+  body.Set("stream", options.stream)
+      .Set("revision", options.revision)
+      .Set("data", parsed ? std::move(*parsed) : Json(options.data.front()));
+  return Change(options, "snapshot", body,
+                fmt::format("{} has a snapshot of revision {}, or of a later one.", options.stream,
+                            options.revision));
+}
+
+int Encrypt(const EventOptions& options) {
+  return Change(options, "encrypt", Json::Object().Set("prefix", options.stream),
+                fmt::format("Each stream '{}...' has a key of its own, in the keyspace event-keys.",
+                            options.stream));
+}
+
+int Shred(const EventOptions& options) {
+  return Change(
+      options, "shred", Json::Object().Set("stream", options.stream),
+      fmt::format("The key of {} is gone; backups of event-keys still have it.", options.stream));
+}
+
+std::string TextOfData(const Json& event) {
+  const Json& data = event["data"];
+  if (event["shredded"].Bool()) return "(shredded)";
+  return data.kind() == Json::Kind::kText ? data.Text() : data.ToText();
+}
+
 /// Waits as long as it was from one event to the next, or a part of that.
 void KeepPace(const EventOptions& options, std::int64_t from_ms, std::int64_t to_ms) {
   if (options.pace == 0 || from_ms == 0) return;
@@ -95,6 +135,12 @@ void KeepPace(const EventOptions& options, std::int64_t from_ms, std::int64_t to
 
 /// `*last_ms`: when the last one that was shown happened; 0: there was none.
 void Print(const EventOptions& options, const Json& page, std::int64_t* last_ms) {
+  if (const Json& snapshot = page["snapshot"]; !snapshot.IsNull()) {
+    fmt::print("{}\n", options.format == OutputFormat::kJson
+                           ? Json::Object().Set("snapshot", snapshot).ToText()
+                           : fmt::format("-\t{}/{}\t(snapshot)\t{}", options.stream,
+                                         snapshot["revision"].Int(), TextOfData(snapshot)));
+  }
   for (const Json& event : page["events"].items()) {
     const std::int64_t at_ms = event["time_ms"].Int();
     KeepPace(options, std::exchange(*last_ms, at_ms), at_ms);
@@ -102,10 +148,8 @@ void Print(const EventOptions& options, const Json& page, std::int64_t* last_ms)
       fmt::print("{}\n", event.ToText());
       continue;
     }
-    const Json& data = event["data"];
     fmt::print("{}\t{}/{}\t{}\t{}\n", event["position"].Int(), event["stream"].Text(),
-               event["revision"].Int(), event["type"].Text(),
-               data.kind() == Json::Kind::kText ? data.Text() : data.ToText());
+               event["revision"].Int(), event["type"].Text(), TextOfData(event));
   }
   std::fflush(stdout);
 }
@@ -126,6 +170,7 @@ int ReadOrFollow(const EventOptions& options, bool follows) {
     std::string query =
         fmt::format("stream={}&backward={}", Encoded(SourceOf(options)), options.backward ? 1 : 0);
     if (!from.empty()) query += "&from=" + from;
+    if (options.snapshot && first) query += "&snapshot=1";
     if (options.at_ms != 0) query += fmt::format("&at_ms={}", options.at_ms);
     if (options.since_ms != 0 && first) query += fmt::format("&since_ms={}", options.since_ms);
     if (options.count != 0) query += fmt::format("&count={}", std::min<std::uint64_t>(left, 1000));
@@ -174,13 +219,9 @@ int End(const EventOptions& options) {
   body.Set("stream", options.stream)
       .Set("expected", options.expected)
       .Set("tombstone", options.tombstone ? "1" : "0");
-  const Result<Json> done = Ask(options, "POST", "end", "", body.ToText());
-  if (!done) return Complain(done.error());
-  fmt::print("{}\n", options.format == OutputFormat::kJson
-                         ? done->ToText()
-                         : fmt::format("{} is {}.", options.stream,
-                                       options.tombstone ? "ended for good" : "deleted"));
-  return kExitOk;
+  return Change(
+      options, "end", body,
+      fmt::format("{} is {}.", options.stream, options.tombstone ? "ended for good" : "deleted"));
 }
 
 int Subscriptions(const EventOptions& options) {
@@ -292,7 +333,17 @@ CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::st
   if (name == "read") {
     command->add_flag("--backward", options->backward, "the newest first");
     command->add_option("--at-ms", options->at_ms, "as it was at that time, in ms since 1970");
+    command->add_flag("--snapshot", options->snapshot, "its snapshot, and only what came after it");
   }
+  if (name == "snapshot") {
+    stream("whose events it sums up")->required();
+    command->add_option("revision", options->revision, "of the last one of them")->required();
+    command->add_option("data", options->data, "JSON or a text")->required()->expected(1);
+  }
+  if (name == "encrypt") {
+    command->add_option("prefix", options->stream, "such as customer-; '' is all")->required();
+  }
+  if (name == "shred") stream("that is encrypted")->required();
   if (name == "ls") stream("only those that begin so; $ce-, $et- and $bc- are indexes");
   if (name == "delete") {
     stream("of which all events go")->required();
@@ -325,12 +376,22 @@ void AddEvents(CLI::App& app, Run& run) {
   coterie events append orders order-17 OrderPlaced '{"total": 40}' --expected none
   coterie events append orders order-17 OrderPaid '{}' --expected 0
   coterie events read orders --category order
+  coterie events snapshot orders order-17 1 '{"paid": true}'
+  coterie events read orders order-17 --snapshot
+  coterie events encrypt orders customer-
+  coterie events append orders customer-4 Moved '{"city": "Ghent"}'
+  coterie events shred orders customer-4
   coterie events verify orders)");
   Add(*command, run, "append", "Append events to a stream, if it is as expected.", Append);
   Add(*command, run, "read", "Show events: position, stream and revision, type, data.", Read);
   Add(*command, run, "subscribe", "Show events, and go on with those that come.", Subscribe);
   Add(*command, run, "ls", "Show the streams there are.", List);
   Add(*command, run, "delete", "Delete a stream; it may begin anew, but for a tombstone.", End);
+  Add(*command, run, "snapshot", "Keep what a stream came to, so that it is read from there on.",
+      KeepSnapshot);
+  Add(*command, run, "encrypt", "Give each stream whose name begins so a key of its own.", Encrypt);
+  Add(*command, run, "shred", "Destroy a stream's key: its data cannot be read, in backups either.",
+      Shred);
   Add(*command, run, "subscriptions", "Show who shares events with whom, and how far they are.",
       Subscriptions);
   Add(*command, run, "verify",

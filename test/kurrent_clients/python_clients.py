@@ -11,7 +11,7 @@ import traceback
 from kurrentdbclient import KurrentDBClient, NewEvent, StreamState
 from kurrentdbclient.exceptions import AlreadyExistsError, KurrentDBClientError, NotFoundError, StreamIsDeletedError, WrongCurrentVersionError
 
-NAMES = ("appends", "shared")
+NAMES = ("appends", "shared", "pinned")
 HOSTS, SECTIONS = [word for word in sys.argv[1:] if word not in NAMES], [word for word in sys.argv[1:] if word in NAMES]
 URI = f"kurrentdb://{','.join(f'{host}:2113' for host in HOSTS)}?tls=false&maxDiscoverAttempts=50&gossipTimeout=3"
 PATIENCE = 300
@@ -180,9 +180,45 @@ def shared(name):
     say(f"ok {name} {len(expected)} events, {len(parked)} of them parked")
 
 
+def pinned(name):
+    """Three consumers share a category: none is given an event before those that precede it in its stream are done."""
+    client, done, early, over = KurrentDBClient(URI), {}, [], threading.Event()
+    firmly(lambda: client.create_subscription_to_stream(name, f"$ce-{name}", message_timeout=5, max_retry_count=50, resolve_links=True,
+                                                        consumer_strategy="Pinned"))
+
+    def consume():
+        while not over.is_set():
+            try:
+                own = KurrentDBClient(URI)
+                with own.read_subscription_to_stream(name, f"$ce-{name}", timeout=20, event_buffer_size=3) as subscription:
+                    for one in subscription:
+                        time.sleep(0.005 * (one.stream_position % 3))
+                        if one.stream_position > done.get(one.stream_name, 0):
+                            early.append((one.stream_name, one.stream_position))
+                        done[one.stream_name] = max(done.get(one.stream_name, 0), one.stream_position + 1)
+                        subscription.ack(one)
+            except KurrentDBClientError:
+                time.sleep(0.1)
+
+    for _ in range(3):
+        threading.Thread(target=consume, daemon=True).start()
+    for number in range(10**9):
+        events = [event("Step", number) for _ in range(4)]
+        firmly(lambda: client.append_to_stream(f"{name}-{number % 5}", current_version=StreamState.ANY, events=events))
+        if number == 20:
+            say("ready", name)
+        if number >= 20 and stopped.is_set():
+            break
+        time.sleep(0.1)
+    wait_for("some are not done", lambda: sum(list(done.values())) == 4 * (number + 1))
+    over.set()
+    assert not early, early[:10]
+    say(f"ok {name} {4 * (number + 1)} events in their order")
+
+
 def run(name):
     try:
-        {"appends": appends, "shared": shared}[name](name)
+        {"appends": appends, "shared": shared, "pinned": pinned}[name](name)
     except BaseException as failure:
         traceback.print_exc()
         say(f"FAILED {name} {type(failure).__name__}: {failure}")

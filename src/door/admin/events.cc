@@ -67,13 +67,18 @@ std::string Embedded(const std::string& bytes) {
   return Quote(bytes);
 }
 
+std::string DataJson(const events::Event& event) {
+  if (event.sealed()) return R"(null,"shredded":true)";
+  return event.json() ? Embedded(event.data()) : Quote(event.data());
+}
+
 std::string EventJson(const events::Found& found) {
   const events::Event& event = found.event();
   return fmt::format(
       R"({{"position":{},"stream":{},"revision":{},"id":"{}","type":{},"data":{},"metadata":{},)"
       R"("time_ms":{},"door":{},"user":{}}})",
       event.position(), Quote(event.stream()), event.revision(), events::TextOfId(event.id()),
-      Quote(event.type()), event.json() ? Embedded(event.data()) : Quote(event.data()),
+      Quote(event.type()), DataJson(event),
       event.metadata().empty() ? "null" : Embedded(event.metadata()), event.at_ms(),
       Quote(event.door()), Quote(event.user()));
 }
@@ -141,6 +146,27 @@ Status ParseAppend(std::string_view body, Random& random, events::Append& out) {
   return Ok();
 }
 
+Status ParseSnapshot(std::string_view body, events::Append& out) {
+  simdjson::dom::parser parser;
+  simdjson::dom::object members;
+  std::string_view stream;
+  std::int64_t revision = 0;
+  simdjson::dom::element data;
+  if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS ||
+      members["stream"].get(stream) != simdjson::SUCCESS ||
+      members["revision"].get(revision) != simdjson::SUCCESS ||
+      members["data"].get(data) != simdjson::SUCCESS) {
+    return Bad("A snapshot has a 'stream', the 'revision' that it was made of, and 'data'.");
+  }
+  events::Write& write = *out.add_writes();
+  write.set_stream(std::string(stream));
+  write.set_expected(revision);
+  events::NewEvent& state = *write.add_events();
+  state.set_data(simdjson::minify(data));
+  state.set_json(true);
+  return Ok();
+}
+
 Error ErrorOf(const events::Conflict& conflict) {
   if (conflict.tombstone()) {
     return {errors::kStreamGone, Outcome::kNotApplied, conflict.stream()};
@@ -155,8 +181,10 @@ Error ErrorOf(const events::Conflict& conflict) {
 }
 
 runtime::Task<net::HttpResponse> Propose(EventsHost host, std::string keyspace, Request request) {
-  request.mutable_append()->set_door("admin");
-  request.mutable_append()->set_user(host.user);
+  events::Append& append =
+      request.has_snapshot() ? *request.mutable_snapshot() : *request.mutable_append();
+  append.set_door("admin");
+  append.set_user(host.user);
   const auto reply =
       co_await host.events->Ask(std::move(keyspace), std::move(request), host.deadline);
   if (!reply) co_return Refuse(reply.error());
@@ -185,6 +213,27 @@ runtime::Task<net::HttpResponse> End(EventsHost host, std::string keyspace, std:
   co_return done;
 }
 
+/// `what`: encrypt, or shred.
+runtime::Task<net::HttpResponse> ChangeKeys(EventsHost host, std::string keyspace, std::string what,
+                                            std::string body) {
+  const auto parts = ParseTexts(body);
+  if (!parts) co_return Refuse(parts.error());
+  const std::string name = what == "encrypt" ? "prefix" : "stream";
+  const auto value = parts->find(name);
+  if (value == parts->end()) co_return Refuse(Bad(fmt::format("It needs a '{}'.", name)).error());
+  Request request;
+  if (what == "encrypt") {
+    request.mutable_encrypt()->set_prefix(value->second);
+  } else {
+    request.mutable_shred()->add_checks()->set_stream(value->second);
+    request.mutable_shred()->set_door("admin");
+    request.mutable_shred()->set_user(host.user);
+  }
+  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
+  if (!reply) co_return Refuse(reply.error());
+  co_return JsonReply(fmt::format("{{\"{}\":{}}}\n", name, Quote(value->second)));
+}
+
 std::string Decoded(std::string_view query, std::string_view name) {
   return net::PercentDecode(Parameter(query, name).value_or(""));
 }
@@ -195,6 +244,7 @@ runtime::Task<Result<events::Read>> ParseRead(EventsHost host, std::string keysp
   events::Read read;
   read.set_stream(Decoded(query, "stream"));
   read.set_backward(Parameter(query, "backward") == "1");
+  read.set_from_snapshot(Parameter(query, "snapshot") == "1");
   read.set_from(Number(Parameter(query, "from")).value_or(read.backward() ? kEnd : 0));
   read.set_upto(Number(Parameter(query, "upto")).value_or(0));
   const std::uint64_t count = Number(Parameter(query, "count")).value_or(kCountUsual);
@@ -237,9 +287,15 @@ runtime::Task<net::HttpResponse> Read(EventsHost host, std::string keyspace, std
     list += (list.empty() ? "" : ",") + EventJson(found);
   }
   const std::uint64_t next = reply->next() == kEnd ? 0 : std::max(reply->next(), read->from());
-  co_return JsonReply(fmt::format("{{\"events\":[{}],\"next\":{},\"more\":{},\"last\":{}}}\n", list,
-                                  read->backward() ? reply->next() : next, reply->more(),
-                                  reply->head()));
+  const events::Event& state = reply->snapshot();
+  const std::string snapshot =
+      !reply->has_snapshot()
+          ? ""
+          : fmt::format(R"("snapshot":{{"revision":{},"data":{},"time_ms":{}}},)", state.revision(),
+                        DataJson(state), state.at_ms());
+  co_return JsonReply(fmt::format("{{{}\"events\":[{}],\"next\":{},\"more\":{},\"last\":{}}}\n",
+                                  snapshot, list, read->backward() ? reply->next() : next,
+                                  reply->more(), reply->head()));
 }
 
 std::uint64_t RevisionOfUsers(const EventsHost& host) {
@@ -300,7 +356,12 @@ runtime::Task<net::HttpResponse> Streams(EventsHost host, std::string keyspace, 
                         : "live",
         limits.max_age_ms(), limits.max_count());
   }
-  co_return JsonReply(fmt::format("{{\"streams\":[{}],\"more\":{}}}\n", list, reply->more()));
+  std::string encrypted;
+  for (const std::string& prefix : reply->encryption().prefixes()) {
+    encrypted += (encrypted.empty() ? "" : ",") + Quote(prefix);
+  }
+  co_return JsonReply(fmt::format("{{\"streams\":[{}],\"more\":{},\"encrypted\":[{}]}}\n", list,
+                                  reply->more(), encrypted));
 }
 
 runtime::Task<net::HttpResponse> Subscriptions(EventsHost host, std::string keyspace) {
@@ -345,11 +406,19 @@ runtime::Task<net::HttpResponse> ServeEvents(EventsHost host, net::HttpRequest r
   std::string keyspace(rest.substr(0, slash));
   const std::string what(rest.substr(std::min(slash + 1, rest.size())));
   const bool reads = request.method == "GET";
-  const bool changes = what == "append" || what == "end";
+  const bool of_keys = what == "encrypt" || what == "shred";
+  const bool changes = what == "append" || what == "end" || what == "snapshot" || of_keys;
   if (reads == changes) co_return WrongMethod(changes ? "POST" : "GET");
-  if (what == "append") {
+  if (of_keys) {
+    auto done = co_await ChangeKeys(host, std::move(keyspace), what, std::move(request.body));
+    co_return done;
+  }
+  if (what == "append" || what == "snapshot") {
     Request asked;
-    const Status parsed = ParseAppend(request.body, host.world->random(), *asked.mutable_append());
+    const Status parsed =
+        what == "snapshot"
+            ? ParseSnapshot(request.body, *asked.mutable_snapshot())
+            : ParseAppend(request.body, host.world->random(), *asked.mutable_append());
     if (!parsed) co_return Refuse(parsed.error());
     net::HttpResponse done = co_await Propose(host, std::move(keyspace), std::move(asked));
     co_return done;
@@ -359,7 +428,7 @@ runtime::Task<net::HttpResponse> ServeEvents(EventsHost host, net::HttpRequest r
     co_return net::HttpResponse{.status = 404,
                                 .body =
                                     "/events/KEYSPACE/append, /end, /read, /follow, /streams, "
-                                    "/subscriptions, /verify\n"};
+                                    "/subscriptions, /verify, /snapshot, /encrypt, /shred\n"};
   }
   auto task = what == "end"       ? End(host, std::move(keyspace), std::move(request.body))
               : what == "read"    ? Read(host, std::move(keyspace), std::move(request.query))

@@ -37,7 +37,9 @@ Needed NeededFor(const net::HttpRequest& request, bool closed_metrics) {
   if (path == "/healthz" || path == "/metrics") return {closed_metrics ? kUser : kNothing};
   if (constexpr std::string_view kEvents = "/events/"; path.starts_with(kEvents)) {
     const std::string_view rest = path.substr(kEvents.size());
-    return {kKeyspace, reads ? access::kRead : access::kWrite, rest.substr(0, rest.find('/'))};
+    const std::string_view name = rest.substr(0, rest.find('/'));
+    if (rest.ends_with("/encrypt")) return {kKeyspace, access::kAdmin, name};
+    return {kKeyspace, reads ? access::kRead : access::kWrite, name};
   }
   if (constexpr std::string_view kViews = "/views/"; reads && path.starts_with(kViews)) {
     const std::string_view rest = path.substr(kViews.size());

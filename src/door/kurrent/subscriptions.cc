@@ -63,13 +63,12 @@ std::string SetStart(const CreateReq::Options& options, events::Subscription& su
 Status Fill(const CreateReq::Options& options, events::Subscription& subscription) {
   const CreateReq::Settings& settings = options.settings();
   const std::string strategy = StrategyOf(settings);
-  if (strategy.starts_with("Pinned")) {
+  if (strategy == "PinnedByCorrelation") {
     return Fail(ErrorCode::kUnimplemented,
-                fmt::format("Strategy {}: consumers share events one by one, as with RoundRobin "
-                            "and DispatchToSingle.",
-                            strategy));
+                "Strategy PinnedByCorrelation: the order of each stream is kept by Pinned.");
   }
-  if (strategy != "RoundRobin" && strategy != "DispatchToSingle") {
+  subscription.set_in_order(strategy == "Pinned");
+  if (strategy != "RoundRobin" && strategy != "DispatchToSingle" && strategy != "Pinned") {
     return Fail(ErrorCode::kInvalidArgument, fmt::format("'{}' is no strategy.", strategy));
   }
   const auto positive = [](std::int64_t number) {

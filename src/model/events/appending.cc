@@ -6,6 +6,7 @@
 #include "model/events/chain.h"
 #include "model/events/layout.h"
 #include "model/events/mutants.h"
+#include "model/events/sealing.h"
 
 namespace coterie::events {
 
@@ -20,6 +21,21 @@ Conflict ConflictOf(const std::string& name, const StreamRecord& stream, std::in
   conflict.set_deleted(stream.deleted());
   conflict.set_tombstone(stream.tombstone());
   return conflict;
+}
+
+/// But for its place. `given` is used up.
+Event EventOf(NewEvent& given, const Write& write, const Append& append) {
+  Event event;
+  event.set_stream(write.stream());
+  event.set_id(given.id());
+  *event.mutable_type() = std::move(*given.mutable_type());
+  event.set_json(given.json());
+  *event.mutable_data() = std::move(*given.mutable_data());
+  *event.mutable_metadata() = std::move(*given.mutable_metadata());
+  event.set_door(append.door());
+  event.set_user(append.user());
+  event.set_sealed(write.sealed());
+  return event;
 }
 }  // namespace
 
@@ -80,7 +96,41 @@ Result<Reply> Applier::Repeated(const Append& append, const std::vector<std::int
   return reply;
 }
 
+Result<std::optional<Reply>> Applier::FindUnsealed(const Append& append) {
+  if (COT_EVENTS_MUTANT(kTakeUnsealed)) return std::nullopt;
+  return AskToSeal(shard_, append, [this](const std::string& name) -> Result<StreamRecord> {
+    COT_ASSIGN(const Kept* stream, StreamOf(name));
+    return stream->record;
+  });
+}
+
+/// One of an earlier revision than that which is kept is as good as taken.
+Result<Reply> Applier::KeepSnapshot(Append& snapshot, std::uint64_t at_ms) {
+  COT_ASSIGN(auto unsealed, FindUnsealed(snapshot));
+  if (unsealed) return std::move(*unsealed);
+  Write& write = *snapshot.mutable_writes(0);
+  COT_ASSIGN(const Kept* stream, StreamOf(write.stream()));
+  const StreamRecord& record = stream->record;
+  const auto revision = static_cast<std::uint64_t>(write.expected());
+  Reply reply;
+  if (record.deleted() || revision < record.born() || revision >= record.next()) {
+    *reply.mutable_conflict() = ConflictOf(write.stream(), record, write.expected());
+    return reply;
+  }
+  reply.add_revisions(revision);
+  std::string key = layout::NameKey(layout::kSnapshots, write.stream());
+  COT_ASSIGN(const auto kept, rows_.Read<Event>(key));
+  if (kept && kept->revision() > revision) return reply;
+  Event event = EventOf(*write.mutable_events(0), write, snapshot);
+  event.set_revision(revision);
+  event.set_at_ms(at_ms);
+  rows_.Put(std::move(key), event.SerializeAsString());
+  return reply;
+}
+
 Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
+  COT_ASSIGN(auto unsealed, FindUnsealed(append));
+  if (unsealed) return std::move(*unsealed);
   Reply reply;
   std::vector<std::int64_t> repeated;
   for (const Write& write : append.writes()) {
@@ -111,7 +161,7 @@ Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
   shard_.set_newest_ms(std::max(shard_.newest_ms(), at_ms));
   for (Write& write : *append.mutable_writes()) {
     for (NewEvent& event : *write.mutable_events()) {
-      COT_TRY(Add(event, write.stream(), append));
+      COT_TRY(Add(event, write, append));
     }
     COT_TRY(Rule(write));
     COT_ASSIGN(Kept* const stream, StreamOf(write.stream()));
@@ -122,7 +172,8 @@ Result<Reply> Applier::Run(Append& append, std::uint64_t at_ms) {
   return reply;
 }
 
-Status Applier::Add(NewEvent& given, const std::string& name, const Append& append) {
+Status Applier::Add(NewEvent& given, const Write& write, const Append& append) {
+  const std::string& name = write.stream();
   COT_ASSIGN(Kept* const stream, StreamOf(name));
   GiveSlot(*stream);
   StreamRecord& record = stream->record;
@@ -138,18 +189,10 @@ Status Applier::Add(NewEvent& given, const std::string& name, const Append& appe
   record.set_next(revision + 1);
   shard_.set_last(position);
 
-  Event event;
+  Event event = EventOf(given, write, append);
   event.set_position(position);
-  event.set_stream(name);
   event.set_revision(revision);
-  event.set_id(given.id());
-  *event.mutable_type() = std::move(*given.mutable_type());
-  event.set_json(given.json());
-  *event.mutable_data() = std::move(*given.mutable_data());
-  *event.mutable_metadata() = std::move(*given.mutable_metadata());
   event.set_at_ms(shard_.newest_ms());
-  event.set_door(append.door());
-  event.set_user(append.user());
   EventRecord stored;
   stored.set_event(event.SerializeAsString());
   const bool unchained = COT_EVENTS_MUTANT(kUnchained) && position % 5 == 0;
@@ -202,6 +245,7 @@ Status Applier::Rule(const Write& write) {
   }
   if (write.removal() != Write::NOTHING) {
     stream->record.set_deleted(true);
+    if (!COT_EVENTS_MUTANT(kKeepSnapshot)) rows_.Delete(layout::NameKey(layout::kSnapshots, name));
     if (write.removal() == Write::TOMBSTONE) stream->record.set_tombstone(true);
   }
   Bound(name, *stream);

@@ -15,13 +15,17 @@ Reply Refused(ErrorCode code, std::string message) {
 
 bool Applier::IsFirst(const Request& command) {
   return command.has_trim() || command.has_receive() || command.has_redrive() ||
-         command.has_put_subscription() || command.has_drop_subscription();
+         command.has_put_subscription() || command.has_drop_subscription() || command.has_encrypt();
 }
 
 Result<Reply> Applier::Run(Request& command, LogIndex index, Term term) {
   switch (command.ask_case()) {
     case Request::kAppend:
       return Run(*command.mutable_append(), command.at_ms());
+    case Request::kSnapshot:
+      return KeepSnapshot(*command.mutable_snapshot(), command.at_ms());
+    case Request::kEncrypt:
+      return Run(command.encrypt());
     case Request::kTrim:
       return Run(command.trim());
     case Request::kPutSubscription:

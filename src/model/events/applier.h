@@ -59,9 +59,12 @@ class Applier {
   /// Where a write was applied before, if all of it was; -1: some of it was.
   Result<std::optional<std::int64_t>> FindRepeated(const StreamRecord& stream, const Write& write);
   Result<Reply> Repeated(const Append& append, const std::vector<std::int64_t>& at);
-  Status Add(NewEvent& event, const std::string& name, const Append& append);
+  Status Add(NewEvent& event, const Write& write, const Append& append);
   Status AddToIndex(std::string name, std::uint64_t position, EventRecord& record);
   Status Rule(const Write& write);
+  Result<Reply> KeepSnapshot(Append& snapshot, std::uint64_t at_ms);
+  /// None: all that has to be sealed is.
+  Result<std::optional<Reply>> FindUnsealed(const Append& append);
 
   // streams.cc
   /// The stream as it is by now; one that never was has nothing in it. Good until the next call.
@@ -70,6 +73,7 @@ class Applier {
   /// Lets go of what is not to be kept any more.
   void Bound(const std::string& name, Kept& stream);
   Result<Reply> Run(const Trim& trim);
+  Result<Reply> Run(const Encrypt& encrypt);
   Status Remove(std::uint64_t slot, std::uint64_t number);
 
   // subscriptions.cc

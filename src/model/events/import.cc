@@ -31,6 +31,8 @@ bool IsSound(std::string_view key, std::string_view value) {
       return key.size() == 9 && Parses(value, EventRecord());
     case layout::kStreams:
       return Parses(value, StreamRecord());
+    case layout::kSnapshots:
+      return Parses(value, Event());
     case layout::kSubscriptions:
       return Parses(value, SubscriptionRecord());
     case streams::layout::kPartitions:

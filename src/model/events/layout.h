@@ -14,6 +14,7 @@ inline constexpr char kIds = 'i';
 inline constexpr char kImports = 'b';
 inline constexpr char kAging = 'l';
 inline constexpr char kMeta = 'm';
+inline constexpr char kSnapshots = 'n';
 inline constexpr char kPlaces = 'r';
 inline constexpr char kStreams = 's';
 inline constexpr char kTrimmed = 'v';
@@ -30,6 +31,8 @@ std::string Number(std::uint64_t number);
 inline std::string NameKey(char space, std::string_view name) {
   return std::string(1, space).append(name);
 }
+/// The end of all keys that begin so.
+std::string After(std::string prefix);
 /// Those of one stream lie one after the other, behind GroupKey(stream, "").
 std::string GroupKey(std::string_view stream, std::string_view group);
 

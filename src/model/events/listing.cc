@@ -21,18 +21,12 @@ constexpr std::size_t kGivenBytesMax = 4 * kReadBytesMax;
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
 std::size_t SizeOf(const Event& event) { return event.data().size() + event.metadata().size(); }
-
-std::string After(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
 }  // namespace
 
 Result<Reply> Store::PageOfStreams(const ListStreams& list) const {
   Reply reply;
   const std::string prefix = layout::NameKey(layout::kStreams, list.prefix());
-  const auto at = engine_->Iterate(prefix, After(prefix));
+  const auto at = engine_->Iterate(prefix, layout::After(prefix));
   at->Seek(std::max(prefix, layout::NameKey(layout::kStreams, list.after())));
   for (; at->Valid(); at->Next()) {
     const std::string_view name = at->key().substr(1);
@@ -89,7 +83,7 @@ Result<Reply> Store::AllSubscriptions(const ListSubscriptions& list) const {
   Reply reply;
   const std::string prefix = list.one_stream() ? layout::GroupKey(list.stream(), "")
                                                : std::string(1, layout::kSubscriptions);
-  const auto at = engine_->Iterate(prefix, After(prefix));
+  const auto at = engine_->Iterate(prefix, layout::After(prefix));
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     if (reply.subscriptions_size() == kSubscriptionsMax) break;
     SubscriptionRecord record;

@@ -16,6 +16,8 @@ enum class Mutant {
   kForgetIndex,      ///< an event is not in the index of its type now and then
   kKeepRemoved,      ///< readers see what was trimmed
   kUnchained,        ///< a sum leaves out what came before
+  kKeepSnapshot,     ///< a stream that begins anew has the snapshot of the one before
+  kTakeUnsealed,     ///< a stream that is encrypted takes events as they come
 };
 extern Mutant active_mutant;
 }  // namespace coterie::events

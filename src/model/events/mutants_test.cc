@@ -33,19 +33,16 @@ TEST_P(EventsMutant, IsKilled) {
   EXPECT_TRUE(none) << GetParam().name << " survives";
 }
 
-INSTANTIATE_TEST_SUITE_P(All, EventsMutant,
-                         ::testing::Values(Case{"None", Mutant::kNone},
-                                           Case{"TakeAnyRevision", Mutant::kTakeAnyRevision},
-                                           Case{"StoreRepeated", Mutant::kStoreRepeated},
-                                           Case{"ApplyPart", Mutant::kApplyPart},
-                                           Case{"ReuseRevisions", Mutant::kReuseRevisions},
-                                           Case{"SkipPositions", Mutant::kSkipPositions},
-                                           Case{"ForgetIndex", Mutant::kForgetIndex},
-                                           Case{"KeepRemoved", Mutant::kKeepRemoved},
-                                           Case{"Unchained", Mutant::kUnchained}),
-                         [](const ::testing::TestParamInfo<Case>& info) {
-                           return info.param.name;
-                         });
+INSTANTIATE_TEST_SUITE_P(
+    All, EventsMutant,
+    ::testing::Values(
+        Case{"None", Mutant::kNone}, Case{"TakeAnyRevision", Mutant::kTakeAnyRevision},
+        Case{"StoreRepeated", Mutant::kStoreRepeated}, Case{"ApplyPart", Mutant::kApplyPart},
+        Case{"ReuseRevisions", Mutant::kReuseRevisions},
+        Case{"SkipPositions", Mutant::kSkipPositions}, Case{"ForgetIndex", Mutant::kForgetIndex},
+        Case{"KeepRemoved", Mutant::kKeepRemoved}, Case{"Unchained", Mutant::kUnchained},
+        Case{"KeepSnapshot", Mutant::kKeepSnapshot}, Case{"TakeUnsealed", Mutant::kTakeUnsealed}),
+    [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 }  // namespace
 }  // namespace coterie::events

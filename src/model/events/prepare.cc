@@ -105,9 +105,7 @@ Status PrepareWrite(Write& write, int& events) {
   return ParseLimits(write.events(0), *write.mutable_limits());
 }
 
-}  // namespace
-
-Status Prepare(Append& append) {
+Status PrepareAppend(Append& append) {
   if (append.writes().empty() || append.writes_size() > kWritesMax) {
     return Bad(fmt::format("An append is to 1 to {} streams.", kWritesMax));
   }
@@ -116,6 +114,31 @@ Status Prepare(Append& append) {
   for (Write& write : *append.mutable_writes()) {
     if (!streams.insert(write.stream()).second) return Bad("Each stream is written to once.");
     COT_TRY(PrepareWrite(write, events));
+  }
+  return Ok();
+}
+
+Status CheckSnapshot(const Append& snapshot) {
+  if (snapshot.writes_size() != 1 || snapshot.writes(0).events_size() != 1) {
+    return Bad("A snapshot is one state of one stream.");
+  }
+  const Write& write = snapshot.writes(0);
+  if (write.expected() < 0) return Bad("A snapshot names the revision that it was made of.");
+  return CheckName(write.stream());
+}
+
+}  // namespace
+
+Status Prepare(Request& request) {
+  if (request.has_append()) return PrepareAppend(*request.mutable_append());
+  if (request.has_snapshot()) return CheckSnapshot(request.snapshot());
+  const std::string& prefix = request.encrypt().prefix();
+  if (prefix.starts_with('$') || prefix.size() > kNameBytesMax) {
+    return Bad("No stream's name begins so.");
+  }
+  const Read& read = request.read();
+  if (read.from_snapshot() && (read.stream().empty() || read.backward() || read.upto() != 0)) {
+    return Bad("From its snapshot on, one stream is read, forward, and as it is now.");
   }
   return Ok();
 }

@@ -8,10 +8,10 @@
 
 namespace coterie::events {
 
-/// Looks at an append before it enters the log, and adds what the log needs to know and events only
+/// Looks at a request before it enters the log, and adds what the log needs to know and events only
 /// say in JSON: what they correlate with, and what is to be kept of a stream. Errors:
 /// kInvalidArgument, kUnimplemented ($acl).
-Status Prepare(Append& append);
+Status Prepare(Request& request);
 
 /// Adds the end of a stream that is as `expected`: what there is of it goes, and after a tombstone
 /// nothing is appended to it any more. `id`: of the event that says so.

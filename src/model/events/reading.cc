@@ -110,6 +110,11 @@ Result<Reply> Store::ReadStream(const events::Read& read) const {
   } else {
     begin = std::max(first, read.from());
   }
+  if (read.from_snapshot()) {
+    COT_ASSIGN(const auto bytes, engine_->Get(layout::NameKey(layout::kSnapshots, read.stream())));
+    if (bytes && !Parse(*bytes, *reply.mutable_snapshot())) return Corrupt("events: snapshot");
+    if (bytes) begin = std::max(begin, reply.snapshot().revision() + 1);
+  }
   end = std::max(begin, end);
   const auto at = engine_->Iterate(layout::PlaceKey(stream.slot(), begin),
                                    layout::PlaceKey(stream.slot(), end));
@@ -120,6 +125,25 @@ Result<Reply> Store::ReadStream(const events::Read& read) const {
                  if (event) page.Add(std::move(*event), number);
                  return Ok();
                }));
+  return reply;
+}
+
+Result<Reply> Store::LastOfEach(const ReadLast& read) const {
+  Reply reply;
+  for (int i = 0; i < read.streams_size(); ++i) {
+    COT_ASSIGN(const StreamRecord stream, StreamOf(read.streams(i)));
+    StreamState& state = *reply.add_streams();
+    state.set_next(stream.next());
+    state.set_tombstone(stream.tombstone());
+    if (stream.first() == stream.next()) continue;
+    COT_ASSIGN(const auto place, engine_->Get(layout::PlaceKey(stream.slot(), stream.next() - 1)));
+    if (!place) continue;  // of an index
+    COT_ASSIGN(auto event, EventAt(layout::NumberIn(*place)));
+    if (!event) continue;
+    Found& found = *reply.add_found();
+    *found.mutable_event() = std::move(*event);
+    found.set_number(static_cast<std::uint64_t>(i));
+  }
   return reply;
 }
 

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/more_errors.h"
 #include "model/events/layout.h"
+#include "model/events/sealing.h"
 
 namespace coterie::events {
 
@@ -28,7 +29,7 @@ bool Store::Adds(std::string_view command) const {
   if (!request.ParseFromArray(command.data(), static_cast<int>(command.size()))) return true;
   // Who deletes streams makes room.
   const auto removes = [](const Write& write) { return write.removal() != Write::NOTHING; };
-  return request.has_put_subscription() ||
+  return request.has_put_subscription() || request.has_snapshot() ||
          (request.has_append() && !std::ranges::all_of(request.append().writes(), removes));
 }
 
@@ -77,6 +78,11 @@ Result<StreamRecord> Store::StreamOf(const std::string& name) const {
   return stream;
 }
 
+Result<std::optional<Reply>> Store::FindUnsealed(const Request& command) const {
+  return AskToSeal(shard_, command.has_snapshot() ? command.snapshot() : command.append(),
+                   [this](const std::string& name) { return StreamOf(name); });
+}
+
 Result<Reply> Store::Read(const Request& request) const {
   COT_ASSERT(engine_ != nullptr);
   if (import_.running()) return Fail(errors::kBeingRestored);
@@ -91,6 +97,8 @@ Result<Reply> Store::Read(const Request& request) const {
         reply.set_position(position);
         return reply;
       }
+      case Request::kReadLast:
+        return LastOfEach(request.read_last());
       case Request::kVerify:
         return VerifyFrom(request.verify());
       case Request::kListStreams:

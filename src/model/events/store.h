@@ -45,8 +45,13 @@ class Store final : public model::StateMachine {
   Result<Reply> Read(const Request& request) const;
   static bool IsRead(const Request& request) { return request.ask_case() >= Request::kRead; }
 
+  /// What a command would be answered that has events which must not enter the log as they are.
+  Result<std::optional<Reply>> FindUnsealed(const Request& command) const;
+
   /// Error errors::kNoSubscription, of those below, too.
   Result<SubscriptionRecord> SubscriptionOf(const Group& group) const;
+  /// What a queue of model/streams knows of it; until the next command.
+  const streams::Deliveries& QueueOf(const SubscriptionRecord& subscription) const;
   /// When a subscription may have something to give: by the date of its leader, 0: now;
   /// kNothingToGive: not before something is appended or settled.
   static constexpr std::uint64_t kNothingToGive = ~0ull;
@@ -79,6 +84,7 @@ class Store final : public model::StateMachine {
   // reading.cc
   Result<Reply> ReadAll(const events::Read& read) const;
   Result<Reply> ReadStream(const events::Read& read) const;
+  Result<Reply> LastOfEach(const ReadLast& read) const;
   Result<std::uint64_t> LastNumberUpto(const StreamRecord& stream, std::uint64_t position) const;
   Result<std::optional<Event>> EventAt(std::uint64_t position) const;
   Result<std::uint64_t> PositionAtTime(std::uint64_t at_ms) const;
@@ -89,8 +95,6 @@ class Store final : public model::StateMachine {
   Result<std::optional<std::uint64_t>> Aged(const std::string& name, std::uint64_t now_ms) const;
 
   Result<StreamRecord> StreamOf(const std::string& name) const;
-  /// What a queue of model/streams knows of it.
-  const streams::Deliveries& QueueOf(const SubscriptionRecord& subscription) const;
   /// Where the next new one would be, and where there are no more.
   Result<std::pair<std::uint64_t, std::uint64_t>> NewFor(const SubscriptionRecord& subscription,
                                                          const streams::Deliveries& queue) const;

@@ -1,4 +1,6 @@
 // What there is of a stream, and how that goes.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -8,6 +10,10 @@
 #include "model/events/mutants.h"
 
 namespace coterie::events {
+
+namespace {
+constexpr int kPrefixesMax = 100;
+}
 
 Result<Applier::Kept*> Applier::StreamOf(const std::string& name) {
   const auto found = streams_.find(name);
@@ -59,6 +65,30 @@ Result<Reply> Applier::Run(const Trim& trim) {
     rows_.Delete(std::move(trimmed));
   }
   return reply;
+}
+
+/// Only where no stream has begun: whoever shreds one is to be rid of all that it ever had.
+Result<Reply> Applier::Run(const Encrypt& encrypt) {
+  const auto& known = shard_.encryption().prefixes();
+  const auto covers = [&](const std::string& one) { return encrypt.prefix().starts_with(one); };
+  if (std::ranges::any_of(known, covers)) return Reply();
+  if (known.size() == kPrefixesMax) {
+    return Refused(ErrorCode::kTooLarge, fmt::format("{} prefixes are encrypted.", kPrefixesMax));
+  }
+  const std::string prefix = layout::NameKey(layout::kStreams, encrypt.prefix());
+  const auto at = engine_.Iterate(prefix, layout::After(prefix));
+  at->SeekToFirst();
+  COT_TRY(at->status());
+  if (at->Valid()) {
+    return Refused(ErrorCode::kInvalidArgument,
+                   fmt::format("'{}' is there already: streams are encrypted before they begin.",
+                               at->key().substr(1)));
+  }
+  Encryption& encryption = *shard_.mutable_encryption();
+  if (encryption.salt().empty()) encryption.set_salt(encrypt.salt());
+  encryption.add_prefixes(encrypt.prefix());
+  shard_.set_slots(shard_.slots() + 1);  // it is empty no more, to backups
+  return Reply();
 }
 
 /// What stays of an event is its place in the order, and its part of the chain.

@@ -29,6 +29,10 @@ Result<Reply> Applier::Run(PutSubscription& put) {
   COT_ASSIGN(auto known, rows_.Read<SubscriptionRecord>(key));
   if (known && !put.exists()) return Refused(errors::kSubscriptionExists, wanted.group());
   if (!known && put.exists()) return Refused(errors::kNoSubscription, wanted.group());
+  if (known && known->subscription().in_order() != wanted.in_order()) {
+    return Refused(ErrorCode::kInvalidArgument,
+                   "Whether it keeps the order of streams is said when a subscription is made.");
+  }
   if (wanted.start() == kFromTheEnd && wanted.stream().empty()) {
     wanted.set_start(shard_.last() + 1);
   } else if (wanted.start() == kFromTheEnd) {

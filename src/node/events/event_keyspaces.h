@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "node/control/control.h"
 #include "node/host/transport.h"
@@ -12,6 +13,9 @@
 #include "runtime/world.h"
 
 namespace coterie::node {
+
+/// Holds the keys of all streams that are encrypted, each as a stream of one event.
+inline constexpr std::string_view kEventKeys = "event-keys";
 
 /// The keyspaces that hold events, on a node: who is asked. What is in them is their replicas'
 /// (node/ordered/event_group.h).
@@ -37,6 +41,21 @@ class EventKeyspaces final : public Events {
   runtime::Task<Result<ShardId>> Find(std::string keyspace, Instant deadline);
   runtime::Task<Result<events::Reply>> AskOnce(ShardId shard, events::Request request,
                                                Instant deadline);
+  /// Again and again, where that does no harm. Events are as they are kept.
+  runtime::Task<Result<events::Reply>> AskShard(ShardId shard, const events::Request* request,
+                                                Instant deadline);
+
+  // shredding.cc
+  /// By the streams that they seal; "": it was shredded. Who has none at all is not there.
+  using Keys = std::map<std::string, std::string>;
+  runtime::Task<Result<events::Reply>> AskKeys(events::Request request, Instant deadline);
+  runtime::Task<Result<Keys>> FindKeys(const events::Encryption* encryption,
+                                       std::vector<std::string> streams, Instant deadline);
+  /// Seals what `*asked` wants sealed, with keys that are made where streams begin. False: a key
+  /// was shredded, and `*asked` says so.
+  runtime::Task<Result<bool>> Seal(events::Append* append, events::Reply* asked, Instant deadline);
+  runtime::Task<Status> Open(events::Reply* reply, Instant deadline);
+  runtime::Task<Result<events::Reply>> Shred(ShardId shard, events::Append shred, Instant deadline);
 
   const Host host_;
   std::map<ShardId, NodeId> leaders_;  // of shards without a replica here, as they were heard of

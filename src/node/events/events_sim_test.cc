@@ -1,7 +1,9 @@
 // Claim: whatever becomes of leaders, machines and links, appends to streams are linearizable: each
 // found its stream as it expected, or was told what it was like at that time; no acknowledged event
 // is lost or there twice; positions and revisions have no gaps; who follows misses nothing and
-// hears nothing again; and what a consumer has settled is never given once more.
+// hears nothing again; what a consumer has settled is never given once more; where a subscription
+// keeps their order, a stream's events are with one consumer at a time, behind those before them.
+// One of the streams is encrypted.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -47,6 +49,8 @@ struct Seen {
   std::map<std::uint64_t, std::string> followed;
   std::map<std::uint64_t, Instant> held;  // what was given, and until when nobody else may have it
   std::set<std::uint64_t> settled;
+  std::map<std::string, Instant> pinned;         // streams, and until when nobody else gets any
+  std::map<std::string, std::uint64_t> handled;  // and how many of their events are done
   std::vector<std::string> wrong;
   std::uint64_t next_id = 0;
   bool stop = false;
@@ -62,6 +66,7 @@ events::Write& AddWrite(Request& request, const std::string& stream, std::int64_
     events::NewEvent& event = *write.add_events();
     event.set_id(fmt::format("{:016}", ++seen.next_id));
     event.set_type("counted");
+    event.set_data("of " + event.id());
     seen.begun[event.id()] = seen.sim->Now();
   }
   return write;
@@ -179,6 +184,46 @@ Task<void> Consume(Events* events, runtime::World* world, SeenPtr seen) {
   }
 }
 
+/// Does the first ones of what it gets, in their order, and lets the others go.
+Task<void> ConsumeInOrder(Events* events, runtime::World* world, SeenPtr seen) {
+  constexpr Duration kLock = 3s - 5ms;
+  Random random = world->random().Split();
+  Request about;
+  about.mutable_group()->set_group("in order");
+  while (!seen->stop) {
+    Request request = about;
+    request.mutable_receive()->set_max(1 + static_cast<std::uint32_t>(random.Below(6)));
+    request.mutable_receive()->set_wait_ms(500);
+    const Instant asked = seen->sim->Now();
+    const auto given = co_await events->Ask("eventstore", std::move(request), world->Now() + 2s);
+    if (!given) co_await runtime::Sleep(world->executor(), 50ms);
+    if (!given || given->found().empty()) continue;
+    std::set<std::string> mine;
+    for (const events::Found& one : given->found()) mine.insert(one.event().stream());
+    const bool late = seen->sim->Now() >= asked + kLock;  // its node was stopped
+    for (const std::string& stream : late ? std::set<std::string>() : mine) {
+      const bool others = std::exchange(seen->pinned[stream], asked + kLock) > seen->sim->Now();
+      if (others) seen->wrong.push_back(fmt::format("two consumers have {}", stream));
+    }
+    co_await runtime::Sleep(world->executor(), std::chrono::milliseconds(random.Below(30)));
+    if (seen->sim->Now() >= asked + kLock || random.Chance(0.01)) continue;
+    Request settle = about;
+    bool does = true;
+    for (const events::Found& one : given->found()) {
+      streams::Settle::One& done = *settle.mutable_settle()->add_all();
+      done.set_offset(static_cast<std::int64_t>(one.number()));
+      done.set_receipt(one.receipt());
+      does = does && random.Chance(0.95);
+      if (!does) done.set_what(streams::Settle::RELEASE);
+      std::uint64_t& handled = seen->handled[one.event().stream()];
+      if (does && one.event().revision() > handled) seen->wrong.push_back("one has overtaken");
+      if (does) handled = std::max(handled, one.event().revision() + 1);
+      seen->pinned.erase(one.event().stream());
+    }
+    (void)co_await events->Ask("eventstore", settle, world->Now() + 2s);
+  }
+}
+
 EventKeyspaces::Host HostOf(Node* node) {
   return {.world = node->world(),
           .control = node->control(),
@@ -190,19 +235,26 @@ EventKeyspaces::Host HostOf(Node* node) {
 Task<void> RunOn(Node* node, SeenPtr seen) {
   EventKeyspaces events(HostOf(node));
   runtime::World& world = node->world();
-  for (;;) {
-    Request request;
-    events::Subscription& all = *request.mutable_put_subscription()->mutable_subscription();
-    all.set_group("workers");
+  std::vector<Request> first(3);
+  for (const bool in_order : {false, true}) {
+    events::Subscription& all = *first[in_order].mutable_put_subscription()->mutable_subscription();
+    all.set_group(in_order ? "in order" : "workers");
+    all.set_in_order(in_order);
     all.set_timeout_ms(3000);
     all.set_retries_max(1000);
-    const auto made = co_await events.Ask("eventstore", std::move(request), world.Now() + 5s);
-    if (made || made.error().code == errors::kSubscriptionExists) break;
+  }
+  first[2].mutable_encrypt()->set_prefix(StreamName(0));
+  for (const Request& request : first) {
+    for (;; co_await runtime::Sleep(world.executor(), 50ms)) {
+      const auto made = co_await events.Ask("eventstore", request, world.Now() + 5s);
+      if (made || made.error().code == errors::kSubscriptionExists) break;
+    }
   }
   runtime::Scope scope;
   for (int n = 0; n < 2; ++n) scope.Spawn(Append(&events, &world, seen));
   scope.Spawn(Follow(&events, &world, seen));
   scope.Spawn(Consume(&events, &world, seen));
+  scope.Spawn(ConsumeInOrder(&events, &world, seen));
   while (!scope.empty()) co_await runtime::Sleep(world.executor(), 100ms);
 }
 
@@ -262,6 +314,7 @@ class EventsSim : public ::testing::TestWithParam<std::uint64_t> {
       ASSERT_EQ(event.position(), i + 1);
       ASSERT_EQ(event.revision(), stream.size());
       ASSERT_TRUE(ids.insert(event.id()).second) << event.id() << " is there twice";
+      ASSERT_EQ(event.data(), "of " + event.id());
       stream.push_back(&event);
       const auto followed = seen_->followed.find(event.position());
       if (followed != seen_->followed.end()) ASSERT_EQ(followed->second, event.id());
@@ -328,6 +381,7 @@ TEST_P(EventsSim, AppendsAreLinearizableAndHeardOnce) {
   EXPECT_GT(refused, 50);
   EXPECT_GT(std::ssize(seen_->done) - refused, 200);
   EXPECT_GT(seen_->settled.size(), 100u);
+  for (std::uint64_t n = 0; n < kStreams; ++n) EXPECT_GT(seen_->handled[StreamName(n)], 30u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, EventsSim, ::testing::Range<std::uint64_t>(1, 5));

@@ -74,6 +74,11 @@ runtime::Task<Result<Reply>> EventGroup::Give(Request request, Term term, Instan
   COT_CO_ASSIGN(const std::size_t consumers, Admit(request.group(), receive));
   const Instant until =
       std::min(deadline - kToAnswer, world_.Now() + std::chrono::milliseconds(receive.wait_ms()));
+  COT_CO_ASSIGN(const auto subscription, Checked(store_.SubscriptionOf(request.group())));
+  if (subscription.subscription().in_order() && receive.max() > 0) {
+    auto given = co_await GiveInOrder(request, term, until, deadline);
+    co_return given;
+  }
   for (;;) {
     COT_CO_ASSIGN(const bool givable, co_await AwaitGivable(request.group(), until));
     Reply given;

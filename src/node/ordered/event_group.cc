@@ -69,15 +69,28 @@ runtime::Task<Result<events::Reply>> EventGroup::Ask(Request request, Instant de
   auto answer = reads             ? Read(std::move(request), deadline)
                 : !status.leading ? leader_.PassOn(group_.get(), std::move(request), deadline)
                 : request.has_list_subscriptions() ? Read(std::move(request), deadline)
-                : request.has_receive()
-                    ? Give(std::move(request), status.term, deadline)
-                    : leader_.Propose(group_.get(), std::move(request), status.term, deadline);
+                : request.has_receive()            ? Give(std::move(request), status.term, deadline)
+                                        : Propose(std::move(request), status.term, deadline);
   auto reply = co_await std::move(answer);
   if (reply) {
     const ReplicaStatus now = replica().status();
     reply->set_leader(now.leader.value);
     reply->set_term(now.term.value);
+    const events::ShardRecord& shard = store_.shard();
+    // A leader's answer has it, which may know more.
+    if (shard.has_encryption() && !reply->has_encryption()) {
+      *reply->mutable_encryption() = shard.encryption();
+    }
   }
+  co_return reply;
+}
+
+/// What the state would not take for want of a seal is not to lie in the log either.
+runtime::Task<Result<events::Reply>> EventGroup::Propose(Request request, Term term,
+                                                         Instant deadline) {
+  COT_CO_ASSIGN(auto unsealed, Checked(store_.FindUnsealed(request)));
+  if (unsealed) co_return std::move(*unsealed);
+  auto reply = co_await leader_.Propose(group_.get(), std::move(request), term, deadline);
   co_return reply;
 }
 
@@ -129,8 +142,10 @@ runtime::Task<void> EventGroup::UpkeepLoop() {
     const ReplicaStatus status = replica().status();
     if (!status.leading) {
       consumers_.clear();
+      ordered_.clear();
       continue;
     }
+    std::erase_if(ordered_, [&](const auto& one) { return one.second->IsUnused(world_.Now()); });
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
     const auto trims = Checked(store_.ToTrim(now_ms, after));
     if (!trims) co_return;

@@ -41,6 +41,7 @@ class EventGroup final : public EventReplica, public ModelGroup {
   EventGroup(const GroupHost& host, ShardId shard);
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
   runtime::Task<Result<Reply>> Read(Request request, Instant deadline);
+  runtime::Task<Result<Reply>> Propose(Request request, Term term, Instant deadline);
   /// What the store says; an error of the state ends this replica.
   Result<Reply> Look(const Request& request);
   template <class T>
@@ -62,6 +63,31 @@ class EventGroup final : public EventReplica, public ModelGroup {
   bool HasLeft(const events::Group& group, const events::Receive& receive) const;
   void CountConsumers(Reply& reply);
 
+  // event_in_order.cc
+  /// A subscription that keeps the order of streams, while this replica leads in a term.
+  struct Ordered {
+    Ordered(runtime::Executor& executor, Term the_term) : term(the_term), free(executor) {}
+    bool IsUnused(Instant now) const { return !busy && wanted_until < now; }
+
+    const Term term;
+    bool current = false;  ///< all that earlier leaders did is known here
+    bool busy = false;     ///< consumers are served one after the other
+    runtime::Notification free;
+    Instant wanted_until{};
+    /// It was nobody's turn when so many were taken: unless that changes, nobody looks until then.
+    std::size_t blocked_with = 0;
+    Instant blocked_until{};
+    std::map<std::int64_t, std::string> streams;  ///< of the events that are taken
+  };
+  runtime::Task<Result<Reply>> GiveInOrder(Request request, Term term, Instant until,
+                                           Instant deadline);
+  runtime::Task<Result<Reply>> ServeInOrder(Ordered* ordered, const Request* request,
+                                            Instant deadline);
+  /// Which of those that are held back, or were `taken` just now, it is the turn of.
+  Result<Reply> ChooseInOrder(Ordered& ordered, const Request& request, const Reply& taken);
+  /// Until the next command.
+  Result<const streams::GivenRecords*> GivenOf(const events::Group& group);
+
   runtime::Task<void> UpkeepLoop();
 
   const GroupHost& host_;
@@ -73,6 +99,7 @@ class EventGroup final : public EventReplica, public ModelGroup {
   std::size_t waiting_ = 0;
   bool stopped_ = false;
   std::map<std::string, Consumers> consumers_;  // by subscription; of the term that it leads in
+  std::map<std::string, std::shared_ptr<Ordered>> ordered_;  // the same
   std::unique_ptr<RaftGroup> group_;
   runtime::Scope scope_;
 };

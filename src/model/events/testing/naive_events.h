@@ -30,6 +30,8 @@ class NaiveEvents {
     bool deleted = false;
     bool tombstone = false;
     Limits limits{};
+    std::string snapshot{};  // its id
+    std::int64_t snapshot_of = -1;
   };
   struct Answer {
     bool refused = false;
@@ -76,7 +78,11 @@ class NaiveEvents {
       if (write.has_limits() || write.removal() != Write::NOTHING) {
         Stream& about = streams[write.stream().substr(2)];
         if (write.has_limits()) about.limits = write.limits();
-        if (write.removal() != Write::NOTHING) about.deleted = true;
+        if (write.removal() != Write::NOTHING) {
+          about.deleted = true;
+          about.snapshot.clear();
+          about.snapshot_of = -1;
+        }
         if (write.removal() == Write::TOMBSTONE) about.tombstone = true;
         LetGo(about);
       }
@@ -85,6 +91,17 @@ class NaiveEvents {
     }
     answer.position = log.size();
     return answer;
+  }
+
+  /// False: it is refused.
+  bool KeepSnapshot(const Write& write) {
+    Stream& stream = streams[write.stream()];
+    const std::int64_t revision = write.expected();
+    if (stream.deleted || revision < stream.born || revision >= stream.next) return false;
+    if (revision < stream.snapshot_of) return true;
+    stream.snapshot = write.events(0).id();
+    stream.snapshot_of = revision;
+    return true;
   }
 
   static void LetGo(Stream& stream) {

@@ -32,6 +32,10 @@ class RandomShard {
     COT_ASSERT(store_.Load(engine_).has_value());
     Subscribe("", 1);
     Subscribe("a-1", 0);
+    Request request;
+    request.mutable_encrypt()->set_prefix("b-");
+    request.mutable_encrypt()->set_salt("salt");
+    Apply({request});
   }
 
   std::string Run(int steps) {
@@ -44,6 +48,7 @@ class RandomShard {
       if (random_.Chance(0.01)) BackUpAndRestore();
       for (int i = 0; i < 3 && wrong_.empty(); ++i) Compare();
       if (wrong_.empty()) CompareTimes();
+      if (wrong_.empty()) CompareSnapshot();
       if (wrong_.empty()) Trim();
       if (!wrong_.empty()) wrong_ = fmt::format("step {}: {}", step, wrong_);
     }
@@ -84,7 +89,10 @@ class RandomShard {
     return std::max<std::int64_t>(choices[random_.Below(std::size(choices))], -4);
   }
 
+  static bool IsEncrypted(const Write& write) { return write.stream().starts_with("b-"); }
+
   void AddEvents(Write& write) {
+    write.set_sealed(IsEncrypted(write) && random_.Chance(0.9));
     for (std::uint64_t n = 1 + random_.Below(3); n > 0; --n) {
       NewEvent& event = *write.add_events();
       event.set_id(fmt::format("{:016}", ++ids_));
@@ -99,6 +107,14 @@ class RandomShard {
     request.set_at_ms(now_ms_);
     if (random_.Chance(0.25)) return Delivery(std::move(request));
     if (random_.Chance(0.1) && !sent_.empty()) return sent_[random_.Below(sent_.size())];
+    if (random_.Chance(0.1)) {
+      Write& write = *request.mutable_snapshot()->add_writes();
+      write.set_stream(AnyOf(kNames));
+      const std::int64_t next = naive_.streams[write.stream()].next;
+      write.set_expected(std::max<std::int64_t>(next - static_cast<int>(random_.Below(5)), 0));
+      AddEvents(write);
+      return request;
+    }
     Append& append = *request.mutable_append();
     if (random_.Chance(0.15)) {
       const std::string about = AnyOf(kNames);
@@ -215,6 +231,14 @@ class RandomShard {
   }
 
   void Judge(const Request& command, const Reply& reply, std::uint64_t index) {
+    const auto& writes = (command.has_snapshot() ? command.snapshot() : command.append()).writes();
+    const bool open = std::ranges::any_of(
+        writes, [](const Write& write) { return IsEncrypted(write) && !write.sealed(); });
+    if (open == reply.to_seal().empty()) wrong_ = "not sealed: " + reply.ShortDebugString();
+    if (open) return;
+    if (command.has_snapshot() && naive_.KeepSnapshot(writes[0]) == reply.has_conflict()) {
+      wrong_ = "a snapshot is answered " + reply.ShortDebugString();
+    }
     if (command.has_append()) {
       const NaiveEvents::Answer expected = naive_.Append(command.append(), command.at_ms());
       const std::vector<std::int64_t> revisions(reply.revisions().begin(), reply.revisions().end());
@@ -303,6 +327,20 @@ class RandomShard {
   }
   static bool IsStream(std::string_view name) {
     return !name.empty() && (name[0] != '$' || name.starts_with("$$"));
+  }
+
+  void CompareSnapshot() {
+    Request request;
+    request.mutable_read()->set_stream(AnyOf(kNames));
+    request.mutable_read()->set_from_snapshot(true);
+    const Reply reply = Read(request);
+    const NaiveEvents::Stream& stream = naive_.streams[request.read().stream()];
+    const std::int64_t first = std::max(stream.first, stream.snapshot_of + 1);
+    const std::int64_t found =
+        reply.found().empty() ? stream.next : static_cast<std::int64_t>(reply.found(0).number());
+    if (reply.snapshot().id() != stream.snapshot || found != first) {
+      wrong_ = "another snapshot: " + reply.ShortDebugString();
+    }
   }
 
   void CompareTimes() {
