@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::size_t kWriteBytes = 256u << 10;
 constexpr std::size_t kSendBufferMax = 1u << 20;
-constexpr std::size_t kMessageBytesMax = 256u << 20;
 
 Http2Options ClientOptions() {
   Http2Options options;
@@ -158,7 +157,7 @@ ClientCall::ClientCall(Http2ClientChannel& channel)
     : channel_(&channel),
       changed_(channel.world_.executor()),
       room_(channel.world_.executor()),
-      reader_(kMessageBytesMax) {}
+      reader_(channel.answer_bytes_max_) {}
 
 ClientCall::~ClientCall() {
   if (channel_ != nullptr) Cancel({GrpcCode::kCancelled, "cancelled by the caller"});
@@ -177,8 +176,9 @@ void ClientCall::Begin(std::string_view path, Duration timeout) {
                                 {"content-type", "application/grpc", true},
                                 {"user-agent", "coterie", true},
                                 {"grpc-timeout", timeout_text}};
-  const std::size_t count = timeout > Duration::zero() ? 8 : 7;
-  if (!channel_->session_.Request(*this, std::span(fields, count))) {
+  std::vector<HeaderField> all(fields, fields + (timeout > Duration::zero() ? 8 : 7));
+  for (const auto& [name, value] : channel_->metadata_) all.push_back({name, value});
+  if (!channel_->session_.Request(*this, all)) {
     channel_->goaway_ = true;
     return End({GrpcCode::kUnavailable, "the connection's stream numbers are used up"});
   }
@@ -254,7 +254,7 @@ void ClientCall::OnBytes(std::string_view bytes) {
         return Cancel({GrpcCode::kInternal, "compressed message without an agreed encoding"});
       case GrpcMessageReader::Event::kTooLarge:
         return Cancel({GrpcCode::kResourceExhausted,
-                       TooLargeText(reader_.claimed_bytes(), kMessageBytesMax)});
+                       TooLargeText(reader_.claimed_bytes(), channel_->answer_bytes_max_)});
     }
   }
   if (inbox_first_ == inbox_.size()) channel_->session_.Consume(*this, unconsumed);

@@ -21,6 +21,10 @@ class Http2ClientChannel final : public GrpcChannel, private ByteProtocol, priva
   ~Http2ClientChannel() override;
 
   runtime::Task<GrpcReply> Unary(std::string path, std::string request, Instant deadline) override;
+  /// Goes along with every call from now on.
+  void SetMetadata(Headers metadata) { metadata_ = std::move(metadata); }
+  /// Larger messages end their calls.
+  void SetAnswerBytesMax(std::size_t bytes) { answer_bytes_max_ = bytes; }
   std::unique_ptr<GrpcClientStream> Open(std::string path) override;
   bool alive() const override { return !ended_ && !goaway_; }
 
@@ -49,6 +53,8 @@ class Http2ClientChannel final : public GrpcChannel, private ByteProtocol, priva
 
   runtime::World& world_;
   std::string authority_;
+  Headers metadata_;
+  std::size_t answer_bytes_max_ = 256u << 20;
   bool ended_ = false;
   bool goaway_ = false;
   Http2Session session_;

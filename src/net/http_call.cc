@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "net/grpc_client.h"
 #include "net/http1.h"
 #include "runtime/sync.h"
 #include "security/credentials.h"
@@ -62,6 +63,17 @@ runtime::Task<Result<HttpAnswer>> Exchange(std::unique_ptr<runtime::Stream> stre
   }
 }
 
+/// As gateways have it; but who aborts wants to be asked again, and what is exhausted may be the
+/// room for an answer, after all was done.
+int HttpStatusOf(GrpcCode code) {
+  using enum GrpcCode;
+  if (code == kNotFound) return 404;
+  if (code == kAborted) return 429;
+  if (code == kUnavailable || code == kResourceExhausted) return 503;
+  if (code == kDeadlineExceeded || code == kCancelled) return 504;
+  return code == kUnknown || code == kInternal || code == kDataLoss ? 500 : 400;
+}
+
 }  // namespace
 
 runtime::Task<Result<HttpResponse>> HttpCall(runtime::World& world, runtime::Address to,
@@ -97,6 +109,24 @@ runtime::Task<Result<HttpAnswer>> AskHttp(runtime::World& world, runtime::Addres
       deadline);
   if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer before the deadline");
   co_return std::move(*answer);
+}
+
+runtime::Task<Result<HttpAnswer>> AskGrpc(runtime::World& world, runtime::Address to,
+                                          HttpRequest request, Instant deadline,
+                                          security::Credentials* credentials,
+                                          std::size_t answer_bytes_max, std::string host) {
+  std::string name = NameIn(host);
+  if (host.empty()) host = ToText(to);
+  COT_CO_ASSIGN(auto stream,
+                co_await security::Connect(&world, std::move(to), deadline - world.Now(),
+                                           credentials, "\x02h2", std::move(name)));
+  Http2ClientChannel channel(world, std::move(stream), std::move(host));
+  channel.SetAnswerBytesMax(answer_bytes_max);
+  channel.SetMetadata(std::move(request.headers));
+  GrpcReply reply =
+      co_await channel.Unary(std::move(request.path), std::move(request.body), deadline);
+  if (!reply) co_return HttpAnswer{HttpStatusOf(reply.error().code), {}, reply.error().message};
+  co_return HttpAnswer{200, {}, std::move(*reply)};
 }
 
 }  // namespace coterie::net

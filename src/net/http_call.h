@@ -25,4 +25,10 @@ runtime::Task<Result<HttpResponse>> HttpCallWithin(runtime::World& world, runtim
                                                    security::Credentials* credentials,
                                                    std::size_t answer_bytes_max);
 
+/// The same of a unary call by gRPC, whose message is the body: see OutgoingRequest::grpc.
+runtime::Task<Result<HttpAnswer>> AskGrpc(runtime::World& world, runtime::Address to,
+                                          HttpRequest request, Instant deadline,
+                                          security::Credentials* credentials,
+                                          std::size_t answer_bytes_max, std::string host);
+
 }  // namespace coterie::net

@@ -7,6 +7,7 @@
 
 #include "base/more_errors.h"
 #include "base/more_metrics.h"
+#include "runtime/scope.h"
 #include "runtime/sync.h"
 
 namespace coterie::net {
@@ -31,6 +32,20 @@ bool StaysSo(ErrorCode code) {
 bool MayBeRepeated(const OutgoingRequest& request) {
   return !request.key.empty() || request.method == "GET" || request.method == "HEAD" ||
          request.method == "PUT" || request.method == "DELETE";
+}
+
+bool HasSucceeded(const Result<HttpAnswer>& answer) { return answer && answer->status / 100 == 2; }
+
+bool MayHaveHappened(const Result<HttpAnswer>& answer) {
+  return answer ? answer->status == 408 || answer->status >= 500
+                : answer.error().outcome == Outcome::kUnknown;
+}
+
+Task<void> Gather(Task<Result<HttpAnswer>> call, std::vector<Result<HttpAnswer>>* answers,
+                  runtime::Notification* answered) {
+  auto answer = co_await std::move(call);
+  answers->push_back(std::move(answer));
+  answered->NotifyAll();
 }
 
 }  // namespace
@@ -99,25 +114,52 @@ Task<Result<HttpAnswer>> Outgoing::Once(OutgoingRequest request, Instant deadlin
   }
   if (request.attempt == 1) service.budget.NoteCall();
   UnderWay call(*this, request.to.address);
-  HttpRequest http{.method = std::move(request.method),
-                   .path = std::move(request.to.path),
-                   .query = {},
-                   .headers = std::move(request.headers),
-                   .body = std::move(request.body)};
-  const auto left_ms = std::chrono::ceil<std::chrono::milliseconds>(left).count();
-  http.headers.emplace_back("coterie-timeout-ms", std::to_string(left_ms));
   if (request.attempt > 1) {
-    http.headers.emplace_back("coterie-attempt", std::to_string(request.attempt));
+    request.headers.emplace_back("coterie-attempt", std::to_string(request.attempt));
   }
   if (!request.key.empty()) {
-    http.headers.emplace_back("idempotency-key", fmt::format("\"{}\"", request.key));
+    request.headers.emplace_back("idempotency-key", fmt::format("\"{}\"", request.key));
   }
-  auto answer = co_await AskHttp(world_, std::move(request.to.address), std::move(http), deadline,
-                                 request.to.tls ? credentials_ : nullptr, request.answer_bytes_max,
-                                 std::move(request.to.host));
+  const bool hedges = request.hedge_after > Duration::zero() && request.hedge_after < left &&
+                      MayBeRepeated(request);
+  auto answer = co_await (hedges ? SendTwice(&request, deadline) : Send(&request, deadline));
   call.End(IsWell(answer));
   world_.metrics().counter(metrics::kCallsOut, {IsWell(answer) ? "ok" : "failed"}).Add();
   co_return answer;
+}
+
+Task<Result<HttpAnswer>> Outgoing::Send(const OutgoingRequest* request, Instant deadline) {
+  HttpRequest http{.method = request->method,
+                   .path = request->to.path,
+                   .query = {},
+                   .headers = request->headers,
+                   .body = request->body};
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - world_.Now());
+  http.headers.emplace_back("coterie-timeout-ms", std::to_string(left.count()));
+  const auto ask = request->grpc ? AskGrpc : AskHttp;
+  return ask(world_, request->to.address, std::move(http), deadline,
+             request->to.tls ? credentials_ : nullptr, request->answer_bytes_max, request->to.host);
+}
+
+/// The first that succeeds counts. A refusal does only once the other is known not to have
+/// happened.
+Task<Result<HttpAnswer>> Outgoing::SendTwice(const OutgoingRequest* request, Instant deadline) {
+  std::vector<Result<HttpAnswer>> answers;
+  runtime::Notification answered(world_.executor());
+  runtime::Scope calls;
+  calls.Spawn(Gather(Send(request, deadline), &answers, &answered));
+  if (answers.empty()) (void)co_await answered.WaitUntil(world_.Now() + request->hedge_after);
+  std::size_t sent = 1;
+  if (answers.empty() && ServiceAt(request->to.address).budget.Take(world_.Now())) {
+    calls.Spawn(Gather(Send(request, deadline), &answers, &answered));
+    ++sent;
+  }
+  while (answers.size() < sent && std::ranges::none_of(answers, HasSucceeded)) {
+    co_await answered.Wait();
+  }
+  auto best = std::ranges::find_if(answers, HasSucceeded);
+  if (best == answers.end()) best = std::ranges::find_if(answers, MayHaveHappened);
+  co_return std::move(best == answers.end() ? answers.front() : *best);
 }
 
 Task<Result<HttpAnswer>> Outgoing::Call(OutgoingRequest request, resilience::RetryPolicy policy,

@@ -27,6 +27,12 @@ struct OutgoingRequest {
   std::uint32_t attempt = 1;  ///< of who counts them by itself
   std::size_t answer_bytes_max = 64u << 10;
   Duration patience = Duration::max();  ///< with one attempt of Call
+  /// A unary call of the method at `to`, whose message is `body`. It is answered 200 and a message,
+  /// or the status of HTTP that stands for its code, and what was said.
+  bool grpc = false;
+  /// Without an answer by then it is sent once more beside the first, if it may be repeated and the
+  /// service has a budget [gRPC-Retry, hedging]. Zero: never.
+  Duration hedge_after{};
 };
 
 /// The one way out to services: each has a circuit breaker and a budget of retries, by its address.
@@ -75,6 +81,8 @@ class Outgoing {
     Instant last{};  // that it was called
   };
   class UnderWay;
+  runtime::Task<Result<HttpAnswer>> Send(const OutgoingRequest* request, Instant deadline);
+  runtime::Task<Result<HttpAnswer>> SendTwice(const OutgoingRequest* request, Instant deadline);
   Service& ServiceAt(const runtime::Address& address);
 
   runtime::World& world_;

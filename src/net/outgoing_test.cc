@@ -37,7 +37,8 @@ class OutgoingTest : public testing::Test {
   }
   Task<HttpResponse> Handle(World* world, HttpRequest request) {
     seen_.push_back(std::move(request));
-    if (silent_) co_await runtime::Sleep(world->executor(), std::chrono::hours(1));
+    if (silent_ || std::exchange(silent_once_, false))
+      co_await runtime::Sleep(world->executor(), std::chrono::hours(1));
     const bool fails = failures_ > 0;
     failures_ -= fails;
     co_return HttpResponse{.status = fails ? 503 : 200, .body = "{}"};
@@ -54,6 +55,7 @@ class OutgoingTest : public testing::Test {
     OutgoingRequest request{.to = ParseHttpUrl("http://10.0.0.1/x").value()};
     request.method = std::move(method);
     request.key = std::move(key);
+    request.hedge_after = hedge_after_;
     answer_.reset();
     wanted_.push_back({std::move(request), patience});
     if (!running_) sim_.Start(client_, [this](World& world) { return Client(this, &world); });
@@ -78,6 +80,8 @@ class OutgoingTest : public testing::Test {
   std::vector<HttpRequest> seen_;
   int failures_ = 0;
   bool silent_ = false;
+  bool silent_once_ = false;
+  Duration hedge_after_{};
   bool running_ = false;
   std::vector<std::pair<OutgoingRequest, Duration>> wanted_;
   std::optional<Result<HttpAnswer>> answer_;
@@ -96,6 +100,23 @@ TEST_F(OutgoingTest, TriesAgainWithTheSameKeyAndLessTime) {
   EXPECT_EQ(Header(2, "coterie-attempt"), "3");
   EXPECT_EQ(Header(0, "coterie-timeout-ms"), "10000");
   EXPECT_LT(std::stoi(Header(2, "coterie-timeout-ms")), 9900);
+}
+
+TEST_F(OutgoingTest, WhoIsSlowIsAskedOnceMoreIfThatDoesNoHarm) {
+  hedge_after_ = 100ms;
+  Call("POST", "k/1", 10s);
+  EXPECT_EQ(seen_.size(), 1u);
+  silent_once_ = true;
+  const Instant begun = sim_.Now();
+  Call("POST", "k/2", 10s);
+  EXPECT_EQ((*answer_)->status, 200);
+  EXPECT_LT(sim_.Now() - begun, 1s);
+  ASSERT_EQ(seen_.size(), 3u);
+  EXPECT_EQ(Header(2, "idempotency-key"), "\"k/2\"");
+  silent_once_ = true;
+  Call("POST", "", 1s);
+  EXPECT_FALSE(*answer_);
+  EXPECT_EQ(seen_.size(), 4u);
 }
 
 TEST_F(OutgoingTest, WhatMayHaveHappenedIsNotRepeatedWithoutAKey) {
