@@ -13,9 +13,12 @@ import threading
 import time
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from demo_cluster import NETWORK, DemoCluster, claim, main, wait_for
+import grpc
+
+from demo_cluster import NETWORK, DemoCluster, claim, main, run, wait_for
 
 ORDERS = int(os.environ.get("ORDERS", "200"))
 ENDED = ("completed", "compensated")
@@ -207,6 +210,59 @@ class Odd(http.server.BaseHTTPRequestHandler):
         pass
 
 
+IN_YAML = """
+saga: by-grpc
+steps:
+  - id: take
+    grpc:
+      url: http://{address}/shop.Stock/Take
+      protoset: "@{protoset}"
+      message: {{item: lamp, amount: "${{input.first}}"}}
+    hedge: 200ms
+    compensate:
+      grpc: {{url: "http://{address}/shop.Stock/PutBack", protoset: "@{protoset}", message: {{amount: "${{input.first}}"}}}}
+  - id: more
+    grpc: {{url: "http://{address}/shop.Stock/Take", protoset: "@{protoset}", message: {{amount: "${{input.second}}"}}}}
+  - id: note
+    keys: [{{op: put, key: left, value: "${{take.left}}, ${{more.left}}"}}]
+"""
+
+
+def a_service_speaks_grpc(demo):
+    """It never answers the first time that it is asked."""
+    protoset, address, asked, answered, stock = demo.path / "stock.pb", f"{NETWORK}.96:8000", [], {}, [5]
+    here = Path(__file__).parent
+    claim(run("protoc", "-I", here, "-o", protoset, "--python_out", demo.path, here / "saga_service.proto").code == 0, "protoc")
+    sys.path.append(str(demo.path))
+    from saga_service_pb2 import Left, Wanted
+
+    def change(sign):
+        def handle(wanted, context):
+            asked.append(key := dict(context.invocation_metadata())["idempotency-key"])
+            while len(asked) == 1 and context.is_active():
+                time.sleep(0.01)
+            if key not in answered:
+                if stock[0] + sign * wanted.amount < 0:
+                    context.abort(grpc.StatusCode.FAILED_PRECONDITION, "too few lamps")
+                stock[0] = answered[key] = stock[0] + sign * wanted.amount
+            return Left(left=answered[key])
+        return grpc.unary_unary_rpc_method_handler(handle, Wanted.FromString, Left.SerializeToString)
+
+    server = grpc.server(ThreadPoolExecutor(4), [grpc.method_handlers_generic_handler("shop.Stock", {"Take": change(-1), "PutBack": change(1)})])
+    server.add_insecure_port(address)
+    server.start()
+    definition = IN_YAML.format(address=address, protoset=protoset)
+    claim((made := demo.coterie("saga", "apply", "-", stdin=definition)).code == 0, "a definition in YAML", made)
+    start = lambda name, second: demo.coterie("saga", "start", "by-grpc", "--id", name, "--input", json.dumps({"first": 2, "second": second}), "--wait", "60")
+    undone = start("g1", 4)
+    claim("g1 compensated" in undone.out and "too few lamps" in undone.out and stock == [5], "what is refused is undone", undone, stock)
+    claim(asked[:2] == ['"sagas/g1/take/do"'] * 2 and "attempts" not in undone.out, "who is slow is asked twice in one attempt", asked, undone)
+    claim((done := start("g2", 3)).code == 0 and demo.coterie("kv", "get", "sagas", "left").out == "3, 0\n", "answers are read", done)
+    for wrong, why in ((definition.replace("PutBack", "Burn"), "no unary method"), ("steps: [a", "line 2"), ("a: &a [*a]", "64 levels")):
+        claim((no := demo.coterie("saga", "apply", "-", stdin=wrong)).code in (1, 4) and why in no.err, f"refused: {why}", no)
+    server.stop(None)
+
+
 def people_use_it_by_hand():
     odd = http.server.ThreadingHTTPServer((f"{NETWORK}.98", 8000), Odd)
     odd.daemon_threads = True
@@ -254,11 +310,13 @@ def people_use_it_by_hand():
         wait_for("a service that is down is left alone", lambda: " open " in demo.coterie("breakers").out,
                  evidence=lambda: demo.coterie("breakers"))
 
+        a_service_speaks_grpc(demo)
+
         wait = {"id": "a", "wait": "1s"}
         step = lambda **more: {"saga": "bad", "steps": [{"id": "a", **more}]}
         for definition, why in ((step(wait="1s", after=["a"]), "circle"), ({"saga": "hello", "steps": [{"id": "a", "saga": {"name": "parent"}}]}, "begin itself"),
                                 (step(saga={"name": "nobody"}), "'nobody'"), (step(http={"url": "http://me:hunter2@127.0.0.1/"}), "password"),
-                                (step(http={"url": "http://127.0.0.1/?token=hunter2"}), "'token'"), (step(grpc={}), "no 'grpc'"),
+                                (step(http={"url": "http://127.0.0.1/?token=hunter2"}), "'token'"), (step(grpc={}), "no 'url'"),
                                 ({"saga": "bad", "steps": [wait, {**wait, "id": "b", "after": ["z"]}]}, "which there is not")):
             no = apply(demo, definition)
             claim(no.code in (1, 4) and why in no.err and "hunter2" not in no.err, f"refused: {why}", no)

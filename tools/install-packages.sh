@@ -7,14 +7,14 @@ build=(
     clang-19 lld-19 libclang-rt-19-dev mold ccache cmake ninja-build git make dpkg-dev
     librocksdb-dev libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
-    liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev
+    liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev
     liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev
     libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev
 )
 # grpc++ is only the independent client of our own gRPC server's tests.
 check=(
     libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
-    etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio patroni
+    etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
     postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev
     clang-format-19 clang-tidy-19 curl python3 procps iproute2
 )

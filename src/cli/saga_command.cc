@@ -17,6 +17,8 @@
 #include "cli/output_format.h"
 #include "cli/process.h"
 #include "cli/resolve_url.h"
+#include "cli/yaml.h"
+#include "security/base64.h"
 
 namespace coterie::cli {
 namespace {
@@ -107,12 +109,31 @@ int Show(const SagaOptions& options, const Result<Json>& saga) {
   return kExitOk;
 }
 
-/// Names of machines in URLs become addresses.
+/// A `protoset` of "@FILE" becomes what that holds.
+Status ReadProtoset(const std::string& protoset, std::string& definition) {
+  if (!protoset.starts_with('@')) return Ok();
+  COT_ASSIGN(const std::string bytes, ReadTextFile(protoset.substr(1)));
+  const std::string named = Json(protoset).ToText();
+  const std::size_t at = definition.find(named);
+  if (at != std::string::npos) {
+    definition.replace(at, named.size(), Json(security::ToBase64(bytes)).ToText());
+  }
+  return Ok();
+}
+
+/// YAML becomes JSON, and names of machines in URLs become addresses.
 Status ResolveSteps(std::string& definition) {
+  const std::size_t first = definition.find_first_not_of(" \t\r\n");
+  if (first != std::string::npos && definition[first] != '{') {
+    COT_ASSIGN(const Json said, ParseYaml(definition));
+    definition = said.ToText();
+  }
   COT_ASSIGN(const Json parsed, Json::Parse(definition));
   for (const Json& step : parsed["steps"].items()) {
     for (const Json* const call : {&step, &step["compensate"], &step["probe"]}) {
       COT_TRY(ResolveUrl((*call)["http"]["url"].Text(), definition));
+      COT_TRY(ResolveUrl((*call)["grpc"]["url"].Text(), definition));
+      COT_TRY(ReadProtoset((*call)["grpc"]["protoset"].Text(), definition));
     }
   }
   return Ok();
@@ -236,7 +257,7 @@ void AddSagas(CLI::App& app, Run& run) {
     c.add_option("--wait", options->wait_s, "for its end, so many seconds (60 at most)");
   };
   Add(*command, run, "apply", "Define a saga, or a new version of it.", Apply, options,
-      "a file with its definition, JSON (docs/sagas.md); -: standard input");
+      "a file with its definition, JSON or YAML (docs/sagas.md); -: standard input");
   Add(*command, run, "definitions", "List what may be started.", Definitions, options, nullptr);
   CLI::App& start = Add(
       *command, run, "start",

@@ -9,6 +9,7 @@
 #include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
+#include "node/saga/grpc_method.h"
 #include "txn/saga/template.h"
 
 namespace coterie::node {
@@ -45,12 +46,34 @@ Result<net::OutgoingRequest> RequestFor(const saga::Call& call, const Lookup& lo
     if (!IsOneLine(filled)) return Fail(ErrorCode::kInvalidArgument, "a header of several lines");
     request.headers.emplace_back(name, std::move(filled));
   }
+  request.grpc = !call.protoset.empty();
   if (!call.body.empty()) {
     COT_ASSIGN(request.body, saga::FillJson(call.body, lookup));
-    request.headers.emplace_back("content-type", "application/json");
+    if (!request.grpc) request.headers.emplace_back("content-type", "application/json");
   }
   request.answer_bytes_max = saga::Limits::kOutputBytesMax;
   return request;
+}
+
+/// Its body becomes a message. Null: it is not by gRPC.
+Result<std::unique_ptr<GrpcMethod>> Encode(const saga::Call& call, net::OutgoingRequest& request) {
+  if (!request.grpc) return nullptr;
+  COT_ASSIGN(auto method, GrpcMethod::Find(call.protoset, request.to.path));
+  COT_ASSIGN(request.body, method->RequestOf(request.body.empty() ? "{}" : request.body));
+  return method;
+}
+
+/// What cannot be read may have happened all the same.
+void Decode(const GrpcMethod& method, Result<net::HttpAnswer>& answer) {
+  if (!answer || answer->status != 200) return;
+  auto json = method.JsonOfAnswer(answer->body);
+  if (!json) {
+    answer = FailUnknown(ErrorCode::kMalformed, json.error().message);
+  } else if (json->size() > saga::Limits::kOutputBytesMax) {
+    answer = FailUnknown(ErrorCode::kTooLarge, "its answer");
+  } else {
+    answer->body = std::move(*json);
+  }
 }
 
 /// As later steps can use it.
@@ -85,11 +108,13 @@ void Judge(const Error& error, Answer& answer) {
   answer.what = error.outcome == Outcome::kUnknown ? What::kUnknown : What::kNotDone;
 }
 
-Task<Answer> AskHttp(SagaCallers callers, net::OutgoingRequest request, Duration timeout,
-                     bool probe, Answer answer) {
+Task<Answer> AskHttp(SagaCallers callers, net::OutgoingRequest request,
+                     std::unique_ptr<GrpcMethod> method, Duration timeout, bool probe,
+                     Answer answer) {
   runtime::World& world = callers.world;
   const runtime::Address service = request.to.address;
-  const auto http = co_await callers.outgoing.Once(std::move(request), world.Now() + timeout);
+  auto http = co_await callers.outgoing.Once(std::move(request), world.Now() + timeout);
+  if (method != nullptr) Decode(*method, http);
   const std::uint64_t now_ms = clock::MiddleMs(world.DateNow());
   const auto in = [&](Duration time) {
     return now_ms +
@@ -153,6 +178,15 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   co_return answer;
 }
 
+Status CheckCall(const saga::Call& call, bool speaks_tls) {
+  COT_ASSIGN(const net::HttpUrl url, net::ParseHttpUrl(call.to));
+  if (url.tls && !speaks_tls) {
+    return Fail(ErrorCode::kInvalidArgument, "this node has no certificate to speak https with.");
+  }
+  if (!call.protoset.empty()) COT_TRY(GrpcMethod::Find(call.protoset, url.path));
+  return Ok();
+}
+
 Task<Answer> Just(Answer answer) { co_return answer; }
 
 }  // namespace
@@ -181,7 +215,10 @@ Task<Answer> AskOutside(SagaCallers callers, std::string keyspace, const saga::I
   }
   auto request = RequestFor(call, lookup);
   if (!request) return Just(Refused(std::move(answer), request.error()));
+  auto method = Encode(call, *request);
+  if (!method) return Just(Refused(std::move(answer), method.error()));
   request->key = std::move(key);
+  request->hedge_after = step.hedge;
   request->attempt = order.attempt.number;
   request->headers.emplace_back("coterie-epoch", std::to_string(instance.epoch()));
   Duration timeout = step.timeout;
@@ -191,20 +228,18 @@ Task<Answer> AskOutside(SagaCallers callers, std::string keyspace, const saga::I
     // Past a pivot it goes on after its deadline.
     if (left > 0) timeout = std::min<Duration>(timeout, std::chrono::milliseconds(left));
   }
-  return AskHttp(callers, std::move(*request), timeout, order.probe, std::move(answer));
+  return AskHttp(callers, std::move(*request), std::move(*method), timeout, order.probe,
+                 std::move(answer));
 }
 
 Status CheckCalls(const saga::Definition& definition, bool speaks_tls) {
   for (const saga::StepDefinition& step : definition.steps) {
     for (const saga::Call* const call : {&step.act, &step.undo, &step.probe}) {
       if (call->kind != saga::Call::Kind::kHttp) continue;
-      const auto url = net::ParseHttpUrl(call->to);
-      const bool needs = url && url->tls && !speaks_tls;
-      if (url && !needs) continue;
+      const Status good = CheckCall(*call, speaks_tls);
+      if (good) continue;
       return Fail(ErrorCode::kInvalidArgument,
-                  fmt::format("Step '{}': {}", step.id,
-                              needs ? "this node has no certificate to speak https with."
-                                    : url.error().message));
+                  fmt::format("Step '{}': {}", step.id, good.error().message));
     }
   }
   return Ok();

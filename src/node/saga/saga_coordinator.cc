@@ -194,14 +194,12 @@ Task<Result<SagaChanged>> SagaCoordinator::Begin(std::string name, std::string i
     co_return Fail(ErrorCode::kTooLarge,
                    fmt::format("An input has {} bytes at most.", saga::Limits::kInputBytesMax));
   }
-  COT_CO_ASSIGN(const SagaDefinitionPtr definition, co_await store_.Newest(name, deadline));
   const Beginning here(*this, id);
   const bool room = HasRoom();
-  SagaChange change{
-      .id = id, .fresh = Fold::Begin(*definition, id, input, store_.NowMs()), .leave = !room};
+  SagaChange change{.id = id, .fresh = SagaChange::Fresh{name, input}, .leave = !room};
   auto begun = co_await store_.Change(std::move(change), deadline);
   if (!begun) {
-    LookAgain();  // it may be there
+    if (begun.error().code != errors::kNoSaga) LookAgain();  // it may be there
     co_return std::unexpected(std::move(begun.error()));
   }
   if (!begun->created) {

@@ -119,21 +119,13 @@ Task<Result<std::vector<SagaStore::Defined>>> SagaStore::Definitions(Instant dea
   co_return std::move(all);
 }
 
-Task<Status> SagaStore::DoNewest(RangeTransaction* transaction, const std::string* name,
-                                 SagaDefinitionPtr* out) {
-  COT_CO_ASSIGN(const std::uint32_t version, co_await NewestVersion(transaction, *name));
+Task<Result<SagaDefinitionPtr>> SagaStore::Newest(RangeTransaction* transaction, std::string name) {
+  COT_CO_ASSIGN(const std::uint32_t version, co_await NewestVersion(transaction, name));
   if (version == 0) {
-    co_return Fail(errors::kNoSaga, fmt::format("There is no definition '{:.64}'.", *name));
+    co_return Fail(errors::kNoSaga, fmt::format("There is no definition '{:.64}'.", name));
   }
-  COT_CO_ASSIGN(*out, co_await DefinitionOf(transaction, *name, version));
-  co_return Ok();
-}
-
-Task<Result<SagaDefinitionPtr>> SagaStore::Newest(std::string name, Instant deadline) {
-  SagaDefinitionPtr definition;
-  const auto body = [&](RangeTransaction& t) { return DoNewest(&t, &name, &definition); };
-  COT_CO_TRY(co_await Run(body, deadline));
-  co_return std::move(definition);
+  auto definition = co_await DefinitionOf(transaction, std::move(name), version);
+  co_return definition;
 }
 
 Task<Status> SagaStore::DoFind(RangeTransaction* transaction, const std::string* id,

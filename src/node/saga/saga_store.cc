@@ -86,13 +86,6 @@ Task<Status> SagaStore::Run(Ranges::Body body, Instant deadline) {
   co_return done ? Ok() : Status(std::unexpected(done.error()));
 }
 
-Task<Result<SagaChanged>> SagaStore::Change(SagaChange change, Instant deadline) {
-  SagaChanged changed;
-  const auto body = [&](RangeTransaction& t) { return DoChange(&t, &change, &changed); };
-  COT_CO_TRY(co_await Run(body, deadline));
-  co_return std::move(changed);
-}
-
 Task<Status> SagaStore::DoChange(RangeTransaction* transaction, const SagaChange* change,
                                  SagaChanged* out) {
   using enum SagaChange::Hand;
@@ -103,7 +96,11 @@ Task<Status> SagaStore::DoChange(RangeTransaction* transaction, const SagaChange
   }
   out->created = !found;
   const Before before = found ? Before(*found) : Before();
-  out->instance = found ? std::move(*found) : *change->fresh;
+  if (!found) {
+    COT_CO_ASSIGN(const auto newest, co_await Newest(transaction, change->fresh->definition));
+    found = Fold::Begin(*newest, change->id, change->fresh->input, NowMs());
+  }
+  out->instance = std::move(*found);
   Instance& instance = out->instance;
   COT_CO_ASSIGN(out->definition,
                 co_await DefinitionOf(transaction, instance.definition(), instance.version()));

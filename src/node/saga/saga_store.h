@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -13,6 +14,8 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "node/kind/ranges.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
 #include "runtime/world.h"
 #include "txn/saga/fold.h"
 
@@ -37,8 +40,12 @@ struct SagaChange {
   std::uint64_t due_ms = 0;
   /// What else is changed, and only together with it.
   std::function<runtime::Task<Status>(RangeTransaction&)> also{};
-  /// It begins so, if there is none with its id.
-  std::optional<saga::Instance> fresh{};
+  /// It begins so, with the newest version of that definition, if there is none with its id.
+  struct Fresh {
+    std::string definition;
+    std::string input;
+  };
+  std::optional<Fresh> fresh{};
   bool leave = false;  ///< what follows from it is left to its coordinator
 };
 
@@ -55,9 +62,9 @@ struct SagaChanged {
   std::vector<std::string> others;  ///< sagas that have something to do because of it
 };
 
-/// The sagas of one keyspace as rows of it. A change is one transaction, and all that a saga does
-/// to the keyspace itself is part of that: operations on keys, tasks for workers, sagas that are
-/// steps.
+/// The sagas of one keyspace as rows of it. A change is in one transaction, and all that a saga
+/// does to the keyspace itself is part of that: operations on keys, tasks for workers, sagas that
+/// are steps. Changes that come at one time share theirs.
 class SagaStore {
  public:
   /// Does a list of operations on keys, as JSON; answers their results as JSON. What is wrong with
@@ -71,7 +78,8 @@ class SagaStore {
     Ranges& ranges;
     const Operate& operate;
   };
-  SagaStore(Host host, std::string keyspace) : host_(host), keyspace_(std::move(keyspace)) {}
+  SagaStore(Host host, std::string keyspace)
+      : host_(host), keyspace_(std::move(keyspace)), written_(host.world.executor()) {}
 
   const std::string& keyspace() const { return keyspace_; }
   std::uint64_t NowMs() const;
@@ -89,8 +97,6 @@ class SagaStore {
   /// sagas would begin each other in a circle.
   runtime::Task<Result<Defined>> Define(std::string json, Instant deadline);
   runtime::Task<Result<std::vector<Defined>>> Definitions(Instant deadline);
-  /// The newest version. Error errors::kNoSaga.
-  runtime::Task<Result<SagaDefinitionPtr>> Newest(std::string name, Instant deadline);
 
   /// Any reads and writes of rows, as Ranges::Run.
   runtime::Task<Status> Run(Ranges::Body body, Instant deadline);
@@ -127,16 +133,28 @@ class SagaStore {
                                                      std::string name);
   runtime::Task<Status> DoDefine(RangeTransaction* transaction, const saga::Definition* definition,
                                  const std::string* json, Defined* out);
-  runtime::Task<Status> DoNewest(RangeTransaction* transaction, const std::string* name,
-                                 SagaDefinitionPtr* out);
+  /// Error errors::kNoSaga.
+  runtime::Task<Result<SagaDefinitionPtr>> Newest(RangeTransaction* transaction, std::string name);
   runtime::Task<Status> DoFind(RangeTransaction* transaction, const std::string* id,
                                SagaChanged* out);
   Status Save(RangeTransaction& transaction, const Before& before, Instance& instance,
               std::uint64_t due_ms);
 
+  // together.cc
+  struct Job;
+  using Jobs = std::vector<std::shared_ptr<Job>>;
+  runtime::Task<void> Gather();
+  runtime::Task<void> Write(Jobs jobs);
+  /// Takes those out that are too much for one transaction.
+  runtime::Task<Status> WriteTogether(Jobs* jobs);
+
   const Host host_;
   const std::string keyspace_;
   std::map<std::pair<std::string, std::uint32_t>, SagaDefinitionPtr> definitions_;
+  std::deque<std::shared_ptr<Job>> waiting_;  // one for each caller, who are bounded
+  bool gathering_ = false;
+  runtime::Notification written_;
+  runtime::Scope scope_;  // last: its tasks refer to all of the above
 };
 
 /// What is wrong with keys or operations themselves: the same would be answered again.

@@ -1,5 +1,6 @@
 #include "node/saga/sagas.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/more_metrics.h"
@@ -9,6 +10,16 @@
 namespace coterie::node {
 
 using runtime::Task;
+
+namespace {
+/// The cluster's version from which on every node could go on with such a step.
+constexpr std::uint32_t kGrpcSince = 9;
+
+bool IsGrpcOrHedged(const saga::StepDefinition& step) {
+  return step.hedge != Duration::zero() || !step.act.protoset.empty() ||
+         !step.undo.protoset.empty() || !step.probe.protoset.empty();
+}
+}  // namespace
 
 Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name) {
   const placement::ClusterMapPtr map = host_.directory.map();
@@ -55,6 +66,10 @@ Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string
                                                Instant deadline) {
   COT_CO_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
   COT_CO_TRY(CheckCalls(definition, host_.speaks_tls));
+  if (host_.directory.map()->active_version < kGrpcSince &&
+      std::ranges::any_of(definition.steps, IsGrpcOrHedged)) {
+    co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
+  }
   if (keyspace == kSagaKeyspace && host_.directory.map()->Find(keyspace) == nullptr) {
     COT_CO_TRY(co_await MakeRangeKeyspace(&host_.directory, &host_.control, keyspace, deadline));
   }

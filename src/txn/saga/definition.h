@@ -29,7 +29,7 @@ struct Limits {
 struct Call {
   enum class Kind : std::uint8_t {
     kNone,
-    kHttp,    ///< `to` URL, `method`, `headers`, `body` JSON or ""
+    kHttp,    ///< `to` URL, `method`, `headers`, `body` JSON or ""; by gRPC if it has `protoset`
     kKeys,    ///< `body`: operations on keys of the saga's own keyspace
     kAppend,  ///< a record to the stream `to`: `key`, and `body` as its value
     kTask,    ///< workers that poll the queue `to` get `body`
@@ -44,6 +44,7 @@ struct Call {
   std::string key{};
   std::string body{};
   Duration wait{};
+  std::string protoset{};  ///< a FileDescriptorSet in base64: what the method takes and answers
 
   /// It is made by whoever coordinates, outside of the transaction that says so: if that one dies,
   /// nobody knows what has become of it.
@@ -61,6 +62,7 @@ struct StepDefinition {
   OnUnknown unknown = OnUnknown::kRetry;
   resilience::RetryPolicy retry{.max_attempts = 8};
   Duration timeout{};  ///< of one attempt; zero: none
+  Duration hedge{};    ///< a service that has not answered by then is asked once more; zero: never
   /// Once it is done the saga is not undone any more: what comes after it is tried until it works.
   bool pivot = false;
   std::vector<std::size_t> after{};  ///< steps that must be done before

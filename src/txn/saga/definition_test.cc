@@ -50,7 +50,7 @@ TEST(SagaDefinition, SaysWhatIsWrong) {
       {Steps(R"({"id":"a","wait":"1s","after":["b"]},{"id":"b","wait":"1s"})"), "circle: a, b"},
       {Steps(R"({"id":"a","wait":"1s","after":["a"]})"), "circle: a"},
       {Steps(R"({"id":"a","wait":"1s","after":["z"]})"), "'z', which there is not"},
-      {Steps(R"({"id":"a","grpc":{}})"), "no 'grpc'"},
+      {Steps(R"({"id":"a","grpc":{}})"), "'grpc' has no 'url'"},
       {Steps(R"({"id":"a","http":{"url":"http://127.0.0.1:1/${b}"}},{"id":"b","wait":"1s"})"),
        "need not be done"},
       {Steps(R"({"id":"a","http":{"url":"http://127.0.0.1:1/${nobody.x}"}})"), "no such step"},

@@ -61,7 +61,9 @@ Status ParseParts(const element& value, std::string_view kind, std::string_view 
     return Bad(fmt::format("'{}' must be an object", kind));
   const bool http = call.kind == Call::Kind::kHttp;
   const bool append = call.kind == Call::Kind::kAppend;
-  const std::string_view body = http             ? "body"
+  const bool grpc = kind == "grpc";
+  const std::string_view body = grpc             ? "message"
+                                : http           ? "body"
                                 : append         ? "value"
                                 : kind == "task" ? "payload"
                                                  : "input";
@@ -70,7 +72,9 @@ Status ParseParts(const element& value, std::string_view kind, std::string_view 
       COT_TRY(GetText(member, name, call.to));
     } else if (name == body) {
       call.body = simdjson::minify(member);
-    } else if (http && name == "method") {
+    } else if (grpc && name == "protoset") {
+      COT_TRY(GetText(member, name, call.protoset));
+    } else if (http && !grpc && name == "method") {
       COT_TRY(GetText(member, name, call.method));
     } else if (http && name == "headers") {
       COT_TRY(ParseHeaders(member, call));
@@ -81,6 +85,7 @@ Status ParseParts(const element& value, std::string_view kind, std::string_view 
     }
   }
   if (call.to.empty()) return Bad(fmt::format("'{}' has no '{}'", kind, to));
+  if (grpc && call.protoset.empty()) return Bad("'grpc' has no 'protoset'");
   constexpr std::string_view kMethods = " GET POST PUT PATCH DELETE ";
   if (http && call.method.empty()) call.method = "POST";
   if (http && kMethods.find(" " + call.method + " ") == std::string_view::npos) {
@@ -100,7 +105,7 @@ Result<bool> ParseCall(std::string_view name, const element& value, Call& call) 
   constexpr std::array kWords = {Word{"http", kHttp, "url"},   Word{"append", kAppend, "stream"},
                                  Word{"task", kTask, "queue"}, Word{"saga", kSaga, "name"},
                                  Word{"keys", kKeys, ""},      Word{"wait", kWait, ""},
-                                 Word{"signal", kSignal, ""}};
+                                 Word{"signal", kSignal, ""},  Word{"grpc", kHttp, "url"}};
   const auto* const word = std::ranges::find(kWords, name, &Word::name);
   if (word == kWords.end()) return false;
   if (call.kind != kNone) return Bad("a step does one thing: it has more than one call");
@@ -133,7 +138,8 @@ Status ParseOnly(const element& value, std::string_view what, Call& call) {
   const bool good = call.kind == kHttp ||
                     (!probe && (call.kind == kKeys || call.kind == kAppend || call.kind == kTask));
   if (good) return Ok();
-  return Bad(probe ? "'probe' is an 'http' call" : "'compensate' is http, keys, append or task");
+  return Bad(probe ? "'probe' is an 'http' or 'grpc' call"
+                   : "'compensate' is http, grpc, keys, append or task");
 }
 
 Status ParseRetry(const element& value, resilience::RetryPolicy& retry) {
@@ -181,6 +187,7 @@ Status ParseMember(std::string_view name, const element& value, Draft& draft) {
   if (name == "timeout") {
     return GetTime(value, name, 10ms, std::chrono::hours(24 * 365), step.timeout);
   }
+  if (name == "hedge") return GetTime(value, name, 1ms, kHttpTimeoutMax, step.hedge);
   if (name == "pivot") {
     return value.get(step.pivot) == simdjson::SUCCESS ? Ok()
                                                       : Status(Bad("'pivot' is true or false"));
@@ -214,7 +221,7 @@ Status CheckStep(StepDefinition& step) {
     return Bad("'id' must be 1 to 64 letters, digits, '-' and '_', and not 'input' or 'saga'");
   }
   if (step.act.kind == kNone) {
-    return Bad("it does nothing: http, keys, append, task, saga, wait or signal");
+    return Bad("it does nothing: http, grpc, keys, append, task, saga, wait or signal");
   }
   if (step.unknown == OnUnknown::kProbe && step.probe.kind == kNone) {
     return Bad("'unknown' says probe, and there is no 'probe'");
