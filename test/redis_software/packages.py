@@ -35,7 +35,8 @@ FETCHES = {
 def fetch(language, directory):
     """Whether it is there; says why if not."""
     sources, commands = FETCHES[language]
-    contents = b"".join((HERE / source).read_bytes() for source in sources)
+    own = sorted((HERE / language).glob("*/*.go"))  # packages of this project that a program imports
+    contents = b"".join((HERE / source).read_bytes() for source in [*sources, *own])
     home, digest = directory / language, hashlib.sha256(contents + repr(commands).encode()).hexdigest()
     complete = home / "complete"
     if complete.exists() and complete.read_text() == digest:
@@ -44,6 +45,8 @@ def fetch(language, directory):
     home.mkdir(parents=True)
     for source in sources:
         shutil.copy(HERE / source, home)
+    for package in {source.parent for source in own}:
+        shutil.copytree(package, home / package.name)
     for command in commands:
         try:
             done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS,

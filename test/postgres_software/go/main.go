@@ -5,8 +5,10 @@ package main
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -14,13 +16,18 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"software/participant"
 )
 
 var finished atomic.Bool
 
 func run(here, there string) (string, error) {
 	ctx := context.Background()
-	at := func(host string) string { return fmt.Sprintf("postgres://postgres@%s/postgres?connect_timeout=60", host) }
+	at := func(host string) string {
+		return fmt.Sprintf("postgres://postgres@%s/postgres?connect_timeout=60", host)
+	}
 	pool, err := pgxpool.New(ctx, at(here))
 	if err != nil {
 		return "", err
@@ -79,15 +86,72 @@ func run(here, there string) (string, error) {
 	return summary, nil
 }
 
+// takesPart is a service of sagas that is asked for everything twice at once, late and too late.
+func takesPart(here string) (string, error) {
+	ctx := context.Background()
+	db, err := sql.Open("pgx", fmt.Sprintf("postgres://postgres@%s/postgres?connect_timeout=60", here))
+	if err == nil {
+		err = participant.Prepare(ctx, db)
+	}
+	if err == nil {
+		_, err = db.Exec("CREATE TABLE seats (amount int); INSERT INTO seats VALUES (5)")
+	}
+	if err != nil {
+		return "", err
+	}
+	defer db.Close()
+	change := func(tx *sql.Tx, by int) (left int, err error) {
+		err = tx.QueryRow("UPDATE seats SET amount = amount + $1 RETURNING amount", by).Scan(&left)
+		if err == nil && left < 0 {
+			err = participant.Refused("too few")
+		}
+		return
+	}
+	for _, asked := range []struct {
+		key, epoch string
+		amount     int
+		answer     string
+	}{{"take/do", "1", 2, "200 3"}, {"take/do", "1", 2, "200 3"}, {"more/do", "1", 9, `409 {"error":"too few"}`},
+		{"take/undo", "2", 2, "200 {}"}, {"take/do", "1", 2, "412"}, {"late/undo", "1", 1, "200 {}"}, {"late/do", "1", 1, "409"},
+		{"no step", "1", 1, "400"}, {"rest/do", "1", 5, "200 0"}} {
+		header := http.Header{"Idempotency-Key": {`"go/7/` + asked.key + `"`}, "Coterie-Epoch": {asked.epoch}}
+		step := participant.Step{
+			Do:   func(tx *sql.Tx) (any, error) { return change(tx, -asked.amount) },
+			Undo: func(tx *sql.Tx) error { _, err := change(tx, asked.amount); return err }}
+		answers := make(chan string)
+		for range 2 {
+			go func() {
+				status, body, err := participant.Answer(ctx, db, header, step)
+				answers <- fmt.Sprint(status, " ", string(body), " ", err)
+			}()
+		}
+		if one, two := <-answers, <-answers; one != two || !strings.HasPrefix(one, asked.answer+" ") {
+			return "", fmt.Errorf("%v: %s, %s", asked, one, two)
+		}
+		status, _, err := participant.Happened(ctx, db, header)
+		if done := strings.HasSuffix(asked.key, "/do") && strings.HasPrefix(asked.answer, "200"); err != nil || done != (status == 200) {
+			return "", fmt.Errorf("%v has happened: %d, %v", asked, status, err)
+		}
+	}
+	fmt.Println("ready go_participant")
+	return "what comes twice, late or too late", nil
+}
+
+func report(section, what string, err error) {
+	if err != nil {
+		fmt.Println("FAILED", section, strings.Join(strings.Fields(err.Error()), " "))
+		return
+	}
+	fmt.Println("ok", section, strings.Join(strings.Fields(what), " "))
+}
+
 func main() {
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
 		finished.Store(true)
 	}()
-	what, err := run(os.Args[1], os.Args[2])
-	if err != nil {
-		fmt.Println("FAILED pgx", strings.Join(strings.Fields(err.Error()), " "))
-		return
-	}
-	fmt.Println("ok pgx", strings.Join(strings.Fields(what), " "))
+	what, err := takesPart(os.Args[1])
+	report("go_participant", what, err)
+	what, err = run(os.Args[1], os.Args[2])
+	report("pgx", what, err)
 }
