@@ -5,7 +5,9 @@ usage: bench/views.py [--rate N] [--keys N] [--seconds S] [--binary PATH]
 
 Three nodes on this machine, every write durable on two of them. A view groups all keys of `main`, while Redis clients write `--rate` a second there. One
 more client writes a number and reads the view every millisecond until it has it: what that took is its lag, two round trips included. Then views are built of
-`--keys` more keys: of counts and sums, which have a row a group, and with a maximum, for which each different value is kept. Nothing here passes or fails.
+`--keys` more keys: of counts and sums, which have a row a group, and with a maximum, for which each different value is kept; and one of as many events.
+Last, what a token costs: the processor time of writes and of reads of the view, without one, and with one that is fetched and shown each time.
+Nothing here passes or fails.
 """
 
 import json
@@ -16,9 +18,11 @@ import time
 import redis
 
 from compare import Coterie, arguments, cpu_seconds, in_turns
+from queues import Client
 
 BY_GROUP = "SELECT split_part(key, '-', 2) AS kind, count(*) AS n, max(value::int) AS most FROM main GROUP BY 1"
 SUMS = "SELECT split_part(key, '-', 2) AS kind, count(*) AS n, sum(value::int) AS total FROM main GROUP BY 1"
+PAID = "SELECT stream, count(*) AS n, sum((data->>'amount')::int) AS paid FROM shop GROUP BY 1"
 AT_ONCE = 50
 
 
@@ -58,6 +62,37 @@ def lags(system, seconds):
         took.append((time.monotonic() - began) * 1000)
 
 
+def build(system, what, count, *words):
+    while not coterie(system, "view", "show", "groups", "--after", "now", "--wait", "30"):
+        pass  # or its catching up would count
+    before, began = cpu_seconds(system.pids), time.monotonic()
+    if not coterie(system, "view", *words, "--wait", "600"):
+        raise RuntimeError(f"{what}: it was not")
+    used, passed = cpu_seconds(system.pids) - before, time.monotonic() - began
+    print(f"{what} in {passed:.1f} s: {count / used:,.0f} a second of processor time, all three nodes together", flush=True)
+
+
+def tokens(system, seconds):
+    """In short turns, so that all meet the same machine."""
+    source, view = client(system, 0, "main"), client(system, 0, "groups")
+    token, fetch, put, get = source.execute_command("COTERIE", "TOKEN"), ("COTERIE", "TOKEN"), ("SET", "t-1-1", 1), ("GET", "1")
+    loads = {"write": (source, put), "write, and fetch its token": (source, put, fetch),
+             "read": (view, get), "show a token, and read": (view, (*fetch, token), get)}
+    used, done = dict.fromkeys(loads, 0), dict.fromkeys(loads, 0)
+    for _ in range(seconds):
+        for name, (connection, *commands) in loads.items():
+            before, until = cpu_seconds(system.pids), time.monotonic() + 0.5
+            while time.monotonic() < until:
+                with connection.pipeline(transaction=False) as pipe:
+                    for command in commands:
+                        pipe.execute_command(*command)
+                    pipe.execute()
+                done[name] += 1
+            used[name] += cpu_seconds(system.pids) - before
+    for name in loads:
+        print(f"{name:28} {1e6 * used[name] / done[name]:7,.0f} us of processor time", flush=True)
+
+
 def compare(system, options, _directory):
     while not coterie(system, "view", "create", "groups", "--from", "main", "--as", BY_GROUP):
         time.sleep(0.5)
@@ -71,10 +106,15 @@ def compare(system, options, _directory):
     for first in range(0, options.keys, 1000):
         source.mset({f"b-{n % 100}-{n}": n for n in range(first, first + 1000)})
     for what, select in (("counts and sums", SUMS), ("and a maximum", BY_GROUP)):
-        before, began = cpu_seconds(system.pids), time.monotonic()
-        coterie(system, "view", "rebuild", "groups", "--as", select, "--wait", "600")
-        used, passed = cpu_seconds(system.pids) - before, time.monotonic() - began
-        print(f"{what}: built of {options.keys} keys in {passed:.1f} s: {options.keys / used:,.0f} a second of processor time, all three nodes together", flush=True)
+        build(system, f"{what}: built of {options.keys} keys", options.keys, "rebuild", "groups", "--as", select)
+    coterie(system, "keyspace", "create", "shop", "--model", "events")
+    events = Client(system.endpoints[0].replace(":2379", ":7070"), "")
+    events.path = "/events/shop"
+    for first in range(0, options.keys, 1000):
+        some = [{"type": "Paid", "data": {"amount": n}} for n in range(1000)]
+        events.ask("/append", json.dumps({"writes": [{"stream": f"account-{first // 1000 % 100}", "events": some}]}).encode())
+    build(system, f"a fold: built of {options.keys} events", options.keys, "create", "paid", "--from", "shop", "--as", PAID)
+    tokens(system, options.seconds)
 
 
 def main():

@@ -96,6 +96,14 @@ def tables_and_events(demo):
     shown = demo.coterie("view", "get", "dear", "3", "--after", "now")
     claim(json.loads(shown.out) == {"item": "plum", "twice": 2.0}, "a row came", shown)
     claim(demo.coterie("view", "get", "dear", "1").code != 0, "and one went")
+    psql("CREATE TABLE items (name text PRIMARY KEY, aisle int)", "INSERT INTO items VALUES ('pear', 1), ('plum', 2)")
+    joined = "SELECT aisle, sum(price) AS total FROM orders JOIN items ON name = item GROUP BY aisle"
+    made = demo.coterie("view", "create", "aisles", "--from", "postgres", "--as", joined)
+    claim(made.code == 0, "a view of a join", made)
+    psql("UPDATE items SET aisle = 1 WHERE name = 'plum'", "INSERT INTO orders VALUES (4, 'plum', 2), (5, 'fig', 9)")
+    shown = demo.coterie("view", "get", "aisles", "1", "--after", "now")
+    claim(json.loads(shown.out) == {"aisle": 1, "total": 3.75}, "follows both of its tables", shown)
+    claim(demo.coterie("view", "get", "aisles", "2").code != 0, "and leaves nothing behind")
 
     wait_for("events can be kept", lambda: demo.coterie("keyspace", "create", "shop", "--model", "events").code == 0)
     opened = "events", "append", "shop", "account-7", "Opened", '{"by": "alice"}', "--id", "11111111-2222-4333-8444-000000000001"

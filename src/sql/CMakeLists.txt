@@ -14,7 +14,7 @@ coterie_library(coterie_sql
           follow/row_feed.cc
           serve/commands.cc serve/copy.cc serve/cursors.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
           serve/temporary.cc serve/transact.cc
-          views/choosing.cc views/define.cc views/folding.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
+          views/choosing.cc views/define.cc views/folding.cc views/joining.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_runtime coterie_proto_coterie fmt::fmt pg_query)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_mutants(coterie_sql_mutants sql/mutants.h COTERIE_SQL_MUTANTS coterie_sql)

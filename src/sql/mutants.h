@@ -23,6 +23,7 @@ enum class Mutant {
   kKeepsLocks,       ///< advisory locks of a transaction outlast it
   kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
   kPositionApart,    ///< how far a view has come is written after its rows, by itself
+  kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
 };
 extern Mutant active_mutant;
 }  // namespace coterie::sql

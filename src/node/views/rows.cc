@@ -15,6 +15,7 @@ std::string PlaceOfKey(std::string key) {
 
 std::string Progress(std::size_t source) { return At("progress/") + std::to_string(source); }
 std::string Group(std::string_view key) { return At("group/").append(key); }
+std::string Joined(std::string_view key) { return At("joined/").append(key); }
 
 std::string Ordered(std::string_view group, std::size_t aggregate) {
   std::string key = At("ordered/").append(group);

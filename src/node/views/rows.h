@@ -17,6 +17,8 @@ std::string PlaceOfKey(std::string key);
 std::string Progress(std::size_t source);
 /// What its groups have come to, by their keys.
 std::string Group(std::string_view key);
+/// Of a join: the row that has this primary key; behind it those that refer to it.
+std::string Joined(std::string_view key);
 /// The values that one of a group's aggregates chooses the first of, in their order.
 std::string Ordered(std::string_view group, std::size_t aggregate);
 

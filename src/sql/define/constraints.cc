@@ -7,6 +7,7 @@
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/parser.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -60,7 +61,6 @@ Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& t
 /// As PostgreSQL names what nobody names: t_a_key, t_a_key1.
 std::string Definer::FreeName(const Relation& table, std::string base,
                               std::string_view suffix) const {
-  constexpr std::size_t kNameMax = 63;
   base.resize(std::min(base.size(), kNameMax - suffix.size() - 4));
   for (int n = 0;; ++n) {
     const std::string name =

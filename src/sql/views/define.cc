@@ -88,6 +88,29 @@ void TakeColumns(const Table& table, Definition* out) {
   }
 }
 
+/// The columns that a table has now. False: there is none, and all stays as it is.
+Task<Result<bool>> LookUpColumns(node::ViewHost host, const std::string* keyspace, Definition* of) {
+  const ViewTable wanted{.schema = of->schema(), .name = of->table()};
+  COT_CO_ASSIGN(const TablePtr found, co_await FindTable(host, keyspace, &wanted));
+  if (found == nullptr) co_return false;
+  of->clear_columns();
+  of->clear_key();
+  TakeColumns(*found, of);
+  co_return true;
+}
+
+Task<Status> AddJoined(node::ViewHost host, const ViewTable* table, Definition* out) {
+  if (out->rows() != Definition::TABLE) {
+    co_return Fail(ErrorCode::kUnimplemented, "A view joins tables of one database only.");
+  }
+  Definition* const joined = out->mutable_joined();
+  joined->set_schema(table->schema);
+  joined->set_table(table->name);
+  COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &out->from(0), joined));
+  if (there) co_return Ok();
+  co_return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no table '{}'.", table->name));
+}
+
 }  // namespace
 
 Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
@@ -105,12 +128,13 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   if (node::BuildingNameOf(name).size() > keyspace::kNameBytesMax) {
     co_return Fail(ErrorCode::kInvalidArgument, "A view's name has at most 58 characters.");
   }
-  const auto table = TableOfView(select);
-  if (!table) co_return Refused(table.error());
+  const auto tables = TablesOfView(select);
+  if (!tables) co_return Refused(tables.error());
+  const ViewTable* const table = &tables->front();
   Definition out;
   out.set_name(std::move(name));
   out.set_select(std::move(select));
-  out.set_schema(table->schema.empty() ? "public" : table->schema);
+  out.set_schema(table->schema);
   out.set_table(table->name);
   for (std::size_t i = 0; i < from.size(); ++i) {
     COT_CO_ASSIGN(const Definition::Rows rows, RowsOf(*map, from[i]));
@@ -122,10 +146,9 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   }
   const placement::Keyspace& first = *map->Find(from.front());
   if (from.size() == 1 && keyspace::TraitsOf(first.promise).model == keyspace::Model::kRanges) {
-    const ViewTable wanted{.schema = out.schema(), .name = out.table()};
-    COT_CO_ASSIGN(const TablePtr found, co_await FindTable(host, &from.front(), &wanted));
-    if (found != nullptr) TakeColumns(*found, &out);
+    COT_CO_TRY(co_await LookUpColumns(host, &from.front(), &out));
   }
+  if (tables->size() > 1) COT_CO_TRY(co_await AddJoined(host, &tables->back(), &out));
   if (out.rows() != Definition::TABLE) {
     const bool named = table->name == kAll || (from.size() == 1 && table->name == from.front());
     if (!named) {
@@ -149,12 +172,11 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
 
 Task<Result<Definition>> RedefineView(node::ViewHost host, Definition definition) {
   if (definition.rows() != Definition::TABLE) co_return definition;
-  const ViewTable wanted{.schema = definition.schema(), .name = definition.table()};
-  COT_CO_ASSIGN(const TablePtr found, co_await FindTable(host, &definition.from(0), &wanted));
-  if (found == nullptr) co_return definition;
-  definition.clear_columns();
-  definition.clear_key();
-  TakeColumns(*found, &definition);
+  COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0), &definition));
+  if (!there) co_return definition;
+  if (definition.has_joined()) {
+    COT_CO_TRY(co_await LookUpColumns(host, &definition.from(0), definition.mutable_joined()));
+  }
   const auto query = ViewQuery::Open(*host.world, *host.directory->ranges(), definition);
   if (!query) co_return Refused(query.error());
   if (!(*query)->select().grouped && definition.key_size() == 0) {

@@ -1,20 +1,20 @@
 #include "sql/views/query.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace coterie::sql {
 
 namespace {
 
-/// What SQL sees: the table that the view is made from, as a catalog has it.
-CatalogPtr CatalogWith(const view::Definition& definition) {
-  auto out = std::make_shared<Catalog>();
+/// Takes two numbers, from `oid` on.
+void PutTable(const view::Definition& definition, Oid oid, Catalog* out) {
   catalog::Relation table;
-  table.set_oid(kFirstUserOid);
+  table.set_oid(oid);
   table.set_name(definition.table());
   table.set_schema(kPublic);
   table.set_kind("r");
-  table.set_storage(1);
+  table.set_storage(oid);
   for (const view::Column& one : definition.columns()) {
     catalog::Column& column = *table.add_columns();
     column.set_name(one.name());
@@ -23,12 +23,19 @@ CatalogPtr CatalogWith(const view::Definition& definition) {
   }
   if (out->SchemaOf(definition.schema()) == 0) {
     catalog::Schema schema;
-    schema.set_oid(kFirstUserOid + 1);
+    schema.set_oid(oid + 1);
     schema.set_name(definition.schema());
     out->Put(std::move(schema));
   }
   table.set_schema(out->SchemaOf(definition.schema()));
   out->Put(std::move(table));
+}
+
+/// What SQL sees: the tables that the view is made from, as a catalog has them.
+CatalogPtr CatalogWith(const view::Definition& definition) {
+  auto out = std::make_shared<Catalog>();
+  PutTable(definition, kFirstUserOid, out.get());
+  if (definition.has_joined()) PutTable(definition.joined(), kFirstUserOid + 2, out.get());
   return out;
 }
 
@@ -48,6 +55,14 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
                                                       const view::Definition& definition) {
   std::unique_ptr<ViewQuery> out(new ViewQuery(world, ranges, definition));
   COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select()));
+  if (!out->select_.join) return out;
+  const std::vector<std::size_t>& compared = out->select_.join->key;
+  const auto& key = definition.joined().key();
+  if (key.empty() || definition.key().empty() || !std::ranges::is_permutation(compared, key)) {
+    return Refuse("0A000",
+                  "a view joins two tables with primary keys by that of the second, and by nothing "
+                  "else that is equal");
+  }
   return out;
 }
 

@@ -8,6 +8,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
+#include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -24,6 +25,28 @@ std::unexpected<SqlError> Cannot(std::string_view what) {
   return Refuse("0A000", fmt::format("a view cannot have {}", what));
 }
 
+/// None: FROM is something else than a table, or a join of two.
+std::vector<ViewTable> TablesIn(const PgQuery__SelectStmt& select) {
+  if (select.n_from_clause != 1) return {};
+  std::vector<const Node*> named = {select.from_clause[0]};
+  if (named[0]->node_case == COT_NODE(JOIN_EXPR)) {
+    const PgQuery__JoinExpr& join = *named[0]->join_expr;
+    const bool known = join.jointype == PG_QUERY__JOIN_TYPE__JOIN_INNER ||
+                       join.jointype == PG_QUERY__JOIN_TYPE__JOIN_LEFT;
+    if (!known) return {};
+    named = {join.larg, join.rarg};
+  }
+  std::vector<ViewTable> tables;
+  for (const Node* const one : named) {
+    if (one->node_case != COT_NODE(RANGE_VAR)) return {};
+    const std::string schema = one->range_var->schemaname;
+    tables.push_back({schema.empty() ? "public" : schema, one->range_var->relname});
+  }
+  const bool itself = tables.size() == 2 && tables[0].schema == tables[1].schema &&
+                      tables[0].name == tables[1].name;
+  return itself ? std::vector<ViewTable>() : tables;
+}
+
 SqlResult<const PgQuery__SelectStmt*> SelectIn(const Parsed& parsed) {
   if (parsed.statement == nullptr || parsed.statement->node_case != COT_NODE(SELECT_STMT)) {
     return Refuse("0A000", "a view is a SELECT");
@@ -32,18 +55,17 @@ SqlResult<const PgQuery__SelectStmt*> SelectIn(const Parsed& parsed) {
   const struct {
     bool there;
     std::string_view what;
-  } refused[] = {
-      {select.op != PG_QUERY__SET_OPERATION__SETOP_NONE || select.n_values_lists > 0,
-       "UNION, INTERSECT, EXCEPT or VALUES"},
-      {select.with_clause != nullptr, "WITH"},
-      {select.into_clause != nullptr, "INTO"},
-      {select.n_distinct_clause > 0, "DISTINCT: GROUP BY says the same"},
-      {select.n_sort_clause > 0, "ORDER BY: its rows are in the order of their keys"},
-      {select.limit_count != nullptr || select.limit_offset != nullptr,
-       "LIMIT: the first of each group is (array_agg(x ORDER BY y))[1]"},
-      {select.n_locking_clause > 0, "FOR UPDATE and its like"},
-      {select.n_from_clause != 1 || select.from_clause[0]->node_case != COT_NODE(RANGE_VAR),
-       "joins or subqueries: FROM names one table"}};
+  } refused[] = {{select.op != PG_QUERY__SET_OPERATION__SETOP_NONE || select.n_values_lists > 0,
+                  "UNION, INTERSECT, EXCEPT or VALUES"},
+                 {select.with_clause != nullptr, "WITH"},
+                 {select.into_clause != nullptr, "INTO"},
+                 {select.n_distinct_clause > 0, "DISTINCT: GROUP BY says the same"},
+                 {select.n_sort_clause > 0, "ORDER BY: its rows are in the order of their keys"},
+                 {select.limit_count != nullptr || select.limit_offset != nullptr,
+                  "LIMIT: the first of each group is (array_agg(x ORDER BY y))[1]"},
+                 {select.n_locking_clause > 0, "FOR UPDATE and its like"},
+                 {TablesIn(select).empty(),
+                  "such joins or subqueries: FROM names a table, and JOIN or LEFT JOIN one other"}};
   for (const auto& one : refused) {
     if (one.there) return Cannot(one.what);
   }
@@ -146,13 +168,56 @@ SqlStatus TakeGroups(const Group& group, ViewSelect* out) {
   return {};
 }
 
+/// What a join asks of its rows beside their keys is asked of all rows that it gives.
+SqlStatus TakeJoin(const HashJoin& plan, Condition* all, ViewSelect* out) {
+  const auto* const left = dynamic_cast<const TableScan*>(plan.left.get());
+  const auto* const right = dynamic_cast<const TableScan*>(plan.right.get());
+  if (left == nullptr || right == nullptr || left->places.first != 0) return Cannot("such joins");
+  ViewJoin& join = out->join.emplace();
+  join = {.outer = plan.kind == HashJoin::Kind::kLeft,
+          .first_place = right->places.first,
+          .refers = plan.left_keys,
+          .types = plan.key_types};
+  COT_TRY(CheckSteady(join.refers));
+  for (const ExprPtr& key : plan.right_keys) {
+    if (key->kind != Kind::kSlot) {
+      return Cannot("joins but by columns of the second table as they are: cast the first one's");
+    }
+    join.key.push_back(static_cast<std::size_t>(key->place.slot - join.first_place));
+  }
+  if (join.outer && !(right->condition.empty() && plan.condition.empty())) {
+    return Cannot("more than the key in ON of a LEFT JOIN");
+  }
+  for (const Condition* const some : {&left->condition, &right->condition, &plan.condition}) {
+    all->insert(all->end(), some->begin(), some->end());
+  }
+  return {};
+}
+
+/// FROM and WHERE.
+SqlStatus TakeRows(const Plan* plan, ViewSelect* out) {
+  Condition all;
+  while (const auto* const filter = dynamic_cast<const Filter*>(plan)) {
+    all.insert(all.end(), filter->condition.begin(), filter->condition.end());
+    plan = filter->inner.get();
+  }
+  if (const auto* const join = dynamic_cast<const HashJoin*>(plan)) {
+    COT_TRY(TakeJoin(*join, &all, out));
+  } else if (const auto* const scan = dynamic_cast<const TableScan*>(plan)) {
+    all.insert(all.end(), scan->condition.begin(), scan->condition.end());
+  } else {
+    return Cannot("window functions");
+  }
+  out->condition = Joined(std::move(all));
+  return CheckSteady(out->condition);
+}
+
 }  // namespace
 
-SqlResult<ViewTable> TableOfView(const std::string& text) {
+SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& text) {
   COT_ASSIGN(const Parsed parsed, Parse(text));
   COT_ASSIGN(const PgQuery__SelectStmt* const select, SelectIn(parsed));
-  const PgQuery__RangeVar& table = *select->from_clause[0]->range_var;
-  return ViewTable{.schema = table.schemaname, .name = table.relname};
+  return TablesIn(*select);
 }
 
 SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text) {
@@ -171,19 +236,14 @@ SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text) 
   out.targets = project->targets;
   COT_TRY(CheckSteady(out.targets));
   const Plan* inner = project->inner.get();
-  if (const auto* const filter = dynamic_cast<const Filter*>(inner)) {
-    out.having = filter->condition;
+  const auto* const having = dynamic_cast<const Filter*>(inner);
+  if (const auto* const group = dynamic_cast<const Group*>(having ? having->inner.get() : inner)) {
+    if (having != nullptr) out.having = having->condition;
     COT_TRY(CheckSteady(out.having));
-    inner = filter->inner.get();
-  }
-  if (const auto* const group = dynamic_cast<const Group*>(inner)) {
     COT_TRY(TakeGroups(*group, &out));
     inner = group->inner.get();
   }
-  const auto* const scan = dynamic_cast<const TableScan*>(inner);
-  if (scan == nullptr || (!out.grouped && !out.having.empty())) return Cannot("window functions");
-  out.condition = scan->condition;
-  COT_TRY(CheckSteady(out.condition));
+  COT_TRY(TakeRows(inner, &out));
   return out;
 }
 

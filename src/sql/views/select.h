@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,6 +29,15 @@ struct KeptAggregate {
   Oid type() const { return call.call.arguments[0]; }
 };
 
+/// JOIN: the other table's row whose primary key equals what the first one's gives.
+struct ViewJoin {
+  bool outer = false;              ///< LEFT: without such a row its columns are NULL
+  int first_place = 0;             ///< of its columns
+  std::vector<ExprPtr> refers{};   ///< over the first table's row
+  std::vector<std::size_t> key{};  ///< the columns that each is compared with
+  std::vector<Oid> types{};        ///< and as what
+};
+
 /// The SELECT of a view, taken apart: what a row of its table gives, and what a row of its own is
 /// made of. Both are wide rows of `width` places; the table's columns are the first.
 struct ViewSelect {
@@ -35,6 +45,7 @@ struct ViewSelect {
   Condition condition{};
   std::vector<ExprPtr> targets{};
   std::vector<Column> columns{};
+  std::optional<ViewJoin> join{};
   // Of one that groups: all below, and `targets` are over a group's row.
   bool grouped = false;
   std::vector<ExprPtr> keys{};
@@ -43,16 +54,16 @@ struct ViewSelect {
   Condition having{};
 };
 
-/// The table that a view's SELECT reads, as it names it. Errors: of the text; 0A000 names what a
-/// view cannot do.
+/// The table that a view's SELECT reads, and that behind JOIN, as it names them. Errors: of the
+/// text; 0A000 names what a view cannot do.
 struct ViewTable {
   std::string schema;
   std::string name;
 };
-SqlResult<ViewTable> TableOfView(const std::string& select);
+SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& select);
 
-/// Requires: `session` sees a table of that name, without indexes. Errors: of the text; 0A000 names
-/// what a view cannot do.
+/// Requires: `session` sees tables of those names, without indexes. Errors: of the text; 0A000
+/// names what a view cannot do.
 SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select);
 
 }  // namespace coterie::sql

@@ -54,6 +54,8 @@ Datum ValueOf(Oid type, const Json& json) {
   return FromText(type, -1, text, {}).value_or(Datum());
 }
 
+std::string NameOfTable(const Definition& table) { return table.schema() + "." + table.table(); }
+
 class FeedRows final : public RowSource {
  public:
   FeedRows(const Definition& definition, const std::string& keyspace, bool by_time,
@@ -61,12 +63,9 @@ class FeedRows final : public RowSource {
       : definition_(definition),
         keyspace_(keyspace),
         by_time_(by_time),
-        table_(definition.schema() + "." + definition.table()),
-        feed_(std::move(feed)) {
-    for (const std::uint32_t column : definition.key()) {
-      key_types_.push_back(definition.columns(static_cast<int>(column)).type());
-    }
-  }
+        table_(NameOfTable(definition)),
+        joined_(definition.has_joined() ? NameOfTable(definition.joined()) : table_),
+        feed_(std::move(feed)) {}
 
   Task<Result<RowPage>> Next(Instant until) override {
     COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kPageBytes, until));
@@ -91,8 +90,10 @@ class FeedRows final : public RowSource {
  private:
   Status Take(const feed::Change& change, RowPage* out) const {
     const bool of_table = definition_.rows() == Definition::TABLE;
-    if (of_table ? change.table() != table_ : !change.table().empty()) return Ok();
-    RowChange row{.moment = change.at(), .position = change.position()};
+    const bool own = of_table ? change.table() == table_ : change.table().empty();
+    if (!own && !(of_table && change.table() == joined_)) return Ok();
+    RowChange row{.moment = change.at(), .position = change.position(), .joined = !own};
+    const Definition& table = own ? definition_ : definition_.joined();
     row.at = node::NumberOfPosition(change.position()) >> node::kChangesAtBits;
     if (!of_table) {
       if (!IsText(change.key())) return Ok();  // a record of other types, or the cluster's own
@@ -105,8 +106,8 @@ class FeedRows final : public RowSource {
       }
       std::string was;
       const bool whole =
-          (!change.has_before() || ReadRow(change.before(), &was, &row.before.emplace())) &&
-          (!change.has_after() || ReadRow(change.after(), &row.key, &row.after.emplace()));
+          (!change.has_before() || ReadRow(table, change.before(), &was, &row.before.emplace())) &&
+          (!change.has_after() || ReadRow(table, change.after(), &row.key, &row.after.emplace()));
       if (!whole) return Fail(errors::kFeedBehind, "The table has other columns by now.");
       if (!change.has_after()) row.key = was;
       // The same number may be another text, as 1.5 and 1.50.
@@ -125,30 +126,34 @@ class FeedRows final : public RowSource {
     return {Datum(key), TextOrNull(value), Datum(keyspace_)};
   }
   /// False: one of the columns is not there any more.
-  bool ReadRow(const std::string& object, std::string* key, Row* out) const {
+  static bool ReadRow(const Definition& table, const std::string& object, std::string* key,
+                      Row* out) {
     Row& row = *out;
-    row.resize(static_cast<std::size_t>(definition_.columns_size()));
+    row.resize(static_cast<std::size_t>(table.columns_size()));
     const auto json = ParseJsonb(object);
     if (!json) return true;
     for (std::size_t i = 0; i < row.size(); ++i) {
-      const view::Column& column = definition_.columns(static_cast<int>(i));
+      const view::Column& column = table.columns(static_cast<int>(i));
       const auto found = std::ranges::find(json->keys, column.name());
       if (found == json->keys.end()) return false;
       row[i] =
           ValueOf(column.type(), json->items[static_cast<std::size_t>(found - json->keys.begin())]);
     }
     Row values;
-    for (const std::uint32_t column : definition_.key()) values.push_back(row[column]);
-    *key = KeyText(key_types_, values);
+    std::vector<Oid> types;
+    for (const std::uint32_t column : table.key()) {
+      values.push_back(row[column]);
+      types.push_back(table.columns(static_cast<int>(column)).type());
+    }
+    *key = KeyText(types, values);
     return true;
   }
 
   const Definition& definition_;
   const std::string& keyspace_;
   const bool by_time_;
-  const std::string table_;
+  const std::string table_, joined_;
   const std::unique_ptr<node::Feed> feed_;
-  std::vector<Oid> key_types_;
 };
 
 class EventRows final : public RowSource {

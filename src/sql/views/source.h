@@ -20,6 +20,7 @@ struct RowChange {
   std::uint64_t moment = 0;  ///< changes of one moment belong together
   std::string position{};    ///< behind it
   std::uint64_t at = 0;      ///< the same as view::Progress has it
+  bool joined = false;       ///< of the table behind JOIN, with that one's columns
 };
 
 struct RowPage {

@@ -32,11 +32,25 @@ struct Change {
 };
 using Log = std::vector<Change>;
 
+/// In a database, customers are rows of `shop`; keys such as "~lima", which are scanned behind
+/// them, those of `cities`.
+constexpr char kCity = '~';
+void MakeRows(feed::Change& change) {
+  const bool city = change.key().starts_with(kCity);
+  const auto row = [&](const std::string& value) {
+    return city ? fmt::format(R"({{"name":"{}","land":"{}"}})", change.key().substr(1), value)
+                : fmt::format(R"({{"key":"{}",{})", change.key(), value.substr(1));
+  };
+  change.set_table(city ? "public.cities" : "public.shop");
+  if (change.has_before()) change.set_before(row(change.before()));
+  if (change.has_after()) change.set_after(row(change.after()));
+}
+
 /// A keyspace partitioned by range, told in pieces of any size.
 class LogFeed final : public node::Feed {
  public:
-  LogFeed(World& world, const Log& log, const std::uint64_t& kept, node::Position from)
-      : world_(world), log_(log), kept_(kept), position_(std::move(from)) {}
+  LogFeed(World& world, const Log& log, const std::uint64_t& kept, bool tables, node::Position from)
+      : world_(world), log_(log), kept_(kept), tables_(tables), position_(std::move(from)) {}
 
   Task<Result<feed::Page>> Next(std::size_t, Instant until) override {
     feed::Page page;
@@ -46,6 +60,7 @@ class LogFeed final : public node::Feed {
       if (position_.scan || world_.Now() >= until) break;
       co_await runtime::Sleep(world_.executor(), 1ms);
     }
+    if (tables_) std::ranges::for_each(*page.mutable_changes(), MakeRows);
     page.set_next(ToText(position_));
     page.set_resolved_ms(position_.at);
     co_return page;
@@ -94,6 +109,7 @@ class LogFeed final : public node::Feed {
   World& world_;
   const Log& log_;
   const std::uint64_t& kept_;
+  const bool tables_;
   node::Position position_;
 };
 
@@ -108,12 +124,13 @@ class LogFeeds final : public node::Feeds {
     } else {
       from = *node::ParsePosition(position);
     }
-    return std::make_unique<LogFeed>(world_, log_, kept, std::move(from));
+    return std::make_unique<LogFeed>(world_, log_, kept, tables, std::move(from));
   }
   Task<Result<feed::Page>> Read(std::string, std::string, std::size_t, Instant) override {
     co_return Fail(ErrorCode::kUnimplemented);
   }
   std::uint64_t kept = 0;  ///< history begins then
+  bool tables = false;
 
  private:
   World& world_;
@@ -160,12 +177,14 @@ Task<void> Idle(World* world) {
 struct Customer {
   std::string key, city;
   int paid;
+  std::string land{};  ///< of its city; "": that is not known
 };
 using Fold = std::map<std::string, std::string> (*)(const std::vector<Customer>&);
 
 struct Case {
   std::string_view select;
   Fold fold;  ///< the same, plainly
+  bool joins() const { return select.contains("JOIN"); }
 };
 
 std::map<std::string, std::string> ByCity(const std::vector<Customer>& all) {
@@ -213,6 +232,43 @@ std::map<std::string, std::string> FirstCities(const std::vector<Customer>& all)
   return {{"all", fmt::format(R"({{"one":{},"two":{}}})", shown(0), shown(1))}};
 }
 
+std::map<std::string, std::string> ByLand(const std::vector<Customer>& all) {
+  std::map<std::string, int> sums;
+  for (const Customer& one : all) {
+    if (!one.land.empty() && one.land != "l0" && one.paid > 10) sums[one.land] += one.paid;
+  }
+  std::map<std::string, std::string> out;
+  for (const auto& [land, sum] : sums) out[land] = fmt::format(R"({{"sum":{}}})", sum);
+  return out;
+}
+std::map<std::string, std::string> WithLand(const std::vector<Customer>& all) {
+  std::map<std::string, std::string> out;
+  for (const Customer& one : all) {
+    if (one.land == "l0") continue;
+    const std::string land = one.land.empty() ? "null" : '"' + one.land + '"';
+    out[one.key] = fmt::format(R"({{"paid":{},"land":{}}})", one.paid, land);
+  }
+  return out;
+}
+
+/// The first column is its primary key; `paid` is a number.
+void SetTable(view::Definition& table, std::string name, const std::vector<std::string>& columns) {
+  table.set_rows(view::Definition::TABLE);
+  table.set_schema("public");
+  table.set_table(std::move(name));
+  table.add_key(0);
+  table.clear_columns();
+  for (const std::string& one : columns) {
+    view::Column& column = *table.add_columns();
+    column.set_name(one);
+    column.set_type(one == "paid" ? type_oid::kInt4 : type_oid::kText);
+  }
+}
+void SetTables(view::Definition& definition) {
+  SetTable(definition, "shop", {"key", "city", "paid"});
+  SetTable(*definition.mutable_joined(), "cities", {"name", "land"});
+}
+
 constexpr Case kCases[] = {
     {"SELECT value::json->>'city' AS city, count(*) AS n, sum((value::json->>'paid')::int) AS sum, "
      "avg((value::json->>'paid')::int)::numeric(9,4) AS mean, "
@@ -226,7 +282,13 @@ constexpr Case kCases[] = {
     {"SELECT sum((value::json->>'paid')::int) FROM shop", Total},
     {"SELECT (array_agg(value::json->>'city' ORDER BY value::json->>'city'))[1] AS one, "
      "(array_agg(value::json->>'city' ORDER BY value::json->>'city'))[2] AS two FROM shop",
-     FirstCities}};
+     FirstCities},
+    {"SELECT sum(paid) FROM shop JOIN cities ON name = city AND land <> 'l0' WHERE paid > 10 "
+     "GROUP BY land",
+     ByLand},
+    {"SELECT paid, land FROM shop s LEFT JOIN cities c ON s.city = c.name "
+     "WHERE land IS DISTINCT FROM 'l0'",
+     WithLand}};
 
 /// One node that works on one view and dies now and then, and somebody who changes what it is made
 /// from, two keys at a time.
@@ -245,6 +307,7 @@ class Shop {
                                                                    std::nullopt);
     directory_ = std::make_unique<node::Directory>(NodeId(1), *control_, kinds_);
     feeds_ = std::make_unique<LogFeeds>(*world_, log_);
+    feeds_->tables = view.joins();
     for (int i = 0; i < 10; ++i) Write();
     sim_.BlockOn(Define());
   }
@@ -265,7 +328,8 @@ class Shop {
   /// The same at its end, of what is built of so many that it takes several transactions.
   std::string RunLarge() {
     for (int i = 0; i < 700; ++i) {
-      const std::string value = fmt::format(R"({{"city":"c{}","paid":{}}})", i % 7, i % 100);
+      const std::string city = i % 7 == 0 ? "lima" : fmt::format("c{}", i % 7);
+      const std::string value = fmt::format(R"({{"city":"{}","paid":{}}})", city, i % 100);
       log_.push_back({.ms = log_.back().ms + 1,
                       .key = fmt::format("d{}", i),
                       .before = std::nullopt,
@@ -329,6 +393,7 @@ class Shop {
     for (const view::Column& column : ColumnsOf(view::Definition::KEYS)) {
       *view.definition.add_columns() = column;
     }
+    if (case_.joins()) SetTables(view.definition);
     view.progress.resize(1);
     view.progress[0].set_shard(1);
     COT_CO_TRY(WriteProgress(*transaction, view));
@@ -345,13 +410,17 @@ class Shop {
     const std::uint64_t ms = log_.empty() ? 1000 : log_.back().ms + 1 + random_.Below(3);
     std::set<std::string> keys;
     while (keys.size() < 2) keys.insert(fmt::format("c{}", random_.Below(12)));
+    if (case_.joins() && random_.Chance(0.4)) {
+      keys.insert(fmt::format("{}{}", kCity, kCities[random_.Below(3)]));
+    }
     for (const std::string& key : keys) {
       std::optional<std::string>& held = state_[key];
       Change change{.ms = ms, .key = key, .before = held, .after = {}};
       held = fmt::format(R"({{"city":"{}","paid":{}}})", kCities[random_.Below(3)],
                          random_.Below(100));
+      if (key.starts_with(kCity)) held = fmt::format("l{}", random_.Below(3));
       if (random_.Chance(0.25)) held.reset();
-      if (random_.Chance(0.1)) held = "no JSON at all";  // the SELECT fails for it
+      if (random_.Chance(0.1) && !case_.joins()) held = "no JSON at all";  // the SELECT fails
       change.after = held;
       if (change.before || change.after) log_.push_back(std::move(change));
     }
@@ -371,6 +440,8 @@ class Shop {
       customers.push_back({.key = key,
                            .city = value.substr(city, value.find('"', city) - city),
                            .paid = std::atoi(value.c_str() + paid)});
+      const auto land = state.find(kCity + customers.back().city);
+      if (land != state.end()) customers.back().land = land->second;
     }
     return case_.fold(customers);
   }
@@ -460,6 +531,13 @@ TEST(Views, PositionsGoWithRows) {
   EXPECT_NE(found, "");
 }
 
+TEST(Views, JoinWhatCameInTheSameStep) {
+  active_mutant = Mutant::kJoinsOnlyKept;
+  const std::string found = Shop(/*seed=*/1, kCases[5]).Run(200);
+  active_mutant = Mutant::kNone;
+  EXPECT_NE(found, "");
+}
+
 TEST(Views, WhatTheyCannotDoIsRefusedByName) {
   runtime::Simulation sim({.seed = 1});
   const runtime::NodeHandle node = sim.AddNode("node", "10.0.0.1");
@@ -497,6 +575,15 @@ TEST(Views, WhatTheyCannotDoIsRefusedByName) {
     EXPECT_NE(refusal(select).find(why), std::string::npos) << select << ": " << refusal(select);
   }
   EXPECT_EQ(refusal("SELECT value, count(*) FROM shop GROUP BY 1 HAVING count(*) > 1"), "");
+  SetTables(definition);
+  for (const auto& [select, why] : std::initializer_list<std::pair<const char*, const char*>>{
+           {"SELECT key FROM shop JOIN cities ON land = city", "by that of the second"},
+           {"SELECT key FROM shop JOIN cities ON name < city", "by that of the second"},
+           {"SELECT key FROM shop JOIN cities ON lower(name) = city", "as they are"},
+           {"SELECT key FROM shop LEFT JOIN cities ON name = city AND paid > 1", "LEFT JOIN"},
+           {"SELECT key FROM shop FULL JOIN cities ON name = city", "such joins"}}) {
+    EXPECT_NE(refusal(select).find(why), std::string::npos) << select << ": " << refusal(select);
+  }
 }
 
 }  // namespace

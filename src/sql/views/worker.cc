@@ -44,6 +44,7 @@ struct Step {
   std::string key;     // of how far it is
   std::string before;  // as that was
   std::string after;
+  const Joining* joining = nullptr;
 };
 
 Task<Status> WriteStep(RangeTransaction* transaction, const Step* step, Folding* folding) {
@@ -51,6 +52,7 @@ Task<Status> WriteStep(RangeTransaction* transaction, const Step* step, Folding*
       folding != nullptr ? folding->Write(transaction, step->key) : transaction->Get(step->key);
   COT_CO_ASSIGN(const auto stored, co_await std::move(written));
   if (stored != step->before) co_return Fail(ErrorCode::kStaleEpoch, "another node was faster");
+  if (step->joining != nullptr) COT_CO_TRY(step->joining->Write(*transaction));
   co_return transaction->Put(step->key, step->after);
 }
 
@@ -238,26 +240,55 @@ Task<Status> ViewWorker::TakeAll(std::size_t source, ViewQuery* query, Batch* ba
   }
 }
 
+Task<Status> ViewWorker::FoldIn(const Batch* batch, Cut* cut, Joining* joining, Folding* folding,
+                                view::Progress* after) {
+  const std::uint64_t failed = after->failed();
+  std::size_t folded = 0;
+  std::vector<RowChange> paired;
+  for (std::size_t i = 0; i < cut->count; ++i) {
+    const RowChange& change = batch->changes[i];
+    if (joining != nullptr && i % kChangesOfTurn == 0) {
+      const std::span next(&change, std::min(kChangesOfTurn, cut->count - i));
+      COT_CO_TRY(co_await joining->Prepare(next, world_.Now() + kWriteWithin));
+    }
+    if (joining != nullptr) {
+      COT_CO_ASSIGN(paired, co_await joining->Apply(&change));
+    }
+    using Rows = std::span<const RowChange>;
+    for (const RowChange& row : joining != nullptr ? Rows(paired) : Rows(&change, 1)) {
+      if (!folding->Add(row)) {
+        after->set_failed(after->failed() + 1);
+        if (after->failed() == failed + 1) {
+          std::string failure = co_await folding->Explain(&row);
+          after->set_failure(row.key + ": " + std::move(failure));
+        }
+      }
+      if (++folded % kChangesOfTurn == 0) co_await runtime::Yield(world_.executor());
+    }
+    const std::size_t keys = folding->keys() + (joining != nullptr ? joining->keys() : 0);
+    if (keys >= kKeysAtOnce && i < batch->apart && i + 1 < cut->count) {
+      *cut = {.count = i + 1, .next = change.position, .at = batch->apart_at};
+    }
+  }
+  co_return Ok();
+}
+
 Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch* batch, Cut* cut) {
   view::Progress& progress = view_.progress[source];
   const bool noted = world_.Now() < written_[source] + kNoteAgain;
   if (batch->quiet && noted && (progress.built() || !cut->all)) co_return Ok();
   Folding folding(*query, view_.definition.rows() == view::Definition::EVENTS, extents_);
   view::Progress after = progress;
-  for (std::size_t i = 0; i < cut->count; ++i) {
-    const RowChange& change = batch->changes[i];
-    if (!folding.Add(change)) {
-      after.set_failed(after.failed() + 1);
-      if (after.failed() == progress.failed() + 1) {
-        std::string failure = co_await folding.Explain(&change);
-        after.set_failure(change.key + ": " + std::move(failure));
-      }
-    }
-    if (i % kChangesOfTurn == kChangesOfTurn - 1) co_await runtime::Yield(world_.executor());
-    if (folding.keys() >= kKeysAtOnce && i < batch->apart && i + 1 < cut->count) {
-      *cut = {.count = i + 1, .next = change.position, .at = batch->apart_at};
-    }
+  std::optional<Joining> joining;
+  if (query->select().join) {
+    // If another node has gone on meanwhile, what is read here is of no use, and not written.
+    COT_CO_ASSIGN(auto kept, host_.views.directory->ranges()->Begin(
+                                 keyspace_, {.isolation = txn::Isolation::kSnapshot},
+                                 world_.Now() + kWriteWithin));
+    joining.emplace(*query, view_.definition, std::move(kept));
   }
+  Joining* const joins = joining ? &*joining : nullptr;
+  COT_CO_TRY(co_await FoldIn(batch, cut, joins, &folding, &after));
   after.set_position(cut->next);
   after.set_at(cut->at);
   after.set_built(progress.built() || cut->all);
@@ -265,7 +296,8 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
   after.set_changes(progress.changes() + cut->count);
   const Step step{.key = node::view_rows::Progress(source),
                   .before = progress.SerializeAsString(),
-                  .after = after.SerializeAsString()};
+                  .after = after.SerializeAsString(),
+                  .joining = joins};
   if (COT_SQL_MUTANT(kPositionApart)) {
     const Step nowhere{.key = step.key, .before = step.before, .after = step.before};
     const auto write = [&](RangeTransaction& t) { return WriteStep(&t, &nowhere, &folding); };

@@ -9,6 +9,7 @@
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "sql/views/folding.h"
+#include "sql/views/joining.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
 
@@ -52,6 +53,9 @@ class ViewWorker {
   runtime::Task<Status> TakeAll(std::size_t source, ViewQuery* query, Batch* batch, Cut cut);
   /// Takes less, and says so in `*cut`, where that is written at a lower price.
   runtime::Task<Status> Take(std::size_t source, ViewQuery* query, const Batch* batch, Cut* cut);
+  /// Of Take. `joining` null: it has no join. Counts in `*after` what fails.
+  runtime::Task<Status> FoldIn(const Batch* batch, Cut* cut, Joining* joining, Folding* folding,
+                               view::Progress* after);
   runtime::Task<Status> Write(node::Ranges::Body body);
   runtime::Task<void> TakePlace();
   /// What it counted by is gone, so whatever takes its place need not be as far.
