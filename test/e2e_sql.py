@@ -2,13 +2,20 @@
 """PostgreSQL's own programs and Debian's driver, unmodified, against three nodes of which one is killed meanwhile."""
 
 import collections
+import contextlib
 import random
+import re
+import socket
+import struct
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import psycopg2
 import psycopg2.extras
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
+from e2e_ranges import connect
 
 ACCOUNTS = 100_000  # pgbench's, at scale 1
 HOT_CLIENTS, HOT_ROWS, HOT_TURNS = 16, 100, 60
@@ -233,6 +240,36 @@ def too_large_a_transaction_is_refused(demo):
     connection.close()
 
 
+def too_much_is_refused(demo):
+    """Each gets a code of PostgreSQL's, or its connection ends; the node stays, and so does its memory."""
+    address, draw = demo.nodes["n3"]["address"], random.Random(1)
+    pid = next(node["pid"] for node in demo.coterie_state()["nodes"] if node["name"] == "n3")
+    start = b"\0\3\0\0user\0postgres\0\0"
+    start = struct.pack(">I", len(start) + 4) + start
+    for sent in (draw.randbytes(100_000), start + draw.randbytes(100_000), start + b"Q\0\0\0\x20SELECT", b"\x7f\xff\xff\xff",
+                 start + b"Q" + struct.pack(">I", 1 << 30) + bytes(1 << 20)):
+        with socket.create_connection((address, 5432), timeout=60) as raw, contextlib.suppress(ConnectionError):
+            raw.sendall(sent)
+            raw.shutdown(socket.SHUT_WR)
+            while raw.recv(1 << 16):
+                pass
+    connection = demo.connect("n3")
+    connection.autocommit = True
+    for what, text in (("10,000 levels", "SELECT " + "(1+" * 10_000 + "1" + ")" * 10_000), ("10,000 terms", "SELECT 1" + "+1" * 10_000),
+                       ("100,000 parameters", "PREPARE many AS SELECT " + "+".join(f"${n}" for n in range(1, 100_001))),
+                       ("a gigabyte", "SELECT repeat('x', 1 << 30)"),
+                       ("a million rows", "SELECT count(*) FROM (VALUES " + ",".join(f"({n})" for n in range(1_000_000)) + ") v")):
+        try:
+            connection.cursor().execute(text)
+            code = "done"
+        except psycopg2.Error as error:
+            code = error.pgcode
+        peak = int(re.search(r"VmHWM:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) >> 10
+        print(f"        {what}: {code}, {peak} MiB at most", flush=True)
+        claim(code in ("done", "42601", "53200", "54000", "54001") and peak < 2048, f"{what}: it is answered", code, peak)
+    connection.close()
+
+
 def hot_rows_are_changed(demo):
     """Serializable transactions that change two of a hundred rows each: who comes later waits, and hardly anybody is sent back."""
     demo.psql("n1", "CREATE TABLE hot (id int PRIMARY KEY, n int)", f"INSERT INTO hot SELECT g, 0 FROM generate_series(1, {HOT_ROWS}) g")
@@ -263,6 +300,37 @@ def hot_rows_are_changed(demo):
     claim(int(total) == 2 * counts["committed"], "each counts once", total, counts)
 
 
+def keys_change_with_rows(demo):
+    """Buyers take from a key of Redis and note that in a table, while Redis's own clients add to it: nothing is made or lost."""
+    keys = connect(demo, "n2", "postgres")
+    one = lambda text: demo.psql("n1", f"COPY (SELECT ({text})::text) TO STDOUT").strip()
+    demo.psql("n1", "CREATE TABLE sold (id int PRIMARY KEY, rest int)", "SELECT redis('HSET', 'stock', 'lamps', 100)")
+    buy = "INSERT INTO sold VALUES (%s, redis('HINCRBY', 'stock', 'lamps', -1)::int)"
+
+    def buyer(number):
+        connection = demo.connect(f"n{number + 1}")
+        connection.autocommit = True  # so nobody is sent back
+        for turn in range(30):
+            connection.cursor().execute(buy, (number * 100 + turn,))
+            keys.hincrby("stock", "lamps", 2)
+        connection.close()
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(buyer, range(3)))
+    claim((int(keys.hget("stock", "lamps")), one("SELECT count(*) FROM sold")) == (190, "90"), "each counts once", keys.hgetall("stock"))
+    serializable = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+    demo.psql("n3", buy % 0, code=1)
+    demo.psql("n3", serializable, buy % 1000, "ROLLBACK")
+    demo.psql("n3", serializable, buy % 1000, "SAVEPOINT s", buy % 1001, "SELECT redis('SET', 'k', 1)", "ROLLBACK TO s", "COMMIT")
+    claim((int(keys.hget("stock", "lamps")), keys.get("k")) == (189, None), "what is taken back of rows is so of keys", keys.hgetall("stock"))
+    shown = demo.psql("n1", "SELECT redis('HGETALL', 'stock'), redis('GET', 'k') IS NULL AS nil")
+    claim('["lamps","189"] | t' in shown, "lists are JSON, nil is NULL", shown)
+    for why, *commands in (("WRONGTYPE", "SELECT redis('INCR', 'stock')"), ("no command on keys", "SELECT redis('FLUSHDB')"),
+                           ("no command on keys", "SELECT redis('BLPOP', 'k', 0)"), ("wrong number", "SELECT redis('GET')"),
+                           ("is null", "SELECT redis('GET', NULL)"), ("needs a serializable", "BEGIN", buy % 2000),
+                           ("read-only", serializable + " READ ONLY", "SELECT redis('SET', 'k', 1)")):
+        claim(why in (said := demo.psql("n1", *commands, code=1)), f"refused: {why}", said)
+
+
 def all_of_it():
     with SqlCluster() as demo:
         wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
@@ -272,7 +340,9 @@ def all_of_it():
         the_past_is_read(demo)
         time_is_up(demo)
         too_large_a_transaction_is_refused(demo)
+        too_much_is_refused(demo)
         hot_rows_are_changed(demo)
+        keys_change_with_rows(demo)
         pgbench_runs_without_a_node(demo)
 
 

@@ -140,6 +140,20 @@ def redis_speaks_as_redis(demo):
             peer.wait()
 
 
+def keys_are_asked_for_in_sql_too(demo):
+    def psql(user, password, text):
+        at = demo.certificate("stranger")
+        tls = {"PGPASSWORD": password, "PGSSLROOTCERT": f"{at}/ca.crt", "PGSSLCERT": f"{at}/tls.crt", "PGSSLKEY": f"{at}/tls.key"}
+        return run("psql", "-X", "-At", "-h", demo.nodes["n1"]["address"], "-U", user, "-c", text, "postgres", environment=tls)
+    wait_for("there is a database", lambda: psql("root", "r00t", "SELECT 1").code == 0, evidence=lambda: psql("root", "r00t", "SELECT 1"))
+    demo.does("user", "add", "clerk", "--new-password-file", "-", stdin="ink\n")
+    demo.does("user", "grant", "clerk", "read,write", "postgres", "--prefix", "till/")
+    wait_for("redis() changes what its user may", lambda: psql("clerk", "ink", "SELECT redis('SET', 'till/1', 5)").out == "OK\n")
+    refused = psql("clerk", "ink", "SELECT redis('RENAME', 'till/1', 'safe/1')")
+    claim(refused.code != 0 and "NOPERM" in refused.err, "and nothing else", refused)
+    demo.does("user", "remove", "clerk")
+
+
 def operators_are_asked(demo):
     at = f"{demo.nodes['n1']['address']}:7070"
     secure = flags(demo.certificate("stranger"))
@@ -225,6 +239,7 @@ def everything():
         etcd_asks(demo)
         redis_asks(demo)
         redis_speaks_as_redis(demo)
+        keys_are_asked_for_in_sql_too(demo)
         operators_are_asked(demo)
         what_is_taken_is_gone(demo)
         the_worst_day(demo)

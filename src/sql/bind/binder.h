@@ -32,6 +32,7 @@ class Binder {
 
   /// Whether it changes a table, be it within WITH.
   bool writes() const { return writes_; }
+  bool calls_redis() const { return calls_redis_; }
   /// Whether it says so that it locks rows.
   bool locks() const { return locks_; }
   /// Tables and views that its user needs rights to; true: to change them, too.
@@ -294,6 +295,7 @@ class Binder {
   bool in_step_ = false;      // of a recursive query
   std::size_t steps_ = 0;     // how often one referred to itself
   bool writes_ = false;
+  bool calls_redis_ = false;
   bool locks_ = false;
   bool counts_ = true;          // the rows that are changed are what the tag tells
   bool keeps_unknown_ = false;  // whoever wants the next query settles what has no type

@@ -87,6 +87,7 @@ Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query bod
 void Binder::AddNeeds(const Binder& other) {
   writes_ = writes_ || other.writes_;
   locks_ = locks_ || other.locks_;
+  calls_redis_ = calls_redis_ || other.calls_redis_;
   for (const auto& [table, writes] : other.uses_) uses_[table] = uses_[table] || writes;
   for (const auto& [table, times] : other.reads_) reads_[table] += times;
 }

@@ -16,7 +16,8 @@
 
 namespace coterie::node {
 class AccessControl;
-}
+class KeyCommands;
+}  // namespace coterie::node
 
 namespace coterie::sql {
 
@@ -45,6 +46,7 @@ class Database {
     node::AccessControl* access = nullptr;  ///< users, and what they may do
     /// Whether all nodes know of users' types and functions, as they do from version 8 on.
     std::function<bool()> knows_types = [] { return true; };
+    node::KeyCommands* key_commands = nullptr;  ///< what redis() does
   };
   Host host;
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <span>
+#include <string_view>
 
 #include "sql/plan/expression.h"
 
@@ -10,6 +11,8 @@ namespace coterie::sql {
 std::span<const SessionFunction> SessionFunctions();
 std::span<const SessionFunction> CatalogFunctions();
 std::span<const SessionFunction> SequenceFunctions();
+/// Does a command of Redis on keys of the database's keyspace, as a part of the transaction.
+inline constexpr std::string_view kRedisFunction = "redis";
 /// Of what sessions say to each other, whichever nodes they are at.
 std::span<const SessionFunction> SharedFunctions();
 

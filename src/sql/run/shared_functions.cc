@@ -2,10 +2,13 @@
 #include <utility>
 #include <vector>
 
+#include "node/kind/key_commands.h"
 #include "sql/run/advisory_locks.h"
 #include "sql/run/execution.h"
+#include "sql/run/rights.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/session_state.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -61,6 +64,39 @@ SqlResult<Datum> UsageOfChannels(std::span<const Datum>, Execution& x) {
   return Datum(x.session.database.channels().Usage());
 }
 
+constexpr std::size_t kRedisWordsMax = 100;
+
+/// A command rests on records that it does not write: below serializable nobody would notice that
+/// those have changed.
+Task<SqlResult<Datum>> CallRedis(Row arguments, Execution* x) {
+  const SessionState& session = x->session;
+  node::KeyCommands* const commands = session.database.host.key_commands;
+  if (commands == nullptr) co_return Refuse("0A000", "this node does not serve Redis's commands");
+  if (x->work.isolation() != txn::Isolation::kSerializable) {
+    SqlError error{.state = "0A000", .message = "redis() needs a serializable transaction"};
+    error.hint = "BEGIN ISOLATION LEVEL SERIALIZABLE, or send the statement alone.";
+    co_return std::unexpected(std::move(error));
+  }
+  if (session.settings.IsOn("transaction_read_only"))
+    co_return Refuse("25006", "cannot execute redis() in a read-only transaction");
+  COT_CO_TRY(CheckMayChange(session));
+  node::KeyCommands::Asked command{.keyspace = session.database.keyspace(), .words = {}};
+  for (const Datum& word : arguments) {
+    if (word.is_null()) co_return Refuse("22004", "a word of a command of Redis is null");
+    command.words.push_back(word.text());
+  }
+  COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await x->work.Lend());
+  command.rights = session.start.rights ? session.start.rights() : nullptr;
+  const auto answer = co_await commands->RunIn(transaction, std::move(command));
+  if (answer && *answer) COT_CO_TRY(CheckText(**answer));
+  if (answer) co_return *answer ? Datum::Text(**answer) : Datum();
+  const Error& error = answer.error();
+  if (error.code == ErrorCode::kInvalidArgument) co_return Refuse("22000", error.message);
+  if (error.code == ErrorCode::kUnimplemented) co_return Refuse("0A000", error.message);
+  if (error.code == ErrorCode::kPermissionDenied) co_return Refuse("42501", error.message);
+  co_return std::unexpected(ErrorOf(error));
+}
+
 }  // namespace
 
 std::span<const SessionFunction> SharedFunctions() {
@@ -68,6 +104,12 @@ std::span<const SessionFunction> SharedFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
     std::vector<SessionFunction> all = {
         {.name = "pg_advisory_unlock_all", .arguments = {}, .result = kVoid, .ask = GiveLocks},
+        {.name = kRedisFunction,
+         .arguments = std::vector<Oid>(kRedisWordsMax, 0),
+         .result = kText,
+         .strict = false,
+         .defaults = kRedisWordsMax - 1,
+         .ask = CallRedis},
         {.name = "pg_notify",
          .arguments = {kText, kText},
          .result = kVoid,

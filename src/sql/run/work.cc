@@ -159,6 +159,14 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
   co_return values;
 }
 
+Task<SqlResult<RangeTransaction*>> Work::Lend() {
+  if (assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
+  COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  ++rounds_;
+  has_written_ = true;
+  co_return transaction;
+}
+
 SqlStatus Work::BeginStatement() {
   assumed_.reset();
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());

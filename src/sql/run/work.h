@@ -52,6 +52,9 @@ class Work {
   /// storage.
   runtime::Task<SqlResult<std::vector<std::optional<std::string>>>> GetMany(
       std::vector<std::string> keys);
+  /// The transaction itself, for who reads and writes keys that are not SQL's; until the statement
+  /// goes on.
+  runtime::Task<SqlResult<node::RangeTransaction*>> Lend();
   /// A statement begins: at read committed it sees what is there now.
   SqlStatus BeginStatement();
 

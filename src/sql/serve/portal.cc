@@ -77,8 +77,9 @@ Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
   // Who copies has rows only once, and who locks them wants no others to: they wait rather than
   // begin anew, as who has already had to begin anew does.
+  const bool waits = statement_->locks || (contended_ && statement_->writes);
   const bool at_once = session_.is_alone() && statement_->copy_plan == nullptr &&
-                       !statement_->locks && !(contended_ && statement_->writes);
+                       (!waits || statement_->calls_redis);  // which needs it to be serializable
   COT_CO_ASSIGN(Work* const work, co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce
                                                                   : SqlSession::Manner::kAsTold,
                                                           statement_.get()));

@@ -49,6 +49,7 @@ Database& Server::DatabaseOf(const std::string& name, node::Ranges& ranges) {
   database->host = {.access = access_, .knows_types = [this] {
                       return directory_.map()->active_version >= kTypesSince;
                     }};
+  database->host.key_commands = key_commands_;
   if (notifier_) {
     database->channels().OnNotify(
         [this, name](std::span<const Notifier::Notification> all) { notifier_->Tell(name, all); });

@@ -24,6 +24,9 @@ class Server {
   Server(runtime::World& world, const node::Directory& directory, node::Control& control,
          node::Peers* peers = nullptr, node::AccessControl* access = nullptr);
 
+  /// What redis() does in databases that are connected to from now on; it outlives all statements.
+  void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
+
   /// See NewSession. Errors also: 57P03, there is no majority that could make the keyspace.
   runtime::Task<SqlResult<std::unique_ptr<Session>>> Connect(SessionStart start);
 
@@ -35,6 +38,7 @@ class Server {
   const node::Directory& directory_;
   node::Control& control_;
   node::AccessControl* const access_;
+  node::KeyCommands* key_commands_ = nullptr;
   std::map<std::string, std::unique_ptr<Database>, std::less<>> databases_;
   std::optional<Notifier> notifier_;  // last: it tells the databases
 };

@@ -158,7 +158,9 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
   statement->columns = std::move(query.columns);
   statement->locks = binder.locks();
   statement->uses = binder.uses();
-  statement->writes = node->node_case != COT_NODE(SELECT_STMT) || binder.writes();
+  statement->calls_redis = binder.calls_redis();
+  statement->writes =
+      node->node_case != COT_NODE(SELECT_STMT) || binder.writes() || binder.calls_redis();
   statement->begins_by_key = BeginsByKey(*statement->plan);
   statement->changes_one_table = ChangesOneTable(*statement->plan);
   return {};

@@ -17,6 +17,7 @@ struct Statement final : Prepared {
   CatalogPtr catalog{};  ///< that the plan is of
   std::string tag{};     ///< before the number of rows: "INSERT 0"
   bool writes = false;
+  bool calls_redis = false;
   bool locks = false;              ///< FOR UPDATE and its like
   std::map<Oid, bool> uses{};      ///< Binder::uses
   std::string search_path{};       ///< along which its names were looked up

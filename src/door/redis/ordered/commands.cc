@@ -537,6 +537,11 @@ Task<void> OrderedCommands::Follow(Context context,
   }
 }
 
+Task<Result<std::string>> OrderedCommands::RunIn(node::RangeTransaction* transaction,
+                                                 const Context& context, OwnedWords words) {
+  return state_->RangesOf(context).RunIn(transaction, {context.command, std::move(words)});
+}
+
 std::uint64_t OrderedCommands::WriterOf(const std::string& keyspace, std::int64_t revision) const {
   const auto found = state_->jobs.find(keyspace);
   return found == state_->jobs.end() ? 0 : found->second->WriterOf(revision);

@@ -60,6 +60,10 @@ class OrderedCommands final : public Executor {
   /// those of one key happen in order and share a round; those of different keys run side by side.
   runtime::Task<std::vector<std::string>> RunTogether(std::vector<Request> requests) override;
 
+  /// As RangeJobs::RunIn, on a keyspace that is partitioned by range.
+  runtime::Task<Result<std::string>> RunIn(node::RangeTransaction* transaction,
+                                           const Context& context, OwnedWords words);
+
   /// Removes what has expired in a raft keyspace while this node leads it, a bounded number of keys
   /// at a time; what nobody reads would stay forever. And compacts its history while commands
   /// change it through this node: see HistoryBound. Once a keyspace, until EndSweep.

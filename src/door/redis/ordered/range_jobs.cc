@@ -219,6 +219,17 @@ Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs
   }
 }
 
+Task<Result<std::string>> RangeJobs::RunIn(RangeTransaction* transaction, QueuedCommand command) {
+  std::vector<Job> jobs(1);
+  jobs.front().commands.push_back(std::move(command));
+  Decided decided;
+  for (std::set<std::string> overdue;; overdue = std::move(*decided.overdue)) {
+    COT_CO_TRY(co_await Try(transaction, &jobs, &overdue, &decided));
+    expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
+    if (!decided.overdue) co_return std::move(decided.replies.front());
+  }
+}
+
 Task<std::vector<std::string>> RangeJobs::RunAll(std::vector<Job> jobs) {
   auto done = co_await Decide(&jobs);
   if (done) co_return std::move(done->replies);

@@ -34,6 +34,10 @@ class RangeJobs {
   runtime::Task<std::vector<std::string>> RunTogether(std::vector<Request> requests);
   /// The same of one job, an EXEC say.
   runtime::Task<std::string> Run(Job job);
+  /// A command as a part of a serializable transaction that somebody else commits; its reply in
+  /// RESP2. Errors: those of RangeTransaction, kTooLarge.
+  runtime::Task<Result<std::string>> RunIn(node::RangeTransaction* transaction,
+                                           QueuedCommand command);
   /// WATCH: a version says when the key was looked at.
   runtime::Task<Result<std::vector<Watched>>> Watch(std::vector<std::string> keys,
                                                     Instant deadline);
