@@ -186,6 +186,7 @@ void Group::CompleteJoin(Instant now) {
   if (leader == members_.end() || !joined(*leader))
     leader_ = std::ranges::find_if(members_, joined)->first;
   state_ = State::kCompletingRebalance;
+  output_.save = true;  // or the next coordinator would know neither the generation nor who is new
   sync_until_ = now + RebalanceTimeout();
   Note(sync_until_);
   joining_ = 0;
