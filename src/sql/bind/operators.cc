@@ -102,7 +102,7 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     }
     case PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF: {
       COT_ASSIGN(ExprPtr equal, Operate("=", left, std::move(right), e.location));
-      COT_ASSIGN(left, Settle(std::move(left)));
+      left = equal->arguments[0];  // as the operator takes it: NULLIF(1, 2.5) is numeric
       const Oid type = left->type;
       return Expr::Make(Kind::kCase, type,
                         {std::move(equal), Expr::Constant(type, Datum()), std::move(left)});
