@@ -64,7 +64,10 @@ class Postgres:
         fields = Path(f"/proc/{self.pid}/stat").read_text().rsplit(")", 1)[1].split()
         ended = sum(map(int, fields[13:15])) / os.sysconf("SC_CLK_TCK")
         children = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
-        return cpu_seconds([self.pid, *children]) + ended
+        try:
+            return cpu_seconds([self.pid, *children]) + ended
+        except (FileNotFoundError, ProcessLookupError):  # a client's process has ended meanwhile
+            return self.cpu()
 
     def stop(self):
         self.run("pg_ctl", "-D", self.directory / "data", "-m", "immediate", "stop")
