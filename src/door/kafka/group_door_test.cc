@@ -122,7 +122,10 @@ TEST_F(GroupDoorTest, TellsNothingThatIsNotStored) {
   sync.assignments.push_back({id->member_id, "all"});
   EXPECT_EQ(client.Ask(3, sync)->error_code, Code(KafkaError::kNotCoordinator));
   streams.fails.reset();
-  EXPECT_EQ(client.Ask(3, Beat(id->member_id))->error_code, Code(KafkaError::kUnknownMemberId));
+  // It was stored that it has joined, and no more.
+  EXPECT_EQ(client.Ask(3, Beat(id->member_id))->error_code, Code(KafkaError::kRebalanceInProgress));
+  streams.fails = Error{ErrorCode::kLeaderChanged, Outcome::kUnknown, ""};
+  EXPECT_EQ(client.Ask(4, Join(id->member_id))->error_code, Code(KafkaError::kNotCoordinator));
 }
 
 // A client that hangs up while it waits leaves no member behind that nobody knows.
