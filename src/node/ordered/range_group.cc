@@ -201,9 +201,13 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
                                                        Instant deadline) {
   const Instant came = world_.Now();
   const std::uint64_t now = Tick().value;
+  // So many keys that come together are as much work as a request. Were each one, a single client
+  // could have a shard split, whose transactions then take two steps.
+  constexpr int kKeysOfRequest = 16;
+  int left = together.many().requests_size();
   for (txn::Request& one : *together.mutable_many()->mutable_requests()) {
     if (!Reads(one)) co_return Fail(ErrorCode::kMalformed, "together are only reads");
-    load_.Note(txn::FirstKeyOf(one), /*writes=*/false, came);
+    if (--left % kKeysOfRequest == 0) load_.Note(txn::FirstKeyOf(one), /*writes=*/false, came);
     if (one.has_read() && one.read().at() == 0) one.mutable_read()->set_at(now);
     (void)clock_.Observe(TimeOf(one), world_.WallNow());
   }

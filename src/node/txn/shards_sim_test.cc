@@ -73,6 +73,26 @@ TEST_F(ShardsSim, AllLeadersSpreadAtOnce) {
   EXPECT_EQ(shards, 12);
 }
 
+// As a view does with each step, and sagas that share a transaction.
+TEST_F(ShardsSim, WhoAsksForManyKeysAtOnceIsNoCrowd) {
+  double most = 0;
+  const auto read = [&most](Node& node, Transactions& transactions) -> Task<Status> {
+    std::vector<std::string> keys;
+    for (int i = 0; i < 100; ++i) keys.push_back(fmt::format("a-{:02}", i));
+    for (int turn = 0; turn < 100; ++turn) {
+      COT_CO_ASSIGN(const auto reader, transactions.Begin("bank", {}, node.world().Now() + 5s));
+      COT_CO_TRY(co_await reader->GetMany(keys));
+      co_await runtime::Sleep(node.world().executor(), 20ms);
+    }
+    COT_CO_ASSIGN(const auto heat, co_await transactions.HeatOf("bank", node.world().Now() + 5s));
+    for (const auto& [shard, load] : heat.loads) most = std::max(most, load.requests());
+    co_return Ok();
+  };
+  ASSERT_TRUE(Do(NodeId(1), read).has_value());
+  EXPECT_GT(most, 50);
+  EXPECT_LT(most, RangeLimits().split_requests / 3);
+}
+
 /// What 16 clients do with 100 keys that all want.
 struct Hot {
   static constexpr std::uint64_t kKeys = 100;
