@@ -94,22 +94,25 @@ Task<Result<EventKeyspaces::Keys>> EventKeyspaces::FindKeys(const events::Encryp
 }
 
 Task<Result<bool>> EventKeyspaces::Seal(events::Append* append, Reply* asked, Instant deadline) {
-  std::size_t sealed = 0;
+  std::vector<std::string> streams;
   for (int i = 0; i < append->writes_size(); ++i) {
     const auto wanted = asked->to_seal().find(i);
     if (wanted == asked->to_seal().end()) continue;
+    const std::string& stream = streams.emplace_back(append->writes(i).stream());
+    if (const bool begun = wanted->second; begun) continue;
+    // Somebody else may be faster: then that one's holds.
+    Request key = NewKey(events::NameOfKey(asked->encryption(), stream), host_.world.random());
+    const auto made = co_await AskKeys(std::move(key), deadline);
+    if (!made) co_return Fail(made.error().code, made.error().message);
+  }
+  const auto keys = co_await FindKeys(&asked->encryption(), std::move(streams), deadline);
+  if (!keys) co_return Fail(keys.error().code, keys.error().message);
+  std::size_t sealed = 0;
+  for (int i = 0; i < append->writes_size(); ++i) {
+    if (!asked->to_seal().contains(i)) continue;
     events::Write& write = *append->mutable_writes(i);
     const std::string& stream = write.stream();
-    if (const bool begun = wanted->second; !begun) {
-      // Somebody else may be faster: then that one's holds.
-      Request key = NewKey(events::NameOfKey(asked->encryption(), stream), host_.world.random());
-      const auto made = co_await AskKeys(std::move(key), deadline);
-      if (!made) co_return Fail(made.error().code, made.error().message);
-    }
-    std::vector<std::string> streams(1, stream);
-    const auto keys = co_await FindKeys(&asked->encryption(), std::move(streams), deadline);
-    if (!keys) co_return Fail(keys.error().code, keys.error().message);
-    if (keys->empty()) co_return Fail(errors::kNoEventKey, stream);
+    if (!keys->contains(stream)) co_return Fail(errors::kNoEventKey, stream);
     if (keys->at(stream).empty()) {
       asked->mutable_conflict()->set_stream(stream);
       asked->mutable_conflict()->set_tombstone(true);
