@@ -182,6 +182,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                       .directory = *parts->directory,
                                                       .control = node->control(),
                                                       .detector = *parts->gossip,
+                                                      .peers = node->transport(),
                                                       .outgoing = *parts->outgoing,
                                                       .streams = parts->streams.get(),
                                                       .speaks_tls = parts->credentials != nullptr,

@@ -151,6 +151,7 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   if (part.producer() == 0) {
     const auto made = co_await callers.streams->NewProducer("", deadline);
     answer.what = made ? What::kNotSent : What::kNotDone;
+    if (made) callers.writers.Reserve(made->id, world.Now());
     if (made) answer.producer = made->id + 1;
     if (made) answer.partitions = partitions;
     if (!made) answer.trouble = Describe(made.error());

@@ -4,6 +4,7 @@
 
 #include "net/outgoing.h"
 #include "node/kind/streams.h"
+#include "node/saga/writers.h"
 #include "runtime/world.h"
 #include "txn/saga/fold.h"
 
@@ -14,6 +15,7 @@ struct SagaCallers {
   runtime::World& world;
   net::Outgoing& outgoing;
   Streams* streams = nullptr;  ///< null: this node has none
+  SagaWriters& writers;
 };
 
 /// One attempt at a step whose call is_outside, or whether it has happened. `changed` is read

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/host/failure_detector.h"
+#include "node/host/peers.h"
 #include "node/route/directory.h"
 #include "node/saga/saga_calls.h"
 #include "node/saga/saga_store.h"
@@ -33,6 +34,7 @@ class SagaCoordinator {
     SagaCallers callers;
     const Directory& directory;
     const FailureDetector& detector;
+    const Peers& peers;
   };
   SagaCoordinator(Host host, std::string keyspace, ShardId first_shard);
   ~SagaCoordinator();

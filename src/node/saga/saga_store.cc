@@ -144,7 +144,13 @@ Task<Status> SagaStore::Advance(RangeTransaction* transaction, Fold* fold, SagaC
     const std::vector<saga::Order> orders = fold->Advance();
     for (const saga::Order& order : orders) {
       const saga::StepDefinition& step = out->definition->steps[order.attempt.step];
-      if (order.probe || CallOf(step, order.attempt.undo).is_outside()) {
+      const saga::Call& call = CallOf(step, order.attempt.undo);
+      if (!order.probe && call.kind == saga::Call::Kind::kAppend) {
+        saga::Step& at = *out->instance.mutable_steps(static_cast<int>(order.attempt.step));
+        saga::Part* const part = order.attempt.undo ? at.mutable_undo() : at.mutable_act();
+        host_.writers.Assign(call.to, host_.world.Now(), part);
+      }
+      if (order.probe || call.is_outside()) {
         out->orders.push_back(order);
         continue;
       }

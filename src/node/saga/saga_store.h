@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "node/kind/ranges.h"
+#include "node/saga/writers.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -77,6 +78,7 @@ class SagaStore {
     NodeId self;
     Ranges& ranges;
     const Operate& operate;
+    SagaWriters& writers;
   };
   SagaStore(Host host, std::string keyspace)
       : host_(host), keyspace_(std::move(keyspace)), written_(host.world.executor()) {}

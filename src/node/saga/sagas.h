@@ -23,12 +23,13 @@ class Sagas {
     const Directory& directory;
     Control& control;
     const FailureDetector& detector;
+    const Peers& peers;
     net::Outgoing& outgoing;
     Streams* streams = nullptr;
     bool speaks_tls = false;
     SagaStore::Operate operate;
   };
-  explicit Sagas(Host host) : host_(std::move(host)) {}
+  explicit Sagas(Host host) : host_(std::move(host)), writers_(host_.streams) {}
   ~Sagas() { scope_.Cancel(); }
 
   /// From now on it coordinates sagas.
@@ -45,6 +46,7 @@ class Sagas {
   runtime::Task<void> FollowMap();
 
   const Host host_;
+  SagaWriters writers_;
   std::map<std::string, std::shared_ptr<SagaCoordinator>> coordinators_;
   std::shared_ptr<const Metrics::Source> told_;
   runtime::Scope scope_;

@@ -11,7 +11,7 @@ namespace coterie::node {
 using runtime::Task;
 
 namespace {
-constexpr Duration kTurn = 500ms;
+constexpr Duration kTurn = 250ms;
 constexpr Duration kFindAgain = 60s;
 // Whoever tells a saga something, and has no room for it, leaves it to its coordinator.
 constexpr Duration kLookAnyway = 10s;
@@ -33,11 +33,12 @@ Task<Status> ScanRows(RangeTransaction* transaction, std::string from, std::stri
 }  // namespace
 
 /// Who is only suspected most often answers a moment later, and works on its sagas: taken from it,
-/// their calls would all be made again.
+/// their calls would all be made again. Not so if its connection has ended, too.
 std::set<NodeId> SagaCoordinator::Away() const {
   std::set<NodeId> away;
   for (const NodeHealth& node : host_.detector.view()) {
-    if (node.health == Health::kDead) away.insert(node.node);
+    const bool gone = node.health == Health::kSuspected && !host_.peers.connected(node.node);
+    if (gone || node.health == Health::kDead) away.insert(node.node);
   }
   return away;
 }
