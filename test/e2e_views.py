@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """Views (`coterie view`): made from keys, from a database's table and from events, read by an unmodified Redis client, at the token of a
-write, while nodes are killed and a view is built anew; at the end each is what its source says."""
+write, while nodes are killed and a view is built anew; at the end each is what its source says. So are those that are computed for who asks,
+and those that transactions change themselves; and what is put into an outbox table is read by a Kafka client."""
 
 import json
 import random
 import threading
+import uuid
 
+import psycopg2
 import redis
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
@@ -48,6 +51,10 @@ def keys_are_grouped(demo):
         claim(rows(view) == folded(source), "so its writer finds its write there", rows(view), folded(source))
     late = demo.coterie("view", "get", "cities", "oslo", "--after", "1000000", "--wait", "1")
     claim(late.code != 0 and "COT-4093" in late.err and "behind 'main' by" in late.err, "what is not there yet is said in numbers", late)
+    late = demo.coterie("view", "get", "cities", "oslo", "--after", "1000000", "--wait", "0", "--or-source")
+    claim(json.loads(late.out) == folded(source)["oslo"], "or the source is asked instead", late)
+    shown = json.loads(demo.coterie("view", "get", "cities", "oslo", "--after", "now", "--lag").out)
+    claim(shown["row"] == folded(source)["oslo"] and shown["view"]["from"][0]["behind"] == 0, "a row comes with how far the view is", shown)
 
 
 def whoever_dies(demo):
@@ -117,9 +124,95 @@ def tables_and_events(demo):
     claim(made.code == 0, "a fold of events by their types", made)
     shown = demo.coterie("view", "get", "accounts", "account-7", "--after", "now")
     claim(json.loads(shown.out) == {"stream": "account-7", "paid": 42, "lives": "oslo"}, "has what each of them says", shown)
+    wait_for("the same, live", lambda: demo.coterie("view", "create", "now", "--from", "shop", "--as", fold, "--mode", "live").code == 0)
+    for paid in (43, 44):
+        claim(demo.coterie("events", "append", "shop", "account-7", "Paid", '{"amount": 1}').code == 0, "Paid")
+        shown = demo.coterie("view", "get", "now", "account-7")
+        claim(json.loads(shown.out) == {"stream": "account-7", "paid": paid, "lives": "oslo"}, "is never behind", shown)
+    claim(demo.coterie("view", "get", "now", "account-8").code != 0, "has no row of what never was")
+    anew = demo.coterie("view", "rebuild", "now", "--as", "SELECT type, count(*) AS n FROM shop GROUP BY type")
+    claim(json.loads(demo.coterie("view", "get", "now", "Paid").out) == {"type": "Paid", "n": 4}, "can be another at once", anew)
+    made = demo.coterie("view", "create", "sold", "--from", "postgres", "--as", "SELECT sum(price) FROM orders", "--mode", "live")
+    psql("DELETE FROM orders WHERE id = 5")
+    claim(json.loads(demo.coterie("view", "get", "sold", "all").out) == {"sum": 3.75}, "and of a table", made)
+    claim("now built (live)" in demo.coterie("view", "ls").out and demo.coterie("view", "drop", "now").code == 0, "it is listed, and can go")
+    claim(demo.coterie("view", "show", "now").code != 0, "for good")
     refused = demo.coterie("view", "create", "more", "--from", "main", "--as", "SELECT key FROM main ORDER BY key LIMIT 3")
     claim(refused.code != 0 and "ORDER BY" in refused.err, "what a view cannot do is refused by name", refused)
     claim(demo.coterie("view", "drop", "accounts").code == 0 and "accounts" not in demo.coterie("view", "ls").out, "and it can go")
+
+
+def orders_come_and_go(demo):
+    """Clients at all nodes change a table that has an inline view, and tell of it by an outbox, while nodes are killed."""
+    def cursor_at(node):
+        return psycopg2.connect(host=demo.nodes[node]["address"], user="postgres", dbname="postgres").cursor()
+
+    totals = "SELECT customer, count(*) AS n, sum(price) AS total, max(price) AS most FROM sales GROUP BY customer"
+    own = cursor_at("n1")
+    own.connection.autocommit = True
+    own.execute("CREATE TABLE sales (id int PRIMARY KEY, customer int, price int)")
+    own.execute("CREATE TABLE outbox (id uuid PRIMARY KEY, aggregatetype text, aggregateid text, type text, payload jsonb)")
+    own.execute(f"CREATE MATERIALIZED VIEW totals WITH (inline) AS {totals}")
+    refused = demo.coterie("view", "create", "mail", "--from", "postgres", "--as", "SELECT id FROM outbox", "--mode", "outbox")
+    claim(refused.code != 0 and "aggregatetype" in refused.err, "an outbox has Debezium's columns", refused)
+    made = demo.coterie("view", "create", "mail", "--from", "postgres", "--as", "SELECT * FROM outbox", "--mode", "outbox")
+    claim(made.code == 0, "then it is made", made)
+    stopping, sold, wrong = threading.Event(), [], []
+
+    def sell(node):
+        cursor = None
+        while not stopping.wait(0.005):
+            customer, letter = random.randrange(4), str(uuid.uuid4())
+            try:
+                cursor = cursor or cursor_at(node)
+                cursor.execute("INSERT INTO sales VALUES (%s, %s, %s) ON CONFLICT (id) DO UPDATE SET price = excluded.price",
+                               (random.randrange(60), customer, random.randrange(100)))
+                cursor.execute("INSERT INTO outbox VALUES (%s, 'customer', %s, 'Sold', %s)", (letter, customer, json.dumps({"of": customer})))
+                cursor.connection.commit()
+                sold.append(letter)
+                cursor.execute("DELETE FROM outbox WHERE id = %s", (letter,))
+                cursor.execute("DELETE FROM sales WHERE id = %s", (random.randrange(120),))
+                cursor.connection.commit()
+                cursor.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+                cursor.execute(f"(TABLE totals EXCEPT ({totals})) UNION ALL (({totals}) EXCEPT TABLE totals)")
+                wrong.extend(cursor.fetchall())
+                cursor.connection.commit()
+            except psycopg2.Error:
+                cursor = None
+                stopping.wait(0.1)
+
+    def some_are_sold():
+        wanted = len(sold) + 40
+        wait_for("sales go on", lambda: len(sold) >= wanted)
+
+    sellers = [threading.Thread(target=sell, args=(node,)) for node in demo.nodes]
+    for one in sellers:
+        one.start()
+    try:
+        for victim in demo.nodes:
+            some_are_sold()
+            claim(demo.coterie("fault", "kill", victim).code == 0, f"{victim} is killed")
+            some_are_sold()
+            claim(demo.coterie("fault", "restart", victim).code == 0, f"{victim} is back")
+            wait_for(f"{victim} answers", lambda: demo.ready(victim))
+    finally:
+        stopping.set()
+        for one in sellers:
+            one.join()
+    claim(not wrong, "an inline view is what its table is, at every moment", wrong)
+    own = cursor_at("n1")
+    own.execute("TRUNCATE outbox")
+    own.connection.commit()
+    wait_for("the outbox has told all", lambda: demo.coterie("view", "show", "mail", "--after", "now").code == 0)
+    addresses = ",".join(f"{node['address']}:9092" for node in demo.nodes.values())
+    read = run("kcat", "-b", addresses, "-C", "-t", "outbox.event.customer", "-o", "beginning", "-e", "-q", "-f", "%k %h %s\n", timeout=60)
+    told = set()
+    for line in read.out.splitlines():
+        key, headers, payload = line.split(" ", 2)
+        headers = dict(one.split("=") for one in headers.split(","))
+        claim(json.loads(payload) == {"of": int(key)} and headers["type"] == "Sold", "a record is as Debezium routes it", line)
+        told.add(headers["id"])
+    claim(told >= set(sold), "and none is missing", set(sold) - told, read.err)
 
 
 def views():
@@ -127,6 +220,7 @@ def views():
         keys_are_grouped(demo)
         whoever_dies(demo)
         tables_and_events(demo)
+        orders_come_and_go(demo)
 
 
 main(views)

@@ -28,7 +28,10 @@ struct ViewOptions {
   std::string key;
   std::vector<std::string> from;
   std::string select;
+  std::string mode;
   std::string after;
+  bool or_source = false;
+  bool lag = false;
   std::uint32_t wait_s = 60;
 };
 
@@ -43,8 +46,14 @@ Result<Json> Ask(const ViewOptions& options, std::string method, const std::stri
 }
 
 void Print(const Json& view) {
-  fmt::print("{} {}\n  {}\n", view["name"].Text(), view["state"].Text(), view["select"].Text());
+  const std::string mode(view["mode"].Text());
+  fmt::print("{} {}{}\n  {}\n", view["name"].Text(), view["state"].Text(),
+             mode.empty() || mode == "async" ? "" : " (" + mode + ")", view["select"].Text());
   for (const Json& one : view["from"].items()) {
+    if (mode == "live") {
+      fmt::print("  from {}, whenever it is read\n", one["keyspace"].Text());
+      continue;
+    }
     const bool known = !one["behind"].IsNull();
     fmt::print("  from {}: {} changes, {}\n", one["keyspace"].Text(), one["changes"].Int(),
                !known ? "unknown how far behind"
@@ -72,8 +81,11 @@ int List(const ViewOptions& options) { return ShowAll(options, Ask(options, "GET
 
 /// As a view is asked for that is to be as far as the user has seen.
 std::string QueryOf(const ViewOptions& options) {
-  if (options.after.empty()) return "";
-  return fmt::format("after={}&wait_ms={}", options.after, options.wait_s * 1000);
+  std::string query = fmt::format("wait_ms={}", options.wait_s * 1000);
+  if (!options.after.empty()) query += "&after=" + options.after;
+  if (options.or_source) query += "&else=source";
+  if (options.lag) query += "&lag=1";
+  return query;
 }
 
 int Show(const ViewOptions& options) {
@@ -108,6 +120,7 @@ int Create(const ViewOptions& options) {
   for (const std::string& one : options.from) from.Push(Json(one));
   Json body = Json::Object();
   body.Set("name", options.name).Set("select", options.select).Set("from", std::move(from));
+  if (!options.mode.empty()) body.Set("mode", options.mode);
   const Result<Json> begun = Ask(options, "POST", "", body.ToText());
   return begun ? AwaitBuilt(options) : Complain(begun.error());
 }
@@ -162,6 +175,9 @@ Examples:
   CLI::App& create = named(Add(*command, run, "create", "Make a view.", Create, options));
   create.add_option("--from", options->from, "keyspaces that it is made from")->required();
   create.add_option("--as", options->select, "SELECT ... FROM the keyspace or table")->required();
+  create.add_option("--mode", options->mode,
+                    "async: its rows are kept (default); live: computed for each `view get`; "
+                    "outbox: new rows go to streams, as Debezium routes them");
   waits(create, "until it is built, in seconds");
   Add(*command, run, "ls", "List all views.", List, options);
   reads(named(Add(*command, run, "show", "Show how far a view is.", Show, options)));
@@ -169,6 +185,9 @@ Examples:
   get.add_option("key", options->key, "what it is grouped by, or the key of its source")
       ->required();
   reads(get);
+  get.add_flag("--or-source", options->or_source,
+               "if it is still behind then, compute the row from what it is made from");
+  get.add_flag("--lag", options->lag, "say beside the row how far the view is");
   CLI::App& rebuild = named(Add(*command, run, "rebuild",
                                 "Build a view anew beside the old one, which is read until then.",
                                 Rebuild, options));

@@ -206,7 +206,8 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
 }
 
 void Server::Parts::MakeViews() {
-  const node::ViewHost host{&node->world(), directory.get(), feeds.get(), events.get()};
+  const node::ViewHost host{&node->world(), directory.get(), feeds.get(), events.get(),
+                            streams.get()};
   views = std::make_unique<sql::ViewWorkers>(
       node::ViewControl{host, &node->control(), &node->operators()}, *gossip);
 }

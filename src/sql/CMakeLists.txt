@@ -10,16 +10,16 @@ coterie_library(coterie_sql
           run/shared_functions.cc run/sort.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
           run/uniqueness.cc run/window.cc run/work.cc
           define/alter.cc define/columns.cc define/constraints.cc define/create.cc define/definer.cc define/drop.cc define/filling.cc
-          define/functions.cc define/indexes.cc define/sequences.cc define/types.cc
+          define/functions.cc define/indexes.cc define/inline_views.cc define/sequences.cc define/types.cc
           follow/row_feed.cc
           serve/commands.cc serve/copy.cc serve/cursors.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
           serve/temporary.cc serve/transact.cc
-          views/choosing.cc views/define.cc views/folding.cc views/joining.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
-  DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_runtime coterie_proto_coterie fmt::fmt pg_query)
+          views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
+  DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_proto_coterie fmt::fmt pg_query)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_mutants(coterie_sql_mutants sql/mutants.h COTERIE_SQL_MUTANTS coterie_sql)
 coterie_test(sql_test
-  SOURCES folding_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sql_test.cc views/views_test.cc
+  SOURCES folding_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sql_test.cc views/inline_views_test.cc views/views_test.cc
   DEPS coterie_sql_mutants coterie_sql_testing)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES LABELS peers TIMEOUT 600)

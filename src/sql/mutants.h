@@ -24,6 +24,8 @@ enum class Mutant {
   kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
   kPositionApart,    ///< how far a view has come is written after its rows, by itself
   kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
+  kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
+  kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
 };
 extern Mutant active_mutant;
 }  // namespace coterie::sql

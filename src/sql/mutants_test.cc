@@ -107,6 +107,20 @@ const Story kBriefLocks = {{0, "BEGIN", ""},
                            {1, "SELECT pg_try_advisory_lock(7)", "f"},
                            {0, "COMMIT", ""},
                            {1, "SELECT pg_try_advisory_lock(7)", "t"}};
+const Story kCounted = {
+    {0, "CREATE TABLE t (id int PRIMARY KEY)", ""},
+    {0, "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT count(*) FROM t", ""},
+    {0, "BEGIN; INSERT INTO t VALUES (1)", ""},
+    {1, "BEGIN; INSERT INTO t VALUES (2)", "..."},
+    {0, "COMMIT", ""},
+    {1, "COMMIT", ""},
+    {1, "TABLE v", "2"}};
+const Story kOwnBoss = {
+    {0, "CREATE TABLE t (id int PRIMARY KEY, boss int REFERENCES t ON UPDATE CASCADE)", ""},
+    {0, "CREATE MATERIALIZED VIEW v WITH (inline) AS TABLE t", ""},
+    {0, "INSERT INTO t VALUES (1, 1)", ""},
+    {0, "UPDATE t SET id = 2", ""},
+    {0, "TABLE v", "2,2"}};
 
 struct Case {
   const char* name;
@@ -140,7 +154,9 @@ INSTANTIATE_TEST_SUITE_P(
                       Case{"NullsAreEqual", Mutant::kNullsAreEqual, &kKeys},
                       Case{"Orphans", Mutant::kOrphans, &kParents},
                       Case{"KeepsLocks", Mutant::kKeepsLocks, &kBriefLocks},
-                      Case{"TestsTurned", Mutant::kTestsTurned, &kFolded}),
+                      Case{"TestsTurned", Mutant::kTestsTurned, &kFolded},
+                      Case{"OldGroups", Mutant::kOldGroups, &kCounted},
+                      Case{"ViewsLast", Mutant::kViewsLast, &kOwnBoss}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 }  // namespace

@@ -47,7 +47,7 @@ std::optional<std::uint64_t> RevisionIn(std::string_view token) {
 /// On a view a token is of what that is made from, and answered once it is there: reads of the view
 /// are of its newest state. Error errors::kNoView: it is none, or the token is its own.
 Task<Status> AwaitOnView(DoorState* door, const placement::Keyspace* keyspace, std::string token,
-                         Instant until) {
+                         node::KnownViews* known, Instant until) {
   node::ViewNeed need;
   if (const auto revision = RevisionIn(token)) {
     need.at = *revision;
@@ -58,7 +58,8 @@ Task<Status> AwaitOnView(DoorState* door, const placement::Keyspace* keyspace, s
   }
   const node::ViewHost host{
       .world = &door->world, .directory = &door->directory, .feeds = nullptr, .events = nullptr};
-  Status there = co_await node::AwaitView(host, keyspace->promise.name, std::move(need), until);
+  Status there =
+      co_await node::AwaitView(host, keyspace->promise.name, std::move(need), until, known);
   co_return there;
 }
 
@@ -168,7 +169,7 @@ Task<std::string> SessionCommands::Take(Context context, std::string token) {
   session::Seen seen;
   const Instant until = std::min(context.deadline, door_.world.Now() + kPatience);
   if (keyspace::TraitsOf(context.keyspace->promise).model == keyspace::Model::kRanges) {
-    const Status there = co_await AwaitOnView(&door_, context.keyspace, token, until);
+    const Status there = co_await AwaitOnView(&door_, context.keyspace, token, &views_, until);
     if (there || there.error().code != errors::kNoView) {
       std::string out;
       there ? Reply(out, context.protocol).Ok() : Reply(out, context.protocol).Error(there.error());

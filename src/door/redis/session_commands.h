@@ -4,6 +4,7 @@
 
 #include "door/redis/words/command.h"
 #include "keyspace/read_consistency.h"
+#include "node/views/views.h"
 #include "session/seen.h"
 
 namespace coterie::door::redis {
@@ -38,6 +39,7 @@ class SessionCommands final : public Executor {
   session::Seen SeenOfCells(const Context& context) const;
 
   DoorState& door_;
+  node::KnownViews views_;
 };
 
 }  // namespace coterie::door::redis

@@ -18,6 +18,8 @@ namespace {
 constexpr std::string_view kViewSetting = "view";
 /// From this version on keyspaces can take another name.
 constexpr std::uint32_t kRenaming = 8;
+/// And from this one on whoever works on a view knows what an outbox is.
+constexpr std::uint32_t kOutboxes = 9;
 
 bool IsView(const Policy& policy, const std::string& keyspace) {
   return policy.settings.contains({keyspace, std::string(kViewSetting)});
@@ -87,7 +89,8 @@ std::string BuildingNameOf(std::string_view name) { return std::string(name) + "
 Task<Status> BeginView(ViewControl host, view::Definition definition, Instant deadline) {
   const Directory& directory = *host.views.directory;
   Ranges* const ranges = directory.ranges();
-  if (ranges == nullptr || directory.map()->active_version < kRenaming) {
+  const std::uint32_t since = definition.mode() == view::Definition::OUTBOX ? kOutboxes : kRenaming;
+  if (ranges == nullptr || directory.map()->active_version < since) {
     co_return Fail(ErrorCode::kUnimplemented, "views, before all nodes are upgraded");
   }
   const std::string building = BuildingNameOf(definition.name());

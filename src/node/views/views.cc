@@ -21,6 +21,8 @@ namespace {
 constexpr Duration kAskAgain = 1ms;
 constexpr Duration kAskAgainMax = 16ms;
 constexpr Duration kReadWithin = 5s;
+/// A view goes back only when what it is made from has: about so long it takes to notice that.
+constexpr Duration kKnownFor = 200ms;
 // Changes of ranges are told a fifth of a second later, window by window.
 constexpr Duration kUntilTold = 500ms;
 
@@ -107,6 +109,28 @@ Task<Result<std::vector<std::uint64_t>>> WantedOf(ViewHost host, const ViewState
                  "The token is of none of the keyspaces that the view is made from.");
 }
 
+/// Null: not lately.
+std::shared_ptr<const ViewState> Recall(const ViewHost& host, const std::string& name,
+                                        const KnownViews* known) {
+  const placement::ClusterMapPtr map = host.directory->map();
+  const placement::Keyspace* const keyspace = map->Find(name);
+  if (known == nullptr || keyspace == nullptr) return nullptr;
+  const auto found = known->find(keyspace->shards.front().id);
+  return found != known->end() && host.world->Now() < found->second.until ? found->second.view
+                                                                          : nullptr;
+}
+
+Task<Result<std::shared_ptr<const ViewState>>> LookAt(ViewHost host, std::string name,
+                                                      KnownViews* known, Instant deadline) {
+  const Instant asked = host.world->Now();
+  COT_CO_ASSIGN(ViewState found, co_await FindView(host, std::move(name), deadline));
+  auto view = std::make_shared<const ViewState>(std::move(found));
+  if (known == nullptr || view->progress.empty()) co_return view;
+  std::erase_if(*known, [asked](const auto& one) { return one.second.until < asked; });
+  (*known)[ShardId(view->progress.front().shard())] = {view, asked + kKnownFor};
+  co_return view;
+}
+
 }  // namespace
 
 Task<Status> ReadView(RangeTransaction* transaction, ViewState* out) {
@@ -149,27 +173,38 @@ Task<Result<ViewState>> FindView(ViewHost host, std::string keyspace, Instant de
   co_return std::unexpected(read.error());
 }
 
-Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant until) {
+Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant until,
+                       KnownViews* known) {
   runtime::World& world = *host.world;
-  COT_CO_ASSIGN(ViewState view, co_await FindView(host, name, until + kReadWithin));
-  COT_CO_ASSIGN(const std::vector<std::uint64_t> wanted, co_await WantedOf(host, &view, &need));
-  for (Duration pause = kAskAgain;; pause = std::min(2 * pause, kAskAgainMax)) {
+  std::shared_ptr<const ViewState> view = Recall(host, name, known);
+  bool recalled = view != nullptr;
+  if (!recalled) {
+    COT_CO_ASSIGN(view, co_await LookAt(host, name, known, until + kReadWithin));
+  }
+  COT_CO_ASSIGN(const std::vector<std::uint64_t> wanted,
+                co_await WantedOf(host, view.get(), &need));
+  for (Duration pause = kAskAgain;;) {
     std::string missing;
     for (std::size_t i = 0; i < wanted.size(); ++i) {
-      const std::string& source = view.definition.from(static_cast<int>(i));
+      if (view->progress[i].at() >= wanted[i]) continue;
+      const std::string& source = view->definition.from(static_cast<int>(i));
       COT_CO_ASSIGN(const Count count, CountOf(*host.directory, source));
       const std::uint64_t lack =
-          co_await MissingOf(host, &source, &view.progress[i], count, wanted[i]);
+          co_await MissingOf(host, &source, &view->progress[i], count, wanted[i]);
       if (lack == 0) continue;
       missing = fmt::format("behind '{}' by {} {}", source, lack,
                             kUnits[static_cast<std::size_t>(count)]);
     }
     if (missing.empty()) co_return Ok();
-    if (world.Now() >= until) co_return Fail(errors::kViewBehind, std::move(missing));
-    co_await runtime::Sleep(world.executor(), pause);
-    COT_CO_ASSIGN(view, co_await FindView(host, name, until + kReadWithin));
+    if (!std::exchange(recalled, false)) {
+      if (world.Now() >= until) co_return Fail(errors::kViewBehind, std::move(missing));
+      co_await runtime::Sleep(world.executor(), pause);
+      pause = std::min(2 * pause, kAskAgainMax);
+    }
+    COT_CO_ASSIGN(view, co_await LookAt(host, name, known, until + kReadWithin));
     // It may be another one by now, made from others.
-    if (view.progress.size() != wanted.size()) co_return Fail(errors::kViewBehind, std::move(name));
+    if (view->progress.size() != wanted.size())
+      co_return Fail(errors::kViewBehind, std::move(name));
   }
 }
 

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -16,6 +18,8 @@
 
 namespace coterie::node {
 
+class Streams;
+
 /// A view as its keyspace keeps it.
 struct ViewState {
   view::Definition definition;
@@ -28,6 +32,7 @@ struct ViewHost {
   const Directory* directory;
   Feeds* feeds;
   Events* events;
+  Streams* streams = nullptr;  ///< for who works on an outbox
 };
 
 /// Errors: errors::kNoView; those of a transaction.
@@ -43,9 +48,18 @@ struct ViewNeed {
   std::uint64_t at = 0;
   bool newest = false;  ///< all that there is when it asks
 };
-/// Answers once the view has it. Errors: errors::kViewBehind, by how much at `until`;
-/// kInvalidArgument, nothing of that is about its keyspaces; those of FindView.
-runtime::Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant until);
+/// How far views were when they were last looked at, by their keyspaces' first shards. A view only
+/// goes on, so who wants no more than that need not ask again for a moment.
+struct KnownView {
+  std::shared_ptr<const ViewState> view;
+  Instant until;
+};
+using KnownViews = std::map<ShardId, KnownView>;
+/// Answers once the view has it. `known` outlives the call; null: it asks in any case. Errors:
+/// errors::kViewBehind, by how much at `until`; kInvalidArgument, nothing of that is about its
+/// keyspaces; those of FindView.
+runtime::Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant until,
+                                KnownViews* known = nullptr);
 
 /// By how much a view is behind one of its keyspaces as that is now: `count` revisions,
 /// milliseconds or events.

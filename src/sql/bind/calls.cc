@@ -52,7 +52,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
     ExprPtr& argument = (*arguments)[i];
     if (found->arguments[i] == 0) {
       COT_ASSIGN(argument, Settle(std::move(argument)));
-      if (name != kRedisFunction || TypeOf(*argument) == type_oid::kBytea) continue;
+      if (!found->on_keys || TypeOf(*argument) == type_oid::kBytea) continue;
       COT_ASSIGN(argument,
                  Coerce(std::move(argument), type_oid::kText, -1, CastContext::kExplicit));
     } else {
@@ -62,7 +62,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   }
   ExprPtr out = Expr::Make(Kind::kSession, found->result, std::move(*arguments));
   out->session = found;
-  calls_redis_ = calls_redis_ || name == kRedisFunction;
+  calls_redis_ = calls_redis_ || found->on_keys;
   return out;
 }
 

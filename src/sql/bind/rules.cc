@@ -137,6 +137,10 @@ SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
       if (key.table() == table->oid()) out->children.push_back({.table = other, .key = &key});
     }
   }
+  for (const Oid view : table->stored.inline_views()) {
+    COT_ASSIGN(TableRulesPtr rules, RulesOf(session_.catalog->Find(view)));
+    out->views.push_back({.rules = std::move(rules)});
+  }
   return out;
 }
 

@@ -15,6 +15,10 @@ SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name) {
     return Refuse("42501", fmt::format("permission denied for table {}", table->name()),
                   name.location);
   writes_ = uses_[table->oid()] = true;
+  if (table->is_inline_view()) {
+    return Refuse("42809", fmt::format("cannot change materialized view \"{}\"", table->name()),
+                  name.location);
+  }
   if (table->is_table()) return table;
   if (table->stored.kind() == "v") {
     return Refuse("0A000",

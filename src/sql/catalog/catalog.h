@@ -39,6 +39,10 @@ struct Table {
   Oid oid() const { return stored.oid(); }
   const std::string& name() const { return stored.name(); }
   bool is_table() const { return stored.kind() == "r"; }
+  /// A table whose rows are what a SELECT gives of another's (views/inline_views.h).
+  bool is_inline_view() const { return stored.source() != 0; }
+  /// As pg_class has it.
+  char kind() const { return is_inline_view() ? 'm' : stored.kind()[0]; }
   bool is_temporary() const { return stored.schema() == kTemporary; }
   /// It is computed from the catalog.
   bool is_system() const { return is_table() && stored.storage() == 0; }

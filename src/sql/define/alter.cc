@@ -80,6 +80,13 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
   for (const Node* node : COT_NODES(s, cmds))
     COT_CO_TRY(Alter(*node->alter_table_cmd, old, &table, &todo));
   if (!old->is_table()) co_return Save(std::move(table));
+  // A new column may have the name of one that went, and inline views would go on with it.
+  const bool drops = std::ranges::any_of(COT_NODES(s, cmds), [](const Node* node) {
+    return node->alter_table_cmd->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn;
+  });
+  if (drops && table.columns_size() > old->stored.columns_size() && !table.inline_views().empty()) {
+    todo.rebuild = true;
+  }
   // What a new column's default gives each row anew, rows that are there get like any update.
   std::string fill;
   for (int i = static_cast<int>(old->types.size()); i < table.columns_size(); ++i) {
@@ -90,6 +97,7 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
       fill += fmt::format("{}{} = DEFAULT", fill.empty() ? "" : ", ", Quoted(column.name()));
     if (column.generated()) todo.rebuild = true;
   }
+  if (todo.rebuild) fill.clear();  // they are all written anew
   const std::string name = NameOf(table);
   std::vector<Violation> checks = std::exchange(todo.checks, {});
   if (fill.empty()) todo.checks = std::exchange(checks, {});
@@ -374,7 +382,7 @@ Task<SqlStatus> Definer::Rename(const PgQuery__RenameStmt* s) {
     }
     co_return Save(std::move(table));
   }
-  COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rvS"));
+  COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rvSm"));
   Relation table = old->stored;
   if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN) {
     const int at = old->ColumnOf(s->subname);

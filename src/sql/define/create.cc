@@ -41,11 +41,11 @@ SessionState::Temporary::AtCommit AtCommitOf(PgQuery__OnCommitAction action) {
                                                                       : AtCommit::kKeep;
 }
 
-bool IsTemporary(const PgQuery__RangeVar& name) {
+}  // namespace
+
+bool Definer::IsTemporary(const PgQuery__RangeVar& name) {
   return name.relpersistence[0] == 't' || std::string_view(name.schemaname) == "pg_temp";
 }
-
-}  // namespace
 
 bool Definer::MakesTemporary(const Node* statement) {
   if (statement->node_case == COT_NODE(CREATE_STMT))
@@ -122,8 +122,6 @@ Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
 }
 
 Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
-  if (s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW)
-    co_return Refuse("0A000", "materialized views are not supported");
   if (s->query->node_case != COT_NODE(SELECT_STMT))
     co_return Refuse("0A000", "CREATE TABLE AS EXECUTE is not supported");
   at_commit_ = AtCommitOf(s->into->on_commit);

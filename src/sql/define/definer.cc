@@ -28,6 +28,7 @@ bool Definer::Takes(const Node* statement) {
     case COT_NODE(CREATE_STMT):
     case COT_NODE(CREATE_TABLE_AS_STMT):
     case COT_NODE(VIEW_STMT):
+    case COT_NODE(REFRESH_MAT_VIEW_STMT):
     case COT_NODE(CREATE_SCHEMA_STMT):
     case COT_NODE(INDEX_STMT):
     case COT_NODE(ALTER_TABLE_STMT):
@@ -53,7 +54,13 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
       done = CreateTable(statement->create_stmt);
       break;
     case COT_NODE(CREATE_TABLE_AS_STMT):
-      done = CreateTableAs(statement->create_table_as_stmt);
+      done = statement->create_table_as_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW
+                 ? CreateInlineView(statement->create_table_as_stmt)
+                 : CreateTableAs(statement->create_table_as_stmt);
+      break;
+    case COT_NODE(REFRESH_MAT_VIEW_STMT):  // none is ever behind
+      tag_ = "REFRESH MATERIALIZED VIEW";
+      COT_CO_TRY(Find(*statement->refresh_mat_view_stmt->relation, "m"));
       break;
     case COT_NODE(VIEW_STMT):
       done = CreateView(statement->view_stmt);
@@ -98,6 +105,7 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
   }
   if (done) COT_CO_TRY(co_await std::move(done));
   COT_CO_TRY(co_await PlaceSequences());
+  if (touched_) COT_CO_TRY(CheckInlineViews());
   if (touched_) COT_CO_TRY(co_await SparePrepared());
   COT_CO_TRY(NoteVersion());
   co_return std::move(tag_);
@@ -177,10 +185,11 @@ SqlResult<TablePtr> Definer::Find(const PgQuery__RangeVar& name, std::string_vie
                   fmt::format("permission denied: \"{}\" is a system catalog", table->name()));
   }
   if (table->is_temporary()) BeTemporary();
-  if (kinds.find(table->stored.kind()) != std::string_view::npos) return table;
+  if (kinds.contains(table->kind())) return table;
   return Refuse("42809", fmt::format("\"{}\" is not a {}", table->name(),
                                      kinds[0] == 'r'   ? "table"
                                      : kinds[0] == 'v' ? "view"
+                                     : kinds[0] == 'm' ? "materialized view"
                                                        : "sequence"));
 }
 

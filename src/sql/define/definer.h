@@ -25,6 +25,7 @@ class Definer {
 
   /// Whether it is such a statement.
   static bool Takes(const Node* statement);
+  static bool IsTemporary(const PgQuery__RangeVar& name);
   /// Whether it is CREATE TEMP TABLE, which leaves everybody's catalog as it is.
   static bool MakesTemporary(const Node* statement);
   /// Answers its tag. Errors: 42P07, 42P01, 2BP01, 0A000 ...
@@ -58,6 +59,17 @@ class Definer {
   SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
   /// What is made from now on is the session's own (kTemporary).
   void BeTemporary();
+
+  // inline_views.cc
+  Done CreateInlineView(const PgQuery__CreateTableAsStmt* statement);
+  /// From all rows of its source. Requires: it has none, and the session sees it.
+  Done FillInlineView(Oid view);
+  /// Their source has a new storage, which is empty.
+  Done EmptyInlineViews(Oid source);
+  /// Those that are made from a table that goes; or that it is one itself.
+  SqlStatus DropInlineViews(const Table& table);
+  /// Error: 2BP01, the statement has changed what one of them means.
+  SqlStatus CheckInlineViews();
 
   // columns.cc
   SqlStatus AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo);
@@ -140,9 +152,16 @@ class Definer {
   // filling.cc
   /// Gives the table and its indexes storages where they have none.
   Done Place(Relation* table);
+  /// Has the storages that they have go, and gives them new ones.
+  Done PlaceAnew(Relation* table);
+  /// Error 0A000: rows that others write to it meanwhile would not be noticed.
+  SqlStatus CheckMayReadAll(const Relation& table) const;
+  /// Reads a table from end to end, with the keys of its rows behind their columns.
+  static PlanPtr ReadAll(const TablePtr& table);
   /// Stores a changed table, and does to its rows what is to be done.
   Done Finish(TablePtr old, Relation table, Todo todo);
-  Done Refill(TablePtr from, TablePtr to, const std::vector<std::pair<int, ExprPtr>>* values);
+  /// New columns get their defaults.
+  Done Refill(TablePtr from, TablePtr to, std::vector<std::pair<int, ExprPtr>> values);
   Done FillIndexes(TablePtr table, const std::set<Oid>* indexes);
   Done Verify(const std::vector<Violation>* checks);
 

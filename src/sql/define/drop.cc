@@ -19,6 +19,8 @@ std::string_view WordFor(PgQuery__ObjectType type) {
       return "table";
     case PG_QUERY__OBJECT_TYPE__OBJECT_VIEW:
       return "view";
+    case PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW:
+      return "materialized view";
     case PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE:
       return "sequence";
     case PG_QUERY__OBJECT_TYPE__OBJECT_INDEX:
@@ -47,7 +49,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     co_return DropBroken(s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE);
   }
   tag_ = "DROP ";
-  for (const char c : word) tag_ += static_cast<char>(c - 'a' + 'A');
+  for (const char c : word) tag_ += c == ' ' ? c : static_cast<char>(c - 'a' + 'A');
   const bool cascade = s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   for (const Node* node : COT_NODES(s, objects)) {
     std::vector<std::string> name;
@@ -68,11 +70,8 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     if (oid < kFirstUserOid && oid != kPublic)
       co_return Refuse("42501", fmt::format("permission denied for {} {}", word, name.back()));
     const TablePtr table = schema ? nullptr : catalog_->Find(oid);
-    const std::string_view kind = table == nullptr ? "i" : std::string_view(table->stored.kind());
-    if (!schema && kind != (word == "table"      ? "r"
-                            : word == "view"     ? "v"
-                            : word == "sequence" ? "S"
-                                                 : "i")) {
+    const char wanted = word == "table" ? 'r' : word == "sequence" ? 'S' : word[0];
+    if (!schema && wanted != (table == nullptr ? 'i' : table->kind())) {
       co_return Refuse("42809", fmt::format("\"{}\" is not a {}", name.back(), word));
     }
     if (schema) {
@@ -118,6 +117,11 @@ SqlStatus Definer::DropRelation(Oid oid, bool cascade) {
   const TablePtr table = catalog_->Find(oid);
   if (table == nullptr) return {};
   if (table->is_table()) {
+    if (!cascade && !table->stored.inline_views().empty()) {
+      const TablePtr view = catalog_->Find(table->stored.inline_views(0));
+      return Depended("table " + table->name(), "materialized view " + view->name());
+    }
+    COT_TRY(DropInlineViews(*table));
     COT_TRY(DropReferences(table, cascade));
     COT_TRY(work_.EndStorage(table->stored.storage()));
     for (const catalog::Index& index : table->stored.indexes()) {
@@ -258,13 +262,7 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
   }
   for (const Oid oid : tables) {
     Relation table = catalog_->Find(oid)->stored;
-    COT_CO_TRY(work_.EndStorage(table.storage()));
-    table.set_storage(0);
-    for (catalog::Index& index : *table.mutable_indexes()) {
-      if (!index.primary()) COT_CO_TRY(work_.EndStorage(index.storage()));
-      index.set_storage(0);
-    }
-    COT_CO_TRY(co_await Place(&table));
+    COT_CO_TRY(co_await PlaceAnew(&table));
     for (const catalog::Column& column : table.columns()) {
       if (!s->restart_seqs || column.sequence() == 0) continue;
       const TablePtr sequence = catalog_->Find(column.sequence());
@@ -272,6 +270,7 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
       COT_CO_TRY(co_await Restart(sequence->stored, std::nullopt));
     }
     COT_CO_TRY(Save(std::move(table)));
+    COT_CO_TRY(co_await EmptyInlineViews(oid));
   }
   co_return SqlStatus();
 }

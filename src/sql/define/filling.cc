@@ -13,10 +13,7 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-namespace {
-
-/// Reads a table from end to end, with the keys of its rows behind their columns.
-PlanPtr ReadAll(const TablePtr& table) {
+PlanPtr Definer::ReadAll(const TablePtr& table) {
   auto scan = std::make_shared<TableScan>();
   scan->table = table;
   scan->columns = static_cast<int>(table->types.size());
@@ -28,9 +25,11 @@ PlanPtr ReadAll(const TablePtr& table) {
   return level;
 }
 
-}  // namespace
-
 Task<SqlStatus> Definer::Place(Relation* table) {
+  if (table->source() != 0 && table->group_storage() == 0) {
+    COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage());
+    table->set_group_storage(storage);
+  }
   if (table->storage() == 0) {
     COT_CO_ASSIGN(const std::uint32_t storage, co_await work_.BeginStorage());
     table->set_storage(storage);
@@ -46,24 +45,34 @@ Task<SqlStatus> Definer::Place(Relation* table) {
   co_return SqlStatus();
 }
 
+Task<SqlStatus> Definer::PlaceAnew(Relation* table) {
+  COT_CO_TRY(work_.EndStorage(table->storage()));
+  if (table->group_storage() != 0) COT_CO_TRY(work_.EndStorage(table->group_storage()));
+  table->set_storage(0);
+  table->set_group_storage(0);
+  for (catalog::Index& index : *table->mutable_indexes()) {
+    if (index.storage() != 0 && !index.primary()) COT_CO_TRY(work_.EndStorage(index.storage()));
+    index.set_storage(0);
+  }
+  co_return co_await Place(table);
+}
+
+// They are only noticed by who is serializable.
+SqlStatus Definer::CheckMayReadAll(const Relation& table) const {
+  if (table.storage() == 0 || work_.isolation() == txn::Isolation::kSerializable ||
+      work_.HasBegun(table.storage())) {
+    return {};
+  }
+  SqlError error{.state = "0A000"};
+  error.message = "this change of a table is not supported after changes of rows";
+  error.hint = "Do it first, in a transaction of its own, or at SERIALIZABLE.";
+  return std::unexpected(std::move(error));
+}
+
 Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
-  // Rows that are written meanwhile are only noticed by who is serializable.
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
-  if (reads && table.storage() != 0 && work_.isolation() != txn::Isolation::kSerializable &&
-      !work_.HasBegun(table.storage())) {
-    SqlError error{.state = "0A000"};
-    error.message = "this change of a table is not supported after changes of rows";
-    error.hint = "Do it first, in a transaction of its own, or at SERIALIZABLE.";
-    co_return std::unexpected(std::move(error));
-  }
-  if (todo.rebuild) {
-    COT_CO_TRY(work_.EndStorage(table.storage()));
-    table.set_storage(0);
-    for (catalog::Index& index : *table.mutable_indexes()) {
-      if (index.storage() != 0 && !index.primary()) COT_CO_TRY(work_.EndStorage(index.storage()));
-      index.set_storage(0);
-    }
-  }
+  if (reads) COT_CO_TRY(CheckMayReadAll(table));
+  if (todo.rebuild) COT_CO_TRY(co_await PlaceAnew(&table));
   COT_CO_TRY(co_await Place(&table));
   COT_CO_TRY(co_await PlaceSequences());  // before its rows draw from one
   const Oid oid = table.oid();
@@ -71,7 +80,8 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   Show();
   const TablePtr now = catalog_->Find(oid);
   if (todo.rebuild) {
-    COT_CO_TRY(co_await Refill(std::move(old), now, &todo.values));
+    COT_CO_TRY(co_await EmptyInlineViews(oid));
+    COT_CO_TRY(co_await Refill(std::move(old), now, std::move(todo.values)));
   } else if (!todo.indexes.empty()) {
     COT_CO_TRY(co_await FillIndexes(now, &todo.indexes));
   } else {
@@ -81,7 +91,12 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
 }
 
 Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
-                                const std::vector<std::pair<int, ExprPtr>>* values) {
+                                std::vector<std::pair<int, ExprPtr>> values) {
+  for (auto i = static_cast<int>(from->types.size()); i < to->stored.columns_size(); ++i) {
+    if (to->stored.columns(i).generated()) continue;
+    COT_CO_ASSIGN(ExprPtr value, NewBinder().DefaultOf(*to, i));
+    if (value != nullptr) values.emplace_back(i, std::move(value));
+  }
   COT_CO_ASSIGN(const TableRulesPtr rules, NewBinder().RulesOf(to));
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
@@ -90,18 +105,19 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(*rules, x);
   std::vector<ExprPtr> sources;
-  for (const auto& [column, value] : *values) sources.push_back(value);
+  for (const auto& [column, value] : values) sources.push_back(value);
   for (;;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
-    if (rows.empty()) co_return SqlStatus();
+    if (rows.empty()) co_return co_await writer.KeepViews();
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {
       Row changed;
       COT_CO_TRY(co_await x.Compute(&sources, Frame{.row = &row}, &changed));
-      for (std::size_t i = 0; i < changed.size(); ++i) {
-        row[static_cast<std::size_t>((*values)[i].first)] = std::move(changed[i]);
-      }
+      row.pop_back();  // its key
       row.resize(to->types.size());
+      for (std::size_t i = 0; i < changed.size(); ++i) {
+        row[static_cast<std::size_t>(values[i].first)] = std::move(changed[i]);
+      }
     }
     COT_CO_TRY(co_await writer.Insert(&rows));
   }

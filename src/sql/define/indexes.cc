@@ -46,7 +46,7 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     co_return Refuse("0A000", fmt::format("access method \"{}\" is not supported", method));
   }
   if (s->nulls_not_distinct) co_return Refuse("0A000", "NULLS NOT DISTINCT is not supported");
-  COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "r"));
+  COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rm"));
   Relation table = old->stored;
   catalog::Index index;
   std::string base = table.name();

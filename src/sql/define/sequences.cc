@@ -93,8 +93,7 @@ SqlResult<Oid> Definer::NewSequence(const std::string& name, Oid schema, Oid typ
 }
 
 SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
-  const bool temporary =
-      s.sequence->relpersistence[0] == 't' || std::string_view(s.sequence->schemaname) == "pg_temp";
+  const bool temporary = IsTemporary(*s.sequence);
   if (temporary) BeTemporary();
   COT_ASSIGN(const Oid schema, temporary ? SqlResult<Oid>(kTemporary)
                                          : session_.CreationSchema(s.sequence->schemaname));

@@ -45,6 +45,9 @@ struct SessionFunction {
   Oid result;
   bool strict = true;
   std::size_t defaults = 0;  ///< so many of the last arguments may be left out
+  /// It does a command on keys of the database's keyspace, as a part of the transaction: it writes,
+  /// and takes its arguments as texts or bytes.
+  bool on_keys = false;
   // One of these.
   SqlResult<Datum> (*call)(std::span<const Datum> arguments, Execution& execution) = nullptr;
   runtime::Task<SqlResult<Datum>> (*ask)(Row arguments, Execution* execution) = nullptr;

@@ -11,6 +11,8 @@
 /// The steps that change tables.
 namespace coterie::sql {
 
+class ViewQuery;
+
 /// What a table's rows must be like, and what is written with each. Expressions are about a row
 /// that begins with the table's columns.
 struct TableRules {
@@ -34,6 +36,12 @@ struct TableRules {
     const catalog::ForeignKey* key;
   };
   std::vector<Child> children{};
+  /// An inline view that is made from it.
+  struct View {
+    std::shared_ptr<const TableRules> rules;
+    mutable std::shared_ptr<ViewQuery> query{};  ///< null until a row is written
+  };
+  std::vector<View> views{};
 };
 using TableRulesPtr = std::shared_ptr<const TableRules>;
 

@@ -76,7 +76,7 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
 
 SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
   const TablePtr view = x.session.catalog->Find(OidOf(arguments[0]));
-  if (view == nullptr || view->stored.kind() != "v") return Datum();
+  if (view == nullptr || view->stored.query().empty()) return Datum();
   return Datum::Text(" " + view->stored.query() + ";");
 }
 

@@ -46,6 +46,8 @@ class Database {
     node::AccessControl* access = nullptr;  ///< users, and what they may do
     /// Whether all nodes know of users' types and functions, as they do from version 8 on.
     std::function<bool()> knows_types = [] { return true; };
+    /// The same of inline views, from version 9 on.
+    std::function<bool()> knows_inline_views = [] { return true; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
   };
   Host host;

@@ -199,6 +199,8 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
     }
     text = fmt::format("UPDATE {} SET {} WHERE {}", name, sets, which);
   }
+  // It may come back to the rows that were just written.
+  if (!COT_SQL_MUTANT(kViewsLast)) COT_CO_TRY(co_await KeepViews());
   COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(values)));
   co_return SqlStatus();
 }
@@ -286,6 +288,7 @@ Task<SqlStatus> TableWriter::Finish() {
          .error = std::move(error)});
   }
   needs_.clear();
+  if (views_ != nullptr) COT_CO_TRY(co_await KeepViews());
   co_return SqlStatus();
 }
 

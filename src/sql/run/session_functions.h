@@ -11,8 +11,6 @@ namespace coterie::sql {
 std::span<const SessionFunction> SessionFunctions();
 std::span<const SessionFunction> CatalogFunctions();
 std::span<const SessionFunction> SequenceFunctions();
-/// Does a command of Redis on keys of the database's keyspace, as a part of the transaction.
-inline constexpr std::string_view kRedisFunction = "redis";
 /// Of what sessions say to each other, whichever nodes they are at.
 std::span<const SessionFunction> SharedFunctions();
 

@@ -104,11 +104,12 @@ std::span<const SessionFunction> SharedFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
     std::vector<SessionFunction> all = {
         {.name = "pg_advisory_unlock_all", .arguments = {}, .result = kVoid, .ask = GiveLocks},
-        {.name = kRedisFunction,
+        {.name = "redis",
          .arguments = std::vector<Oid>(kRedisWordsMax, 0),
          .result = kText,
          .strict = false,
          .defaults = kRedisWordsMax - 1,
+         .on_keys = true,
          .ask = CallRedis},
         {.name = "pg_notify",
          .arguments = {kText, kText},

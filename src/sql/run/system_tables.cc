@@ -67,6 +67,13 @@ std::vector<TablePtr> AllTables(const Catalog& catalog) {
   return out;
 }
 
+Datum OptionsOf(const Table& table) {
+  if (!table.is_inline_view()) return {};
+  Array options{.element = type_oid::kText, .elements = {Text("inline=true")}};
+  options.dimensions.push_back({.length = 1});
+  return Datum(std::move(options));
+}
+
 void FillClass(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const TablePtr& table : AllTables(catalog)) {
     const catalog::Relation& r = table->stored;
@@ -82,7 +89,8 @@ void FillClass(const Catalog& catalog, Execution& x, Rows& rows) {
                Datum(stored ? static_cast<double>(x.session.database.RowsOf(r.storage())) : 0.0)},
               {"relhasindex", Datum(!r.indexes().empty())},
               {"relpersistence", Letter(table->is_temporary() ? 't' : 'p')},
-              {"relkind", Letter(r.kind()[0])},
+              {"relkind", Letter(table->kind())},
+              {"reloptions", OptionsOf(*table)},
               {"relnatts", Number(r.columns_size())},
               {"relchecks", Number(r.checks_size())},
               {"relhastriggers", Datum(false)},
@@ -436,7 +444,7 @@ void FillSequence(const Catalog& catalog, Execution&, Rows& rows) {
 void FillTables(const Catalog& catalog, Execution&, Rows& rows) {
   for (const TablePtr& table : AllTables(catalog)) {
     const Datum schema = Text(catalog.SchemaName(table->stored.schema()));
-    if (!table->is_table()) continue;
+    if (table->kind() != 'r') continue;
     rows.Add({{"schemaname", schema},
               {"tablename", Text(table->name())},
               {"tableowner", Text("postgres")},
@@ -453,6 +461,18 @@ void FillViews(const Catalog& catalog, Execution&, Rows& rows) {
     rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
               {"viewname", Text(table->name())},
               {"viewowner", Text("postgres")},
+              {"definition", Text(" " + table->stored.query() + ";")}});
+  }
+}
+
+void FillMaterializedViews(const Catalog& catalog, Execution&, Rows& rows) {
+  for (const auto& [oid, table] : catalog.tables()) {
+    if (!table->is_inline_view()) continue;
+    rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
+              {"matviewname", Text(table->name())},
+              {"matviewowner", Text("postgres")},
+              {"hasindexes", Datum(!table->stored.indexes().empty())},
+              {"ispopulated", Datum(true)},
               {"definition", Text(" " + table->stored.query() + ";")}});
   }
 }
@@ -525,19 +545,30 @@ void FillFixed(const Table& table, Rows& rows) {
 
 Batch SystemRows(const Table& table, Execution& x) {
   using Fill = void (*)(const Catalog&, Execution&, Rows&);
-  static const std::map<std::string_view, Fill> kFills = {
-      {"pg_class", FillClass},         {"pg_attribute", FillAttribute},
-      {"pg_index", FillIndex},         {"pg_constraint", FillConstraint},
-      {"pg_type", FillType},           {"pg_namespace", FillNamespace},
-      {"pg_attrdef", FillAttrdef},     {"pg_roles", FillRoles},
-      {"pg_authid", FillRoles},        {"pg_user", FillRoles},
-      {"pg_shadow", FillRoles},        {"pg_database", FillDatabase},
-      {"pg_proc", FillProc},           {"pg_settings", FillSettings},
-      {"pg_sequence", FillSequence},   {"pg_sequences", FillSequence},
-      {"pg_tables", FillTables},       {"pg_views", FillViews},
-      {"pg_indexes", FillIndexes},     {"pg_description", FillDescription},
-      {"pg_cursors", FillCursors},     {"pg_enum", FillEnum},
-      {"pg_auth_members", FillMembers}};
+  static const std::map<std::string_view, Fill> kFills = {{"pg_class", FillClass},
+                                                          {"pg_attribute", FillAttribute},
+                                                          {"pg_index", FillIndex},
+                                                          {"pg_constraint", FillConstraint},
+                                                          {"pg_type", FillType},
+                                                          {"pg_namespace", FillNamespace},
+                                                          {"pg_attrdef", FillAttrdef},
+                                                          {"pg_roles", FillRoles},
+                                                          {"pg_authid", FillRoles},
+                                                          {"pg_user", FillRoles},
+                                                          {"pg_shadow", FillRoles},
+                                                          {"pg_database", FillDatabase},
+                                                          {"pg_proc", FillProc},
+                                                          {"pg_settings", FillSettings},
+                                                          {"pg_sequence", FillSequence},
+                                                          {"pg_sequences", FillSequence},
+                                                          {"pg_tables", FillTables},
+                                                          {"pg_views", FillViews},
+                                                          {"pg_matviews", FillMaterializedViews},
+                                                          {"pg_indexes", FillIndexes},
+                                                          {"pg_description", FillDescription},
+                                                          {"pg_cursors", FillCursors},
+                                                          {"pg_enum", FillEnum},
+                                                          {"pg_auth_members", FillMembers}};
   Rows rows(table);
   const auto fill = kFills.find(table.name());
   if (fill != kFills.end()) {

@@ -12,6 +12,7 @@
 #include "sql/run/session_state.h"
 #include "sql/run/work.h"
 #include "sql/types/type.h"
+#include "sql/views/inline_views.h"
 
 namespace coterie::sql {
 
@@ -41,6 +42,12 @@ std::string TextOfKey(const Table& table, std::span<const int> columns, const Ro
 TableWriter::TableWriter(const TableRules& rules, Execution& execution)
     : rules_(rules), x_(execution), table_(*rules.table) {
   x_.work.NoteWriting(table_.oid(), x_.session.catalog);
+  if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
+}
+
+Task<SqlStatus> TableWriter::KeepViews() {
+  if (views_ != nullptr) COT_CO_TRY(co_await views_->Write());
+  co_return SqlStatus();
 }
 
 Task<SqlStatus> TableWriter::Check(Row* row) {
@@ -129,16 +136,21 @@ SqlStatus TableWriter::Put(const Row& row, const Record& record) {
   return {};
 }
 
-Task<SqlStatus> TableWriter::Insert(Batch* rows) {
+Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   std::vector<Record> records;
   for (Row& row : *rows) {
     COT_CO_TRY(co_await Check(&row));
-    COT_CO_ASSIGN(Record record, co_await RecordOf(&row, KeyOf(row)));
+    COT_CO_ASSIGN(Record record,
+                  co_await RecordOf(&row, key.empty() ? KeyOf(row) : table_.prefix + key));
     records.push_back(std::move(record));
   }
   COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
   for (std::size_t i = 0; i < records.size(); ++i) COT_CO_TRY(Put((*rows)[i], records[i]));
   for (const Row& row : *rows) NeedParents(row, nullptr);
+  for (std::size_t i = 0; views_ != nullptr && i < records.size(); ++i) {
+    RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
+    COT_CO_TRY(co_await views_->Take(std::move(came)));
+  }
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }
@@ -229,6 +241,12 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   });
   COT_CO_TRY(Put(*after, now));
   NeedParents(*after, &before);
+  if (views_ != nullptr) {
+    RowChange went{.key = std::move(key), .before = before};
+    RowChange came{.key = now.key.substr(table_.prefix.size()), .after = *after};
+    COT_CO_TRY(co_await views_->Take(std::move(went)));
+    COT_CO_TRY(co_await views_->Take(std::move(came)));
+  }
   COT_CO_TRY(co_await TellChildren(&before, after));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
@@ -246,9 +264,25 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row) {
   COT_CO_TRY(x_.work.Remove(old.key));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) COT_CO_TRY(x_.work.Remove(entry.key));
+  if (views_ != nullptr) {
+    RowChange went{.key = std::move(key), .before = row};
+    COT_CO_TRY(co_await views_->Take(std::move(went)));
+  }
   COT_CO_TRY(co_await TellChildren(&row, nullptr));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
+}
+
+Task<SqlStatus> TableWriter::Replace(std::string key, std::optional<Row> before,
+                                     std::optional<Row> after) {
+  if (!before && !after) co_return x_.work.Remove(table_.prefix + key);
+  Batch rows;
+  if (after) rows.push_back(std::move(*after));
+  auto write = !before  ? Insert(&rows, std::move(key))
+               : !after ? Remove(std::move(key), std::move(*before))
+                        : Update(std::move(key), std::move(*before), &rows.front());
+  SqlStatus written = co_await std::move(write);
+  co_return written;
 }
 
 Task<SqlResult<Row>> TableWriter::Read(std::string key) {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,6 +12,8 @@
 
 namespace coterie::sql {
 
+class InlineViews;
+
 /// Writes a table's rows and all that goes with them, by its rules. Errors: 23502, 23505, 23514,
 /// 23503 and those of expressions. Nothing of a call is written if it fails.
 class TableWriter {
@@ -19,7 +22,8 @@ class TableWriter {
   TableWriter(const TableRules& rules, Execution& execution);
 
   /// `rows`: the values of all columns. Generated ones are filled in.
-  runtime::Task<SqlStatus> Insert(Batch* rows);
+  /// `key`: of the only one, behind the table's prefix; "": each has its own.
+  runtime::Task<SqlStatus> Insert(Batch* rows, std::string key = {});
   /// Puts rows that are there into indexes that are new. `rows`: the values of all columns, and
   /// behind them the row's own key.
   runtime::Task<SqlStatus> Index(const Batch* rows);
@@ -28,6 +32,9 @@ class TableWriter {
   /// `key`: of the row, behind the table's prefix.
   runtime::Task<SqlStatus> Update(std::string key, Row before, Row* after);
   runtime::Task<SqlStatus> Remove(std::string key, Row row);
+  /// Whichever of the three it takes, in a table without a primary key.
+  runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
+                                   std::optional<Row> after);
 
   /// The key of a row that `row` would be in the way of, by one index or, null, any that is unique;
   /// empty: there is none.
@@ -39,6 +46,8 @@ class TableWriter {
   /// Whether rows that were changed have left foreign keys without what they refer to. To be called
   /// when the statement has changed all of its rows.
   runtime::Task<SqlStatus> Finish();
+  /// The part of that which brings inline views up to date.
+  runtime::Task<SqlStatus> KeepViews();
 
  private:
   struct Entry {
@@ -93,6 +102,7 @@ class TableWriter {
   const TableRules& rules_;
   Execution& x_;
   const Table& table_;
+  std::shared_ptr<InlineViews> views_;  // null: it has none
   /// What must be there once the statement has changed all of its rows.
   struct Need {
     const catalog::ForeignKey* key;

@@ -17,6 +17,7 @@ constexpr std::string_view kDefault = "postgres";
 constexpr Duration kPatience = 10s;
 /// Nodes of older versions would misread what is of users' own types.
 constexpr std::uint32_t kTypesSince = 8;
+constexpr std::uint32_t kInlineViewsSince = 9;
 }  // namespace
 
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
@@ -49,6 +50,9 @@ Database& Server::DatabaseOf(const std::string& name, node::Ranges& ranges) {
   database->host = {.access = access_, .knows_types = [this] {
                       return directory_.map()->active_version >= kTypesSince;
                     }};
+  database->host.knows_inline_views = [this] {
+    return directory_.map()->active_version >= kInlineViewsSince;
+  };
   database->host.key_commands = key_commands_;
   if (notifier_) {
     database->channels().OnNotify(

@@ -12,7 +12,6 @@
 
 namespace coterie::sql {
 
-using node::RangeTransaction;
 using runtime::Task;
 using Kind = KeptAggregate::Kind;
 
@@ -21,7 +20,7 @@ namespace {
 constexpr std::size_t kAskedAtOnce = 1000;
 
 /// All of each part, or as much as its limit says.
-Task<Result<std::vector<std::vector<txn::Item>>>> ScanAll(RangeTransaction* transaction,
+Task<Result<std::vector<std::vector<txn::Item>>>> ScanAll(GroupStore* store,
                                                           std::vector<txn::ScanPart> parts) {
   std::vector<std::vector<txn::Item>> out(parts.size());
   std::deque<std::size_t> unread(parts.size());
@@ -30,8 +29,7 @@ Task<Result<std::vector<std::vector<txn::Item>>>> ScanAll(RangeTransaction* tran
     const std::size_t count = std::min(unread.size(), kAskedAtOnce);
     std::vector<txn::ScanPart> asked;
     for (std::size_t n = 0; n < count; ++n) asked.push_back(parts[unread[n]]);
-    COT_CO_ASSIGN(std::vector<txn::ScanPage> pages,
-                  co_await transaction->ScanMany(std::move(asked)));
+    COT_CO_ASSIGN(std::vector<txn::ScanPage> pages, co_await store->ScanMany(std::move(asked)));
     for (txn::ScanPage& page : pages) {
       const std::size_t place = unread.front();
       unread.pop_front();
@@ -62,8 +60,7 @@ std::vector<Folding::Listed> Folding::EntriesOf(const Some& some) const {
   return out;
 }
 
-Task<Status> Folding::WriteEntries(RangeTransaction* transaction,
-                                   const std::vector<Listed>* entries,
+Task<Status> Folding::WriteEntries(GroupStore* store, const std::vector<Listed>* entries,
                                    std::span<const std::optional<std::string>> before) const {
   for (std::size_t i = 0; i < entries->size(); ++i) {
     const auto& [key, entry, type] = (*entries)[i];
@@ -75,8 +72,7 @@ Task<Status> Folding::WriteEntries(RangeTransaction* transaction,
     const std::int64_t count = values[0].integer() + entry->count;
     values[0] = Datum(count);
     values[1] = entry->value;
-    COT_CO_TRY(count == 0 ? transaction->Remove(key)
-                          : transaction->Put(key, EncodeValues(types, values)));
+    COT_CO_TRY(count == 0 ? store->Remove(key) : store->Put(key, EncodeValues(types, values)));
     if (i % kAskedAtOnce == kAskedAtOnce - 1) co_await query_.Rest();
   }
   co_return Ok();
@@ -93,7 +89,7 @@ Extent Folding::ExtentOf(const std::string& begin, const Delta& delta) const {
   return extent;
 }
 
-Task<Result<std::vector<std::vector<Row>>>> Folding::ReadFirst(RangeTransaction* transaction,
+Task<Result<std::vector<std::vector<Row>>>> Folding::ReadFirst(GroupStore* store,
                                                                const Some* some) {
   std::vector<std::vector<Row>> out(some->size(), std::vector<Row>(select_.aggregates.size()));
   struct Place {
@@ -114,9 +110,9 @@ Task<Result<std::vector<std::vector<Row>>>> Folding::ReadFirst(RangeTransaction*
           {.begin = extent.begin, .end = extent.end, .limit = grows_ ? 0 : kept.wanted});
     }
   }
-  COT_CO_ASSIGN(const auto found, co_await ScanAll(transaction, std::move(parts)));
+  COT_CO_ASSIGN(const auto found, co_await ScanAll(store, std::move(parts)));
   for (std::size_t p = 0; p < places.size(); ++p) {
-    COT_CO_TRY(TakeFirst(*transaction, *places[p].kept, found[p], places[p].row));
+    COT_CO_TRY(TakeFirst(*store, *places[p].kept, found[p], places[p].row));
     auto& [begin, extent] = *places[p].extent;
     const bool all = grows_ || found[p].size() < places[p].kept->wanted;
     if (found[p].empty()) {
@@ -129,11 +125,11 @@ Task<Result<std::vector<std::vector<Row>>>> Folding::ReadFirst(RangeTransaction*
   co_return out;
 }
 
-Status Folding::TakeFirst(RangeTransaction& transaction, const KeptAggregate& kept,
+Status Folding::TakeFirst(GroupStore& store, const KeptAggregate& kept,
                           const std::vector<txn::Item>& found, Row* row) const {
   for (const txn::Item& item : found) {
     if (row->size() >= kept.wanted) {
-      if (grows_) COT_TRY(transaction.Remove(item.key()));  // it never will be among the first
+      if (grows_) COT_TRY(store.Remove(item.key()));  // it never will be among the first
       continue;
     }
     const Oid types[] = {type_oid::kInt8, kept.type()};

@@ -12,6 +12,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
+#include "sql/views/outbox.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
 
@@ -114,7 +115,8 @@ Task<Status> AddJoined(node::ViewHost host, const ViewTable* table, Definition* 
 }  // namespace
 
 Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
-                                    std::vector<std::string> from, std::string select) {
+                                    std::vector<std::string> from, std::string select,
+                                    Definition::Mode mode) {
   const placement::ClusterMapPtr map = host.directory->map();
   const std::set<std::string> distinct(from.begin(), from.end());
   if (from.empty() || from.size() > kFromMax || distinct.size() != from.size() ||
@@ -128,12 +130,14 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   if (node::BuildingNameOf(name).size() > keyspace::kNameBytesMax) {
     co_return Fail(ErrorCode::kInvalidArgument, "A view's name has at most 58 characters.");
   }
+  COT_CO_TRY(keyspace::Complete({.name = name}));
   const auto tables = TablesOfView(select);
   if (!tables) co_return Refused(tables.error());
   const ViewTable* const table = &tables->front();
   Definition out;
   out.set_name(std::move(name));
   out.set_select(std::move(select));
+  out.set_mode(mode);
   out.set_schema(table->schema);
   out.set_table(table->name);
   for (std::size_t i = 0; i < from.size(); ++i) {
@@ -161,6 +165,10 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   }
   const auto query = ViewQuery::Open(*host.world, *host.directory->ranges(), out);
   if (!query) co_return Refused(query.error());
+  if (mode == Definition::OUTBOX) COT_CO_TRY(CheckOutbox((*query)->select()));
+  if (mode == Definition::LIVE && out.has_joined()) {
+    co_return Fail(ErrorCode::kUnimplemented, "A live view has no joins: SQL's CREATE VIEW does.");
+  }
   const bool has_keys = from.size() == 1 && (out.rows() != Definition::TABLE || out.key_size() > 0);
   if (!(*query)->select().grouped && !has_keys) {
     co_return Fail(ErrorCode::kUnimplemented,

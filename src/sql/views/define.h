@@ -11,7 +11,7 @@ namespace coterie::sql {
 /// kInvalidArgument, kUnimplemented: what is wrong with the text, or cannot be had, in SQL's words.
 runtime::Task<Result<view::Definition>> DefineView(node::ViewHost host, std::string name,
                                                    std::vector<std::string> from,
-                                                   std::string select);
+                                                   std::string select, view::Definition::Mode mode);
 
 /// The same with the columns that its table has by now, if there is one. Errors: as DefineView,
 /// where they do not do for its SELECT any more.

@@ -12,7 +12,6 @@
 
 namespace coterie::sql {
 
-using node::RangeTransaction;
 using node::view_rows::PlaceOfKey;
 using runtime::Task;
 using Kind = KeptAggregate::Kind;
@@ -36,10 +35,6 @@ std::string ObjectOf(const std::vector<Column>& columns, const Row& values,
   return out + '}';
 }
 
-std::string Describe(const SqlError& error) {
-  return fmt::format("{} {}", error.state, error.message);
-}
-
 /// Without zeros at its end, which nobody could know whose they were once rows have gone.
 Numeric Trimmed(const Numeric& value, const CallContext& context) {
   constexpr Oid kTypes[] = {type_oid::kNumeric};
@@ -48,20 +43,29 @@ Numeric Trimmed(const Numeric& value, const CallContext& context) {
   return Unpack(trim.function->call(given, kTypes, context)->text());
 }
 
-using Stored = std::vector<std::optional<std::string>>;
-Task<Result<Stored>> GetAll(RangeTransaction* transaction, const std::vector<std::string>* keys) {
+using Stored = GroupStore::Values;
+Task<Result<Stored>> GetAll(GroupStore* store, const std::vector<std::string>* keys) {
   Stored out;
   for (std::size_t from = 0; from < keys->size(); from += kAskedAtOnce) {
     const auto begin = keys->begin() + static_cast<std::ptrdiff_t>(from);
     const std::size_t count = std::min(keys->size() - from, kAskedAtOnce);
     std::vector<std::string> asked(begin, begin + static_cast<std::ptrdiff_t>(count));
-    COT_CO_ASSIGN(Stored found, co_await transaction->GetMany(std::move(asked)));
+    COT_CO_ASSIGN(Stored found, co_await store->GetMany(std::move(asked)));
     std::ranges::move(found, std::back_inserter(out));
   }
   co_return out;
 }
 
 }  // namespace
+
+std::optional<std::string> Folding::JsonOf(const ShownRow& row) const {
+  const TextStyle& style = query_.call().style;
+  if (row.values && !*row.values) return std::nullopt;
+  if (row.values) return ObjectOf(select_.columns, **row.values, style);
+  const SqlError& error = row.values.error();
+  return ObjectOf({{.name = "error", .type = type_oid::kText}},
+                  {Datum(fmt::format("{} {}", error.state, error.message))}, style);
+}
 
 Folding::Folding(ViewQuery& query, bool grows, const Extents& known)
     : query_(query),
@@ -92,16 +96,18 @@ bool Folding::Add(const RowChange& change) {
     if (change.before) (void)AddTo(*change.before, -1);
     return !change.after || AddTo(*change.after, 1);
   }
-  if (change.before && Look(*change.before) == Match::kYes) rows_[change.key] = std::nullopt;
+  if (change.before && Look(*change.before) == Match::kYes) {
+    rows_[change.key] = {.place = PlaceOfKey(change.key)};
+  }
   if (!change.after) return true;
   const Match match = Look(*change.after);
   if (match != Match::kYes) return match == Match::kNo;
   if (!query_.Compute(select_.targets, wide_, &shown_)) return false;
-  rows_[change.key] = ObjectOf(select_.columns, shown_, query_.call().style);
+  rows_[change.key] = {.place = PlaceOfKey(change.key), .values = shown_};
   return true;
 }
 
-Task<std::string> Folding::Explain(const RowChange* change) {
+Task<SqlError> Folding::Explain(const RowChange* change) {
   std::ranges::copy(*change->after, wide_.begin());
   std::vector<const std::vector<ExprPtr>*> all = {&select_.condition};
   all.push_back(select_.grouped ? &select_.keys : &select_.targets);
@@ -111,9 +117,29 @@ Task<std::string> Folding::Explain(const RowChange* change) {
   }
   for (const std::vector<ExprPtr>* const some : all) {
     const SqlStatus done = co_await query_.Explain(some, &wide_, &shown_);
-    if (!done) co_return Describe(done.error());
+    if (!done) co_return done.error();
   }
-  co_return "a value is infinite, or a key longer than 4096 bytes";
+  co_return SqlError{.state = "54000",
+                     .message = "a value is infinite, or a key longer than 4096 bytes"};
+}
+
+void Folding::DropUnchanged() {
+  const auto is_none = [](const Delta& delta) {
+    return delta.count == 0 && delta.sum.is_zero() &&
+           std::ranges::all_of(delta.entries,
+                               [](const auto& one) { return one.second.count == 0; });
+  };
+  std::erase_if(groups_, [&](const auto& one) {
+    return one.second.rows == 0 && std::ranges::all_of(one.second.deltas, is_none);
+  });
+}
+
+std::vector<std::string> Folding::Touched() const {
+  std::vector<std::string> keys;
+  for (const auto& [key, group] : groups_) keys.push_back(key);
+  if (select_.grouped) return keys;
+  for (const auto& [key, row] : rows_) keys.push_back(key);
+  return keys;
 }
 
 bool Folding::ComputeGiven(const KeptAggregate& aggregate, Given* given) {
@@ -179,32 +205,27 @@ bool Folding::AddTo(const Row& row, std::int64_t sign) {
   return true;
 }
 
-Task<Result<std::optional<std::string>>> Folding::Write(RangeTransaction* transaction,
-                                                        std::string also) {
-  for (const auto& [key, row] : rows_) {
-    COT_CO_TRY(row ? transaction->Put(PlaceOfKey(key), *row)
-                   : transaction->Remove(PlaceOfKey(key)));
-  }
+Task<Result<std::optional<std::string>>> Folding::Write(GroupStore* store, std::string also) {
   std::optional<std::string> held;
   auto at = groups_.begin();
   do {
     Some some;
     for (; at != groups_.end() && some.size() < kGroupsAtOnce; ++at) some.push_back(&*at);
-    COT_CO_ASSIGN(held, co_await WriteSome(transaction, std::move(some), &also));
+    COT_CO_ASSIGN(held, co_await WriteSome(store, std::move(some), &also));
   } while (at != groups_.end());
   co_return held;
 }
 
-Task<Result<std::optional<std::string>>> Folding::WriteSome(RangeTransaction* transaction,
-                                                            Some some, const std::string* also) {
+Task<Result<std::optional<std::string>>> Folding::WriteSome(GroupStore* store, Some some,
+                                                            const std::string* also) {
   std::vector<std::string> keys = {*also};
   for (const auto* const one : some) keys.push_back(node::view_rows::Group(one->first));
   const std::vector<Listed> entries = EntriesOf(some);
   for (const Listed& one : entries) keys.push_back(one.key);
-  COT_CO_ASSIGN(Stored before, co_await GetAll(transaction, &keys));
+  COT_CO_ASSIGN(Stored before, co_await GetAll(store, &keys));
   const std::span known(before);
-  COT_CO_TRY(co_await WriteEntries(transaction, &entries, known.subspan(1 + some.size())));
-  COT_CO_ASSIGN(std::vector<std::vector<Row>> firsts, co_await ReadFirst(transaction, &some));
+  COT_CO_TRY(co_await WriteEntries(store, &entries, known.subspan(1 + some.size())));
+  COT_CO_ASSIGN(std::vector<std::vector<Row>> firsts, co_await ReadFirst(store, &some));
   std::vector<Oid> key_types;
   for (const ExprPtr& key : select_.keys) key_types.push_back(key->type);
   for (std::size_t n = 0; n < some.size(); ++n) {
@@ -214,26 +235,13 @@ Task<Result<std::optional<std::string>>> Folding::WriteSome(RangeTransaction* tr
     if (state.back().is_null()) {
       state.back() = Datum(PlaceOfKey(group.keys.empty() ? "all" : KeyText(key_types, group.keys)));
     }
-    const std::string place = state.back().text();
+    ShownRow& shown = rows_[some[n]->first] = {.place = state.back().text()};
     if (state[0].integer() == 0 && !group.keys.empty()) {
-      COT_CO_TRY(transaction->Remove(keys[1 + n]));
-      COT_CO_TRY(transaction->Remove(place));
+      COT_CO_TRY(store->Remove(keys[1 + n]));
       continue;
     }
-    COT_CO_TRY(transaction->Put(keys[1 + n], EncodeValues(state_types_, state)));
-    Row wide(static_cast<std::size_t>(select_.width));
-    std::ranges::copy(group.keys, wide.begin() + select_.first_key_place);
-    std::optional<std::string> shown;
-    for (std::size_t i = 0; i < select_.aggregates.size(); ++i) {
-      const KeptAggregate& aggregate = select_.aggregates[i];
-      const auto value = ValueOf(aggregate, state[1 + 2 * i], state[2 + 2 * i], firsts[n][i]);
-      if (!value)
-        shown = ObjectOf({{.name = "error", .type = type_oid::kText}},
-                         {Datum(Describe(value.error()))}, query_.call().style);
-      if (value) wide[static_cast<std::size_t>(aggregate.call.place)] = *value;
-    }
-    if (!shown) shown = co_await ShownOf(std::move(wide));
-    COT_CO_TRY(shown ? transaction->Put(place, std::move(*shown)) : transaction->Remove(place));
+    COT_CO_TRY(store->Put(keys[1 + n], EncodeValues(state_types_, state)));
+    shown.values = co_await ShownOf(&group, &state, &firsts[n]);
   }
   co_return std::move(before.front());
 }
@@ -276,15 +284,20 @@ SqlResult<Datum> Folding::ValueOf(const KeptAggregate& aggregate, const Datum& c
   return ToDatum(std::move(mean));
 }
 
-Task<std::optional<std::string>> Folding::ShownOf(Row wide) const {
-  const TextStyle& style = query_.call().style;
-  Row holds, values;
-  SqlStatus done = co_await query_.Explain(&select_.having, &wide, &holds);
-  if (done && !ViewQuery::Holds(holds)) co_return std::nullopt;
-  if (done) done = co_await query_.Explain(&select_.targets, &wide, &values);
-  if (done) co_return ObjectOf(select_.columns, values, style);
-  co_return ObjectOf({{.name = "error", .type = type_oid::kText}}, {Datum(Describe(done.error()))},
-                     style);
+Task<SqlResult<std::optional<Row>>> Folding::ShownOf(const Group* group, const Row* state,
+                                                     const std::vector<Row>* firsts) const {
+  Row wide(static_cast<std::size_t>(select_.width));
+  std::ranges::copy(group->keys, wide.begin() + select_.first_key_place);
+  for (std::size_t i = 0; i < select_.aggregates.size(); ++i) {
+    const KeptAggregate& aggregate = select_.aggregates[i];
+    COT_CO_ASSIGN(wide[static_cast<std::size_t>(aggregate.call.place)],
+                  ValueOf(aggregate, (*state)[1 + 2 * i], (*state)[2 + 2 * i], (*firsts)[i]));
+  }
+  Row values;
+  COT_CO_TRY(co_await query_.Explain(&select_.having, &wide, &values));
+  if (!ViewQuery::Holds(values)) co_return std::nullopt;
+  COT_CO_TRY(co_await query_.Explain(&select_.targets, &wide, &values));
+  co_return std::optional<Row>(std::move(values));
 }
 
 }  // namespace coterie::sql

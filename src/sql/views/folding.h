@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "node/kind/ranges.h"
 #include "sql/types/numeric.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
+#include "txn/options.h"
 
 namespace coterie::sql {
 
@@ -25,6 +25,24 @@ struct Extent {
 /// By where that could begin.
 using Extents = std::map<std::string, Extent>;
 
+/// Where a view keeps what its groups have come to: all as in node::RangeTransaction.
+class GroupStore {
+ public:
+  using Values = std::vector<std::optional<std::string>>;
+  virtual ~GroupStore() = default;
+  virtual runtime::Task<Result<Values>> GetMany(std::vector<std::string> keys) = 0;
+  virtual runtime::Task<Result<std::vector<txn::ScanPage>>> ScanMany(
+      std::vector<txn::ScanPart> parts) = 0;
+  virtual Status Put(std::string key, std::string value) = 0;
+  virtual Status Remove(std::string key) = 0;
+};
+
+/// One of a view's own rows, as changes leave it.
+struct ShownRow {
+  std::string place;  ///< by the key that people know it by (node/views/rows.h)
+  SqlResult<std::optional<Row>> values{};  ///< nullopt: there is no such row
+};
+
 /// What changes do to a view, gathered before anything of it is read: then written with few
 /// questions, however many changes there were.
 class Folding {
@@ -35,14 +53,24 @@ class Folding {
 
   /// False: the SELECT fails for the row as it is now, which is left out.
   bool Add(const RowChange& change);
-  /// About how many keys Write writes.
-  std::size_t keys() const { return rows_.size() + 2 * groups_.size() + entries_; }
+  /// About how many keys are to be written, the view's own rows among them.
+  std::size_t keys() const {
+    return (select_.grouped ? 2 * groups_.size() : rows_.size()) + entries_;
+  }
   /// How it fails.
-  runtime::Task<std::string> Explain(const RowChange* change);
-  /// As often as it is asked: the same each time. Answers what the key `also` holds, which is asked
-  /// for with the rest. Errors: those of the transaction, and kCorruptState.
-  runtime::Task<Result<std::optional<std::string>>> Write(node::RangeTransaction* transaction,
-                                                          std::string also);
+  runtime::Task<SqlError> Explain(const RowChange* change);
+  /// Forgets the groups that all changes together leave as they were.
+  void DropUnchanged();
+  /// The keys of all that `rows` will have.
+  std::vector<std::string> Touched() const;
+  /// Changes what is kept of groups; as often as it is asked, the same each time. Answers what the
+  /// key `also` holds, which is asked for with the rest. Errors: those of the store, kCorruptState.
+  runtime::Task<Result<std::optional<std::string>>> Write(GroupStore* store, std::string also);
+  /// What has changed of the view's own, by the keys of groups, or of the rows that they are made
+  /// from. Requires, of one that groups: Write.
+  const std::map<std::string, ShownRow>& rows() const { return rows_; }
+  /// One of them as clients of a keyspace get it; how the SELECT fails for it is in "error".
+  std::optional<std::string> JsonOf(const ShownRow& row) const;
   /// Of what was written, once it is committed.
   const Extents& extents() const { return extents_; }
 
@@ -84,17 +112,16 @@ class Folding {
     Oid type;
   };
 
-  runtime::Task<Result<std::optional<std::string>>> WriteSome(node::RangeTransaction* transaction,
-                                                              Some some, const std::string* also);
+  runtime::Task<Result<std::optional<std::string>>> WriteSome(GroupStore* store, Some some,
+                                                              const std::string* also);
   std::vector<Listed> EntriesOf(const Some& some) const;
   /// `before`: what is kept of each.
-  runtime::Task<Status> WriteEntries(node::RangeTransaction* transaction,
-                                     const std::vector<Listed>* entries,
+  runtime::Task<Status> WriteEntries(GroupStore* store, const std::vector<Listed>* entries,
                                      std::span<const std::optional<std::string>> before) const;
   /// Of each group what each of its aggregates chooses, if it does.
-  runtime::Task<Result<std::vector<std::vector<Row>>>> ReadFirst(
-      node::RangeTransaction* transaction, const Some* some);
-  Status TakeFirst(node::RangeTransaction& transaction, const KeptAggregate& kept,
+  runtime::Task<Result<std::vector<std::vector<Row>>>> ReadFirst(GroupStore* store,
+                                                                 const Some* some);
+  Status TakeFirst(GroupStore& store, const KeptAggregate& kept,
                    const std::vector<txn::Item>& found, Row* row) const;
   /// Where that is looked for.
   Extent ExtentOf(const std::string& begin, const Delta& delta) const;
@@ -102,7 +129,8 @@ class Folding {
   SqlResult<Datum> ValueOf(const KeptAggregate& aggregate, const Datum& count, const Datum& sum,
                            const Row& first) const;
   /// A group's own row; nullopt: it has none.
-  runtime::Task<std::optional<std::string>> ShownOf(Row wide) const;
+  runtime::Task<SqlResult<std::optional<Row>>> ShownOf(const Group* group, const Row* state,
+                                                       const std::vector<Row>* firsts) const;
 
   ViewQuery& query_;
   const ViewSelect& select_;
@@ -110,7 +138,7 @@ class Folding {
   const Extents& known_;
   Extents extents_;
   std::vector<Oid> state_types_;  // of what is kept of a group; the last is where its row is
-  std::map<std::string, std::optional<std::string>> rows_;  // where it does not group
+  std::map<std::string, ShownRow> rows_;
   Groups groups_;
   std::size_t entries_ = 0;  // of all groups
   Row wide_;                 // the row that is looked at

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/names.h"
+
 namespace coterie::sql {
 
 namespace {
@@ -41,19 +43,20 @@ CatalogPtr CatalogWith(const view::Definition& definition) {
 
 }  // namespace
 
-ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges,
-                     const view::Definition& definition)
-    : database_(world, ranges, definition.name()),
-      session_(database_, {.user = "postgres", .database = definition.name()}),
+ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges, const std::string& name,
+                     CatalogPtr catalog)
+    : database_(world, ranges, name),
+      session_(database_, {.user = "postgres", .database = name}),
       work_(database_),
       execution_({world, work_, session_}, parameters_, [&] {
-        session_.catalog = CatalogWith(definition);
+        session_.catalog = std::move(catalog);
         return session_.MakeContext();
       }()) {}
 
 SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, node::Ranges& ranges,
                                                       const view::Definition& definition) {
-  std::unique_ptr<ViewQuery> out(new ViewQuery(world, ranges, definition));
+  std::unique_ptr<ViewQuery> out(
+      new ViewQuery(world, ranges, definition.name(), CatalogWith(definition)));
   COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select()));
   if (!out->select_.join) return out;
   const std::vector<std::size_t>& compared = out->select_.join->key;
@@ -63,6 +66,22 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
                   "a view joins two tables with primary keys by that of the second, and by nothing "
                   "else that is equal");
   }
+  return out;
+}
+
+// It has a session of its own: the same row gives the same, whatever its writer has SET.
+SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
+                                                      const Catalog& catalog,
+                                                      const catalog::Relation& view) {
+  const std::shared_ptr<Catalog> seen = catalog.With({});
+  catalog::Relation source = seen->Find(view.source())->stored;
+  const std::string path = Quoted(seen->SchemaName(source.schema())) + ", public";
+  source.clear_indexes();  // all of its conditions are to be asked of each row
+  seen->Put(std::move(source));
+  std::unique_ptr<ViewQuery> out(
+      new ViewQuery(database.world(), database.ranges(), database.keyspace(), seen));
+  COT_TRY(out->session_.settings.Set("search_path", path));
+  COT_ASSIGN(out->select_, TakeApart(out->session_, view.query()));
   return out;
 }
 

@@ -16,6 +16,10 @@ class ViewQuery {
   /// Both outlive it. Errors: those of TakeApart.
   static SqlResult<std::unique_ptr<ViewQuery>> Open(runtime::World& world, node::Ranges& ranges,
                                                     const view::Definition& definition);
+  /// Of an inline view, in a catalog that has its source. Errors: the same.
+  static SqlResult<std::unique_ptr<ViewQuery>> Open(const Database& database,
+                                                    const Catalog& catalog,
+                                                    const catalog::Relation& view);
 
   const ViewSelect& select() const { return select_; }
   /// The expressions' values for a wide row; false: one of them fails.
@@ -36,7 +40,8 @@ class ViewQuery {
   auto Rest() { return runtime::Yield(execution_.world.executor()); }
 
  private:
-  ViewQuery(runtime::World& world, node::Ranges& ranges, const view::Definition& definition);
+  ViewQuery(runtime::World& world, node::Ranges& ranges, const std::string& name,
+            CatalogPtr catalog);
 
   Database database_;
   SessionState session_;

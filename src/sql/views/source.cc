@@ -102,6 +102,7 @@ class FeedRows final : public RowSource {
       if (change.has_after()) row.after = KeyRow(change.key(), change.after());
     } else {
       if (!change.has_before() && !change.has_after()) {
+        if (definition_.mode() == Definition::OUTBOX) return Ok();  // what goes is nothing to it
         return Fail(errors::kFeedBehind, "All rows of the table went at once.");
       }
       std::string was;
@@ -158,17 +159,16 @@ class FeedRows final : public RowSource {
 
 class EventRows final : public RowSource {
  public:
+  /// `read`: from where on, and what.
   EventRows(const node::ViewHost& host, const std::string& keyspace, ShardId shard,
-            std::uint64_t taken)
-      : host_(host), keyspace_(keyspace), shard_(shard), taken_(taken) {}
+            events::Read read)
+      : host_(host), keyspace_(keyspace), shard_(shard), read_(std::move(read)) {}
 
   Task<Result<RowPage>> Next(Instant until) override {
     runtime::World& world = *host_.world;
     events::Request request;
-    events::Read& read = *request.mutable_read();
-    read.set_from(taken_ + 1);
+    events::Read& read = *request.mutable_read() = read_;
     read.set_count(kEventsAtOnce);
-    read.set_known(true);
     const Duration wait = std::max(until - world.Now(), Duration::zero());
     read.set_wait_ms(static_cast<std::uint32_t>(wait / std::chrono::milliseconds(1)));
     COT_CO_ASSIGN(const events::Reply reply,
@@ -185,9 +185,9 @@ class EventRows final : public RowSource {
     RowPage out{.whole = !reply.more(), .more = reply.more(), .quiet = reply.found().empty()};
     out.bytes = reply.ByteSizeLong();
     for (const events::Found& one : reply.found()) out.changes.push_back(RowOf(one.event()));
-    taken_ = std::max(taken_, reply.next() - std::min<std::uint64_t>(reply.next(), 1));
-    out.at = taken_;
-    out.next = PositionAt(taken_);
+    read_.set_from(std::max(read_.from(), reply.next()));
+    out.at = std::max<std::uint64_t>(read_.from(), 1) - 1;
+    out.next = PositionAt(out.at);
     co_return std::move(out);
   }
 
@@ -217,7 +217,7 @@ class EventRows final : public RowSource {
   const node::ViewHost& host_;
   const std::string& keyspace_;
   const ShardId shard_;
-  std::uint64_t taken_;
+  events::Read read_;
 };
 
 /// As COPY writes it, where `between` stands between values.
@@ -245,13 +245,30 @@ Result<std::unique_ptr<RowSource>> OpenRows(const node::ViewHost& host,
       if (!position.starts_with(own)) return Fail(errors::kFeedPosition, position);
       std::from_chars(position.data() + own.size(), position.data() + position.size(), taken);
     }
-    return std::make_unique<EventRows>(host, keyspace, shard, taken);
+    events::Read read;
+    read.set_from(taken + 1);
+    read.set_known(true);
+    return std::make_unique<EventRows>(host, keyspace, shard, std::move(read));
   }
   const bool by_time = keyspace::TraitsOf(found->promise).model == keyspace::Model::kRanges;
   COT_ASSIGN(
       std::unique_ptr<node::Feed> feed,
       host.feeds->Open(keyspace, position.empty() ? std::string(node::Feeds::kStart) : position));
   return std::make_unique<FeedRows>(definition, keyspace, by_time, std::move(feed));
+}
+
+Result<std::unique_ptr<RowSource>> OpenNewestRows(const node::ViewHost& host,
+                                                  const Definition& definition, int source,
+                                                  std::string stream) {
+  if (definition.rows() != Definition::EVENTS) return OpenRows(host, definition, source, "");
+  const std::string& keyspace = definition.from(source);
+  const placement::ClusterMapPtr map = host.directory->map();
+  const placement::Keyspace* const found = map->Find(keyspace);
+  if (found == nullptr) return Fail(ErrorCode::kNoKeyspace, keyspace);
+  events::Read read;
+  read.set_from(stream.empty() ? 1 : 0);  // a position, or a revision
+  read.set_stream(std::move(stream));
+  return std::make_unique<EventRows>(host, keyspace, found->shards.front().id, std::move(read));
 }
 
 std::vector<view::Column> ColumnsOf(Definition::Rows rows) {

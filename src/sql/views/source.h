@@ -49,6 +49,12 @@ Result<std::unique_ptr<RowSource>> OpenRows(const node::ViewHost& host,
                                             const view::Definition& definition, int source,
                                             const std::string& position);
 
+/// The same from the beginning, with all that was acknowledged before. `stream`: only its events;
+/// "": all.
+Result<std::unique_ptr<RowSource>> OpenNewestRows(const node::ViewHost& host,
+                                                  const view::Definition& definition, int source,
+                                                  std::string stream);
+
 /// The columns of rows that are no table's.
 std::vector<view::Column> ColumnsOf(view::Definition::Rows rows);
 

@@ -1,15 +1,19 @@
 #include "sql/views/worker.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "base/feed_errors.h"
+#include "base/more_errors.h"
 #include "base/more_metrics.h"
 #include "node/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
 #include "sql/views/folding.h"
+#include "sql/views/outbox.h"
 
 namespace coterie::sql {
 
@@ -47,11 +51,41 @@ struct Step {
   const Joining* joining = nullptr;
 };
 
+/// A view's groups in its own keyspace.
+class KeptGroups final : public GroupStore {
+ public:
+  explicit KeptGroups(RangeTransaction& transaction) : transaction_(transaction) {}
+  Task<Result<Values>> GetMany(std::vector<std::string> keys) override {
+    return transaction_.GetMany(std::move(keys));
+  }
+  Task<Result<std::vector<txn::ScanPage>>> ScanMany(std::vector<txn::ScanPart> parts) override {
+    return transaction_.ScanMany(std::move(parts));
+  }
+  Status Put(std::string key, std::string value) override {
+    return transaction_.Put(std::move(key), std::move(value));
+  }
+  Status Remove(std::string key) override { return transaction_.Remove(std::move(key)); }
+
+ private:
+  RangeTransaction& transaction_;
+};
+
+Status WriteRows(RangeTransaction& transaction, const Folding& folding) {
+  for (const auto& [key, row] : folding.rows()) {
+    std::optional<std::string> json = folding.JsonOf(row);
+    COT_TRY(json ? transaction.Put(row.place, std::move(*json)) : transaction.Remove(row.place));
+  }
+  return Ok();
+}
+
+/// `folding` null: no row changes.
 Task<Status> WriteStep(RangeTransaction* transaction, const Step* step, Folding* folding) {
+  KeptGroups groups(*transaction);
   auto written =
-      folding != nullptr ? folding->Write(transaction, step->key) : transaction->Get(step->key);
+      folding != nullptr ? folding->Write(&groups, step->key) : transaction->Get(step->key);
   COT_CO_ASSIGN(const auto stored, co_await std::move(written));
   if (stored != step->before) co_return Fail(ErrorCode::kStaleEpoch, "another node was faster");
+  if (folding != nullptr) COT_CO_TRY(WriteRows(*transaction, *folding));
   if (step->joining != nullptr) COT_CO_TRY(step->joining->Write(*transaction));
   co_return transaction->Put(step->key, step->after);
 }
@@ -154,6 +188,10 @@ Task<void> ViewWorker::Follow(std::size_t source) {
     // Another node that is further may be able to go on.
     const bool newest = stored.SerializeAsString() == view_.progress[source].SerializeAsString();
     view_.progress[source] = stored;
+    if (done.error().code == errors::kBadBatch) {  // an outbox waits until its stream takes it
+      world_.log().Warn("view", "{}: {}", keyspace_, done.error().message);
+      co_await runtime::Sleep(world_.executor(), kNoteAgain);
+    }
     if (!newest || !NeedsAnew(done.error().code)) continue;
     world_.log().Warn("view", "{} is built anew: {}", keyspace_, Describe(done.error()));
     if (done.error().code == errors::kFeedPosition) co_await ForgetHowFar(source);
@@ -259,8 +297,8 @@ Task<Status> ViewWorker::FoldIn(const Batch* batch, Cut* cut, Joining* joining, 
       if (!folding->Add(row)) {
         after->set_failed(after->failed() + 1);
         if (after->failed() == failed + 1) {
-          std::string failure = co_await folding->Explain(&row);
-          after->set_failure(row.key + ": " + std::move(failure));
+          const SqlError why = co_await folding->Explain(&row);
+          after->set_failure(fmt::format("{}: {} {}", row.key, why.state, why.message));
         }
       }
       if (++folded % kChangesOfTurn == 0) co_await runtime::Yield(world_.executor());
@@ -288,7 +326,11 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
     joining.emplace(*query, view_.definition, std::move(kept));
   }
   Joining* const joins = joining ? &*joining : nullptr;
-  COT_CO_TRY(co_await FoldIn(batch, cut, joins, &folding, &after));
+  const auto changes = std::span(batch->changes).first(cut->count);
+  auto taken = view_.definition.mode() == view::Definition::OUTBOX
+                   ? Publish(host_.views, query, changes, &after)
+                   : FoldIn(batch, cut, joins, &folding, &after);
+  COT_CO_TRY(co_await std::move(taken));
   after.set_position(cut->next);
   after.set_at(cut->at);
   after.set_built(progress.built() || cut->all);

@@ -1,0 +1,139 @@
+// CREATE MATERIALIZED VIEW ... WITH (inline), and what other statements have to do for such views.
+#include "sql/views/inline_views.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/define/definer.h"
+#include "sql/parse/parser.h"
+#include "sql/run/rights.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+/// PostgreSQL's own stay as they are until REFRESH: nobody is to get another kind unasked.
+SqlStatus CheckInline(const PgQuery__IntoClause& into) {
+  const auto says_so = [](const Node* node) {
+    const PgQuery__DefElem& option = *node->def_elem;
+    if (std::string_view(option.defname) != "inline") return false;
+    if (option.arg == nullptr) return true;
+    return option.arg->node_case == COT_NODE(STRING) &&
+           (WordOf(option.arg) == "true" || WordOf(option.arg) == "on");
+  };
+  const Nodes options = COT_NODES(&into, options);
+  if (!options.empty() && std::ranges::all_of(options, says_so)) return {};
+  SqlError error{.state = "0A000", .message = "materialized views are not supported but inline"};
+  error.hint = "CREATE MATERIALIZED VIEW name WITH (inline) AS ... changes with its table.";
+  return std::unexpected(std::move(error));
+}
+
+SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, catalog::Relation* view) {
+  if (names.size() > columns.size()) return Refuse("42601", "too many column names were specified");
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    const std::string name = i < names.size() ? std::string(WordOf(names[i])) : columns[i].name;
+    if (std::ranges::count(view->columns(), name, &catalog::Column::name) > 0) {
+      return Refuse("42701", "column \"" + name + "\" specified more than once");
+    }
+    catalog::Column& column = *view->add_columns();
+    column.set_name(name);
+    column.set_type(columns[i].type);
+    column.set_modifier(columns[i].modifier);
+  }
+  return {};
+}
+
+}  // namespace
+
+Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
+  tag_ = "CREATE MATERIALIZED VIEW";
+  COT_CO_TRY(CheckInline(*s->into));
+  if (!session_.database.host.knows_inline_views()) {
+    co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
+  }
+  auto fresh = NewRelation(*s->into->rel, "r");
+  if (!fresh && fresh.error().state == "42P07" && s->if_not_exists) {
+    session_.Notice("NOTICE", {.state = "42P07", .message = fresh.error().message + ", skipping"});
+    co_return SqlStatus();
+  }
+  COT_CO_ASSIGN(Relation view, std::move(fresh));
+  Binder binder = NewBinder();
+  COT_CO_TRY(binder.BindStatement(s->query));
+  COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
+  COT_CO_ASSIGN(*view.mutable_query(), TextOfStatement(s->query));
+  COT_CO_ASSIGN(const std::vector<ViewTable> tables, TablesOfView(view.query()));
+  if (tables.size() > 1) co_return Refuse("0A000", "an inline view cannot have joins");
+  COT_CO_ASSIGN(const TablePtr from, Find(*s->query->select_stmt->from_clause[0]->range_var, "r"));
+  if (from->is_temporary() || view.schema() == kTemporary) {
+    co_return Refuse("0A000", "materialized views must not be temporary, nor use temporary tables");
+  }
+  COT_CO_TRY(CheckMayReadAll(from->stored));
+  view.set_source(from->oid());
+  COT_CO_ASSIGN(const auto query, ViewQuery::Open(session_.database, *catalog_, view));
+  COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));
+  COT_CO_TRY(co_await Place(&view));
+  const Oid oid = view.oid();
+  // Whoever writes to it as it was is sent back when it commits.
+  Relation source = from->stored;
+  source.add_inline_views(oid);
+  COT_CO_TRY(Save(std::move(source)));
+  COT_CO_TRY(Save(std::move(view)));
+  Show();
+  co_return co_await FillInlineView(oid);
+}
+
+Task<SqlStatus> Definer::FillInlineView(Oid oid) {
+  const TablePtr view = catalog_->Find(oid);
+  std::vector<TableRules::View> only(1);
+  COT_CO_ASSIGN(only[0].rules, NewBinder().RulesOf(view));
+  const Row none;
+  Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
+              session_.MakeContext());
+  const PlanPtr plan = ReadAll(catalog_->Find(view->stored.source()));
+  const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
+  InlineViews filled(only, x, /*anew=*/true);
+  for (;;) {
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    if (rows.empty()) co_return co_await filled.Write();
+    if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
+    for (Row& row : rows) {
+      RowChange came{.key = row.back().text()};
+      row.pop_back();
+      came.after = std::move(row);
+      COT_CO_TRY(co_await filled.Take(std::move(came)));
+    }
+  }
+}
+
+Task<SqlStatus> Definer::EmptyInlineViews(Oid oid) {
+  const TablePtr source = catalog_->Find(oid);
+  for (const Oid one : source->stored.inline_views()) {
+    Relation view = catalog_->Find(one)->stored;
+    COT_CO_TRY(co_await PlaceAnew(&view));
+    COT_CO_TRY(Save(std::move(view)));
+    Show();
+    COT_CO_TRY(co_await FillInlineView(one));
+  }
+  co_return SqlStatus();
+}
+
+SqlStatus Definer::DropInlineViews(const Table& table) {
+  for (const Oid view : table.stored.inline_views()) COT_TRY(DropRelation(view, /*cascade=*/true));
+  if (!table.is_inline_view()) return {};
+  COT_TRY(work_.EndStorage(table.stored.group_storage()));
+  Relation source = catalog_->Find(table.stored.source())->stored;
+  auto& views = *source.mutable_inline_views();
+  views.erase(std::ranges::find(views, table.oid()));
+  return Save(std::move(source));
+}
+
+SqlStatus Definer::CheckInlineViews() {
+  for (const auto& [oid, table] : catalog_->tables()) {
+    if (table->is_inline_view()) COT_TRY(OpenInlineView(session_.database, *catalog_, *table));
+  }
+  return {};
+}
+
+}  // namespace coterie::sql
