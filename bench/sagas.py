@@ -102,7 +102,21 @@ def failover(system, options):
 def wait_open(system, options):
     apply(system, "open", [{"signal": "paid"}])
     before = [resident_mib([pid]) for pid in system.pids]
-    rate = begin(system, options.open, options.clients, lambda: "open", [0, 1, 2])
+    body, began = system.directory / "saga.json", time.monotonic()
+    body.write_text('{"saga": "open"}')
+
+    def work(node):  # this program's own clients would take most of the time
+        url = f"http://{system.endpoints[node].replace(':2379', ':7070')}/keyspaces/sagas/sagas"
+        left = options.open // 3 + (node < options.open % 3)
+        while left > 0:
+            said = subprocess.run(["h2load", "--h1", "-n", str(left), "-c", str(min(left, 100)), "-d", body, url], capture_output=True, text=True).stdout
+            done = int(re.search(r"(\d+) 2xx", said)[1])
+            if done == 0:
+                raise RuntimeError(said)
+            left -= done
+
+    at_once(3, work)
+    rate = options.open / (time.monotonic() - began)
     now = [resident_mib([pid]) for pid in system.pids]
     print(f"open: {options.open:,} begun at {rate:,.0f}/s; MiB of each node: " + ", ".join(f"{a:.0f} -> {b:.0f}" for a, b in zip(before, now)), flush=True)
 
