@@ -99,7 +99,7 @@ void WriteEntry(const StreamEntry& entry, Reply& reply) {
 std::size_t WriteEntries(CellCall& call, std::string_view key, StreamId first, StreamId last,
                          bool reverse, std::uint64_t count) {
   std::size_t n = 0;
-  call.Counted(&Reply::Array, [&] {
+  call.reply.Counted(&Reply::Array, [&] {
     call.store.VisitStream(call.IdOf(key), key, first, last, reverse,
                            [&](const StreamEntry& entry) {
                              WriteEntry(entry, call.reply);
@@ -267,12 +267,6 @@ void XAdd(CellCall& call) {
     if (may_drop && options->trim.Drops(id)) edit.StreamRemove(call[1], id);
   };
   if (call.Write(call[1], make)) call.reply.Bulk(ToText(id));
-}
-
-void XLen(CellCall& call) {
-  const ShardId shard = call.IdOf(call[1]);
-  if (!call.Expect(shard, call[1], kType)) return;
-  call.reply.Integer(static_cast<std::int64_t>(call.store.Size(shard, call[1], kType)));
 }
 
 void XRange(CellCall& call) {

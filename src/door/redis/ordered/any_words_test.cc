@@ -64,11 +64,10 @@ class OrderedAnyWords : public OrderedTest {
         ordered::Headers().begin + any(3),
         std::string(1, '\0') + any(20)};
     const std::string values[] = {
-        ordered::EncodeHeader({static_cast<ordered::ObjectType>(random.Below(6)),
-                               std::uint64_t{1} << random.Below(64)}),
         ordered::EncodeHeader(
-            {static_cast<ordered::ObjectType>(2 + random.Below(3)), random.Below(1000)}),
-        ordered::EncodeHeader({ordered::ObjectType::kList, 1 + random.Below(1000), AnyEnds()}),
+            {static_cast<ObjectType>(random.Below(6)), std::uint64_t{1} << random.Below(64)}),
+        ordered::EncodeHeader({static_cast<ObjectType>(2 + random.Below(3)), random.Below(1000)}),
+        ordered::EncodeHeader({ObjectType::kList, 1 + random.Below(1000), AnyEnds()}),
         ordered::EncodeExpiry({random.Below(2) == 0 ? 1'700'000'100'000 : ~std::uint64_t{0} / 2,
                                static_cast<std::int64_t>(random.Below(3)) - 1}),
         ordered::EncodeScore(std::numeric_limits<double>::quiet_NaN()),

@@ -6,7 +6,6 @@
 #include <cmath>
 #include <vector>
 
-#include "door/redis/ordered/numbers.h"
 #include "door/redis/ordered/objects.h"
 #include "door/redis/wire/text.h"
 
@@ -106,8 +105,8 @@ std::optional<geo::Point> PlaceOf(const Call& call, std::string_view key, std::s
 }
 
 std::optional<geo::Point> ParsePoint(const Call& call, std::size_t i) {
-  const auto longitude = ParseScore(call[i]);
-  const auto latitude = longitude ? ParseScore(call[i + 1]) : std::nullopt;
+  const auto longitude = ParseDouble(call[i]);
+  const auto latitude = longitude ? ParseDouble(call[i + 1]) : std::nullopt;
   if (!latitude) return call.NotFloat(), std::nullopt;
   const geo::Point point{*longitude, *latitude};
   if (geo::IsValid(point)) return point;

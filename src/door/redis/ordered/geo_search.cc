@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "door/redis/ordered/geo.h"
-#include "door/redis/ordered/numbers.h"
 #include "door/redis/ordered/objects.h"
 #include "door/redis/wire/text.h"
 
@@ -66,7 +65,7 @@ Syntax SyntaxOf(CommandId id) {
 
 /// A length that is not negative.
 std::optional<double> ParseLength(const Call& call, std::string_view word, std::string_view what) {
-  const auto length = ParseScore(word);
+  const auto length = ParseDouble(word);
   if (!length) call.reply.Error(fmt::format("ERR need numeric {}", what));
   return length;
 }

@@ -74,28 +74,6 @@ std::optional<ListEnds> DecodeEnds(std::string_view& value, std::uint64_t count)
 
 }  // namespace
 
-std::string_view ToText(ObjectType type) {
-  switch (type) {
-    case ObjectType::kNone:
-      return "none";
-    case ObjectType::kString:
-      return "string";
-    case ObjectType::kHash:
-      return "hash";
-    case ObjectType::kSet:
-      return "set";
-    case ObjectType::kSortedSet:
-      return "zset";
-    case ObjectType::kList:
-      return "list";
-    case ObjectType::kStream:
-      return "stream";
-    case ObjectType::kForeign:
-      return "foreign";
-  }
-  return "none";
-}
-
 KeyRange WithPrefix(std::string prefix) {
   std::string end = prefix;
   while (!end.empty() && end.back() == '\xff') end.pop_back();

@@ -7,23 +7,11 @@
 #include <vector>
 
 #include "door/redis/ordered/stream_id.h"
+#include "door/redis/types/object_type.h"
 
 // How Redis objects lie in the kv store of a raft keyspace. A string is stored raw under its own
 // key, so that etcd clients see it; everything else lies below one reserved prefix.
 namespace coterie::door::redis::ordered {
-
-enum class ObjectType : std::uint8_t {
-  kNone = 0,
-  kString = 1,
-  kHash = 2,
-  kSet = 3,
-  kSortedSet = 4,
-  kList = 5,
-  kStream = 6,
-  kForeign = 255,  ///< something that is not ours is where a header belongs
-};
-/// "none", "string", "hash", "set", "zset", "list", "stream", "foreign".
-std::string_view ToText(ObjectType type);
 
 /// A range of kv keys, `end` exclusive; "\0" stands for the end of the keyspace, as in etcd.
 struct KeyRange {
@@ -85,10 +73,6 @@ std::string ScoreRecord(std::string_view key, double score, std::string_view mem
 KeyRange Scores(std::string_view key);
 /// From the first member with this score on, or behind the last one with it.
 std::string ScoreBound(std::string_view key, double score, bool behind);
-struct Scored {
-  std::string member;
-  double score = 0;
-};
 Scored ScoredOf(std::string_view key, std::string_view record);
 std::string EncodeScore(double score);
 double DecodeScore(std::string_view bytes);

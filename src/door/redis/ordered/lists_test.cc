@@ -164,7 +164,7 @@ TEST_F(Lists, EndsCostTheirOwnSize) {
 TEST_F(Lists, PositionsEnd) {
   const ordered::ListEnds at{~std::uint64_t{0} - ordered::ListEnds::kEdge,
                              ~std::uint64_t{0} - ordered::ListEnds::kEdge, 1};
-  PutAsEtcd(ordered::HeaderRecord("l"), ordered::EncodeHeader({ordered::ObjectType::kList, 1, at}));
+  PutAsEtcd(ordered::HeaderRecord("l"), ordered::EncodeHeader({ObjectType::kList, 1, at}));
   PutAsEtcd(ordered::ElementRecord("l", ordered::EncodePosition(at.first)), "v");
   Expect(R"(
     RPUSH l w -> -COT COT-3004 ...

@@ -13,6 +13,7 @@
 #include "door/redis/ordered/raft.h"
 #include "door/redis/ordered/register_view.h"
 #include "door/redis/ordered/scan.h"
+#include "door/redis/types/commands.h"
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
@@ -232,9 +233,10 @@ std::string Refused(const Round& round, std::string_view why) {
 
 /// Whether a register's view is all that the command's handler needs, given that it has one key.
 bool IsOfStrings(CommandId id) {
-  return StringHandler(id) != nullptr || KeyHandler(id) != nullptr || BitHandler(id) != nullptr ||
-         ToolHandler(id) != nullptr || BitFieldHandler(id) != nullptr ||
-         EncodingHandler(id) != nullptr;
+  return types::StringHandler(id) != nullptr || types::ExistenceHandler(id) != nullptr ||
+         StringHandler(id) != nullptr || RenameHandler(id) != nullptr ||
+         BitHandler(id) != nullptr || ToolHandler(id) != nullptr ||
+         BitFieldHandler(id) != nullptr || EncodingHandler(id) != nullptr;
 }
 
 Task<std::string> RunOnOneKey(Round* round) {

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "door/redis/ordered/numbers.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::ordered {

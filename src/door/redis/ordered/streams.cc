@@ -190,11 +190,6 @@ void XDel(const Call& call) {
       std::ranges::count_if(ids, [&](const StreamId id) { return stream.Remove(id); }));
 }
 
-void XLen(const Call& call) {
-  const auto& object = call.view.Find(call[1]);
-  if (IsStream(call, object)) call.reply.Integer(object.count);
-}
-
 void XRange(const Call& call) {
   const bool reversed = call.command.id == CommandId::kXrevrange;
   const auto range = ParseIdRange(call, call[reversed ? 3 : 2], call[reversed ? 2 : 3]);
@@ -269,8 +264,6 @@ Handler StreamHandler(CommandId id) {
       return XTrim;
     case CommandId::kXdel:
       return XDel;
-    case CommandId::kXlen:
-      return XLen;
     case CommandId::kXrange:
     case CommandId::kXrevrange:
       return XRange;

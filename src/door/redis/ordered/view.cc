@@ -4,14 +4,24 @@
 
 namespace coterie::door::redis::ordered {
 
-void Call::WrongArity() const {
-  reply.Error(fmt::format("ERR wrong number of arguments for '{}' command", command.name));
+namespace {
+
+void RefuseForeign(const View::Object& object, Reply& reply) {
+  reply.Error(coterie::Error{ErrorCode::kForeignRecord, Outcome::kNotApplied,
+                             fmt::format("{} bytes", object.value.size())});
+}
+
+}  // namespace
+
+void View::RefuseType(std::string_view key, Reply& reply) {
+  const Object& object = Find(key);
+  if (object.type == ObjectType::kForeign) return RefuseForeign(object, reply);
+  KeyView::RefuseType(key, reply);
 }
 
 bool Call::IsOurs(const View::Object& object) const {
   if (object.type != ObjectType::kForeign) return true;
-  reply.Error(coterie::Error{ErrorCode::kForeignRecord, Outcome::kNotApplied,
-                             fmt::format("{} bytes", object.value.size())});
+  RefuseForeign(object, reply);
   return false;
 }
 
@@ -20,16 +30,19 @@ namespace {
 // In a transaction: EXEC forgets what is watched anyway.
 void Unwatch(const Call& call) { call.reply.Ok(); }
 
+void OnKeys(const Call& call) { KeyHandlerOf(call.command.id)(call); }
+
 Handler Find(CommandId id) {
+  if (KeyHandlerOf(id) != nullptr) return OnKeys;
   if (id == CommandId::kUnwatch) return Unwatch;
   for (const auto family :
-       {StringHandler,        KeyHandler,         BitHandler,         BitFieldHandler,
-        HashHandler,          FieldExpiryHandler, SetHandler,         SortedSetHandler,
-        SortedRangeHandler,   ListHandler,        PopHandler,         StreamHandler,
-        StreamReadHandler,    StreamClaimHandler, StreamGroupHandler, StreamInfoHandler,
-        SortedAlgebraHandler, GeoHandler,         HyperLogLogHandler, SubsequenceHandler,
-        SortHandler,          SerializedHandler,  EncodingHandler,    ScriptHandler,
-        FunctionHandler,      ToolHandler,        KeyspaceHandler}) {
+       {StringHandler,      RenameHandler,      BitHandler,        BitFieldHandler,
+        HashHandler,        FieldExpiryHandler, SetHandler,        SortedSetHandler,
+        ListHandler,        PopHandler,         StreamHandler,     StreamReadHandler,
+        StreamClaimHandler, StreamGroupHandler, StreamInfoHandler, GeoHandler,
+        HyperLogLogHandler, SubsequenceHandler, SortHandler,       SerializedHandler,
+        EncodingHandler,    ScriptHandler,      FunctionHandler,   ToolHandler,
+        KeyspaceHandler}) {
     const Handler handler = family(id);
     if (handler != nullptr) return handler;
   }

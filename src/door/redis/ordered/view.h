@@ -10,6 +10,7 @@
 #include "door/redis/ordered/cursors.h"
 #include "door/redis/ordered/layout.h"
 #include "door/redis/ordered/notifications.h"
+#include "door/redis/types/key_view.h"
 #include "door/redis/wire/reply.h"
 #include "door/redis/words/command.h"
 
@@ -20,8 +21,8 @@ class Objects;
 struct Scripting;
 
 /// The keys of a keyspace at one moment, as commands see and change them. What has expired is not
-/// there.
-class View {
+/// there. It is a KeyView by way of its few own functions, and of Objects.
+class View : public KeyView {
  public:
   struct Object {
     ObjectType type = ObjectType::kNone;
@@ -45,20 +46,45 @@ class View {
   };
 
   explicit View(Surroundings surroundings) : surroundings_(surroundings) {}
-  View(const View&) = delete;
-  virtual ~View() = default;
 
   /// Valid until the key changes.
   virtual const Object& Find(std::string_view key) = 0;
   /// Whatever the key held is replaced. `expires_at_ms` 0: never; in the past: it is removed.
   virtual void PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) = 0;
-  /// Of a key that exists. In the past: it is removed.
-  virtual void SetExpiry(std::string_view key, std::uint64_t expires_at_ms) = 0;
   virtual void Remove(std::string_view key) = 0;
   /// What only raft keyspaces have; null elsewhere.
   virtual Objects* objects() { return nullptr; }
   /// Nothing of what was changed will happen, for this reason.
   virtual void Refuse(coterie::Error) {}
+
+  // KeyView
+  ObjectType TypeOf(std::string_view key) final { return Find(key).type; }
+  std::uint64_t ExpiryOf(std::string_view key) final { return Find(key).expires_at_ms; }
+  std::optional<std::string_view> StringOf(std::string_view key) final;
+  std::int64_t SizeOf(std::string_view key, ObjectType) final { return Find(key).count; }
+  std::optional<std::string> FieldOf(std::string_view key, std::string_view field) final;
+  bool HasMember(std::string_view key, std::string_view member) final;
+  std::optional<double> ScoreOf(std::string_view key, std::string_view member) final;
+  void Visit(std::string_view key, ObjectType type, const Visitor& visit) final;
+  void VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
+                  const Visitor& visit) final;
+  std::int64_t RankOf(std::string_view key, const Scored& member, bool reversed) final;
+  std::vector<Scored> Within(std::string_view key, const SortedRange& range) final;
+  std::int64_t CountWithin(std::string_view key, const SortedRange& range) final;
+  void RefuseType(std::string_view key, Reply& reply) final;
+  /// Always true: whoever runs the command commits what it changed, or answers in its place.
+  bool Change(std::string_view key, const std::function<void()>& make) final;
+  bool Delete(std::string_view key) final;
+  void SetString(std::string_view key, std::string_view value,
+                 std::optional<std::uint64_t> expires_at_ms) final;
+  bool SetField(std::string_view key, std::string_view field, std::string_view value) final;
+  bool AddMember(std::string_view key, std::string_view member) final;
+  void SetScore(std::string_view key, std::string_view member, double score) final;
+  bool RemoveElement(std::string_view key, ObjectType type, std::string_view name) final;
+  Result<std::int64_t> AddToString(std::string_view key, std::int64_t amount) final;
+  Result<std::int64_t> AddToField(std::string_view key, std::string_view field,
+                                  std::int64_t amount) final;
+  double AddToScore(std::string_view key, std::string_view member, double amount) final;
 
   /// For subscribers of channels: sent once what was changed has happened.
   struct Message {
@@ -68,7 +94,7 @@ class View {
   std::uint64_t script_steps = 0;  ///< that scripts have taken
 
   /// Milliseconds since the Unix epoch; the same for all of a transaction.
-  std::int64_t now_ms() const { return surroundings_.now_ms; }
+  std::int64_t now_ms() const final { return surroundings_.now_ms; }
   std::int64_t database() const { return surroundings_.database; }
   Random& random() { return surroundings_.random; }
   Cursors& cursors() { return surroundings_.cursors; }
@@ -84,24 +110,17 @@ class View {
 };
 
 /// One command on a view.
-struct Call {
+struct Call : KeyCall {
+  Call(View& on, const Command& row, Words said, Reply& to)
+      : KeyCall{on, row, said, to}, view(on) {}
   View& view;
-  const Command& command;
-  Words words;
-  Reply& reply;
 
-  std::size_t size() const { return words.size(); }
-  std::string_view operator[](std::size_t i) const { return words[i]; }
   /// Requires: a command that paxos keyspaces do not serve.
   Objects& objects() const { return *view.objects(); }
 
-  void SyntaxError() const { reply.Error("ERR syntax error"); }
-  void NotInteger() const { reply.Error("ERR value is not an integer or out of range"); }
-  void NotFloat() const { reply.Error("ERR value is not a valid float"); }
   void WrongType() const {
     reply.Error("WRONGTYPE Operation against a key holding the wrong kind of value");
   }
-  void WrongArity() const;
   /// Whether `object` is of the type or not there; answers the error if not.
   bool Accepts(const View::Object& object, ObjectType type) const {
     if (object.type == ObjectType::kNone || object.type == type) return true;
@@ -118,9 +137,10 @@ using Handler = void (*)(const Call& call);
 /// nullptr: not a command of ordered keyspaces.
 Handler HandlerOf(CommandId id);
 
-// Families of commands.
+// Families of commands, besides those of KeyHandlerOf.
 Handler StringHandler(CommandId id);
-Handler KeyHandler(CommandId id);
+/// RENAME, COPY, MOVE.
+Handler RenameHandler(CommandId id);
 Handler BitHandler(CommandId id);
 Handler BitFieldHandler(CommandId id);
 Handler HyperLogLogHandler(CommandId id);
@@ -135,8 +155,6 @@ Handler HashHandler(CommandId id);
 Handler FieldExpiryHandler(CommandId id);
 Handler SetHandler(CommandId id);
 Handler SortedSetHandler(CommandId id);
-Handler SortedRangeHandler(CommandId id);
-Handler SortedAlgebraHandler(CommandId id);
 Handler GeoHandler(CommandId id);
 Handler ListHandler(CommandId id);
 Handler StreamHandler(CommandId id);

@@ -34,6 +34,14 @@ class Reply {
   void Set(std::size_t n);               ///< RESP2: array
   void Push(std::size_t n);              ///< RESP2: array
   void Verbatim(std::string_view text);  ///< RESP2: bulk
+  /// What `fill` writes, behind a `header` (Array, Map, Set) with the number that it answers.
+  template <class Fill>
+  void Counted(void (Reply::*header)(std::size_t), Fill&& fill) {
+    const std::size_t at = out_.size();
+    std::string text;
+    (Reply(text, protocol_).*header)(fill());
+    out_.insert(at, text);
+  }
 
  private:
   std::string& out_;

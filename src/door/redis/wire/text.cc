@@ -1,8 +1,12 @@
 #include "door/redis/wire/text.h"
 
 #include <algorithm>
+#include <cctype>
+#include <cerrno>
 #include <charconv>
 #include <cmath>
+#include <cstdio>
+#include <cstdlib>
 
 namespace coterie::door::redis {
 namespace {
@@ -50,6 +54,21 @@ bool MatchOne(std::string_view& pattern, char c) {
   return head == c;
 }
 
+constexpr std::size_t kNumberCharactersMax = 5 * 1024;
+
+template <class Float, class Parse>
+std::optional<Float> ParseWith(std::string_view text, const Parse& parse) {
+  if (text.empty() || text.size() > kNumberCharactersMax) return std::nullopt;
+  if (std::isspace(static_cast<unsigned char>(text.front())) != 0) return std::nullopt;
+  const std::string terminated(text);
+  char* end = nullptr;
+  errno = 0;
+  const Float value = parse(terminated.c_str(), &end);
+  if (end != terminated.c_str() + terminated.size() || std::isnan(value)) return std::nullopt;
+  if (errno == ERANGE && (std::isinf(value) || value == 0)) return std::nullopt;
+  return value;
+}
+
 }  // namespace
 
 std::optional<std::int64_t> ParseInteger(std::string_view text) {
@@ -63,25 +82,22 @@ std::optional<std::int64_t> ParseInteger(std::string_view text) {
 }
 
 std::optional<double> ParseDouble(std::string_view text) {
-  if (!text.empty() && text.front() == '+') {
-    text.remove_prefix(1);
-    if (text.empty() || text.front() == '-') return std::nullopt;
-  }
-  if (text.empty()) return std::nullopt;
-  const bool negative = text.front() == '-';
-  const std::string_view digits = text.substr(negative ? 1 : 0);
-  const bool hexadecimal = digits.starts_with("0x") || digits.starts_with("0X");
-  if (hexadecimal) {
-    text = digits.substr(2);
-    if (text.starts_with('-')) return std::nullopt;
-  }
-  double value = 0;
-  const char* end = text.data() + text.size();
-  const auto format = hexadecimal ? std::chars_format::hex : std::chars_format::general;
-  const auto [at, error] = std::from_chars(text.data(), end, value, format);
-  if (hexadecimal && negative) value = -value;
-  if (error != std::errc() || at != end || std::isnan(value)) return std::nullopt;
-  return value;
+  return ParseWith<double>(text, [](const char* s, char** end) { return strtod(s, end); });
+}
+
+std::optional<long double> ParseLongDouble(std::string_view text) {
+  return ParseWith<long double>(text, [](const char* s, char** end) { return strtold(s, end); });
+}
+
+std::string FormatLongDouble(long double value) {
+  std::string text(kNumberCharactersMax, '\0');
+  const int size = std::snprintf(text.data(), text.size(), "%.17Lf", value);
+  if (size <= 0 || static_cast<std::size_t>(size) >= text.size()) return {};
+  text.resize(static_cast<std::size_t>(size));
+  while (text.back() == '0') text.pop_back();
+  if (text.back() == '.') text.pop_back();
+  if (text == "-0") text = "0";
+  return text;
 }
 
 bool IsWord(std::string_view any, std::string_view lower) {

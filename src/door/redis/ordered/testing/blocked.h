@@ -40,7 +40,7 @@ class BlockedTest : public OrderedTest {
     constexpr std::uint64_t kAt = ordered::ListEnds::kMiddle;
     PutAsEtcd(ordered::ElementRecord(key, ordered::EncodePosition(kAt)), value);
     PutAsEtcd(ordered::HeaderRecord(key),
-              ordered::EncodeHeader({ordered::ObjectType::kList, 1, {kAt, kAt, 0}}));
+              ordered::EncodeHeader({ObjectType::kList, 1, {kAt, kAt, 0}}));
     world.executor().Settle();
   }
   /// Two wait; the first is gone when its turn has come, but before it could take anything: what

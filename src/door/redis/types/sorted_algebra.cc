@@ -7,14 +7,14 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
-#include "door/redis/ordered/numbers.h"
-#include "door/redis/ordered/objects.h"
+#include "door/redis/types/commands.h"
 #include "door/redis/wire/text.h"
 
-namespace coterie::door::redis::ordered {
+namespace coterie::door::redis::types {
 namespace {
 
 enum class Operation : std::uint8_t { kUnion, kIntersection, kDifference };
@@ -60,7 +60,7 @@ Request Preset(CommandId id) {
 }
 
 /// "numkeys key [key ...]" from words[i] on, which moves behind them. False with the error written.
-bool ParseSources(const Call& call, std::size_t& i, Request& request) {
+bool ParseSources(const KeyCall& call, std::size_t& i, Request& request) {
   const auto keys = ParseInteger(call[i]);
   if (!keys) return call.NotInteger(), false;
   if (*keys < 1) {
@@ -71,25 +71,24 @@ bool ParseSources(const Call& call, std::size_t& i, Request& request) {
   if (static_cast<std::uint64_t>(*keys) > call.size() - i - 1) return call.SyntaxError(), false;
   const std::size_t end = i + 1 + static_cast<std::size_t>(*keys);
   for (++i; i < end; ++i) {
-    const auto& object = call.view.Find(call[i]);
-    if (object.type != ObjectType::kSet && !call.Accepts(object, ObjectType::kSortedSet)) {
-      return false;
-    }
-    request.sources.push_back({call[i], object.type, object.count, i});
+    const bool set = call.keys.TypeOf(call[i]) == ObjectType::kSet;
+    const ObjectType type = set ? ObjectType::kSet : ObjectType::kSortedSet;
+    if (!call.Expect(call[i], type)) return false;
+    request.sources.push_back({call[i], type, call.keys.SizeOf(call[i], type), i});
   }
   return true;
 }
 
-bool ParseWeights(const Call& call, std::size_t i, Request& request) {
+bool ParseWeights(const KeyCall& call, std::size_t i, Request& request) {
   for (Source& source : request.sources) {
-    const auto weight = ParseScore(call[i++]);
+    const auto weight = ParseDouble(call[i++]);
     if (!weight) return call.reply.Error("ERR weight value is not a float"), false;
     source.weight = *weight;
   }
   return true;
 }
 
-bool ParseAggregate(const Call& call, std::string_view word, Request& request) {
+bool ParseAggregate(const KeyCall& call, std::string_view word, Request& request) {
   if (IsWord(word, "sum")) {
     request.aggregate = Aggregate::kSum;
   } else if (IsWord(word, "min")) {
@@ -102,7 +101,7 @@ bool ParseAggregate(const Call& call, std::string_view word, Request& request) {
   return true;
 }
 
-std::optional<Request> Parse(const Call& call) {
+std::optional<Request> Parse(const KeyCall& call) {
   Request request = Preset(call.command.id);
   std::size_t i = request.stores ? 2 : 1;
   if (!ParseSources(call, i, request)) return std::nullopt;
@@ -144,21 +143,21 @@ double Weigh(const Source& source, double score) {
   return std::isnan(weighed) ? 0 : weighed;
 }
 
-Scores ScoresOf(const Call& call, const Source& source) {
+Scores ScoresOf(const KeyCall& call, const Source& source) {
   Scores out;
-  for (auto& [member, value] : call.objects().Elements(source.key)) {
-    out.emplace(std::move(member), source.type == ObjectType::kSet ? 1 : DecodeScore(value));
-  }
+  call.keys.Visit(source.key, source.type, [&](const KeyView::Element& member) {
+    out.emplace(member.name, member.score);
+    return true;
+  });
   return out;
 }
 
-std::optional<double> ScoreIn(const Call& call, const Source& source, std::string_view member) {
-  const auto value = call.objects().Get(source.key, member);
-  if (!value) return std::nullopt;
-  return source.type == ObjectType::kSet ? 1 : DecodeScore(*value);
+std::optional<double> ScoreIn(const KeyCall& call, const Source& source, std::string_view member) {
+  if (source.type != ObjectType::kSet) return call.keys.ScoreOf(source.key, member);
+  return call.keys.HasMember(source.key, member) ? std::optional(1.0) : std::nullopt;
 }
 
-Scores Intersect(const Call& call, const Request& request) {
+Scores Intersect(const KeyCall& call, const Request& request) {
   Scores out;
   const Source& first = request.sources.front();
   for (const auto& [member, score] : ScoresOf(call, first)) {
@@ -176,7 +175,7 @@ Scores Intersect(const Call& call, const Request& request) {
   return out;
 }
 
-Scores Combine(const Call& call, Request& request) {
+Scores Combine(const KeyCall& call, Request& request) {
   if (request.operation == Operation::kDifference) {
     Scores out = ScoresOf(call, request.sources.front());
     for (std::size_t i = 1; i < request.sources.size(); ++i) {
@@ -201,31 +200,21 @@ Scores Combine(const Call& call, Request& request) {
   return out;
 }
 
-void ZCombine(const Call& call) {
+void ZCombine(const KeyCall& call) {
   auto request = Parse(call);
   if (!request) return;
   const Scores scores = Combine(call, *request);
   if (request->counts) return call.reply.Integer(std::ssize(scores));
-  if (request->stores) {
-    call.view.Remove(call[1]);
-    for (const auto& [member, score] : scores) call.objects().PutScore(call[1], member, score);
-    return call.reply.Integer(std::ssize(scores));
-  }
-  std::vector<std::pair<double, std::string_view>> ordered;
-  for (const auto& [member, score] : scores) ordered.emplace_back(score, member);
-  std::ranges::sort(ordered);
-  const bool pairs = request->with_scores && call.reply.protocol() >= 3;
-  call.reply.Array(ordered.size() * (request->with_scores && !pairs ? 2 : 1));
-  for (const auto& [score, member] : ordered) {
-    if (pairs) call.reply.Array(2);
-    call.reply.Bulk(member);
-    if (request->with_scores) call.reply.Double(score);
-  }
+  std::vector<Scored> members;
+  for (const auto& [member, score] : scores) members.push_back({member, score});
+  if (request->stores) return StoreMembers(call, members);
+  std::ranges::sort(members, {}, [](const Scored& one) { return std::tie(one.score, one.member); });
+  ReplyMembers(call.reply, members, request->with_scores);
 }
 
 }  // namespace
 
-Handler SortedAlgebraHandler(CommandId id) {
+KeyHandler SortedAlgebraHandler(CommandId id) {
   switch (id) {
     case CommandId::kZunion:
     case CommandId::kZunionstore:
@@ -240,4 +229,4 @@ Handler SortedAlgebraHandler(CommandId id) {
   }
 }
 
-}  // namespace coterie::door::redis::ordered
+}  // namespace coterie::door::redis::types

@@ -1,0 +1,123 @@
+// A View as the commands of `types/` see it.
+#include <string>
+#include <vector>
+
+#include "door/redis/ordered/mutants.h"
+#include "door/redis/ordered/objects.h"
+#include "door/redis/ordered/pick.h"
+#include "door/redis/ordered/view.h"
+#include "door/redis/wire/text.h"
+
+namespace coterie::door::redis::ordered {
+namespace {
+
+void VisitEach(const std::vector<Objects::Element>& elements, ObjectType type,
+               const KeyView::Visitor& visit) {
+  for (const auto& [name, value] : elements) {
+    const double score = type == ObjectType::kSortedSet ? DecodeScore(value) : 1;
+    if (!visit({name, value, score})) return;
+  }
+}
+
+Result<std::int64_t> Plus(std::optional<std::string_view> text, std::int64_t amount) {
+  auto sum = text ? ParseInteger(*text) : 0;
+  if (!sum) return Fail(ErrorCode::kNotAnInteger, "it is no counter");
+  if (__builtin_add_overflow(*sum, amount, &*sum)) {
+    return Fail(ErrorCode::kOverflow, "the sum would leave 64 bits");
+  }
+  return *sum;
+}
+
+}  // namespace
+
+std::optional<std::string_view> View::StringOf(std::string_view key) {
+  const Object& object = Find(key);
+  if (object.type != ObjectType::kString) return std::nullopt;
+  return object.value;
+}
+
+std::optional<std::string> View::FieldOf(std::string_view key, std::string_view field) {
+  return objects()->Get(key, field);
+}
+
+bool View::HasMember(std::string_view key, std::string_view member) {
+  return objects()->Get(key, member).has_value();
+}
+
+std::optional<double> View::ScoreOf(std::string_view key, std::string_view member) {
+  return objects()->Score(key, member);
+}
+
+void View::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
+  VisitEach(objects()->Elements(key), type, visit);
+}
+
+void View::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
+                      const Visitor& visit) {
+  VisitEach(PickElements(*objects(), key, count), type, visit);
+}
+
+std::int64_t View::RankOf(std::string_view key, const Scored& member, bool reversed) {
+  const std::int64_t rank = objects()->Rank(key, member.score, member.member);
+  return reversed ? Find(key).count - 1 - rank : rank;
+}
+
+bool View::Change(std::string_view, const std::function<void()>& make) {
+  make();
+  return true;
+}
+
+bool View::Delete(std::string_view key) {
+  if (TypeOf(key) == ObjectType::kNone) return false;
+  Remove(key);
+  return true;
+}
+
+void View::SetString(std::string_view key, std::string_view value,
+                     std::optional<std::uint64_t> expires_at_ms) {
+  PutString(key, std::string(value), expires_at_ms ? *expires_at_ms : ExpiryOf(key));
+}
+
+bool View::SetField(std::string_view key, std::string_view field, std::string_view value) {
+  const bool fresh = objects()->Put(key, ObjectType::kHash, field, std::string(value));
+  if (!fresh && !COT_ORDERED_MUTANT(kKeepDeadline)) objects()->SetFieldExpiry(key, field, 0);
+  return fresh;
+}
+
+bool View::AddMember(std::string_view key, std::string_view member) {
+  if (HasMember(key, member)) return false;
+  objects()->Put(key, ObjectType::kSet, member, "");
+  return true;
+}
+
+void View::SetScore(std::string_view key, std::string_view member, double score) {
+  objects()->PutScore(key, member, score);
+}
+
+bool View::RemoveElement(std::string_view key, ObjectType type, std::string_view name) {
+  if (type == ObjectType::kSortedSet) return objects()->RemoveMember(key, name);
+  return objects()->Remove(key, name);
+}
+
+Result<std::int64_t> View::AddToString(std::string_view key, std::int64_t amount) {
+  COT_ASSIGN(const std::int64_t sum, Plus(StringOf(key), amount));
+  PutString(key, std::to_string(sum), ExpiryOf(key));
+  return sum;
+}
+
+Result<std::int64_t> View::AddToField(std::string_view key, std::string_view field,
+                                      std::int64_t amount) {
+  const std::optional<std::string> old = FieldOf(key, field);
+  COT_ASSIGN(const std::int64_t sum, Plus(old, amount));
+  objects()->Put(key, ObjectType::kHash, field, std::to_string(sum));
+  return sum;
+}
+
+double View::AddToScore(std::string_view key, std::string_view member, double amount) {
+  const auto old = ScoreOf(key, member);
+  const double sum = old ? *old + amount : amount;
+  SetScore(key, member, sum);
+  return sum;
+}
+
+}  // namespace coterie::door::redis::ordered
