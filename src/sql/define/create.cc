@@ -76,15 +76,33 @@ SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
   return out;
 }
 
+bool Definer::SkipsExisting(const SqlResult<Relation>& fresh) {
+  if (fresh || fresh.error().state != "42P07") return false;
+  session_.Notice("NOTICE", {.state = "42P07", .message = fresh.error().message + ", skipping"});
+  return true;
+}
+
+SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation) {
+  if (names.size() > columns.size()) return Refuse("42601", "too many column names were specified");
+  for (std::size_t i = 0; i < columns.size(); ++i) {
+    const std::string name = i < names.size() ? std::string(WordOf(names[i])) : columns[i].name;
+    if (std::ranges::count(relation->columns(), name, &catalog::Column::name) > 0) {
+      return Refuse("42701", "column \"" + name + "\" specified more than once");
+    }
+    catalog::Column& column = *relation->add_columns();
+    column.set_name(name);
+    column.set_type(columns[i].type);
+    column.set_modifier(columns[i].modifier);
+  }
+  return {};
+}
+
 Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
   tag_ = "CREATE TABLE";
   COT_CO_TRY(CheckSupported(*s));
   at_commit_ = AtCommitOf(s->oncommit);
   auto fresh = NewRelation(*s->relation, "r");
-  if (!fresh && fresh.error().state == "42P07" && s->if_not_exists) {
-    session_.Notice("NOTICE", {.state = "42P07", .message = fresh.error().message + ", skipping"});
-    co_return SqlStatus();
-  }
+  if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();
   COT_CO_TRY(fresh);
   Relation table = std::move(*fresh);
   Todo todo;
@@ -126,8 +144,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
     co_return Refuse("0A000", "CREATE TABLE AS EXECUTE is not supported");
   at_commit_ = AtCommitOf(s->into->on_commit);
   auto fresh = NewRelation(*s->into->rel, "r");
-  if (!fresh && fresh.error().state == "42P07" && s->if_not_exists) {
-    session_.Notice("NOTICE", {.state = "42P07", .message = fresh.error().message + ", skipping"});
+  if (s->if_not_exists && SkipsExisting(fresh)) {
     tag_ = "CREATE TABLE AS";
     co_return SqlStatus();
   }
@@ -136,15 +153,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   Binder binder = NewBinder();
   COT_CO_ASSIGN(Query query, binder.BindStatement(s->query));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
-  const Nodes names = COT_NODES(s->into, col_names);
-  if (names.size() > query.columns.size())
-    co_return Refuse("42601", "too many column names were specified");
-  for (std::size_t i = 0; i < query.columns.size(); ++i) {
-    catalog::Column& column = *table.add_columns();
-    column.set_name(i < names.size() ? std::string(WordOf(names[i])) : query.columns[i].name);
-    column.set_type(query.columns[i].type);
-    column.set_modifier(query.columns[i].modifier);
-  }
+  COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &table));
   COT_CO_TRY(co_await Place(&table));
   const Oid oid = table.oid();
   COT_CO_TRY(Save(std::move(table)));
@@ -193,13 +202,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
     COT_CO_ASSIGN(view, NewRelation(*s->view, "v"));
   }
   view.set_query(std::move(text));
-  const Nodes names = COT_NODES(s, aliases);
-  for (std::size_t i = 0; i < query.columns.size(); ++i) {
-    catalog::Column& column = *view.add_columns();
-    column.set_name(i < names.size() ? std::string(WordOf(names[i])) : query.columns[i].name);
-    column.set_type(query.columns[i].type);
-    column.set_modifier(query.columns[i].modifier);
-  }
+  COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
       return is.name() == was.name() && is.type() == was.type();

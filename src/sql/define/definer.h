@@ -57,6 +57,10 @@ class Definer {
   Done CreateSchema(const PgQuery__CreateSchemaStmt* statement);
   SqlStatus CheckSupported(const PgQuery__CreateStmt& statement);
   SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
+  /// IF NOT EXISTS: whether NewRelation has found the name taken; the client is told so.
+  bool SkipsExisting(const SqlResult<Relation>& fresh);
+  /// Those of a query, the first of them by other `names`. Errors: 42601, 42701.
+  static SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
   /// What is made from now on is the session's own (kTemporary).
   void BeTemporary();
 

@@ -30,21 +30,6 @@ SqlStatus CheckInline(const PgQuery__IntoClause& into) {
   return std::unexpected(std::move(error));
 }
 
-SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, catalog::Relation* view) {
-  if (names.size() > columns.size()) return Refuse("42601", "too many column names were specified");
-  for (std::size_t i = 0; i < columns.size(); ++i) {
-    const std::string name = i < names.size() ? std::string(WordOf(names[i])) : columns[i].name;
-    if (std::ranges::count(view->columns(), name, &catalog::Column::name) > 0) {
-      return Refuse("42701", "column \"" + name + "\" specified more than once");
-    }
-    catalog::Column& column = *view->add_columns();
-    column.set_name(name);
-    column.set_type(columns[i].type);
-    column.set_modifier(columns[i].modifier);
-  }
-  return {};
-}
-
 }  // namespace
 
 Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
@@ -54,10 +39,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
     co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
   }
   auto fresh = NewRelation(*s->into->rel, "r");
-  if (!fresh && fresh.error().state == "42P07" && s->if_not_exists) {
-    session_.Notice("NOTICE", {.state = "42P07", .message = fresh.error().message + ", skipping"});
-    co_return SqlStatus();
-  }
+  if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();
   COT_CO_ASSIGN(Relation view, std::move(fresh));
   Binder binder = NewBinder();
   COT_CO_TRY(binder.BindStatement(s->query));
