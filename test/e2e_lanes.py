@@ -30,8 +30,7 @@ def live_on_several_lanes(demo):
     seen = redis.Redis(host=demo.nodes["n1"]["address"], decode_responses=True)
     lanes = {entry["lane"] for entry in seen.client_list() if entry["name"].startswith("c")}
     claim(lanes == {"0", "1", "2"}, "connections live on all lanes", lanes)
-    served = seen.info("commandstats")["cmdstat_get"]["calls"]
-    claim(served >= 300 * len(clients), "what other lanes served is counted", served)
+    wait_for("what other lanes served is counted", lambda: seen.info("commandstats")["cmdstat_get"]["calls"] >= 300 * len(clients))
 
 
 def pipelines_run_in_order_and_outlive_any_number_of_reactors():
