@@ -201,6 +201,26 @@ def faults_and_status_need_a_demo():
         claim(result.code == 2 and "No node answers" in result.out, "nobody there", result)
 
 
+def the_doctor_of_a_node_looks_at_no_other_cluster():
+    with DemoCluster() as demo:
+        claim(demo.coterie("fault", "kill", "n3").code == 0, "n3 of the demo is killed")
+        config = demo.path / "other.toml"
+        config.write_text(f'data_dir = "{demo.path}/other"\n' + "".join(
+            f'{door}_listen = "{HOST}:{port}"\n' for door, port in (("etcd", 2379), ("admin", 7070), ("peer", 7071))))
+        other = demo.coterie("doctor", "--config", config)
+        claim(f"{HOST}:7070 is free" in other.out and "node n3" not in other.out, "a node that is to run has no cluster yet", other)
+        for words in ([], ["--config", config, "--dir", demo.directory], ["--config", demo.directory / "n1.toml"]):
+            seen = demo.coterie("doctor", "--data-dir", demo.path, *words)
+            claim(seen.code == 8 and "node n3" in seen.out, "the demo is looked at if it is meant", seen)
+
+
+def the_doctor_knows_a_node_behind_tls():
+    with DemoCluster(options=["--tls"]) as demo:
+        seen = demo.coterie("doctor", "--config", demo.directory / "n1.toml")
+        claim("taken by another" not in seen.out and f"{NETWORK}.1:2379 is this node's" in seen.out, "its ports are its own", seen)
+        claim(re.search(r"versions +n1 .*n2 .*n3 ", seen.out), "and its cluster answers", seen)
+
+
 def faults_are_refused_where_they_make_no_sense():
     with DemoCluster() as demo:
         refused(demo.coterie("fault", "kill", "n7"), 1, "COT-0001", "n1, n2, n3")
@@ -260,5 +280,6 @@ if __name__ == "__main__":
     main(a_wrong_configuration_is_refused_with_its_place, a_port_in_use_is_named,
          a_demo_on_used_ports_leaves_nothing_running, data_of_others_is_refused_and_left_alone,
          a_full_disk_refuses_writes_and_nothing_else, a_limit_of_file_sizes_is_named, faults_and_status_need_a_demo,
+         the_doctor_of_a_node_looks_at_no_other_cluster, the_doctor_knows_a_node_behind_tls,
          faults_are_refused_where_they_make_no_sense, what_a_person_mistypes_is_named_and_what_is_lost_is_asked_for,
          files_of_a_node_are_its_users_alone_and_a_closed_terminal_does_not_end_it, endpoints_may_be_names)

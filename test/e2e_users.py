@@ -225,6 +225,8 @@ def the_worst_day(demo):
     wait_for("who has the data directory looks without being a user", lambda: sees(status(*owner)), evidence=lambda: status(*owner))
     doctor = demo.coterie("doctor", "--data-dir", demo.path, *owner)
     claim("no_control" in doctor.out or "node n1" in doctor.out, "the doctor, too", doctor)
+    doctor = demo.coterie("doctor", "--config", demo.directory / "n3.toml")
+    claim(":2379 is this node's" in doctor.out and "node n1" in doctor.out, "who is its owner by the configuration alone", doctor)
     saved = demo.coterie("recover", demo.path / "by-owner", "--yes", *owner)
     claim(saved.code == 0 and "It is in" in saved.out and "Left out" not in saved.err, "and saves the same", saved)
     sealed = [demo.coterie("backup", "verify", demo.path / name) for name in ("by-root", "by-owner")]

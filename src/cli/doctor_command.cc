@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "cli/json.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
+#include "cli/owner.h"
 #include "cli/process.h"
 #include "cli/settings.h"
 #include "clock/wall_interval.h"
@@ -173,6 +175,33 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
                       "Finish the upgrade: what only the newer knows waits for it."});
 }
 
+/// Where the node of `config` answers; nullopt: it does not run. It is asked with its own
+/// certificates, and as its owner by whoever may read its data.
+std::optional<runtime::Address> FindRunning(const node::NodeConfig& config) {
+  const auto admin = config.listen.find("admin");
+  if (admin == config.listen.end()) return std::nullopt;
+  const runtime::Address address = UseOwnerOf(config.data_dir).value_or(admin->second);
+  UseCertificates(config.security.certs);
+  const Result<NodeReport> report = AskStatus({address}, kPatience).front();
+  return report && report->name == config.name ? std::optional(address) : std::nullopt;
+}
+
+/// The node of `config`, and the cluster that was named; else the node's own, if it runs. A demo
+/// that this user has beside it is none of its business.
+void CheckNode(const node::NodeConfig& config, const ClusterChoice& named, Findings& findings) {
+  const std::optional<runtime::Address> running = FindRunning(config);
+  CheckPorts(config, running.has_value(), findings);
+  CheckCertificate(config.security.certs, findings);
+  Result<ClusterChoice> cluster = Resolved(named);
+  if (!cluster) return;
+  if (cluster->endpoints.empty() && cluster->dir.empty()) {
+    if (!running) return;
+    cluster->endpoints = {ToText(*running)};
+    if (cluster->certs.empty()) cluster->certs = config.security.certs;
+  }
+  CheckCluster(*cluster, findings);
+}
+
 Result<node::NodeConfig> ConfigOf(const DoctorOptions& options) {
   ConfigSources sources;
   sources.resolve = ResolveHost;
@@ -236,15 +265,11 @@ int Doctor(const DoctorOptions& options) {
                         "Run it as the node's user, or name a --data-dir that may be written to."});
   }
   CheckLimits(*config, findings);
-  if (!options.config_path.empty()) {
-    const auto admin = config->listen.find("admin");
-    const auto reports = admin == config->listen.end() ? std::vector<Result<NodeReport>>()
-                                                       : AskStatus({admin->second}, kPatience);
-    const bool runs = !reports.empty() && reports.front() && reports.front()->name == config->name;
-    CheckPorts(*config, runs, findings);
-    CheckCertificate(config->security.certs, findings);
+  if (options.config_path.empty()) {
+    CheckCluster(options.cluster, findings);
+  } else {
+    CheckNode(*config, options.cluster, findings);
   }
-  CheckCluster(options.cluster, findings);
   return Report(findings, options.format);
 }
 
@@ -260,7 +285,8 @@ Examples:
   coterie doctor --data-dir /tmp --output json)");
   const auto options = std::make_shared<DoctorOptions>();
   command->add_option("--config", options->config_path,
-                      "of the node that is to run here: its ports and certificates, too");
+                      "of the node that is to run here: its ports and certificates, too, and its "
+                      "cluster if it runs");
   command->add_option("--data-dir", options->data_dir, "whose disk is looked at")
       ->type_name("PATH");
   AddClusterChoice(*command, options->cluster);
