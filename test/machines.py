@@ -139,6 +139,8 @@ class Machines:
         root = parts["root"]
         self.does("mount", "-t", "overlay", "overlay", "-o", f"lowerdir=/,upperdir={parts['changes']},workdir={parts['work']}", root)
         self.undo.callback(run, "umount", "-l", root)
+        self.does("mount", "-t", "tmpfs", "tmpfs", root / "tmp")  # what was left in this machine's is not theirs
+        self.undo.callback(run, "umount", "-l", root / "tmp")
         for name in ("dev", "proc"):
             self.does("mount", "--bind", f"/{name}", root / name)
             self.undo.callback(run, "umount", "-l", root / name)
