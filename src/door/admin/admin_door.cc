@@ -22,6 +22,7 @@
 #include "node/kind/kv_keyspace.h"
 #include "node/route/router.h"
 #include "runtime/turns.h"
+#include "sql/views/live.h"
 #include "storage/backup_block.h"
 
 namespace coterie::door::admin {
@@ -49,6 +50,7 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
       logins_(parts.access == nullptr
                   ? nullptr
                   : std::make_unique<node::Logins>(node.world(), *parts.access, "admin")),
+      live_reads_(std::make_unique<sql::LiveReads>(node.world().executor())),
       owner_(node.world(), node.config().data_dir),
       made_(node.world().Now()),
       server_(node.world(), {.body_bytes_max = kBodyBytesMax, .door = kName}, no_methods_, Http()),
@@ -198,6 +200,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Views(net::HttpRequest request) {
       .control = {.views = {&node_.world(), parts_.directory, parts_.feeds, parts_.events},
                   .control = parts_.control,
                   .operators = &node_.operators()},
+      .live = live_reads_.get(),
       .cluster = node_.kv(node::kMainShard)->cluster_id(),
       .deadline = Deadline()};
   net::HttpResponse response = co_await ServeViews(host, std::move(request));

@@ -33,6 +33,9 @@ class Queues;
 class Sagas;
 class Streams;
 }  // namespace coterie::node
+namespace coterie::sql {
+class LiveReads;
+}
 
 namespace coterie::door::admin {
 
@@ -162,8 +165,9 @@ class AdminDoor final : public Door {
   const AdminParts parts_;
   const std::unique_ptr<node::Backups> backups_;  // null: without a directory
   const std::unique_ptr<node::Logins> logins_;    // null: there are no users
-  security::OwnerSecret owner_;                   // who needs to be no user to look at this node
-  std::map<std::string, Exchange> exchanges_;     // by nonce
+  const std::unique_ptr<sql::LiveReads> live_reads_;
+  security::OwnerSecret owner_;                // who needs to be no user to look at this node
+  std::map<std::string, Exchange> exchanges_;  // by nonce
   const Instant made_;
   std::map<std::size_t, node::LaneLoad> loads_;  // as of the last LanesJson
   const net::GrpcMethods no_methods_;

@@ -241,7 +241,8 @@ Task<Result<std::string>> ShowRow(ViewsHost host, std::string name, std::string 
     }
     computed = std::move(view.definition);
   }
-  COT_CO_ASSIGN(const auto row, co_await sql::ComputeRow(views, *computed, key, host.deadline));
+  auto read = sql::ComputeRow(views, *computed, key, host.deadline);
+  COT_CO_ASSIGN(const auto row, co_await host.live->InTurn(std::move(read), host.deadline));
   co_return RowJson(row, lag ? LiveJson(*computed) : "");
 }
 

@@ -5,10 +5,15 @@
 #include "net/http.h"
 #include "node/views/building.h"
 
+namespace coterie::sql {
+class LiveReads;
+}
+
 namespace coterie::door::admin {
 
 struct ViewsHost {
   node::ViewControl control;
+  sql::LiveReads* live;
   std::uint64_t cluster;  ///< whose tokens are taken
   Instant deadline;
 };

@@ -108,4 +108,32 @@ Task<Result<std::optional<std::string>>> ComputeRow(node::ViewHost host,
   co_return std::nullopt;
 }
 
+/// One more of `count` while it lives: a read ends with its connection, too.
+class LiveReads::Counted {
+ public:
+  Counted(std::size_t& count, runtime::Notification* ended) : count_(++count), ended_(ended) {}
+  Counted(const Counted&) = delete;
+  ~Counted() {
+    --count_;
+    if (ended_ != nullptr) ended_->NotifyAll();
+  }
+
+ private:
+  std::size_t& count_;
+  runtime::Notification* const ended_;
+};
+
+LiveReads::Read LiveReads::InTurn(Read read, Instant deadline) {
+  while (running_ == kRunningMax) {
+    const bool may_wait = waiting_ < kWaitingMax;
+    const Counted waits(waiting_, nullptr);
+    if (!may_wait || !co_await ended_.WaitUntil(deadline)) {
+      co_return Fail(ErrorCode::kOverloaded, "Too many rows of views are being computed.");
+    }
+  }
+  const Counted runs(running_, &ended_);
+  auto row = co_await std::move(read);
+  co_return row;
+}
+
 }  // namespace coterie::sql
