@@ -51,7 +51,7 @@ struct CellCall {
   bool Expect(ShardId shard, std::string_view key, cells::ObjectType type) {
     const cells::ObjectType held = store.TypeOf(shard, key);
     if (held == cells::ObjectType::kNone || held == type) return true;
-    reply.Error("WRONGTYPE Operation against a key holding the wrong kind of value");
+    reply.WrongType();
     return false;
   }
 

@@ -118,13 +118,10 @@ struct Call : KeyCall {
   /// Requires: a command that paxos keyspaces do not serve.
   Objects& objects() const { return *view.objects(); }
 
-  void WrongType() const {
-    reply.Error("WRONGTYPE Operation against a key holding the wrong kind of value");
-  }
   /// Whether `object` is of the type or not there; answers the error if not.
   bool Accepts(const View::Object& object, ObjectType type) const {
     if (object.type == ObjectType::kNone || object.type == type) return true;
-    if (IsOurs(object)) WrongType();
+    if (IsOurs(object)) reply.WrongType();
     return false;
   }
   /// Whether Redis commands made `object`; answers the error if not.

@@ -30,9 +30,7 @@ std::string_view ToText(ObjectType type) {
   return "none";
 }
 
-void KeyView::RefuseType(std::string_view, Reply& reply) {
-  reply.Error("WRONGTYPE Operation against a key holding the wrong kind of value");
-}
+void KeyView::RefuseType(std::string_view, Reply& reply) { reply.WrongType(); }
 
 void KeyCall::WrongArity() const {
   reply.Error(fmt::format("ERR wrong number of arguments for '{}' command", command.name));

@@ -23,6 +23,7 @@ class Reply {
   /// An error of ours: "-COT <code> ...", with cause, outcome and hint; those that Redis has a word
   /// for take its word (-WRONGTYPE, -OOM, -LOADING, -TRYAGAIN, -CLUSTERDOWN).
   void Error(const coterie::Error& error);
+  void WrongType() { Error("WRONGTYPE Operation against a key holding the wrong kind of value"); }
   void Integer(std::int64_t value);
   void Bulk(std::string_view bytes);
   void Double(double value);             ///< RESP2: bulk
