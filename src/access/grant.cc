@@ -6,6 +6,8 @@
 #include <array>
 #include <utility>
 
+#include "base/prefix_end.h"
+
 namespace coterie::access {
 namespace {
 
@@ -36,10 +38,7 @@ Range OneKey(std::string_view key) {
 }
 
 Range Prefix(std::string_view prefix) {
-  Range range{std::string(prefix), std::string(prefix)};
-  while (!range.end.empty() && range.end.back() == '\xff') range.end.pop_back();
-  if (!range.end.empty()) ++range.end.back();
-  return range;
+  return {std::string(prefix), PrefixEnd(std::string(prefix))};
 }
 
 std::string AccessText(std::uint8_t access) {

@@ -6,6 +6,7 @@
 #include "base/conditions.h"
 #include "base/ids.h"
 #include "base/json_quote.h"
+#include "base/prefix_end.h"
 #include "base/random.h"
 #include "base/status.h"
 
@@ -105,6 +106,15 @@ TEST(Errors, HintsAgreeWithOutcomes) {
     EXPECT_NE(unknown.find("may have happened: read before"), std::string::npos) << unknown;
     EXPECT_EQ(unknown.find("Send it again"), std::string::npos) << unknown;
   }
+}
+
+// Last bytes that cannot grow are dropped; behind nothing but such there is no key.
+TEST(PrefixEnd, IsTheFirstKeyBehind) {
+  EXPECT_EQ(PrefixEnd("ab"), "ac");
+  EXPECT_EQ(PrefixEnd("a\x7f"), "a\x80");
+  EXPECT_EQ(PrefixEnd("a\xff\xff"), "b");
+  EXPECT_EQ(PrefixEnd("\xff"), "");
+  EXPECT_EQ(PrefixEnd(""), "");
 }
 
 /// A condition holds from Raise to Clear; raising it again keeps its beginning; the bound on

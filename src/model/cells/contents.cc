@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/prefix_end.h"
 #include "model/cells/edit_state.h"
 
 namespace coterie::cells {
@@ -51,7 +52,7 @@ ContentsReader::~ContentsReader() = default;
 Result<bool> ContentsReader::ReadSome(std::size_t records_max, const Visit& visit) {
   const std::string& prefix = shard_->prefix;
   const auto at =
-      engine_.Iterate(next_.empty() ? prefix : std::move(next_), EndOfSpace(prefix), view_);
+      engine_.Iterate(next_.empty() ? prefix : std::move(next_), PrefixEnd(prefix), view_);
   next_.clear();
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     if (records_max-- == 0) {

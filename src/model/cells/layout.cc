@@ -86,12 +86,6 @@ std::string SpaceKey(char space, ShardId shard) {
   return out;
 }
 
-std::string EndOfSpace(std::string prefix) {
-  while (static_cast<unsigned char>(prefix.back()) == 0xff) prefix.pop_back();
-  prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
 void PutOrderedDouble(std::string& out, double value) { PutBigEndian64(out, OrderedBits(value)); }
 
 std::optional<double> GetOrderedDouble(std::string_view& in) {

@@ -55,8 +55,6 @@ constexpr char kShardSpace = 's';   ///< format, policy
 constexpr char kVectorSpace = 'v';  ///< the applied vector
 constexpr std::string_view kJournalKey = "j";
 std::string SpaceKey(char space, ShardId shard);
-/// The first key after every key that begins with `prefix`, a SpaceKey.
-std::string EndOfSpace(std::string prefix);
 
 /// Byte order as numeric order; -0 and 0 are one.
 void PutOrderedDouble(std::string& out, double value);

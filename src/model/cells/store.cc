@@ -1,6 +1,7 @@
 #include "model/cells/store.h"
 
 #include "base/assert.h"
+#include "base/prefix_end.h"
 #include "model/cells/state.h"
 
 namespace coterie::cells {
@@ -215,7 +216,7 @@ Status VisitRange(Store::State& state, ShardId id, const std::string& from, cons
     lower.resize(lower.size() - rest.size());
     lower.push_back('\0');
   }
-  const std::string upper = to.empty() ? EndOfSpace(shard->prefix) : shard->prefix + to;
+  const std::string upper = to.empty() ? PrefixEnd(shard->prefix) : shard->prefix + to;
   const auto at = state.engine->Iterate(lower, upper);
   const std::size_t key_at = shard->prefix.size();
   bool more = true;
@@ -250,7 +251,7 @@ Result<std::uint64_t> Store::Digest(ShardId id) {
     return 0;
   }
   std::uint64_t sum = 0;
-  const auto at = state.engine->Iterate(shard->prefix, EndOfSpace(shard->prefix));
+  const auto at = state.engine->Iterate(shard->prefix, PrefixEnd(shard->prefix));
   const std::size_t key_at = shard->prefix.size();
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     bool corrupt = false;

@@ -2,6 +2,7 @@
 #include <limits>
 
 #include "base/coding.h"
+#include "base/prefix_end.h"
 #include "model/cells/state.h"
 
 namespace coterie::cells {
@@ -42,7 +43,7 @@ void VisitInEngine(Store::State& state, Object& object, const Span& span, Visit 
   std::string prefix = object.shard->prefix;
   PutEscaped(prefix, object.key);
   prefix.push_back(static_cast<char>(span.kind));
-  std::string upper = span.last ? prefix + std::string(*span.last) + '\0' : EndOfSpace(prefix);
+  std::string upper = span.last ? prefix + std::string(*span.last) + '\0' : PrefixEnd(prefix);
   const std::size_t element_at = prefix.size();
   const auto at = state.engine->Iterate(prefix.append(span.first), std::move(upper));
   span.reverse ? at->SeekToLast() : at->SeekToFirst();
@@ -97,7 +98,7 @@ void VisitInEngineByScore(Store::State& state, Object& object, double from, bool
   PutEscaped(prefix, object.key);
   const std::size_t score_at = prefix.size();
   std::string lower = prefix;
-  std::string upper = EndOfSpace(prefix);
+  std::string upper = PrefixEnd(prefix);
   if (reverse) {
     constexpr double kInfinity = std::numeric_limits<double>::infinity();
     if (from != kInfinity) {
@@ -178,7 +179,7 @@ std::vector<std::string> Store::Keys(ShardId id, std::string_view after, std::si
   if (shard == nullptr || !state.Push(*shard)) return keys;
   std::string lower = shard->prefix;
   if (!after.empty()) lower = shard->prefix + CellsOf(after).second;
-  const auto at = state.engine->Iterate(std::move(lower), EndOfSpace(shard->prefix));
+  const auto at = state.engine->Iterate(std::move(lower), PrefixEnd(shard->prefix));
   std::string scratch;
   at->SeekToFirst();
   while (at->Valid() && keys.size() < max) {
@@ -208,7 +209,7 @@ std::vector<std::string> Store::Expired(ShardId id, std::size_t max) {
   if (shard == nullptr || max == 0 || shard->deadline_min > state.wall_ms) return keys;
   if (!state.Push(*shard)) return keys;
   const std::string prefix = SpaceKey(kExpirySpace, id);
-  const auto at = state.engine->Iterate(prefix, EndOfSpace(prefix));
+  const auto at = state.engine->Iterate(prefix, PrefixEnd(prefix));
   at->SeekToFirst();
   for (; at->Valid() && keys.size() < max; at->Next()) {
     std::string_view in = at->key().substr(prefix.size());

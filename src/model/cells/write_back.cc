@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/prefix_end.h"
 #include "model/cells/state.h"
 
 namespace coterie::cells {
@@ -174,7 +175,7 @@ Status Store::State::ScanShard(Shard& shard) {
   shard.keys = 0;
   shard.tombstones.clear();
   shard.deadline_min = ~std::uint64_t{0};
-  const auto at = engine->Iterate(shard.prefix, EndOfSpace(shard.prefix));
+  const auto at = engine->Iterate(shard.prefix, PrefixEnd(shard.prefix));
   std::string scratch;
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     const std::string_view cell_key = at->key().substr(shard.prefix.size());
@@ -285,7 +286,7 @@ Status Store::Load(storage::Engine& engine) {
     state.journal = LogIndex(*position);
   }
   const std::string space(1, kShardSpace);
-  const auto at = engine.Iterate(space, EndOfSpace(space));
+  const auto at = engine.Iterate(space, PrefixEnd(space));
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     std::string_view in = at->key().substr(1);
     const auto id = GetBigEndian64(in);
@@ -343,7 +344,7 @@ Status Store::DropShard(ShardId id) {
   storage::Batch batch;
   for (const char space : {kCellSpace, kScoreSpace, kExpirySpace}) {
     const std::string prefix = SpaceKey(space, id);
-    batch.DeleteRange(prefix, EndOfSpace(prefix));
+    batch.DeleteRange(prefix, PrefixEnd(prefix));
   }
   batch.Delete(SpaceKey(kVectorSpace, id));
   batch.Delete(SpaceKey(kShardSpace, id));

@@ -36,12 +36,6 @@ std::string Number(std::uint64_t number) {
   return value;
 }
 
-std::string After(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (!prefix.empty()) prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
 std::string GroupKey(std::string_view stream, std::string_view group) {
   std::string key(1, kSubscriptions);
   PutLengthPrefixed(key, stream);

@@ -31,8 +31,6 @@ std::string Number(std::uint64_t number);
 inline std::string NameKey(char space, std::string_view name) {
   return std::string(1, space).append(name);
 }
-/// The end of all keys that begin so.
-std::string After(std::string prefix);
 /// Those of one stream lie one after the other, behind GroupKey(stream, "").
 std::string GroupKey(std::string_view stream, std::string_view group);
 

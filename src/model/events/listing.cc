@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/prefix_end.h"
 #include "model/events/errors.h"
 #include "model/events/layout.h"
 #include "model/events/store.h"
@@ -26,7 +27,7 @@ std::size_t SizeOf(const Event& event) { return event.data().size() + event.meta
 Result<Reply> Store::PageOfStreams(const ListStreams& list) const {
   Reply reply;
   const std::string prefix = layout::NameKey(layout::kStreams, list.prefix());
-  const auto at = engine_->Iterate(prefix, layout::After(prefix));
+  const auto at = engine_->Iterate(prefix, PrefixEnd(prefix));
   at->Seek(std::max(prefix, layout::NameKey(layout::kStreams, list.after())));
   for (; at->Valid(); at->Next()) {
     const std::string_view name = at->key().substr(1);
@@ -83,7 +84,7 @@ Result<Reply> Store::AllSubscriptions(const ListSubscriptions& list) const {
   Reply reply;
   const std::string prefix = list.one_stream() ? layout::GroupKey(list.stream(), "")
                                                : std::string(1, layout::kSubscriptions);
-  const auto at = engine_->Iterate(prefix, layout::After(prefix));
+  const auto at = engine_->Iterate(prefix, PrefixEnd(prefix));
   for (at->SeekToFirst(); at->Valid(); at->Next()) {
     if (reply.subscriptions_size() == kSubscriptionsMax) break;
     SubscriptionRecord record;

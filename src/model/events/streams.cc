@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "model/events/applier.h"
 #include "model/events/chain.h"
 #include "model/events/layout.h"
@@ -76,7 +77,7 @@ Result<Reply> Applier::Run(const Encrypt& encrypt) {
     return Refused(ErrorCode::kTooLarge, fmt::format("{} prefixes are encrypted.", kPrefixesMax));
   }
   const std::string prefix = layout::NameKey(layout::kStreams, encrypt.prefix());
-  const auto at = engine_.Iterate(prefix, layout::After(prefix));
+  const auto at = engine_.Iterate(prefix, PrefixEnd(prefix));
   at->SeekToFirst();
   COT_TRY(at->status());
   if (at->Valid()) {

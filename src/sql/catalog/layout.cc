@@ -85,13 +85,6 @@ std::string ReferenceKey(std::string row_key) {
   return row_key;
 }
 
-std::string EndOf(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  COT_ASSERT(!prefix.empty());
-  ++prefix.back();
-  return prefix;
-}
-
 std::string EncodeValues(std::span<const Oid> types, std::span<const Datum> values) {
   COT_ASSERT(types.size() == values.size());
   std::string out{kLayout};

@@ -50,9 +50,6 @@ std::uint32_t StorageOf(std::string_view key);
 /// the whole of it.
 std::string ReferenceKey(std::string row_key);
 
-/// The first key behind all that begin with `prefix`. Requires: one of its bytes is not 0xff.
-std::string EndOf(std::string prefix);
-
 /// Values as rows and index entries keep them: those of the given types, NULLs among them.
 std::string EncodeValues(std::span<const Oid> types, std::span<const Datum> values);
 /// The same before any of them is looked at. `most`: so many columns there are. Error: XX001.

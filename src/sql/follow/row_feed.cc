@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "base/feed_errors.h"
 #include "base/more_errors.h"
+#include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/json.h"
 #include "sql/types/json_value.h"
@@ -133,7 +134,7 @@ Task<Status> RowFeed::LookUpTables(const feed::Change* first) {
   COT_CO_ASSIGN(const auto reader,
                 ranges_.Begin(keyspace_, {.as_of = at}, world_.Now() + kPatience));
   const auto version = co_await reader->Get(VersionKey());
-  const auto entries = co_await reader->Scan(kEntries, EndOf(kEntries), 0);
+  const auto entries = co_await reader->Scan(kEntries, PrefixEnd(kEntries), 0);
   if (!version || !entries) {
     const Error& why = version ? entries.error() : version.error();
     if (why.code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
@@ -223,7 +224,7 @@ void RowFeed::TakeEntry(const feed::Change& change, feed::Page& page) {
 }
 
 Task<Status> RowFeed::FillSome(feed::Page* page) {
-  const std::string end = EndOf(filling_->table->prefix);
+  const std::string end = PrefixEnd(filling_->table->prefix);
   COT_CO_ASSIGN(const auto reader,
                 ranges_.Begin(keyspace_, {.as_of = filling_->at}, world_.Now() + kPatience));
   auto items = co_await reader->ScanSome({.begin = filling_->from, .end = end});

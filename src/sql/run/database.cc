@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/more_errors.h"
+#include "base/prefix_end.h"
 #include "node/kind/range_removal.h"
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
@@ -50,7 +51,8 @@ Task<Status> RemoveNote(RangeTransaction* transaction, std::uint32_t storage) {
 Task<Status> ListLost(RangeTransaction* transaction, std::int64_t now_ns,
                       std::vector<std::uint32_t>* out) {
   const std::string prefix = GarbageKey(0).substr(0, 2);
-  COT_CO_ASSIGN(const auto items, co_await transaction->Scan(prefix, EndOf(prefix), kLostAtOnce));
+  COT_CO_ASSIGN(const auto items,
+                co_await transaction->Scan(prefix, PrefixEnd(prefix), kLostAtOnce));
   out->clear();
   for (const txn::Item& item : items) {
     const auto garbage = DecodeGarbage(item.value());
@@ -111,7 +113,7 @@ Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
 
   std::vector<txn::Item> entries;
   std::string from = EntryKey(0);
-  const std::string end = EndOf(from.substr(0, 2));
+  const std::string end = PrefixEnd(from.substr(0, 2));
   for (bool more = true; more;) {
     COT_CO_ASSIGN(auto page, co_await work->Scan(from, end, kCatalogPage));
     more = page.size() == kCatalogPage;
@@ -181,7 +183,7 @@ Task<Status> Database::SweepOne(std::uint32_t storage) {
   const std::string begin = StorageKey(storage);
   for (;;) {
     const Status done = co_await node::RemovalBy(ranges_).DeleteRange(
-        keyspace_, begin, EndOf(begin), world_.Now() + kPatience);
+        keyspace_, begin, PrefixEnd(begin), world_.Now() + kPatience);
     if (done) break;
     if (done.error().code != ErrorCode::kUnimplemented) co_return done;
     co_await runtime::Sleep(world_.executor(), kUpgradeLook);

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/locking.h"
 #include "sql/types/type.h"
@@ -54,7 +55,7 @@ std::vector<KeySpan> SpansOfAny(const TableScan& plan, const std::string& prefix
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   for (std::string& key : keys) {
-    std::string end = EndOf(key);
+    std::string end = PrefixEnd(key);
     spans.push_back({.begin = std::move(key), .end = std::move(end), .single = plan.unique});
   }
   return spans;
@@ -75,15 +76,15 @@ std::vector<KeySpan> SpanBetween(const TableScan& plan, const std::string& prefi
   AppendPart(plan, column, Datum(), nulls);
   if (low != nullptr) {
     AppendPart(plan, column, *low, begin);
-    if (low_open) begin = EndOf(std::move(begin));
+    if (low_open) begin = PrefixEnd(std::move(begin));
   } else if (descending) {
-    begin = EndOf(nulls);
+    begin = PrefixEnd(nulls);
   }
   if (high != nullptr) {
     AppendPart(plan, column, *high, end);
-    if (!high_open) end = EndOf(std::move(end));
+    if (!high_open) end = PrefixEnd(std::move(end));
   } else {
-    end = descending ? EndOf(prefix) : nulls;
+    end = descending ? PrefixEnd(prefix) : nulls;
   }
   if (begin >= end) return {};
   return {{.begin = std::move(begin), .end = std::move(end)}};
@@ -111,7 +112,7 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
   const Datum* const high = bounds.high != nullptr ? &values[next++] : nullptr;
   if (low != nullptr || high != nullptr) co_return SpanBetween(*plan, prefix, column, low, high);
   std::vector<KeySpan> only(1);
-  only[0] = {.begin = prefix, .end = EndOf(prefix), .single = plan->unique};
+  only[0] = {.begin = prefix, .end = PrefixEnd(prefix), .single = plan->unique};
   co_return only;
 }
 

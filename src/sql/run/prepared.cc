@@ -3,6 +3,7 @@
 #include <array>
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/execution.h"
@@ -46,7 +47,7 @@ std::string EncodePrepared(const std::string& gid, const std::string& owner, std
 Task<SqlResult<std::vector<PreparedTransaction>>> ListPrepared(Work* work, const std::string* gid) {
   std::vector<PreparedTransaction> out;
   std::string from = gid != nullptr ? PreparedKey(*gid) : PreparedKey("").substr(0, 2);
-  const std::string end = EndOf(from);
+  const std::string end = PrefixEnd(from);
   for (bool more = true; more;) {
     COT_CO_ASSIGN(const std::vector<txn::Item> page, co_await work->Scan(from, end, kAtOnce));
     more = page.size() == kAtOnce;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "sql/bind/binder.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
@@ -45,8 +46,9 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
   const Catalog::Index found = catalog->FindIndex(build->index);
   if (found.index == nullptr) co_return Refuse("42704", "the index was dropped meanwhile");
   const Table& table = *found.table;
-  COT_CO_ASSIGN(const std::vector<txn::Item> items,
-                co_await work.Scan(table.prefix + build->next, EndOf(table.prefix), kRowsAtOnce));
+  COT_CO_ASSIGN(
+      const std::vector<txn::Item> items,
+      co_await work.Scan(table.prefix + build->next, PrefixEnd(table.prefix), kRowsAtOnce));
   std::vector<std::string> keys;
   for (const txn::Item& item : items) keys.push_back(item.key());
   if (!keys.empty()) {

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <numeric>
 
+#include "base/prefix_end.h"
 #include "node/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/views/folding.h"
@@ -80,7 +81,7 @@ Task<Status> Folding::WriteEntries(GroupStore* store, const std::vector<Listed>*
 
 Extent Folding::ExtentOf(const std::string& begin, const Delta& delta) const {
   const auto known = known_.find(begin);
-  Extent extent = known != known_.end() ? known->second : Extent{begin, EndOf(begin)};
+  Extent extent = known != known_.end() ? known->second : Extent{begin, PrefixEnd(begin)};
   for (const auto& [place, entry] : delta.entries) {
     if (entry.count <= 0) continue;
     extent.begin = std::min(extent.begin, begin + place);
@@ -116,7 +117,7 @@ Task<Result<std::vector<std::vector<Row>>>> Folding::ReadFirst(GroupStore* store
     auto& [begin, extent] = *places[p].extent;
     const bool all = grows_ || found[p].size() < places[p].kept->wanted;
     if (found[p].empty()) {
-      extent = {EndOf(begin), begin};
+      extent = {PrefixEnd(begin), begin};
     } else {
       extent.begin = found[p].front().key();
       if (all) extent.end = found[p].back().key() + '\0';

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/prefix_end.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
 #include "node/views/building.h"
@@ -57,7 +58,7 @@ Task<Result<TablePtr>> FindTable(node::ViewHost host, const std::string* keyspac
   COT_CO_ASSIGN(const auto version, co_await reader->Get(VersionKey()));
   if (!version) co_return TablePtr();
   const std::string entries = EntryKey(0).substr(0, 2);
-  COT_CO_ASSIGN(const auto items, co_await reader->Scan(entries, EndOf(entries), 0));
+  COT_CO_ASSIGN(const auto items, co_await reader->Scan(entries, PrefixEnd(entries), 0));
   const auto catalog = Catalog::Read(*version, items);
   if (!catalog) co_return Refused(catalog.error());
   const Oid schema = (*catalog)->SchemaOf(table->schema);

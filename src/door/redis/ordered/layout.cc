@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/ordered_double.h"
+#include "base/prefix_end.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -75,10 +76,8 @@ std::optional<ListEnds> DecodeEnds(std::string_view& value, std::uint64_t count)
 }  // namespace
 
 KeyRange WithPrefix(std::string prefix) {
-  std::string end = prefix;
-  while (!end.empty() && end.back() == '\xff') end.pop_back();
-  if (end.empty()) return {std::move(prefix), std::string(1, '\0')};
-  end.back() = static_cast<char>(end.back() + 1);
+  std::string end = PrefixEnd(prefix);
+  if (end.empty()) end.push_back('\0');
   return {std::move(prefix), std::move(end)};
 }
 
