@@ -19,7 +19,7 @@ coterie_library(coterie_sql
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_mutants(coterie_sql_mutants sql/mutants.h COTERIE_SQL_MUTANTS coterie_sql)
 coterie_test(sql_test
-  SOURCES folding_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sql_test.cc views/inline_views_test.cc views/views_test.cc
+  SOURCES folding_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sql_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
   DEPS coterie_sql_mutants coterie_sql_testing)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES LABELS peers TIMEOUT 600)
