@@ -28,6 +28,11 @@ NETWORK = f"127.{20 + (TESTS.index(TEST) if TEST in TESTS else len(TESTS)) + BUI
 os.environ.update(ETCDCTL_COMMAND_TIMEOUT="60s", ETCDCTL_DIAL_TIMEOUT="60s", ETCDCTL_KEEPALIVE_TIMEOUT="60s")
 
 
+def etcdctl_within(timeout):
+    """The first words of a command of etcdctl. Its put, get and others set their deadline before they read the environment."""
+    return "env", "-u", "ETCDCTL_COMMAND_TIMEOUT", "etcdctl", f"--command-timeout={timeout}"
+
+
 class Result:
     """What a command did: exit code, stdout, stderr."""
 
@@ -144,8 +149,7 @@ class DemoCluster:
         return ",".join(f"{self.nodes[name]['address']}:2379" for name in names or self.nodes)
 
     def etcdctl(self, *words, at=(), timeout="60s", stdin=""):
-        return run("etcdctl", f"--endpoints={self.endpoint(*at)}", *words, stdin=stdin,
-                   environment={**self.environment, "ETCDCTL_COMMAND_TIMEOUT": timeout})
+        return run(*etcdctl_within(timeout), f"--endpoints={self.endpoint(*at)}", *words, stdin=stdin, environment=self.environment)
 
     def done(self, *words, **more):
         """What etcdctl printed; a claim that it succeeded."""

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import redis
 
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, etcdctl_within, main, run, wait_for
 
 
 def flags(directory):
@@ -29,8 +29,8 @@ class Cluster(DemoCluster):
         return directory
 
     def ctl(self, *words, user=None, certificate="stranger", at=(), timeout="60s"):
-        return run("etcdctl", f"--endpoints={self.endpoint(*at)}", *flags(self.certificate(certificate)), *([f"--user={user}"] if user else []), *words,
-                   environment={**self.environment, "ETCDCTL_COMMAND_TIMEOUT": timeout})
+        return run(*etcdctl_within(timeout), f"--endpoints={self.endpoint(*at)}", *flags(self.certificate(certificate)), *([f"--user={user}"] if user else []), *words,
+                   environment=self.environment)
 
     def client(self, name, password, node="n1", certificate="stranger", **more):
         at = self.certificate(certificate)
