@@ -9,6 +9,7 @@ import http.client
 import json
 import random
 import re
+import resource
 import socket
 import ssl
 import struct
@@ -19,6 +20,10 @@ from demo_cluster import DemoCluster, claim, main, run, wait_for
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST, SETTINGS, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
 GROWTH_MIB = 64  # of a node's memory over all attacks
+# While strangers hold all that they can: 1,024 handshakes at the doors and 256 at the peers' port, of 70 KiB each, are 88 MiB.
+# Bounded door by door they made 258.
+HANDSHAKES_MIB = 160
+PORTS = (2379, 6379, 7070, 9092, 7072, 2113, 7071)  # where TLS begins with the first byte
 
 
 def frame(kind, flags, stream, payload=b"", length=None):
@@ -71,13 +76,13 @@ class Watched:
     def mib(self, pid):
         return int(re.search(r"VmRSS:\s+(\d+)", Path(f"/proc/{pid}/status").read_text()).group(1)) / 1024
 
-    def check(self, attack):
+    def check(self, attack, growth_mib=GROWTH_MIB):
         for name in self.demo.nodes:
             claim(not self.demo.process_gone(name), f"{name} outlives: {attack}")
         claim(self.demo.get("before") == {"before": "attack"}, f"it serves after: {attack}")
         for pid, before in zip(self.pids, self.size):
             grown = self.mib(pid) - before
-            claim(grown < GROWTH_MIB, f"memory is bounded after: {attack}", f"grew by {grown:.0f} MiB")
+            claim(grown < growth_mib, f"memory is bounded after: {attack}", f"grew by {grown:.0f} MiB")
 
 
 def broken_http2_ends_its_connection_only():
@@ -232,18 +237,20 @@ def broken_handshakes(demo, watched):
 
 
 def handshakes_that_never_end(demo, watched):
-    """Ten thousand, of which no node keeps more than it has room for."""
-    half, refused = demo.hello()[:60], 0
-    for _ in range(10):
+    """Hundreds at each port, all at once: the node keeps no more of them than it has room for, and shuts nobody out."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    whole = demo.hello()
+    for begun, each in ((whole[:60], 1000), (whole, 250)):
         with contextlib.ExitStack() as held:
-            for number in range(1000):
-                try:
-                    connection = held.enter_context(socket.create_connection((watched.addresses[0], (2379, 7071)[number % 2]), timeout=60))
-                    connection.sendall(half)
-                except OSError:
-                    refused += 1
-            claim(demo.done("put", "while", "they wait", at=["n1"]) == "OK\n", "clients are served meanwhile")
-    watched.check(f"10,000 handshakes that never end, {refused} of them refused")
+            for port in PORTS * each:
+                connection = held.enter_context(socket.create_connection((watched.addresses[0], port), timeout=60))
+                with contextlib.suppress(OSError):  # it has given way already
+                    connection.sendall(begun)
+            # Each port takes its connections in order, so the node has met most of the others by then.
+            wait_for("clients are served", lambda: demo.etcdctl("put", "while", "they wait", at=["n1"]).code == 0)
+            watched.check(f"{len(PORTS) * each} handshakes that stop after {len(begun)} bytes", HANDSHAKES_MIB)
+    lines = (demo.directory / "n1.log").read_text().count(" refused ")
+    claim(lines < 200, "strangers do not fill the log", f"{lines} lines")
 
 
 def a_certificate_without_end(demo, watched):
@@ -332,8 +339,9 @@ def broken_tls_and_log_ins_end_their_connection_only():
     with SecureCluster() as demo:
         watched = Watched(demo)
         broken_handshakes(demo, watched)
-        handshakes_that_never_end(demo, watched)
         a_certificate_without_end(demo, watched)
+        handshakes_that_never_end(demo, watched)
+        watched = Watched(demo)
         log_ins_that_are_none(demo, watched)
 
 

@@ -24,9 +24,6 @@ constexpr char kHandshakeRecord = 0x16;  // [RFC 8446 §5.1]
 // So long a refused one may take to read why.
 constexpr Duration kLastWords = 1s;
 constexpr std::size_t kLastBytesMax = 64u << 10;
-// Each reason is said once in so long, and so many of them: strangers must not fill the log.
-constexpr Duration kSayAgain = 10s;
-constexpr std::size_t kSaidMax = 10;
 // A certificate is to be replaced in the last fifth of its time, and in its last two weeks at most.
 constexpr std::int64_t kLastPart = 5;
 constexpr std::int64_t kLastSeconds = 14 * 86'400;
@@ -70,6 +67,7 @@ Credentials::Credentials(runtime::World& world, Config config, Role role)
     : world_(world),
       config_(std::move(config)),
       role_(role),
+      greetings_(world.executor()),
       told_(world.metrics().AddSource([this](MetricSamples& out) {
         out.Add(Metric::kCertificateLeft, static_cast<double>(own_.until_s - NowSeconds()));
       })) {}
@@ -184,6 +182,11 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
     NoteRefusal(at.name, who, why);
     co_return std::unexpected(why);
   }
+  co_await Turn();
+  if (limit.fired()) co_return Late();
+  runtime::Newcomers::One handshake(handshakes_, *stream);
+  if (at.nodes) handshake.Leave();
+  if (handshakes_.size() > kHandshakesMax) handshakes_.SendOldestAway();
   auto session = std::make_unique<Session>(
       context_, Terms{.side = Terms::Side::kAccepts,
                       .certificate = at.nodes ? Demand::kRequired : config_.client_certificates,
@@ -194,6 +197,7 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
   std::copy_n(begin.begin(), *got, session->room().begin());
   session->Arrived(*got);
   const Status agreed = co_await TlsStream::Secure(&world_, stream, std::move(session));
+  handshake.Leave();
   if (agreed) co_return true;
   if (limit.fired()) co_return Late();
   // Who only hangs up has not been refused.
@@ -223,19 +227,9 @@ void Credentials::NoteRefusal(std::string_view entrance, const runtime::Address&
                               const Error& why) {
   world_.metrics().counter(Metric::kTlsRefused, {entrance}).Add();
   if (refused_) refused_(entrance, who, why);
-  const Instant now = world_.Now();
-  if (now - said_since_ >= kSayAgain) {
-    said_since_ = now;
-    said_.clear();
-  }
-  const bool full = said_.size() >= kSaidMax;
-  if (full || !said_.insert(fmt::format("{} {}", entrance, Describe(why))).second) {
-    ++unsaid_;
-    return;
-  }
-  const std::uint64_t unsaid = std::exchange(unsaid_, 0);
-  world_.log().Warn("security", "{} refused {}: {}{}", entrance, ToText(who), Describe(why),
-                    unsaid == 0 ? "" : fmt::format(" ({} more before that)", unsaid));
+  const auto more = refusals_.Admit(world_.Now(), fmt::format("{} {}", entrance, Describe(why)));
+  if (!more) return;
+  world_.log().Warn("security", "{} refused {}: {}{}", entrance, ToText(who), Describe(why), *more);
 }
 
 Task<Result<std::unique_ptr<Stream>>> Connect(runtime::World* world, runtime::Address to,

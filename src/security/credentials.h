@@ -2,13 +2,15 @@
 
 #include <functional>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "base/log_throttle.h"
 #include "base/status.h"
 #include "runtime/network.h"
+#include "runtime/newcomers.h"
+#include "runtime/one_by_one.h"
 #include "runtime/world.h"
 #include "security/authority.h"
 #include "security/config.h"
@@ -28,6 +30,11 @@ class Credentials {
     std::string_view protocols = {};  ///< as Terms::protocols
   };
 
+  /// Clients' handshakes under way, at all entrances together: each holds some 70 KiB. Of more, the
+  /// one that began first is closed. Nodes' are not among them, so that no client displaces one;
+  /// the transport bounds those.
+  static constexpr std::size_t kHandshakesMax = 1024;
+
   /// Reads the files. `role` is what the certificate must at least entitle to. Error
   /// kInvalidConfig, which names the file and what is wrong with it.
   static runtime::Task<Result<std::shared_ptr<Credentials>>> Load(runtime::World* world,
@@ -44,8 +51,12 @@ class Credentials {
   /// kUntrusted, kMalformed, kTimedOut, and kConnectionClosed if it has gone without a word.
   runtime::Task<Result<bool>> Accept(std::unique_ptr<runtime::Stream>* stream, Entrance at,
                                      Instant deadline);
-  /// The same for who has connected to a node; or to a service on `host`, if that is not "", whose
-  /// certificate must be of that name. Errors: the same but kNeedsTls.
+  /// Hellos are answered one by one, with all other work in between: each takes 0.2 ms of the
+  /// reactor, or 3 ms and more on a curve that the other side may choose. Who accepts connections
+  /// awaits this after each, so that a crowd waits in the system's backlog and displaces nobody.
+  runtime::OneByOne::Awaiter Turn() { return greetings_.Turn(); }
+  /// As Accept, for who has connected to a node; or to a service on `host`, if that is not "",
+  /// whose certificate must be of that name. Errors: the same but kNeedsTls.
   runtime::Task<Status> Connected(std::unique_ptr<runtime::Stream>* stream,
                                   std::string_view protocols, Instant deadline,
                                   std::string host = {});
@@ -90,9 +101,9 @@ class Credentials {
   Context context_;
   Certificate own_;
   Refused refused_;
-  std::set<std::string> said_;  // why somebody was refused, since then
-  Instant said_since_{};
-  std::uint64_t unsaid_ = 0;
+  LogThrottle refusals_;
+  runtime::Newcomers handshakes_;
+  runtime::OneByOne greetings_;
   const std::shared_ptr<const Metrics::Source> told_;
 };
 

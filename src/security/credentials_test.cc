@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "runtime/sim/simulation.h"
+#include "runtime/sync.h"
 #include "security/context.h"
 #include "security/openssl_internal.h"
 #include "security/testing/certificates.h"
@@ -77,7 +78,7 @@ class CredentialsTest : public ::testing::Test {
     }
   }
   static Task<void> Echo(CredentialsTest* test, World* world, std::unique_ptr<Stream> stream) {
-    const Instant deadline = world->Now() + 5s;
+    const Instant deadline = world->Now() + test->patience_;
     const Credentials::Entrance at{.name = "test", .nodes = test->nodes_only_};
     const auto known = co_await test->credentials_->Accept(&stream, at, deadline);
     test->known_ = known ? std::string(*known ? "TLS" : "plain text") : Describe(known.error());
@@ -161,6 +162,7 @@ class CredentialsTest : public ::testing::Test {
   Holder own_ = ours_.For("n1", Role::kNode);
   Config config_{.certs = "/certs"};
   bool nodes_only_ = false;
+  Duration patience_ = 5s;  // for a handshake
   Credentials* credentials_ = nullptr;
   runtime::Scope* scope_ = nullptr;  // the server's
   std::string known_;                // of who came last: how, or why not
@@ -254,6 +256,73 @@ TEST_F(CredentialsTest, SlowOnesAreCutOff) {
     EXPECT_NE(known_.find("in time"), std::string::npos) << known_;
     sim_.Kill(client_);
   }
+}
+
+/// Begins `count` handshakes, goes on with none, and says which of them were closed.
+Task<void> BeginMany(World* world, std::size_t count, std::vector<std::size_t>* closed) {
+  std::vector<std::unique_ptr<Stream>> streams;
+  for (std::size_t i = 0; i < count; ++i) {
+    auto stream = co_await world->network().Connect(kAt, 1s);
+    COT_ASSERT(stream.has_value());
+    (void)co_await (*stream)->Write("\x16\x03\x01");
+    streams.push_back(std::move(*stream));
+  }
+  co_await runtime::Sleep(world->executor(), 1s);
+  for (std::size_t i = 0; i < count; ++i) {
+    char byte = 0;
+    const auto ended = co_await runtime::WithDeadline(
+        world->executor(), streams[i]->Read(std::span<char>(&byte, 1)), world->Now() + 1ms);
+    if (ended) closed->push_back(i);
+  }
+}
+
+// Of too many handshakes the first give way; nodes' are not counted.
+TEST_F(CredentialsTest, HandshakesAreBounded) {
+  patience_ = 600s;
+  Serve();
+  for (const bool nodes : {false, true}) {
+    nodes_only_ = nodes;
+    std::vector<std::size_t> closed;
+    sim_.Start(client_, [&](World& world) {
+      return BeginMany(&world, Credentials::kHandshakesMax + 3, &closed);
+    });
+    ASSERT_TRUE(sim_.RunUntil([&] { return sim_.finished(client_); }, 300s));
+    EXPECT_EQ(closed.size(), nodes ? 0U : 3U);
+    for (const std::size_t which : closed) EXPECT_LT(which, 100U);  // some overtake others
+    sim_.Kill(client_, runtime::Death::kProcess);
+    sim_.RunFor(1s);
+  }
+}
+
+Task<void> TakeTurn(Credentials* credentials, char name, std::string* order) {
+  co_await credentials->Turn();
+  *order += name;
+}
+Task<void> OtherWork(World* world, std::string* order) {
+  for (int step = 0; step < 4; ++step) {
+    co_await runtime::Yield(world->executor());
+    *order += '.';
+  }
+}
+
+// Other work goes on between two that have waited for their turn; who has left holds nobody up.
+TEST(CredentialsTurns, OtherWorkGoesOnInBetween) {
+  runtime::Simulation sim({.seed = 1});
+  const runtime::NodeHandle node = sim.AddNode("node", kAt.host);
+  std::string order;
+  const auto work = [](World* world, std::string* out) -> Task<void> {
+    const auto credentials = Credentials::ForServices(*world, "");
+    COT_ASSERT(credentials.has_value());
+    runtime::Scope staying, leaving;
+    for (const char name : {'a', 'b', 'c', 'd'}) {
+      (name == 'b' ? leaving : staying).Spawn(TakeTurn(credentials->get(), name, out));
+    }
+    leaving.Cancel();
+    co_await OtherWork(world, out);
+  };
+  sim.Start(node, [&](World& world) { return work(&world, &order); });
+  ASSERT_TRUE(sim.RunUntil([&] { return sim.finished(node); }, 1s));
+  EXPECT_EQ(order, "a.c.d..");
 }
 
 // Whichever moment a side dies at, the other one notices, and nothing of either is left: the

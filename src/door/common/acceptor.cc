@@ -36,29 +36,6 @@ struct Acceptor::Client final : runtime::ListNode {
   Connection& connection;
 };
 
-/// One of whom it is not known yet who it is. If there are too many, the one that has taken the
-/// longest gives way: so those who do nothing keep nobody out.
-struct Acceptor::Newcomer final : runtime::ListNode {
-  Newcomer(Acceptor& the_owner, std::unique_ptr<runtime::Stream>& the_stream)
-      : owner(the_owner), stream(the_stream) {
-    owner.newcomers_.PushBack(*this);
-    if (++owner.newcomer_count_ <= owner.NewcomersMax()) return;
-    static_cast<Newcomer*>(owner.newcomers_.front())->SendAway();
-  }
-  ~Newcomer() { Leave(); }
-  void SendAway() {
-    Leave();
-    stream->Close();
-  }
-  void Leave() {
-    if (!linked()) return;
-    Unlink();
-    --owner.newcomer_count_;
-  }
-  Acceptor& owner;
-  std::unique_ptr<runtime::Stream>& stream;
-};
-
 template <class Do>
 void Acceptor::ForEachClient(Do what) {
   for (runtime::ListNode* node = clients_.front(); node != nullptr; node = clients_.after(*node)) {
@@ -81,6 +58,7 @@ runtime::Task<void> Acceptor::AcceptFrom(std::unique_ptr<runtime::Listener> list
     Result<std::unique_ptr<runtime::Stream>> stream = co_await listener->Accept();
     if (stream) {
       Admit(std::move(*stream));
+      if (credentials_ != nullptr) co_await credentials_->Turn();
       continue;
     }
     if (!world_.connections().MayAcceptAfter(stream.error(), door_)) co_return;
@@ -143,7 +121,8 @@ runtime::Task<bool> Acceptor::Know(std::unique_ptr<runtime::Stream>* stream) {
   const Instant deadline = world_.Now() + kHandshakePatience;
   Result<bool> known = false;
   {
-    const Newcomer newcomer(*this, *stream);
+    const runtime::Newcomers::One newcomer(newcomers_, *stream);
+    if (newcomers_.size() > NewcomersMax()) newcomers_.SendOldestAway();
     known = co_await credentials_->Accept(stream, {.name = door_, .protocols = server_.protocols()},
                                           deadline);
   }
@@ -163,7 +142,7 @@ runtime::Task<void> Acceptor::Tell(std::unique_ptr<runtime::Stream> stream, Erro
 void Acceptor::Drain() {
   accepting_.Cancel();
   draining_ = true;
-  while (runtime::ListNode* node = newcomers_.front()) static_cast<Newcomer*>(node)->SendAway();
+  while (newcomers_.size() > 0) newcomers_.SendOldestAway();
   ForEachClient([](Connection& connection) { connection.Drain(); });
 }
 

@@ -6,6 +6,7 @@
 
 #include "net/stream_server.h"
 #include "runtime/network.h"
+#include "runtime/newcomers.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -46,7 +47,6 @@ class Acceptor {
   using Connection = net::StreamServer::Connection;
   using Slot = runtime::Connections::Slot;
   struct Client;
-  struct Newcomer;
 
   runtime::Task<void> AcceptFrom(std::unique_ptr<runtime::Listener> listener);
   runtime::Task<void> ServeClient(std::unique_ptr<runtime::Stream> stream, Slot slot);
@@ -68,8 +68,7 @@ class Acceptor {
   std::uint64_t refused_ = 0;
   runtime::ListNode clients_;  // of Client, in order of arrival
   std::size_t client_count_ = 0;
-  runtime::ListNode newcomers_;  // of Newcomer, in order of arrival
-  std::size_t newcomer_count_ = 0;
+  runtime::Newcomers newcomers_;
   runtime::Notification ended_;
   runtime::Scope serving_;  // these last: their tasks use everything above
   runtime::Scope accepting_;

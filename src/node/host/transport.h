@@ -8,11 +8,13 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/log_throttle.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "net/frame.h"
 #include "node/host/config.h"
 #include "node/host/peers.h"
+#include "runtime/newcomers.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -55,7 +57,9 @@ class Transport final : public Peers {
     int silent_pings_max = 25;
     int silent_pings_late =
         5;  ///< then the peer counts as lost, though the connection may come back
-    std::size_t accepted_max = 256;  ///< connections from others at once; over it they are refused
+    /// Connections from others at once. For one more the oldest that is no peer's gives way; if
+    /// there is none, it is refused.
+    std::size_t accepted_max = 256;
   };
 
   /// `members` may include this node: what it tells strangers about itself.
@@ -161,6 +165,7 @@ class Transport final : public Peers {
   };
   Introduction Introduced(const net::Frame& frame);
   void Welcome(Accepted* connection, const Introduction& who);
+  void NoteRefusal(const runtime::Stream& whose, std::string_view why);
   runtime::Task<void> Refuse(Accepted* connection, Error refusal);
   runtime::Task<void> ServeGuest(Accepted* connection, net::FrameDecoder* decoder);
   void OnRefusal(Peer* peer, std::string_view body);
@@ -202,6 +207,8 @@ class Transport final : public Peers {
   std::uint64_t next_call_;  // begins anywhere: an answer may outlive the process that asked
   std::map<std::uint64_t, PendingCall> calls_;
   std::size_t accepted_ = 0;
+  runtime::Newcomers strangers_;  // those of them that are no peer's, or not yet
+  LogThrottle refusals_;
   const std::shared_ptr<const Metrics::Source> told_;
   runtime::Scope scope_;  // last: its tasks use everything above
 };

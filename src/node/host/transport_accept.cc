@@ -26,13 +26,19 @@ runtime::Task<void> Transport::AcceptLoop(std::shared_ptr<runtime::Listener> lis
       co_await runtime::Sleep(world_.executor(), kAcceptPause);
       continue;
     }
-    if (accepted_ >= limits_.accepted_max) {
-      world_.log().Warn("node", "refused a connection from {}: {} are open",
-                        ToText((*accepted)->peer()), accepted_);
+    if (accepted_ >= limits_.accepted_max && !strangers_.SendOldestAway()) {
+      NoteRefusal(**accepted, fmt::format("{} are open", accepted_));
       continue;
     }
     scope_.Spawn(ReadLoop(std::move(*accepted)));
+    if (credentials_ != nullptr) co_await credentials_->Turn();
   }
+}
+
+void Transport::NoteRefusal(const runtime::Stream& whose, std::string_view why) {
+  const auto more = refusals_.Admit(world_.Now(), std::string(why));
+  if (!more) return;
+  world_.log().Warn("node", "refused a connection from {}: {}{}", ToText(whose.peer()), why, *more);
 }
 
 runtime::Task<void> Transport::CloseWhenSilent(Accepted* connection) {
@@ -183,6 +189,8 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
     for (;;) {
       auto next = decoder.Next();
       if (!next) {
+        if (connection.from == NodeId())
+          co_return NoteRefusal(*connection.stream, Describe(next.error()));
         world_.log().Warn("node", "peer {}: {}", ToText(connection.stream->peer()),
                           Describe(next.error()));
         co_return;
@@ -192,6 +200,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
       if (connection.from == NodeId()) {
         Introduction who = Introduced(frame);
         if (who.kind == Introduction::Kind::kPeer) {
+          connection.stranger.Leave();
           Status known = Ok();
           if (on_introduced_) known = co_await on_introduced_(who.from, who.manifest);
           if (known && !peers_.contains(who.from)) co_return;  // removed meanwhile
@@ -208,9 +217,8 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
           co_return;
         }
         const bool polite = who.kind == Introduction::Kind::kRefused;
-        world_.log().Warn("node", "refused a connection from {}: {}",
-                          ToText(connection.stream->peer()),
-                          polite ? Describe(who.refusal) : InfoOf(ErrorCode::kWrongCluster).cause);
+        NoteRefusal(*connection.stream,
+                    polite ? Describe(who.refusal) : InfoOf(ErrorCode::kWrongCluster).cause);
         if (polite) co_await Refuse(&connection, std::move(who.refusal));
         co_return;
       }

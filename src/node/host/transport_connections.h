@@ -50,7 +50,8 @@ struct Transport::Peer {
 
 /// A connection that another made to us.
 struct Transport::Accepted {
-  Accepted(Transport& t, std::unique_ptr<runtime::Stream> s) : owner(t), stream(std::move(s)) {
+  Accepted(Transport& t, std::unique_ptr<runtime::Stream> s)
+      : owner(t), stream(std::move(s)), stranger(t.strangers_, stream) {
     ++owner.accepted_;
   }
   ~Accepted() {
@@ -64,6 +65,7 @@ struct Transport::Accepted {
 
   Transport& owner;
   std::unique_ptr<runtime::Stream> stream;
+  runtime::Newcomers::One stranger;
   NodeId from;  // 0 until its Hello came
   bool heard = false;
   runtime::Scope watch;

@@ -388,7 +388,7 @@ Task<void> ConnectOften(World* world, int count, int* open) {
   }
 }
 
-// Connections are bounded; those over it end at once, and the others stay.
+// Connections are bounded; for each one over it another ends at once.
 TEST_F(TransportTest, ConnectionsAreBounded) {
   machines_[2].limits.accepted_max = 4;
   Start(2);
@@ -396,6 +396,36 @@ TEST_F(TransportTest, ConnectionsAreBounded) {
   sim_.Start(stranger_, [&](World& world) { return ConnectOften(&world, 10, &open); });
   ASSERT_TRUE(sim_.RunUntil([&] { return sim_.finished(stranger_); }, 20s));
   EXPECT_EQ(open, 4);
+}
+
+/// Keeps `count` connections, and replaces them long before they are let go for their silence.
+Task<void> Besiege(World* world, int count) {
+  for (std::vector<std::unique_ptr<runtime::Stream>> held;;) {
+    std::vector<std::unique_ptr<runtime::Stream>> fresh;
+    for (int i = 0; i < count; ++i) {
+      auto stream = co_await world->network().Connect({"10.0.0.2", 7071}, 1s);
+      if (stream) fresh.push_back(std::move(*stream));
+    }
+    held = std::move(fresh);
+    co_await runtime::Sleep(world->executor(), 4s);
+  }
+}
+
+// A peer gets in while strangers hold all places, and none of them takes its place.
+TEST_F(TransportTest, StrangersKeepNoPeerOut) {
+  machines_[2].limits.accepted_max = 4;
+  Start(2);
+  sim_.Start(stranger_, [](World& world) { return Besiege(&world, 10); });
+  sim_.RunFor(500ms);
+  Start(1);
+  sim_.RunFor(1s);
+  Send(1, "let in");
+  sim_.RunFor(1s);
+  EXPECT_EQ(machines_[2].got, std::vector<std::string>{"let in"});
+  const int lost = machines_[1].lost;
+  sim_.RunFor(20s);
+  EXPECT_EQ(machines_[1].lost, lost);
+  EXPECT_TRUE(Connected(1, 2));
 }
 
 Task<void> HangUp(World* world, int* accepted) {
