@@ -247,7 +247,7 @@ def handshakes_that_never_end(demo, watched):
                 with contextlib.suppress(OSError):  # it has given way already
                     connection.sendall(begun)
             # Each port takes its connections in order, so the node has met most of the others by then.
-            wait_for("clients are served", lambda: demo.etcdctl("put", "while", "they wait", at=["n1"]).code == 0)
+            claim(demo.done("put", "while", "they wait", at=["n1"]) == "OK\n", "clients are served meanwhile")
             watched.check(f"{len(PORTS) * each} handshakes that stop after {len(begun)} bytes", HANDSHAKES_MIB)
     lines = (demo.directory / "n1.log").read_text().count(" refused ")
     claim(lines < 200, "strangers do not fill the log", f"{lines} lines")
@@ -340,9 +340,8 @@ def broken_tls_and_log_ins_end_their_connection_only():
         watched = Watched(demo)
         broken_handshakes(demo, watched)
         a_certificate_without_end(demo, watched)
-        handshakes_that_never_end(demo, watched)
-        watched = Watched(demo)
         log_ins_that_are_none(demo, watched)
+        handshakes_that_never_end(demo, watched)  # last: what it leaves is not to count against the others' smaller bound
 
 
 if __name__ == "__main__":
