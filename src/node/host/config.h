@@ -37,7 +37,8 @@ namespace coterie::node {
 ///      (model/streams/import.h, model/events/import.h)
 ///   9  minitransactions in keyspaces whose leaders are appointed; queues that begin anew, and
 ///      Kafka's share groups
-inline constexpr std::uint32_t kNewestVersion = 9;
+///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
+inline constexpr std::uint32_t kNewestVersion = 10;
 inline constexpr std::uint32_t kSharedEngine = 3;
 inline constexpr std::uint32_t kQuiescence = 3;
 inline constexpr std::uint32_t kRecordsOnWire = 4;
