@@ -87,12 +87,19 @@ function(coterie_make_batches)
   include(${out}/targets.cmake)
 endfunction()
 
+# Libraries that no client request spends its time in. They compile faster at -O1.
+set(COTERIE_COLD_LIBRARIES
+    "^coterie_(cli|sim|sim_etcd|check|node_backup|node_control|node_settings|door_redis_rdb|.*_(testing|simulated|asking))$")
+
 # coterie_library(NAME SOURCES a.cc b.cc DEPS coterie_base fmt::fmt)
 function(coterie_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
   add_library(${name} STATIC ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS})
+  if(name MATCHES "${COTERIE_COLD_LIBRARIES}")
+    target_compile_options(${name} PRIVATE -O1)
+  endif()
   coterie_use_precompiled(${name} common)
   coterie_batch(${name})
 endfunction()
