@@ -1,7 +1,7 @@
-# The build rules every room shares: one library per folder, one test binary per folder.
+# The build rules that every module shares: one library per folder. tests.cmake has the rules for tests.
 
+set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)  # test binaries are linked outside the folders that find their libraries
 find_package(Threads REQUIRED)
-find_package(GTest REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(fmt REQUIRED)
 
@@ -9,11 +9,14 @@ find_program(MOLD mold)
 if(MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
+# The compiler is about a fifth faster with jemalloc on huge pages than with the C library's allocator.
+find_library(JEMALLOC jemalloc REQUIRED)
+set(COTERIE_COMPILER_ENVIRONMENT env LD_PRELOAD=${JEMALLOC} MALLOC_CONF=thp:always,dirty_decay_ms:-1)
+set(CMAKE_CXX_COMPILER_LAUNCHER ${COTERIE_COMPILER_ENVIRONMENT})
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER
-      ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
-      CCACHE_PCH_EXTSUM=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+       CCACHE_PCH_EXTSUM=1 CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
 endif()
 
 add_compile_options(-Wall -Wextra -Wshadow -Wnon-virtual-dtor -Wno-missing-field-initializers -Werror
@@ -32,27 +35,27 @@ if(COTERIE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
-# coterie_precompile(NAME DEFINITIONS...): cmake/precompiled/NAME.h, compiled once with the flags of everything else. Its
+# coterie_precompile(NAME HEADER FLAGS...): cmake/precompiled/HEADER, compiled once with the flags of everything else and FLAGS. Its
 # .sum is what ccache takes for its content: the file itself names the folder that it was made in.
-function(coterie_precompile name)
-  set(header ${CMAKE_SOURCE_DIR}/cmake/precompiled/${name}.h)
+function(coterie_precompile name header)
+  set(header ${CMAKE_SOURCE_DIR}/cmake/precompiled/${header})
   set(out ${CMAKE_BINARY_DIR}/precompiled/${name}.pch)
   get_directory_property(options COMPILE_OPTIONS)
   get_directory_property(definitions COMPILE_DEFINITIONS)
   list(TRANSFORM definitions PREPEND -D)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS}")
-  set(compile ${CMAKE_CXX_COMPILER} ${flags} -std=c++2b ${options} ${definitions} ${ARGN} -x c++-header ${header})
+  set(compile ${CMAKE_CXX_COMPILER} ${flags} -std=c++2b ${options} ${definitions} ${ARGN} -I${CMAKE_SOURCE_DIR}/src
+              -x c++-header ${header})
   list(JOIN compile " " preprocess)
   add_custom_command(
     OUTPUT ${out} ${out}.sum
     COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/precompiled
-    COMMAND ${compile} -o ${out} -Xclang -fno-pch-timestamp -fpch-instantiate-templates -MD -MT ${out} -MF ${out}.d
+    COMMAND ${COTERIE_COMPILER_ENVIRONMENT} ${compile} -o ${out} -Xclang -fno-pch-timestamp -fpch-instantiate-templates -MD -MT ${out} -MF ${out}.d
     COMMAND sh -c "${preprocess} -E -P | sha256sum >${out}.sum"
     DEPENDS ${header} ${CMAKE_SOURCE_DIR}/cmake/precompiled/common.h DEPFILE ${out}.d VERBATIM)
   add_custom_target(coterie_precompiled_${name} DEPENDS ${out} ${out}.sum)
 endfunction()
-coterie_precompile(common -DFMT_SHARED)
-coterie_precompile(test -DFMT_SHARED -DGTEST_HAS_PTHREAD=1)
+coterie_precompile(common common.h -DFMT_SHARED)
 
 # coterie_use_precompiled(TARGET NAME): its sources begin with that header.
 function(coterie_use_precompiled target name)
@@ -94,7 +97,7 @@ set(COTERIE_COLD_LIBRARIES
 # coterie_library(NAME SOURCES a.cc b.cc DEPS coterie_base fmt::fmt)
 function(coterie_library name)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-  add_library(${name} STATIC ${ARG_SOURCES})
+  add_library(${name} STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
   target_include_directories(${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(${name} PUBLIC ${ARG_DEPS})
   if(name MATCHES "${COTERIE_COLD_LIBRARIES}")
@@ -102,6 +105,7 @@ function(coterie_library name)
   endif()
   coterie_use_precompiled(${name} common)
   coterie_batch(${name})
+  coterie_sanitized_library(${name} ${ARG_SOURCES})
 endfunction()
 
 # coterie_planted(OUT HEADER LIBRARIES...): the sources of those libraries in which mistakes are planted, since they include HEADER.
@@ -126,38 +130,9 @@ endfunction()
 function(coterie_mutants name header selector)
   coterie_planted(planted ${header} ${ARGN})
   string(REGEX REPLACE "h$" "cc" choice ${header})
-  add_library(${name} OBJECT ${planted} ${CMAKE_SOURCE_DIR}/src/${choice})
+  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${planted} ${CMAKE_SOURCE_DIR}/src/${choice})
   target_link_libraries(${name} PUBLIC ${ARGN})
   target_compile_definitions(${name} PUBLIC ${selector}=1)
   coterie_use_precompiled(${name} common)
   coterie_batch(${name})
-endfunction()
-
-# coterie_test(NAME SOURCES a_test.cc DEPS coterie_base): one gtest binary, one ctest entry. OTHER_FLAGS: what it links changes how
-# the language is compiled (-pthread), so that it cannot share the precompiled header.
-function(coterie_test name)
-  cmake_parse_arguments(ARG "OTHER_FLAGS" "" "SOURCES;DEPS;LABELS" ${ARGN})
-  add_executable(${name} ${ARG_SOURCES})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS} GTest::gtest GTest::gtest_main)
-  target_compile_options(${name} PRIVATE -O1)  # their time goes into the libraries
-  if(NOT ARG_OTHER_FLAGS)
-    coterie_use_precompiled(${name} test)
-  endif()
-  coterie_batch(${name})
-  add_test(NAME ${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 1500 LABELS "${ARG_LABELS}")
-endfunction()
-
-# coterie_fuzz(NAME SOURCES x_fuzz.cc DEPS ...): a libFuzzer target; built only by the fuzz preset.
-function(coterie_fuzz name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-  if(COTERIE_FUZZ)
-    add_executable(${name} ${ARG_SOURCES})
-    target_link_libraries(${name} PRIVATE ${ARG_DEPS})
-    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
-    if(NOT TARGET fuzzers)
-      add_custom_target(fuzzers)
-    endif()
-    add_dependencies(fuzzers ${name})
-  endif()
 endfunction()

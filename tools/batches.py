@@ -26,6 +26,8 @@ UNQUALIFIED = re.compile(r"(?<![\w.])(?<!->)(?<!::)[A-Za-z_]\w*")
 DECLARATION = re.compile(r"^(?!template|[A-Z_]+\(|enum [{:]|namespace )[A-Za-z_\[][^;{=(]*", re.M)
 ALIAS = re.compile(r"^(?:using|namespace) (?:[\w:]*::)?(\w+)(?: =|;)", re.M)
 ENUMERATORS = re.compile(r"^enum (?!class)[^{;]*\{([^}]*)\}", re.M)
+NAMESPACE = re.compile(r"^namespace ([\w:]+) \{", re.M)
+CLASS = re.compile(r"^(?:class|struct) (\w+)(?: final)?(?: : [^;{]*)? \{", re.M)
 CONSTANTS = re.compile(r"^const[^;]*;", re.M)  # there may be several in one
 
 
@@ -54,6 +56,29 @@ def header(path):
     return included(text)
 
 
+@functools.cache
+def namespaces(path):
+    """The namespaces that a file opens, with those around them, each as a tuple of names."""
+    opened = {tuple(name.split("::")) for name in NAMESPACE.findall(path.read_text())}
+    return {names[:length] for names in opened for length in range(1, len(names) + 1)}
+
+
+@functools.cache
+def classes(path):
+    """The qualified names of the classes that a file defines outside of unnamed namespaces."""
+    code = UNNAMED.sub("", path.read_text())
+    return {"::".join([*NAMESPACE.findall(code[:match.start()])[-1:], match[1]]) for match in CLASS.finditer(code)}
+
+
+def check_one_definition(target, sources):
+    """Two classes of one name in a binary would link without an error, and share each other's inline functions."""
+    homes = {}
+    for path in sorted({path for source in sources if SRC in source.path.parents for path in (source.path, *source.headers)}):
+        for name in classes(path):
+            if homes.setdefault(name, path) != path:
+                sys.exit(f"{target}: {homes[name]} and {path} both define {name}. Rename one of them.")
+
+
 def included(text):
     return [SRC / name for name in INCLUDE.findall(text) if name.endswith(".h") and (SRC / name).exists()]
 
@@ -74,6 +99,9 @@ class Source:
             if (one := todo.pop()) not in self.headers:
                 self.headers.add(one)
                 todo += header(one)
+        self.scopes = namespaces(path) if written else set()
+        self.namespaces = self.scopes.union(*map(namespaces, self.headers))
+        self.qualifiers = set(re.findall(r"(?<![\w:])(\w+)::", code))
         defined, undefined = (set(re.findall(rf"^#{word} (\w+)", text, re.M)) for word in ("define", "undef"))
         self.alone = bool(defined - undefined or re.search(r"^using namespace|^#pragma", code, re.M)) or not written
         # A test replaces those in which the same mistakes are planted, and the linker takes all of a batch or nothing.
@@ -81,6 +109,9 @@ class Source:
 
     def may_follow(self, other):
         if self.alone or other.alone or self.planted != other.planted:
+            return False
+        # `testing::Test` would mean something else after another source has brought `coterie::testing`.
+        if any(names[:-1] in self.scopes and names[-1] in self.qualifiers for names in other.namespaces - self.namespaces):
             return False
         same = set(ALIAS.findall("\n".join(self.shared & other.shared)))
         mine, theirs = self.local - same, other.local - same
@@ -127,6 +158,8 @@ if __name__ == "__main__":
     SRC, LIST, OUT = (Path(word) for word in sys.argv[1:])
     lines = []
     for target, *paths in (line.split("\t") for line in LIST.read_text().splitlines()):
-        files = " ".join(f'"{file_of(batch, OUT / target)}"' for batch in batches_of(Source(Path(path)) for path in paths))
+        sources = [Source(Path(path)) for path in paths]
+        check_one_definition(target, sources)
+        files = " ".join(f'"{file_of(batch, OUT / target)}"' for batch in batches_of(sources))
         lines.append(f"set_property(TARGET {target} PROPERTY SOURCES {files})\n")
     write(OUT / "targets.cmake", "".join(lines))

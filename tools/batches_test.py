@@ -43,6 +43,13 @@ class Batches(unittest.TestCase):
         self.assertIsNone(batch(local("struct Kind {};"), '#include "outer.h"\n', outer='#include "inner.h"\n', inner="class Kind {};\n"))
         self.assertIsNone(batch('#include "cells.h"\nusing cells::Kind;\n', '#include "node.h"\n', cells="enum class Kind {};\n", node="class Kind {};\n"))
 
+    def test_a_qualifier_meets_no_namespace_that_it_did_not_meet_alone(self):
+        self.assertEqual(batch('#include "script.h"\n', local("testing::Test* test;"), script="namespace coterie::testing {\n}\n"), "ba")
+
+    def test_two_classes_of_one_name_are_refused(self):
+        with self.assertRaises(subprocess.CalledProcessError):
+            batch('#include "one.h"\n', '#include "other.h"\n', one="class Fake {};\n", other="struct Fake : Base {};\n")
+
     def test_what_reaches_beyond_a_source_leaves_it_alone(self):
         for code in ("#define EXCEPTIONS 1\n", "using namespace std;\n", "#pragma pack(1)\n"):
             self.assertIsNone(batch(code, ""), code)

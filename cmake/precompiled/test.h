@@ -1,4 +1,4 @@
 // The same for tests.
-#include "common.h"
+#include "module.h"
 
 #include <gtest/gtest.h>

@@ -330,8 +330,8 @@ class Replay {
       const std::size_t n = choice.next++;
       choice.spare = n < of_key.size() ? of_key[n] : spare_ranges_[n - of_key.size()];
       Spare& spare = spare_[choice.spare];
-      if (spare.used && !kMutantUsesTwice) continue;
-      if (spare.op->invoke_ns > until_[choice.at] && !kMutantComesEarly) continue;
+      if (spare.used && !COT_WITNESS_MUTANT(kUsesTwice)) continue;
+      if (spare.op->invoke_ns > until_[choice.at] && !COT_WITNESS_MUTANT(kComesEarly)) continue;
       choice.mark = store_.Mark();
       Need ignored;
       if (Apply(*spare.op, 0, ignored) == Fit::kFits &&
@@ -350,8 +350,8 @@ class Replay {
     while (!choices_.empty()) {
       Choice choice = std::move(choices_.back());
       choices_.pop_back();
-      if (kMutantChoosesOnce) return false;
-      if (!kMutantTakesNothingBack) store_.TakeBackTo(choice.mark);
+      if (COT_WITNESS_MUTANT(kChoosesOnce)) return false;
+      if (!COT_WITNESS_MUTANT(kTakesNothingBack)) store_.TakeBackTo(choice.mark);
       spare_[choice.spare].used = false;
       at = choice.at;
       brought = choice.brought + 1;

@@ -1,18 +1,21 @@
 #pragma once
 
-// The tests build the witness once more for each of these mistakes, and must notice it; the product
-// is built with none.
-#ifndef COTERIE_WITNESS_MUTANT
-#define COTERIE_WITNESS_MUTANT 0
-#endif
+// Mistakes that are planted in the witness, one at a time, to prove that the tests would notice
+// them. The library that ships is compiled without COTERIE_WITNESS_MUTANTS, and has none.
 
+#ifdef COTERIE_WITNESS_MUTANTS
 namespace coterie::check {
-/// An unknown write that was brought in may be brought in once more.
-inline constexpr bool kMutantUsesTwice = COTERIE_WITNESS_MUTANT == 1;
-/// When another choice is made, what was done since the one before it stays.
-inline constexpr bool kMutantTakesNothingBack = COTERIE_WITNESS_MUTANT == 2;
-/// An unknown write may come before it was made.
-inline constexpr bool kMutantComesEarly = COTERIE_WITNESS_MUTANT == 3;
-/// The first unknown write that meets a need is the one, whatever comes of it.
-inline constexpr bool kMutantChoosesOnce = COTERIE_WITNESS_MUTANT == 4;
+enum class WitnessMutant {
+  kNone,
+  kUsesTwice,         ///< an unknown write that was brought in may be brought in once more
+  kTakesNothingBack,  ///< after another choice, what was done since the one before it stays
+  kComesEarly,        ///< an unknown write may take effect before it was sent
+  kChoosesOnce,       ///< the first unknown write that fits is kept, whatever follows
+};
+inline WitnessMutant active_witness_mutant = WitnessMutant::kNone;
 }  // namespace coterie::check
+#define COT_WITNESS_MUTANT(id) \
+  (::coterie::check::active_witness_mutant == ::coterie::check::WitnessMutant::id)
+#else
+#define COT_WITNESS_MUTANT(id) false
+#endif

@@ -5,8 +5,7 @@
 #include "check/witness.h"
 #include "check/witness_mutant.h"
 
-// Built once per mutant (see witness_mutant.h), together with the witness's source. Claim: the
-// properties that hold for the witness fail for each of its mistakes.
+// Claim: the properties that hold for the witness fail for each of its mistakes.
 
 namespace coterie::check {
 namespace {
@@ -65,18 +64,26 @@ History AnotherWillDo() {
   return history;
 }
 
-TEST(WitnessMutant, TheProperties) {
+class WitnessMutantTest : public testing::TestWithParam<WitnessMutant> {
+  void SetUp() override { active_witness_mutant = GetParam(); }
+  void TearDown() override { active_witness_mutant = WitnessMutant::kNone; }
+};
+INSTANTIATE_TEST_SUITE_P(All, WitnessMutantTest,
+                         testing::Values(WitnessMutant::kNone, WitnessMutant::kUsesTwice,
+                                         WitnessMutant::kTakesNothingBack,
+                                         WitnessMutant::kComesEarly, WitnessMutant::kChoosesOnce));
+
+TEST_P(WitnessMutantTest, TheProperties) {
   const int wrong = FalseProofs();
   const bool explains = RevisionsAreAWitness(JudgedOf(AnotherWillDo()));
   EXPECT_TRUE(BruteForce(AnotherWillDo(), false).Linearizable());
-  EXPECT_EQ(wrong == 0 && explains, COTERIE_WITNESS_MUTANT == 0)
+  EXPECT_EQ(wrong == 0 && explains, GetParam() == WitnessMutant::kNone)
       << wrong << " false proofs; the one that is true was " << (explains ? "" : "not ") << "seen";
 }
 
 // Of long histories of transactions, a third of which are of unknown outcome, the revisions explain
 // two in three; the search is left with the rest (most of which compare versions).
-TEST(WitnessMutant, FindsNearlyAll) {
-  if (COTERIE_WITNESS_MUTANT != 0) GTEST_SKIP();
+TEST(Witness, FindsNearlyAll) {
   Random random(42);
   int found = 0;
   for (int i = 0; i < 300; ++i) {

@@ -14,9 +14,6 @@ foreach(what frame grpc_wire http1 http2)
   coterie_fuzz(net_${what}_fuzz SOURCES ${what}_fuzz.cc DEPS coterie_net)
 endforeach()
 
-find_package(gRPC CONFIG QUIET)
-if(gRPC_FOUND)
-  coterie_test(net_interop_test OTHER_FLAGS SOURCES grpc_interop_test.cc
-    DEPS coterie_door_common coterie_runtime_real gRPC::grpc++)
-endif()
+coterie_test(net_interop_test OTHER_FLAGS SOURCES grpc_interop_test.cc
+  DEPS coterie_door_common coterie_runtime_real gRPC::grpc++)
 coterie_test(net_sim_test SOURCES outgoing_test.cc stuck_peer_test.cc DEPS coterie_door_common coterie_runtime_sim)

@@ -216,12 +216,9 @@ TEST(ScenarioMutant, GuardNothingIsKilled) {
   door::redis::ordered::active_mutant = Ordered::kNone;
 }
 
-// These need a pause or a crash within a few milliseconds: minutes of search, on request.
+// These need a pause or a crash within a few milliseconds: minutes of search, in make test-long.
 class RareClusterMutant : public ClusterMutant {};
-TEST_P(RareClusterMutant, IsKilled) {
-  if (std::getenv("COTERIE_SIM_RARE") == nullptr) GTEST_SKIP() << "set COTERIE_SIM_RARE";
-  CheckKilled(GetParam());
-}
+TEST_P(RareClusterMutant, IsKilled) { CheckKilled(GetParam()); }
 INSTANTIATE_TEST_SUITE_P(
     Rare, RareClusterMutant,
     testing::Values(

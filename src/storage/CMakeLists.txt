@@ -23,14 +23,10 @@ coterie_test(storage_limits_test
   SOURCES limits_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
 
-# The log once more with each of its classic mistakes, which the same checks must notice; 0 is the log itself.
+# The log once more with its classic mistakes, which the same checks must notice.
 coterie_planted(planted storage/wal_mutant.h coterie_storage)
-foreach(mutant 0 61 62 63 64 65 66)
-  coterie_test(storage_wal_mutant_${mutant}
-    SOURCES wal_mutant_test.cc testing/wal_trace.cc ${planted}
-    DEPS coterie_storage_testing)
-  target_compile_definitions(storage_wal_mutant_${mutant} PRIVATE COTERIE_MUTANT=${mutant})
-endforeach()
+coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc ${planted}
+  DEPS coterie_storage_testing DEFINITIONS COTERIE_WAL_MUTANTS=1)
 
 coterie_fuzz(wal_recovery_fuzz SOURCES wal_recovery_fuzz.cc DEPS coterie_storage_testing)
 coterie_fuzz(storage_backup_fuzz SOURCES backup_fuzz.cc DEPS coterie_storage)

@@ -127,7 +127,7 @@ class Wal::Impl {
 Task<Status> Wal::Impl::Open() {
   COT_CO_TRY(co_await MakeDirDurable(world_.disk(), dir_));
   COT_CO_ASSIGN(unit_, co_await world_.disk().WriteUnit(dir_));
-  if (wal::kMutantFramesShareUnits) unit_ = wal::kAlignment;
+  if (COT_WAL_MUTANT(kFramesShareUnits)) unit_ = wal::kAlignment;
   COT_CO_ASSIGN(auto recovered, co_await wal::Recover(world_, &segments_, world_.random().Next()));
   log_id_ = recovered.log_id;
   segment_ = recovered.segment;
@@ -165,7 +165,7 @@ void Wal::Impl::Tell(MetricSamples& out) const {
 
 /// What is missing from the log's end, by all that is known of it; "" if nothing is.
 std::string Wal::Impl::CutOf(const wal::Recovered& recovered) const {
-  if (wal::kMutantTrustsTheEnd) return {};
+  if (COT_WAL_MUTANT(kTrustsTheEnd)) return {};
   const std::uint64_t newest = recovered.newest;
   const auto& mark = mark_->found();
   if (!mark) {
@@ -414,7 +414,7 @@ Task<Status> Wal::Impl::WriteFrame(std::string frame) {
   bool full = false;
   for (;;) {
     Status written = co_await file_->WriteAndSync(offset_, frame);
-    if (wal::kMutantRetriesFailedSync && !written) written = co_await file_->Sync();
+    if (COT_WAL_MUTANT(kRetriesFailedSync) && !written) written = co_await file_->Sync();
     if (written) break;
     // The whole frame again, over what was written of it: nothing rests on the first attempt, and
     // all before it was durable. Not so after a failed sync.

@@ -1,17 +1,23 @@
 #pragma once
 
-// The tests build the log once more for each of these classic faults, and must notice it; the
-// product is built with none. Numbers are those of the mutants' table in the simulation's
-// documentation.
-#ifndef COTERIE_MUTANT
-#define COTERIE_MUTANT 0
-#endif
+// Mistakes that are planted in the log, one at a time, to prove that the tests would notice them.
+// The library that ships is compiled without COTERIE_WAL_MUTANTS, and has none.
 
-namespace coterie::storage::wal {
-inline constexpr bool kMutantRetriesFailedSync = COTERIE_MUTANT == 61;
-inline constexpr bool kMutantChecksumWithoutPlace = COTERIE_MUTANT == 62;
-inline constexpr bool kMutantDamageIsTornTail = COTERIE_MUTANT == 63;
-inline constexpr bool kMutantNoDirectorySync = COTERIE_MUTANT == 64;
-inline constexpr bool kMutantFramesShareUnits = COTERIE_MUTANT == 65;
-inline constexpr bool kMutantTrustsTheEnd = COTERIE_MUTANT == 66;
-}  // namespace coterie::storage::wal
+#ifdef COTERIE_WAL_MUTANTS
+namespace coterie::storage {
+enum class WalMutant {
+  kNone,
+  kRetriesFailedSync,     ///< a failed fsync is retried
+  kChecksumWithoutPlace,  ///< a frame's position is not checked
+  kDamageIsTornTail,      ///< damage before later frames is cut off like a torn write
+  kNoDirectorySync,       ///< the directory is not synced after a new segment
+  kFramesShareUnits,      ///< frames are aligned to less than the disk writes at once
+  kTrustsTheEnd,          ///< a missing end of the log is not noticed
+};
+inline WalMutant active_wal_mutant = WalMutant::kNone;
+}  // namespace coterie::storage
+#define COT_WAL_MUTANT(id) \
+  (::coterie::storage::active_wal_mutant == ::coterie::storage::WalMutant::id)
+#else
+#define COT_WAL_MUTANT(id) false
+#endif

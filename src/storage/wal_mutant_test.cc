@@ -5,7 +5,7 @@
 #include "storage/wal_mutant.h"
 #include "storage/wal_segments.h"
 
-// Built once per mutant (see wal_mutant.h), together with the log's sources. Claim: the checks that
+// Claim: the checks that
 // pass on the log fail on each of its classic mistakes, so they look where they should.
 
 namespace coterie::storage::testing {
@@ -76,10 +76,19 @@ std::uint64_t ViolationsOfRot() {
   return opened && (*opened)->cut().empty() ? 1 : 0;
 }
 
-TEST(WalMutant, IsCaught) {
+class WalMutantTest : public ::testing::TestWithParam<WalMutant> {};
+INSTANTIATE_TEST_SUITE_P(All, WalMutantTest,
+                         ::testing::Values(WalMutant::kNone, WalMutant::kRetriesFailedSync,
+                                           WalMutant::kChecksumWithoutPlace,
+                                           WalMutant::kDamageIsTornTail,
+                                           WalMutant::kNoDirectorySync,
+                                           WalMutant::kFramesShareUnits, WalMutant::kTrustsTheEnd));
+
+TEST_P(WalMutantTest, IsCaught) {
+  active_wal_mutant = GetParam();
   std::uint64_t violations = ViolationsOfCrashes() + ViolationsOfFailedSyncs() + ViolationsOfRot();
   for (int batches = 20; batches < 60; ++batches) violations += ViolationsOfDamage(batches);
-  if (COTERIE_MUTANT == 0) {
+  if (GetParam() == WalMutant::kNone) {
     EXPECT_EQ(violations, 0u);
   } else {
     EXPECT_GT(violations, 0u);

@@ -113,7 +113,7 @@ Task<Status> Recovery::CheckUnstarted(std::uint64_t segment) {
   COT_CO_ASSIGN(auto reader,
                 co_await SegmentReader::Open(world_.disk(), segments_.PathOf(segment), segment));
   COT_CO_ASSIGN(const auto later, co_await reader.Find(kAlignment, log_id_));
-  if (later && !kMutantDamageIsTornTail) {
+  if (later && !COT_WAL_MUTANT(kDamageIsTornTail)) {
     co_return Corrupt(segment, 0, fmt::format("damaged, but a later frame is valid at {}", *later));
   }
   co_return Ok();
@@ -155,7 +155,7 @@ Task<Status> Recovery::ReplaySegment(std::size_t at) {
     ++next_number_;
     offset = AlignUp(offset + kHeaderBytes + frame->body.size(), frame->header.unit);
   }
-  if (kMutantDamageIsTornTail) co_return Ok();
+  if (COT_WAL_MUTANT(kDamageIsTornTail)) co_return Ok();
   if (!newest) {
     if (next_number_ >= end) co_return Ok();
     co_return Corrupt(segment, offset,

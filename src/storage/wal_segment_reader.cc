@@ -41,7 +41,7 @@ Task<Result<std::string_view>> SegmentReader::Window(std::uint64_t offset, std::
 
 bool SegmentReader::IsPlace(const FrameHeader& header, std::uint64_t offset,
                             std::optional<std::uint64_t> log_id) const {
-  if (kMutantChecksumWithoutPlace) return true;
+  if (COT_WAL_MUTANT(kChecksumWithoutPlace)) return true;
   if (log_id && header.place.log_id != *log_id) return false;
   return header.place.segment == segment_ && header.place.offset == offset;
 }

@@ -59,7 +59,7 @@ Task<Result<std::vector<std::uint64_t>>> Segments::List() {
 }
 
 Task<Status> Segments::SyncNames() {
-  if (kMutantNoDirectorySync) co_return Ok();
+  if (COT_WAL_MUTANT(kNoDirectorySync)) co_return Ok();
   auto synced = co_await world_.disk().SyncDir(dir_);
   co_return synced;
 }

@@ -12,13 +12,10 @@ coterie_test(door_etcd_test
   DEPS coterie_door_etcd coterie_storage)
 coterie_planted(planted door/etcd/mutants.h coterie_door_etcd)
 coterie_test(door_etcd_mutants_test SOURCES mutants_test.cc touched_test.cc ${planted}
-  DEPS coterie_door_etcd coterie_storage)
-target_compile_definitions(door_etcd_mutants_test PRIVATE COTERIE_MUTANTS=1)
+  DEPS coterie_door_etcd coterie_storage DEFINITIONS COTERIE_MUTANTS=1)
 
-add_executable(door_etcd_single_node single_node.cc)
-target_link_libraries(door_etcd_single_node
-  PRIVATE coterie_door_etcd coterie_storage coterie_runtime_real)
-coterie_test(door_etcd_etcdctl_test SOURCES etcdctl_test.cc DEPS coterie_base LABELS peers)
-add_dependencies(door_etcd_etcdctl_test door_etcd_single_node)
+coterie_test_program(door_etcd_single_node SOURCES single_node.cc
+  DEPS coterie_door_etcd coterie_storage coterie_runtime_real)
+coterie_test(door_etcd_etcdctl_test SOURCES etcdctl_test.cc DEPS coterie_base LABELS peers PROGRAMS door_etcd_single_node)
 coterie_fuzz(door_etcd_gateway_fuzz SOURCES gateway_fuzz.cc DEPS coterie_door_etcd coterie_storage GTest::gtest)
 coterie_fuzz(door_etcd_requests_fuzz SOURCES requests_fuzz.cc DEPS coterie_door_etcd coterie_storage GTest::gtest)

@@ -6,8 +6,8 @@ coterie_library(coterie_door_postgres
   DEPS coterie_door_common coterie_node_access coterie_security coterie_sql)
 target_link_libraries(coterie_door_postgres PRIVATE simdjson::simdjson)
 
-add_executable(door_postgres_single_node testing/single_node.cc ../../sql/testing/memory_ranges.cc)
-target_link_libraries(door_postgres_single_node PRIVATE coterie_door_postgres coterie_runtime_real)
+coterie_test_program(door_postgres_single_node SOURCES testing/single_node.cc ../../sql/testing/memory_ranges.cc
+  DEPS coterie_door_postgres coterie_runtime_real)
 coterie_test(door_postgres_test
   SOURCES copy_test.cc dialogue_test.cc door_test.cc testing/dialogue.cc testing/scripted_session.cc
   DEPS coterie_door_postgres coterie_net coterie_sql_testing)

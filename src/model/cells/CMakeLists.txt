@@ -4,7 +4,5 @@ coterie_library(coterie_model_cells
 coterie_test(model_cells_test
   SOURCES contents_test.cc large_objects_test.cc property_test.cc store_test.cc whole_cells_test.cc testing/naive_model.cc
   DEPS coterie_model_cells)
-find_package(benchmark REQUIRED)
-add_executable(model_cells_bench EXCLUDE_FROM_ALL cells_bench.cc)
-target_link_libraries(model_cells_bench PRIVATE coterie_model_cells benchmark::benchmark)
+coterie_benchmark(model_cells_bench SOURCES cells_bench.cc DEPS coterie_model_cells benchmark::benchmark)
 coterie_fuzz(model_cells_mutation_fuzz SOURCES mutation_fuzz.cc DEPS coterie_model_cells)

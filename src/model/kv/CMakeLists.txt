@@ -4,7 +4,5 @@ coterie_library(coterie_model_kv
           pending.cc purge.cc range.cc range_backwards.cc range_index.cc range_reader.cc store.cc txn.cc validate.cc watch_hub.cc writer.cc
   DEPS coterie_storage coterie_proto_coterie xxhash)
 coterie_test(model_kv_test SOURCES conformance_test.cc conformance_txn_test.cc conformance_watch_test.cc import_test.cc lease_keeper_test.cc minitransaction_test.cc naive_model.cc parts_test.cc property_test.cc range_reader_test.cc turns_test.cc DEPS coterie_model_kv)
-find_package(benchmark REQUIRED)
-add_executable(model_kv_bench apply_bench.cc)
-target_link_libraries(model_kv_bench PRIVATE coterie_model_kv benchmark::benchmark GTest::gtest)
+coterie_benchmark(model_kv_bench SOURCES apply_bench.cc DEPS coterie_model_kv benchmark::benchmark GTest::gtest)
 coterie_fuzz(model_kv_command_fuzz SOURCES command_fuzz.cc DEPS coterie_model_kv GTest::gtest)

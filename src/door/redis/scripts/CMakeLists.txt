@@ -10,5 +10,5 @@ coterie_library(coterie_door_redis_scripts
 target_include_directories(coterie_door_redis_scripts SYSTEM PRIVATE ${LUA51_INCLUDE})
 target_link_libraries(coterie_door_redis_scripts PRIVATE ${LUA51_LIBRARY})
 coterie_test(door_redis_scripts_test SOURCES interpreter_test.cc libraries_test.cc DEPS coterie_door_redis_scripts)
-target_include_directories(door_redis_scripts_test SYSTEM PRIVATE ${LUA51_INCLUDE})
+coterie_test_includes(door_redis_scripts_test ${LUA51_INCLUDE})
 coterie_fuzz(door_redis_scripts_fuzz SOURCES scripts_fuzz.cc DEPS coterie_door_redis_scripts)

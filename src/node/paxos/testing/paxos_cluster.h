@@ -53,7 +53,7 @@ class ToldControl final : public Control {
 };
 
 /// Believes that everybody is well.
-class TrustingDetector final : public FailureDetector {
+class UnchangingDetector final : public FailureDetector {
  public:
   std::vector<NodeHealth> view() const override { return {}; }
   std::uint64_t Cost(NodeId node) const override { return node.value; }
@@ -69,7 +69,7 @@ struct PaxosNode {
   std::unique_ptr<Journal> journal;
   std::unique_ptr<Journal> mutations;
   std::unique_ptr<ToldControl> control;
-  TrustingDetector detector;
+  UnchangingDetector detector;
   std::unique_ptr<Transport> transport;
   std::unique_ptr<PaxosKeyspaces> paxos;
   std::unique_ptr<LeaderlessReplicas> leaderless;

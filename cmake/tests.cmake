@@ -1,0 +1,158 @@
+# The rules for C++ tests, their helper programs, benchmarks and fuzzers. All of them do nothing when COTERIE_TESTS is off.
+
+# Tests of the modules below these folders share one binary, so that their sources are compiled in common batches and linked once.
+# The first entry that matches a folder applies, and all other folders share `core_tests`.
+set(COTERIE_SHARED_TESTS
+    "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node=node_tests" "server|sim=cluster_tests"
+    "runtime|security|storage=system_tests" "cli=cli_tests")
+
+# Tests spend their time in the libraries, and compile twice as fast without optimisation.
+set(COTERIE_TEST_FLAGS -O0 -g0)
+
+if(COTERIE_TESTS)
+  enable_testing()
+  find_package(GTest REQUIRED)
+  find_package(benchmark REQUIRED)
+  find_package(gRPC CONFIG REQUIRED)
+  coterie_precompile(test test.h -DFMT_SHARED -DGTEST_HAS_PTHREAD=1 ${COTERIE_TEST_FLAGS})
+  # An archive, so that a test may bring a main function of its own.
+  add_library(coterie_test_main STATIC ${CMAKE_SOURCE_DIR}/src/base/testing/test_main.cc)
+  target_link_libraries(coterie_test_main PUBLIC GTest::gtest)
+  add_custom_target(fuzzers)
+endif()
+
+function(coterie_compile_as_test target)
+  target_compile_options(${target} PRIVATE ${COTERIE_TEST_FLAGS})
+  coterie_use_precompiled(${target} test)
+endfunction()
+
+function(coterie_test_binary name)
+  cmake_parse_arguments(ARG "OTHER_FLAGS" "" "SOURCES;DEPS" ${ARGN})
+  add_executable(${name} ${ARG_SOURCES})
+  target_link_libraries(${name} PRIVATE ${ARG_DEPS} coterie_test_main)
+  if(ARG_OTHER_FLAGS)
+    target_compile_options(${name} PRIVATE ${COTERIE_TEST_FLAGS})
+  else()
+    coterie_compile_as_test(${name})
+  endif()
+  coterie_batch(${name})
+endfunction()
+
+# coterie_shared_binary(OUT): the binary that the tests of the current folder share.
+function(coterie_shared_binary out)
+  cmake_path(RELATIVE_PATH CMAKE_CURRENT_SOURCE_DIR BASE_DIRECTORY ${CMAKE_SOURCE_DIR}/src OUTPUT_VARIABLE folder)
+  set(${out} core_tests PARENT_SCOPE)
+  foreach(entry ${COTERIE_SHARED_TESTS})
+    string(REPLACE "=" ";" pair ${entry})
+    list(GET pair 0 folders)
+    if(folder MATCHES "^(${folders})(/|$)")
+      list(GET pair 1 binary)
+      set(${out} ${binary} PARENT_SCOPE)
+      return()
+    endif()
+  endforeach()
+endfunction()
+
+# coterie_test(NAME SOURCES a_test.cc DEPS coterie_base): one ctest entry, which `bin/NAME` runs too.
+#
+# A test gets a binary of its own if it says ALONE, replaces code of the libraries (mutants, traps), has DEFINITIONS, or links something
+# that changes the compiler's flags (OTHER_FLAGS). For any other test, `bin/NAME` is a script that selects its sources in a shared
+# binary. PROGRAMS are the helper programs that it starts.
+# LONG is a GoogleTest pattern of the cases that only `make test-long` runs.
+function(coterie_test name)
+  if(NOT COTERIE_TESTS)
+    return()
+  endif()
+  cmake_parse_arguments(ARG "ALONE;OTHER_FLAGS" "LONG" "SOURCES;DEPS;DEFINITIONS;LABELS;PROGRAMS" ${ARGN})
+  set(program ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${name})
+  set(binary ${name})
+  set(selection)
+  if(ARG_OTHER_FLAGS)
+    coterie_test_binary(${name} OTHER_FLAGS SOURCES ${ARG_SOURCES} DEPS ${ARG_DEPS})
+  elseif(ARG_ALONE OR ARG_DEFINITIONS OR ARG_DEPS MATCHES "mutants|traps")
+    coterie_test_binary(${name} SOURCES ${ARG_SOURCES} DEPS ${ARG_DEPS})
+    target_compile_definitions(${name} PRIVATE ${ARG_DEFINITIONS})
+  else()
+    coterie_shared_binary(binary)
+    foreach(source ${ARG_SOURCES})
+      cmake_path(ABSOLUTE_PATH source NORMALIZE)
+      set_property(GLOBAL APPEND PROPERTY ${binary}_SOURCES ${source})
+      cmake_path(RELATIVE_PATH source BASE_DIRECTORY ${CMAKE_SOURCE_DIR}/src)
+      list(APPEND selection --source=${source})
+    endforeach()
+    set_property(GLOBAL APPEND PROPERTY ${binary}_DEPS ${ARG_DEPS})
+    set_property(GLOBAL APPEND PROPERTY COTERIE_SHARED_BINARIES ${binary})
+    list(JOIN selection " " arguments)
+    file(GENERATE OUTPUT ${program} CONTENT "#!/bin/sh\nexec \"$(dirname \"$0\")/${binary}\" ${arguments} \"$@\"\n"
+         FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+    add_custom_target(${name})
+    add_dependencies(${name} ${binary})
+  endif()
+  if(ARG_PROGRAMS)
+    add_dependencies(${name} ${ARG_PROGRAMS})
+  endif()
+  set(filter)
+  if(ARG_LONG)
+    set(filter --gtest_filter=-${ARG_LONG})
+    add_test(NAME ${name}_long COMMAND ${program} --gtest_filter=${ARG_LONG} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(${name}_long PROPERTIES TIMEOUT 14400 LABELS long)
+  endif()
+  add_test(NAME ${name} COMMAND ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 1500 LABELS "${ARG_LABELS}")
+  coterie_sanitized_test(${name} ${binary} ${selection} ${filter})
+endfunction()
+
+# coterie_test_includes(NAME DIRECTORIES...): more system include directories for a test.
+function(coterie_test_includes name)
+  coterie_shared_binary(binary)
+  set_property(GLOBAL APPEND PROPERTY ${binary}_INCLUDES ${ARGN})
+endfunction()
+
+# coterie_link_shared_tests(): creates the shared binaries, after all tests are declared.
+function(coterie_link_shared_tests)
+  get_property(binaries GLOBAL PROPERTY COTERIE_SHARED_BINARIES)
+  list(REMOVE_DUPLICATES binaries)
+  foreach(binary ${binaries})
+    foreach(part SOURCES DEPS INCLUDES)
+      get_property(${part} GLOBAL PROPERTY ${binary}_${part})
+      list(REMOVE_DUPLICATES ${part})
+    endforeach()
+    coterie_test_binary(${binary} SOURCES ${SOURCES} DEPS ${DEPS})
+    target_include_directories(${binary} SYSTEM PRIVATE ${INCLUDES})
+  endforeach()
+endfunction()
+
+# coterie_test_program(NAME SOURCES main.cc DEPS ...): a program that tests start.
+function(coterie_test_program name)
+  if(COTERIE_TESTS)
+    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
+    add_executable(${name} ${ARG_SOURCES})
+    target_link_libraries(${name} PRIVATE ${ARG_DEPS})
+    coterie_compile_as_test(${name})
+  endif()
+endfunction()
+
+# coterie_benchmark(NAME SOURCES x_bench.cc DEPS ...): a microbenchmark, built on request.
+function(coterie_benchmark name)
+  if(COTERIE_TESTS)
+    cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
+    add_executable(${name} EXCLUDE_FROM_ALL ${ARG_SOURCES})
+    target_link_libraries(${name} PRIVATE ${ARG_DEPS})
+  endif()
+endfunction()
+
+# coterie_fuzz(NAME SOURCES x_fuzz.cc DEPS ...): a libFuzzer target. Every build compiles and links it, so that it stays in step with
+# the code. Only the fuzz preset instruments the code for it.
+function(coterie_fuzz name)
+  if(NOT COTERIE_TESTS)
+    return()
+  endif()
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
+  add_executable(${name} ${ARG_SOURCES})
+  target_link_libraries(${name} PRIVATE ${ARG_DEPS})
+  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  if(NOT COTERIE_FUZZ)
+    coterie_compile_as_test(${name})
+  endif()
+  add_dependencies(fuzzers ${name})
+endfunction()
