@@ -37,6 +37,16 @@ def claim(holds, text, *evidence):
         raise Failure("\n".join([text, *map(str, evidence)]))
 
 
+def skip(what):
+    """Records that a check cannot run on this machine, for the list at the end of `make test`. With CI=true it fails the test."""
+    claim(os.environ.get("CI") != "true", f"nothing is skipped when CI=true: {what}")
+    line = f"{Path(sys.argv[0]).name}: {what}"
+    print(f"SKIPPED {line}", flush=True)
+    if log := os.environ.get("COTERIE_SKIP_LOG"):
+        with open(log, "a") as file:
+            print(line, file=file)
+
+
 def wait_for(what, condition, seconds=300, evidence=lambda: ""):
     """The condition's first true value; who gives no answer is asked again. The limit only ends a hang: no claim is about speed."""
     deadline = time.monotonic() + seconds

@@ -1,7 +1,6 @@
 """A demo cluster for end-to-end tests: started by `coterie demo --detach` in a directory of its own, and
 always stopped. Nodes listen with each protocol's own port on loopback addresses that no other test of this
-folder has, nor most likely another build, so that several can run at once. Those that load the machine take
-turns all the same (ctest's RESOURCE_LOCK demo)."""
+folder has, nor most likely another build, so that several can run at once."""
 
 import base64
 import contextlib
@@ -15,7 +14,7 @@ import urllib.request
 import zlib
 from pathlib import Path
 
-from claims import Failure, claim, end_after, main, wait_for  # noqa: F401 (tests have them from here)
+from claims import Failure, claim, end_after, main, skip, wait_for  # noqa: F401 (tests have them from here)
 
 HERE = Path(__file__).resolve().parent
 BINARY = Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else None

@@ -11,11 +11,10 @@ import threading
 from pathlib import Path
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, wait_for
+from software import fetched
 
 PACKAGES = BINARY.parent / "s3_server/python"
-if not (PACKAGES / "complete").exists():
-    print("left out: moto was not fetched")
-    sys.exit(77)
+fetched(["python"], PACKAGES.parent)
 sys.path.insert(0, str(PACKAGES / "lib"))
 
 import boto3  # noqa: E402

@@ -12,7 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from demo_cluster import DemoCluster, claim, main, run, wait_for
+from demo_cluster import DemoCluster, claim, main, run, skip, wait_for
 
 CLIENTS = Path(__file__).parent.parent / "clients"
 sys.path.insert(0, str(CLIENTS / "python"))
@@ -92,9 +92,9 @@ def has_left(demo, node):
 def build_go(path):
     """The Go client's build, beside all else; None: there is no Go."""
     if not shutil.which("go"):
-        print("left out: the Go client, without Go", flush=True)
+        skip("the Go client, since Go is not installed")
         return None
-    environment = {"GOFLAGS": "-mod=mod", "GOPROXY": "off", "GOTOOLCHAIN": "local"}
+    environment = {"GOFLAGS": "-mod=mod"}
     return ThreadPoolExecutor(1).submit(run, "go", "build", "-C", CLIENTS / "go", "-o", path, "./cmd/coterie-bft",
                                         environment=environment, timeout=500)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """A keyspace of events on a demo cluster: by the command, and by KurrentDB's clients for two languages, unmodified, while a node dies.
-kurrent_clients/ has a program for each; what could not be fetched is left out by name."""
+kurrent_clients/ has a program for each."""
 
 import contextlib
 import json
@@ -113,7 +113,7 @@ def shredding(demo):
 
 
 def events_outlive_a_node():
-    there = fetched(PROGRAMS, PACKAGES, SOURCES.parent / "redis_software")
+    there = fetched(PROGRAMS, PACKAGES)
     with DemoCluster() as demo:
         the_command(demo)
         snapshots(demo)

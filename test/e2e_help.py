@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, main, run, skip, wait_for
 
 
 def commands():
@@ -57,12 +57,16 @@ def completion():
         claim(made.code == 0 and "keyspace" in made.out, f"{shell} has one, too", made)
         if shutil.which(shell):
             claim(run(shell, "-n", "/dev/stdin", stdin=made.out).code == 0, f"which {shell} takes")
+        else:
+            skip(f"the syntax of the completions for {shell}, which is not installed")
 
 
 def manual():
     with DemoCluster(nodes=1) as demo:
         pages = demo.path / "man"
         claim(demo.coterie("man", pages).code == 0, "the manual pages are written")
+        if not shutil.which("groff"):
+            skip("the formatting of the manual pages, since groff is not installed")
         for page in [pages / "coterie.1", pages / "coterie-backup.1"]:
             shown = run("groff", "-man", "-Tascii", "-ww", page) if shutil.which("groff") else None
             claim(page.exists() and (shown is None or (shown.code == 0 and not shown.err)), f"{page.name} is sound", shown)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Kafka's clients, unmodified, on a demo cluster: kcat, and clients for three languages from their package indexes, which write and read
-while the node that leads is killed. kafka_clients/ has a program for each; what could not be fetched is left out by name."""
+while the node that leads is killed. kafka_clients/ has a program for each."""
 
 import sys
 from pathlib import Path
@@ -48,7 +48,7 @@ def kafkas_own_tools_work(addresses):
 
 
 def clients_work_while_a_leader_dies():
-    there = fetched(PROGRAMS, PACKAGES, SOURCES.parent / "redis_software", needed=False)
+    there = fetched(PROGRAMS, PACKAGES, needed=False)
     with DemoCluster() as demo:
         victim = demo.leader()
         addresses = ",".join(f"{node['address']}:9092" for node in demo.nodes.values())

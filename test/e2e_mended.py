@@ -18,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent / "judge"))
 
 import damage
 from clients import Etcd, NotApplied, Redis, Unknown, fields_of, grpc, message
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, skip, wait_for
 from faults import Clocks
 
 CART, MAIN, LOCK, LWW = 0, 1, 2, 5
@@ -219,7 +219,7 @@ def a_clock_far_ahead_is_outvoted():
     with tempfile.TemporaryDirectory() as home:
         clocks = Clocks(Path(home) / "clocks")
         if not clocks.works:
-            print("        skipped: no C compiler for the clock's shim")
+            skip("clock skew, since the clock shim did not compile")
             return
         with DemoCluster(environment=clocks.environment()) as demo:
             serves(demo)

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Drivers and software written for PostgreSQL, unmodified, from four package indexes, at two nodes while the third is killed.
-postgres_software/ has a program for each language; what could not be fetched is left out by name."""
+postgres_software/ has a program for each language."""
 
 import sys
 from pathlib import Path
@@ -21,7 +21,7 @@ PROGRAMS = {
 
 
 def work_goes_on_without_a_node():
-    there = fetched(PROGRAMS, PACKAGES, SOURCES.parent / "redis_software")
+    there = fetched(PROGRAMS, PACKAGES)
     with DemoCluster() as demo:
         victim = "n3"
         addresses = [node["address"] for name, node in demo.nodes.items() if name != victim]

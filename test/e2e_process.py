@@ -17,7 +17,7 @@ import urllib.error
 import urllib.request
 from pathlib import Path
 
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, skip, wait_for
 
 HOST = f"{NETWORK}.41"
 LISTEN = [f"--etcd-listen={HOST}:2379", f"--admin-listen={HOST}:7070", f"--peer-listen={HOST}:7071",
@@ -86,7 +86,7 @@ def those_served(connections):
 def idle_connections_do_not_end_a_node():
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if hard != resource.RLIM_INFINITY and hard < 2 * IDLE:
-        print("        skipped: this test may not open that many connections")
+        skip(f"idle connections, since the limit of open files is below {2 * IDLE}")
         return
     resource.setrlimit(resource.RLIMIT_NOFILE, (2 * IDLE, hard))
     with DemoCluster(launch=["prlimit", "--nofile=1024:1024"]) as demo:

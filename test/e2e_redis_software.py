@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Software written for Redis, unmodified, on a raft keyspace: job queues, locks, rate limits, caches and socket servers from four package
 indexes work at two nodes while the third, which leads, is killed. redis_software/ has a program for each language; packages.py fetched what
-they use, and what could not be fetched is left out by name."""
+they use."""
 
 import sys
 from pathlib import Path
@@ -27,7 +27,7 @@ PROGRAMS = {
 
 
 def work_goes_on_without_the_leader():
-    there = fetched(PROGRAMS, PACKAGES, SOURCES)
+    there = fetched(PROGRAMS, PACKAGES)
     with DemoCluster() as demo:
         victim = demo.leader()
         addresses = [node["address"] for name, node in demo.nodes.items() if name != victim]

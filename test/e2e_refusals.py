@@ -12,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, small_disks, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, skip, small_disks, wait_for
 
 HOST = f"{NETWORK}.31"
 LISTEN = [f"--etcd-listen={HOST}:2379", f"--admin-listen={HOST}:7070", f"--peer-listen={HOST}:7071"]
@@ -107,7 +107,7 @@ def a_full_disk_refuses_writes_and_nothing_else():
         directory = Path(home) / "demo"
         with small_disks(directory, ["n1", "n2", "n3"], 64) as disks:
             if disks is None:
-                print("        skipped: a file system of limited size cannot be mounted here")
+                skip("full disks, since this user cannot mount a file system")
                 return
             with DemoCluster(directory=directory, environment={"COTERIE_WAL_SEGMENT_BYTES": "1MiB"}) as demo:
                 fill_disks(demo, list(disks.values()))

@@ -41,7 +41,7 @@ def users(demo):
 
 
 def clients_work_while_a_leader_dies():
-    there = fetched(PROGRAMS, PACKAGES, SOURCES)
+    there = fetched(PROGRAMS, PACKAGES)
     with DemoCluster(options=["--tls"]) as demo:
         users(demo)
         victim = demo.leader()

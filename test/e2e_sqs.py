@@ -12,11 +12,10 @@ import urllib.error
 import urllib.request
 
 from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
+from software import fetched
 
 PACKAGES = BINARY.parent / "kafka_clients/python"
-if not (PACKAGES / "complete").exists():
-    print("left out: boto3 was not fetched")
-    sys.exit(77)
+fetched(["python"], PACKAGES.parent)
 sys.path.insert(0, str(PACKAGES / "lib"))
 
 import boto3  # noqa: E402

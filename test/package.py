@@ -14,7 +14,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from demo_cluster import BINARY, NETWORK, claim, main, run, wait_for
+from demo_cluster import BINARY, NETWORK, claim, main, run, skip, wait_for
 from machines import Machines
 
 BUILD = Path(__file__).parent.parent / "tools" / "package" / "build.sh"
@@ -94,6 +94,7 @@ def debian_package():
             claim(run("dpkg-deb", "--extract", package, root).code == 0, "it is unpacked")
             with machine.started():
                 etcdctl("put", "greeting", "hello")
+            skip("installing, upgrading and removing the Debian package, which need root")
             return
         installed = machine.dpkg("--install", package)
         claim(installed.code == 0 and "systemctl enable --now" in installed.out, "it is installed, and says what is next",
@@ -127,6 +128,7 @@ def debian_package():
 def unit(root):
     """What systemd says of the unit, where there is one to ask."""
     if shutil.which("systemd-analyze") is None:
+        skip("the check of the systemd unit, since systemd-analyze is not installed")
         return
     path = root / "lib/systemd/system/coterie.service"
     text = path.read_text().replace("/usr/bin/coterie", f"{root}/usr/bin/coterie")
@@ -199,7 +201,7 @@ class Writers:
 def three_machines():
     """By the handbook's own commands, beyond loopback: begun, restarted and upgraded one after the other while clients write."""
     if not Machines.can():
-        print("        left out: no machines can be made here", flush=True)
+        skip("the cluster of three machines, which needs root, network namespaces and overlay mounts")
         return
     with tempfile.TemporaryDirectory(prefix="coterie-deb-") as home, Machines(3) as machines:
         package, numbers = build("deb", home), (1, 2, 3)

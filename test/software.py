@@ -10,9 +10,8 @@ import threading
 import time
 from pathlib import Path
 
-from demo_cluster import claim, wait_for
+from demo_cluster import claim, skip, wait_for
 
-SKIPPED = 77
 FINISH_SECONDS = 400  # they end their own hangs before, and say what was missing
 
 
@@ -52,13 +51,13 @@ class Program:
         self.reader.join()
 
 
-def fetched(programs, packages, sources, needed=True):
-    """The languages whose packages are there; the others are named. Without any the test is skipped, if they are needed."""
-    there = [language for language in programs if (packages / language / "complete").exists()]
-    for language in programs.keys() - there:
-        print(f"left out: {language}, whose packages were not fetched ({sources / 'packages.py'} says why)", flush=True)
+def fetched(languages, packages, needed=True):
+    """The languages whose packages are there; the others are skipped. If they are needed and there is none, the test ends."""
+    there = [language for language in languages if (packages / language / "complete").exists()]
+    for language in sorted(set(languages) - set(there)):
+        skip(f"the {language} clients, since the test {packages.name}_packages did not fetch them")
     if needed and not there:
-        sys.exit(SKIPPED)
+        sys.exit(0)
     return there
 
 

@@ -3,8 +3,8 @@
 
 usage: packages.py DIRECTORY [SOURCES]   SOURCES: what describes it; by default Redis's software, beside this file
 
-What is there already stays. Where a language is not installed, or its index not reached, that is said, and nothing fails: the test
-leaves out what is missing. Nothing is installed on the machine."""
+What is there already stays. A language that is not installed, or whose packages cannot be fetched, is skipped, which is a failure with
+CI=true. A test program of ours that does not compile is always a failure. Nothing is installed on the machine."""
 
 import hashlib
 import os
@@ -13,6 +13,9 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
+from claims import Failure, claim, skip  # noqa: E402
 
 HERE = Path(sys.argv[2] if len(sys.argv) > 2 else __file__).resolve()
 HERE = HERE if HERE.is_dir() else HERE.parent
@@ -24,12 +27,26 @@ FETCHES = {
                [[sys.executable, "-m", "pip", "install", "--quiet", "--retries", "1", "--timeout", "30", "--disable-pip-version-check",
                  "--root-user-action", "ignore", "--target", "lib", "--requirement", "requirements.txt"]]),
     "javascript": (["package.json"],
-                   [["npm", "install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1", "--fetch-timeout=30000"]]),
-    "go": (["go/go.mod", "go/go.sum", "go/main.go"], [["go", "build", "-o", "software", "."]]),
+                   [["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1", "--fetch-timeout=30000"]]),
+    "go": (["go/go.mod", "go/go.sum", "go/main.go"], [["go", "mod", "download"]]),
     "java": (["java/pom.xml", "java/Software.java"],
-             [["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"],
-              ["javac", "-cp", "lib/*", "-d", "classes", "Software.java"]]),
+             [["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"]]),
 }
+# language: the command that compiles our program against what was fetched
+BUILDS = {"go": ["go", "build", "-o", "software", "."], "java": ["javac", "-cp", "lib/*", "-d", "classes", "Software.java"]}
+
+
+def error_of(command, home):
+    """Why the command failed, or None."""
+    try:
+        done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS,
+                              env={**os.environ, "CGO_ENABLED": "0"})
+    except FileNotFoundError:
+        return f"{command[0]} is not installed"
+    except subprocess.TimeoutExpired:
+        return f"{command[0]} did not end in {SECONDS} s"
+    output = (done.stderr + done.stdout).strip().splitlines()[-10:]
+    return "\n    ".join([f"{command[0]} failed:", *output]) if done.returncode != 0 else None
 
 
 def fetch(language, directory):
@@ -48,18 +65,11 @@ def fetch(language, directory):
     for package in {source.parent for source in own}:
         shutil.copytree(package, home / package.name)
     for command in commands:
-        try:
-            done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS,
-                                  env={**os.environ, "CGO_ENABLED": "0"})
-        except FileNotFoundError:
-            print(f"{language}: left out, {command[0]} is not installed", flush=True)
+        if error := error_of(command, home):
+            skip(f"the {language} packages of test/{HERE.name}/{sources[0]}: {error}")
             return False
-        except subprocess.TimeoutExpired:
-            print(f"{language}: left out, {command[0]} did not end in {SECONDS} s", flush=True)
-            return False
-        if done.returncode != 0:
-            print(f"{language}: left out, {command[0]} failed:", *(done.stderr + done.stdout).splitlines()[-5:], sep="\n    ", flush=True)
-            return False
+    error = error_of(BUILDS[language], home) if language in BUILDS else None
+    claim(not error, f"test/{HERE.name}/{sources[-1]} compiles", error)
     complete.write_text(digest)
     return True
 
@@ -73,4 +83,7 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"FAILED  {failure}")
