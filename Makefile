@@ -3,21 +3,30 @@
 BUILD := build/release
 BINARY := $(BUILD)/coterie
 JOBS ?= $(shell nproc)
-CTEST := ctest --test-dir $(BUILD) --output-on-failure --no-tests=error
+CONFIGURE := cmake -Wno-dev --log-level=WARNING --preset
+export PATH := $(CURDIR)/build/tools/bin:$(PATH)
 SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'src/*.h' \
           'bench/*.cc' 'fuzz/*.cc' 'test/*.cc'
 
 .DEFAULT_GOAL := help
-.PHONY: help packages configure build demo deb tarball test test-only sim judge redis-peer upgrade bench fuzz tidy format docs clean
+.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize sim judge \
+        redis-peer upgrade bench fuzz lint tidy format docs clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-10s %s\n", $$1, $$2}' Makefile
 
 packages:
-	@tools/install-packages.sh
+	@tools/install-packages.sh build
 
+test-packages:
+	@tools/install-packages.sh test
+
+# A build directory has no tests until a target needs them, and keeps them from then on.
 configure: packages
-	@cmake --preset release -Wno-dev --log-level=WARNING >/dev/null
+	@$(CONFIGURE) release $(if $(wildcard $(BUILD)/CMakeCache.txt),,-DCOTERIE_TESTS=OFF) >/dev/null
+
+test-configure: test-packages
+	@$(CONFIGURE) release -DCOTERIE_TESTS=ON >/dev/null
 
 build: configure ## the binary, at build/release/coterie
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
@@ -36,13 +45,17 @@ tarball: configure ## the binary with its libraries, below build/
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	@tools/package/build.sh tarball $(BINARY) build
 
-test: configure ## build everything and run every test
-	ninja -C $(BUILD) -j $(JOBS)
-	$(CTEST) -j 2
+test: test-configure ## build everything, and run the tests, the linters and the sanitizers' short run
+	@tools/run_tests.py --jobs $(JOBS) all
 
-test-only: configure ## the tests whose names match T=
-	ninja -C $(BUILD) -j $(JOBS)
-	$(CTEST) -R '$(T)'
+test-only: test-configure ## the tests whose names match T=
+	@tools/run_tests.py --jobs $(JOBS) only --pattern '$(T)'
+
+test-long: test-configure ## soak tests and the search for rare mutants (an hour or more)
+	@tools/run_tests.py --jobs $(JOBS) long
+
+sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan (an hour or more)
+	@tools/run_tests.py --jobs $(JOBS) sanitize --seeds $(or $(SEEDS),100)
 
 sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 runs as many, five times that of transactions over ranges, and a tenth of it with a replica that lies
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
@@ -50,40 +63,41 @@ sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 r
 	$(if $(SEED)$(ARGS),,$(BINARY) sim --ranges --seeds $(shell expr $(or $(SEEDS),200) \* 5))
 	$(if $(SEED)$(ARGS),,$(BINARY) sim --byzantine --seeds $(shell expr \( $(or $(SEEDS),200) + 9 \) / 10))
 
-judge: configure ## clients, faults and independent checkers over real sockets: SECONDS=7200 NODES=3 SEED=1
+judge: test-configure ## clients, faults and independent checkers over real sockets: SECONDS=7200 NODES=3 SEED=1
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	/usr/bin/python3 test/judge/judge.py $(BINARY) --seconds $(or $(SECONDS),7200) --nodes $(or $(NODES),3) \
 	  --seed $(or $(SEED),1) --churn $(ARGS)
 
 OLD_COMMIT := eb00a6e
-redis-peer: configure ## ROUNDS=8 times as many random commands as the tests, 250,000 and more, to Redis and a raft keyspace
+redis-peer: test-configure ## ROUNDS=8 times as many random commands as the tests, 250,000 and more, to Redis and a raft keyspace
 	@ninja -C $(BUILD) -j $(JOBS) --quiet door_redis_ordered_peer_test
 	COTERIE_PEER_ROUNDS=$(or $(ROUNDS),8) $(BUILD)/bin/door_redis_ordered_peer_test --gtest_filter='*Answers*:*CommandsOfScripts*'
 
-upgrade: configure ## upgrade a live cluster of an older binary, OLD=path; without it $(OLD_COMMIT) is built first (20 minutes)
+upgrade: test-configure ## upgrade a live cluster of an older binary, OLD=path; without it $(OLD_COMMIT) is built first (20 minutes)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade $(JOBS))
 	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(or $(OLD),build/upgrade/build/release/coterie)
 
-bench: configure ## measure side by side with etcd (minutes; prints a table, never fails on speed)
+bench: test-configure ## measure side by side with etcd (minutes; prints a table, never fails on speed)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	bench/bench.sh $(ARGS)
 
-fuzz: packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=
-	cmake --preset fuzz -Wno-dev --log-level=WARNING >/dev/null
+fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=
+	$(CONFIGURE) fuzz >/dev/null
 	ninja -C build/fuzz -j $(JOBS) $(or $(TARGET),fuzzers)
 	tools/fuzz.sh build/fuzz/bin $(or $(FUZZ_SECONDS),30) $(TARGET)
 
-tidy: packages ## the project's own rules, then clang-tidy on FILES= (default: what differs from main)
+lint: test-configure ## the project's own rules on all files, and the linters on new files or on FILES=
+	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie_proto_kurrent coterie_proto_coterie coterie_door_kafka_protocol
 	tools/tidy
-	@cmake --preset dev -Wno-dev --log-level=WARNING >/dev/null
-	@ninja -C build/dev -j $(JOBS) --quiet coterie_precompiled_test coterie_proto_kurrent coterie_proto_coterie coterie_door_kafka_protocol
-	tools/clang-tidy.sh build/dev $(FILES)
+	tools/lint.py --build $(BUILD) --jobs $(JOBS) $(FILES)
 
-format: packages ## rewrite sources in the project's layout
+tidy: lint
+
+format: test-packages ## rewrite sources in the project's layout
 	@$(SOURCES) | xargs -0 -r clang-format-19 -i
 
-docs: configure ## run every command that the documents show
+docs: test-configure ## run every command that the documents show
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
 	tools/doctest.py --binary $(BINARY) README.md
 	tools/doctest.py --binary $(BINARY) docs/operating.md

@@ -1,35 +1,83 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that building and testing Coterie needs. Only what is missing is
-# installed; when nothing is, nothing is touched and no network is used.
+# Installs what Coterie needs on Debian 12. Only what is missing is installed; when nothing is, no network is used.
+# usage: tools/install-packages.sh build|test
+#   build  the compiler and the libraries of the binary
+#   test   the same, and the servers, clients, language toolchains and linters that the tests use
 set -euo pipefail
 
 build=(
-    clang-19 lld-19 libclang-rt-19-dev mold ccache cmake ninja-build git make dpkg-dev
+    clang-19 mold ccache cmake ninja-build git make dpkg-dev python3
     librocksdb-dev libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
-    liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev
-    liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev
-    libgtest-dev libgmock-dev libbenchmark-dev librapidcheck-dev
+    liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev libicu-dev
+    libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev tzdata
 )
 # grpc++ is only the independent client of our own gRPC server's tests.
-check=(
-    libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
+test=(
+    libclang-rt-19-dev llvm-19 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
     etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
     postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev
-    clang-format-19 clang-tidy-19 curl python3 procps iproute2
+    clang-format-19 clang-tidy-19 python3-pip python3-venv
+    ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd
 )
+# These may come from elsewhere than Debian, so the command counts and not the package.
+declare -A commands=([node]=nodejs [npm]=npm [mvn]=maven [javac]=default-jdk-headless)
+# Debian 12 has Go 1.19, and the Go clients need 1.26. Its backports have a Go that can fetch a newer toolchain as a module.
+go_needed=1.26 go_backport=1.23 go_toolchain=go1.27.3
+linters=(ruff==0.17.8 mypy==2.5.0)
+typescript=typescript@5.9.3
 
 fail() {
     echo "install-packages: $*" >&2
     exit 1
 }
 
+installed() { [[ $(dpkg-query -W -f='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]; }
+
+has_new_go() {
+    local version
+    version=$(go env GOVERSION 2>/dev/null) && printf '%s\n' "go$go_needed" "$version" | sort -CV
+}
+
+# The tools that do not come from Debian go below build/tools, whose bin/ the Makefile puts first in PATH.
+install_tools() {
+    local home
+    home=$(dirname "$(dirname "$(realpath "$0")")")/build/tools
+    mkdir -p "$home/bin"
+    if ! has_new_go; then
+        printf '#!/bin/sh\nGOTOOLCHAIN=%s exec /usr/lib/go-%s/bin/go "$@"\n' "$go_toolchain" "$go_backport" >"$home/bin/go"
+        chmod 755 "$home/bin/go"
+        "$home/bin/go" version >&2 || fail "could not fetch $go_toolchain; see above"
+    fi
+    [[ $(cat "$home/versions" 2>/dev/null) != "${linters[*]} $typescript" ]] || return 0
+    echo "install-packages: installing ${linters[*]} $typescript" >&2
+    /usr/bin/python3 -m venv --without-pip "$home/python"
+    /usr/bin/python3 -m pip --python "$home/python/bin/python" install --quiet "${linters[@]}" || fail "pip failed; see above"
+    npm install --prefix "$home/node" --loglevel=error --no-audit --no-fund "$typescript" >/dev/null || fail "npm failed; see above"
+    ln -sf ../python/bin/ruff ../python/bin/mypy ../node/node_modules/.bin/tsc "$home/bin"
+    echo "${linters[*]} $typescript" >"$home/versions"
+}
+
+wanted=("${build[@]}")
+case ${1:-} in
+build) finish=true ;;
+test)
+    finish=install_tools
+    wanted+=("${test[@]}")
+    for command in "${!commands[@]}"; do
+        command -v "$command" >/dev/null || wanted+=("${commands[$command]}")
+    done
+    has_new_go || wanted+=("golang-$go_backport-go")
+    ;;
+*) fail "usage: tools/install-packages.sh build|test" ;;
+esac
+
 missing=()
-for package in "${build[@]}" "${check[@]}"; do
-    state=$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null || true)
-    [[ $state == installed ]] || missing+=("$package")
+for package in "${wanted[@]}"; do
+    installed "$package" || missing+=("$package")
 done
 if ((${#missing[@]} == 0)); then
+    $finish
     exit 0
 fi
 
@@ -48,7 +96,7 @@ as_root() { "${root[@]}" "$@"; }
 # The etcd, redis and patroni packages start a service when they are installed. Coterie's own nodes use those
 # ports, so services are forbidden to start for as long as the installation runs.
 policy=/usr/sbin/policy-rc.d
-own_policy=
+own_policy= backports=
 if [[ ! -e $policy ]]; then
     printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null
     as_root chmod 755 "$policy"
@@ -56,12 +104,21 @@ if [[ ! -e $policy ]]; then
 fi
 cleanup() {
     if [[ -n $own_policy ]]; then as_root rm -f "$policy"; fi
+    if [[ -n $backports ]]; then rm -f "$backports"; fi
 }
 trap cleanup EXIT
 
 echo "install-packages: installing ${missing[*]}" >&2
 options=(-y -q --no-install-recommends -o Dpkg::Use-Pty=0 -o Acquire::Retries=3)
 as_root apt-get -q update >&2 || fail "apt-get update failed; see above"
+if [[ " ${missing[*]} " == *" golang-"* ]] && ! apt-cache show "golang-$go_backport-go" >/dev/null 2>&1; then
+    # The backports of this machine's own mirror, for this installation only.
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Codename: bookworm' | sed -n 1p)
+    backports=$(mktemp --suffix=.list)
+    { cat /etc/apt/sources.list 2>/dev/null || true; echo "deb $mirror bookworm-backports main"; } >"$backports"
+    options+=(-o "Dir::Etc::SourceList=$backports")
+    as_root apt-get "${options[@]}" update >&2 || fail "apt-get update failed for the backports; see above"
+fi
 as_root env DEBIAN_FRONTEND=noninteractive apt-get "${options[@]}" install "${missing[@]}" \
     </dev/null >&2 || fail "apt-get install failed; see above"
 
@@ -76,3 +133,4 @@ for package in etcd-server redis-server patroni; do
         as_root update-rc.d "$service" disable >/dev/null 2>&1 || true
     fi
 done
+$finish

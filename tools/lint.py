@@ -1,0 +1,151 @@
+#!/usr/bin/env python3
+"""Runs the usual linters and type checkers on new files, which are those added after the release of format version 9.
+
+C++ gets clang-format and clang-tidy, Python gets ruff, and Go gets go vet. Python and TypeScript that is not a test also gets mypy or tsc.
+"""
+
+import argparse
+import functools
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parent.parent
+LAST_UNCHECKED_COMMIT = "bd0cf7d7"
+# One empty file for each input that clang-tidy has passed. Like the compiler cache, all checkouts of a machine share it.
+PASSED = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "coterie/clang-tidy"
+
+Check = Callable[[], str]  # returns its findings, or an empty string
+
+
+def findings(*command: str | Path, cwd: Path = ROOT) -> str:
+    """Returns what the command printed if it failed."""
+    try:
+        done = subprocess.run(command, cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    except FileNotFoundError:
+        return f"{command[0]} is not installed; `make lint` installs it."
+    return f"{command[0]} failed:\n{done.stdout}{done.stderr}" if done.returncode != 0 else ""
+
+
+def new_files(root: Path, base: str) -> list[Path]:
+    """Files added since `base`, committed or not. A file that was only renamed is not new."""
+    def listed(*arguments: str) -> list[str]:
+        done = subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True)
+        if done.returncode != 0:
+            sys.exit(f"lint: cannot compare with commit {base}, which a shallow clone lacks: {done.stderr.strip()}")
+        return done.stdout.split("\0")
+
+    names = listed("diff", "-z", "--name-only", "--find-renames", "--diff-filter=A", base)
+    names += listed("ls-files", "-z", "--others", "--exclude-standard")
+    return sorted(root / name for name in set(names) if (root / name).is_file())
+
+
+def is_python(path: Path) -> bool:
+    return path.suffix == ".py" or not path.suffix and re.match(rb"#!.*python", path.read_bytes()) is not None
+
+
+def is_test(path: Path, root: Path) -> bool:
+    return path.relative_to(root).parts[0] == "test" or re.search(r"[_.]test$", path.stem) is not None
+
+
+def nearest(path: Path, name: str) -> Path | None:
+    """The closest folder above `path` that has a file of that name."""
+    return next((folder for folder in path.parents if (folder / name).exists()), None)
+
+
+@functools.cache
+def compiler_flags(build: Path) -> dict[Path, list[str]]:
+    """The flags of each source, also of those that are compiled as part of a batch."""
+    flags = {}
+    for entry in json.loads((build / "compile_commands.json").read_text()):
+        source = Path(entry["file"])
+        kept = [word for word in shlex.split(entry["command"]) if word.startswith(("-D", "-I", "-std=", "-W", "-pthread"))]
+        kept += [f"-isystem{folder}" for folder in re.findall(r"-isystem (\S+)", entry["command"])]
+        members = re.findall(r'#include "(.*)"', source.read_text()) if build / "batches" in source.parents else []
+        for path in [ROOT / "src" / name for name in members] or [source]:
+            flags[path] = kept
+    return flags
+
+
+def clang_tidy(path: Path, headers: Sequence[Path], build: Path) -> str:
+    """Checks one file and the new headers that it includes. A file that the build does not list gets its closest neighbour's flags."""
+    known = compiler_flags(build)
+    neighbour = max(known, key=lambda other: (other == path, len(Path(os.path.commonpath([other, path])).parts), "_test" in other.name))
+    flags = [*known[neighbour], "-xc++", "-Wno-pragma-once-outside-header", "-Wno-unused-const-variable", "-Wno-unused-function"]
+    included = subprocess.run(["clang++-19", *flags, "-M", path], capture_output=True, text=True).stdout.replace("\\\n", "").split()[1:]
+    inputs = [Path(name) for name in included]
+    checked = [header for header in headers if header in inputs]
+    digest = hashlib.sha256(repr([flags, checked]).replace(str(ROOT), "").encode())
+    for file in [ROOT / ".clang-tidy", path, *inputs]:
+        digest.update(file.read_bytes())
+    if (PASSED / digest.hexdigest()).exists():
+        return ""
+    header_filter = "|".join(re.escape(str(header)) for header in checked) or "^$"
+    found = findings("clang-tidy-19", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--header-filter={header_filter}", path,
+                     "--", *flags)
+    if not found:
+        PASSED.mkdir(parents=True, exist_ok=True)
+        (PASSED / digest.hexdigest()).touch()
+    return found
+
+
+def cpp_checks(files: Sequence[Path], build: Path) -> Iterator[Check]:
+    sources, headers = ([path for path in files if path.suffix == suffix] for suffix in (".cc", ".h"))
+    if sources or headers:
+        yield functools.partial(findings, "clang-format-19", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror",
+                                *sources, *headers)
+    included = {ROOT / "src" / name for source in sources for name in re.findall(r'#include "(.*)"', source.read_text())}
+    for path in sources + [header for header in headers if header not in included]:
+        yield functools.partial(clang_tidy, path, headers, build)
+
+
+def python_checks(files: Sequence[Path], root: Path, build: Path) -> Iterator[Check]:
+    scripts = [path for path in files if is_python(path)]
+    if scripts:
+        yield functools.partial(findings, "ruff", "check", "--no-cache", "--config", ROOT / "ruff.toml", *scripts)
+    typed = [path for path in scripts if not is_test(path, root)]
+    # Folder by folder, since scripts in different folders may have the same module name. Older modules that they import are not checked.
+    for number, folder in enumerate(sorted({path.parent for path in typed})):
+        yield functools.partial(findings, "mypy", "--strict", "--scripts-are-modules", "--follow-imports=silent", "--allow-untyped-calls",
+                                f"--cache-dir={build}/mypy/{number}", *(path for path in typed if path.parent == folder))
+
+
+def go_checks(files: Sequence[Path]) -> Iterator[Check]:
+    for folder in sorted({path.parent for path in files if path.suffix == ".go"}):
+        yield functools.partial(findings, "go", "vet", ".", cwd=folder)
+
+
+def typescript_checks(files: Sequence[Path], root: Path) -> Iterator[Check]:
+    typed = [path for path in files if path.suffix in (".ts", ".tsx") and not is_test(path, root)]
+    for project in {nearest(path, "tsconfig.json") for path in typed}:
+        inputs = ["--project", project] if project else [path for path in typed if nearest(path, "tsconfig.json") is None]
+        yield functools.partial(findings, "tsc", "--noEmit", "--strict", *map(str, inputs))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build", type=Path, default=ROOT / "build/release", help="a configured build directory")
+    parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--root", type=Path, default=ROOT, help="the checkout whose new files are checked")
+    parser.add_argument("--base", default=LAST_UNCHECKED_COMMIT, help="files added after this commit are new")
+    parser.add_argument("files", type=Path, nargs="*", help="check these files instead")
+    options = parser.parse_args()
+    root, build = options.root.resolve(), options.build.resolve()
+    os.environ["PATH"] = f"{ROOT}/build/tools/bin:{os.environ['PATH']}"
+    files = [path.resolve() for path in options.files] or new_files(root, options.base)
+    checks = [*python_checks(files, root, build), *go_checks(files), *typescript_checks(files, root), *cpp_checks(files, build)]
+    with ThreadPoolExecutor(options.jobs) as pool:
+        failures = [found for found in pool.map(lambda check: check(), checks) if found]
+    print(*failures, f"lint: {len(failures)} of {len(checks)} checks failed on {len(files)} files", sep="\n")
+    return 1 if failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+"""Builds and runs the tests for `make test` and its relatives, and ends with what failed and what was skipped.
+
+Tests of whole clusters mostly wait, and need only the binary. They therefore run while the C++ tests are compiled at a lower priority.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from xml.etree import ElementTree
+
+ROOT = Path(__file__).resolve().parent.parent
+RELEASE = ROOT / "build/release"
+SANITIZED = ROOT / "build/asan-ubsan"
+CLUSTER_TESTS_PER_JOB = 2
+
+
+class Run:
+    """Runs build and test steps, from several threads, and collects their results."""
+
+    def __init__(self, jobs: int, scratch: Path) -> None:
+        self.jobs = jobs
+        self.scratch = scratch
+        self.skip_log = scratch / "skipped"
+        self.began = time.monotonic()
+        self.passed: list[str] = []
+        self.failed: list[str] = []
+        self.skip_log.touch()
+
+    def succeeds(self, step: str, *command: str | Path) -> bool:
+        environment = {**os.environ, "COTERIE_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1"}
+        code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
+        print(f"--- {step}: {'done' if code == 0 else 'FAILED'} after {(time.monotonic() - self.began) / 60:.1f} minutes", flush=True)
+        return code == 0
+
+    def require(self, step: str, *command: str | Path) -> bool:
+        """Runs a step that is not a test. Only its failure is counted."""
+        if not self.succeeds(step, *command):
+            self.failed.append(step)
+            return False
+        return True
+
+    def build(self, directory: Path, target: str, niceness: int = 0) -> bool:
+        return self.require(f"build {target}", "nice", f"-n{niceness}", "ninja", "-C", directory, f"-j{self.jobs}", target)
+
+    def test(self, step: str, directory: Path, *selection: str, jobs: int = 0) -> None:
+        """Runs the selected tests below `directory`. Steps that run at the same time need different directories for ctest's own files."""
+        report = self.scratch / f"{step}.xml"
+        passed = self.succeeds(step, "ctest", "--test-dir", directory, "--output-on-failure", "--no-tests=error", "--output-junit", report,
+                               f"-j{jobs or self.jobs}", *selection)
+        cases = ElementTree.parse(report).findall("testcase") if report.exists() else []
+        failures = [case.attrib["name"] for case in cases if case.get("status") != "run"]
+        self.passed += [case.attrib["name"] for case in cases if case.get("status") == "run"]
+        self.failed += failures or ([] if passed else [step])
+
+    def summarize(self) -> int:
+        skipped = self.skip_log.read_text()
+        print(f"\nSkipped:\n{skipped}" if skipped else "\nNothing was skipped.")
+        if self.failed:
+            print("Failed:", *sorted(set(self.failed)), sep="\n  ")
+        print(f"{len(set(self.passed))} passed, {len(set(self.failed))} failed")
+        return 1 if self.failed else 0
+
+
+def run_all(run: Run) -> None:
+    def cpp_tests() -> None:
+        if run.build(RELEASE, "all", niceness=10):
+            run.test("C++ tests", RELEASE / "src", "--label-exclude", "long")
+
+    with ThreadPoolExecutor() as pool:
+        fetching = pool.submit(run.test, "client packages", RELEASE / "test", "--label-regex", "packages")
+        built = run.build(RELEASE, "coterie")
+        fetching.result()
+        if built:
+            compiling = pool.submit(cpp_tests)
+            run.test("cluster tests", RELEASE, "--label-regex", "e2e|tidy", "--fixture-exclude-setup", ".*",
+                     jobs=CLUSTER_TESTS_PER_JOB * run.jobs)
+            compiling.result()
+
+
+def run_sanitized(run: Run, seeds: int) -> None:
+    if run.require("configure", "cmake", "-Wno-dev", "--log-level=WARNING", "--preset", SANITIZED.name) and run.build(SANITIZED, "all"):
+        run.test("C++ tests", SANITIZED / "src", "--label-exclude", "long")
+        for scenario in ([], ["--ranges"], ["--byzantine"]):
+            run.require(" ".join(["sim", *scenario]), SANITIZED / "coterie", "sim", *scenario, "--first", "1", "--seeds", str(seeds))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("suite", choices=["all", "only", "long", "sanitize"])
+    parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("--pattern", default=".", help="for `only`: a regular expression of test names")
+    parser.add_argument("--seeds", type=int, default=100, help="for `sanitize`: the number of seeds of each simulation")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory(prefix="coterie-tests-") as scratch:
+        run = Run(options.jobs, Path(scratch))
+        if options.suite == "all":
+            run_all(run)
+        elif options.suite == "sanitize":
+            run_sanitized(run, options.seeds)
+        elif run.build(RELEASE, "all"):
+            selection = ["--label-regex", "long"] if options.suite == "long" else ["-R", options.pattern, "--label-exclude", "long"]
+            run.test("tests", RELEASE, *selection)
+        return run.summarize()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
