@@ -64,6 +64,13 @@ def namespaces(path):
 
 
 @functools.cache
+def lookups(path):
+    """The namespaces that the qualifiers in a file would name, if they existed."""
+    qualifiers = set(re.findall(r"(?<![\w:])([a-z_]+)::", code_of(path.read_text())))
+    return {(*scope, qualifier) for scope in namespaces(path) for qualifier in qualifiers}
+
+
+@functools.cache
 def classes(path):
     """The qualified names of the classes that a file defines outside of unnamed namespaces."""
     code = UNNAMED.sub("", path.read_text())
@@ -99,9 +106,8 @@ class Source:
             if (one := todo.pop()) not in self.headers:
                 self.headers.add(one)
                 todo += header(one)
-        self.scopes = namespaces(path) if written else set()
-        self.namespaces = self.scopes.union(*map(namespaces, self.headers))
-        self.qualifiers = set(re.findall(r"(?<![\w:])(\w+)::", code))
+        files = [path, *self.headers] if written else []
+        self.namespaces, self.lookups = (set().union(*map(of, files)) for of in (namespaces, lookups))
         defined, undefined = (set(re.findall(rf"^#{word} (\w+)", text, re.M)) for word in ("define", "undef"))
         self.alone = bool(defined - undefined or re.search(r"^using namespace|^#pragma", code, re.M)) or not written
         # A test replaces those in which the same mistakes are planted, and the linker takes all of a batch or nothing.
@@ -111,7 +117,7 @@ class Source:
         if self.alone or other.alone or self.planted != other.planted:
             return False
         # `testing::Test` would mean something else after another source has brought `coterie::testing`.
-        if any(names[:-1] in self.scopes and names[-1] in self.qualifiers for names in other.namespaces - self.namespaces):
+        if (other.namespaces - self.namespaces) & self.lookups:
             return False
         same = set(ALIAS.findall("\n".join(self.shared & other.shared)))
         mine, theirs = self.local - same, other.local - same
