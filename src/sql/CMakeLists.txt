@@ -1,5 +1,5 @@
 coterie_library(coterie_sql
-  SOURCES parse/columns.cc parse/depth.cc parse/parser.cc
+  SOURCES guard.cc parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
           catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/layout.cc catalog/names.cc catalog/system_tables.cc
           plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
           bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc

@@ -1,3 +1,43 @@
 #pragma once
 
+#include <coroutine>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "runtime/task.h"
 #include "sql/types/error.h"  // A statement fails in the same terms as a value.
+
+namespace coterie::sql {
+
+/// XX000: a bug in the SQL layer. It ends the statement, and the protocol front end logs it.
+SqlError InternalError(std::string_view what);
+/// The same for the exception that is being handled.
+SqlError CaughtError();
+
+}  // namespace coterie::sql
+
+namespace coterie::runtime::internal {
+
+/// A coroutine that returns SqlResult turns an exception (a Datum read as the wrong type, a failed
+/// cast) into XX000, which then unwinds the statement like any other error. Other coroutines abort
+/// the process instead; a statement has no replicated state to damage before it commits.
+template <class T>
+struct Promise<sql::SqlResult<T>> : PromiseBase {
+  std::optional<sql::SqlResult<T>> value;
+
+  Task<sql::SqlResult<T>> get_return_object() {
+    return Task<sql::SqlResult<T>>(std::coroutine_handle<Promise>::from_promise(*this));
+  }
+  template <class U>
+  void return_value(U&& result) {
+    value.emplace(std::forward<U>(result));
+  }
+  void unhandled_exception() noexcept { value.emplace(std::unexpect, sql::CaughtError()); }
+  sql::SqlResult<T> Take() {
+    COT_ASSERT(value.has_value());
+    return std::move(*value);
+  }
+};
+
+}  // namespace coterie::runtime::internal

@@ -6,25 +6,18 @@
 #include <utility>
 
 #include "base/status.h"
+#include "sql/parse/library.h"
 
 namespace coterie::sql {
 
 namespace {
-
-SqlError ErrorOf(const PgQueryError& error) {
-  SqlError out{.state = "42601", .message = error.message, .position = error.cursorpos};
-  if (out.message.starts_with("stack depth") || out.message.starts_with("memory exhausted")) {
-    out.state = "54001";
-  }
-  return out;
-}
 
 SqlStatus CheckText(std::string_view text) {
   if (text.size() > kStatementBytesMax) return Refuse("54000", "statement is too long");
   if (text.find('\0') != std::string_view::npos) {
     return Refuse("22021", "invalid byte sequence for encoding \"UTF8\": 0x00");
   }
-  return CheckDepth(text);
+  return {};
 }
 
 PgQuery__RawStmt* Only(PgQuery__RawStmt& statement, PgQuery__ParseResult& result,
@@ -43,7 +36,7 @@ SqlResult<std::string> Deparse(const PgQuery__ParseResult& tree) {
       pg_query_deparse_protobuf({.len = packed.size(), .data = packed.data()});
   SqlResult<std::string> out;
   if (result.error != nullptr) {
-    out = std::unexpected(ErrorOf(*result.error));
+    out = std::unexpected(GrammarError(*result.error));
   } else {
     out = result.query;
   }
@@ -55,25 +48,12 @@ SqlResult<std::string> Deparse(const PgQuery__ParseResult& tree) {
 
 SqlResult<Parsed> Parse(const std::string& text) {
   COT_TRY(CheckText(text));
-  const PgQueryProtobufParseResult result = pg_query_parse_protobuf(text.c_str());
-  SqlResult<Parsed> out;
-  if (result.error != nullptr) {
-    out = std::unexpected(ErrorOf(*result.error));
-  } else {
-    PgQuery__ParseResult* const tree = pg_query__parse_result__unpack(
-        nullptr, result.parse_tree.len, reinterpret_cast<std::uint8_t*>(result.parse_tree.data));
-    out->tree.reset(tree, [](PgQuery__ParseResult* all) {
-      if (all != nullptr) pg_query__parse_result__free_unpacked(all, nullptr);
-    });
-    if (tree == nullptr) {
-      out = Refuse("53200", "out of memory");
-    } else if (tree->n_stmts > 1) {
-      out = Refuse("42601", "cannot insert multiple commands into a prepared statement");
-    } else if (tree->n_stmts == 1) {
-      out->statement = tree->stmts[0]->stmt;
-    }
+  Parsed out;
+  COT_ASSIGN(out.tree, ParseTree(text));
+  if (out.tree->n_stmts > 1) {
+    return Refuse("42601", "cannot insert multiple commands into a prepared statement");
   }
-  pg_query_free_protobuf_parse_result(result);
+  if (out.tree->n_stmts == 1) out.statement = out.tree->stmts[0]->stmt;
   return out;
 }
 
@@ -86,10 +66,10 @@ SqlResult<std::vector<std::string>> SplitStatements(std::string_view text) {
   }
   COT_TRY(CheckText(text));
   const std::string whole(text);
-  const PgQuerySplitResult result = pg_query_split_with_parser(whole.c_str());
+  COT_ASSIGN(const PgQuerySplitResult result, SplitWithGrammar(whole));
   SqlResult<std::vector<std::string>> out;
   if (result.error != nullptr) {
-    out = std::unexpected(ErrorOf(*result.error));
+    out = std::unexpected(GrammarError(*result.error));
   } else {
     for (int i = 0; i < result.n_stmts; ++i) {
       const PgQuerySplitStmt& one = *result.stmts[i];

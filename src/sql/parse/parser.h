@@ -10,8 +10,6 @@
 
 namespace coterie::sql {
 
-/// How deep a statement's tree may be at most: whoever walks it does so on the reactor's stack.
-inline constexpr int kDepthMax = 500;
 inline constexpr std::size_t kStatementBytesMax = 64u << 20;
 
 struct Parsed {
@@ -24,8 +22,6 @@ struct Parsed {
 SqlResult<Parsed> Parse(const std::string& text);
 /// The statements of a text, each for itself. Errors: as Parse.
 SqlResult<std::vector<std::string>> SplitStatements(std::string_view text);
-/// Refuses what is nested deeper than kDepthMax: 54001. May count a level too many, never too few.
-SqlStatus CheckDepth(std::string_view text);
 
 /// What an expression or a statement of the tree says, as text that gives the same tree.
 SqlResult<std::string> TextOfExpression(const Node* expression);

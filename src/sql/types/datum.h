@@ -45,28 +45,52 @@ struct Interval {
 /// The greatest and the least number of a date or a timestamp are infinity and -infinity.
 class Datum {
  public:
+  /// Copies of a string this long share it, as those of an array do: a join copies its left row
+  /// for every match.
+  static constexpr std::size_t kSharedBytesMin = 512;
+
   Datum() = default;  ///< NULL
   explicit Datum(bool value) : value_(value) {}
   explicit Datum(std::int64_t value) : value_(value) {}
   explicit Datum(double value) : value_(value) {}
-  explicit Datum(std::string value) : value_(std::move(value)) {}
+  explicit Datum(std::string value) {
+    if (value.size() < kSharedBytesMin) {
+      value_.emplace<std::string>(std::move(value));
+    } else {
+      value_.emplace<LongText>(std::make_shared<const std::string>(std::move(value)));
+    }
+  }
   explicit Datum(Interval value) : value_(value) {}
   explicit Datum(Array value);
   static Datum Text(std::string_view text) { return Datum(std::string(text)); }
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
+  bool is_text() const {
+    return std::holds_alternative<std::string>(value_) || std::holds_alternative<LongText>(value_);
+  }
+  /// How many values share its long string or its array; 0: it has neither.
+  long sharers() const {
+    if (const auto* const text = std::get_if<LongText>(&value_)) return text->use_count();
+    const auto* const array = std::get_if<std::shared_ptr<const Array>>(&value_);
+    return array == nullptr ? 0 : array->use_count();
+  }
   bool is_array() const { return std::holds_alternative<std::shared_ptr<const Array>>(value_); }
   // Requires: it is held so.
   bool boolean() const { return std::get<bool>(value_); }
   std::int64_t integer() const { return std::get<std::int64_t>(value_); }
   double real() const { return std::get<double>(value_); }
-  const std::string& text() const { return std::get<std::string>(value_); }
+  const std::string& text() const {
+    const auto* const text = std::get_if<LongText>(&value_);
+    return text != nullptr ? **text : std::get<std::string>(value_);
+  }
   const Interval& interval() const { return std::get<Interval>(value_); }
   const Array& array() const { return *std::get<std::shared_ptr<const Array>>(value_); }
 
  private:
+  using LongText = std::shared_ptr<const std::string>;
+
   std::variant<std::monostate, bool, std::int64_t, double, std::string, Interval,
-               std::shared_ptr<const Array>>
+               std::shared_ptr<const Array>, LongText>
       value_;
 };
 
