@@ -1,12 +1,11 @@
-# The codecs are made of Apache Kafka's own definitions, of the versions in apis.inc.
+# The codecs are generated from messages.txt, for the versions in apis.inc.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(here ${CMAKE_CURRENT_SOURCE_DIR})
 set(made ${CMAKE_BINARY_DIR}/made/door/kafka/protocol)
-file(GLOB definitions CONFIGURE_DEPENDS ${here}/definitions/*.json)
 add_custom_command(
-  OUTPUT ${made}/messages.h ${made}/serving.cc ${made}/asking.cc
-  COMMAND Python3::Interpreter ${here}/generate.py ${here}/apis.inc ${here}/definitions ${made}
-  DEPENDS ${here}/generate.py ${here}/apis.inc ${definitions} VERBATIM)
+  OUTPUT ${made}/messages.h ${made}/serving.cc ${made}/asking.cc ${made}/samples.inc
+  COMMAND Python3::Interpreter -B ${here}/generate.py ${made}
+  DEPENDS ${here}/generate.py ${here}/table.py ${here}/apis.inc ${here}/messages.txt VERBATIM)
 
 coterie_library(coterie_door_kafka_protocol SOURCES errors.cc reader.cc writer.cc ${made}/serving.cc ${made}/messages.h DEPS coterie_base)
 target_include_directories(coterie_door_kafka_protocol PUBLIC ${CMAKE_BINARY_DIR}/made)

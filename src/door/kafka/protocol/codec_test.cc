@@ -2,7 +2,6 @@
 // version that is served, and bytes that are none of it are refused within bounds.
 #include <gtest/gtest.h>
 
-#include <fstream>
 #include <functional>
 #include <map>
 #include <string>
@@ -21,7 +20,6 @@ std::string Joined(std::vector<std::string> pieces) {
   return all;
 }
 
-/// "-": there is nothing.
 std::string Unhex(std::string_view text) {
   std::string bytes;
   for (std::size_t i = 0; i + 1 < text.size(); i += 2)
@@ -46,32 +44,37 @@ const std::map<std::string, std::function<std::string(int, std::string_view)>>& 
   {#name "Request", Recode<name##Request>}, {#name "Response", Recode<name##Response>},
 #include "door/kafka/protocol/apis.inc"
 #undef COT_KAFKA_API
+      {"ConsumerProtocolSubscription", Recode<ConsumerProtocolSubscription>},
   };
   return kMessages;
 }
 
-// testdata/encodings.py says how they came about: each field is set, and no two alike.
+struct Sample {
+  const char* name;
+  int version;
+  std::string_view hex;
+};
+// Encoded by table.py. test/e2e_kafka_codecs.py shows that Kafka's Java client reads the same
+// values from these bytes, and writes the same bytes.
+constexpr Sample kSamples[] = {
+#include "door/kafka/protocol/samples.inc"
+};
+
+// Each version has two samples: one with every field set, one with nulls.
 TEST(Codec, ReadsAndWritesWhatOthersDo) {
-  std::ifstream lines("src/door/kafka/protocol/testdata/encodings.txt");
-  std::string name, hex;
-  int version = 0, messages = 0;
-  while (lines >> name >> version >> hex) {
-    const std::string bytes = Unhex(hex);
-    EXPECT_EQ(Hex(Messages().at(name)(version, bytes)), hex == "-" ? "" : hex)
-        << name << " " << version;
-    ++messages;
+  int of_apis = 0;
+  for (const auto& [name, version, hex] : kSamples) {
+    EXPECT_EQ(Hex(Messages().at(name)(version, Unhex(hex))), hex) << name << " " << version;
+    if (std::string_view(name) != "ConsumerProtocolSubscription") ++of_apis;
   }
   int served = 0;
   for (const ApiInfo& api : kApis) served += 2 * (api.newest - api.oldest + 1);
-  EXPECT_EQ(messages, served);
+  EXPECT_EQ(of_apis, 2 * served);
 }
 
 // A message that ends early is none, wherever it ends; one more byte is seen.
 TEST(Codec, RefusesWhatIsCutShort) {
-  std::ifstream lines("src/door/kafka/protocol/testdata/encodings.txt");
-  std::string name, hex;
-  int version = 0;
-  while (lines >> name >> version >> hex) {
+  for (const auto& [name, version, hex] : kSamples) {
     const std::string bytes = Unhex(hex);
     for (std::size_t size = 0; size < bytes.size(); ++size)
       EXPECT_EQ(Messages().at(name)(version, std::string_view(bytes).substr(0, size)), "")

@@ -1,37 +1,19 @@
 #!/usr/bin/env python3
-"""Writes C++ codecs of Kafka's messages, from Apache Kafka's own definitions of them.
+"""Writes C++ codecs of Kafka's messages, from the table in messages.txt.
 
-usage: generate.py APIS.INC DEFINITIONS OUT
+usage: generate.py OUT
 
 OUT/messages.h has the messages as structs: in requests texts are views of the request's bytes, in responses they are owned.
 OUT/serving.cc reads requests and writes responses, OUT/asking.cc is the other side, for tests. Both know the versions that
-APIS.INC serves, and no others."""
+apis.inc serves, and no others. OUT/samples.inc has encoded messages for codec_test.cc."""
 
-import json
-import re
 import sys
 from pathlib import Path
 
-PRIMITIVES = {"bool": "bool", "int8": "std::int8_t", "int16": "std::int16_t", "uint16": "std::uint16_t", "int32": "std::int32_t",
-              "uint32": "std::uint32_t", "int64": "std::int64_t", "float64": "double", "uuid": "Uuid"}
-TEXTS = {"string": "Text", "bytes": "Bytes", "records": "Bytes"}
-# Messages that are none of an API: what consumers tell each other about themselves.
-DATA = {"ConsumerProtocolSubscription": (0, 3)}
+import table
 
-
-def snake(name):
-    name = name.replace("V3AndBelow", "")  # later versions, which are not served, have other fields for the same
-    return re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "_", name).lower()
-
-
-def versions(text, served):
-    """The part of a range ("4+", "0-12", "2", "none") that is served, as a pair; None: nothing of it."""
-    if text in (None, "none"):
-        return None
-    first, _, last = text.rstrip("+").partition("-")
-    low, high = int(first), served[1] if text.endswith("+") else int(last or first)
-    low, high = max(low, served[0]), min(high, served[1])
-    return (low, high) if low <= high else None
+PRIMITIVES = {"bool": "bool", "i8": "std::int8_t", "i16": "std::int16_t", "i32": "std::int32_t", "i64": "std::int64_t", "uuid": "Uuid"}
+TEXTS = {"text": "Text", "bytes": "Bytes", "records": "Bytes"}
 
 
 def condition(within, served):
@@ -42,54 +24,24 @@ def condition(within, served):
     return " && ".join(([f"version >= {low}"] if low > served[0] else []) + ([f"version <= {high}"] if high < served[1] else []))
 
 
-class Field:
-    def __init__(self, source, served, owned):
-        self.name = snake(source["name"])
-        self.versions = versions(source["versions"], served)
-        self.array = source["type"].startswith("[]")
-        self.type = source["type"].removeprefix("[]")
-        self.default = str(source.get("default", ""))
-        nullable = versions(source.get("nullableVersions"), served)
-        # An empty set of records is an empty one, never null: some clients take null for a length of -1.
-        self.nullable = None if owned and self.type == "records" else nullable
-        self.tag = source.get("tag") if versions(source.get("taggedVersions"), served) else None
-        self.fields = [Field(field, served, owned) for field in source.get("fields", [])]
-        self.fields = [field for field in self.fields if field.versions]
+def cpp_type(field, owned):
+    one = PRIMITIVES.get(field.type) or (("std::string" if owned else "std::string_view") if field.type in TEXTS else field.type)
+    one = f"std::vector<{one}>" if field.array else one
+    return f"std::optional<{one}>" if field.nullable else one
 
-    def struct(self):
-        return self.type not in PRIMITIVES and self.type not in TEXTS
 
-    def cpp_type(self, owned):
-        one = PRIMITIVES.get(self.type) or (("std::string" if owned else "std::string_view") if self.type in TEXTS else self.type)
-        one = f"std::vector<{one}>" if self.array else one
-        return f"std::optional<{one}>" if self.nullable else one
-
-    def initial(self):
-        if self.array or self.nullable or self.type not in PRIMITIVES or self.default in ("", "0", "false", "False"):
-            return "{}"
-        return "{%s}" % {"-2147483648": "INT32_MIN", "true": "true"}.get(self.default, self.default)
+def initial(field):
+    return "{" + {"-2147483648": "INT32_MIN"}.get(field.default, field.default) + "}"
 
 
 class Message:
-    def __init__(self, path, served):
-        source = json.loads(re.sub(r"^\s*//.*$", "", path.read_text(), flags=re.M))
-        self.name, self.served = source["name"], served
-        self.owned = source["type"] == "response"
-        self.flexible = versions(source["flexibleVersions"], served)
-        # Of requests: how their heads are written depends on it. 0x7fff: no version is.
-        flexible = source["flexibleVersions"].rstrip("+")
-        self.since = (0x7fff if flexible == "none" else int(flexible)) if source["type"] == "request" else None
-        common = {struct["name"]: struct["fields"] for struct in source.get("commonStructs", [])}
-        for field in self.walk(source["fields"]):
-            if "fields" not in field and field["type"].removeprefix("[]") in common:
-                field["fields"] = common[field["type"].removeprefix("[]")]
-        self.fields = [Field(field, served, self.owned) for field in source["fields"]]
-        self.fields = [field for field in self.fields if field.versions]
-
-    def walk(self, fields):
-        for field in fields:
-            yield field
-            yield from self.walk(field.get("fields", []))
+    def __init__(self, source):
+        self.name, self.served, self.fields = source.name, source.served, source.fields
+        self.owned = self.name.endswith("Response")
+        oldest, newest = self.served
+        self.flexible = (max(source.flexible_since, oldest), newest) if source.flexible_since <= newest else None
+        # Of requests: how their heads are written depends on it.
+        self.since = source.flexible_since if self.name.endswith("Request") else None
 
     # What it is.
 
@@ -100,7 +52,7 @@ class Message:
         seen = set()
 
         def members(fields, indent):
-            return [f"{indent}{field.cpp_type(self.owned)} {field.name}{field.initial()};" for field in fields]
+            return [f"{indent}{cpp_type(field, self.owned)} {field.name}{initial(field)};" for field in fields]
 
         def structs(fields):
             for field in fields:
@@ -209,7 +161,7 @@ class Message:
             there = []
             for field in tagged:
                 value, name = f"{message}.{field.name}", f"t{depth}_{field.tag}"
-                changed = (f"!{value}.empty()" if field.array else f"{value} != decltype({value}){field.initial()}")
+                changed = (f"!{value}.empty()" if field.array else f"{value} != decltype({value}){initial(field)}")
                 holds = condition(field.versions, self.served)
                 lines.append(f"const bool {name} = {changed}{' && ' + holds if holds else ''};")
                 there.append(name)
@@ -232,11 +184,8 @@ class Message:
 
 
 def main():
-    apis, definitions, out = (Path(argument) for argument in sys.argv[1:])
-    rows = re.findall(r"^COT_KAFKA_API\((\w+), (\d+), (\d+), (\d+)\)", apis.read_text(), flags=re.M)
-    messages = [Message(definitions / f"{name}{side}.json", (int(low), int(high)))
-                for name, _, low, high in rows for side in ("Request", "Response")]
-    messages += [Message(definitions / f"{name}.json", served) for name, served in DATA.items()]
+    out, known = Path(sys.argv[1]), table.load()
+    messages = [Message(source) for source in known]
     head = ["// Made by generate.py; not to be changed.", ""]
     names = ["namespace coterie::door::kafka {", ""]
     end = ["}  // namespace coterie::door::kafka", ""]
@@ -253,6 +202,8 @@ def main():
     (out / "messages.h").write_text("\n".join(header + end))
     for name, lines in sources.items():
         (out / name).write_text("\n".join(head + ['#include "door/kafka/protocol/messages.h"', "", "#include <utility>", ""] + names + lines + end))
+    samples = [f'{{"{sample.message.name}", {sample.version}, "{sample.encoded.hex()}"}},' for sample in table.samples(known)]
+    (out / "samples.inc").write_text("\n".join([*head, *samples, ""]))
 
 
 if __name__ == "__main__":
