@@ -3,7 +3,7 @@ find_package(simdjson REQUIRED)
 
 coterie_library(coterie_cli
   SOURCES admin_client.cc admin_session.cc alter_command.cc backup_archive.cc backup_cluster.cc backup_command.cc backup_copy.cc backup_create.cc backup_files.cc backup_frame.cc backup_manifest.cc backup_past.cc backup_place.cc backup_restore.cc backup_text.cc backup_writer.cc bench_command.cc bft_asking.cc bft_client.cc bft_command.cc bft_load.cc bft_save.cc bft_several.cc bolt_reader.cc breakers_command.cc cert_command.cc
-          cert_files.cc cluster_command.cc cluster_nodes.cc cluster_text.cc cluster_view.cc command_pages.cc config.cc context_command.cc contexts.cc
+          cert_files.cc cluster_command.cc cluster_nodes.cc cluster_text.cc cluster_view.cc command_line.cc command_pages.cc config.cc context_command.cc contexts.cc
           demo.cc demo_command.cc demo_state.cc doctor_command.cc errors.cc etcd_flags.cc etcd_load.cc etcd_snapshot.cc exit_code.cc fault_command.cc feed_command.cc
           fault_plan.cc group_command.cc import_command.cc import_etcd.cc json.cc keyspace_command.cc keyspace_judge.cc keyspace_request.cc
           keyspace_text.cc keyspace_view.cc kv_command.cc latency_histogram.cc log_line.cc member_answers.cc node_command.cc node_view.cc

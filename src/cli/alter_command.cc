@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
 #include <map>
@@ -11,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/keyspace_request.h"
 #include "cli/keyspace_view.h"
@@ -125,12 +125,12 @@ int Lead(const AlterOptions& options) {
 }
 
 /// What can change while it serves; and what cannot, to be told why.
-void TakeAlteration(CLI::App& command, AlterOptions& options) {
+void TakeAlteration(Command& command, AlterOptions& options) {
   const auto part = [&](const std::string& name, const std::string& help) {
     std::string flag = "--" + name;
     std::ranges::replace(flag, '_', '-');
     const auto take = [&options, name](const std::string& value) { options.given[name] = value; };
-    command.add_option_function<std::string>(flag, take, help);
+    command.AddOptionFunction(flag, take, help);
   };
   part("ack", "primary: whose copies a write waits for: sync, semi-sync or async");
   part("copies", "primary, semi-sync: so many copies");
@@ -147,7 +147,7 @@ void TakeAlteration(CLI::App& command, AlterOptions& options) {
 
 }  // namespace
 
-void AddAlterations(CLI::App& keyspace, Run& run) {
+void AddAlterations(Command& keyspace, Run& run) {
   const auto alter = std::make_shared<AlterOptions>();
   TakeAlteration(AddKeyspaceRequest(
                      keyspace, run, "alter", "Have a keyspace promise otherwise while it serves.",
@@ -157,8 +157,8 @@ void AddAlterations(CLI::App& keyspace, Run& run) {
   AddKeyspaceRequest(keyspace, run, "lead",
                      "Have another node lead a raft or primary keyspace; no request fails for it.",
                      *lead, "that is to be led elsewhere", [lead] { return Lead(*lead); })
-      .add_option("node", lead->node, "that leads it from then on")
-      ->required();
+      .AddOption("node", lead->node, "that leads it from then on")
+      ->Required();
 }
 
 }  // namespace coterie::cli

@@ -2,10 +2,6 @@
 
 #include "cli/command.h"
 
-namespace CLI {
-class App;
-}
-
 namespace coterie::cli {
 
 inline constexpr const char* kReadLevelHelp =
@@ -13,6 +9,6 @@ inline constexpr const char* kReadLevelHelp =
     "bounded(<ms>), bounded(<n>versions) or eventual";
 
 /// `coterie keyspace alter` and `lead`: keyspaces that change while they serve.
-void AddAlterations(CLI::App& keyspace, Run& run);
+void AddAlterations(Command& keyspace, Run& run);
 
 }  // namespace coterie::cli

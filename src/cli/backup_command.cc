@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -16,6 +15,7 @@
 #include "cli/backup_past.h"
 #include "cli/backup_restore.h"
 #include "cli/backup_text.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/listed.h"
 #include "cli/operator_commands.h"
@@ -283,42 +283,41 @@ int Restore(const BackupOptions& options) {
 }
 
 using Perform = int (*)(const BackupOptions& options);
-using Take = void (*)(CLI::App& command, BackupOptions& options);
+using Take = void (*)(Command& command, BackupOptions& options);
 
-void Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
+void Add(Command& parent, Run& run, const std::string& name, const std::string& help,
          Perform perform, Take take) {
-  CLI::App* command = parent.add_subcommand(name, help);
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<BackupOptions>();
-  command->add_option("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")
-      ->required();
+  command->AddOption("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")->Required();
   take(*command, *options);
   command
-      ->add_option("--key-file", options->key_file, "seals the backup: 32 bytes, or as hexadecimal")
-      ->type_name("FILE");
+      ->AddOption("--key-file", options->key_file, "seals the backup: 32 bytes, or as hexadecimal")
+      ->TypeName("FILE");
   command
-      ->add_option("--endpoint-url", options->endpoint_url,
-                   "of an S3-compatible store that is not Amazon's, instead of AWS_ENDPOINT_URL")
-      ->type_name("URL");
+      ->AddOption("--endpoint-url", options->endpoint_url,
+                  "of an S3-compatible store that is not Amazon's, instead of AWS_ENDPOINT_URL")
+      ->TypeName("URL");
   AddOutput(*command, options->format);
-  command->callback(
+  command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
 }
 
-void TakeCluster(CLI::App& command, BackupOptions& options) {
+void TakeCluster(Command& command, BackupOptions& options) {
   command
-      .add_option("--keyspace", options.keyspaces, "these only, instead of all; may be given again")
-      ->type_name("NAME,...")
-      ->delimiter(',');
+      .AddOption("--keyspace", options.keyspaces, "these only, instead of all; may be given again")
+      ->TypeName("NAME,...")
+      ->Delimiter(',');
   AddClusterChoice(command, options.cluster);
 }
 
 }  // namespace
 
-void AddBackup(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("backup", "Copy what keyspaces hold, check a copy, bring it back.");
-  command->require_subcommand(1);
-  command->footer(
+void AddBackup(Command& app, Run& run) {
+  Command* command =
+      app.AddSubcommand("backup", "Copy what keyspaces hold, check a copy, bring it back.");
+  command->RequireSubcommand();
+  command->SetFooter(
       R"(A directory may also be s3://BUCKET/PREFIX: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
 AWS_REGION and, for a store that is not Amazon's, AWS_ENDPOINT_URL say where that is.
 Of what `archive` has written down, `restore --at '2026-12-20 14:05:10'` takes what was before.
@@ -332,42 +331,42 @@ Examples:
   Add(*command, run, "create",
       "Copy keyspaces as they are at one moment, while they are used; one that was cut short goes "
       "on.",
-      Create, [](CLI::App& c, BackupOptions& o) {
+      Create, [](Command& c, BackupOptions& o) {
         TakeCluster(c, o);
-        c.add_option("--rate", o.rate, "at most so much a second, for the sake of who writes")
-            ->capture_default_str();
-        c.add_option("--since", o.since, "an earlier backup: only what changed is written")
-            ->type_name("DIRECTORY");
+        c.AddOption("--rate", o.rate, "at most so much a second, for the sake of who writes")
+            ->ShowDefault();
+        c.AddOption("--since", o.since, "an earlier backup: only what changed is written")
+            ->TypeName("DIRECTORY");
       });
   Add(*command, run, "archive",
       "Go on writing down what is written to a backup's keyspaces, until it is stopped: they can "
       "be restored as they were at any time since.",
       Archive, TakeCluster);
   Add(*command, run, "list", "Show a backup, or those in a directory.", List,
-      [](CLI::App&, BackupOptions&) {});
+      [](Command&, BackupOptions&) {});
   Add(*command, run, "verify",
       "Read all of a backup, and name what is damaged: file, keyspace, keys. Exit code 8: "
       "something "
       "is.",
-      Verify, [](CLI::App&, BackupOptions&) {});
+      Verify, [](Command&, BackupOptions&) {});
   Add(*command, run, "restore", "Bring keyspaces back, into this cluster or another, and compare.",
-      Restore, [](CLI::App& c, BackupOptions& o) {
+      Restore, [](Command& c, BackupOptions& o) {
         TakeCluster(c, o);
-        c.add_option("--as", o.as, "under this name; with one --keyspace")->type_name("NAME");
-        c.add_option("--at", o.at,
-                     "as it was at that time (UTC) or revision, of what `archive` has written down")
-            ->type_name("TIME|REVISION");
-        c.add_option("--scratch", o.scratch, "where a copy lies meanwhile, with --at")
-            ->type_name("DIRECTORY")
-            ->capture_default_str();
-        c.add_option("--replicas", o.replicas,
-                     "of the keyspaces that are made, where there are fewer machines than before")
-            ->check(CLI::Range(1, 7));
-        c.add_flag("--replace", o.replace, "drop what is there under that name first");
-        c.add_flag("--users", o.users, "bring back users, roles and grants that are not there");
-        c.add_flag("--settings", o.settings,
-                   "bring back what `coterie set` said, quotas, and revoked certificates");
-        c.add_flag("--everything", o.everything, "all keyspaces, settings and users");
+        c.AddOption("--as", o.as, "under this name; with one --keyspace")->TypeName("NAME");
+        c.AddOption("--at", o.at,
+                    "as it was at that time (UTC) or revision, of what `archive` has written down")
+            ->TypeName("TIME|REVISION");
+        c.AddOption("--scratch", o.scratch, "where a copy lies meanwhile, with --at")
+            ->TypeName("DIRECTORY")
+            ->ShowDefault();
+        c.AddOption("--replicas", o.replicas,
+                    "of the keyspaces that are made, where there are fewer machines than before")
+            ->InRange(1, 7);
+        c.AddFlag("--replace", o.replace, "drop what is there under that name first");
+        c.AddFlag("--users", o.users, "bring back users, roles and grants that are not there");
+        c.AddFlag("--settings", o.settings,
+                  "bring back what `coterie set` said, quotas, and revoked certificates");
+        c.AddFlag("--everything", o.everything, "all keyspaces, settings and users");
       });
 }
 

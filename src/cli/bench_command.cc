@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <map>
 #include <memory>
 #include <string>
@@ -157,72 +156,62 @@ int BenchBft(const BenchOptions& options) {
 
 }  // namespace
 
-void AddBench(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("bench", "Measure a cluster.");
-  command->require_subcommand(1);
-  CLI::App* etcd = command->add_subcommand("etcd", "Load anything that speaks etcd v3.");
+void AddBench(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("bench", "Measure a cluster.");
+  command->RequireSubcommand();
+  Command* etcd = command->AddSubcommand("etcd", "Load anything that speaks etcd v3.");
   const auto options = std::make_shared<BenchOptions>();
   LoadSpec& load = options->load;
   static const std::map<std::string, LoadSpec::Op> kOps = {{"put", LoadSpec::Op::kPut},
                                                            {"range", LoadSpec::Op::kRange}};
-  etcd->add_option("--endpoints", options->endpoints, "etcd addresses")
-      ->delimiter(',')
-      ->capture_default_str();
+  etcd->AddOption("--endpoints", options->endpoints, "etcd addresses")
+      ->Delimiter(',')
+      ->ShowDefault();
   AddCertificates(*etcd, load.certs);
-  etcd->add_option("--op", load.op, "put, or range: a linearizable read of one key")
-      ->transform(CLI::CheckedTransformer(kOps));
-  etcd->add_flag("--leader", load.leader_only, "connect to the leader only");
-  etcd->add_option("--clients", load.connections, "connections")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 10'000));
-  etcd->add_option("--inflight", load.inflight, "calls under way at once, over all connections")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 100'000));
-  etcd->add_option("--seconds", options->seconds, "measured time, after one second of warm-up")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 86'400));
-  etcd->add_option("--keys", load.keys, "how many different keys")->capture_default_str();
-  etcd->add_flag("--loaded", load.loaded, "the keys are there: do not write them before a range");
-  etcd->add_option("--key-bytes", load.key_bytes)
-      ->capture_default_str()
-      ->check(CLI::Range(1, 4096));
-  etcd->add_option("--value-bytes", load.value_bytes)
-      ->capture_default_str()
-      ->check(CLI::Range(0, 1 << 20));
-  etcd->add_option("--cpu-of", options->cpu_of, "process ids whose processor time is reported")
-      ->delimiter(',');
+  etcd->AddChoice("--op", load.op, kOps, "put, or range: a linearizable read of one key");
+  etcd->AddFlag("--leader", load.leader_only, "connect to the leader only");
+  etcd->AddOption("--clients", load.connections, "connections")->ShowDefault()->InRange(1, 10'000);
+  etcd->AddOption("--inflight", load.inflight, "calls under way at once, over all connections")
+      ->ShowDefault()
+      ->InRange(1, 100'000);
+  etcd->AddOption("--seconds", options->seconds, "measured time, after one second of warm-up")
+      ->ShowDefault()
+      ->InRange(1, 86'400);
+  etcd->AddOption("--keys", load.keys, "how many different keys")->ShowDefault();
+  etcd->AddFlag("--loaded", load.loaded, "the keys are there: do not write them before a range");
+  etcd->AddOption("--key-bytes", load.key_bytes)->ShowDefault()->InRange(1, 4096);
+  etcd->AddOption("--value-bytes", load.value_bytes)->ShowDefault()->InRange(0, 1 << 20);
+  etcd->AddOption("--cpu-of", options->cpu_of, "process ids whose processor time is reported")
+      ->Delimiter(',');
   AddOutput(*etcd, options->format);
-  etcd->callback([&run, options] { run = [options] { return Bench(*options); }; });
+  etcd->OnChosen([&run, options] { run = [options] { return Bench(*options); }; });
 
-  CLI::App* bft = command->add_subcommand(
+  Command* bft = command->AddSubcommand(
       "bft", "Have clients sign writes to a pbft keyspace, and check their proofs.");
   const auto signing = std::make_shared<BenchOptions>();
   signing->load.connections = 64;
   signing->load.keys = 10'000;
-  bft->add_option("keyspace", signing->keyspace, "one that --keys-of owns")->required();
-  bft->add_option("--keys-of", signing->keys, "the directory of its owner's key")
-      ->type_name("DIR")
-      ->capture_default_str();
+  bft->AddOption("keyspace", signing->keyspace, "one that --keys-of owns")->Required();
+  bft->AddOption("--keys-of", signing->keys, "the directory of its owner's key")
+      ->TypeName("DIR")
+      ->ShowDefault();
   AddClusterChoice(*bft, signing->cluster);
-  bft->add_option("--clients", signing->load.connections, "each with a key of its own")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 1000));
-  bft->add_option("--seconds", signing->seconds, "measured time, after one second of warm-up")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 86'400));
-  bft->add_option(
-         "--rate", signing->rate,
-         "writes a second, of all clients; left out: each writes again once it is answered")
-      ->check(CLI::Range(1, 1'000'000));
-  bft->add_option("--keys", signing->load.keys, "how many different keys")->capture_default_str();
-  bft->add_option("--value-bytes", signing->load.value_bytes)
-      ->capture_default_str()
-      ->check(CLI::Range(0, 256 << 10));
-  bft->add_option("--cpu-of", signing->cpu_of,
-                  "process ids whose processor time is reported, with this one's")
-      ->delimiter(',');
+  bft->AddOption("--clients", signing->load.connections, "each with a key of its own")
+      ->ShowDefault()
+      ->InRange(1, 1000);
+  bft->AddOption("--seconds", signing->seconds, "measured time, after one second of warm-up")
+      ->ShowDefault()
+      ->InRange(1, 86'400);
+  bft->AddOption("--rate", signing->rate,
+                 "writes a second, of all clients; left out: each writes again once it is answered")
+      ->InRange(1, 1'000'000);
+  bft->AddOption("--keys", signing->load.keys, "how many different keys")->ShowDefault();
+  bft->AddOption("--value-bytes", signing->load.value_bytes)->ShowDefault()->InRange(0, 256 << 10);
+  bft->AddOption("--cpu-of", signing->cpu_of,
+                 "process ids whose processor time is reported, with this one's")
+      ->Delimiter(',');
   AddOutput(*bft, signing->format);
-  bft->callback([&run, signing] { run = [signing] { return BenchBft(*signing); }; });
+  bft->OnChosen([&run, signing] { run = [signing] { return BenchBft(*signing); }; });
 }
 
 }  // namespace coterie::cli

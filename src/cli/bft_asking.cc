@@ -2,8 +2,9 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <utility>
+
+#include "cli/command_line.h"
 
 namespace coterie::cli {
 namespace {
@@ -41,24 +42,23 @@ Result<ProofFile> AskFor(const BftOptions& options, proven::Op op, std::string k
   return std::move(outcome.proof);
 }
 
-CLI::App& AddBftCommand(CLI::App& parent, Run& run, const std::string& name,
-                        const std::string& help, PerformBft perform,
-                        const std::shared_ptr<BftOptions>& options) {
-  CLI::App* command = parent.add_subcommand(name, help);
+Command& AddBftCommand(Command& parent, Run& run, const std::string& name, const std::string& help,
+                       PerformBft perform, const std::shared_ptr<BftOptions>& options) {
+  Command* command = parent.AddSubcommand(name, help);
   command
-      ->add_option("--keys", options->keys,
-                   "the directory of this client's key, and of those of the replicas it knows")
-      ->type_name("DIR")
-      ->capture_default_str();
-  command->callback(
+      ->AddOption("--keys", options->keys,
+                  "the directory of this client's key, and of those of the replicas it knows")
+      ->TypeName("DIR")
+      ->ShowDefault();
+  command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
   return *command;
 }
 
-CLI::App& AddAsking(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-                    PerformBft perform, const std::shared_ptr<BftOptions>& options) {
-  CLI::App& command = AddBftCommand(parent, run, name, help, perform, options);
-  command.add_option("keyspace", options->keyspace, "one that is replicated by pbft")->required();
+Command& AddAsking(Command& parent, Run& run, const std::string& name, const std::string& help,
+                   PerformBft perform, const std::shared_ptr<BftOptions>& options) {
+  Command& command = AddBftCommand(parent, run, name, help, perform, options);
+  command.AddOption("keyspace", options->keyspace, "one that is replicated by pbft")->Required();
   AddClusterChoice(command, options->cluster);
   AddOutput(command, options->format);
   return command;

@@ -33,16 +33,15 @@ using PerformBft = int (*)(const BftOptions& options);
 Result<ProofFile> AskFor(const BftOptions& options, proven::Op op, std::string key,
                          std::optional<std::string> value = {});
 
-CLI::App& AddBftCommand(CLI::App& parent, Run& run, const std::string& name,
-                        const std::string& help, PerformBft perform,
-                        const std::shared_ptr<BftOptions>& options);
+Command& AddBftCommand(Command& parent, Run& run, const std::string& name, const std::string& help,
+                       PerformBft perform, const std::shared_ptr<BftOptions>& options);
 /// One that asks a keyspace.
-CLI::App& AddAsking(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-                    PerformBft perform, const std::shared_ptr<BftOptions>& options);
+Command& AddAsking(Command& parent, Run& run, const std::string& name, const std::string& help,
+                   PerformBft perform, const std::shared_ptr<BftOptions>& options);
 
 // bft_several.cc: what is about several keys, or all
 
-void AddSeveral(CLI::App& parent, Run& run, const std::shared_ptr<BftOptions>& options);
+void AddSeveral(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options);
 int ShowEvidence(const BftOptions& options);
 
 }  // namespace coterie::cli

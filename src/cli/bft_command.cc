@@ -3,7 +3,6 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <memory>
 #include <string>
 #include <utility>
@@ -12,6 +11,7 @@
 #include "base/more_errors.h"
 #include "cli/bft_asking.h"
 #include "cli/bft_save.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/output_format.h"
 #include "security/authority.h"
@@ -166,50 +166,50 @@ int Verify(const BftOptions& options) {
 
 }  // namespace
 
-void AddBft(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddBft(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "bft", "Use keyspaces whose nodes may lie: requests are signed, answers are proven.");
-  command->require_subcommand(1);
-  command->footer(
+  command->RequireSubcommand();
+  command->SetFooter(
       "First `coterie keyspace create ledger --replication pbft --replicas 4`, then `coterie bft "
       "claim ledger`: until then it is nobody's.");
   const auto options = std::make_shared<BftOptions>();
-  const auto key = [&options](CLI::App& c) { c.add_option("key", options->key)->required(); };
-  const auto value = [&options](CLI::App& c) { c.add_option("value", options->value)->required(); };
-  const auto proof = [&options](CLI::App& c) {
-    c.add_option("--proof", options->file, "keep the proof there")->type_name("FILE");
+  const auto key = [&options](Command& c) { c.AddOption("key", options->key)->Required(); };
+  const auto value = [&options](Command& c) { c.AddOption("value", options->value)->Required(); };
+  const auto proof = [&options](Command& c) {
+    c.AddOption("--proof", options->file, "keep the proof there")->TypeName("FILE");
   };
   AddAsking(*command, run, "claim", "Become the owner of a keyspace that has none.", Claim,
             options);
-  CLI::App& get = AddAsking(*command, run, "get", "Print the value of a key.", Get, options);
+  Command& get = AddAsking(*command, run, "get", "Print the value of a key.", Get, options);
   key(get);
   proof(get);
-  CLI::App& put = AddAsking(*command, run, "put", "Set the value of a key.", Put, options);
+  Command& put = AddAsking(*command, run, "put", "Set the value of a key.", Put, options);
   key(put);
   value(put);
   proof(put);
-  CLI::App& swap =
+  Command& swap =
       AddAsking(*command, run, "swap", "Set a key that holds what is expected.", Swap, options);
   key(swap);
   value(swap);
-  swap.add_option("--expect", options->expected, "what it holds now; left out: nothing");
+  swap.AddOption("--expect", options->expected, "what it holds now; left out: nothing");
   proof(swap);
   key(AddAsking(*command, run, "delete", "Remove a key.", Delete, options));
-  const auto client = [&options](CLI::App& c) {
-    c.add_option("client", options->key,
-                 "its `coterie bft key`; or a node, which then writes for who uses Redis or "
-                 "`coterie kv` there")
-        ->required();
+  const auto client = [&options](Command& c) {
+    c.AddOption("client", options->key,
+                "its `coterie bft key`; or a node, which then writes for who uses Redis or "
+                "`coterie kv` there")
+        ->Required();
   };
   client(AddAsking(*command, run, "allow", "Let another client read and write.", Allow, options));
   client(AddAsking(*command, run, "forbid", "Take that back.", Forbid, options));
   AddBftCommand(*command, run, "key", "Print the key by which this client is known.", ShowKey,
                 options);
-  CLI::App& verify = AddBftCommand(
+  Command& verify = AddBftCommand(
       *command, run, "verify", "Check a proof. Exit code 8: it proves nothing.", Verify, options);
-  verify.add_option("file", options->file, "made by --proof")->required();
-  verify.add_option("--replicas", options->replicas,
-                    "whose signatures count; left out: those that --keys knows");
+  verify.AddOption("file", options->file, "made by --proof")->Required();
+  verify.AddOption("--replicas", options->replicas,
+                   "whose signatures count; left out: those that --keys knows");
   AddOutput(verify, options->format);
   AddAsking(*command, run, "evidence", "Show who orders, and who has been caught lying.",
             ShowEvidence, options);

@@ -5,6 +5,6 @@
 namespace coterie::cli {
 
 /// As those of command.h: `coterie bft`.
-void AddBft(CLI::App& app, Run& run);
+void AddBft(Command& app, Run& run);
 
 }  // namespace coterie::cli

@@ -4,12 +4,12 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/process.h"
 #include "model/proven/reads.h"
@@ -143,14 +143,14 @@ int Load(const BftOptions& options) {
 
 }  // namespace
 
-void AddSaving(CLI::App& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
+void AddSaving(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
   AddAsking(parent, run, "save", "Write all keys and values into a file, as of one moment.", Save,
             options)
-      .add_option("file", options->value, "to be made")
-      ->required();
+      .AddOption("file", options->value, "to be made")
+      ->Required();
   AddAsking(parent, run, "load", "Put all that `save` has written; other keys stay.", Load, options)
-      .add_option("file", options->value, "made by save")
-      ->required();
+      .AddOption("file", options->value, "made by save")
+      ->Required();
 }
 
 }  // namespace coterie::cli

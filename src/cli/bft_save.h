@@ -7,6 +7,6 @@
 namespace coterie::cli {
 
 /// `coterie bft save` and `load`.
-void AddSaving(CLI::App& parent, Run& run, const std::shared_ptr<BftOptions>& options);
+void AddSaving(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options);
 
 }  // namespace coterie::cli

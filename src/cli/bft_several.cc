@@ -1,13 +1,13 @@
 // What `coterie bft` does with several keys, or tells of a whole keyspace.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdio>
 #include <set>
 #include <utility>
 
 #include "base/coding.h"
 #include "cli/bft_asking.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "consensus/pbft/codec.h"
 #include "consensus/pbft/text.h"
@@ -129,22 +129,21 @@ int ShowEvidence(const BftOptions& options) {
   return kExitOk;
 }
 
-void AddSeveral(CLI::App& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
-  CLI::App& txn = AddAsking(parent, run, "txn", "Change several keys together, or none of them.",
-                            Transact, options);
-  txn.add_option("steps", options->steps,
-                 "each in quotes: 'put K VALUE', 'delete K', 'expect K VALUE' (or nothing is done; "
-                 "without a value: that there is none)")
-      ->required();
-  CLI::App& list =
-      AddAsking(parent, run, "list", "Print keys and values, in order.", List, options);
-  list.add_option("--from", options->key, "the first key");
-  list.add_option("--to", options->end, "the key that it ends before");
-  CLI::App& follow = AddAsking(parent, run, "follow", "Print changes in their order, as they come.",
-                               Follow, options);
-  follow.add_option("--after", options->value, "the number of the last one that is known")
-      ->check(CLI::NonNegativeNumber);
-  follow.add_option("--count", options->count, "end after so many");
+void AddSeveral(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
+  Command& txn = AddAsking(parent, run, "txn", "Change several keys together, or none of them.",
+                           Transact, options);
+  txn.AddOption("steps", options->steps,
+                "each in quotes: 'put K VALUE', 'delete K', 'expect K VALUE' (or nothing is done; "
+                "without a value: that there is none)")
+      ->Required();
+  Command& list = AddAsking(parent, run, "list", "Print keys and values, in order.", List, options);
+  list.AddOption("--from", options->key, "the first key");
+  list.AddOption("--to", options->end, "the key that it ends before");
+  Command& follow = AddAsking(parent, run, "follow", "Print changes in their order, as they come.",
+                              Follow, options);
+  follow.AddOption("--after", options->value, "the number of the last one that is known")
+      ->NonNegative();
+  follow.AddOption("--count", options->count, "end after so many");
 }
 
 }  // namespace coterie::cli

@@ -1,11 +1,11 @@
 // `coterie breakers`: which services outside of the cluster its nodes do not ask at the moment.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <memory>
 #include <utility>
 
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/member_answers.h"
 #include "cli/operator_commands.h"
@@ -45,13 +45,13 @@ int List(const BreakerOptions& options) {
 
 }  // namespace
 
-void AddBreakers(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddBreakers(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "breakers", "Show the services that nodes call, and which are left alone for failing.");
   const auto options = std::make_shared<BreakerOptions>();
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
-  command->callback([&run, options] { run = [options] { return List(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return List(*options); }; });
 }
 
 }  // namespace coterie::cli

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -136,60 +135,58 @@ int RevokeAll(const CertOptions& options) {
 }
 
 /// One subcommand, with what all of them take.
-CLI::App& Add(CLI::App& parent, Run& run, const std::shared_ptr<CertOptions>& options,
-              const std::string& name, const std::string& help,
-              int (*perform)(const CertOptions&)) {
-  CLI::App* command = parent.add_subcommand(name, help);
-  command->add_option("--dir", options->dir, "the authority's directory")->capture_default_str();
-  command->callback(
+Command& Add(Command& parent, Run& run, const std::shared_ptr<CertOptions>& options,
+             const std::string& name, const std::string& help, int (*perform)(const CertOptions&)) {
+  Command* command = parent.AddSubcommand(name, help);
+  command->AddOption("--dir", options->dir, "the authority's directory")->ShowDefault();
+  command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
   return *command;
 }
 
-void AddValidFor(CLI::App& command, CertOptions& options, const char* usual) {
+void AddValidFor(Command& command, CertOptions& options, const char* usual) {
   options.valid_for = usual;
-  command.add_option("--valid-for", options.valid_for, "how long it may be used")
-      ->type_name("DURATION")
-      ->capture_default_str();
+  command.AddOption("--valid-for", options.valid_for, "how long it may be used")
+      ->TypeName("DURATION")
+      ->ShowDefault();
 }
 
 }  // namespace
 
-void AddCert(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("cert", "Make certificates, for nodes and for their clients.");
-  command->require_subcommand(1);
-  command->footer(
+void AddCert(Command& app, Run& run) {
+  Command* command =
+      app.AddSubcommand("cert", "Make certificates, for nodes and for their clients.");
+  command->RequireSubcommand();
+  command->SetFooter(
       "  coterie cert init\n"
       "  coterie cert issue n1 10.0.0.1          for a node; again: the same anew\n"
       "  coterie cert issue alice --client       for a client\n");
 
   const auto init = std::make_shared<CertOptions>();
-  CLI::App& first =
-      Add(*command, run, init, "init", "Make an authority, once for a cluster.", Init);
-  first.add_option("--name", init->name, "what it is called")->capture_default_str();
+  Command& first = Add(*command, run, init, "init", "Make an authority, once for a cluster.", Init);
+  first.AddOption("--name", init->name, "what it is called")->ShowDefault();
   AddValidFor(first, *init, "3650d");
 
   const auto issue = std::make_shared<CertOptions>();
-  CLI::App& one = Add(*command, run, issue, "issue",
-                      "Make a certificate, or make one anew before it expires.", IssueOne);
-  one.add_option("name", issue->name, "the node's name, or the client's")->required();
-  one.add_option("hosts", issue->hosts, "names and addresses at which clients reach the node");
-  one.add_flag("--client", issue->client, "a client's: to be served, not to be a node");
+  Command& one = Add(*command, run, issue, "issue",
+                     "Make a certificate, or make one anew before it expires.", IssueOne);
+  one.AddOption("name", issue->name, "the node's name, or the client's")->Required();
+  one.AddOption("hosts", issue->hosts, "names and addresses at which clients reach the node");
+  one.AddFlag("--client", issue->client, "a client's: to be served, not to be a node");
   AddValidFor(one, *issue, "365d");
   AddOutput(one, issue->format);
 
   const auto revoke = std::make_shared<CertOptions>();
-  CLI::App* const taken = command->add_subcommand(
+  Command* const taken = command->AddSubcommand(
       "revoke", "Have a running cluster refuse all certificates of that name that there are.");
-  taken->add_option("name", revoke->name, "a client's, or a node's")->required();
-  taken->add_flag("--foreign", revoke->foreign, "they are not made by `coterie cert issue`");
+  taken->AddOption("name", revoke->name, "a client's, or a node's")->Required();
+  taken->AddFlag("--foreign", revoke->foreign, "they are not made by `coterie cert issue`");
   AddClusterChoice(*taken, revoke->cluster);
   AddOutput(*taken, revoke->format);
-  taken->callback([&run, revoke] { run = [revoke] { return RevokeAll(*revoke); }; });
+  taken->OnChosen([&run, revoke] { run = [revoke] { return RevokeAll(*revoke); }; });
 
   const auto list = std::make_shared<CertOptions>();
-  CLI::App& all = Add(*command, run, list, "list", "Show what there is, and until when.", List);
+  Command& all = Add(*command, run, list, "list", "Show what there is, and until when.", List);
   AddOutput(all, list->format);
 }
 

@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "cli/command_line.h"
 #include "cli/contexts.h"
 #include "cli/demo_state.h"
 #include "cli/items.h"
@@ -121,44 +121,44 @@ Result<Json> AskInTurn(const std::vector<NodeView>& nodes, AdminRequest request,
 
 }  // namespace
 
-void AddClusterChoice(CLI::App& command, ClusterChoice& choice) {
-  command.add_option("--dir", choice.dir, "the demo of that directory")->type_name("DIR");
+void AddClusterChoice(Command& command, ClusterChoice& choice) {
+  command.AddOption("--dir", choice.dir, "the demo of that directory")->TypeName("DIR");
   command
-      .add_option("--endpoints", choice.endpoints,
-                  "admin addresses, instead of the demo's; one that answers is enough "
-                  "(COTERIE_ENDPOINTS)")
-      ->type_name("HOST:PORT,...")
-      ->delimiter(',')
-      ->excludes("--dir");
-  command.add_option("--context", choice.context, "of `coterie context list` (COTERIE_CONTEXT)")
-      ->type_name("NAME")
-      ->excludes("--dir")
-      ->excludes("--endpoints");
+      .AddOption("--endpoints", choice.endpoints,
+                 "admin addresses, instead of the demo's; one that answers is enough "
+                 "(COTERIE_ENDPOINTS)")
+      ->TypeName("HOST:PORT,...")
+      ->Delimiter(',')
+      ->Excludes("--dir");
+  command.AddOption("--context", choice.context, "of `coterie context list` (COTERIE_CONTEXT)")
+      ->TypeName("NAME")
+      ->Excludes("--dir")
+      ->Excludes("--endpoints");
   AddCertificates(command, choice.certs);
   command
-      .add_option("--user", choice.user,
-                  "ask as that user, whose password is in COTERIE_PASSWORD or asked for "
-                  "(COTERIE_USER)")
-      ->type_name("NAME")
-      ->envname("COTERIE_USER");
+      .AddOption("--user", choice.user,
+                 "ask as that user, whose password is in COTERIE_PASSWORD or asked for "
+                 "(COTERIE_USER)")
+      ->TypeName("NAME")
+      ->FromEnvironment("COTERIE_USER");
   command
-      .add_option("--password-file", choice.password_file,
-                  "that has the user's password; -: stdin (COTERIE_PASSWORD_FILE)")
-      ->type_name("FILE")
-      ->envname("COTERIE_PASSWORD_FILE");
+      .AddOption("--password-file", choice.password_file,
+                 "that has the user's password; -: stdin (COTERIE_PASSWORD_FILE)")
+      ->TypeName("FILE")
+      ->FromEnvironment("COTERIE_PASSWORD_FILE");
   command
-      .add_option("--owner-of", OwnedDirectory(),
-                  "look at the node of this machine that has that data directory without being a "
-                  "user: who may read it may")
-      ->type_name("DATA_DIR");
+      .AddOption("--owner-of", OwnedDirectory(),
+                 "look at the node of this machine that has that data directory without being a "
+                 "user: who may read it may")
+      ->TypeName("DATA_DIR");
 }
 
-void AddCertificates(CLI::App& command, std::string& certs) {
+void AddCertificates(Command& command, std::string& certs) {
   command
-      .add_option("--certs", certs,
-                  "with ca.crt, tls.crt and tls.key: speak TLS to the endpoints (COTERIE_CERTS)")
-      ->type_name("DIRECTORY")
-      ->envname("COTERIE_CERTS");
+      .AddOption("--certs", certs,
+                 "with ca.crt, tls.crt and tls.key: speak TLS to the endpoints (COTERIE_CERTS)")
+      ->TypeName("DIRECTORY")
+      ->FromEnvironment("COTERIE_CERTS");
 }
 
 namespace {

@@ -8,11 +8,9 @@
 #include "cli/admin_client.h"
 #include "cli/cluster_view.h"
 
-namespace CLI {
-class App;
-}
-
 namespace coterie::cli {
+
+class Command;
 
 /// Which cluster a command is about: the endpoints named, the demo of `dir`, or the context named;
 /// else COTERIE_ENDPOINTS, else the context in use (cli/contexts.h), else the demo that runs.
@@ -28,8 +26,8 @@ struct ClusterChoice {
 /// Errors: as ChooseContext.
 Result<ClusterChoice> Resolved(ClusterChoice choice);
 /// Adds --dir, --endpoints, --context, --certs, --user and --password-file.
-void AddClusterChoice(CLI::App& command, ClusterChoice& choice);
-void AddCertificates(CLI::App& command, std::string& certs);
+void AddClusterChoice(Command& command, ClusterChoice& choice);
+void AddCertificates(Command& command, std::string& certs);
 
 /// The nodes that the choice names, none asked yet; its certificates and its user are used from now
 /// on; the user's password is asked for if nothing names it. Errors: kNoDemo, kInvalidArgument.

@@ -2,9 +2,7 @@
 
 #include <functional>
 
-namespace CLI {
-class App;
-}
+#include "cli/command_line.h"
 
 namespace coterie::cli {
 
@@ -13,19 +11,19 @@ using Run = std::function<int()>;
 
 // Each adds its subcommand to `app`, and sets `run` when it is the one chosen. `run` must outlive
 // the parsing.
-void AddStart(CLI::App& app, Run& run);
-void AddDemo(CLI::App& app, Run& run);
-void AddStatus(CLI::App& app, Run& run);
-void AddKeyspace(CLI::App& app, Run& run);
-void AddKv(CLI::App& app, Run& run);
-void AddNode(CLI::App& app, Run& run);
-void AddFault(CLI::App& app, Run& run);
-void AddSim(CLI::App& app, Run& run);
-void AddCert(CLI::App& app, Run& run);
-void AddUsers(CLI::App& app, Run& run);  // user, role, auth, audit
-void AddBench(CLI::App& app, Run& run);
-void AddImport(CLI::App& app, Run& run);
-void AddErrors(CLI::App& app, Run& run);
-void AddVersion(CLI::App& app, Run& run);
+void AddStart(Command& app, Run& run);
+void AddDemo(Command& app, Run& run);
+void AddStatus(Command& app, Run& run);
+void AddKeyspace(Command& app, Run& run);
+void AddKv(Command& app, Run& run);
+void AddNode(Command& app, Run& run);
+void AddFault(Command& app, Run& run);
+void AddSim(Command& app, Run& run);
+void AddCert(Command& app, Run& run);
+void AddUsers(Command& app, Run& run);  // user, role, auth, audit
+void AddBench(Command& app, Run& run);
+void AddImport(Command& app, Run& run);
+void AddErrors(Command& app, Run& run);
+void AddVersion(Command& app, Run& run);
 
 }  // namespace coterie::cli

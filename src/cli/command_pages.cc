@@ -2,7 +2,6 @@
 // does.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -10,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
 #include "cli/process.h"
@@ -19,50 +19,46 @@ namespace coterie::cli {
 namespace {
 
 /// A command with the words that lead to it: {"keyspace", "create"}.
-struct Command {
+struct NamedCommand {
   std::vector<std::string> words;
-  const CLI::App* app = nullptr;
+  const Command* app = nullptr;
 
   std::string path() const { return fmt::format("{}", fmt::join(words, " ")); }
 };
 
-std::vector<const CLI::App*> Below(const CLI::App& app) {
-  return app.get_subcommands([](const CLI::App*) { return true; });
-}
-
 /// All commands, each before those below it; the first is the program.
-std::vector<Command> CommandsOf(const CLI::App& root) {
-  std::vector<Command> all{{{}, &root}};
+std::vector<NamedCommand> CommandsOf(const Command& root) {
+  std::vector<NamedCommand> all{{{}, &root}};
   for (std::size_t i = 0; i < all.size(); ++i) {
-    for (const CLI::App* each : Below(*all[i].app)) {
+    for (const Command* each : all[i].app->Subcommands()) {
       std::vector<std::string> words = all[i].words;
-      words.push_back(each->get_name());
+      words.push_back(each->name());
       all.push_back({std::move(words), each});
     }
   }
   return all;
 }
 
-std::vector<std::string> FlagsOf(const CLI::App& app) {
+std::vector<std::string> FlagsOf(const Command& app) {
   std::vector<std::string> flags;
-  for (const CLI::Option* option : app.get_options()) {
-    for (const std::string& name : option->get_lnames()) flags.push_back("--" + name);
+  for (const OptionHelp& option : app.Options()) {
+    for (const std::string& name : option.long_names) flags.push_back("--" + name);
   }
   return flags;
 }
 
 /// What may come next after a command: its commands and its flags.
-std::vector<std::string> NextOf(const CLI::App& app) {
+std::vector<std::string> NextOf(const Command& app) {
   std::vector<std::string> next;
-  for (const CLI::App* each : Below(app)) next.push_back(each->get_name());
+  for (const Command* each : app.Subcommands()) next.push_back(each->name());
   std::ranges::move(FlagsOf(app), std::back_inserter(next));
   return next;
 }
 
 /// The arms of a `case` over the path so far: what leads further, and what may come next.
-std::pair<std::string, std::string> CasesOf(const CLI::App& root) {
+std::pair<std::string, std::string> CasesOf(const Command& root) {
   std::string known, next;
-  for (const Command& command : CommandsOf(root)) {
+  for (const NamedCommand& command : CommandsOf(root)) {
     if (!command.words.empty()) known += (known.empty() ? "" : "|") + ("'" + command.path() + "'");
     next += fmt::format("    '{}') words='{}' ;;\n", command.path(),
                         fmt::join(NextOf(*command.app), " "));
@@ -70,7 +66,7 @@ std::pair<std::string, std::string> CasesOf(const CLI::App& root) {
   return {known, next};
 }
 
-std::string BashCompletion(const CLI::App& root) {
+std::string BashCompletion(const Command& root) {
   const auto [known, next] = CasesOf(root);
   return fmt::format(R"(# bash completion for coterie, made by `coterie completion bash`
 _coterie() {{
@@ -89,7 +85,7 @@ complete -o default -F _coterie coterie
                      known, next);
 }
 
-std::string ZshCompletion(const CLI::App& root) {
+std::string ZshCompletion(const Command& root) {
   const auto [known, next] = CasesOf(root);
   return fmt::format(R"(#compdef coterie
 # made by `coterie completion zsh`
@@ -119,7 +115,7 @@ std::string Quoted(const std::string& text) {
   return out + "'";
 }
 
-std::string FishCompletion(const CLI::App& root) {
+std::string FishCompletion(const Command& root) {
   std::string out =
       "# fish completion for coterie, made by `coterie completion fish`\n"
       "function __coterie_at\n"
@@ -128,15 +124,14 @@ std::string FishCompletion(const CLI::App& root) {
       "  set -l plain (string match -v -- '-*' $words)\n"
       "  test \"$plain\" = \"$argv\"\n"
       "end\n";
-  for (const Command& command : CommandsOf(root)) {
+  for (const NamedCommand& command : CommandsOf(root)) {
     const std::string at = fmt::format("complete -c coterie -n '__coterie_at {}'", command.path());
-    for (const CLI::App* each : Below(*command.app)) {
-      out +=
-          fmt::format("{} -f -a {} -d {}\n", at, each->get_name(), Quoted(each->get_description()));
+    for (const Command* each : command.app->Subcommands()) {
+      out += fmt::format("{} -f -a {} -d {}\n", at, each->name(), Quoted(each->description()));
     }
-    for (const CLI::Option* option : command.app->get_options()) {
-      for (const std::string& name : option->get_lnames()) {
-        out += fmt::format("{} -l {} -d {}\n", at, name, Quoted(option->get_description()));
+    for (const OptionHelp& option : command.app->Options()) {
+      for (const std::string& name : option.long_names) {
+        out += fmt::format("{} -l {} -d {}\n", at, name, Quoted(option.description));
       }
     }
   }
@@ -161,48 +156,48 @@ std::string Roff(const std::string& text) {
   return out;
 }
 
-std::string OptionsRoff(const CLI::App& app) {
+std::string OptionsRoff(const Command& app) {
   std::string out;
-  for (const CLI::Option* option : app.get_options()) {
-    const std::string form = option->get_type_size() == 0 ? "" : option->get_type_name();
-    out += fmt::format(".TP\n.B {}{}\n{}\n", Roff(option->get_name(false, true)),
-                       form.empty() ? "" : "\\fR " + Roff(form), Roff(option->get_description()));
+  for (const OptionHelp& option : app.Options()) {
+    const std::string& form = option.value;
+    out += fmt::format(".TP\n.B {}{}\n{}\n", Roff(option.names),
+                       form.empty() ? "" : "\\fR " + Roff(form), Roff(option.description));
   }
   return out;
 }
 
 /// The page of a command and of all below it.
-std::string PageOf(const Command& command) {
+std::string PageOf(const NamedCommand& command) {
   const std::string name =
       command.words.empty() ? "coterie" : fmt::format("coterie-{}", command.words.front());
-  std::string description = command.app->get_description();
+  std::string description = command.app->description();
   std::string out = fmt::format(
       ".TH {} 1 \"\" \"coterie {}\" \"Coterie\"\n.SH NAME\n{} \\- {}\n.SH SYNOPSIS\n.B coterie "
       "{}\n",
       name, kVersion, Roff(name), Roff(description),
       command.words.empty() ? "\\fIcommand\\fR" : Roff(command.path()));
   if (command.words.empty()) out += ".SH COMMANDS\n";
-  for (const CLI::App* each : Below(*command.app)) {
+  for (const Command* each : command.app->Subcommands()) {
     if (command.words.empty()) {
-      out += fmt::format(".TP\n.B {}\n{}\n", Roff(each->get_name()), Roff(each->get_description()));
+      out += fmt::format(".TP\n.B {}\n{}\n", Roff(each->name()), Roff(each->description()));
       continue;
     }
-    out += fmt::format(".SH {} {}\n{}\n", Roff(command.path()), Roff(each->get_name()),
-                       Roff(each->get_description()));
+    out += fmt::format(".SH {} {}\n{}\n", Roff(command.path()), Roff(each->name()),
+                       Roff(each->description()));
     out += OptionsRoff(*each);
-    if (!each->get_footer().empty()) out += ".PP\n.nf\n" + Roff(each->get_footer()) + "\n.fi\n";
+    if (!each->footer().empty()) out += ".PP\n.nf\n" + Roff(each->footer()) + "\n.fi\n";
   }
   out += ".SH OPTIONS\n" + OptionsRoff(*command.app);
-  if (!command.app->get_footer().empty()) {
-    out += ".SH NOTES\n.nf\n" + Roff(command.app->get_footer()) + "\n.fi\n";
+  if (!command.app->footer().empty()) {
+    out += ".SH NOTES\n.nf\n" + Roff(command.app->footer()) + "\n.fi\n";
   }
   return out;
 }
 
 /// `coterie.1`, `coterie-keyspace.1` and so on.
-Status WritePages(const CLI::App& root, const std::string& dir) {
+Status WritePages(const Command& root, const std::string& dir) {
   COT_TRY(MakeDirectories(dir));
-  for (const Command& command : CommandsOf(root)) {
+  for (const NamedCommand& command : CommandsOf(root)) {
     if (command.words.size() > 1) continue;
     const std::string name = command.words.empty() ? "" : "-" + command.words.front();
     COT_TRY(WriteTextFile(fmt::format("{}/coterie{}.1", dir, name), PageOf(command)));
@@ -212,17 +207,17 @@ Status WritePages(const CLI::App& root, const std::string& dir) {
 
 }  // namespace
 
-void AddCommandPages(CLI::App& app, Run& run) {
-  CLI::App* completion =
-      app.add_subcommand("completion", "Print what a shell needs to complete these commands.");
-  completion->footer(R"(Examples:
+void AddCommandPages(Command& app, Run& run) {
+  Command* completion =
+      app.AddSubcommand("completion", "Print what a shell needs to complete these commands.");
+  completion->SetFooter(R"(Examples:
   coterie completion bash
   source <(coterie completion bash))");
   const auto shell = std::make_shared<std::string>();
-  completion->add_option("shell", *shell, "bash, zsh or fish")
-      ->required()
-      ->check(CLI::IsMember({"bash", "zsh", "fish"}));
-  completion->callback([&app, &run, shell] {
+  completion->AddOption("shell", *shell, "bash, zsh or fish")
+      ->Required()
+      ->OneOf({"bash", "zsh", "fish"});
+  completion->OnChosen([&app, &run, shell] {
     run = [&app, shell] {
       fmt::print("{}", *shell == "bash"  ? BashCompletion(app)
                        : *shell == "zsh" ? ZshCompletion(app)
@@ -230,12 +225,12 @@ void AddCommandPages(CLI::App& app, Run& run) {
       return static_cast<int>(kExitOk);
     };
   });
-  CLI::App* man = app.add_subcommand("man", "Write the manual pages into a directory.");
-  man->footer(R"(Examples:
+  Command* man = app.AddSubcommand("man", "Write the manual pages into a directory.");
+  man->SetFooter(R"(Examples:
   coterie man /tmp/coterie-man)");
   const auto dir = std::make_shared<std::string>();
-  man->add_option("directory", *dir, "made if it is missing")->required();
-  man->callback([&app, &run, dir] {
+  man->AddOption("directory", *dir, "made if it is missing")->Required();
+  man->OnChosen([&app, &run, dir] {
     run = [&app, dir] {
       const Status written = WritePages(app, *dir);
       return written ? static_cast<int>(kExitOk) : static_cast<int>(Complain(written.error()));

@@ -1,11 +1,11 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "cli/command_line.h"
 #include "cli/contexts.h"
 #include "cli/exit_code.h"
 #include "cli/json.h"
@@ -96,36 +96,36 @@ int ListAll(const ContextOptions& options) {
   return kExitOk;
 }
 
-std::shared_ptr<ContextOptions> Add(CLI::App& parent, Run& run, const std::string& name,
+std::shared_ptr<ContextOptions> Add(Command& parent, Run& run, const std::string& name,
                                     const std::string& help,
                                     int (*perform)(const ContextOptions&)) {
-  CLI::App* command = parent.add_subcommand(name, help);
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<ContextOptions>();
   if (perform == ListAll) {
     AddOutput(*command, options->format);
   } else {
-    command->add_option("name", options->context.name, "such as prod")->required();
+    command->AddOption("name", options->context.name, "such as prod")->Required();
   }
   if (perform == AddOne) {
-    command->add_option("--endpoints", options->context.endpoints, "admin addresses of its nodes")
-        ->type_name("HOST:PORT,...")
-        ->delimiter(',')
-        ->required();
-    command->add_option("--certs", options->context.certs, "with ca.crt, tls.crt and tls.key")
-        ->type_name("DIRECTORY");
-    command->add_option("--user", options->context.user, "as whom to ask")->type_name("NAME");
+    command->AddOption("--endpoints", options->context.endpoints, "admin addresses of its nodes")
+        ->TypeName("HOST:PORT,...")
+        ->Delimiter(',')
+        ->Required();
+    command->AddOption("--certs", options->context.certs, "with ca.crt, tls.crt and tls.key")
+        ->TypeName("DIRECTORY");
+    command->AddOption("--user", options->context.user, "as whom to ask")->TypeName("NAME");
   }
-  command->callback(
+  command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
   return options;
 }
 
 }  // namespace
 
-void AddContexts(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("context", "Give clusters names, and say which is meant.");
-  command->require_subcommand(1);
-  command->footer(R"(Examples:
+void AddContexts(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("context", "Give clusters names, and say which is meant.");
+  command->RequireSubcommand();
+  command->SetFooter(R"(Examples:
   coterie context add prod --endpoints 10.0.0.1:7070,10.0.0.2:7070 --user alice
   coterie context list
   coterie context use none

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
 #include <map>
@@ -132,31 +131,32 @@ int StartCommand(const DemoCommandOptions& options) {
 
 }  // namespace
 
-void AddDemo(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("demo", "Run a cluster on this machine: real processes, own data.");
+void AddDemo(Command& app, Run& run) {
+  Command* command =
+      app.AddSubcommand("demo", "Run a cluster on this machine: real processes, own data.");
   const auto options = std::make_shared<DemoCommandOptions>();
-  command->add_option("--nodes", options->demo.nodes, "how many nodes")
-      ->capture_default_str()
-      ->check(CLI::Range(1, 9));
-  command->add_option("--dir", options->dir,
-                      "keep configuration, data and logs there (default: a temporary directory)");
-  command->add_option(
+  command->AddOption("--nodes", options->demo.nodes, "how many nodes")
+      ->ShowDefault()
+      ->InRange(1, 9);
+  command->AddOption("--dir", options->dir,
+                     "keep configuration, data and logs there (default: a temporary directory)");
+  command->AddOption(
       "--first-address", options->demo.first_address,
       "node i listens on the i-th address from this one (default 127.0.0.1, or where it was)");
   command
-      ->add_option("--sites", options->demo.sites,
-                   "deal the nodes to so many sites (failure domains s1, s2 ...), for multi-leader "
-                   "and primary keyspaces")
-      ->check(CLI::Range(1, 9));
-  command->add_flag("--tls", options->demo.tls,
-                    "with certificates: TLS at every port, and nobody else is served");
-  command->add_flag("--detach", options->detach, "return when all nodes are ready");
-  command->add_flag("--stop", options->stop, "stop the running demo")->excludes("--detach");
-  command->add_flag("--list", options->list, "show the demos that were not stopped")
-      ->excludes("--detach", "--stop");
+      ->AddOption("--sites", options->demo.sites,
+                  "deal the nodes to so many sites (failure domains s1, s2 ...), for multi-leader "
+                  "and primary keyspaces")
+      ->InRange(1, 9);
+  command->AddFlag("--tls", options->demo.tls,
+                   "with certificates: TLS at every port, and nobody else is served");
+  command->AddFlag("--detach", options->detach, "return when all nodes are ready");
+  command->AddFlag("--stop", options->stop, "stop the running demo")->Excludes("--detach");
+  command->AddFlag("--list", options->list, "show the demos that were not stopped")
+      ->Excludes("--detach")
+      ->Excludes("--stop");
   AddOutput(*command, options->format);
-  command->callback([&run, options] {
+  command->OnChosen([&run, options] {
     run = [options] {
       return options->list   ? ListDemosCommand(*options)
              : options->stop ? StopCommand(*options)

@@ -1,7 +1,6 @@
 // What of this machine would trouble a node: each finding with what helps.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -11,6 +10,7 @@
 #include "cli/admin_session.h"
 #include "cli/cert_files.h"
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/config.h"
 #include "cli/exit_code.h"
 #include "cli/json.h"
@@ -275,23 +275,22 @@ int Doctor(const DoctorOptions& options) {
 
 }  // namespace
 
-void AddDoctor(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddDoctor(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "doctor", "Look for what of this machine, or of a cluster, would trouble a node.");
-  command->footer(
+  command->SetFooter(
       R"(Exit code 8: something is bad, and not only worth a warning. Nothing is changed.
 Examples:
   coterie doctor
   coterie doctor --data-dir /tmp --output json)");
   const auto options = std::make_shared<DoctorOptions>();
-  command->add_option("--config", options->config_path,
-                      "of the node that is to run here: its ports and certificates, too, and its "
-                      "cluster if it runs");
-  command->add_option("--data-dir", options->data_dir, "whose disk is looked at")
-      ->type_name("PATH");
+  command->AddOption("--config", options->config_path,
+                     "of the node that is to run here: its ports and certificates, too, and its "
+                     "cluster if it runs");
+  command->AddOption("--data-dir", options->data_dir, "whose disk is looked at")->TypeName("PATH");
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
-  command->callback([&run, options] { run = [options] { return Doctor(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return Doctor(*options); }; });
 }
 
 }  // namespace coterie::cli

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cctype>
 #include <memory>
@@ -124,16 +123,16 @@ int ShowOne(const ErrorsOptions& options) {
 
 }  // namespace
 
-void AddErrors(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("errors", "Explain an error code, or list all of them.");
-  command->footer(R"(Examples:
+void AddErrors(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("errors", "Explain an error code, or list all of them.");
+  command->SetFooter(R"(Examples:
   coterie errors NoLeader
   coterie errors COT-1002 --output json)");
   const auto options = std::make_shared<ErrorsOptions>();
-  command->add_option("code", options->code,
-                      "such as COT-1002 or NoLeader; without it, all are listed");
+  command->AddOption("code", options->code,
+                     "such as COT-1002 or NoLeader; without it, all are listed");
   AddOutput(*command, options->format);
-  command->callback([&run, options] {
+  command->OnChosen([&run, options] {
     run = [options] {
       return options->code.empty() ? ShowAll(options->format) : ShowOne(*options);
     };

@@ -1,7 +1,6 @@
 // `coterie events`: streams of events, each of one thing that happened to something.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "cli/cluster_command.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/output_format.h"
 #include "cli/process.h"
@@ -295,60 +295,59 @@ int Verify(const EventOptions& options) {
   return sound ? kExitOk : kExitCheckFailed;
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const EventOptions&)) {
-  CLI::App* command = parent.add_subcommand(name, help);
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const EventOptions&)) {
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<EventOptions>();
-  command->add_option("keyspace", options->keyspace, "of events")->required();
+  command->AddOption("keyspace", options->keyspace, "of events")->Required();
   const auto stream = [&](const std::string& about) {
-    return command->add_option("stream", options->stream, about);
+    return command->AddOption("stream", options->stream, about);
   };
   const auto expected = [&](const std::string& usual) {
     options->expected = usual;
-    command->add_option(
+    command->AddOption(
         "--expected", options->expected,
         "any, none, exists, or the revision that the stream is at (default " + usual + ")");
   };
   if (name == "append") {
-    stream("such as order-17, of the category order")->required();
-    command->add_option("type", options->type, "what happened, such as OrderPlaced")->required();
-    command->add_option("data", options->data, "of each event, JSON or a text")->required();
+    stream("such as order-17, of the category order")->Required();
+    command->AddOption("type", options->type, "what happened, such as OrderPlaced")->Required();
+    command->AddOption("data", options->data, "of each event, JSON or a text")->Required();
     expected("any");
-    command->add_option("--metadata", options->metadata,
-                        R"(JSON, such as {"$correlationId":"c1"})");
-    command->add_option("--id", options->id, "a UUID: the same event is appended once");
+    command->AddOption("--metadata", options->metadata, R"(JSON, such as {"$correlationId":"c1"})");
+    command->AddOption("--id", options->id, "a UUID: the same event is appended once");
   } else if (name == "read" || name == "subscribe") {
     stream("one; without it all events are read");
-    command->add_option("--category", options->category, "of all streams CATEGORY-...");
-    command->add_option("--type", options->type, "of all streams, those of this type");
-    command->add_option("--correlation", options->correlation, "those that belong together");
-    command->add_option("--from", options->from, "a revision, or a position among all");
-    command->add_option("--since-ms", options->since_ms, "from this time on, in ms since 1970");
-    command->add_option("--count", options->count, "so many at most");
+    command->AddOption("--category", options->category, "of all streams CATEGORY-...");
+    command->AddOption("--type", options->type, "of all streams, those of this type");
+    command->AddOption("--correlation", options->correlation, "those that belong together");
+    command->AddOption("--from", options->from, "a revision, or a position among all");
+    command->AddOption("--since-ms", options->since_ms, "from this time on, in ms since 1970");
+    command->AddOption("--count", options->count, "so many at most");
     command
-        ->add_option("--pace", options->pace,
-                     "as it happened: 1 is as long as it took, 60 a minute in a second")
-        ->check(CLI::PositiveNumber);
+        ->AddOption("--pace", options->pace,
+                    "as it happened: 1 is as long as it took, 60 a minute in a second")
+        ->Positive();
   }
   if (name == "read") {
-    command->add_flag("--backward", options->backward, "the newest first");
-    command->add_option("--at-ms", options->at_ms, "as it was at that time, in ms since 1970");
-    command->add_flag("--snapshot", options->snapshot, "its snapshot, and only what came after it");
+    command->AddFlag("--backward", options->backward, "the newest first");
+    command->AddOption("--at-ms", options->at_ms, "as it was at that time, in ms since 1970");
+    command->AddFlag("--snapshot", options->snapshot, "its snapshot, and only what came after it");
   }
   if (name == "snapshot") {
-    stream("whose events it sums up")->required();
-    command->add_option("revision", options->revision, "of the last one of them")->required();
-    command->add_option("data", options->data, "JSON or a text")->required()->expected(1);
+    stream("whose events it sums up")->Required();
+    command->AddOption("revision", options->revision, "of the last one of them")->Required();
+    command->AddOption("data", options->data, "JSON or a text")->Required()->ValueCount(1);
   }
   if (name == "encrypt") {
-    command->add_option("prefix", options->stream, "such as customer-; '' is all")->required();
+    command->AddOption("prefix", options->stream, "such as customer-; '' is all")->Required();
   }
-  if (name == "shred") stream("that is encrypted")->required();
+  if (name == "shred") stream("that is encrypted")->Required();
   if (name == "ls") stream("only those that begin so; $ce-, $et- and $bc- are indexes");
   if (name == "delete") {
-    stream("of which all events go")->required();
+    stream("of which all events go")->Required();
     expected("exists");
-    command->add_flag("--tombstone", options->tombstone, "nothing is appended to it ever again");
+    command->AddFlag("--tombstone", options->tombstone, "nothing is appended to it ever again");
   }
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -367,11 +366,11 @@ std::string Encoded(std::string_view text) {
   return out;
 }
 
-void AddEvents(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddEvents(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "events", "Append to streams of events, read and follow them, and prove what they were.");
-  command->require_subcommand(1);
-  command->footer(R"(Examples:
+  command->RequireSubcommand();
+  command->SetFooter(R"(Examples:
   coterie keyspace create orders --model events
   coterie events append orders order-17 OrderPlaced '{"total": 40}' --expected none
   coterie events append orders order-17 OrderPaid '{}' --expected 0

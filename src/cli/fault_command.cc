@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <csignal>
 #include <memory>
 #include <optional>
@@ -224,18 +223,18 @@ int HealFault(DemoState demo, const FaultOptions& options) {
 
 class Adder {
  public:
-  Adder(CLI::App& parent, Run& run) : parent_(parent), run_(run) {}
+  Adder(Command& parent, Run& run) : parent_(parent), run_(run) {}
 
   /// Adds a kind of fault whose arguments `take` declares.
   template <class Take>
   void Add(const std::string& name, const std::string& help, Perform perform, Take take) {
-    CLI::App* command = parent_.add_subcommand(name, help);
+    Command* command = parent_.AddSubcommand(name, help);
     const auto options = std::make_shared<FaultOptions>();
     take(*command, *options);
-    command->add_option("--dir", options->dir, "the demo of that directory");
+    command->AddOption("--dir", options->dir, "the demo of that directory");
     AddOutput(*command, options->format);
     Run& run = run_;
-    command->callback([&run, options, perform] {
+    command->OnChosen([&run, options, perform] {
       run = [options, perform]() -> int {
         Result<DemoState> demo =
             FindDemo(options->dir.empty() ? std::nullopt : std::optional(options->dir));
@@ -247,48 +246,48 @@ class Adder {
   }
 
  private:
-  CLI::App& parent_;
+  Command& parent_;
   Run& run_;
 };
 
 }  // namespace
 
-void AddFault(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("fault", "Break a demo cluster on purpose, and mend it.");
-  command->require_subcommand(1);
+void AddFault(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("fault", "Break a demo cluster on purpose, and mend it.");
+  command->RequireSubcommand();
   Adder adder(*command, run);
-  const auto link = [](CLI::App& c, FaultOptions& o) {
-    c.add_option("from", o.from, "the node that sends, or several: n1,n2")->required();
-    c.add_option("to", o.to, "the node that is to hear it, or several")->required();
+  const auto link = [](Command& c, FaultOptions& o) {
+    c.AddOption("from", o.from, "the node that sends, or several: n1,n2")->Required();
+    c.AddOption("to", o.to, "the node that is to hear it, or several")->Required();
   };
-  const auto node = [](CLI::App& c, FaultOptions& o) {
-    c.add_option("node", o.node, "such as n2")->required();
+  const auto node = [](Command& c, FaultOptions& o) {
+    c.AddOption("node", o.node, "such as n2")->Required();
   };
   adder.Add("partition", "Cut nodes off from each other, both ways.", PartitionFault,
-            [](CLI::App& c, FaultOptions& o) {
-              c.add_option("groups", o.groups, "\"n1,n2|n3\"; or n3: that one against the rest")
-                  ->required();
+            [](Command& c, FaultOptions& o) {
+              c.AddOption("groups", o.groups, "\"n1,n2|n3\"; or n3: that one against the rest")
+                  ->Required();
             });
   adder.Add("cut", "Cut one direction of one link.", CutFault, link);
   adder.Add("delay", "Delay one direction of one link.", DelayFault,
-            [link](CLI::App& c, FaultOptions& o) {
+            [link](Command& c, FaultOptions& o) {
               link(c, o);
-              c.add_option("delay", o.delay, "such as 50ms")->required();
+              c.AddOption("delay", o.delay, "such as 50ms")->Required();
             });
   adder.Add("byzantine", "Let a node lie to the others in its pbft keyspaces.", ByzantineFault,
-            [node](CLI::App& c, FaultOptions& o) {
+            [node](Command& c, FaultOptions& o) {
               node(c, o);
-              c.add_option("--behaviour", o.behaviour, "how")
-                  ->required()
-                  ->check(CLI::IsMember({"silent", "equivocate", "slow", "lie-state",
-                                         "bad-view-change", "replay", "censor", "honest"}));
+              c.AddOption("--behaviour", o.behaviour, "how")
+                  ->Required()
+                  ->OneOf({"silent", "equivocate", "slow", "lie-state", "bad-view-change", "replay",
+                           "censor", "honest"});
             });
   adder.Add("pause", "Stop a node's process without ending it (SIGSTOP).", PauseFault, node);
   adder.Add("resume", "Let a paused node go on.", ResumeFault, node);
   adder.Add("kill", "End a node's process at once (SIGKILL).", KillFault, node);
   adder.Add("restart", "Start a node that has ended.", RestartFault, node);
   adder.Add("heal", "Heal every link, resume every paused node, and end every lie.", HealFault,
-            [](CLI::App&, FaultOptions&) {});
+            [](Command&, FaultOptions&) {});
 }
 
 }  // namespace coterie::cli

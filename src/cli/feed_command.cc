@@ -1,13 +1,13 @@
 // `coterie feed`: what changes in a keyspace, as it changes.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/output_format.h"
 #include "cli/stream_command.h"
@@ -67,10 +67,10 @@ int FollowChanges(const FeedOptions& options) {
 
 }  // namespace
 
-void AddFeed(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddFeed(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "feed", "Show what changes in a keyspace: position, what happened, key, before, after.");
-  command->footer(
+  command->SetFooter(
       R"(What happened is c (the key held nothing before), u, d (it holds nothing any more), or
 r: it was there when the feed began. Whoever names the position of the last change that
 was taken gets the next one: nothing is missed, and nothing comes twice.
@@ -78,16 +78,16 @@ Examples:
   coterie feed main
   coterie feed main --from start --output json)");
   const auto options = std::make_shared<FeedOptions>();
-  command->add_option("keyspace", options->keyspace, "whose changes")->required();
+  command->AddOption("keyspace", options->keyspace, "whose changes")->Required();
   command
-      ->add_option("--from", options->from,
-                   "now; start: all that is there first; or the position of a change")
-      ->capture_default_str();
-  command->add_option("--table", options->table, "of a database: rows of this table only");
-  command->add_option("--count", options->count, "end after so many");
+      ->AddOption("--from", options->from,
+                  "now; start: all that is there first; or the position of a change")
+      ->ShowDefault();
+  command->AddOption("--table", options->table, "of a database: rows of this table only");
+  command->AddOption("--count", options->count, "end after so many");
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
-  command->callback([&run, options] { run = [options] { return FollowChanges(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return FollowChanges(*options); }; });
 }
 
 }  // namespace coterie::cli

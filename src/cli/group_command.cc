@@ -1,7 +1,6 @@
 // `coterie group`: who consumes streams, and how far they are.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "cli/cluster_command.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/member_answers.h"
 #include "cli/output_format.h"
@@ -78,9 +78,9 @@ int Describe(const GroupOptions& options) {
   return kExitOk;
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const GroupOptions&), const std::shared_ptr<GroupOptions>& options) {
-  CLI::App* command = parent.add_subcommand(name, help);
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const GroupOptions&), const std::shared_ptr<GroupOptions>& options) {
+  Command* command = parent.AddSubcommand(name, help);
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -88,16 +88,15 @@ CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::st
 
 }  // namespace
 
-void AddGroups(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("group", "Show who consumes streams, and how far they are.");
-  command->require_subcommand(1);
+void AddGroups(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("group", "Show who consumes streams, and how far they are.");
+  command->RequireSubcommand();
   const auto options = std::make_shared<GroupOptions>();
   Add(*command, run, "ls", "Show all groups.", List, options);
   Add(*command, run, "describe", "Show a group's positions, and what it has yet to read.", Describe,
       options)
-      .add_option("group", options->name, "its name")
-      ->required();
+      .AddOption("group", options->name, "its name")
+      ->Required();
 }
 
 }  // namespace coterie::cli

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdlib>
 #include <memory>
 #include <string>
@@ -116,36 +115,34 @@ int Import(ImportOptions options) {
 
 }  // namespace
 
-void AddImport(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("import", "Take over what another store holds.");
-  command->require_subcommand(1);
+void AddImport(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("import", "Take over what another store holds.");
+  command->RequireSubcommand();
   AddImportEtcd(*command, run);
-  CLI::App* redis = command->add_subcommand(
-      "redis", "From an RDB file of Redis 6.0 to 7.4, or a running server.");
+  Command* redis =
+      command->AddSubcommand("redis", "From an RDB file of Redis 6.0 to 7.4, or a running server.");
   const auto options = std::make_shared<ImportOptions>();
   redis
-      ->add_option(
+      ->AddOption(
           "source", options->source,
           "a file such as dump.rdb, or a server's HOST:PORT; its password is in REDISCLI_AUTH")
-      ->required();
-  redis->add_flag("--follow", options->follow.follow,
-                  "make each change of the server, too, until interrupted");
-  redis->add_option("--source-user", options->follow.from.user, "to log in to the server as");
+      ->Required();
+  redis->AddFlag("--follow", options->follow.follow,
+                 "make each change of the server, too, until interrupted");
+  redis->AddOption("--source-user", options->follow.from.user, "to log in to the server as");
   redis
-      ->add_option("--scratch", options->follow.directory,
-                   "where a server's file lies meanwhile: as large as its dump.rdb")
-      ->capture_default_str();
-  redis->add_option("--keyspace", options->spec.keyspace, "where its keys go; they replace others")
-      ->required();
-  redis->add_option("--database", options->spec.database, "of the file or server")
-      ->capture_default_str();
-  redis
-      ->add_option("--to", options->to, "Redis addresses of nodes: with one gone the next is asked")
-      ->delimiter(',')
-      ->capture_default_str();
+      ->AddOption("--scratch", options->follow.directory,
+                  "where a server's file lies meanwhile: as large as its dump.rdb")
+      ->ShowDefault();
+  redis->AddOption("--keyspace", options->spec.keyspace, "where its keys go; they replace others")
+      ->Required();
+  redis->AddOption("--database", options->spec.database, "of the file or server")->ShowDefault();
+  redis->AddOption("--to", options->to, "Redis addresses of nodes: with one gone the next is asked")
+      ->Delimiter(',')
+      ->ShowDefault();
   AddCertificates(*redis, options->spec.certs);
   AddOutput(*redis, options->format);
-  redis->callback([&run, options] { run = [options] { return Import(*options); }; });
+  redis->OnChosen([&run, options] { run = [options] { return Import(*options); }; });
 }
 
 }  // namespace coterie::cli

@@ -5,6 +5,6 @@
 namespace coterie::cli {
 
 /// `coterie import etcd-snapshot`: import_etcd.cc.
-void AddImportEtcd(CLI::App& parent, Run& run);
+void AddImportEtcd(Command& parent, Run& run);
 
 }  // namespace coterie::cli

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <openssl/evp.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -13,6 +12,7 @@
 #include "cli/backup_copy.h"
 #include "cli/backup_restore.h"
 #include "cli/backup_writer.h"
+#include "cli/command_line.h"
 #include "cli/etcd_snapshot.h"
 #include "cli/exit_code.h"
 #include "cli/import_command.h"
@@ -146,22 +146,21 @@ int Import(const EtcdImport& options) {
 
 }  // namespace
 
-void AddImportEtcd(CLI::App& parent, Run& run) {
-  CLI::App* command = parent.add_subcommand(
+void AddImportEtcd(Command& parent, Run& run) {
+  Command* command = parent.AddSubcommand(
       "etcd-snapshot", "From a file of `etcdctl snapshot save`, or an etcd's member/snap/db.");
   const auto options = std::make_shared<EtcdImport>();
-  command->add_option("file", options->file, "the snapshot")->required();
+  command->AddOption("file", options->file, "the snapshot")->Required();
   command
-      ->add_option("--keyspace", options->keyspace,
-                   "where its keys go: one that nothing was ever written to, or that is made")
-      ->capture_default_str();
-  command->add_option("--replicas", options->replicas, "of a keyspace that is made")
-      ->check(CLI::Range(1, 7));
-  command->add_option("--scratch", options->scratch, "where a copy of it lies meanwhile")
-      ->type_name("DIRECTORY")
-      ->capture_default_str();
+      ->AddOption("--keyspace", options->keyspace,
+                  "where its keys go: one that nothing was ever written to, or that is made")
+      ->ShowDefault();
+  command->AddOption("--replicas", options->replicas, "of a keyspace that is made")->InRange(1, 7);
+  command->AddOption("--scratch", options->scratch, "where a copy of it lies meanwhile")
+      ->TypeName("DIRECTORY")
+      ->ShowDefault();
   AddClusterChoice(*command, options->cluster);
-  command->callback([&run, options] { run = [options] { return Import(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return Import(*options); }; });
 }
 
 }  // namespace coterie::cli

@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <charconv>
 #include <iostream>
@@ -376,16 +375,15 @@ int Heat(const KeyspaceOptions& options) {
 }
 
 /// `declares`: it is one that is made, and no question about one that may exist.
-void AddPromise(CLI::App& command, KeyspaceOptions& options, bool declares) {
-  CLI::Option* replication =
-      command.add_option("--replication", options.replication,
-                         "raft, paxos, leaderless, primary, multi-leader or pbft");
+void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
+  Option* replication = command.AddOption("--replication", options.replication,
+                                          "raft, paxos, leaderless, primary, multi-leader or pbft");
   const auto part = [&](const std::string& flag, auto& field, const std::string& help) {
-    CLI::Option* const option = command.add_option(flag, field, help);
-    return declares ? option : option->needs(replication);
+    Option* const option = command.AddOption(flag, field, help);
+    return declares ? option : option->Needs(replication);
   };
   part("--replicas", options.replicas, "copies of each value (N); multi-leader: in each site")
-      ->capture_default_str();
+      ->ShowDefault();
   part("--read", options.read, "leaderless: copies that a read waits for (R; default a majority)");
   part("--write", options.write,
        "leaderless: copies that a write waits for (W; default a majority)");
@@ -401,27 +399,27 @@ void AddPromise(CLI::App& command, KeyspaceOptions& options, bool declares) {
   part("--on-timeout", options.on_timeout,
        "primary, semi-sync: with fewer copies left, block or degrade (default block)");
   command
-      .add_flag("--allow-colocated", options.colocated,
-                "pbft: replicas may share a failure domain, and so be lost together (demos)")
-      ->needs(replication);
+      .AddFlag("--allow-colocated", options.colocated,
+               "pbft: replicas may share a failure domain, and so be lost together (demos)")
+      ->Needs(replication);
   part("--read-level", options.read_level, kReadLevelHelp);
   part("--shards", options.shards, "a power of two (default 16; raft keyspaces have one)");
   part("--partition", options.partition,
        "raft: range, for many shards, and transactions over all of them (`coterie kv`); stream, "
        "for streams of records; events, for those of events");
   part("--split-at", options.split_at, "partition range: the keys at which further shards begin")
-      ->delimiter(',');
+      ->Delimiter(',');
   part("--redis-database", options.redis_database,
        "the number that Redis clients SELECT (default the lowest that is free)")
-      ->each([&options](const std::string&) { options.redis_database_given = true; });
+      ->OnValue([&options](const std::string&) { options.redis_database_given = true; });
 }
 
 using Perform = int (*)(const KeyspaceOptions& options);
-using Take = void (*)(CLI::App& command, KeyspaceOptions& options);
+using Take = void (*)(Command& command, KeyspaceOptions& options);
 
-void Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
+void Add(Command& parent, Run& run, const std::string& name, const std::string& help,
          Perform perform, Take take) {
-  CLI::App* command = parent.add_subcommand(name, help);
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<KeyspaceOptions>();
   take(*command, *options);
   MakeClusterCommand(*command, run, options->cluster, options->format,
@@ -434,56 +432,52 @@ std::string NameComplaint(const std::string& name) {
   return fits ? "" : fmt::format("'{}' is no name of a keyspace: [a-z0-9_-]{{1,64}}", name);
 }
 
-void TakeName(CLI::App& command, KeyspaceOptions& options) {
-  command.add_option("name", options.name, "of the keyspace")
-      ->required()
-      ->check(CLI::Validator(NameComplaint, ""));
+void TakeName(Command& command, KeyspaceOptions& options) {
+  command.AddOption("name", options.name, "of the keyspace")->Required()->Validate(NameComplaint);
 }
 
 }  // namespace
 
-void AddKeyspace(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("keyspace", "Declare, explain, compare and drop keyspaces.");
-  command->require_subcommand(1);
-  command->footer(R"(Examples:
+void AddKeyspace(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("keyspace", "Declare, explain, compare and drop keyspaces.");
+  command->RequireSubcommand();
+  command->SetFooter(R"(Examples:
   coterie keyspace list
   coterie keyspace create stock --replication primary --ack semi-sync
   coterie keyspace create readings --model stream --partitions 12 --retention 7d
   coterie keyspace alter stock --ack sync --read-level session
   coterie keyspace explain stock
   coterie keyspace drop stock --yes)");
-  Add(*command, run, "create", "Declare a keyspace.", Create, [](CLI::App& c, KeyspaceOptions& o) {
+  Add(*command, run, "create", "Declare a keyspace.", Create, [](Command& c, KeyspaceOptions& o) {
     TakeName(c, o);
     AddPromise(c, o, /*declares=*/true);
-    c.add_option("--model", o.model,
-                 "stream: logs of records, as Kafka's clients use them; events: a stream for each "
-                 "thing that something happens to, all in one order (`coterie events`)")
-        ->check(CLI::IsMember({"stream", "events"}));
-    c.add_option("--partitions", o.stream.partitions,
-                 "model stream: of the stream that it begins with (default 1)");
-    c.add_option("--retention", o.retention,
-                 "model stream: what that one keeps: 7d, or 10GB of each partition");
-    c.add_option("--history", o.history,
-                 "partition range: how long what was replaced can be read: 24h (default 10m)");
-    c.add_flag(
-        "--strict", o.strict,
-        "partition range: transactions are ordered as in time, also those that share no key");
+    c.AddOption("--model", o.model,
+                "stream: logs of records, as Kafka's clients use them; events: a stream for each "
+                "thing that something happens to, all in one order (`coterie events`)")
+        ->OneOf({"stream", "events"});
+    c.AddOption("--partitions", o.stream.partitions,
+                "model stream: of the stream that it begins with (default 1)");
+    c.AddOption("--retention", o.retention,
+                "model stream: what that one keeps: 7d, or 10GB of each partition");
+    c.AddOption("--history", o.history,
+                "partition range: how long what was replaced can be read: 24h (default 10m)");
+    c.AddFlag("--strict", o.strict,
+              "partition range: transactions are ordered as in time, also those that share no key");
   });
   AddAlterations(*command, run);
   Add(*command, run, "list", "Show every keyspace, and where its replicas are.", List,
-      [](CLI::App&, KeyspaceOptions&) {});
+      [](Command&, KeyspaceOptions&) {});
   Add(*command, run, "drop", "Drop a keyspace and everything in it; asks first.", Drop,
-      [](CLI::App& c, KeyspaceOptions& o) {
+      [](Command& c, KeyspaceOptions& o) {
         TakeName(c, o);
-        c.add_flag("--yes", o.yes, "do not ask");
+        c.AddFlag("--yes", o.yes, "do not ask");
       });
   Add(*command, run, "explain",
       "Say what a keyspace promises; with --replication, what one would that is not made yet.",
-      ExplainCommand, [](CLI::App& c, KeyspaceOptions& o) {
+      ExplainCommand, [](Command& c, KeyspaceOptions& o) {
         TakeName(c, o);
         AddPromise(c, o, /*declares=*/false);
-        c.add_flag("--tests", o.tests, "name the test that stands behind each line");
+        c.AddFlag("--tests", o.tests, "name the test that stands behind each line");
       });
   Add(*command, run, "digest",
       "Compare the replicas of a leaderless or multi-leader keyspace. Exit code 8: they differ.",

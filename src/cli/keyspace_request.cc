@@ -1,17 +1,17 @@
 #include "cli/keyspace_request.h"
 
-#include <CLI/CLI.hpp>
 #include <utility>
 
 #include "cli/cluster_command.h"
+#include "cli/command_line.h"
 
 namespace coterie::cli {
 
-CLI::App& AddKeyspaceRequest(CLI::App& parent, Run& run, const std::string& name,
-                             const std::string& help, KeyspaceRequest& request,
-                             const std::string& of, Run perform) {
-  CLI::App* command = parent.add_subcommand(name, help);
-  command->add_option("keyspace", request.keyspace, of)->required();
+Command& AddKeyspaceRequest(Command& parent, Run& run, const std::string& name,
+                            const std::string& help, KeyspaceRequest& request,
+                            const std::string& of, Run perform) {
+  Command* command = parent.AddSubcommand(name, help);
+  command->AddOption("keyspace", request.keyspace, of)->Required();
   MakeClusterCommand(*command, run, request.cluster, request.format, std::move(perform));
   return *command;
 }

@@ -17,8 +17,8 @@ struct KeyspaceRequest {
 
 /// Adds such a subcommand, with the keyspace as its first word, which `of` describes. `perform` is
 /// what it does. `request` outlives the parsing.
-CLI::App& AddKeyspaceRequest(CLI::App& parent, Run& run, const std::string& name,
-                             const std::string& help, KeyspaceRequest& request,
-                             const std::string& of, Run perform);
+Command& AddKeyspaceRequest(Command& parent, Run& run, const std::string& name,
+                            const std::string& help, KeyspaceRequest& request,
+                            const std::string& of, Run perform);
 
 }  // namespace coterie::cli

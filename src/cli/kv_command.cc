@@ -1,7 +1,6 @@
 // `coterie kv`: a keyspace that is partitioned by range, used without any client.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <charconv>
 #include <memory>
 #include <string>
@@ -193,51 +192,51 @@ int Transact(KvOptions options) {
   return Finish(options, done);
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              std::function<int(const KvOptions&)> perform,
-              const std::shared_ptr<KvOptions>& options) {
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             std::function<int(const KvOptions&)> perform,
+             const std::shared_ptr<KvOptions>& options) {
   return AddKeyspaceRequest(parent, run, name, help, *options, "partitioned by range, or pbft",
                             [options, perform = std::move(perform)] { return perform(*options); });
 }
 
 }  // namespace
 
-void AddKv(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("kv", "Read and write keyspaces that are partitioned by range, or pbft.");
-  command->require_subcommand(1);
+void AddKv(Command& app, Run& run) {
+  Command* command =
+      app.AddSubcommand("kv", "Read and write keyspaces that are partitioned by range, or pbft.");
+  command->RequireSubcommand();
   const auto options = std::make_shared<KvOptions>();
-  const auto key = [&options](CLI::App& c) { c.add_option("key", options->key)->required(); };
-  const auto at = [&options](CLI::App& c) {
-    c.add_option("--at-ms", options->at_ms,
-                 "as it was then, in milliseconds since 1970: up to ten minutes ago, or as long as "
-                 "`coterie set history` says");
+  const auto key = [&options](Command& c) { c.AddOption("key", options->key)->Required(); };
+  const auto at = [&options](Command& c) {
+    c.AddOption("--at-ms", options->at_ms,
+                "as it was then, in milliseconds since 1970: up to ten minutes ago, or as long as "
+                "`coterie set history` says");
   };
-  CLI::App& get = Add(*command, run, "get", "Print the value of a key.", Get, options);
+  Command& get = Add(*command, run, "get", "Print the value of a key.", Get, options);
   key(get);
   at(get);
-  CLI::App& put = Add(*command, run, "put", "Set the value of a key.", Put, options);
+  Command& put = Add(*command, run, "put", "Set the value of a key.", Put, options);
   key(put);
-  put.add_option("value", options->value)->required();
-  CLI::App& remove = Add(*command, run, "delete", "Remove a key, or all that begin with something.",
-                         Delete, options);
-  remove.add_option("key", options->key);
-  remove.add_option("--prefix", options->prefix,
-                    "partitioned by range: all keys that begin so, 2,000 at a time");
-  CLI::App& scan = Add(*command, run, "scan", "Print keys and values, in order.", Scan, options);
-  scan.add_option("--from", options->key, "the first key");
-  scan.add_option("--to", options->end, "the key that it ends before");
-  scan.add_option("--limit", options->limit, "at most so many")->capture_default_str();
-  scan.add_flag("--reverse", options->reverse, "the last key first");
+  put.AddOption("value", options->value)->Required();
+  Command& remove = Add(*command, run, "delete", "Remove a key, or all that begin with something.",
+                        Delete, options);
+  remove.AddOption("key", options->key);
+  remove.AddOption("--prefix", options->prefix,
+                   "partitioned by range: all keys that begin so, 2,000 at a time");
+  Command& scan = Add(*command, run, "scan", "Print keys and values, in order.", Scan, options);
+  scan.AddOption("--from", options->key, "the first key");
+  scan.AddOption("--to", options->end, "the key that it ends before");
+  scan.AddOption("--limit", options->limit, "at most so many")->ShowDefault();
+  scan.AddFlag("--reverse", options->reverse, "the last key first");
   at(scan);
-  CLI::App& txn =
+  Command& txn =
       Add(*command, run, "txn", "Do several steps together, or none of them.", Transact, options);
-  txn.add_option("--id", options->id,
-                 "its name, for `coterie txn status`; with the same one it is done once");
-  txn.add_option("steps", options->steps,
-                 "each in quotes: 'get K', 'scan FROM TO', 'put K VALUE', 'delete K', 'add K N', "
-                 "'expect K VALUE' (or nothing is done; without a value: that there is none)")
-      ->required();
+  txn.AddOption("--id", options->id,
+                "its name, for `coterie txn status`; with the same one it is done once");
+  txn.AddOption("steps", options->steps,
+                "each in quotes: 'get K', 'scan FROM TO', 'put K VALUE', 'delete K', 'add K N', "
+                "'expect K VALUE' (or nothing is done; without a value: that there is none)")
+      ->Required();
 }
 
 }  // namespace coterie::cli

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -35,10 +34,10 @@ Exit codes: 0 ok, 1 usage, 2 cannot connect, 3 not allowed, 4 refused, 5 node or
 )";
 
 /// The mistake people make most: a subcommand that is nearly one.
-void SuggestCommand(const CLI::App& app, std::span<char*> arguments) {
+void SuggestCommand(const Command& app, std::span<char*> arguments) {
   if (arguments.size() < 2 || arguments[1][0] == '-') return;
   std::vector<std::string> names;
-  for (const CLI::App* command : app.get_subcommands({})) names.push_back(command->get_name());
+  for (const Command* command : app.Subcommands()) names.push_back(command->name());
   const std::vector<std::string_view> views(names.begin(), names.end());
   const std::string_view word = arguments[1];
   if (std::find(views.begin(), views.end(), word) != views.end()) return;
@@ -47,20 +46,16 @@ void SuggestCommand(const CLI::App& app, std::span<char*> arguments) {
 }
 
 /// The same for a flag of the subcommand that was named.
-void SuggestFlag(const CLI::App& app, std::span<char*> arguments) {
-  const CLI::App* command = &app;
+void SuggestFlag(const Command& app, std::span<char*> arguments) {
+  const Command* command = &app;
   for (const std::string_view word : arguments.subspan(1)) {
     if (!word.starts_with("--")) {
-      for (const CLI::App* next : command->get_subcommands({})) {
-        if (next->get_name() != word) continue;
-        command = next;
-        break;
-      }
+      if (const Command* next = command->FindSubcommand(std::string(word))) command = next;
       continue;
     }
     std::vector<std::string> names;
-    for (const CLI::Option* option : command->get_options()) {
-      for (const std::string& name : option->get_lnames()) names.push_back(name);
+    for (const OptionHelp& option : command->Options()) {
+      for (const std::string& name : option.long_names) names.push_back(name);
     }
     const std::vector<std::string_view> views(names.begin(), names.end());
     const std::string_view flag = word.substr(2, word.find('=') - 2);
@@ -71,25 +66,22 @@ void SuggestFlag(const CLI::App& app, std::span<char*> arguments) {
 }
 
 /// `coterie help`, `coterie help keyspace create`.
-void AddHelp(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("help", "Show the help of a command.");
+void AddHelp(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("help", "Show the help of a command.");
   const auto words = std::make_shared<std::vector<std::string>>();
-  command->add_option("command", *words, "such as keyspace create");
-  command->callback([&app, &run, words] {
+  command->AddOption("command", *words, "such as keyspace create");
+  command->OnChosen([&app, &run, words] {
     run = [&app, words] {
-      CLI::App* about = &app;
+      const Command* about = &app;
       for (const std::string& word : *words) {
-        CLI::App* next = nullptr;
-        for (CLI::App* each : about->get_subcommands({})) {
-          if (each->get_name() == word) next = each;
-        }
+        const Command* next = about->FindSubcommand(word);
         if (next == nullptr) {
           return static_cast<int>(Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
                                                  fmt::format("There is no command '{}'.", word)}));
         }
         about = next;
       }
-      fmt::print("{}", about->help());
+      fmt::print("{}", about->Help());
       return static_cast<int>(kExitOk);
     };
   });
@@ -97,11 +89,11 @@ void AddHelp(CLI::App& app, Run& run) {
 
 int Main(std::span<char*> arguments) {
   KeepFilesPrivate();
-  CLI::App app("Coterie: one clustered binary in which every keyspace is a declared promise.",
-               "coterie");
-  app.require_subcommand(1);
-  app.footer(kFooter);
-  app.set_version_flag("--version", fmt::format("coterie {}", kVersion), "Print the version");
+  Command app("coterie",
+              "Coterie: one clustered binary in which every keyspace is a declared promise.",
+              fmt::format("coterie {}", kVersion));
+  app.RequireSubcommand();
+  app.SetFooter(kFooter);
   Run run;
   AddDemo(app, run);
   AddStatus(app, run);
@@ -138,11 +130,9 @@ int Main(std::span<char*> arguments) {
   AddVersion(app, run);
   AddCommandPages(app, run);
   AddHelp(app, run);
-  try {
-    app.parse(static_cast<int>(arguments.size()), arguments.data());
-  } catch (const CLI::ParseError& error) {
-    const int code = app.exit(error);
-    if (code == 0) return kExitOk;  // --help, --version
+  const Command::Parsed parsed = app.Parse(arguments);
+  if (parsed == Command::Parsed::kHelpShown) return kExitOk;
+  if (parsed == Command::Parsed::kUsageError) {
     SuggestCommand(app, arguments);
     SuggestFlag(app, arguments);
     return kExitUsage;

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -168,11 +167,11 @@ int RemoveCommand(const NodeOptions& options) {
 }
 
 using Perform = int (*)(const NodeOptions& options);
-using Take = void (*)(CLI::App& command, NodeOptions& options);
+using Take = void (*)(Command& command, NodeOptions& options);
 
-void Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
+void Add(Command& parent, Run& run, const std::string& name, const std::string& help,
          Perform perform, Take take) {
-  CLI::App* command = parent.add_subcommand(name, help);
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<NodeOptions>();
   take(*command, *options);
   MakeClusterCommand(*command, run, options->cluster, options->format,
@@ -185,38 +184,34 @@ std::string NameComplaint(const std::string& name) {
   return FindSetting("name")->set(name, config) ? "" : fmt::format("'{}' is no node's name", name);
 }
 
-void TakeName(CLI::App& command, NodeOptions& options) {
-  command.add_option("name", options.name, "such as n4")
-      ->required()
-      ->check(CLI::Validator(NameComplaint, ""));
+void TakeName(Command& command, NodeOptions& options) {
+  command.AddOption("name", options.name, "such as n4")->Required()->Validate(NameComplaint);
 }
 
 }  // namespace
 
-void AddNode(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("node", "Show, add, drain and remove machines.");
-  command->require_subcommand(1);
-  command->footer("A node of a cluster that is no demo joins it with `coterie start --join`.");
+void AddNode(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("node", "Show, add, drain and remove machines.");
+  command->RequireSubcommand();
+  command->SetFooter("A node of a cluster that is no demo joins it with `coterie start --join`.");
   Add(*command, run, "list", "Show the machines of the cluster.", ListCommand,
-      [](CLI::App&, NodeOptions&) {});
+      [](Command&, NodeOptions&) {});
   Add(*command, run, "add", "Start one more node of the running demo; answer when it serves.",
-      AddCommand, [](CLI::App& c, NodeOptions& o) {
-        c.add_option("--patience", o.patience, "how long to wait for it")->capture_default_str();
+      AddCommand, [](Command& c, NodeOptions& o) {
+        c.AddOption("--patience", o.patience, "how long to wait for it")->ShowDefault();
       });
   Add(*command, run, "drain", "Move everything off a machine, then forget it.", DrainCommand,
-      [](CLI::App& c, NodeOptions& o) {
+      [](Command& c, NodeOptions& o) {
         TakeName(c, o);
-        c.add_flag("--wait", o.wait,
-                   "answer when it is forgotten; a demo's process is stopped then");
-        c.add_option("--patience", o.patience, "with --wait, how long")->capture_default_str();
+        c.AddFlag("--wait", o.wait,
+                  "answer when it is forgotten; a demo's process is stopped then");
+        c.AddOption("--patience", o.patience, "with --wait, how long")->ShowDefault();
       });
   Add(*command, run, "undrain", "Let a machine stay that drains.", UndrainCommand, TakeName);
   Add(*command, run, "token", "Make a secret that lets one more machine join, once.", TokenCommand,
-      [](CLI::App& c, NodeOptions& o) {
-        c.add_option("--valid-for", o.valid_for, "until when")
-            ->type_name("DURATION")
-            ->capture_default_str();
-        c.footer(
+      [](Command& c, NodeOptions& o) {
+        c.AddOption("--valid-for", o.valid_for, "until when")->TypeName("DURATION")->ShowDefault();
+        c.SetFooter(
             "With `coterie set join_token required` nobody joins without one.\n"
             "Examples:\n"
             "  coterie node token --valid-for 10m");

@@ -7,16 +7,16 @@
 namespace coterie::cli {
 
 // As those of command.h: commands of who runs a cluster.
-void AddBackup(CLI::App& app, Run& run);
-void AddTxn(CLI::App& app, Run& run);
-void AddSagas(CLI::App& app, Run& run);
-void AddBreakers(CLI::App& app, Run& run);
-void AddViews(CLI::App& app, Run& run);
-void AddRecover(CLI::App& app, Run& run);
-void AddSettings(CLI::App& app, Run& run);  // settings, set
-void AddContexts(CLI::App& app, Run& run);
-void AddDoctor(CLI::App& app, Run& run);
-void AddCommandPages(CLI::App& app, Run& run);
+void AddBackup(Command& app, Run& run);
+void AddTxn(Command& app, Run& run);
+void AddSagas(Command& app, Run& run);
+void AddBreakers(Command& app, Run& run);
+void AddViews(Command& app, Run& run);
+void AddRecover(Command& app, Run& run);
+void AddSettings(Command& app, Run& run);  // settings, set
+void AddContexts(Command& app, Run& run);
+void AddDoctor(Command& app, Run& run);
+void AddCommandPages(Command& app, Run& run);
 
 /// A name for a transaction that no other has.
 std::string NewTransactionId();

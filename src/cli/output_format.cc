@@ -1,16 +1,19 @@
 #include "cli/output_format.h"
 
-#include <CLI/CLI.hpp>
 #include <map>
+
+#include "cli/command_line.h"
 
 namespace coterie::cli {
 
-void AddOutput(CLI::App& command, OutputFormat& format, const std::string& what) {
+void AddOutput(Command& command, OutputFormat& format, const std::string& what) {
   static const std::map<std::string, OutputFormat> kFormats = {{"text", OutputFormat::kText},
                                                                {"json", OutputFormat::kJson}};
-  command.add_option("--output", format, "for people or for programs" + what + " (default text)")
-      ->transform(CLI::CheckedTransformer(kFormats).description(""))
-      ->type_name("{json,text}");
+  command
+      .AddChoice("--output", format, kFormats,
+                 "for people or for programs" + what + " (default text)",
+                 Command::ChoiceHelp::kHidden)
+      ->TypeName("{json,text}");
 }
 
 }  // namespace coterie::cli

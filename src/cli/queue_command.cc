@@ -1,11 +1,11 @@
 // `coterie queue`: consumers that share a stream record by record.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <memory>
 #include <utility>
 
 #include "cli/cluster_command.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/output_format.h"
 #include "cli/stream_command.h"
@@ -98,12 +98,12 @@ int Redrive(const QueueOptions& options) {
   return kExitOk;
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const QueueOptions&), const std::shared_ptr<QueueOptions>& options,
-              bool about_one = true) {
-  CLI::App* command = parent.add_subcommand(name, help);
-  command->add_option("stream", options->stream, "that it consumes")->required();
-  if (about_one) command->add_option("queue", options->name, "its name")->required();
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const QueueOptions&), const std::shared_ptr<QueueOptions>& options,
+             bool about_one = true) {
+  Command* command = parent.AddSubcommand(name, help);
+  command->AddOption("stream", options->stream, "that it consumes")->Required();
+  if (about_one) command->AddOption("queue", options->name, "its name")->Required();
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -111,18 +111,18 @@ CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::st
 
 }  // namespace
 
-void AddQueues(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddQueues(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "queue", "Share a stream between workers, record by record; look after dead letters.");
-  command->require_subcommand(1);
+  command->RequireSubcommand();
   const auto options = std::make_shared<QueueOptions>();
   Add(*command, run, "ls", "Show the queues on a stream.", List, options, /*about_one=*/false);
-  CLI::App& receive =
+  Command& receive =
       Add(*command, run, "receive",
           "Take records that nobody else has: position, deliveries, value.", Receive, options);
-  receive.add_option("--max", options->max, "so many (default 1)");
-  receive.add_option("--lock", options->lock_s, "nobody else gets them for so many seconds");
-  receive.add_flag("--accept", options->accept, "they are done with that");
+  receive.AddOption("--max", options->max, "so many (default 1)");
+  receive.AddOption("--lock", options->lock_s, "nobody else gets them for so many seconds");
+  receive.AddFlag("--accept", options->accept, "they are done with that");
   Add(*command, run, "peek", "Show dead letters, and why they are.", Peek, options);
   Add(*command, run, "redrive", "Have all dead letters given once more.", Redrive, options);
 }

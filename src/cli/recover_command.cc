@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -16,6 +15,7 @@
 #include "cli/backup_files.h"
 #include "cli/cert_files.h"
 #include "cli/cluster_view.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/listed.h"
 #include "cli/operator_commands.h"
@@ -162,18 +162,17 @@ int Recover(const RecoverOptions& options) {
 
 }  // namespace
 
-void AddRecover(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddRecover(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "recover", "Save what is left of a cluster whose majority will not come back.");
-  command->footer(
+  command->SetFooter(
       "It says what may be lost, asks, and writes a backup, from which a new cluster is restored.\n"
       "The old one is not changed. Start a node that is left first: it need not serve.");
   const auto options = std::make_shared<RecoverOptions>();
-  command->add_option("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")
-      ->required();
-  command->add_flag("--yes", options->yes, "do not ask");
+  command->AddOption("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")->Required();
+  command->AddFlag("--yes", options->yes, "do not ask");
   AddClusterChoice(*command, options->cluster);
-  command->callback([&run, options] { run = [options] { return Recover(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return Recover(*options); }; });
 }
 
 }  // namespace coterie::cli

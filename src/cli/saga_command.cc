@@ -2,7 +2,6 @@
 // undone.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
 #include <map>
@@ -12,6 +11,7 @@
 
 #include "cli/cluster_command.h"
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
@@ -231,13 +231,13 @@ int Skip(const SagaOptions& options) {
   return Say(options, "skip", {{"step", Quoted(options.word)}, {"output", options.value}});
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const SagaOptions&), const std::shared_ptr<SagaOptions>& options,
-              const char* about = "its id") {
-  CLI::App* command = parent.add_subcommand(name, help);
-  if (about != nullptr) command->add_option("name", options->name, about)->required();
-  command->add_option("--keyspace", options->keyspace,
-                      "partitioned by range, where they are (default: sagas)");
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const SagaOptions&), const std::shared_ptr<SagaOptions>& options,
+             const char* about = "its id") {
+  Command* command = parent.AddSubcommand(name, help);
+  if (about != nullptr) command->AddOption("name", options->name, about)->Required();
+  command->AddOption("--keyspace", options->keyspace,
+                     "partitioned by range, where they are (default: sagas)");
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -245,46 +245,44 @@ CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::st
 
 }  // namespace
 
-void AddSagas(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddSagas(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "saga", "Carry out work of several steps, all of it or none: what fails is undone.");
-  command->require_subcommand(1);
+  command->RequireSubcommand();
   const auto options = std::make_shared<SagaOptions>();
-  const auto step = [&options](CLI::App& c) {
-    return c.add_option("step", options->word, "its id");
-  };
-  const auto wait = [&options](CLI::App& c) {
-    c.add_option("--wait", options->wait_s, "for its end, so many seconds (60 at most)");
+  const auto step = [&options](Command& c) { return c.AddOption("step", options->word, "its id"); };
+  const auto wait = [&options](Command& c) {
+    c.AddOption("--wait", options->wait_s, "for its end, so many seconds (60 at most)");
   };
   Add(*command, run, "apply", "Define a saga, or a new version of it.", Apply, options,
       "a file with its definition, JSON or YAML (docs/sagas.md); -: standard input");
   Add(*command, run, "definitions", "List what may be started.", Definitions, options, nullptr);
-  CLI::App& start = Add(
+  Command& start = Add(
       *command, run, "start",
       "Begin one; with --wait the exit code is 0 if it was completed, 4 if undone, 7 if neither "
       "yet.",
       Start, options, "of its definition");
-  start.add_option("--id", options->id, "its own; with the same one it is begun once");
-  start.add_option("--input", options->value, "JSON");
+  start.AddOption("--id", options->id, "its own; with the same one it is begun once");
+  start.AddOption("--input", options->value, "JSON");
   wait(start);
   Add(*command, run, "ls", "List sagas that are open, or ended within a day.", List, options,
       nullptr)
-      .add_option("--state", options->state,
-                  "only these: running, completed, compensating, compensated, stuck");
-  CLI::App& show = Add(*command, run, "show", "Tell how far one has come.", Tell, options);
-  show.add_flag("--graph", options->graph, "which steps follow which");
+      .AddOption("--state", options->state,
+                 "only these: running, completed, compensating, compensated, stuck");
+  Command& show = Add(*command, run, "show", "Tell how far one has come.", Tell, options);
+  show.AddFlag("--graph", options->graph, "which steps follow which");
   wait(show);
-  CLI::App& signal = Add(*command, run, "signal", "Tell one what it waits for.", Signal, options);
-  signal.add_option("signal", options->word, "its name")->required();
-  signal.add_option("value", options->value, "JSON, for later steps");
+  Command& signal = Add(*command, run, "signal", "Tell one what it waits for.", Signal, options);
+  signal.AddOption("signal", options->word, "its name")->Required();
+  signal.AddOption("value", options->value, "JSON, for later steps");
   Add(*command, run, "cancel", "Have one undone.", Cancel, options)
-      .add_option("--reason", options->value, "why");
+      .AddOption("--reason", options->value, "why");
   step(Add(*command, run, "retry", "Try again what is stuck: all of it, or one step.", Retry,
            options));
-  CLI::App& skip =
+  Command& skip =
       Add(*command, run, "skip", "Count a step as done that is stuck, or waits.", Skip, options);
-  step(skip)->required();
-  skip.add_option("value", options->value, "JSON that it would have answered");
+  step(skip)->Required();
+  skip.AddOption("value", options->value, "JSON that it would have answered");
 }
 
 }  // namespace coterie::cli

@@ -1,11 +1,11 @@
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <memory>
 #include <string>
 
 #include "cli/cluster_command.h"
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
@@ -50,12 +50,12 @@ int SetOne(const SettingOptions& options) {
   return kExitOk;
 }
 
-CLI::App& Add(CLI::App& app, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const SettingOptions&),
-              const std::shared_ptr<SettingOptions>& options) {
-  CLI::App* command = app.add_subcommand(name, help);
-  command->add_option("--keyspace", options->keyspace, "a setting of that keyspace, not of nodes")
-      ->type_name("NAME");
+Command& Add(Command& app, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const SettingOptions&),
+             const std::shared_ptr<SettingOptions>& options) {
+  Command* command = app.AddSubcommand(name, help);
+  command->AddOption("--keyspace", options->keyspace, "a setting of that keyspace, not of nodes")
+      ->TypeName("NAME");
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -63,15 +63,15 @@ CLI::App& Add(CLI::App& app, Run& run, const std::string& name, const std::strin
 
 }  // namespace
 
-void AddSettings(CLI::App& app, Run& run) {
+void AddSettings(Command& app, Run& run) {
   Add(app, run, "settings", "Show what may be changed while nodes run, and who said what it is.",
       ShowSettings, std::make_shared<SettingOptions>());
   const auto options = std::make_shared<SettingOptions>();
-  CLI::App& set = Add(app, run, "set", "Change a setting of all nodes, or of a keyspace, at once.",
-                      SetOne, options);
-  set.add_option("name", options->name, "see `coterie settings`")->required();
-  set.add_option("value", options->value, "default: the usual one again")->required();
-  set.footer(R"(Examples:
+  Command& set = Add(app, run, "set", "Change a setting of all nodes, or of a keyspace, at once.",
+                     SetOne, options);
+  set.AddOption("name", options->name, "see `coterie settings`")->Required();
+  set.AddOption("value", options->value, "default: the usual one again")->Required();
+  set.SetFooter(R"(Examples:
   coterie set request_timeout 10s
   coterie set request_timeout default
   coterie set bytes_max 10GiB --keyspace main

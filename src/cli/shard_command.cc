@@ -4,12 +4,12 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/keyspace_request.h"
 
@@ -112,9 +112,9 @@ int Limit(const ShardOptions& options) {
   return Change(options, "limits", limits);
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              std::function<int(const ShardOptions&)> perform,
-              const std::shared_ptr<ShardOptions>& options) {
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             std::function<int(const ShardOptions&)> perform,
+             const std::shared_ptr<ShardOptions>& options) {
   return AddKeyspaceRequest(parent, run, name, help, *options, "one that is partitioned by range",
                             [options, perform = std::move(perform)] { return perform(*options); });
 }
@@ -126,36 +126,35 @@ int ShowHeat(const ClusterChoice& cluster, const std::string& keyspace, OutputFo
   return Show(AskCluster(cluster, std::move(request), kChangePatience), format);
 }
 
-void AddShards(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddShards(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "shard",
       "Split, merge, spread and list the shards of keyspaces that are partitioned by range.");
-  command->require_subcommand(1);
+  command->RequireSubcommand();
   const auto options = std::make_shared<ShardOptions>();
   Add(*command, run, "list", "Show each shard: where it begins, who leads it, what it has to do.",
       List, options);
   Add(*command, run, "split", "Have a shard begin at a key.", Split, options)
-      .add_option("key", options->key)
-      ->required();
+      .AddOption("key", options->key)
+      ->Required();
   Add(*command, run, "merge",
       "Have no shard begin at a key any more: the one before takes in what is there.", Merge,
       options)
-      .add_option("key", options->key)
-      ->required();
+      .AddOption("key", options->key)
+      ->Required();
   Add(*command, run, "scatter", "Have all nodes lead about as many shards, now and not by and by.",
       Scatter, options);
-  CLI::App& limit =
+  Command& limit =
       Add(*command, run, "limit", "Say when shards split and merge by themselves.", Limit, options);
   limit
-      .add_option("--split-bytes", options->split_bytes,
-                  "split what holds more (default 67108864); 0: never for that")
-      ->transform(CLI::AsSizeValue(/*kb_is_1000=*/false));
+      .AddOption("--split-bytes", options->split_bytes,
+                 "split what holds more (default 67108864); 0: never for that")
+      ->ByteSize();
   limit
-      .add_option("--split-requests", options->split_requests,
-                  "split what is asked more often in a second (default 1500); 0: never for that")
-      ->check(CLI::Number);
-  limit.add_option("--merge", options->merge, "yes or no (default yes)")
-      ->check(CLI::IsMember({"yes", "no"}));
+      .AddOption("--split-requests", options->split_requests,
+                 "split what is asked more often in a second (default 1500); 0: never for that")
+      ->Number();
+  limit.AddOption("--merge", options->merge, "yes or no (default yes)")->OneOf({"yes", "no"});
 }
 
 }  // namespace coterie::cli

@@ -8,7 +8,7 @@
 
 namespace coterie::cli {
 
-void AddShards(CLI::App& app, Run& run);
+void AddShards(Command& app, Run& run);
 /// Prints what the shards of a keyspace hold and have to do, in the order of their keys; answers
 /// the exit code.
 int ShowHeat(const ClusterChoice& cluster, const std::string& keyspace, OutputFormat format);

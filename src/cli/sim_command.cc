@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -276,43 +275,42 @@ int RunSim(const SimSettings& settings) {
 
 }  // namespace
 
-void AddSim(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddSim(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "sim", "Run whole clusters on virtual time under drawn faults, and judge what clients saw.");
-  command->footer("Exit code 8: a run broke a promise, or could not be judged.");
+  command->SetFooter("Exit code 8: a run broke a promise, or could not be judged.");
   const auto settings = std::make_shared<SimSettings>();
-  auto* seed = command->add_option("--seed", settings->seed, "run this one, decimal or 0x");
-  auto* plan = command->add_option("--plan", settings->plan_file, "run the plan in this file");
-  seed->excludes(plan);
-  command->add_option("--seeds", settings->seeds, "run so many seeds (default 200)")
-      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{1} << 32))
-      ->excludes(seed)
-      ->excludes(plan);
-  command->add_option("--first", settings->first, "the first of --seeds");
-  command->add_option("--seconds", settings->seconds, "run one seed after the other for so long")
-      ->check(CLI::Range(1, 1'000'000))
-      ->excludes("--seeds")
-      ->excludes(seed)
-      ->excludes(plan);
-  command->add_flag("--print-plan", settings->print_plan, "print the plan instead of running it");
-  command->add_flag("--trace", settings->trace, "every event to stderr");
-  command->add_flag("--log", settings->log, "the nodes' logs to stderr");
-  command->add_flag("--shrink", settings->shrink, "print a smaller plan of what fails");
-  command->add_flag("--speed", settings->speed,
-                    "five replicas at 50 operations a second: how fast");
-  auto* byzantine = command->add_flag("--byzantine", settings->byzantine,
-                                      "runs in which a replica of a pbft keyspace lies");
+  auto* seed = command->AddOption("--seed", settings->seed, "run this one, decimal or 0x");
+  auto* plan = command->AddOption("--plan", settings->plan_file, "run the plan in this file");
+  seed->Excludes(plan);
+  command->AddOption("--seeds", settings->seeds, "run so many seeds (default 200)")
+      ->InRange(std::uint64_t{1}, std::uint64_t{1} << 32)
+      ->Excludes(seed)
+      ->Excludes(plan);
+  command->AddOption("--first", settings->first, "the first of --seeds");
+  command->AddOption("--seconds", settings->seconds, "run one seed after the other for so long")
+      ->InRange(1, 1'000'000)
+      ->Excludes("--seeds")
+      ->Excludes(seed)
+      ->Excludes(plan);
+  command->AddFlag("--print-plan", settings->print_plan, "print the plan instead of running it");
+  command->AddFlag("--trace", settings->trace, "every event to stderr");
+  command->AddFlag("--log", settings->log, "the nodes' logs to stderr");
+  command->AddFlag("--shrink", settings->shrink, "print a smaller plan of what fails");
+  command->AddFlag("--speed", settings->speed, "five replicas at 50 operations a second: how fast");
+  auto* byzantine = command->AddFlag("--byzantine", settings->byzantine,
+                                     "runs in which a replica of a pbft keyspace lies");
   command
-      ->add_flag("--ranges", settings->ranges,
-                 "runs of transactions over 20 range shards that split and merge")
-      ->excludes(byzantine);
+      ->AddFlag("--ranges", settings->ranges,
+                "runs of transactions over 20 range shards that split and merge")
+      ->Excludes(byzantine);
   command
-      ->add_flag("--twins", settings->twins,
-                 "schedules of the bare pbft core, a replica of which runs twice under one key")
-      ->excludes("--ranges")
-      ->excludes(byzantine);
+      ->AddFlag("--twins", settings->twins,
+                "schedules of the bare pbft core, a replica of which runs twice under one key")
+      ->Excludes("--ranges")
+      ->Excludes(byzantine);
   AddOutput(*command, settings->format);
-  command->callback([&run, settings] { run = [settings] { return RunSim(*settings); }; });
+  command->OnChosen([&run, settings] { run = [settings] { return RunSim(*settings); }; });
 }
 
 }  // namespace coterie::cli

@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <csignal>
 #include <map>
 #include <memory>
@@ -108,33 +107,32 @@ int StartNode(const NamedTexts& settings) {
   return Start(options);
 }
 
-void AddStart(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("start", "Run one node in the foreground.");
-  command->footer(
+void AddStart(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("start", "Run one node in the foreground.");
+  command->SetFooter(
       "Each setting may also stand in the file (heartbeat_interval = \"100ms\") or in the\n"
       "environment (COTERIE_HEARTBEAT_INTERVAL). The command line wins over the environment,\n"
       "the environment over the file. --show-config prints what is in force and who said so.");
   const auto options = std::make_shared<StartOptions>();
-  command->add_option("--config", options->config_path, "a TOML file with settings");
+  command->AddOption("--config", options->config_path, "a TOML file with settings");
   for (const Setting& setting : Settings()) {
     std::string flag(setting.name);
     std::ranges::replace(flag, '_', '-');
-    CLI::Option* const option =
-        command
-            ->add_option("--" + flag, options->flags[std::string(setting.name)],
-                         std::string(setting.help))
-            ->type_name(std::string(setting.form));
+    Option* const option = command
+                               ->AddOption("--" + flag, options->flags[std::string(setting.name)],
+                                           std::string(setting.help))
+                               ->TypeName(std::string(setting.form));
     // Like a flag, and with a value all the same.
-    if (setting.form == kTrueOrFalse) option->expected(0)->expected(0, 1);
+    if (setting.form == kTrueOrFalse) option->ValueCount(0)->ValueCount(0, 1);
   }
   command
-      ->add_option("--join-token", options->join_token,
-                   "with --join: lets this machine in, once (COTERIE_JOIN_TOKEN)")
-      ->type_name("TOKEN")
-      ->envname("COTERIE_JOIN_TOKEN");
-  command->add_flag("--show-config", options->show, "print every setting with its origin and stop");
+      ->AddOption("--join-token", options->join_token,
+                  "with --join: lets this machine in, once (COTERIE_JOIN_TOKEN)")
+      ->TypeName("TOKEN")
+      ->FromEnvironment("COTERIE_JOIN_TOKEN");
+  command->AddFlag("--show-config", options->show, "print every setting with its origin and stop");
   AddOutput(*command, options->format, ", with --show-config");
-  command->callback([&run, options] { run = [options] { return Start(*options); }; });
+  command->OnChosen([&run, options] { run = [options] { return Start(*options); }; });
 }
 
 }  // namespace coterie::cli

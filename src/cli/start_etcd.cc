@@ -3,10 +3,10 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <string>
 #include <vector>
 
+#include "cli/command_line.h"
 #include "cli/etcd_flags.h"
 #include "cli/exit_code.h"
 #include "cli/process.h"
@@ -30,16 +30,16 @@ int StartEtcd(const std::vector<std::string>& words) {
 
 }  // namespace
 
-void AddStartEtcd(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddStartEtcd(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "etcd", "Run one node as etcd's flags and ETCD_ variables say it; see `coterie start`.");
-  command->footer(R"(Example:
+  command->SetFooter(R"(Example:
   coterie etcd --name n1 --initial-cluster n1=http://127.0.0.1:2380
 A link to this program that is called etcd does the same. `coterie start --show-config` has all that
 a node can be told; its settings may stand beside etcd's flags.)");
-  command->prefix_command();
-  command->callback(
-      [&run, command] { run = [words = command->remaining()] { return StartEtcd(words); }; });
+  command->KeepUnparsed();
+  command->OnChosen(
+      [&run, command] { run = [words = command->Unparsed()] { return StartEtcd(words); }; });
 }
 
 }  // namespace coterie::cli

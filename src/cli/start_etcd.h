@@ -5,6 +5,6 @@
 namespace coterie::cli {
 
 /// As those of command.h: `coterie etcd`.
-void AddStartEtcd(CLI::App& app, Run& run);
+void AddStartEtcd(Command& app, Run& run);
 
 }  // namespace coterie::cli

@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
 #include <string>
@@ -88,10 +87,10 @@ int ShowStatus(const StatusOptions& options) {
 
 }  // namespace
 
-void AddStatus(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddStatus(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "status", "Show the nodes, and what each keyspace can do now and after more failures.");
-  command->footer(
+  command->SetFooter(
       "Exit code 6: a keyspace does not serve reads and writes now, or a node has a critical\n"
       "condition, or --wait was in vain. 2: no node answers. 3: they want another certificate, or\n"
       "one at all.\n"
@@ -102,14 +101,13 @@ void AddStatus(CLI::App& app, Run& run) {
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
   command
-      ->add_option("--wait", options->wait,
-                   "answer when nothing is missing: all nodes are ready, all replicas up")
-      ->type_name("healthy")
-      ->check(CLI::IsMember({"healthy"}));
-  command->add_option("--patience", options->patience, "with --wait, how long")
-      ->capture_default_str();
-  command->add_flag("--watch", options->watch, "look again every two seconds");
-  command->callback([&run, options] { run = [options] { return ShowStatus(*options); }; });
+      ->AddOption("--wait", options->wait,
+                  "answer when nothing is missing: all nodes are ready, all replicas up")
+      ->TypeName("healthy")
+      ->OneOf({"healthy"});
+  command->AddOption("--patience", options->patience, "with --wait, how long")->ShowDefault();
+  command->AddFlag("--watch", options->watch, "look again every two seconds");
+  command->OnChosen([&run, options] { run = [options] { return ShowStatus(*options); }; });
 }
 
 }  // namespace coterie::cli

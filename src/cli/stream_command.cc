@@ -4,12 +4,12 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <iostream>
 #include <memory>
 #include <utility>
 
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/output_format.h"
 
@@ -205,13 +205,13 @@ int Trim(const StreamOptions& options) {
                                    (*done)["start"].Int()));
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const StreamOptions&), const std::shared_ptr<StreamOptions>& options,
-              bool about_one = true) {
-  CLI::App* command = parent.add_subcommand(name, help);
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const StreamOptions&), const std::shared_ptr<StreamOptions>& options,
+             bool about_one = true) {
+  Command* command = parent.AddSubcommand(name, help);
   if (about_one) {
-    command->add_option("stream", options->wanted.name, "its name; topic, in Kafka's words")
-        ->required();
+    command->AddOption("stream", options->wanted.name, "its name; topic, in Kafka's words")
+        ->Required();
   }
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -269,42 +269,42 @@ Result<Json> DescribeStream(const ClusterChoice& cluster, const std::string& nam
   return merged;
 }
 
-void AddStreams(CLI::App& app, Run& run) {
-  CLI::App* command =
-      app.add_subcommand("stream", "Make, write, read, trim and remove streams of records.");
-  command->require_subcommand(1);
-  command->footer(R"(Examples:
+void AddStreams(Command& app, Run& run) {
+  Command* command =
+      app.AddSubcommand("stream", "Make, write, read, trim and remove streams of records.");
+  command->RequireSubcommand();
+  command->SetFooter(R"(Examples:
   coterie stream create clicks --partitions 12 --set retention.ms=3600000
   coterie stream produce clicks --key alice '/cart'
   printf 'one line\nanother\n' | coterie stream produce clicks
   coterie stream consume clicks)");
   const auto options = std::make_shared<StreamOptions>();
   Add(*command, run, "ls", "Show all streams.", List, options, /*about_one=*/false);
-  CLI::App& create = Add(*command, run, "create", "Make a stream.", Create, options);
-  create.add_option("--partitions", options->wanted.partitions, "logs of its own (default 1)");
-  create.add_option("--keyspace", options->wanted.keyspace,
-                    "the one that it is in, and has the promise of (default streams)");
-  create.add_option("--set", options->wanted.settings, "name=value, as for Kafka's topics");
+  Command& create = Add(*command, run, "create", "Make a stream.", Create, options);
+  create.AddOption("--partitions", options->wanted.partitions, "logs of its own (default 1)");
+  create.AddOption("--keyspace", options->wanted.keyspace,
+                   "the one that it is in, and has the promise of (default streams)");
+  create.AddOption("--set", options->wanted.settings, "name=value, as for Kafka's topics");
   Add(*command, run, "describe", "Show where a stream's partitions are, and what they hold.",
       Describe, options);
-  CLI::App& produce =
+  Command& produce =
       Add(*command, run, "produce", "Append records: the values named, or each line of the input.",
           ProduceCommand, options);
-  produce.add_option("value", options->values, "of a record");
-  produce.add_option("--key", options->key, "of them all; records of one key are in one partition");
-  produce.add_option("--partition", options->partition, "its number (default by the key, or any)");
-  CLI::App& consume =
+  produce.AddOption("value", options->values, "of a record");
+  produce.AddOption("--key", options->key, "of them all; records of one key are in one partition");
+  produce.AddOption("--partition", options->partition, "its number (default by the key, or any)");
+  Command& consume =
       Add(*command, run, "consume", "Print records: key, tab, value.", Consume, options);
-  consume.add_option("--partition", options->partition, "its number (default all)");
-  consume.add_option("--from", options->from, "start, end or an offset (default start)");
-  consume.add_option("--count", options->count, "so many at most (default all there are)");
-  consume.add_flag("--follow", options->follow, "wait for more at the end");
-  consume.add_flag("--committed", options->committed, "nothing of transactions that are open");
-  CLI::App& trim =
+  consume.AddOption("--partition", options->partition, "its number (default all)");
+  consume.AddOption("--from", options->from, "start, end or an offset (default start)");
+  consume.AddOption("--count", options->count, "so many at most (default all there are)");
+  consume.AddFlag("--follow", options->follow, "wait for more at the end");
+  consume.AddFlag("--committed", options->committed, "nothing of transactions that are open");
+  Command& trim =
       Add(*command, run, "trim", "Let go of the oldest records of a partition.", Trim, options);
-  trim.add_option("--partition", options->partition, "its number")->required();
-  trim.add_option("--before", options->before, "the offset of the first that stays, or end")
-      ->required();
+  trim.AddOption("--partition", options->partition, "its number")->Required();
+  trim.AddOption("--before", options->before, "the offset of the first that stays, or end")
+      ->Required();
   Add(*command, run, "drop", "Remove a stream and everything in it.", Remove, options);
 }
 

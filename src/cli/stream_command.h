@@ -13,11 +13,11 @@ namespace coterie::cli {
 
 // As those of command.h: `coterie stream`, `coterie group`, `coterie queue`, `coterie events` and
 /// `coterie feed`.
-void AddStreams(CLI::App& app, Run& run);
-void AddGroups(CLI::App& app, Run& run);
-void AddQueues(CLI::App& app, Run& run);
-void AddEvents(CLI::App& app, Run& run);
-void AddFeed(CLI::App& app, Run& run);
+void AddStreams(Command& app, Run& run);
+void AddGroups(Command& app, Run& run);
+void AddQueues(Command& app, Run& run);
+void AddEvents(Command& app, Run& run);
+void AddFeed(Command& app, Run& run);
 
 /// A text as a part of a path or a query.
 std::string Encoded(std::string_view text);

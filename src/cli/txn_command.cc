@@ -1,7 +1,6 @@
 // `coterie txn`: transactions whose participants are services outside of the cluster.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/keyspace_request.h"
 #include "cli/operator_commands.h"
@@ -112,9 +112,9 @@ int List(const TxnOptions& options) {
   return kExitOk;
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              std::function<int(const TxnOptions&)> perform,
-              const std::shared_ptr<TxnOptions>& options) {
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             std::function<int(const TxnOptions&)> perform,
+             const std::shared_ptr<TxnOptions>& options) {
   return AddKeyspaceRequest(parent, run, name, help, *options,
                             "where it is written down: one partitioned by range, or a paxos one",
                             [options, perform = std::move(perform)] { return perform(*options); });
@@ -138,25 +138,25 @@ void SayHowToAsk(const std::string& keyspace, const std::string& id) {
       keyspace, id);
 }
 
-void AddTxn(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddTxn(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "txn", "Commit transactions over services outside of the cluster, all of them or none.");
-  command->require_subcommand(1);
+  command->RequireSubcommand();
   const auto options = std::make_shared<TxnOptions>();
-  const auto id = [&options](CLI::App& c) { c.add_option("id", options->id)->required(); };
-  CLI::App& begin =
+  const auto id = [&options](Command& c) { c.AddOption("id", options->id)->Required(); };
+  Command& begin =
       Add(*command, run, "begin",
           "Carry one out: exit code 0 if it is committed, 4 if aborted, 7 if not decided yet.",
           Begin, options);
   begin
-      .add_option("file", options->file,
-                  "JSON with its participants (docs/transactions.md); -: standard input")
-      ->required();
-  begin.add_option("--id", options->id,
-                   "its name; with the same one the same request is carried out once");
+      .AddOption("file", options->file,
+                 "JSON with its participants (docs/transactions.md); -: standard input")
+      ->Required();
+  begin.AddOption("--id", options->id,
+                  "its name; with the same one the same request is carried out once");
   id(Add(*command, run, "status", "Tell what has become of one.", Tell, options));
   Add(*command, run, "list", "List those that are open.", List, options)
-      .add_flag("--ended", options->ended, "those that ended within the last hour instead");
+      .AddFlag("--ended", options->ended, "those that ended within the last hour instead");
   id(Add(*command, run, "give-up",
          "End one without waiting for participants any longer, or before it began.", GiveUp,
          options));

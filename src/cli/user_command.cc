@@ -1,7 +1,6 @@
 // Users, roles and grants; whether they are asked for; who did what.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
@@ -331,12 +330,12 @@ using Perform = int (*)(const UserOptions& options);
 
 /// One subcommand, with what all of them take.
 struct Added {
-  CLI::App& command;
+  Command& command;
   UserOptions& options;
 };
-Added Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
+Added Add(Command& parent, Run& run, const std::string& name, const std::string& help,
           Perform perform) {
-  CLI::App* command = parent.add_subcommand(name, help);
+  Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<UserOptions>();
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -344,37 +343,37 @@ Added Add(CLI::App& parent, Run& run, const std::string& name, const std::string
 }
 
 Added WithName(Added added, const char* what) {
-  added.command.add_option("name", added.options.name, what)->required();
+  added.command.AddOption("name", added.options.name, what)->Required();
   return added;
 }
 
 void WithPassword(Added added) {
   added.command
-      .add_option("--new-password-file", added.options.new_password_file,
-                  "that has the new password; -: stdin; without it the terminal is asked")
-      ->type_name("FILE");
-  added.command.add_flag("--no-password", added.options.no_password,
-                         "none is taken: the user comes with a certificate of that name");
+      .AddOption("--new-password-file", added.options.new_password_file,
+                 "that has the new password; -: stdin; without it the terminal is asked")
+      ->TypeName("FILE");
+  added.command.AddFlag("--no-password", added.options.no_password,
+                        "none is taken: the user comes with a certificate of that name");
 }
 
 void WithGrant(Added added, bool of_role) {
-  CLI::App& command = added.command;
+  Command& command = added.command;
   UserOptions& options = added.options;
   command
-      .add_option("grant", options.grant,
-                  "read, write, admin (with commas) or all; a keyspace or '*'")
-      ->type_name("ACCESS KEYSPACE")
-      ->expected(0, 2);
-  if (!of_role) command.add_option("--role", options.role, "a role instead")->type_name("ROLE");
-  command.add_option("--prefix", options.prefix, "keys that begin so (default: all keys)");
-  command.add_option("--key", options.key, "one key");
-  command.add_option("--from", options.from, "keys from this one on");
-  command.add_option("--to", options.to, "keys before this one");
+      .AddOption("grant", options.grant,
+                 "read, write, admin (with commas) or all; a keyspace or '*'")
+      ->TypeName("ACCESS KEYSPACE")
+      ->ValueCount(0, 2);
+  if (!of_role) command.AddOption("--role", options.role, "a role instead")->TypeName("ROLE");
+  command.AddOption("--prefix", options.prefix, "keys that begin so (default: all keys)");
+  command.AddOption("--key", options.key, "one key");
+  command.AddOption("--from", options.from, "keys from this one on");
+  command.AddOption("--to", options.to, "keys before this one");
 }
 
-void AddRoles(CLI::App& app, Run& run) {
-  CLI::App* role = app.add_subcommand("role", "Put grants together, for several users.");
-  role->require_subcommand(1);
+void AddRoles(Command& app, Run& run) {
+  Command* role = app.AddSubcommand("role", "Put grants together, for several users.");
+  role->RequireSubcommand();
   WithName(Add(*role, run, "add", "Make a role, which may do nothing yet.", AddRoleCommand),
            "such as ops");
   WithName(Add(*role, run, "remove", "Take a role from everybody.", RemoveRoleCommand), "the role");
@@ -390,10 +389,10 @@ void AddRoles(CLI::App& app, Run& run) {
 
 }  // namespace
 
-void AddUsers(CLI::App& app, Run& run) {
-  CLI::App* user = app.add_subcommand("user", "Who may do what: users and their grants.");
-  user->require_subcommand(1);
-  user->footer(
+void AddUsers(Command& app, Run& run) {
+  Command* user = app.AddSubcommand("user", "Who may do what: users and their grants.");
+  user->RequireSubcommand();
+  user->SetFooter(
       "  coterie user add root && coterie auth enable    from then on users are asked for\n"
       "  coterie user add alice\n"
       "  coterie user grant alice read,write main --prefix app/\n"
@@ -412,31 +411,31 @@ void AddUsers(CLI::App& app, Run& run) {
   Add(*user, run, "list", "Show users and roles, and what they may do.", ListCommand);
   const Added token =
       Add(*user, run, "token", "Make a token of your own, for a program.", TokenCommand);
-  token.command.add_option("--valid-for", token.options.valid_for, "until it ends")
-      ->type_name("DURATION")
-      ->capture_default_str();
+  token.command.AddOption("--valid-for", token.options.valid_for, "until it ends")
+      ->TypeName("DURATION")
+      ->ShowDefault();
   AddRoles(app, run);
 
-  CLI::App* auth = app.add_subcommand("auth", "Whether users are asked for.");
-  auth->require_subcommand(1);
+  Command* auth = app.AddSubcommand("auth", "Whether users are asked for.");
+  auth->RequireSubcommand();
   const Added enable = Add(*auth, run, "enable", "Ask for a user at every door.", EnableCommand);
   enable.command
-      .add_option("--keep", enable.options.keep,
-                  "how long a node that is cut off goes by the grants it knows (default 1h)")
-      ->type_name("DURATION");
+      .AddOption("--keep", enable.options.keep,
+                 "how long a node that is cut off goes by the grants it knows (default 1h)")
+      ->TypeName("DURATION");
   enable.command
-      .add_option("--metrics", enable.options.metrics,
-                  "whom figures and health are told (default everybody)")
-      ->check(CLI::IsMember({"everybody", "users"}));
+      .AddOption("--metrics", enable.options.metrics,
+                 "whom figures and health are told (default everybody)")
+      ->OneOf({"everybody", "users"});
   Add(*auth, run, "disable", "Let everybody do everything.", DisableCommand);
 
   const Added audit =
       Add(app, run, "audit", "Show who did what, and who was refused.", AuditCommand);
-  audit.command.add_option("--lines", audit.options.lines, "how many of the newest")
-      ->check(CLI::Range(1, 10'000))
-      ->capture_default_str();
-  audit.command.add_flag("--follow", audit.options.follow,
-                         "go on with what comes; as JSON a line each");
+  audit.command.AddOption("--lines", audit.options.lines, "how many of the newest")
+      ->InRange(1, 10'000)
+      ->ShowDefault();
+  audit.command.AddFlag("--follow", audit.options.follow,
+                        "go on with what comes; as JSON a line each");
 }
 
 }  // namespace coterie::cli

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <memory>
 
 #include "cli/command.h"
@@ -12,11 +11,11 @@
 
 namespace coterie::cli {
 
-void AddVersion(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand("version", "Print the version.");
+void AddVersion(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("version", "Print the version.");
   const auto format = std::make_shared<OutputFormat>(OutputFormat::kText);
   AddOutput(*command, *format);
-  command->callback([&run, format] {
+  command->OnChosen([&run, format] {
     run = [format] {
       if (*format == OutputFormat::kJson) {
         Json document = Json::Object();

@@ -1,7 +1,6 @@
 // `coterie view`: what a SELECT gives of keyspaces, kept up to date from their changes.
 #include <fmt/format.h>
 
-#include <CLI/CLI.hpp>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -10,6 +9,7 @@
 
 #include "cli/cluster_command.h"
 #include "cli/cluster_nodes.h"
+#include "cli/command_line.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
@@ -139,9 +139,9 @@ int Drop(const ViewOptions& options) {
   return kExitOk;
 }
 
-CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::string& help,
-              int (*perform)(const ViewOptions&), const std::shared_ptr<ViewOptions>& options) {
-  CLI::App* command = parent.add_subcommand(name, help);
+Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
+             int (*perform)(const ViewOptions&), const std::shared_ptr<ViewOptions>& options) {
+  Command* command = parent.AddSubcommand(name, help);
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -149,49 +149,49 @@ CLI::App& Add(CLI::App& parent, Run& run, const std::string& name, const std::st
 
 }  // namespace
 
-void AddViews(CLI::App& app, Run& run) {
-  CLI::App* command = app.add_subcommand(
+void AddViews(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
       "view", "Keep what a SELECT gives up to date, as rows that Redis's clients read.");
-  command->require_subcommand(1);
-  command->footer(R"(A view is a keyspace: GET of a row's key is the row, as JSON. What it is made
+  command->RequireSubcommand();
+  command->SetFooter(
+      R"(A view is a keyspace: GET of a row's key is the row, as JSON. What it is made
 from are keyspaces that have an order of changes (columns key and value), a table of a
 database, or events (stream, type, data ...).
 Examples:
   coterie view create sizes --from main --as 'SELECT length(value), count(*) FROM main GROUP BY 1'
   coterie view show sizes --after now)");
   const auto options = std::make_shared<ViewOptions>();
-  const auto named = [&](CLI::App& one) -> CLI::App& {
-    one.add_option("name", options->name, "of the view")->required();
+  const auto named = [&](Command& one) -> Command& {
+    one.AddOption("name", options->name, "of the view")->Required();
     return one;
   };
-  const auto waits = [&](CLI::App& one, const char* what) {
-    one.add_option("--wait", options->wait_s, what)->capture_default_str()->check(CLI::Range(3600));
+  const auto waits = [&](Command& one, const char* what) {
+    one.AddOption("--wait", options->wait_s, what)->ShowDefault()->InRange(0, 3600);
   };
-  const auto reads = [&](CLI::App& one) {
-    one.add_option("--after", options->after,
-                   "now; a token, revision, time in ms or event: answer once the view has that");
-    one.add_option("--wait", options->wait_s, "for it, in seconds (at most 30)");
+  const auto reads = [&](Command& one) {
+    one.AddOption("--after", options->after,
+                  "now; a token, revision, time in ms or event: answer once the view has that");
+    one.AddOption("--wait", options->wait_s, "for it, in seconds (at most 30)");
   };
-  CLI::App& create = named(Add(*command, run, "create", "Make a view.", Create, options));
-  create.add_option("--from", options->from, "keyspaces that it is made from")->required();
-  create.add_option("--as", options->select, "SELECT ... FROM the keyspace or table")->required();
-  create.add_option("--mode", options->mode,
-                    "async: its rows are kept (default); live: computed for each `view get`; "
-                    "outbox: new rows go to streams, as Debezium routes them");
+  Command& create = named(Add(*command, run, "create", "Make a view.", Create, options));
+  create.AddOption("--from", options->from, "keyspaces that it is made from")->Required();
+  create.AddOption("--as", options->select, "SELECT ... FROM the keyspace or table")->Required();
+  create.AddOption("--mode", options->mode,
+                   "async: its rows are kept (default); live: computed for each `view get`; "
+                   "outbox: new rows go to streams, as Debezium routes them");
   waits(create, "until it is built, in seconds");
   Add(*command, run, "ls", "List all views.", List, options);
   reads(named(Add(*command, run, "show", "Show how far a view is.", Show, options)));
-  CLI::App& get = named(Add(*command, run, "get", "Show one row of a view.", Get, options));
-  get.add_option("key", options->key, "what it is grouped by, or the key of its source")
-      ->required();
+  Command& get = named(Add(*command, run, "get", "Show one row of a view.", Get, options));
+  get.AddOption("key", options->key, "what it is grouped by, or the key of its source")->Required();
   reads(get);
-  get.add_flag("--or-source", options->or_source,
-               "if it is still behind then, compute the row from what it is made from");
-  get.add_flag("--lag", options->lag, "say beside the row how far the view is");
-  CLI::App& rebuild = named(Add(*command, run, "rebuild",
-                                "Build a view anew beside the old one, which is read until then.",
-                                Rebuild, options));
-  rebuild.add_option("--as", options->select, "another SELECT (default: the same)");
+  get.AddFlag("--or-source", options->or_source,
+              "if it is still behind then, compute the row from what it is made from");
+  get.AddFlag("--lag", options->lag, "say beside the row how far the view is");
+  Command& rebuild = named(Add(*command, run, "rebuild",
+                               "Build a view anew beside the old one, which is read until then.",
+                               Rebuild, options));
+  rebuild.AddOption("--as", options->select, "another SELECT (default: the same)");
   waits(rebuild, "until it is built, in seconds");
   named(Add(*command, run, "drop", "Remove a view.", Drop, options));
 }
