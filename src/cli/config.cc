@@ -18,9 +18,6 @@ namespace {
 constexpr std::string_view kPrefix = "COTERIE_";
 constexpr std::string_view kPeerListen = "peer_listen";
 constexpr std::size_t kMembersMax = 100;
-/// Files of earlier versions say these; `memory` took their place.
-constexpr std::array<std::string_view, 3> kRetired = {"engine_cache_bytes", "engine_memtable_bytes",
-                                                      "log_entries_kept"};
 
 /// Builds a configuration one layer at a time.
 class Layers {
@@ -37,11 +34,8 @@ class Layers {
 
   Status Set(const std::string& name, const std::string& value, const std::string& origin) {
     const Setting* setting = FindSetting(name);
-    if (std::ranges::find(kRetired, name) != kRetired.end()) {
-      Warn({ErrorCode::kUnknownConfigKey, Outcome::kNotApplied,
-            fmt::format("{}: '{}' does nothing since 'memory' bounds what a node "
-                        "takes; remove it.",
-                        origin, name)});
+    if (std::ranges::count(kDeprecatedSettings, name, &DeprecatedSetting::name) != 0) {
+      deprecated_[name] = {name, value, origin};
       return Ok();
     }
     if (setting == nullptr) {
@@ -54,6 +48,25 @@ class Layers {
     if (!taken) return Complaint(name, value, origin, taken.error().message);
     origins_[name] = origin;
     return Ok();
+  }
+
+  /// Call after the last `Set`: an explicit `memory` wins over them, whichever layer it is in.
+  Result<EngineSizes> ApplyDeprecated() {
+    using node::kGiB, node::kMiB, node::SetBytes;
+    EngineSizes sizes;
+    for (const auto& [name, given] : deprecated_) {
+      const bool ignored = origin("memory") != "default" || name == "log_entries_kept";
+      if (!ignored) {
+        const Status taken = name == "engine_cache_bytes"
+                                 ? SetBytes<kMiB, 1024 * kGiB>(given.value, sizes.cache_bytes)
+                                 : SetBytes<kMiB, 4 * kGiB>(given.value, sizes.memtable_bytes);
+        if (!taken) return Complaint(name, given.value, given.origin, taken.error().message);
+      }
+      Warn({ErrorCode::kUnknownConfigKey, Outcome::kNotApplied,
+            fmt::format("{}: '{}' is deprecated{}; use 'memory' alone.", given.origin, name,
+                        ignored ? " and ignored" : ", but still applied")});
+    }
+    return sizes;
   }
 
   /// Complains about the value in force of one setting.
@@ -84,6 +97,7 @@ class Layers {
 
   node::NodeConfig config_;
   std::map<std::string, std::string> origins_;
+  std::map<std::string, SettingInForce> deprecated_;
   std::vector<Error> warnings_;
 };
 
@@ -330,6 +344,7 @@ Result<Configuration> Configure(const ConfigSources& sources) {
   COT_TRY(CheckTogether(layers));
 
   Configuration configuration;
+  COT_ASSIGN(configuration.engine, layers.ApplyDeprecated());
   for (const Setting& setting : Settings()) {
     configuration.settings.push_back(
         {std::string(setting.name), setting.get(layers.config()), layers.origin(setting.name)});

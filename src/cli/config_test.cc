@@ -211,6 +211,24 @@ TEST(Config, SettingsOfEarlierVersions) {
       << old->warnings[0].message;
 }
 
+// The first release's engine sizes apply from every source, unless `memory` is set.
+TEST(Config, DeprecatedEngineSizes) {
+  ConfigSources sources = FileSources("engine_cache_bytes = \"64MiB\"\n");
+  sources.environment = {{"COTERIE_ENGINE_MEMTABLE_BYTES", "8MiB"}};
+  sources.flags = {{"engine_cache_bytes", "3GiB"}, {"log_entries_kept", "10"}};
+  const Result<Configuration> sized = Configure(sources);
+  ASSERT_TRUE(sized) << sized.error().message;
+  EXPECT_EQ(sized->engine.cache_bytes, std::size_t{3} << 30);
+  EXPECT_EQ(sized->engine.memtable_bytes, std::size_t{8} << 20);
+  EXPECT_EQ(sized->warnings.size(), 3u);
+  sources.file_text += "memory = \"1GiB\"\n";
+  const Result<Configuration> bounded = Configure(sources);
+  ASSERT_TRUE(bounded) << bounded.error().message;
+  EXPECT_EQ(bounded->engine.cache_bytes, 0u);
+  EXPECT_EQ(bounded->engine.memtable_bytes, 0u);
+  EXPECT_EQ(Refusal("engine_memtable_bytes = \"1KiB\"").code, ErrorCode::kInvalidConfig);
+}
+
 // Claim: a name that nobody knows is refused with its code and place; but the names of other nodes
 // are not needed where this one has begun before.
 TEST(Config, UnknownNamesOfMachines) {

@@ -34,6 +34,7 @@ namespace {
 constexpr Duration kStopPatience = 3s;
 // RocksDB's, of all engines together: flushes, merges, its timer; and one to spare.
 constexpr int kEngineThreads = 4;
+constexpr std::size_t kMemtablesReserved = 3;  // one engine holds at most three
 
 /// What the process writes into its log: it may change while it runs.
 using LogLevelPtr = std::shared_ptr<std::atomic<LogLevel>>;
@@ -74,11 +75,14 @@ runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr
   return options;
 }
 
-runtime::Task<void> StartServer(Life* life, node::NodeConfig config) {
+runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes engine) {
   storage::RocksOptions rocks;
   const node::MemoryShares memory = node::SharesOfMemory(config.memory);
-  rocks.memory_bytes = memory.engines;
-  rocks.memtable_bytes = memory.memtable;
+  rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
+  // Memtables are charged to the block cache, so an explicit size gets room for them on top.
+  const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
+  rocks.memory_bytes = engine.cache_bytes == 0 ? std::max(memory.engines, 2 * memtables)
+                                               : engine.cache_bytes + memtables;
   rocks.files_max = static_cast<int>(node::SharesOf(life->world.DescriptorsMax()).engine_files);
   if (config.reactors == 0) {
     config.reactors = static_cast<std::uint32_t>(
@@ -104,7 +108,7 @@ int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
   return ExitCodeFor(why);
 }
 
-runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config,
+runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, EngineSizes engine,
                          LogLevelPtr log_level) {
   const LogFormat log_format = config.log_format;
   std::string who = fmt::format("node {} of cluster {}; ", config.name, config.cluster);
@@ -122,7 +126,7 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config,
   signals.Spawn(AwaitSignal(&life));
   {
     runtime::Scope start;  // a start may last for long: a joining node waits for its seeds
-    start.Spawn(StartServer(&life, std::move(config)));
+    start.Spawn(StartServer(&life, std::move(config), engine));
     while (!life.signal && !life.started) co_await life.changed.Wait();
     if (!life.started) {
       world->log().Info("node", "stopping on signal {} before it served", *life.signal);
@@ -179,7 +183,7 @@ Status CheckAddressSpace() {
 
 }  // namespace
 
-int RunNode(node::NodeConfig config) {
+int RunNode(node::NodeConfig config, EngineSizes engine) {
   // A terminal that is closed must not end a node.
   std::signal(SIGHUP, SIG_IGN);
   runtime::EndWithAWord();
@@ -195,7 +199,7 @@ int RunNode(node::NodeConfig config) {
     return Complain(threads.error());
   }
   runtime::RealWorld* const real = world->get();
-  return runtime::BlockOn(*real, Serve(real, std::move(config), log_level));
+  return runtime::BlockOn(*real, Serve(real, std::move(config), engine, log_level));
 }
 
 }  // namespace coterie::cli

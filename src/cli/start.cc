@@ -96,7 +96,7 @@ int Start(const StartOptions& options) {
     if (kept) kept = WriteTextFile(config.data_dir + node::kJoinTokenFile, options.join_token);
     if (!kept) return Complain(kept.error());
   }
-  return RunNode(std::move(configuration->node));
+  return RunNode(std::move(configuration->node), configuration->engine);
 }
 
 }  // namespace
@@ -115,7 +115,7 @@ void AddStart(Command& app, Run& run) {
       "the environment over the file. --show-config prints what is in force and who said so.");
   const auto options = std::make_shared<StartOptions>();
   command->AddOption("--config", options->config_path, "a TOML file with settings");
-  for (const Setting& setting : Settings()) {
+  const auto add = [&](const auto& setting) {
     std::string flag(setting.name);
     std::ranges::replace(flag, '_', '-');
     Option* const option = command
@@ -124,7 +124,9 @@ void AddStart(Command& app, Run& run) {
                                ->TypeName(std::string(setting.form));
     // Like a flag, and with a value all the same.
     if (setting.form == kTrueOrFalse) option->ValueCount(0)->ValueCount(0, 1);
-  }
+  };
+  for (const Setting& setting : Settings()) add(setting);
+  for (const DeprecatedSetting& setting : kDeprecatedSettings) add(setting);
   command
       ->AddOption("--join-token", options->join_token,
                   "with --join: lets this machine in, once (COTERIE_JOIN_TOKEN)")
