@@ -2,7 +2,7 @@ find_package(OpenSSL REQUIRED)
 
 set(sql_types_sources
     aggregates.cc aggregates_collect.cc aggregates_statistics.cc array_text.cc arrays.cc binary_form.cc byte_text.cc
-    bytes.cc calendar.cc casts.cc catalog_words.cc characters.cc coercion.cc compare.cc comparisons.cc date_parse.cc date_text.cc enums.cc
+    bytes.cc calendar.cc casts.cc catalog_words.cc characters.cc coercion.cc compare.cc comparisons.cc date_parse.cc date_phrases.cc date_text.cc enums.cc
     function_table.cc integers.cc interval_parse.cc interval_text.cc intervals.cc json_access.cc json_building.cc
     json_changes.cc json_keys.cc json_parse.cc json_print.cc json_walk.cc key_parts.cc keys.cc number_format.cc
     number_template.cc numeric.cc numeric_binary.cc numeric_functions.cc numeric_series.cc numeric_text.cc patterns.cc
@@ -10,7 +10,7 @@ set(sql_types_sources
     text_form.cc texts.cc time_arithmetic.cc time_casts.cc time_comparisons.cc time_fields.cc time_format.cc
     time_making.cc time_parts.cc time_scan.cc time_template.cc time_truncation.cc type_names.cc type_table.cc values.cc zones.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
-  DEPS coterie_base fmt::fmt cctz gmpxx gmp re2 xxhash OpenSSL::Crypto)
+  DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp re2 xxhash OpenSSL::Crypto)
 coterie_library(coterie_sql_fold SOURCES row_fold.cc DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)

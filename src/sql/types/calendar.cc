@@ -1,28 +1,30 @@
 #include "sql/types/times.h"
 
+#include <chrono>
 #include <cstring>
 
 namespace coterie::sql {
+namespace {
+
+// std::chrono knows years up to 32767 only. The calendar repeats every 400 years, so whole cycles
+// are taken off before it is asked.
+constexpr std::int64_t kYearsACycle = 400, kDaysACycle = 146'097;
+
+}  // namespace
 
 std::int64_t DayOf(const CivilDay& civil) {
-  // Years that begin in March: the leap day is a year's last.
-  const std::int64_t year = civil.year - (civil.month <= 2 ? 1 : 0);
-  const std::int64_t era = (year >= 0 ? year : year - 399) / 400;
-  const std::int64_t of_era = year - era * 400;
-  const std::int64_t of_year = (153 * ((civil.month + 9) % 12) + 2) / 5 + civil.day - 1;
-  const std::int64_t day = of_era * 365 + of_era / 4 - of_era / 100 + of_year;
-  return era * 146'097 + day - 730'425;
+  const std::chrono::sys_days first =
+      std::chrono::year(static_cast<int>(civil.year % kYearsACycle)) / civil.month / 1;
+  return civil.year / kYearsACycle * kDaysACycle + first.time_since_epoch().count() +
+         kUnixEpochDay + civil.day - 1;
 }
 
 CivilDay CivilOf(std::int64_t day) {
-  day += 730'425;
-  const std::int64_t era = (day >= 0 ? day : day - 146'096) / 146'097;
-  const std::int64_t of_era = day - era * 146'097;
-  const std::int64_t year = (of_era - of_era / 1'460 + of_era / 36'524 - of_era / 146'096) / 365;
-  const std::int64_t of_year = of_era - (365 * year + year / 4 - year / 100);
-  const auto month = static_cast<int>((5 * of_year + 2) / 153);
-  return {year + era * 400 + (month >= 10 ? 1 : 0), month < 10 ? month + 3 : month - 9,
-          static_cast<int>(of_year - (153 * month + 2) / 5 + 1)};
+  const std::chrono::year_month_day date{
+      std::chrono::sys_days(std::chrono::days(day % kDaysACycle - kUnixEpochDay))};
+  return {day / kDaysACycle * kYearsACycle + static_cast<int>(date.year()),
+          static_cast<int>(static_cast<unsigned>(date.month())),
+          static_cast<int>(static_cast<unsigned>(date.day()))};
 }
 
 int DaysOfMonth(std::int64_t year, int month) {

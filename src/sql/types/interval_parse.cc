@@ -1,15 +1,16 @@
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cmath>
 
 #include "sql/types/reals.h"
+#include "sql/types/texts.h"
 #include "sql/types/time_fields.h"
 #include "sql/types/times.h"
 
 namespace coterie::sql {
 namespace {
 
-using Kind = TimeField::Kind;
 using Wide = __int128;
 
 enum class Wrong : std::uint8_t { kNothing, kFormat, kRange };
@@ -60,18 +61,18 @@ constexpr std::int64_t MonthsOf(TimeUnit unit) {
 class Total {
  public:
   /// So many of a unit; `part` is below one, and has the sign of the whole.
-  Wrong Add(TimeUnit unit, std::int64_t whole, double part) {
+  Wrong Add(TimeUnit unit, Wide whole, double part) {
     if (const std::int64_t length = LengthOf(unit)) {
-      time_ += static_cast<Wide>(whole) * length +
+      time_ += whole * length +
                static_cast<std::int64_t>(std::rint(part * static_cast<double>(length)));
     } else if (const std::int64_t months = MonthsOf(unit)) {
-      months_ += static_cast<Wide>(whole) * months +
+      months_ += whole * months +
                  static_cast<std::int64_t>(std::rint(part * static_cast<double>(months)));
     } else if (unit == TimeUnit::kMonth) {
       months_ += whole;
       AddDays(part * 30);
     } else if (unit == TimeUnit::kWeek) {
-      days_ += static_cast<Wide>(whole) * 7;
+      days_ += whole * 7;
       AddDays(part * 7);
     } else if (unit == TimeUnit::kDay) {
       days_ += whole;
@@ -79,15 +80,8 @@ class Total {
     } else {
       return Wrong::kFormat;
     }
-    return Wrong::kNothing;
+    return Take() ? Wrong::kNothing : Wrong::kRange;
   }
-  void AddClock(const Clock& clock, bool negative) {
-    const Wide time = ((static_cast<Wide>(clock.hours) * 60 + clock.minutes) * 60 + clock.seconds) *
-                          kMicrosecondsASecond +
-                      clock.microseconds;
-    time_ += negative ? -time : time;
-  }
-  void AddMonths(std::int64_t months) { months_ += months; }
   void Negate() {
     time_ = -time_;
     days_ = -days_;
@@ -116,167 +110,190 @@ class Total {
   Wide time_ = 0, days_ = 0, months_ = 0;
 };
 
-/// "-12.5" as -12 and -0.5.
+/// "-12.5" is -12 and -0.5.
 struct Amount {
-  std::int64_t whole = 0;
+  Wide whole = 0;
   double part = 0;
+
+  Amount operator-() const { return {-whole, -part}; }
 };
-std::optional<Amount> ReadAmount(std::string_view text) {
-  const bool negative = text.starts_with('-');
-  if (negative || text.starts_with('+')) text.remove_prefix(1);
-  Amount amount;
-  const std::size_t point = std::min(text.find('.'), text.size());
-  if (point > 0) {
-    const auto read = std::from_chars(text.data(), text.data() + point, amount.whole);
-    if (read.ec != std::errc{} || read.ptr != text.data() + point) return std::nullopt;
+
+constexpr unsigned BitOf(TimeUnit unit) { return 1u << static_cast<unsigned>(unit); }
+constexpr unsigned kSubsecond = BitOf(TimeUnit::kMillisecond) | BitOf(TimeUnit::kMicrosecond);
+constexpr unsigned kClockUnits =
+    BitOf(TimeUnit::kHour) | BitOf(TimeUnit::kMinute) | BitOf(TimeUnit::kSecond) | kSubsecond;
+
+/// One summand of an interval: "3 days", "-04:05", "1-6" or a bare number.
+struct Term {
+  Amount size{};
+  int sign = 0;                    ///< as written; 0: none
+  std::optional<TimeUnit> unit{};  ///< empty for a bare number
+  unsigned units = 0;              ///< those that it speaks for besides `unit`
+};
+using Terms = std::vector<Term>;
+
+/// The part of a term after its sign.
+Wrong TakeMagnitude(TextCursor& in, std::int32_t fields, Term& term) {
+  TextCursor attempt = in;
+  if (const auto clock = TakeClock(attempt, fields == (kMinuteBit | kSecondBit))) {
+    in = attempt;
+    term.size.whole = clock->Total();
+    term.unit = TimeUnit::kMicrosecond;
+    term.units = kClockUnits;
+    return clock->IsSexagesimal() ? Wrong::kNothing : Wrong::kRange;
   }
-  if (point + 1 < text.size()) {
-    const auto read = std::from_chars(text.data() + point, text.data() + text.size(), amount.part);
-    if (read.ec != std::errc{} || read.ptr != text.data() + text.size()) return std::nullopt;
+  const std::string_view digits = in.TakeDigits();
+  term.size.whole = ValueOfDigits(digits);
+  if (!digits.empty() && in.Take('-')) {
+    const std::string_view months = in.TakeDigits();
+    if (months.empty()) return Wrong::kFormat;
+    term.size.whole = term.size.whole * 12 + ValueOfDigits(months);
+    term.unit = TimeUnit::kMonth;
+    return ValueOfDigits(months) < 12 ? Wrong::kNothing : Wrong::kRange;
   }
-  if (negative) amount = {-amount.whole, -amount.part};
-  return amount;
+  const auto fraction = TakeFraction(in);
+  term.size.part = fraction.value_or(0);
+  return digits.empty() && !fraction ? Wrong::kFormat : Wrong::kNothing;
 }
 
-/// What a number without a unit counts, by the interval's declared fields.
-TimeUnit UnitOf(std::int32_t fields) {
-  if (fields == kAllFields || (fields & kSecondBit) != 0) return TimeUnit::kSecond;
+/// The traditional and the SQL standard forms, "@ 1 year 2 days 03:04 ago" and "1-2 3 4:05:06".
+Wrong ReadTerms(std::string_view text, std::int32_t fields, Terms& terms, bool& ago) {
+  constexpr std::size_t kTermsMax = 16;  // more than there are units
+  const auto is_filler = [](char c) {
+    return ascii::IsSpace(c) || (ascii::IsPunctuation(c) && c != '+' && c != '-' && c != '.');
+  };
+  TextCursor in(text);
+  for (in.TakeWhile(is_filler); !in.done(); in.TakeWhile(is_filler)) {
+    if (ascii::IsLetter(in.Peek())) {
+      const std::string word = ToLower(in.TakeLetters());
+      const auto unit = TimeUnitByName(word);
+      if ((!unit && word != "ago") || in.IsAtOneOf("-/.")) return Wrong::kFormat;
+      ago |= !unit;
+      if (!terms.empty() && !terms.back().unit) terms.back().unit = unit;
+      continue;
+    }
+    if (terms.size() == kTermsMax) return Wrong::kFormat;
+    Term& term = terms.emplace_back();
+    term.sign = in.TakeSign();
+    in.TakeSpaces();
+    if (const Wrong wrong = TakeMagnitude(in, fields, term); wrong != Wrong::kNothing) return wrong;
+    if (in.IsAtOneOf(term.units == 0 ? ":./-" : ":.")) return Wrong::kFormat;
+  }
+  return terms.empty() ? Wrong::kFormat : Wrong::kNothing;
+}
+
+/// The smallest of an interval's declared fields.
+TimeUnit SmallestUnit(std::int32_t fields) {
+  if ((fields & kSecondBit) != 0) return TimeUnit::kSecond;
   if ((fields & kMinuteBit) != 0) return TimeUnit::kMinute;
   if ((fields & kHourBit) != 0) return TimeUnit::kHour;
   if ((fields & kDayBit) != 0) return TimeUnit::kDay;
   return (fields & kMonthBit) != 0 ? TimeUnit::kMonth : TimeUnit::kYear;
 }
 
-/// "1 day 02:03", "1-2", "3 mons ago": from the right, since a unit follows its number.
-class Reader {
- public:
-  explicit Reader(std::int32_t fields) : unit_(UnitOf(fields)), fields_(fields) {}
-
-  Wrong Read(const std::vector<TimeField>& fields) {
-    for (std::size_t i = fields.size(); i-- > 0;) {
-      if (const Wrong wrong = ReadField(fields[i]); wrong != Wrong::kNothing) return wrong;
+/// A bare number counts the smallest declared field if it comes last, and days if hours follow.
+/// No unit may be given twice.
+Wrong SumTerms(Terms& terms, std::int32_t fields, bool negate_all, Total& total) {
+  if (!terms.back().unit) terms.back().unit = SmallestUnit(fields);
+  unsigned given = 0;
+  for (auto term = terms.begin(); term != terms.end(); ++term) {
+    if (!term->unit) {
+      const Term& next = *std::next(term);
+      if (next.units != kClockUnits && next.unit != TimeUnit::kHour) return Wrong::kFormat;
+      term->unit = TimeUnit::kDay;
     }
-    if (seen_ == 0) return Wrong::kFormat;
-    if (ago_) total_.Negate();
-    return Wrong::kNothing;
+    unsigned units = term->units | BitOf(*term->unit);
+    if (term->unit == TimeUnit::kSecond && term->size.part != 0) units |= kSubsecond;
+    const Amount size = term->sign < 0 || negate_all ? -term->size : term->size;
+    if (const Wrong wrong = total.Add(*term->unit, size.whole, size.part);
+        wrong != Wrong::kNothing) {
+      return wrong;
+    }
+    if ((given & units) != 0) return Wrong::kFormat;
+    given |= units;
   }
-  const Total& total() const { return total_; }
+  return Wrong::kNothing;
+}
 
- private:
-  Wrong ReadField(const TimeField& field) {
-    const bool is_signed = field.kind == Kind::kSigned;
-    if (field.kind == Kind::kTime || (is_signed && field.text.contains(':'))) {
-      return ReadTime(std::string_view(field.text).substr(is_signed ? 1 : 0),
-                      field.text.front() == '-');
-    }
-    if (field.kind == Kind::kNumber || field.kind == Kind::kDate || is_signed) {
-      return ReadNumber(field.text);
-    }
-    if (field.text == "ago") {
-      ago_ = true;
-      return Wrong::kNothing;
-    }
-    const auto unit = TimeUnitByName(field.text);
-    if (!unit) return Wrong::kFormat;
-    unit_ = *unit;
-    return Wrong::kNothing;
+Wrong ReadTraditional(std::string_view text, std::int32_t fields, bool standard, Total& total) {
+  Terms terms;
+  bool ago = false;
+  if (const Wrong wrong = ReadTerms(text, fields, terms, ago); wrong != Wrong::kNothing) {
+    return wrong;
   }
+  // In the SQL standard a leading minus is the sign of the whole literal [PG15 §8.5.4].
+  const bool negate_all = standard && terms[0].sign < 0 &&
+                          std::ranges::count(terms, 0, &Term::sign) + 1 == std::ssize(terms);
+  const Wrong wrong = SumTerms(terms, fields, negate_all, total);
+  if (ago) total.Negate();
+  return wrong;
+}
 
-  Wrong ReadTime(std::string_view text, bool negative) {
-    auto clock = ReadClock(text);
-    if (!clock) return Wrong::kFormat;
-    if (fields_ == (kMinuteBit | kSecondBit) && std::ranges::count(text, ':') == 1 &&
-        !text.contains('.')) {
-      clock = Clock{0, clock->hours, clock->minutes, 0};
-    }
-    if (clock->minutes > 59 || clock->seconds > 60) return Wrong::kRange;
-    total_.AddClock(*clock, negative);
-    unit_ = TimeUnit::kDay;
-    constexpr unsigned kClock = 1u << static_cast<unsigned>(TimeUnit::kHour) |
-                                1u << static_cast<unsigned>(TimeUnit::kMinute) |
-                                1u << static_cast<unsigned>(TimeUnit::kSecond);
-    return Mark(kClock);
-  }
-
-  Wrong ReadNumber(std::string_view text) {
-    const std::size_t dash = text.find('-', 1);
-    if (dash != std::string_view::npos) {  // Years and months.
-      const auto years = ReadAmount(text.substr(0, dash));
-      const std::string_view after = text.substr(dash + 1);
-      const std::size_t digits = std::min(after.find_first_not_of("0123456789"), after.size());
-      const auto months = ReadAmount(after.substr(0, digits));
-      if (!years || !months || years->part != 0 || digits == 0) return Wrong::kFormat;
-      if (months->whole > 11) return Wrong::kRange;
-      if (digits < after.size()) return Wrong::kFormat;
-      if (std::abs(years->whole) > INT32_MAX) return Wrong::kRange;
-      total_.AddMonths(years->whole * 12 + (text.front() == '-' ? -months->whole : months->whole));
-      return Mark(1u << static_cast<unsigned>(TimeUnit::kMonth));
-    }
-    const auto amount = ReadAmount(text);
-    if (!amount) {
-      const bool number = text.find_first_not_of("+-.0123456789") == std::string_view::npos;
-      return number ? Wrong::kRange : Wrong::kFormat;
-    }
-    const Wrong wrong = total_.Add(unit_, amount->whole, amount->part);
-    return wrong != Wrong::kNothing ? wrong : Mark(1u << static_cast<unsigned>(unit_));
-  }
-
-  Wrong Mark(unsigned units) {
-    if ((seen_ & units) != 0) return Wrong::kFormat;
-    seen_ |= units;
-    return Wrong::kNothing;
-  }
-
-  Total total_;
-  TimeUnit unit_;
-  std::int32_t fields_;
-  unsigned seen_ = 0;
-  bool ago_ = false;
+/// How ISO 8601 writes the part of a duration before its "T", or after it.
+struct IsoHalf {
+  std::string_view designators;
+  std::array<TimeUnit, 4> units;  ///< for each designator; the first three also by position
+  char separator;
+  std::size_t compact_digits;
 };
+constexpr IsoHalf kIsoDate{
+    "YMDW", {TimeUnit::kYear, TimeUnit::kMonth, TimeUnit::kDay, TimeUnit::kWeek}, '-', 8};
+constexpr IsoHalf kIsoTime{"HMS", {TimeUnit::kHour, TimeUnit::kMinute, TimeUnit::kSecond}, ':', 6};
 
-/// ISO 8601's "P1Y2M3DT4H5M6.7S".
-Wrong ReadIso(std::string_view text, Total& total) {
-  text.remove_prefix(1);
-  bool of_day = false, any = false;
-  while (!text.empty()) {
-    if (text.front() == 'T') {
-      if (of_day) return Wrong::kFormat;
-      of_day = true;
-      text.remove_prefix(1);
-      any = false;
-      continue;
+std::optional<Amount> TakeIsoNumber(TextCursor& in) {
+  const std::string_view text = in.rest();
+  double value = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (read.ec != std::errc{} || !std::isfinite(value)) return std::nullopt;
+  in.TakeBytes(static_cast<std::size_t>(read.ptr - text.data()));
+  const double whole = std::trunc(value);
+  return Amount{static_cast<Wide>(std::clamp(whole, -0x1p64, 0x1p64)), value - whole};
+}
+
+/// One of "1Y2M3D", "0001-02-03" and "00010203", or the like for a time.
+Wrong ReadIsoHalf(std::string_view text, const IsoHalf& half, Total& total) {
+  const bool designated = !text.empty() && ascii::IsLetter(text.back());
+  TextCursor digits(text.substr(text.starts_with('-') ? 1 : 0));
+  const bool compact = digits.TakeDigits().size() == half.compact_digits &&
+                       (TakeFraction(digits), digits.done());
+  TextCursor in(text);
+  for (std::size_t position = 0; !in.done(); ++position) {
+    if (!designated && position > 0 && (position == 3 || !in.Take(half.separator))) {
+      return Wrong::kFormat;
     }
-    const std::size_t end = text.find_first_not_of("+-.0123456789");
-    if (end == 0 || end == std::string_view::npos) return Wrong::kFormat;
-    const auto amount = ReadAmount(text.substr(0, end));
-    if (!amount) return Wrong::kFormat;
-    constexpr std::string_view kDays = "YMWD", kTimes = "HMS";
-    constexpr TimeUnit kDayUnits[] = {TimeUnit::kYear, TimeUnit::kMonth, TimeUnit::kWeek,
-                                      TimeUnit::kDay};
-    constexpr TimeUnit kTimeUnits[] = {TimeUnit::kHour, TimeUnit::kMinute, TimeUnit::kSecond};
-    const std::size_t at = (of_day ? kTimes : kDays).find(text[end]);
-    if (at == std::string_view::npos) return Wrong::kFormat;
-    total.Add(of_day ? kTimeUnits[at] : kDayUnits[at], amount->whole, amount->part);
-    text.remove_prefix(end + 1);
-    any = true;
+    const auto amount = TakeIsoNumber(in);
+    if (!amount || (designated && !in.IsAtOneOf(half.designators))) return Wrong::kFormat;
+    if (compact) {
+      total.Add(half.units[0], amount->whole / 10'000, 0);
+      total.Add(half.units[1], amount->whole / 100 % 100, 0);
+      return total.Add(half.units[2], amount->whole % 100, amount->part);
+    }
+    const TimeUnit unit = half.units[designated ? half.designators.find(in.TakeBytes(1)) : position];
+    if (total.Add(unit, amount->whole, amount->part) != Wrong::kNothing) return Wrong::kRange;
   }
-  return any ? Wrong::kNothing : Wrong::kFormat;
+  return Wrong::kNothing;
+}
+
+/// `text`: what follows the "P".
+Wrong ReadIso(std::string_view text, Total& total) {
+  if (text.empty()) return Wrong::kFormat;
+  const std::size_t mark = text.find('T');
+  const Wrong wrong = ReadIsoHalf(text.substr(0, mark), kIsoDate, total);
+  if (wrong != Wrong::kNothing || mark == std::string_view::npos) return wrong;
+  return ReadIsoHalf(text.substr(mark + 1), kIsoTime, total);
 }
 
 }  // namespace
 
 SqlResult<Interval> IntervalFromText(std::string_view text, std::int32_t modifier,
-                                     const TextStyle& /*style*/) {
+                                     const TextStyle& style) {
   const std::int32_t fields = modifier < 0 ? kAllFields : modifier >> 16 & kAllFields;
-  Reader reader(fields);
-  const auto split = SplitTime(text);
-  Wrong wrong = split ? reader.Read(*split) : Wrong::kFormat;
-  Total total = reader.total();
   const std::string_view trimmed = Trimmed(text);
-  if (wrong == Wrong::kFormat && trimmed.starts_with('P')) {
-    total = Total();
-    wrong = ReadIso(trimmed, total);
-  }
+  Total total;
+  const Wrong wrong =
+      trimmed.starts_with('P')
+          ? ReadIso(trimmed.substr(1), total)
+          : ReadTraditional(trimmed, fields, style.interval_style == "sql_standard", total);
   if (wrong == Wrong::kFormat) {
     return Refuse(state::kBadDate,
                   fmt::format("invalid input syntax for type interval: \"{}\"", text));
@@ -305,7 +322,13 @@ SqlResult<Interval> ApplyIntervalModifier(Interval interval, std::int32_t modifi
       if (fields == kYearBit) interval.months -= interval.months % 12;
     }
   }
-  if (digits <= 6) interval.microseconds = RoundTime(interval.microseconds, digits);
+  if (digits >= 6) return interval;
+  // Whole seconds stay as they are, so only the sum can overflow.
+  const std::int64_t part = interval.microseconds % kMicrosecondsASecond;
+  if (__builtin_add_overflow(interval.microseconds - part, RoundTime(part, digits),
+                             &interval.microseconds)) {
+    return Refuse(state::kDateRange, "interval out of range");
+  }
   return interval;
 }
 

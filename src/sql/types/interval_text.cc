@@ -1,3 +1,6 @@
+#include <tuple>
+#include <vector>
+
 #include "sql/types/times.h"
 
 namespace coterie::sql {
@@ -26,53 +29,68 @@ std::string Seconds(const Parts& parts, bool two_digits) {
   return text;
 }
 
-std::string Postgres(const Interval& interval) {
-  const Parts parts(interval);
+/// A field that is not zero, as "2 days" or "04:05:06" without its sign.
+struct Shown {
+  bool negative;
   std::string text;
-  bool after_negative = false;
-  const auto add = [&](std::int64_t value, std::string_view unit) {
-    if (value == 0) return;
-    text += fmt::format("{}{}{} {}{}", text.empty() ? "" : " ",
-                        after_negative && value > 0 ? "+" : "", value, unit, value != 1 ? "s" : "");
-    after_negative = value < 0;
-  };
-  add(parts.years, "year");
-  add(parts.months, "mon");
-  add(parts.days, "day");
-  if (!text.empty() && interval.microseconds == 0) return text;
-  const std::string_view sign = interval.microseconds < 0 ? "-" : after_negative ? "+" : "";
-  text += fmt::format("{}{}{:02}:{:02}:{}", text.empty() ? "" : " ", sign, std::abs(parts.hours),
-                      std::abs(parts.minutes), Seconds(parts, true));
+};
+
+/// "1 day" but "-1 days": the plural goes by the number as it is written, `sign` times `value`.
+void AddCount(std::int64_t value, std::string_view unit, int sign, std::vector<Shown>& fields) {
+  if (value == 0) return;
+  fields.push_back(
+      {value * sign < 0, fmt::format("{} {}{}", std::abs(value), unit, value == sign ? "" : "s")});
+}
+
+std::vector<Shown> CalendarFields(const Parts& parts, int sign) {
+  std::vector<Shown> fields;
+  AddCount(parts.years, "year", sign, fields);
+  AddCount(parts.months, "mon", sign, fields);
+  AddCount(parts.days, "day", sign, fields);
+  return fields;
+}
+
+/// `plus`: a positive field after a negative one shows its sign.
+std::string Listed(const std::vector<Shown>& fields, bool plus) {
+  std::string text;
+  for (std::size_t i = 0; i < fields.size(); ++i) {
+    if (i > 0) text += ' ';
+    if (fields[i].negative) {
+      text += '-';
+    } else if (plus && i > 0 && fields[i - 1].negative) {
+      text += '+';
+    }
+    text += fields[i].text;
+  }
   return text;
 }
 
-std::string Verbose(const Interval& interval) {
+std::string Postgres(const Interval& interval) {
   const Parts parts(interval);
-  std::string text = "@";
-  bool zero = true, before = false;
-  const auto add = [&](std::int64_t value, std::string_view unit) {
-    if (value == 0) return;
-    if (zero) before = value < 0;
-    if (before) value = -value;
-    text += fmt::format(" {} {}{}", value, unit, value == 1 ? "" : "s");
-    zero = false;
-  };
-  add(parts.years, "year");
-  add(parts.months, "mon");
-  add(parts.days, "day");
-  add(parts.hours, "hour");
-  add(parts.minutes, "min");
-  if (parts.seconds != 0 || parts.microseconds != 0) {
-    const bool negative = parts.seconds < 0 || parts.microseconds < 0;
-    text += ' ';
-    if (zero) before = negative;
-    if (negative != before) text += '-';
-    const bool one = std::abs(parts.seconds) == 1 && parts.microseconds == 0;
-    text += Seconds(parts, false) + (one ? " sec" : " secs");
-    zero = false;
+  std::vector<Shown> fields = CalendarFields(parts, 1);
+  if (fields.empty() || interval.microseconds != 0) {
+    fields.push_back(
+        {interval.microseconds < 0, fmt::format("{:02}:{:02}:{}", std::abs(parts.hours),
+                                                std::abs(parts.minutes), Seconds(parts, true))});
   }
-  if (zero) text += " 0";
-  return before ? text + " ago" : text;
+  return Listed(fields, true);
+}
+
+/// An interval whose largest field is negative is written as its negation and "ago".
+std::string Verbose(const Interval& interval) {
+  if (interval == Interval{}) return "@ 0";
+  const bool ago = std::tuple(interval.months, interval.days, interval.microseconds) <
+                   std::tuple(0, 0, std::int64_t{0});
+  const int sign = ago ? -1 : 1;
+  const Parts parts(interval);
+  std::vector<Shown> fields = CalendarFields(parts, sign);
+  AddCount(parts.hours, "hour", sign, fields);
+  AddCount(parts.minutes, "min", sign, fields);
+  if (const std::string seconds = Seconds(parts, false); seconds != "0") {
+    fields.push_back(
+        {(interval.microseconds < 0) != ago, seconds + (seconds == "1" ? " sec" : " secs")});
+  }
+  return fmt::format("@ {}{}", Listed(fields, false), ago ? " ago" : "");
 }
 
 std::string Iso(const Interval& interval) {

@@ -9,29 +9,27 @@ std::unexpected<SqlError> OutOfRange() {
   return Refuse(state::kDateRange, "interval out of range");
 }
 
-/// To a microsecond: what is computed in seconds and days is never quite whole.
-double ToMicrosecond(double value) { return std::rint(value * 1e6) / 1e6; }
-
+/// Scales each field. The fraction of a month becomes days at 30 to the month, in whole millionths
+/// of a day, and the fraction of a day becomes time at 24 hours to the day [PG15 §8.5.4].
 template <class Scale>
 SqlResult<Interval> Scaled(const Interval& interval, Scale scale) {
-  const double months = scale(interval.months), days = scale(interval.days);
-  const auto fits = [](double value) { return value >= INT32_MIN && value <= INT32_MAX; };
-  if (!fits(months) || !fits(days)) return OutOfRange();
-  Interval result{.days = static_cast<std::int32_t>(days),
-                  .months = static_cast<std::int32_t>(months)};
-  const double rest_of_months = ToMicrosecond((months - result.months) * 30);
-  double seconds = ToMicrosecond(
-      (days - result.days + rest_of_months - std::trunc(rest_of_months)) * kSecondsADay);
-  double more_days = std::trunc(rest_of_months);
-  if (std::fabs(seconds) >= kSecondsADay) {
-    const double whole = std::trunc(seconds / kSecondsADay);
-    more_days += whole;
-    seconds -= whole * kSecondsADay;
+  double months = 0, days = 0;
+  const double month_part = std::modf(scale(interval.months), &months);
+  const double day_part = std::modf(scale(interval.days), &days);
+  if (!(std::fabs(months) <= 0x1p31 && std::fabs(days) <= 0x1p31)) return OutOfRange();
+  constexpr std::int64_t kMillionthOfDay = kMicrosecondsADay / 1'000'000;
+  const std::int64_t from_months = std::llrint(month_part * 30 * 1e6) * kMillionthOfDay;
+  const std::int64_t spilled =
+      from_months % kMicrosecondsADay + std::llrint(day_part * kSecondsADay * 1e6);
+  const std::int64_t more_days = from_months / kMicrosecondsADay + spilled / kMicrosecondsADay;
+  const double time = std::rint(scale(static_cast<double>(interval.microseconds)) +
+                                static_cast<double>(spilled % kMicrosecondsADay));
+  Interval result;
+  if (!(time >= -0x1p63 && time < 0x1p63) ||
+      __builtin_add_overflow(std::llrint(months), 0, &result.months) ||
+      __builtin_add_overflow(std::llrint(days), more_days, &result.days)) {
+    return OutOfRange();
   }
-  if (!fits(result.days + more_days)) return OutOfRange();
-  result.days += static_cast<std::int32_t>(more_days);
-  const double time = std::rint(scale(static_cast<double>(interval.microseconds)) + seconds * 1e6);
-  if (!(time >= -0x1p63 && time < 0x1p63)) return OutOfRange();
   result.microseconds = static_cast<std::int64_t>(time);
   return result;
 }

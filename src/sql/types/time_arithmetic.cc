@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "sql/types/forms.h"
 #include "sql/types/times.h"
 
 namespace coterie::sql {
@@ -9,37 +10,15 @@ std::unexpected<SqlError> DateOutOfRange(std::string_view what) {
   return Refuse(state::kDateRange, fmt::format("{} out of range", what));
 }
 
-/// To whole days, with one sign for days and time.
-SqlResult<Interval> WithDays(Interval interval) {
-  const std::int64_t whole = interval.microseconds / kMicrosecondsADay;
-  interval.microseconds -= whole * kMicrosecondsADay;
-  if (__builtin_add_overflow(interval.days, whole, &interval.days)) {
-    return DateOutOfRange("interval");
-  }
-  if (interval.days > 0 && interval.microseconds < 0) {
-    interval.microseconds += kMicrosecondsADay;
-    --interval.days;
-  } else if (interval.days < 0 && interval.microseconds > 0) {
-    interval.microseconds -= kMicrosecondsADay;
-    ++interval.days;
-  }
-  return interval;
-}
-
-/// To whole months of 30 days, with one sign.
-SqlResult<Interval> WithMonths(Interval interval) {
-  const std::int32_t whole = interval.days / 30;
-  interval.days -= whole * 30;
-  if (__builtin_add_overflow(interval.months, whole, &interval.months)) {
-    return DateOutOfRange("interval");
-  }
-  const auto sign = [](std::int64_t value) { return value < 0 ? -1 : value > 0; };
-  const int rest = interval.days != 0 ? sign(interval.days) : sign(interval.microseconds);
-  if (interval.months != 0 && rest == -sign(interval.months)) {
-    interval.days -= 30 * rest;
-    interval.months += rest;
-  }
-  return interval;
+/// The interval of that length with one sign and less than a day of time. With `months`, it also
+/// has less than 30 days.
+SqlResult<Interval> Justified(__int128 microseconds, bool months) {
+  const auto days = static_cast<std::int64_t>(microseconds / kMicrosecondsADay);
+  const std::int64_t largest = months ? days / 30 : days;
+  if (!std::in_range<std::int32_t>(largest)) return DateOutOfRange("interval");
+  return Interval{.microseconds = static_cast<std::int64_t>(microseconds % kMicrosecondsADay),
+                  .days = static_cast<std::int32_t>(months ? days % 30 : days),
+                  .months = static_cast<std::int32_t>(months ? largest : 0)};
 }
 
 /// What lies between, in the calendar's years, months and days.
@@ -201,7 +180,7 @@ COT_SQL(SubtractTimestamps, "timestamp_mi") {
   if (__builtin_sub_overflow(a[0].integer(), a[1].integer(), &between.microseconds)) {
     return DateOutOfRange("interval");
   }
-  return Then(WithDays(between), OfInterval);
+  return Then(Justified(between.microseconds, false), OfInterval);
 }
 
 COT_SQL(AddIntervals, "interval_pl") {
@@ -228,18 +207,19 @@ COT_SQL(DivideInterval, "interval_div") {
   return Then(Divided(a[0].interval(), a[1].real()), OfInterval);
 }
 COT_SQL(JustifyHours, "interval_justify_hours") {
-  return Then(WithDays(a[0].interval()), OfInterval);
+  const auto [time, days, months] = a[0].interval();
+  return Then(Justified(SpanOf({time, days, 0}), false), [&](const Interval& justified) {
+    return Datum(Interval{justified.microseconds, justified.days, months});
+  });
 }
 COT_SQL(JustifyDays, "interval_justify_days") {
-  Interval interval = a[0].interval();
-  const std::int64_t time = std::exchange(interval.microseconds, 0);
-  return Then(WithMonths(interval), [&](Interval justified) {
-    justified.microseconds = time;
-    return Datum(justified);
+  const auto [time, days, months] = a[0].interval();
+  return Then(Justified(SpanOf({0, days, months}), true), [&](const Interval& justified) {
+    return Datum(Interval{time, justified.days, justified.months});
   });
 }
 COT_SQL(JustifyInterval, "interval_justify_interval") {
-  return Then(Then(Then(WithDays(a[0].interval()), WithMonths), WithDays), OfInterval);
+  return Then(Justified(SpanOf(a[0].interval()), true), OfInterval);
 }
 
 COT_SQL(AgeOfTimestamps, "timestamp_age") {

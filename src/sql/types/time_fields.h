@@ -2,11 +2,9 @@
 
 #include <cstdint>
 #include <optional>
-#include <string>
 #include <string_view>
-#include <vector>
 
-#include "sql/types/calls.h"
+#include "sql/types/text_cursor.h"
 
 namespace coterie::sql {
 
@@ -38,58 +36,31 @@ enum class TimeUnit : std::uint8_t {
 /// `name` in lower case; only its first 10 letters count. "mons", "sec", "c" ...
 std::optional<TimeUnit> TimeUnitByName(std::string_view name);
 
-/// Words that dates are written with.
-struct TimeWord {
-  enum class Kind : std::uint8_t {
-    kMonth,    ///< `value`: 1 to 12
-    kWeekday,  ///< `value`: 0, Sunday, to 6
-    kAm,
-    kPm,
-    kAfterChrist,
-    kBeforeChrist,
-    kJulian,
-    kTimeFollows,
-    kFiller,
-    kSummerTime,
-    kNow,
-    kDayFromToday,  ///< `value`: -1, 0 or 1
-    kEpoch,
-    kInfinity,
-    kMidnightUtc,
-    kUnit,
-  };
-  std::string_view name;
-  Kind kind;
-  int value = 0;
-};
-/// `lower` in lower case; only its first 10 letters count. Null: it is none.
-const TimeWord* FindTimeWord(std::string_view lower);
+/// The value of decimal digits. It saturates above 2^64, so range checks need no overflow checks.
+__int128 ValueOfDigits(std::string_view digits);
+/// Consumes a decimal point and its digits, if they come next, and returns their value in [0, 1].
+std::optional<double> TakeFraction(TextCursor& in);
 
-/// A part of a date's, a time's or an interval's text: by its looks only.
-struct TimeField {
-  enum class Kind : std::uint8_t {
-    kNumber,   ///< 12, 12.5
-    kWord,     ///< jan
-    kDate,     ///< 2020-01-02, 1/2/99, 2-jan-2020, america/new_york
-    kTime,     ///< 10:20:30.5
-    kSigned,   ///< +02, -1.5, -05:30
-    kSpecial,  ///< -infinity
-  };
-  Kind kind;
-  std::string text;  ///< lower case
-};
-/// Nothing: it is not made of fields, or of more than 25.
-std::optional<std::vector<TimeField>> SplitTime(std::string_view text);
-
-/// "10:20", "10:20:30.5"; nothing: it is no time. Whether hours and minutes make one is not looked
-/// at.
+/// A time written with colons. Its fields are not checked against their ranges.
 struct Clock {
-  std::int64_t hours = 0, minutes = 0, seconds = 0;
-  std::int64_t microseconds = 0;  ///< below a second, rounded
-};
-std::optional<Clock> ReadClock(std::string_view text);
+  __int128 hours = 0, minutes = 0, seconds = 0;
+  std::int64_t microseconds = 0;
 
-/// ".5" and ".1234567" as microseconds, rounded; nothing: something else is in it.
-std::optional<std::int64_t> ReadFraction(std::string_view digits);
+  /// In microseconds.
+  __int128 Total() const;
+  /// Whether the minutes and seconds are those of a real clock, which may show a leap second.
+  bool IsSexagesimal() const { return minutes < 60 && seconds <= 60; }
+};
+/// Consumes "10:20", "10:20:30" or "10:20:30.5". Two fields are minutes and seconds if they have a
+/// fraction or `prefer_seconds` is set. On failure the cursor is left anywhere.
+std::optional<Clock> TakeClock(TextCursor& in, bool prefer_seconds = false);
+
+/// Consumes an ISO 8601 offset, "+2", "-0530" or "+05:30:10", and returns seconds east of
+/// Greenwich. On failure the cursor is left anywhere.
+struct UtcOffset {
+  std::int64_t east;
+  bool in_range;  ///< less than 16 hours, with valid minutes and seconds
+};
+std::optional<UtcOffset> TakeUtcOffset(TextCursor& in);
 
 }  // namespace coterie::sql

@@ -1,380 +1,339 @@
 #include <algorithm>
-#include <charconv>
-#include <cmath>
+#include <array>
+#include <utility>
 
+#include "sql/types/reals.h"
 #include "sql/types/texts.h"
+#include "sql/types/time_fields.h"
 #include "sql/types/time_template.h"
 #include "sql/types/times.h"
 
-// to_date() and to_timestamp(): a time read as a template says.
+// to_date() and to_timestamp() [PG15 §9.8]. A table says which quantity each template pattern
+// gives and how it is written. The input is scanned into those quantities, which then make a time.
 
 namespace coterie::sql {
 namespace {
 
 using Kind = TimePattern::Kind;
 
-std::unexpected<SqlError> Bad(std::string message, std::string_view state = state::kBadDate) {
-  return Refuse(state, std::move(message));
-}
-bool IsBlank(char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; }
-bool IsSeparator(char c) { return std::ispunct(static_cast<unsigned char>(c)) != 0; }
+enum class Quantity : std::uint8_t {
+  kYear,
+  kCentury,
+  kEra,
+  kMonth,
+  kDay,
+  kDayOfYear,
+  kWeekday,  ///< from Monday, 1
+  kWeekOfYear,
+  kWeekOfMonth,
+  kJulian,
+  kHour,
+  kHalfOfDay,
+  kMinute,
+  kSecond,
+  kSecondOfDay,
+  kMillisecond,
+  kMicrosecond,
+  kZoneHours,
+  kZoneMinutes,
+  kIgnored,
+};
+enum class Calendar : std::uint8_t { kEither, kGregorian, kIsoWeeks };
 
-/// Whether a field's number ends where the next part of the template begins.
-bool EndsByItself(const TimePattern& pattern, const TimePattern* next) {
-  if (pattern.fill || !pattern.ordinal.empty() || next == nullptr) return true;
-  if (next->kind == Kind::kLiteral)
-    return next->text.empty() || next->text[0] < '0' || next->text[0] > '9';
-  constexpr Kind kNames[] = {Kind::kHalfOfDay,  Kind::kEra,        Kind::kMonthName,
-                             Kind::kMonthShort, Kind::kMonthRoman, Kind::kDayName,
-                             Kind::kDayShort,   Kind::kZoneName,   Kind::kOffset};
-  return std::ranges::find(kNames, next->kind) != std::end(kNames);
-}
+constexpr std::string_view kHalfNames[] = {"AM", "PM"}, kDottedHalfNames[] = {"A.M.", "P.M."};
+constexpr std::string_view kEraNames[] = {"AD", "BC"}, kDottedEraNames[] = {"A.D.", "B.C."};
+constexpr std::string_view kRomanMonths[] = {"I",   "II",   "III", "IV", "V",  "VI",
+                                             "VII", "VIII", "IX",  "X",  "XI", "XII"};
 
-/// Digits that a field has if another follows at once; 0: as many as there are.
-int WidthOf(const TimePattern& pattern) {
-  switch (pattern.kind) {
-    case Kind::kMillisecond:
-    case Kind::kDayOfYear:
-    case Kind::kIsoDayOfYear:
-      return 3;
-    case Kind::kMicrosecond:
-      return 6;
-    case Kind::kFraction:
-    case Kind::kYear:
-    case Kind::kIsoYear:
-      return pattern.digits;
-    case Kind::kSecondsOfDay:
-    case Kind::kJulian:
-      return 0;
-    case Kind::kDayOfWeek:
-    case Kind::kIsoDayOfWeek:
-    case Kind::kWeekOfMonth:
-    case Kind::kQuarter:
-      return 1;
-    default:
-      return 2;
-  }
-}
-
-class Scanner {
- public:
-  Scanner(std::string_view text, std::string_view format)
-      : text_(text), rest_(text), patterns_(ReadTimeTemplate(format)) {}
-
-  /// The fields of the template, one after the other.
-  SqlStatus Read() {
-    for (std::size_t i = 0; i < patterns_.size() && !rest_.empty(); ++i) {
-      const TimePattern& pattern = patterns_[i];
-      if (pattern.kind != Kind::kLiteral || i == 0) SkipBlanks();
-      if (pattern.kind == Kind::kLiteral) {
-        SkipLiteral(pattern);
-        continue;
-      }
-      const TimePattern* const next = i + 1 < patterns_.size() ? &patterns_[i + 1] : nullptr;
-      if (auto read = ReadField(pattern, next); !read) return read;
-      if (!pattern.ordinal.empty()) rest_.remove_prefix(std::min<std::size_t>(2, rest_.size()));
-    }
-    return {};
-  }
-
-  /// Error: 22008, 22007.
-  SqlResult<Moment> Complete() {
-    if (half_day_) {
-      if (hour_ < 1 || hour_ > 12) {
-        auto error = Bad(fmt::format("hour \"{}\" is invalid for the 12-hour clock", hour_));
-        error.error().hint = "Use the 24-hour clock, or give an hour between 1 and 12.";
-        return error;
-      }
-      hour_ = hour_ % 12 + (afternoon_ ? 12 : 0);
-    }
-    const auto day = Day();
-    if (!day) return std::unexpected(day.error());
-    if (hour_ > 23 || minute_ > 59 || second_ > 59 || hour_ < 0 || minute_ < 0 || second_ < 0) {
-      return OutOfRange();
-    }
-    return Moment{*day,
-                  ((hour_ * 60 + minute_) * 60 + second_) * kMicrosecondsASecond + microsecond_};
-  }
-  /// Seconds east of Greenwich, if that was there.
-  std::optional<std::int64_t> east() const {
-    if (!zone_hours_) return std::nullopt;
-    const std::int64_t minutes =
-        *zone_hours_ < 0 || negative_zone_ ? -zone_minutes_ : zone_minutes_;
-    return (*zone_hours_ * 60 + minutes) * 60;
-  }
-
- private:
-  void SkipBlanks() {
-    while (!rest_.empty() && IsBlank(rest_.front())) {
-      rest_.remove_prefix(1);
-      ++skipped_;
-    }
-  }
-
-  /// A separator stands for any other one, or for none; other characters for any one.
-  void SkipLiteral(const TimePattern& pattern) {
-    const bool separator =
-        !pattern.quoted && (IsBlank(pattern.text[0]) || IsSeparator(pattern.text[0]));
-    if (separator) {
-      --skipped_;
-      if (!rest_.empty() && (IsBlank(rest_.front()) || IsSeparator(rest_.front()))) {
-        rest_.remove_prefix(1);
-        ++skipped_;
-      }
-      return;
-    }
-    for (std::size_t i = LengthOf(pattern.text); i > 0 && !rest_.empty(); --i) {
-      if (skipped_ > 0) {
-        --skipped_;
-      } else {
-        rest_.remove_prefix(PlaceOf(rest_, 1));
-      }
-    }
-  }
-
-  std::unexpected<SqlError> OutOfRange() const {
-    return Bad(fmt::format("date/time field value out of range: \"{}\"", text_), state::kDateRange);
-  }
-
-  /// The number at the front; `digits`: how many it had.
-  SqlResult<std::int64_t> Number(const TimePattern& pattern, const TimePattern* next, int& digits) {
-    const auto width = static_cast<std::size_t>(WidthOf(pattern));
-    std::string_view source = rest_;
-    const bool exact = width > 0 && !EndsByItself(pattern, next);
-    if (exact && source.size() < width) {
-      return Bad(fmt::format("source string too short for \"{}\" formatting field", pattern.text));
-    }
-    if (exact) source = source.substr(0, width);
-    const std::size_t plus = source.starts_with('+') ? 1 : 0;
-    std::int64_t value = 0;
-    const char* const end = source.data() + source.size();
-    const auto read = std::from_chars(source.data() + plus, end, value);
-    digits = static_cast<int>(read.ptr - source.data());
-    if (read.ec == std::errc::invalid_argument || (exact && read.ptr != end)) {
-      return Bad(
-          fmt::format("invalid value \"{}\" for \"{}\"", source.substr(0, 10), pattern.text));
-    }
-    if (read.ec != std::errc{} || !std::in_range<std::int32_t>(value)) {
-      return Bad(fmt::format("value for \"{}\" in source string is out of range", pattern.text),
-                 state::kDateRange);
-    }
-    rest_.remove_prefix(static_cast<std::size_t>(digits));
-    return value;
-  }
-
-  /// One of some names, by as many letters as `length`, or by all if that is 0.
-  SqlResult<int> NameAmong(std::span<const std::string_view> names, std::size_t length,
-                           const TimePattern& pattern) {
-    for (std::size_t i = 0; i < names.size(); ++i) {
-      const std::string_view name = length == 0 ? names[i] : names[i].substr(0, length);
-      if (ToLower(rest_.substr(0, name.size())) != ToLower(name)) continue;
-      rest_.remove_prefix(name.size());
-      return static_cast<int>(i);
-    }
-    return Bad(fmt::format("invalid value \"{}\" for \"{}\"",
-                           rest_.substr(0, std::min(rest_.find(' '), rest_.size())), pattern.text));
-  }
-
-  SqlStatus ReadName(const TimePattern& pattern) {
-    constexpr std::string_view kHalves[] = {"am", "pm"}, kHalvesDotted[] = {"a.m.", "p.m."};
-    constexpr std::string_view kEras[] = {"ad", "bc"}, kErasDotted[] = {"a.d.", "b.c."};
-    constexpr std::string_view kRoman[] = {"XII", "XI", "X",  "IX",  "VIII", "VII",
-                                           "VI",  "V",  "IV", "III", "II",   "I"};
-    const bool dots = pattern.text.size() > 2;
-    SqlResult<int> found = 0;
-    switch (pattern.kind) {
-      case Kind::kHalfOfDay:
-        found = NameAmong(dots ? kHalvesDotted : kHalves, 0, pattern);
-        afternoon_ = found.value_or(0) == 1;
-        half_day_ = true;
-        break;
-      case Kind::kEra:
-        found = NameAmong(dots ? kErasDotted : kEras, 0, pattern);
-        before_christ_ = found.value_or(0) == 1;
-        break;
-      case Kind::kMonthRoman:
-        found = NameAmong(kRoman, 0, pattern);
-        month_ = 12 - found.value_or(0);
-        break;
-      case Kind::kMonthName:
-      case Kind::kMonthShort:
-        found = NameAmong(kMonths, pattern.kind == Kind::kMonthShort ? 3 : 0, pattern);
-        month_ = found.value_or(0) + 1;
-        break;
-      default:
-        found = NameAmong(kWeekdays, pattern.kind == Kind::kDayShort ? 3 : 0, pattern);
-    }
-    if (!found) return std::unexpected(std::move(found.error()));
-    return {};
-  }
-
-  SqlStatus ReadField(const TimePattern& pattern, const TimePattern* next) {
-    switch (pattern.kind) {
-      case Kind::kHalfOfDay:
-      case Kind::kEra:
-      case Kind::kMonthName:
-      case Kind::kMonthShort:
-      case Kind::kMonthRoman:
-      case Kind::kDayName:
-      case Kind::kDayShort:
-        return ReadName(pattern);
-      case Kind::kZoneName:
-      case Kind::kOffset:
-        return Bad(
-            fmt::format("formatting field \"{}\" is only supported in to_char", pattern.text),
-            state::kNotSupported);
-      case Kind::kIsoYear:
-      case Kind::kIsoWeek:
-      case Kind::kIsoDayOfWeek:
-      case Kind::kIsoDayOfYear:
-        iso_ = true;
-        break;
-      case Kind::kZoneHours:
-        negative_zone_ = rest_.starts_with('-');
-        if (rest_.starts_with('+') || rest_.starts_with('-')) rest_.remove_prefix(1);
-        break;
-      default:
-        break;
-    }
-    int digits = 0;
-    const auto value = Number(pattern, next, digits);
-    if (!value) return std::unexpected(value.error());
-    Set(pattern, *value, digits);
-    return {};
-  }
-
-  static std::int64_t Fraction(std::int64_t value, int digits) {
-    for (; digits < 6; ++digits) value *= 10;
-    return value;
-  }
-  /// Years of few digits are those nearest to 2020.
-  static std::int64_t FullYear(std::int64_t year, int digits) {
-    if (digits >= 4) return year;
-    if (year < 70) return year + 2000;
-    if (year < 100) return year + 1900;
-    return year < 520 ? year + 2000 : year < 1000 ? year + 1000 : year;
-  }
-
-  void Set(const TimePattern& pattern, std::int64_t value, int digits) {
-    switch (pattern.kind) {
-      case Kind::kHour12:
-        half_day_ = true;
-        [[fallthrough]];
-      case Kind::kHour24:
-        hour_ = value;
-        break;
-      case Kind::kMinute:
-        minute_ = value;
-        break;
-      case Kind::kSecond:
-        second_ = value;
-        break;
-      case Kind::kFraction:
-      case Kind::kMillisecond:
-      case Kind::kMicrosecond:
-        microsecond_ += Fraction(value, digits);
-        break;
-      case Kind::kSecondsOfDay:
-        hour_ = value / 3600;
-        minute_ = value / 60 % 60;
-        second_ = value % 60;
-        break;
-      case Kind::kYearComma:
-      case Kind::kYear:
-      case Kind::kIsoYear:
-        year_ = pattern.digits == 4 ? value : FullYear(value, digits);
-        short_year_ = pattern.digits <= 2;
-        break;
-      case Kind::kMonth:
-        month_ = value;
-        break;
-      case Kind::kDay:
-        day_ = value;
-        break;
-      case Kind::kDayOfYear:
-      case Kind::kIsoDayOfYear:
-        day_of_year_ = value;
-        break;
-      case Kind::kIsoDayOfWeek:
-        weekday_ = value;
-        break;
-      case Kind::kWeekOfMonth:
-        day_ = (value - 1) * 7 + 1;
-        break;
-      case Kind::kWeekOfYear:
-        day_of_year_ = (value - 1) * 7 + 1;
-        break;
-      case Kind::kIsoWeek:
-        week_ = value;
-        break;
-      case Kind::kCentury:
-        century_ = value;
-        break;
-      case Kind::kJulian:
-        julian_ = value;
-        break;
-      case Kind::kZoneHours:
-        zone_hours_ = negative_zone_ ? -value : value;
-        break;
-      case Kind::kZoneMinutes:
-        zone_minutes_ = value;
-        break;
-      default:
-        break;
-    }
-  }
-
-  std::int64_t Year() const {
-    if (century_ && (!year_ || short_year_)) {
-      const std::int64_t century = before_christ_ ? -*century_ : *century_;
-      const std::int64_t part = year_.value_or(1) % 100;
-      if (part == 0) return century * 100 + (century >= 0 ? 0 : 1);
-      return century >= 0 ? (century - 1) * 100 + part : century * 100 + part;
-    }
-    const std::int64_t year = year_.value_or(0);
-    if (before_christ_ && year > 0) return 1 - year;
-    return year < 0 ? year + 1 : year;
-  }
-
-  SqlResult<std::int64_t> Day() const {
-    if (julian_) return *julian_ + kJulianEpochDay;
-    const std::int64_t year = Year();
-    constexpr std::int64_t kYearMax = 5'874'898;
-    if (std::abs(year) > kYearMax) return OutOfRange();
-    if (week_ && iso_) {
-      if (*week_ < 1 || *week_ > 53) return OutOfRange();
-      return DayOfIsoWeek(year, static_cast<int>(*week_)) + weekday_.value_or(1) - 1;
-    }
-    if (day_of_year_ && !month_ && !day_) {
-      if (!year_) return Bad("cannot calculate day of year without year information");
-      if (iso_) return DayOfIsoWeek(year, 1) + *day_of_year_ - 1;
-      const std::int64_t days = 337 + DaysOfMonth(year, 2);
-      if (*day_of_year_ < 1 || *day_of_year_ > days) return OutOfRange();
-      return DayOf({year, 1, 1}) + *day_of_year_ - 1;
-    }
-    const std::int64_t month = month_.value_or(1), day = day_.value_or(1);
-    if (month < 1 || month > 12 || day < 1 || day > DaysOfMonth(year, static_cast<int>(month))) {
-      return OutOfRange();
-    }
-    return DayOf({year, static_cast<int>(month), static_cast<int>(day)});
-  }
-
-  using Maybe = std::optional<std::int64_t>;
-  const std::string_view text_;
-  std::string_view rest_;
-  const std::vector<TimePattern> patterns_;
-  int skipped_ = 0;  ///< characters beyond those that the template speaks of
-  Maybe year_, century_, month_, day_, day_of_year_, week_, weekday_, julian_, zone_hours_;
-  std::int64_t hour_ = 0, minute_ = 0, second_ = 0, microsecond_ = 0, zone_minutes_ = 0;
-  bool half_day_ = false, afternoon_ = false, before_christ_ = false, short_year_ = false,
-       iso_ = false, negative_zone_ = false;
+struct ScanRule {
+  Kind kind;
+  Quantity quantity;
+  std::size_t width = 0;  ///< digits if another number follows at once; 0: the pattern's `digits`
+  Calendar calendar = Calendar::kEither;
+  std::span<const std::string_view> names{};  ///< instead of digits; they count from 1
+};
+constexpr ScanRule kScanRules[] = {
+    {Kind::kYear, Quantity::kYear, 0, Calendar::kGregorian},
+    {Kind::kYearComma, Quantity::kYear, 0, Calendar::kGregorian},
+    {Kind::kMonth, Quantity::kMonth, 2, Calendar::kGregorian},
+    {Kind::kMonthName, Quantity::kMonth, 0, Calendar::kGregorian, kMonths},
+    {Kind::kMonthShort, Quantity::kMonth, 3, Calendar::kGregorian, kMonths},
+    {Kind::kMonthRoman, Quantity::kMonth, 0, Calendar::kGregorian, kRomanMonths},
+    {Kind::kDay, Quantity::kDay, 2, Calendar::kGregorian},
+    {Kind::kDayOfYear, Quantity::kDayOfYear, 3, Calendar::kGregorian},
+    {Kind::kDayOfWeek, Quantity::kIgnored, 1, Calendar::kGregorian},
+    {Kind::kWeekOfYear, Quantity::kWeekOfYear, 2, Calendar::kGregorian},
+    {Kind::kWeekOfMonth, Quantity::kWeekOfMonth, 1, Calendar::kGregorian},
+    {Kind::kIsoYear, Quantity::kYear, 0, Calendar::kIsoWeeks},
+    {Kind::kIsoWeek, Quantity::kWeekOfYear, 2, Calendar::kIsoWeeks},
+    {Kind::kIsoDayOfWeek, Quantity::kWeekday, 1, Calendar::kIsoWeeks},
+    {Kind::kIsoDayOfYear, Quantity::kDayOfYear, 3, Calendar::kIsoWeeks},
+    {Kind::kDayName, Quantity::kWeekday, 0, Calendar::kEither, kWeekdays},
+    {Kind::kDayShort, Quantity::kWeekday, 3, Calendar::kEither, kWeekdays},
+    {Kind::kEra, Quantity::kEra, 0, Calendar::kEither, kEraNames},
+    {Kind::kHalfOfDay, Quantity::kHalfOfDay, 0, Calendar::kEither, kHalfNames},
+    {Kind::kCentury, Quantity::kCentury, 2},
+    {Kind::kJulian, Quantity::kJulian},
+    {Kind::kQuarter, Quantity::kIgnored, 1},
+    {Kind::kHour12, Quantity::kHour, 2},
+    {Kind::kHour24, Quantity::kHour, 2},
+    {Kind::kMinute, Quantity::kMinute, 2},
+    {Kind::kSecond, Quantity::kSecond, 2},
+    {Kind::kSecondsOfDay, Quantity::kSecondOfDay},
+    {Kind::kMillisecond, Quantity::kMillisecond, 3},
+    {Kind::kMicrosecond, Quantity::kMicrosecond, 6},
+    {Kind::kFraction, Quantity::kMicrosecond},
+    {Kind::kZoneHours, Quantity::kZoneHours, 2},
+    {Kind::kZoneMinutes, Quantity::kZoneMinutes, 2},
 };
 
-/// Error: 0A000.
-SqlStatus CheckFormat(const Datum& format) {
-  const std::string upper = ToUpper(format.text());
-  if (!upper.starts_with("FX")) return {};
-  return Bad("formatting field \"FX\" is not supported", state::kNotSupported);
+const ScanRule* RuleOf(Kind kind) {
+  const auto* const rule = std::ranges::find(kScanRules, kind, &ScanRule::kind);
+  return rule == std::end(kScanRules) ? nullptr : rule;
+}
+
+/// What the input gave. A quantity of 0 counts as not given.
+struct Scanned {
+  std::array<std::int64_t, std::to_underlying(Quantity::kIgnored) + 1> values{};
+  Calendar calendar = Calendar::kEither;
+  bool twelve_hours = false;
+  bool year_in_century = false;  ///< the year's pattern has at most two digits
+  int zone_sign = 0;             ///< 0: no zone
+  int precision = -1;
+
+  std::int64_t operator[](Quantity quantity) const { return values[std::to_underlying(quantity)]; }
+  std::int64_t Or(Quantity quantity, std::int64_t otherwise) const {
+    return (*this)[quantity] != 0 ? (*this)[quantity] : otherwise;
+  }
+};
+
+std::unexpected<SqlError> BadValue(std::string_view value, const TimePattern& pattern) {
+  return Refuse(state::kBadDate,
+                fmt::format("invalid value \"{}\" for \"{}\"", value, pattern.text));
+}
+
+/// The longest of the rule's names that comes next.
+SqlResult<std::int64_t> TakeName(TextCursor& in, const TimePattern& pattern, const ScanRule& rule) {
+  std::span<const std::string_view> names = rule.names;
+  if (pattern.text.contains('.')) {
+    names = rule.kind == Kind::kEra ? kDottedEraNames : kDottedHalfNames;
+  }
+  std::size_t number = 0, longest = 0;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const std::string name = ToLower(rule.width == 0 ? names[i] : names[i].substr(0, rule.width));
+    if (name.size() <= longest || !IsWord(in.rest().substr(0, name.size()), name)) continue;
+    number = i + 1;
+    longest = name.size();
+  }
+  if (number == 0) return BadValue(in.rest().substr(0, in.rest().find(' ')), pattern);
+  in.TakeBytes(longest);
+  // kWeekdays begins with Sunday.
+  return static_cast<std::int64_t>(rule.quantity == Quantity::kWeekday ? (number + 5) % 7 + 1
+                                                                       : number);
+}
+
+/// What a number of so many characters stands for: ".5" is 500 ms, and a short year is the one
+/// nearest to 2020.
+std::int64_t Completed(std::int64_t value, std::size_t length, const TimePattern& pattern,
+                       Quantity quantity) {
+  if (quantity == Quantity::kMillisecond || quantity == Quantity::kMicrosecond) {
+    for (; length < (quantity == Quantity::kMillisecond ? 3u : 6u); ++length) value *= 10;
+  }
+  const bool short_pattern = pattern.kind != Kind::kYearComma && pattern.digits < 4;
+  if (quantity != Quantity::kYear || !short_pattern || length >= 4) return value;
+  const std::int64_t span = value < 100 ? 100 : 1000, first = 2020 - span / 2;
+  return value < 0 ? 2000 + value : first + (value + 3000 - first) % span;
+}
+
+/// `width`: exactly so many characters; 0: all the digits that there are.
+SqlResult<std::int64_t> TakeNumber(TextCursor& in, std::size_t width, const TimePattern& pattern,
+                                   Quantity quantity) {
+  const std::size_t spaces = in.TakeSpaces().size();
+  if (in.rest().size() < width) {
+    return Refuse(state::kBadDate, fmt::format("source string too short for \"{}\" formatting field",
+                                               pattern.text));
+  }
+  const std::string_view source = width == 0 ? in.rest() : in.rest().substr(0, width);
+  TextCursor number(source);
+  const int sign = number.TakeSign() < 0 ? -1 : 1;
+  const std::string_view digits = number.TakeDigits();
+  __int128 value = ValueOfDigits(digits);
+  bool sound = !digits.empty() && (width == 0 || number.done());
+  if (pattern.kind == Kind::kYearComma) {
+    sound = sound && number.Take(',') && ascii::IsDigit(number.Peek());
+    value = value * 1000 +
+            ValueOfDigits(number.TakeBytes(TextCursor(number).TakeDigits().substr(0, 3).size()));
+  }
+  if (!sound) {
+    return BadValue(in.rest().substr(0, PlaceOf(in.rest(), std::max(width, pattern.text.size()))),
+                    pattern);
+  }
+  if (value > INT32_MAX) {
+    return Refuse(state::kDateRange,
+                  fmt::format("value for \"{}\" in source string is out of range", pattern.text));
+  }
+  const std::size_t length = in.TakeBytes(source.size() - number.rest().size()).size();
+  return Completed(sign * static_cast<std::int64_t>(value), spaces + length, pattern, quantity);
+}
+
+bool BeginsWithDigit(const TimePattern& pattern) {
+  if (pattern.kind == Kind::kLiteral) return ascii::IsDigit(pattern.text.c_str()[0]);
+  const ScanRule* const rule = RuleOf(pattern.kind);
+  return rule != nullptr && rule->names.empty() && pattern.kind != Kind::kZoneHours;
+}
+
+/// `minus`: the gap before the field ended in a minus sign that the template did not ask for.
+SqlStatus ScanField(TextCursor& in, const TimePattern& pattern, bool digit_follows, bool minus,
+                    Scanned& out) {
+  const ScanRule* const rule = RuleOf(pattern.kind);
+  if (rule == nullptr) {
+    return Refuse(state::kNotSupported,
+                  fmt::format("formatting field \"{}\" is only supported in to_char", pattern.text));
+  }
+  if (rule->calendar != Calendar::kEither) {
+    const Calendar before = std::exchange(out.calendar, rule->calendar);
+    if (before != Calendar::kEither && before != rule->calendar) {
+      return Refuse(state::kBadDate, "invalid combination of date conventions");
+    }
+  }
+  if (rule->quantity == Quantity::kZoneHours) {
+    const int sign = in.TakeSign();
+    out.zone_sign = sign != 0 ? sign : minus ? -1 : 1;
+  }
+  const bool fixed = digit_follows && !pattern.fill && pattern.ordinal.empty();
+  const std::size_t width = !fixed ? 0 : std::max<std::size_t>(rule->width, pattern.digits);
+  const auto value = rule->names.empty() ? TakeNumber(in, width, pattern, rule->quantity)
+                                         : TakeName(in, pattern, *rule);
+  if (!value) return std::unexpected(value.error());
+  if (!pattern.ordinal.empty()) in.TakeBytes(PlaceOf(in.rest(), 2));
+  const std::int64_t before = std::exchange(out.values[std::to_underlying(rule->quantity)], *value);
+  if (before != 0 && before != *value && rule->quantity != Quantity::kIgnored) {
+    return Refuse(state::kBadDate, fmt::format("conflicting values for \"{}\" field in formatting "
+                                               "string", pattern.text));
+  }
+  out.twelve_hours |= pattern.kind == Kind::kHour12 || pattern.kind == Kind::kHalfOfDay;
+  if (rule->quantity == Quantity::kYear) out.year_in_century = pattern.digits == 1 || pattern.digits == 2;
+  if (rule->quantity == Quantity::kZoneMinutes && out.zone_sign == 0) out.zone_sign = 1;
+  if (pattern.kind == Kind::kFraction) out.precision = pattern.digits;
+  return {};
+}
+
+/// Consumes what stands in the input for the literals between two fields, and the spaces around it.
+/// A separator matches any separator or nothing; other literals match any character. With `exact`
+/// (FX) each literal character matches one character. Returns whether a surplus minus came last.
+bool SkipGap(TextCursor& in, std::span<const TimePattern> literals, bool exact) {
+  const auto is_separator = [](char c) { return ascii::IsSpace(c) || ascii::IsPunctuation(c); };
+  const std::string_view start = in.rest();
+  std::size_t taken = exact ? 0 : in.TakeSpaces().size(), wanted = 0;
+  for (const TimePattern& literal : literals) {
+    const bool separator = !exact && !literal.quoted && is_separator(literal.text[0]);
+    for (std::size_t left = LengthOf(literal.text); left > 0; --left) {
+      ++wanted;
+      if (separator ? !is_separator(in.Peek()) : taken >= wanted) continue;
+      in.TakeBytes(PlaceOf(in.rest(), 1));
+      ++taken;
+    }
+  }
+  if (!exact) taken += in.TakeSpaces().size();
+  return taken > wanted && start.substr(0, start.size() - in.rest().size()).ends_with('-');
+}
+
+SqlResult<Scanned> ScanTemplate(std::string_view text, std::string_view format) {
+  const std::vector<TimePattern> patterns = ReadTimeTemplate(format);
+  const bool exact = format.starts_with("FX") || format.starts_with("fx");
+  Scanned out;
+  TextCursor in(text);
+  for (auto gap = patterns.begin(); gap != patterns.end() && !in.done();) {
+    const auto field = std::find_if(gap, patterns.end(),
+                                    [](const TimePattern& p) { return p.kind != Kind::kLiteral; });
+    const bool minus = SkipGap(in, {gap, field}, exact);
+    if (field == patterns.end() || in.done()) break;
+    gap = std::next(field);
+    const bool digit_follows = gap != patterns.end() && BeginsWithDigit(*gap);
+    if (auto read = ScanField(in, *field, digit_follows, minus, out); !read) {
+      return std::unexpected(std::move(read.error()));
+    }
+  }
+  return out;
+}
+
+/// Astronomical: 1 BC is 0. A century alone stands for its first year.
+std::int64_t YearOf(const Scanned& given) {
+  std::int64_t year = given[Quantity::kYear];
+  const std::int64_t era = given[Quantity::kEra] == 2 ? -1 : 1;
+  if (const std::int64_t century = given[Quantity::kCentury] * era;
+      century != 0 && (year == 0 || given.year_in_century)) {
+    const std::int64_t within = year != 0 ? (year + 99) % 100 + 1 : century > 0 ? 1 : 100;
+    year = (std::abs(century) - 1) * 100 + within;
+    return century > 0 ? year : 1 - year;
+  }
+  year *= era;
+  return year < 0 ? year + 1 : year;
+}
+
+/// Empty: a field is out of range.
+std::optional<std::int64_t> DayOfScanned(const Scanned& given) {
+  if (given[Quantity::kJulian] != 0) return given[Quantity::kJulian] + kJulianEpochDay;
+  const std::int64_t year = YearOf(given);
+  const auto first_of = [&](Quantity week) { return given[week] == 0 ? 0 : given[week] * 7 - 6; };
+  const std::int64_t in_year =
+      given[Quantity::kWeekOfYear] != 0 ? first_of(Quantity::kWeekOfYear)
+                                              : given[Quantity::kDayOfYear];
+  if (given.calendar == Calendar::kIsoWeeks && in_year != 0) {
+    const bool by_week = given[Quantity::kWeekOfYear] != 0;
+    return DayOfIsoWeek(year, 1) + in_year - 1 + (by_week ? given.Or(Quantity::kWeekday, 1) - 1 : 0);
+  }
+  CivilDay civil{year, 1, 1};
+  if (in_year != 0) {
+    civil = CivilOf(DayOf(civil) + in_year - 1);
+    if (civil.year != year) return std::nullopt;
+  }
+  const std::int64_t month = given.Or(Quantity::kMonth, civil.month);
+  const std::int64_t day = given[Quantity::kWeekOfMonth] != 0 ? first_of(Quantity::kWeekOfMonth)
+                                                              : given.Or(Quantity::kDay, civil.day);
+  if (month < 1 || month > 12 || day < 1 || day > DaysOfMonth(year, static_cast<int>(month))) {
+    return std::nullopt;
+  }
+  return DayOf({year, static_cast<int>(month), static_cast<int>(day)});
+}
+
+/// The local day and time. Errors: 22007, 22008, 22009.
+SqlResult<Moment> MomentOfScanned(const Scanned& given, std::string_view text) {
+  const std::int64_t of_day = given[Quantity::kSecondOfDay];
+  std::int64_t hour = given.Or(Quantity::kHour, of_day / 3600);
+  if (given.twelve_hours) {
+    if (hour < 1 || hour > 12) {
+      auto error =
+          Refuse(state::kBadDate, fmt::format("hour \"{}\" is invalid for the 12-hour clock", hour));
+      error.error().hint = "Use the 24-hour clock, or give an hour between 1 and 12.";
+      return error;
+    }
+    hour = hour % 12 + (given[Quantity::kHalfOfDay] == 2 ? 12 : 0);
+  }
+  const bool counts_days = given[Quantity::kDayOfYear] != 0 || given[Quantity::kWeekOfYear] != 0;
+  if (counts_days && YearOf(given) == 0 && given[Quantity::kEra] != 2) {
+    return Refuse(state::kBadDate, "cannot calculate day of year without year information");
+  }
+  const auto day = DayOfScanned(given);
+  const std::pair<std::int64_t, std::int64_t> digits_and_bases[] = {
+      {hour, 24},
+      {given.Or(Quantity::kMinute, of_day / 60 % 60), 60},
+      {given.Or(Quantity::kSecond, of_day % 60), 60},
+      {given[Quantity::kMillisecond] * 1000 + given[Quantity::kMicrosecond], kMicrosecondsASecond}};
+  std::int64_t time = 0;
+  for (const auto& [digit, base] : digits_and_bases) {
+    if (!day || digit < 0 || digit >= base) {
+      return Refuse(state::kDateRange,
+                    fmt::format("date/time field value out of range: \"{}\"", text));
+    }
+    time = time * base + digit;
+  }
+  const std::int64_t hours = given[Quantity::kZoneHours], minutes = given[Quantity::kZoneMinutes];
+  if (hours < 0 || hours > 15 || minutes < 0 || minutes > 59) {
+    return Refuse(state::kZoneRange,
+                  fmt::format("time zone displacement out of range: \"{}\"", text));
+  }
+  return Moment{*day, time};
 }
 
 }  // namespace
@@ -382,22 +341,26 @@ SqlStatus CheckFormat(const Datum& format) {
 namespace functions {
 
 COT_SQL(CharactersToDate, "to_date") {
-  if (auto checked = CheckFormat(a[1]); !checked) return std::unexpected(checked.error());
-  Scanner scanner(a[0].text(), a[1].text());
-  if (auto read = scanner.Read(); !read) return std::unexpected(std::move(read.error()));
-  return Then(scanner.Complete(), [](const Moment& moment) { return CheckedDate(moment.day); });
+  const auto moment = Then(ScanTemplate(a[0].text(), a[1].text()), [&](const Scanned& given) {
+    return MomentOfScanned(given, a[0].text());
+  });
+  return Then(moment, [](const Moment& local) { return CheckedDate(local.day); });
 }
 COT_SQL(CharactersToTimestamp, "to_timestamp") {
-  if (auto checked = CheckFormat(a[1]); !checked) return std::unexpected(checked.error());
-  Scanner scanner(a[0].text(), a[1].text());
-  if (auto read = scanner.Read(); !read) return std::unexpected(std::move(read.error()));
-  const auto moment = scanner.Complete();
+  const auto given = ScanTemplate(a[0].text(), a[1].text());
+  if (!given) return std::unexpected(given.error());
+  const auto moment = MomentOfScanned(*given, a[0].text());
   if (!moment) return std::unexpected(moment.error());
-  const std::int64_t local = TimestampOf(*moment);
-  if (const auto east = scanner.east()) {
-    return CheckedTimestamp(local - *east * kMicrosecondsASecond);
+  const __int128 local =
+      __int128{moment->day} * kMicrosecondsADay + RoundTime(moment->time, given->precision);
+  if (given->zone_sign != 0) {
+    const std::int64_t minutes = (*given)[Quantity::kZoneHours] * 60 + (*given)[Quantity::kZoneMinutes];
+    return CheckedTimestamp(local - __int128{minutes} * given->zone_sign * 60 * kMicrosecondsASecond);
   }
-  return Then(FromLocal(context.style.time_zone, local), Integer);
+  const auto utc = Then(CheckedTimestamp(local), [&](const Datum& time) {
+    return FromLocal(context.style.time_zone, time.integer());
+  });
+  return Then(utc, CheckedTimestamp);
 }
 
 }  // namespace functions

@@ -56,12 +56,11 @@ std::optional<std::int64_t> FirstDay(TimeUnit unit, std::int64_t day) {
 SqlResult<TimeUnit> UnitOf(const Datum& name, Oid type) {
   const std::string lower = ToLower(name.text());
   const auto unit = TimeUnitByName(lower);
-  const bool special = FindTimeWord(lower) != nullptr;
   const bool known = unit && (LengthOf(*unit) != 0 || FirstDay(*unit, 0));
   if (known && !(type == type_oid::kInterval && *unit == TimeUnit::kWeek)) return *unit;
-  return Refuse(unit || special ? state::kNotSupported : state::kBadParameter,
+  return Refuse(unit ? state::kNotSupported : state::kBadParameter,
                 fmt::format("unit \"{}\" not {} for type {}", lower,
-                            unit || special ? "supported" : "recognized", FormatType(type, -1)));
+                            unit ? "supported" : "recognized", FormatType(type, -1)));
 }
 
 std::int64_t Truncate(TimeUnit unit, std::int64_t timestamp) {
