@@ -1,6 +1,7 @@
 #include "sql/types/accumulators.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
+#include "sql/types/value_size.h"
 
 // Aggregates that keep all that they are given.
 
@@ -47,12 +48,6 @@ class Joined final : public Accumulator {
   std::string first_delimiter_;
 };
 
-std::size_t SizeOf(const Datum& value) {
-  if (value.is_null()) return sizeof(Datum);
-  if (value.is_array()) return sizeof(Datum) * (4 + value.array().elements.size());
-  return sizeof(Datum);
-}
-
 /// An array of the values, NULLs too; arrays become one of one dimension more.
 class Gathered final : public Accumulator {
  public:
@@ -89,9 +84,9 @@ class Gathered final : public Accumulator {
     if (of_arrays_) {
       if (auto checked = CheckShape(value); !checked) return checked;
     }
-    bytes_ += SizeOf(value);
+    bytes_ += ExpandedBytes(value);
     values_.push_back(value);
-    return CheckSize(bytes_, context_);
+    return CheckArrayBytes(bytes_, context_);
   }
   SqlStatus CheckShape(const Datum& value) const {
     if (value.is_null()) {

@@ -4,6 +4,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/enums.h"
 #include "sql/types/reals.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql {
 namespace {
@@ -67,6 +68,9 @@ class Parser {
     SkipBlanks();
     if (!rest_.empty()) return Malformed("Junk after closing right brace.");
     if (array_.elements.empty()) {
+      if (!bounds_.empty())
+        return Malformed("Specified array dimensions do not match array contents.");
+      if (lengths_[0] > 1) return Malformed("Unexpected \"}\" character.");
       array_.dimensions.clear();
       return Datum(std::move(array_));
     }
@@ -78,6 +82,7 @@ class Parser {
     for (std::size_t i = 0; i < lengths_.size(); ++i) {
       array_.dimensions.push_back({lengths_[i], 1});
     }
+    if (lengths_.size() != depth_) return Malformed("Unexpected \"{\" character.");
     if (bounds_.empty()) return Datum(std::move(array_));
     if (bounds_.size() != lengths_.size()) {
       return Malformed("Specified array dimensions do not match array contents.");
@@ -111,6 +116,9 @@ class Parser {
         return Refuse(state::kSubscript, "upper bound cannot be less than lower bound");
       }
       if (bounds_.size() == kDimensionsMax) return TooDeep();
+      if (upper == INT32_MAX || std::int64_t{upper} - lower >= std::int64_t{kElementsMax}) {
+        return Refuse(state::kTooLarge, "array size exceeds the maximum allowed");
+      }
       bounds_.push_back({static_cast<std::int32_t>(std::int64_t{upper} - lower + 1), lower});
       SkipBlanks();
     }
@@ -155,35 +163,29 @@ class Parser {
     return {};
   }
 
+  /// An element is quoted as a whole or not at all.
   SqlStatus ReadElement() {
+    const bool quoted = Taken('"');
+    const std::string_view ends = quoted ? "\"" : ",{}\"";
     std::string text;
-    bool quoted = false;
+    bool any_escape = false;
     std::size_t kept = 0;  // Blanks at the end do not count, unless they were quoted.
-    while (!rest_.empty() && (quoted_now_ || !std::string_view(",{}").contains(rest_.front()))) {
-      char c = rest_.front();
+    while (!rest_.empty() && !ends.contains(rest_.front())) {
+      const bool escaped = Taken('\\');
+      if (rest_.empty()) break;
+      text += rest_.front();
       rest_.remove_prefix(1);
-      if (c == '"') {
-        quoted_now_ = !quoted_now_;
-        quoted = true;
-        kept = text.size();
-        continue;
-      }
-      const bool escaped = c == '\\';
-      if (escaped) {
-        if (rest_.empty()) return Malformed("Unexpected end of input.");
-        c = rest_.front();
-        rest_.remove_prefix(1);
-      }
-      text += c;
-      if (escaped || quoted_now_ || !kBlanks.contains(c)) kept = text.size();
+      any_escape |= escaped;
+      if (escaped || quoted || !kBlanks.contains(text.back())) kept = text.size();
     }
-    if (quoted_now_ || rest_.empty()) return Malformed("Unexpected end of input.");
-    if (rest_.front() == '{') return Malformed("Unexpected \"{\" character.");
+    if (quoted && Taken('"')) SkipBlanks();
+    if (rest_.empty()) return Malformed("Unexpected end of input.");
     text.resize(kept);
-    if (text.empty() && !quoted) {
+    if (rest_.front() == '{' || (text.empty() && !quoted)) {
       return Malformed(fmt::format("Unexpected \"{}\" character.", rest_.front()));
     }
-    if (!quoted && IsWord(text, "null")) {
+    if (rest_.front() != ',' && rest_.front() != '}') return Malformed("Unexpected array element.");
+    if (!quoted && !any_escape && IsWord(text, "null")) {
       array_.elements.emplace_back();
       return {};
     }
@@ -220,7 +222,6 @@ class Parser {
   std::vector<Array::Dimension> bounds_;
   std::vector<std::int32_t> lengths_;  ///< of each dimension; -1: not known yet
   std::size_t depth_ = 0;              ///< where elements stand; 0: not known yet
-  bool quoted_now_ = false;
 };
 
 }  // namespace
@@ -236,7 +237,7 @@ std::string ArrayToText(const Array& array, const TextStyle& style) {
   const auto from_one = [](const Array::Dimension& dimension) { return dimension.lower == 1; };
   if (!std::ranges::all_of(array.dimensions, from_one)) {
     for (const auto& dimension : array.dimensions) {
-      out += fmt::format("[{}:{}]", dimension.lower, dimension.lower + dimension.length - 1);
+      out += fmt::format("[{}:{}]", dimension.lower, dimension.lower + (dimension.length - 1));
     }
     out += '=';
   }
@@ -293,6 +294,13 @@ Datum ArrayOf(Oid element, std::vector<Datum> elements) {
     array.dimensions.push_back({static_cast<std::int32_t>(array.elements.size()), 1});
   }
   return Datum(std::move(array));
+}
+
+SqlResult<Datum> BoundedElements::Finish(Oid element_type) {
+  if (auto checked = CheckArrayBytes(bytes_, context_); !checked) {
+    return std::unexpected(std::move(checked.error()));
+  }
+  return ArrayOf(element_type, std::move(elements_));
 }
 
 Oid ArrayTypeOf(Oid element) {

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "sql/types/names.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql::functions {
 namespace {
@@ -30,7 +32,27 @@ const Array::Dimension* DimensionAt(const Datum& array, std::int64_t number) {
   return &dimensions[static_cast<std::size_t>(number - 1)];
 }
 
-SqlResult<Datum> WithOneMore(Array array, const Datum& element, bool at_end) {
+/// Error: 54000, a subscript would not fit an integer.
+SqlStatus CheckBounds(const Array& array) {
+  for (const auto& [length, lower] : array.dimensions) {
+    if (std::int64_t{lower} + length <= INT32_MAX) continue;
+    return Refuse(state::kTooLarge, fmt::format("array lower bound is too large: {}", lower));
+  }
+  return {};
+}
+
+/// Error: 54000.
+SqlResult<Datum> CheckedArray(Array array, const CallContext& context) {
+  if (auto checked = CheckBounds(array); !checked) return std::unexpected(checked.error());
+  Datum value(std::move(array));
+  if (auto checked = CheckArrayBytes(ExpandedBytes(value), context); !checked) {
+    return std::unexpected(std::move(checked.error()));
+  }
+  return value;
+}
+
+SqlResult<Datum> WithOneMore(Array array, const Datum& element, bool at_end,
+                             const CallContext& context) {
   if (array.dimensions.size() > 1) {
     return Refuse(state::kDataException, "argument must be empty or one-dimensional array");
   }
@@ -41,7 +63,7 @@ SqlResult<Datum> WithOneMore(Array array, const Datum& element, bool at_end) {
   }
   ++dimension.length;
   array.elements.insert(at_end ? array.elements.end() : array.elements.begin(), element);
-  return Datum(std::move(array));
+  return CheckedArray(std::move(array), context);
 }
 
 std::optional<std::string_view> TextAt(Arguments a, std::size_t i) {
@@ -50,36 +72,55 @@ std::optional<std::string_view> TextAt(Arguments a, std::size_t i) {
 }
 
 /// The parts of a text as an array's elements or a set's rows. A NULL delimiter: each character.
-std::vector<Datum> Parts(std::string_view text, std::optional<std::string_view> delimiter,
-                         std::optional<std::string_view> null) {
-  std::vector<Datum> parts;
-  const auto put = [&](std::string_view part) {
-    parts.push_back(part == null ? Datum() : Datum::Text(part));
-  };
-  if (text.empty()) return parts;
-  if (!delimiter) {
-    for (std::size_t size; !text.empty(); text.remove_prefix(size)) {
-      size = PlaceOf(text, 1);
-      put(text.substr(0, size));
-    }
-    return parts;
+SqlResult<Datum> Parts(Arguments a, const CallContext& context) {
+  std::string_view text = a[0].text();
+  const auto delimiter = TextAt(a, 1), null = TextAt(a, 2);
+  BoundedElements parts(context);
+  for (bool more = !text.empty(); more;) {
+    const std::size_t end = !delimiter           ? FirstCharacterOf(text).size()
+                            : delimiter->empty() ? std::string_view::npos
+                                                 : FindText(text, *delimiter);
+    const std::string_view part = text.substr(0, end);
+    more = parts.Add(part == null ? Datum() : Datum::Text(part)) && end < text.size();
+    if (more) text.remove_prefix(end + delimiter.value_or("").size());
   }
-  while (!delimiter->empty()) {
-    const std::size_t at = text.find(*delimiter);
-    if (at == std::string_view::npos) break;
-    put(text.substr(0, at));
-    text.remove_prefix(at + delimiter->size());
-  }
-  put(text);
-  return parts;
+  return parts.Finish(type_oid::kText);
 }
 
-bool Contains(const Array& all, const Array& some) {
-  return std::ranges::all_of(some.elements, [&](const Datum& wanted) {
-    return !wanted.is_null() && std::ranges::any_of(all.elements, [&](const Datum& element) {
-      return !element.is_null() && Compare(all.element, element, wanted) == 0;
+/// Looks values up among an array's elements: by a scan if they are few, else after a sort.
+class ElementSet {
+ public:
+  ElementSet(const Array& array, std::size_t lookups) : array_(array) {
+    constexpr std::size_t kScannedMax = 16;
+    if (std::min(lookups, array.elements.size()) <= kScannedMax) return;
+    sorted_.emplace();
+    for (const Datum& element : array.elements) {
+      if (!element.is_null()) sorted_->push_back(&element);
+    }
+    std::ranges::sort(*sorted_, Less{array.element});
+  }
+
+  bool Has(const Datum& wanted) const {
+    if (wanted.is_null()) return false;
+    if (sorted_) return std::ranges::binary_search(*sorted_, &wanted, Less{array_.element});
+    return std::ranges::any_of(array_.elements, [&](const Datum& element) {
+      return SameValue(array_.element, element, wanted);
     });
-  });
+  }
+
+ private:
+  struct Less {
+    Oid type;
+    bool operator()(const Datum* a, const Datum* b) const { return Compare(type, *a, *b) < 0; }
+  };
+
+  const Array& array_;
+  std::optional<std::vector<const Datum*>> sorted_;
+};
+
+bool Contains(const Array& all, const Array& some) {
+  const ElementSet set(all, some.elements.size());
+  return std::ranges::all_of(some.elements, [&](const Datum& wanted) { return set.Has(wanted); });
 }
 
 SqlResult<Datum> Filled(Arguments a, Types types, const CallContext& context) {
@@ -114,7 +155,8 @@ SqlResult<Datum> Filled(Arguments a, Types types, const CallContext& context) {
         {static_cast<std::int32_t>(length.integer()), static_cast<std::int32_t>(lower)});
   }
   if (array.dimensions.empty() || size == 0) return Datum(Array{.element = types[0]});
-  if (auto checked = CheckSize(size * sizeof(Datum), context); !checked) {
+  if (auto checked = CheckBounds(array); !checked) return std::unexpected(checked.error());
+  if (auto checked = CheckArrayBytes(size * ExpandedBytes(a[0]), context); !checked) {
     return std::unexpected(std::move(checked.error()));
   }
   array.elements.assign(size, a[0]);
@@ -123,8 +165,12 @@ SqlResult<Datum> Filled(Arguments a, Types types, const CallContext& context) {
 
 }  // namespace
 
-COT_SQL(AppendElement, "array_append") { return WithOneMore(ArrayAt(a, types, 0), a[1], true); }
-COT_SQL(PrependElement, "array_prepend") { return WithOneMore(ArrayAt(a, types, 1), a[0], false); }
+COT_SQL(AppendElement, "array_append") {
+  return WithOneMore(ArrayAt(a, types, 0), a[1], true, context);
+}
+COT_SQL(PrependElement, "array_prepend") {
+  return WithOneMore(ArrayAt(a, types, 1), a[0], false, context);
+}
 COT_SQL(ConcatenateArrays, "array_cat") {
   if (a[0].is_null() || (!a[1].is_null() && a[0].array().dimensions.empty())) return a[1];
   if (a[1].is_null() || a[1].array().dimensions.empty()) return a[0];
@@ -160,7 +206,7 @@ COT_SQL(ConcatenateArrays, "array_cat") {
   }
   all.elements = x.elements;
   all.elements.insert(all.elements.end(), y.elements.begin(), y.elements.end());
-  return Datum(std::move(all));
+  return CheckedArray(std::move(all), context);
 }
 
 COT_SQL(LengthOfArray, "array_length") {
@@ -173,7 +219,7 @@ COT_SQL(LowerBound, "array_lower") {
 }
 COT_SQL(UpperBound, "array_upper") {
   const auto* const dimension = DimensionAt(a[0], a[1].integer());
-  return dimension != nullptr ? Integer(dimension->lower + dimension->length - 1) : Datum();
+  return dimension != nullptr ? Integer(dimension->lower + (dimension->length - 1)) : Datum();
 }
 COT_SQL(DimensionsOfArray, "array_ndims") {
   const auto count = std::ssize(a[0].array().dimensions);
@@ -183,7 +229,7 @@ COT_SQL(BoundsOfArray, "array_dims") {
   if (a[0].array().dimensions.empty()) return Datum();
   std::string out;
   for (const auto& dimension : a[0].array().dimensions) {
-    out += fmt::format("[{}:{}]", dimension.lower, dimension.lower + dimension.length - 1);
+    out += fmt::format("[{}:{}]", dimension.lower, dimension.lower + (dimension.length - 1));
   }
   return Datum(std::move(out));
 }
@@ -200,16 +246,17 @@ COT_SQL(ArrayToString, "array_to_text array_to_text_null") {
     first = false;
     out += element.is_null() ? std::string(*null)
                              : ToText(a[0].array().element, element, context.style);
+    if (!CheckSize(out.size(), context)) break;
   }
-  return Datum(std::move(out));
+  return CheckedResult(std::move(out), context);
 }
 COT_SQL(StringToArray, "text_to_array text_to_array_null") {
   if (a[0].is_null()) return Datum();
-  return ArrayOf(type_oid::kText, Parts(a[0].text(), TextAt(a, 1), TextAt(a, 2)));
+  return Parts(a, context);
 }
 COT_SQL(StringToRows, "text_to_table text_to_table_null") {
   if (a[0].is_null()) return ArrayOf(type_oid::kText, {});
-  return ArrayOf(type_oid::kText, Parts(a[0].text(), TextAt(a, 1), TextAt(a, 2)));
+  return Parts(a, context);
 }
 
 COT_SQL(PositionInArray, "array_position array_position_start") {
@@ -270,7 +317,7 @@ COT_SQL(ReplaceElements, "array_replace") {
   for (Datum& element : array.elements) {
     if (SameValue(array.element, element, a[1])) element = a[2];
   }
-  return Datum(std::move(array));
+  return CheckedArray(std::move(array), context);
 }
 COT_SQL(FillArray, "array_fill array_fill_with_lower_bounds") { return Filled(a, types, context); }
 COT_SQL(TrimArray, "trim_array") {
@@ -290,12 +337,9 @@ COT_SQL(TrimArray, "trim_array") {
 COT_SQL(ArrayContains, "arraycontains") { return Datum(Contains(a[0].array(), a[1].array())); }
 COT_SQL(ArrayIsContained, "arraycontained") { return Datum(Contains(a[1].array(), a[0].array())); }
 COT_SQL(ArraysOverlap, "arrayoverlap") {
-  const Array& all = a[1].array();
-  return Datum(std::ranges::any_of(a[0].array().elements, [&](const Datum& element) {
-    return !element.is_null() && std::ranges::any_of(all.elements, [&](const Datum& other) {
-      return !other.is_null() && Compare(all.element, element, other) == 0;
-    });
-  }));
+  const std::vector<Datum>& some = a[0].array().elements;
+  const ElementSet set(a[1].array(), some.size());
+  return Datum(std::ranges::any_of(some, [&](const Datum& element) { return set.Has(element); }));
 }
 
 COT_SQL(Unnest, "array_unnest") { return ArrayOf(a[0].array().element, a[0].array().elements); }

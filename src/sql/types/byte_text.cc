@@ -1,5 +1,6 @@
 #include "base/coding.h"
 #include "sql/types/bytes.h"
+#include "sql/types/text_search.h"
 
 namespace coterie::sql {
 namespace {
@@ -19,16 +20,16 @@ SqlResult<std::string> FromHex(std::string_view text) {
     if (std::string_view(" \n\t\r").contains(text[i])) continue;
     const int high = DigitOf(text[i]);
     if (high < 0) {
-      return Refuse(state::kBadParameter,
-                    fmt::format("invalid hexadecimal digit: \"{}\"", text[i]));
+      return Refuse(state::kBadParameter, fmt::format("invalid hexadecimal digit: \"{}\"",
+                                                      FirstCharacterOf(text.substr(i))));
     }
     if (++i == text.size()) {
       return Refuse(state::kBadParameter, "invalid hexadecimal data: odd number of digits");
     }
     const int low = DigitOf(text[i]);
     if (low < 0) {
-      return Refuse(state::kBadParameter,
-                    fmt::format("invalid hexadecimal digit: \"{}\"", text[i]));
+      return Refuse(state::kBadParameter, fmt::format("invalid hexadecimal digit: \"{}\"",
+                                                      FirstCharacterOf(text.substr(i))));
     }
     out += static_cast<char>(high << 4 | low);
   }

@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <bit>
+#include <bitset>
 
 #include "base/coding.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql::functions {
 namespace {
@@ -33,14 +36,11 @@ std::string ToBase64(std::string_view bytes) {
     for (std::size_t j = 0; j < 3; ++j) {
       group = group << 8 | (j < count ? static_cast<std::uint8_t>(bytes[i + j]) : 0);
     }
-    if (line == 76) {
-      out += '\n';
-      line = 0;
-    }
     for (std::size_t j = 0; j < 4; ++j) {
       out += j <= count ? kBase64[group >> (18 - 6 * j) & 63] : '=';
     }
     line += 4;
+    if (line % 76 == 0 && count == 3) out += '\n';
   }
   return out;
 }
@@ -49,7 +49,7 @@ SqlResult<std::string> FromBase64(std::string_view text) {
   std::string out;
   std::uint32_t group = 0;
   int count = 0, padding = 0;
-  for (const char c : text) {
+  for (const char& c : text) {
     if (std::string_view(" \t\n\r").contains(c)) continue;
     const std::size_t digit = kBase64.find(c);
     if (c == '=') {
@@ -59,7 +59,8 @@ SqlResult<std::string> FromBase64(std::string_view text) {
       ++padding;
     } else if (digit == std::string_view::npos || padding > 0) {
       return Refuse(state::kBadParameter,
-                    fmt::format("invalid symbol \"{}\" found while decoding base64 sequence", c));
+                    fmt::format("invalid symbol \"{}\" found while decoding base64 sequence",
+                                FirstCharacterOf({&c, text.data() + text.size()})));
     }
     group = group << 6 | static_cast<std::uint32_t>(c == '=' ? 0 : digit);
     if (++count < 4) continue;
@@ -106,8 +107,11 @@ SqlResult<Datum> Part(std::string_view bytes, std::int64_t from, std::int64_t en
 }
 
 Datum TrimmedBytes(std::string_view bytes, std::string_view set, bool left, bool right) {
-  while (left && !bytes.empty() && set.contains(bytes.front())) bytes.remove_prefix(1);
-  while (right && !bytes.empty() && set.contains(bytes.back())) bytes.remove_suffix(1);
+  std::bitset<256> members;
+  for (const char byte : set) members.set(static_cast<std::uint8_t>(byte));
+  const auto is_member = [&](char byte) { return members.test(static_cast<std::uint8_t>(byte)); };
+  while (left && !bytes.empty() && is_member(bytes.front())) bytes.remove_prefix(1);
+  while (right && !bytes.empty() && is_member(bytes.back())) bytes.remove_suffix(1);
   return Datum::Text(bytes);
 }
 
@@ -129,9 +133,9 @@ COT_SQL(Sha512, "sha512_bytea") { return Datum(Digest(a[0].text(), EVP_sha512())
 
 COT_SQL(Encode, "binary_encode") {
   const std::string how = ToLower(a[1].text());
-  if (how == "hex") return Datum(Hex(a[0].text()));
-  if (how == "base64") return Datum(ToBase64(a[0].text()));
-  if (how == "escape") return Datum(ToEscaped(a[0].text()));
+  if (how == "hex") return CheckedResult(Hex(a[0].text()), context);
+  if (how == "base64") return CheckedResult(ToBase64(a[0].text()), context);
+  if (how == "escape") return CheckedResult(ToEscaped(a[0].text()), context);
   return NoEncoding(a[1].text());
 }
 COT_SQL(Decode, "binary_decode") {
@@ -162,7 +166,7 @@ COT_SQL(PartOfBytes, "bytea_substr bytea_substr_no_len") {
   return Part(a[0].text(), from, from + a[2].integer());
 }
 COT_SQL(PositionOfBytes, "byteapos") {
-  const std::size_t at = a[0].text().find(a[1].text());
+  const std::size_t at = FindText(a[0].text(), a[1].text());
   return Integer(at == std::string::npos ? 0 : static_cast<std::int64_t>(at) + 1);
 }
 COT_SQL(TrimBytes, "byteatrim") { return TrimmedBytes(a[0].text(), a[1].text(), true, true); }

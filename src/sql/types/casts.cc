@@ -85,8 +85,9 @@ SqlResult<Datum> Cast(const Datum& value, Oid from, Oid to, std::int32_t modifie
       }
       return fit(Held(to, value));
     case Pathway::Kind::kFunction:
-      return Then(way.function->call(std::span(&value, 1), std::span(&from, 1), call),
-                  [&](const Datum& turned) { return fit(Held(to, turned)); });
+      return Then(
+          way.function->call(std::span(&value, 1), std::span(&from, 1), call),
+          [&](const Datum& turned) { return turned.is_null() ? turned : fit(Held(to, turned)); });
     case Pathway::Kind::kElements:
       return CastElements(value.array(), to, modifier, context, call);
     case Pathway::Kind::kText:

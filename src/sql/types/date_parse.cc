@@ -107,8 +107,8 @@ struct DateLiteral {
   Moment local;
 };
 
-SqlResult<DateLiteral> ReadDateLiteral(std::string_view text, std::string_view type,
-                                       bool time_only, const TextStyle& style) {
+SqlResult<DateLiteral> ReadDateLiteral(std::string_view text, std::string_view type, bool time_only,
+                                       const TextStyle& style) {
   DatePhrases phrases = ReadDatePhrases(text, time_only, style);
   const auto local = MomentOfPhrases(phrases, time_only, style);
   if (local) return DateLiteral{std::move(phrases), *local};

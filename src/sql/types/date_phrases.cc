@@ -39,11 +39,11 @@ class PhraseReader {
 
   DatePhrases Read(std::string_view text) {
     // A recognizer that returns false has changed nothing but its copy of the cursor.
-    constexpr std::array kRecognizers = {
-        &PhraseReader::JoinedDate, &PhraseReader::ColonTime,    &PhraseReader::CompactTime,
-        &PhraseReader::PlainNumber, &PhraseReader::Offset,      &PhraseReader::MarkedTime,
-        &PhraseReader::JulianDay,  &PhraseReader::InfiniteTime, &PhraseReader::Keyword,
-        &PhraseReader::ZoneName};
+    constexpr std::array kRecognizers = {&PhraseReader::JoinedDate,  &PhraseReader::ColonTime,
+                                         &PhraseReader::CompactTime, &PhraseReader::PlainNumber,
+                                         &PhraseReader::Offset,      &PhraseReader::MarkedTime,
+                                         &PhraseReader::JulianDay,   &PhraseReader::InfiniteTime,
+                                         &PhraseReader::Keyword,     &PhraseReader::ZoneName};
     const auto is_filler = [](char c) {
       return ascii::IsSpace(c) || (ascii::IsPunctuation(c) && c != '+' && c != '-' && c != '.');
     };

@@ -63,11 +63,11 @@ class Total {
   /// So many of a unit; `part` is below one, and has the sign of the whole.
   Wrong Add(TimeUnit unit, Wide whole, double part) {
     if (const std::int64_t length = LengthOf(unit)) {
-      time_ += whole * length +
-               static_cast<std::int64_t>(std::rint(part * static_cast<double>(length)));
+      time_ +=
+          whole * length + static_cast<std::int64_t>(std::rint(part * static_cast<double>(length)));
     } else if (const std::int64_t months = MonthsOf(unit)) {
-      months_ += whole * months +
-                 static_cast<std::int64_t>(std::rint(part * static_cast<double>(months)));
+      months_ +=
+          whole * months + static_cast<std::int64_t>(std::rint(part * static_cast<double>(months)));
     } else if (unit == TimeUnit::kMonth) {
       months_ += whole;
       AddDays(part * 30);
@@ -169,7 +169,9 @@ Wrong ReadTerms(std::string_view text, std::int32_t fields, Terms& terms, bool& 
       const auto unit = TimeUnitByName(word);
       if ((!unit && word != "ago") || in.IsAtOneOf("-/.")) return Wrong::kFormat;
       ago |= !unit;
-      if (!terms.empty() && !terms.back().unit) terms.back().unit = unit;
+      if (terms.empty() || terms.back().unit) continue;
+      if (!unit) return Wrong::kFormat;
+      terms.back().unit = unit;
       continue;
     }
     if (terms.size() == kTermsMax) return Wrong::kFormat;
@@ -254,8 +256,8 @@ std::optional<Amount> TakeIsoNumber(TextCursor& in) {
 Wrong ReadIsoHalf(std::string_view text, const IsoHalf& half, Total& total) {
   const bool designated = !text.empty() && ascii::IsLetter(text.back());
   TextCursor digits(text.substr(text.starts_with('-') ? 1 : 0));
-  const bool compact = digits.TakeDigits().size() == half.compact_digits &&
-                       (TakeFraction(digits), digits.done());
+  const bool compact =
+      digits.TakeDigits().size() == half.compact_digits && (TakeFraction(digits), digits.done());
   TextCursor in(text);
   for (std::size_t position = 0; !in.done(); ++position) {
     if (!designated && position > 0 && (position == 3 || !in.Take(half.separator))) {
@@ -268,7 +270,8 @@ Wrong ReadIsoHalf(std::string_view text, const IsoHalf& half, Total& total) {
       total.Add(half.units[1], amount->whole / 100 % 100, 0);
       return total.Add(half.units[2], amount->whole % 100, amount->part);
     }
-    const TimeUnit unit = half.units[designated ? half.designators.find(in.TakeBytes(1)) : position];
+    const TimeUnit unit =
+        half.units[designated ? half.designators.find(in.TakeBytes(1)) : position];
     if (total.Add(unit, amount->whole, amount->part) != Wrong::kNothing) return Wrong::kRange;
   }
   return Wrong::kNothing;

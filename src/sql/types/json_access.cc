@@ -4,6 +4,8 @@
 #include "sql/types/json_walk.h"
 #include "sql/types/numeric.h"
 #include "sql/types/reals.h"
+#include "sql/types/text_cursor.h"
+#include "sql/types/value_size.h"
 
 // What is in a json or a jsonb: both are texts that are known to be valid.
 
@@ -55,35 +57,37 @@ std::unexpected<SqlError> Wrong(std::string_view why) {
 }
 
 /// Rows of an object's keys and values.
-SqlResult<Datum> Each(Arguments a, Oid type, std::string_view function) {
+SqlResult<Datum> Each(Arguments a, Oid type, std::string_view function,
+                      const CallContext& context) {
   if (KindOfJson(a[0].text()) != '{') {
     return Wrong(fmt::format("cannot call {} on a non-object", function));
   }
-  std::vector<Datum> rows;
+  BoundedElements rows(context);
   for (JsonWalk walk(a[0].text()); walk.Next();) {
     auto key = TextOfJson(walk.key());
     if (!key) return key;
     auto value = type == type_oid::kText ? TextOfJson(walk.value()) : Datum::Text(walk.value());
     if (!value) return value;
-    rows.emplace_back(
-        Array{.elements = {std::move(*key), std::move(*value)}, .fields = {type_oid::kText, type}});
+    Array row{.elements = {std::move(*key), std::move(*value)}, .fields = {type_oid::kText, type}};
+    if (!rows.Add(Datum(std::move(row)))) break;
   }
-  return ArrayOf(type_oid::kRecord, std::move(rows));
+  return rows.Finish(type_oid::kRecord);
 }
 
-SqlResult<Datum> Elements(Arguments a, Oid type, std::string_view function) {
+SqlResult<Datum> Elements(Arguments a, Oid type, std::string_view function,
+                          const CallContext& context) {
   const char kind = KindOfJson(a[0].text());
   if (kind != '[') {
     return Wrong(kind == '{' ? fmt::format("cannot call {} on a non-array", function)
                              : fmt::format("cannot call {} on a scalar", function));
   }
-  std::vector<Datum> rows;
+  BoundedElements rows(context);
   for (JsonWalk walk(a[0].text()); walk.Next();) {
     auto value = type == type_oid::kText ? TextOfJson(walk.value()) : Datum::Text(walk.value());
     if (!value) return value;
-    rows.push_back(std::move(*value));
+    if (!rows.Add(std::move(*value))) break;
   }
-  return ArrayOf(type, std::move(rows));
+  return rows.Finish(type);
 }
 
 /// A jsonb scalar as a number. Error: 22023.
@@ -151,45 +155,54 @@ COT_SQL(JsonKeys, "json_object_keys jsonb_object_keys") {
   }
   return ArrayOf(type_oid::kText, std::move(keys));
 }
-COT_SQL(JsonEach, "json_each") { return Each(a, type_oid::kJson, "json_each"); }
-COT_SQL(JsonEachText, "json_each_text") { return Each(a, type_oid::kText, "json_each_text"); }
-COT_SQL(JsonbEach, "jsonb_each") { return Each(a, type_oid::kJsonb, "jsonb_each"); }
-COT_SQL(JsonbEachText, "jsonb_each_text") { return Each(a, type_oid::kText, "jsonb_each_text"); }
+COT_SQL(JsonEach, "json_each") { return Each(a, type_oid::kJson, "json_each", context); }
+COT_SQL(JsonEachText, "json_each_text") {
+  return Each(a, type_oid::kText, "json_each_text", context);
+}
+COT_SQL(JsonbEach, "jsonb_each") { return Each(a, type_oid::kJsonb, "jsonb_each", context); }
+COT_SQL(JsonbEachText, "jsonb_each_text") {
+  return Each(a, type_oid::kText, "jsonb_each_text", context);
+}
 COT_SQL(JsonElements, "json_array_elements") {
-  return Elements(a, type_oid::kJson, "json_array_elements");
+  return Elements(a, type_oid::kJson, "json_array_elements", context);
 }
 COT_SQL(JsonElementsText, "json_array_elements_text") {
-  return Elements(a, type_oid::kText, "json_array_elements_text");
+  return Elements(a, type_oid::kText, "json_array_elements_text", context);
 }
 COT_SQL(JsonbElements, "jsonb_array_elements") {
-  return Elements(a, type_oid::kJsonb, "jsonb_array_elements");
+  return Elements(a, type_oid::kJsonb, "jsonb_array_elements", context);
 }
 COT_SQL(JsonbElementsText, "jsonb_array_elements_text") {
-  return Elements(a, type_oid::kText, "jsonb_array_elements_text");
+  return Elements(a, type_oid::kText, "jsonb_array_elements_text", context);
 }
 
 namespace {
-void AppendWithoutNulls(std::string_view value, std::string& out) {
-  const char kind = KindOfJson(value);
-  if (kind != '{' && kind != '[') {
-    out += Trimmed(value);
-    return;
+/// The next string, number, word, bracket or colon of a valid JSON text; empty at its end.
+std::string_view TakeJsonToken(TextCursor& in) {
+  in.TakeWhile([](char c) { return ascii::IsSpace(c) || c == ','; });
+  if (in.IsAtOneOf("[]{}:")) return in.TakeBytes(1);
+  if (in.Peek() != '"') {
+    return in.TakeWhile(
+        [](char c) { return !ascii::IsSpace(c) && c != ',' && c != ']' && c != '}'; });
   }
-  out += kind;
-  bool first = true;
-  for (JsonWalk walk(value); walk.Next();) {
-    if (kind == '{' && KindOfJson(walk.value()) == 'n') continue;
-    if (!first) out += ',';
-    first = false;
-    if (kind == '{') out.append(walk.key()) += ':';
-    AppendWithoutNulls(walk.value(), out);
-  }
-  out += kind == '{' ? '}' : ']';
+  std::size_t end = 1;
+  while (in.Peek(end) != '"') end += in.Peek(end) == '\\' ? 2 : 1;
+  return in.TakeBytes(end + 1);
 }
 }  // namespace
+// Token by token, since json that functions build may be nested to any depth.
 COT_SQL(StripNullsFromJson, "json_strip_nulls") {
   std::string out;
-  AppendWithoutNulls(a[0].text(), out);
+  TextCursor in(a[0].text());
+  for (std::string_view token = TakeJsonToken(in); !token.empty(); token = TakeJsonToken(in)) {
+    if (TextCursor ahead = in; TakeJsonToken(ahead) == ":" && TakeJsonToken(ahead) == "null") {
+      in = ahead;
+      continue;
+    }
+    const bool follows = !out.empty() && !std::string_view("[{:").contains(out.back());
+    if (follows && !std::string_view("]}:").contains(token[0])) out += ',';
+    out += token;
+  }
   return Datum(std::move(out));
 }
 

@@ -7,6 +7,7 @@
 #include "sql/types/json_value.h"
 #include "sql/types/names.h"
 #include "sql/types/times.h"
+#include "sql/types/value_size.h"
 
 // Values as JSON. Jsonb is made of the same text, and then put into its own form.
 
@@ -145,15 +146,19 @@ SqlResult<std::string> BuildObject(Arguments a, Types types, const CallContext& 
     }
     out += " : ";
     Append(types[i + 1], a[i + 1], context, out);
+    if (auto checked = CheckSize(out.size(), context); !checked)
+      return std::unexpected(checked.error());
   }
   return out + '}';
 }
 
-std::string BuildArray(Arguments a, Types types, const CallContext& context) {
+SqlResult<std::string> BuildArray(Arguments a, Types types, const CallContext& context) {
   std::string out = "[";
   for (std::size_t i = 0; i < a.size(); ++i) {
     if (i > 0) out += ", ";
     Append(types[i], a[i], context, out);
+    if (auto checked = CheckSize(out.size(), context); !checked)
+      return std::unexpected(checked.error());
   }
   return out + ']';
 }
@@ -162,6 +167,14 @@ std::string BuildArray(Arguments a, Types types, const CallContext& context) {
 SqlResult<std::string> ObjectOfTexts(Arguments a) {
   const auto& keys = a[0].array().elements;
   const bool apart = a.size() > 1;
+  const auto& dimensions = a[0].array().dimensions;
+  if (dimensions.size() > (apart ? 1u : 2u) ||
+      (apart && a[1].array().dimensions.size() != dimensions.size())) {
+    return Refuse(state::kSubscript, "wrong number of array subscripts");
+  }
+  if (dimensions.size() == 2 && dimensions[1].length != 2) {
+    return Refuse(state::kSubscript, "array must have two columns");
+  }
   if (!apart && keys.size() % 2 != 0) {
     return Refuse(state::kSubscript, "array must have even number of elements");
   }
@@ -238,7 +251,7 @@ namespace functions {
 COT_SQL(ToJson, "to_json array_to_json row_to_json") {
   std::string out;
   Append(types[0], a[0], context, out);
-  return Datum(std::move(out));
+  return CheckedResult(std::move(out), context);
 }
 COT_SQL(ToJsonb, "to_jsonb") {
   std::string out;
@@ -252,10 +265,10 @@ COT_SQL(BuildJsonbObject, "jsonb_build_object jsonb_build_object_noargs") {
   return Then(BuildObject(a, types, context), AsJsonb);
 }
 COT_SQL(BuildJsonArray, "json_build_array json_build_array_noargs") {
-  return Datum(BuildArray(a, types, context));
+  return Then(BuildArray(a, types, context), OfText);
 }
 COT_SQL(BuildJsonbArray, "jsonb_build_array jsonb_build_array_noargs") {
-  return AsJsonb(BuildArray(a, types, context));
+  return Then(BuildArray(a, types, context), AsJsonb);
 }
 COT_SQL(JsonObjectOfTexts, "json_object json_object_two_arg") {
   return Then(ObjectOfTexts(a), OfText);

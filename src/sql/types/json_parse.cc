@@ -2,7 +2,9 @@
 #include <charconv>
 
 #include "sql/types/json.h"
+#include "sql/types/json_limits.h"
 #include "sql/types/numeric.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -21,23 +23,41 @@ class Parser {
  public:
   explicit Parser(std::string_view text) : rest_(text) {}
 
+  /// The containers that are open are kept in `open_`, so deep nesting takes no stack.
   SqlStatus Whole(Json* out) {
-    if (auto read = Value(out, 0); !read) return read;
+    build_ = out != nullptr;
+    Json value;
+    do {
+      const std::size_t depth = open_.size();
+      if (auto read = BeginValue(value); !read) return read;
+      if (open_.size() > depth) continue;
+      if (auto read = EndValue(value); !read) return read;
+    } while (!open_.empty());
     SkipBlanks();
     if (!rest_.empty()) return Unexpected("Expected end of input");
+    if (build_) *out = std::move(value);
     return {};
   }
 
  private:
-  SqlStatus Value(Json* out, int depth) {
+  /// Reads a scalar or an empty container into `value`, or opens a container.
+  SqlStatus BeginValue(Json& value) {
+    if (!open_.empty() && open_.back().kind == Json::Kind::kObject) {
+      if (auto read = Key(); !read) return read;
+    }
+    if (auto checked = CheckJsonShape(open_.size(), build_ ? ++values_ : 0); !checked)
+      return checked;
     SkipBlanks();
-    if (depth > kJsonDepthMax) return Refuse(state::kTooDeep, "stack depth limit exceeded");
     if (rest_.empty()) return BadJson("The input string ended unexpectedly.");
+    value = {};
+    Json* const out = build_ ? &value : nullptr;
     switch (rest_.front()) {
       case '{':
-        return Object(out, depth);
       case '[':
-        return Array(out, depth);
+        value.kind = rest_.front() == '{' ? Json::Kind::kObject : Json::Kind::kArray;
+        rest_.remove_prefix(1);
+        if (!TakenEnd(value)) open_.push_back({.kind = value.kind});
+        return {};
       case '"':
         return String(out);
       case 't':
@@ -51,43 +71,36 @@ class Parser {
     }
   }
 
-  SqlStatus Object(Json* out, int depth) {
-    rest_.remove_prefix(1);
-    if (out != nullptr) out->kind = Json::Kind::kObject;
-    SkipBlanks();
-    if (Taken('}')) return {};
-    do {
-      SkipBlanks();
-      if (!rest_.starts_with('"')) return Unexpected("Expected string");
-      Json key;
-      if (auto read = String(out != nullptr ? &key : nullptr); !read) return read;
-      SkipBlanks();
-      if (!Taken(':')) return Unexpected("Expected \":\"");
-      Json item;
-      if (auto read = Value(out != nullptr ? &item : nullptr, depth + 1); !read) return read;
-      if (out != nullptr) {
-        out->keys.push_back(std::move(key.text));
-        out->items.push_back(std::move(item));
+  /// Adds `value` to its container, and that to its own if it ends here, and so on.
+  SqlStatus EndValue(Json& value) {
+    while (!open_.empty()) {
+      Json& container = open_.back();
+      const bool object = container.kind == Json::Kind::kObject;
+      if (build_) container.items.push_back(std::exchange(value, {}));
+      if (!TakenEnd(container)) {
+        if (Taken(',')) return {};
+        return Unexpected(object ? "Expected \",\" or \"}\"" : "Expected \",\" or \"]\"");
       }
-      SkipBlanks();
-    } while (Taken(','));
-    if (!Taken('}')) return Unexpected("Expected \",\" or \"}\"");
-    if (out != nullptr) Normalize(*out);
+      if (object) Normalize(container);
+      value = std::move(container);
+      open_.pop_back();
+    }
     return {};
   }
 
-  SqlStatus Array(Json* out, int depth) {
-    rest_.remove_prefix(1);
-    if (out != nullptr) out->kind = Json::Kind::kArray;
+  bool TakenEnd(const Json& container) {
     SkipBlanks();
-    if (Taken(']')) return {};
-    do {
-      Json item;
-      if (auto read = Value(out != nullptr ? &item : nullptr, depth + 1); !read) return read;
-      if (out != nullptr) out->items.push_back(std::move(item));
-      SkipBlanks();
-    } while (Taken(','));
-    if (!Taken(']')) return Unexpected("Expected \",\" or \"]\"");
+    return Taken(container.kind == Json::Kind::kObject ? '}' : ']');
+  }
+
+  SqlStatus Key() {
+    SkipBlanks();
+    if (!rest_.starts_with('"')) return Unexpected("Expected string");
+    Json key;
+    if (auto read = String(build_ ? &key : nullptr); !read) return read;
+    if (build_) open_.back().keys.push_back(std::move(key.text));
+    SkipBlanks();
+    if (!Taken(':')) return Unexpected("Expected \":\"");
     return {};
   }
 
@@ -109,7 +122,8 @@ class Parser {
           }
         }
       } else if (!std::string_view("\"\\/bfnrt").contains(rest_[at])) {
-        return BadJson(fmt::format("Escape sequence \"\\{}\" is invalid.", rest_[at]));
+        return BadJson(fmt::format("Escape sequence \"\\{}\" is invalid.",
+                                   FirstCharacterOf(rest_.substr(at))));
       }
     }
     if (at >= rest_.size()) return BadJson("The input string ended unexpectedly.");
@@ -149,6 +163,11 @@ class Parser {
     auto number = NumericFromText(text);
     if (!number) return std::unexpected(std::move(number.error()));
     *out = Json::Number(NumericToText(*number));
+    // An exponent of six digits is written out as 100,000 of them.
+    constexpr std::size_t kNumberBytesMax = 64u << 20;
+    number_bytes_ += out->text.size();
+    if (number_bytes_ > kNumberBytesMax)
+      return Refuse(state::kTooLarge, "jsonb value is too large");
     return {};
   }
 
@@ -188,6 +207,9 @@ class Parser {
   }
 
   std::string_view rest_;
+  bool build_ = false;
+  std::vector<Json> open_;
+  std::size_t values_ = 0, number_bytes_ = 0;
 };
 
 /// Four hexadecimal digits.

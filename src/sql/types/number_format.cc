@@ -57,7 +57,8 @@ class Writer {
     no_zero_ = digits_.whole == "0" && to.decimals > 0 && to.zero_from < 0;
     kept_ = static_cast<int>(digits_.decimals.size());
     if (to.fill) {
-      kept_ = std::max(static_cast<int>(digits_.decimals.find_last_not_of('0') + 1), to.zero_until);
+      const auto significant = static_cast<int>(digits_.decimals.find_last_not_of('0') + 1);
+      kept_ = std::min(kept_, std::max(significant, to.zero_until));
     }
   }
 
@@ -290,7 +291,9 @@ SqlResult<Datum> NumberFrom(std::string_view text, const NumberTemplate& to) {
     }
   }
   if (digits.empty() || digits == ".") return BadText("numeric", " ");
-  Numeric number = NumericFromText(digits).value();
+  auto read = NumericFromText(digits);
+  if (!read) return std::unexpected(std::move(read.error()));
+  Numeric number = std::move(*read);
   if (negative) number.units = -number.units;
   number.scale += to.multiplier;
   return ToDatum(Rounded(std::move(number), std::max(to.decimals, 0)));

@@ -1,5 +1,6 @@
 #include "sql/types/number_format.h"
 #include "sql/types/texts.h"
+#include "sql/types/time_template.h"
 
 namespace coterie::sql {
 namespace {
@@ -113,6 +114,9 @@ class Reader {
 
 }  // namespace
 
-SqlResult<NumberTemplate> ReadNumberTemplate(std::string_view text) { return Reader(text).Run(); }
+SqlResult<NumberTemplate> ReadNumberTemplate(std::string_view text) {
+  if (auto checked = CheckTemplateSize(text); !checked) return std::unexpected(checked.error());
+  return Reader(text).Run();
+}
 
 }  // namespace coterie::sql

@@ -184,11 +184,10 @@ COT_SQL(ScaleOfNumeric, "numeric_scale") {
 }
 namespace {
 Numeric Trim(Numeric x) {
-  while (x.scale > 0 && x.units % 10 == 0) {
-    x.units /= 10;
-    --x.scale;
-  }
-  return x;
+  if (x.units == 0) return Rounded(std::move(x), 0);
+  mpz_class rest;
+  const auto zeros = mpz_remove(rest.get_mpz_t(), x.units.get_mpz_t(), mpz_class(10).get_mpz_t());
+  return Truncated(x, std::max(x.scale - static_cast<int>(zeros), 0));
 }
 }  // namespace
 COT_SQL(LeastScaleOfNumeric, "numeric_min_scale") {

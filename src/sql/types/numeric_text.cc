@@ -70,7 +70,8 @@ SqlResult<Numeric> NumericFromText(std::string_view text) {
       return BadText("numeric", text);
     }
     constexpr std::int64_t kExponentMax = INT32_MAX / 2;
-    if (read.ec != std::errc{} || std::abs(exponent) >= kExponentMax) return Overflow();
+    if (read.ec != std::errc{} || exponent >= kExponentMax || exponent <= -kExponentMax)
+      return Overflow();
   }
   auto value = Build(digits, scale, exponent);
   if (value && negative) value->units = -value->units;

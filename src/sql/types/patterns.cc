@@ -3,14 +3,112 @@
 #include <algorithm>
 
 #include "sql/types/text_cursor.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
 namespace {
 
-char Folded(char c, bool fold) {
-  return fold && c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-}
+/// What stands between two % of a LIKE pattern: runs of literal text, each after some _.
+struct LikeRun {
+  std::size_t skipped = 0;
+  std::string literal{};
+};
+
+/// Matches one section of a pattern after the other, each at the first place where it fits, so
+/// that no % is ever tried again.
+class LikeMatcher {
+ public:
+  LikeMatcher(std::string_view text, bool bytes) : text_(text), bytes_(bytes) {}
+
+  SqlResult<bool> Match(std::string_view pattern) {
+    TextCursor in(pattern);
+    std::size_t at = 0;
+    for (bool first = true; at != kNowhere && (first || !in.done()); first = false) {
+      in.TakeWhile([&](char c) { return c == '%' && !first; });
+      if (!first && in.done()) return true;
+      const bool sound = TakeSection(in);
+      const bool to_end = in.done() && sound;
+      at = first ? MatchAt(at) : to_end ? MatchEnd(at) : Find(at);
+      if (steps_ > kStepsMax) return Refuse(state::kTooLarge, "LIKE pattern is too complex");
+      if (!sound && at < text_.size()) {
+        return Refuse(state::kBadEscape, "LIKE pattern must not end with escape character");
+      }
+      if (!sound) return false;
+    }
+    return at == text_.size();
+  }
+
+ private:
+  static constexpr std::size_t kNowhere = std::string_view::npos;
+  /// A section with _ may be tried at every place of the text. This is about a second's work.
+  static constexpr std::size_t kStepsMax = 500'000'000;
+
+  /// False: it ends in a backslash.
+  bool TakeSection(TextCursor& in) {
+    runs_.clear();
+    while (!in.done() && in.Peek() != '%') {
+      LikeRun& run = runs_.emplace_back(in.TakeWhile([](char c) { return c == '_'; }).size());
+      while (!in.done() && !in.IsAtOneOf("%_")) {
+        if (in.Take('\\') && in.done()) return false;
+        run.literal += in.TakeBytes(1);
+      }
+    }
+    return true;
+  }
+
+  std::size_t Skip(std::size_t at, std::size_t characters) {
+    for (; characters > 0; --characters, ++steps_) {
+      if (at == text_.size()) return kNowhere;
+      at += bytes_ ? 1 : FirstCharacterOf(text_.substr(at)).size();
+    }
+    return at;
+  }
+
+  /// Where the section ends if it begins at `at`.
+  std::size_t MatchAt(std::size_t at) {
+    for (const LikeRun& run : runs_) {
+      at = Skip(at, run.skipped);
+      if (at == kNowhere || !text_.substr(at).starts_with(run.literal)) return kNowhere;
+      at += run.literal.size();
+    }
+    return at;
+  }
+
+  /// The end of its first match from `at` on.
+  std::size_t Find(std::size_t at) {
+    if (runs_.empty()) return at;
+    std::size_t literal_bytes = 0;
+    for (const LikeRun& run : runs_) literal_bytes += run.literal.size();
+    at = Skip(at, std::exchange(runs_[0].skipped, 0));
+    for (; at != kNowhere && steps_ <= kStepsMax; at = Skip(at, 1)) {
+      at = FindText(text_, runs_[0].literal, at);
+      if (at == kNowhere) break;
+      if (const std::size_t end = MatchAt(at); end != kNowhere) return end;
+      steps_ += 2 * runs_.size() + literal_bytes / 8;
+    }
+    return kNowhere;
+  }
+
+  /// The end of the text, if the section matches there and begins at `from` or later.
+  std::size_t MatchEnd(std::size_t from) {
+    std::size_t characters = 0;
+    for (const LikeRun& run : runs_) {
+      characters += run.skipped + (bytes_ ? run.literal.size() : LengthOf(run.literal));
+    }
+    std::size_t at = text_.size();
+    while (characters > 0 && at > from) {
+      --at;
+      if (bytes_ || (text_[at] & 0xc0) != 0x80) --characters;
+    }
+    return characters == 0 ? MatchAt(at) : kNowhere;
+  }
+
+  const std::string_view text_;
+  const bool bytes_;
+  std::vector<LikeRun> runs_;
+  std::size_t steps_ = 0;
+};
 
 /// A character of a pattern, and whether the escape character stood before it. An escape character
 /// at the end of the pattern gives an escaped, empty one.
@@ -56,36 +154,7 @@ constexpr std::pair<std::string_view, std::string_view> kSimilarAsRegex[] = {
 }  // namespace
 
 SqlResult<bool> Like(std::string_view text, std::string_view pattern, LikeOptions options) {
-  std::size_t t = 0, p = 0;
-  // Where to go on after the last %, if what follows it did not match there.
-  std::size_t retry_text = 0, retry_pattern = std::string_view::npos;
-  while (t < text.size() || p < pattern.size()) {
-    if (p < pattern.size() && pattern[p] == '%') {
-      retry_pattern = ++p;
-      retry_text = t;
-      continue;
-    }
-    if (t < text.size() && p < pattern.size()) {
-      if (pattern[p] == '_') {
-        t += options.bytes ? 1 : PlaceOf(text.substr(t, 4), 1);
-        ++p;
-        continue;
-      }
-      const bool escaped = pattern[p] == '\\';
-      if (escaped && p + 1 == pattern.size()) {
-        return Refuse(state::kBadEscape, "LIKE pattern must not end with escape character");
-      }
-      if (Folded(text[t], options.fold) == Folded(pattern[p + (escaped ? 1 : 0)], options.fold)) {
-        ++t;
-        p += escaped ? 2 : 1;
-        continue;
-      }
-    }
-    if (retry_pattern == std::string_view::npos || retry_text >= text.size()) return false;
-    t = ++retry_text;
-    p = retry_pattern;
-  }
-  return true;
+  return LikeMatcher(text, options.bytes).Match(pattern);
 }
 
 SqlResult<std::string> WithBackslash(std::string_view pattern, std::string_view escape) {
@@ -123,7 +192,8 @@ SqlResult<std::string> RegexOfSimilar(std::string_view pattern,
     case 2:
       return fmt::format("^(?:{}){{1,1}}?({})$", sections[0], sections[1]);
     case 3:
-      return fmt::format("^(?:{}){{1,1}}?({}){{1,1}}(?:{})$", sections[0], sections[1], sections[2]);
+      return fmt::format("^(?:{}){{1,1}}?({}){{1,1}}(?:{})$", sections[0], sections[1],
+                         sections[2]);
     default:
       return Refuse("2200C",
                     "SQL regular expression may not contain more than two escape-double-quote "
@@ -143,8 +213,6 @@ SqlResult<Datum> Answer(Arguments a, LikeOptions options, bool wanted) {
 
 COT_SQL(LikeText, "textlike namelike") { return Answer(a, {}, true); }
 COT_SQL(NotLikeText, "textnlike namenlike") { return Answer(a, {}, false); }
-COT_SQL(LikeIgnoringCase, "texticlike nameiclike") { return Answer(a, {.fold = true}, true); }
-COT_SQL(NotLikeIgnoringCase, "texticnlike nameicnlike") { return Answer(a, {.fold = true}, false); }
 COT_SQL(LikeBytes, "bytealike") { return Answer(a, {.bytes = true}, true); }
 COT_SQL(NotLikeBytes, "byteanlike") { return Answer(a, {.bytes = true}, false); }
 COT_SQL(LikeEscape, "like_escape") {

@@ -10,10 +10,10 @@
 namespace coterie::sql {
 
 struct LikeOptions {
-  bool fold = false;   ///< the case of ASCII letters does not count
   bool bytes = false;  ///< _ is a byte, not a character
 };
-/// % is anything, _ a character, and a backslash takes that from what follows it. Error: 22025.
+/// % is anything, _ a character, and a backslash takes that from what follows it. Errors: 22025;
+/// 54000, a pattern with _ takes too many steps on this text.
 SqlResult<bool> Like(std::string_view text, std::string_view pattern, LikeOptions options);
 /// The same pattern with a backslash for `escape`, which is one character or none. Error: 22025.
 SqlResult<std::string> WithBackslash(std::string_view pattern, std::string_view escape);

@@ -22,6 +22,8 @@ struct Question {
   std::string expression;
   std::string ours;
   std::string_view about;  ///< the function's or operator's name
+  TextStyle style{};
+  bool styled = false;  ///< a date, time or interval literal
 };
 
 /// Types that stand for any, as some draw them.
@@ -134,27 +136,154 @@ void AskCasts(Random& random, int rounds, std::vector<Question>& out) {
   }
 }
 
+using Choices = std::initializer_list<std::string_view>;
+
+std::string OneOf(Choices choices, Random& random) {
+  return std::string(choices.begin()[random.Below(choices.size())]);
+}
+
+std::string DrawDate(Random& random) {
+  const std::string year = OneOf({"1999", "99", "02", "2024", "0097", "12345", "0"}, random),
+                    month = OneOf({"01", "2", "12", "13"}, random),
+                    name = OneOf({"Jan", "february", "SEPT", "dec"}, random),
+                    day = OneOf({"08", "1", "29", "31", "32"}, random);
+  return fmt::format(
+      fmt::runtime(OneOf({"{0}-{1}-{3}", "{1}/{3}/{0}", "{3}.{1}.{0}", "{2} {3}, {0}",
+                          "{3}-{2}-{0}", "{0}-{2}-{3}", "{2}-{3}-{0}", "Tue {3} {2} {0}",
+                          "{0} {1} {3}", "{0}-{1}", "19990108", "990108", "2024.060", "J2451187"},
+                         random)),
+      year, month, name, day);
+}
+
+std::string DrawTime(Random& random) {
+  return OneOf({"04:05", "4:05:06", "16:05:06.789", "040506", "12:00 am", "04:05 PM", "13:00 pm",
+                "24:00", "23:59:60", "25:00", "10:61", "23:59:59.9999999", "040506.5"},
+               random) +
+         OneOf({"", "", "Z", "+02", " -0530", " -8:00:10", " PST", " MET DST", "+16", " UTC+3",
+                " us/eastern", " Europe/Berlin", " Mars/Olympus"},
+               random);
+}
+
+std::string DrawInterval(Random& random) {
+  if (random.Chance(0.3)) {
+    return "P" +
+           OneOf({"", "1Y2M", "-1.5W", "0.5M3D", "0002-10-15", "00021015", "2", "1S"}, random) +
+           OneOf({"", "T", "T4H5M6.7S", "T-0.1H", "T10:30", "T103020", "T1D"}, random);
+  }
+  std::string text = OneOf({"", "", "@ "}, random);
+  for (std::uint64_t terms = 1 + random.Below(3); terms > 0; --terms) {
+    text += OneOf({"", "", "-", "+"}, random);
+    text +=
+        OneOf({"1 year", "1.5 mons", "2 weeks", "0.7 days", "3d", "36 hours", "90 min", "1.25 s",
+               "7 ms", "2 decades", "4:05", "4:05:06.5", "1:60", "1-2", "1-12", "5", "3 eons"},
+              random);
+    text += ' ';
+  }
+  return text + OneOf({"", "", "", "ago"}, random);
+}
+
+/// Literals of dates, times and intervals in many notations, read and written in each style.
+void AskTimeLiterals(Random& random, int rounds, std::vector<Question>& out) {
+  const auto pick = [&](Choices choices) { return choices.begin()[random.Below(choices.size())]; };
+  const auto ask = [&](Oid type, const std::string& text) {
+    TextStyle style = testing::ContextForTests().style;
+    style.date_style = pick({"ISO, MDY", "ISO, YMD", "SQL, DMY", "Postgres, MDY", "German, DMY"});
+    style.interval_style = pick({"postgres", "postgres_verbose", "sql_standard", "iso_8601"});
+    if (type != type_oid::kTimetz)
+      style.time_zone = pick({"UTC", "America/Los_Angeles", "<+02>-02", "+03:30"});
+    const auto value = FromText(type, -1, text, style);
+    out.push_back({Shown({type, text}),
+                   value ? FormatType(type, -1) + ":" + ToText(type, *value, style)
+                         : "!" + std::string(value.error().state),
+                   FindType(type)->name, style, true});
+  };
+  for (int i = 0; i < rounds; ++i) {
+    ask(type_oid::kDate, DrawDate(random) + OneOf({"", "", " BC"}, random));
+    const std::string date = DrawDate(random);
+    ask(type_oid::kTimestamptz, date + " " + DrawTime(random));
+    ask(type_oid::kTimestamp, "2021-03-28T" + DrawTime(random));
+    ask(type_oid::kTimetz, DrawTime(random));
+    ask(type_oid::kInterval, DrawInterval(random));
+  }
+}
+
+/// Calls whose arguments have a grammar, or whose every digit is computed.
+void AskStructuredCalls(Random& random, int rounds, std::vector<Question>& out) {
+  const auto ask = [&](std::string_view name, const std::vector<Literal>& literals) {
+    std::string shown;
+    for (const Literal& literal : literals) shown += (shown.empty() ? "" : ", ") + Shown(literal);
+    out.push_back({fmt::format("pg_catalog.{}({})", QuoteIdentifier(name), shown),
+                   Answer([&] { return testing::CallFunction(name, literals); }), name});
+  };
+  const auto text_of = [&](Choices pieces) {
+    Literal literal{type_oid::kText};
+    for (std::uint64_t left = random.Below(6); left > 0; --left)
+      literal.text += OneOf(pieces, random);
+    return literal;
+  };
+  const auto decimal = [&](Oid type) {
+    const std::uint64_t digits = random.Below(2000), scale = random.Below(5);
+    return Literal{type, fmt::format("{}e-{}", digits, scale)};
+  };
+  constexpr std::pair<std::string_view, std::string_view> kFields[] = {
+      {"YYYY", "2024"}, {"YY", "71"},   {"YYY", "519"},   {"Y,YYY", "1,999"}, {"CC", "21"},
+      {"MM", "02"},     {"Mon", "sep"}, {"MONTH", "May"}, {"RM", "viii"},     {"DD", "30"},
+      {"DDth", "3rd"},  {"Dy", "Thu"},  {"HH24", "23"},   {"HH", "12"},       {"MI", "07"},
+      {"SS", "59"},     {"MS", "25"},   {"FF2", "129"},   {"P.M.", "p.m."},   {"BC", "bc"},
+      {"TZH", "-05"},   {"TZM", "30"}};
+  for (int i = 0; i < rounds; ++i) {
+    Literal text{type_oid::kText}, format{type_oid::kText, OneOf({"", "", "", "FX"}, random)};
+    for (std::uint64_t left = 1 + random.Below(4); left > 0; --left) {
+      const auto& [pattern, value] = kFields[random.Below(std::size(kFields))];
+      const std::string gap = OneOf({" ", "-", "/", "  ", " - ", "x"}, random);
+      format.text += std::string(pattern) + gap;
+      text.text += std::string(value) + (random.Chance(0.8) ? gap : " ");
+    }
+    ask("to_timestamp", {text, format});
+    ask(random.Chance(0.5) ? "textlike" : "texticlike",
+        {text_of({"a", "b", "é", "É", "%"}), text_of({"a", "é", "%", "%", "_", "\\%"})});
+    ask("similar_to_escape",
+        {text_of({"a", "%", "_", "(", ".", "\\\"", "\\a", "[^%]", "[[:alpha:]_]"})});
+    const Literal words = text_of({"é", "Ж", "ß", "ǆ", "İ", "a", "B", " ", "1", "-", "Σ", "中"});
+    for (const std::string_view name : {"lower", "upper", "initcap"}) ask(name, {words});
+    ask("power", {decimal(type_oid::kNumeric),
+                  {type_oid::kNumeric, OneOf({"2", "17", "-3", "0.5", "-2.75", "100"}, random)}});
+    ask("log", {decimal(type_oid::kNumeric), decimal(type_oid::kNumeric)});
+    ask(random.Chance(0.5) ? "exp" : "ln", {decimal(type_oid::kNumeric)});
+    ask(random.Chance(0.5) ? "interval_mul" : "interval_div",
+        {{type_oid::kInterval,
+          OneOf({"1 mon", "41 mons 12 days 360:00", "-7 mons 5 days -0:00:01"}, random)},
+         decimal(type_oid::kFloat8)});
+  }
+}
+
 /// What PostgreSQL says to each, in order.
 std::vector<std::string> AskPostgres(const std::vector<Question>& questions) {
   const std::filesystem::path folder = ::testing::TempDir();
   const std::string in = folder / "sql_types_questions.sql", out = folder / "sql_types_answers";
   std::ofstream script(in);
   script << R"(set extra_float_digits = 1; set client_min_messages = error;
-create table asked (n serial, question text);
-create function answer(question text) returns text language plpgsql as $$
+create table asked (n serial, question text, dates text, spans text, zone text);
+create function answer(question text, dates text, spans text, zone text)
+returns text language plpgsql as $$
 declare type text; result text;
 begin
+  perform set_config('datestyle', dates, true), set_config('intervalstyle', spans, true),
+    set_config('timezone', zone, true);
   execute 'select pg_typeof(x), x::text from (select ' || question || ' as x) q' into type, result;
   return type || ':' || coalesce(result, 'NULL');
 exception when others then return '!' || sqlstate;
 end $$;
-copy asked (question) from stdin;
+copy asked (question, dates, spans, zone) from stdin;
 )";
   for (const Question& question : questions) {
     for (const char c : question.expression) script << (c == '\\' ? "\\\\" : std::string(1, c));
-    script << '\n';
+    const TextStyle& style = question.style;
+    script << fmt::format("\t{}\t{}\t{}\n", style.date_style, style.interval_style,
+                          style.time_zone);
   }
-  script << "\\.\nselect encode(textsend(answer(question)), 'hex') from asked order by n;\n";
+  script << "\\.\nselect encode(textsend(answer(question, dates, spans, zone)), 'hex')"
+            " from asked order by n;\n";
   script.close();
   const std::string command =
       "src/sql/types/testing/postgres.sh <" + in + " >" + out;  // Tests run at the project's root.
@@ -182,6 +311,10 @@ bool IsMeant(const Question& question, const std::string& theirs) {
   // What is no date may be no time zone either, and what is no zone's name may be one by POSIX.
   if (question.ours == "!22007" && theirs == "!22023") return true;
   if (question.about == "timezone" && question.ours == "!22023") return true;
+  // A drawn literal may have several faults, and the two find them in another order.
+  if (question.styled && question.ours.starts_with("!220") && theirs.starts_with("!220")) {
+    return true;
+  }
   // There, three literals may also be a text, a pattern and its escape character.
   if (question.about == "substring" && theirs == "text:NULL") return true;
   // A "char" of 0 in a text ends it.
@@ -196,6 +329,8 @@ TEST(PostgresPeer, AnswersAreTheSame) {
   AskFunctions(random, 6 * rounds, questions);
   AskOperators(random, 8 * rounds, questions);
   AskCasts(random, 2 * rounds, questions);
+  AskTimeLiterals(random, 300 * rounds, questions);
+  AskStructuredCalls(random, 150 * rounds, questions);
   const auto answers = AskPostgres(questions);
   ASSERT_EQ(answers.size(), questions.size());
   std::map<std::string_view, int> shown;
@@ -204,9 +339,9 @@ TEST(PostgresPeer, AnswersAreTheSame) {
     const Question& question = questions[i];
     if (question.ours == answers[i] || IsMeant(question, answers[i])) continue;
     ++different;
-    if (++shown[question.about] <= 3) {
-      ADD_FAILURE() << question.expression << "\n  here:       " << question.ours
-                    << "\n  PostgreSQL: " << answers[i];
+    if (++shown[question.about] <= 12) {
+      ADD_FAILURE() << question.expression << " in " << question.style.date_style
+                    << "\n  here:       " << question.ours << "\n  PostgreSQL: " << answers[i];
     }
   }
   EXPECT_EQ(different, 0) << "of " << questions.size();

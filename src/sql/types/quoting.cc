@@ -1,7 +1,9 @@
 #include <algorithm>
 
 #include "sql/types/arrays.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql {
 namespace {
@@ -70,10 +72,11 @@ class Format {
       Number(width);
     }
     if (rest_.empty()) return Unterminated();
-    const char type = rest_.front();
+    const std::string_view specifier = FirstCharacterOf(rest_);
+    const char type = specifier[0];
     rest_.remove_prefix(1);
     if (type != 's' && type != 'I' && type != 'L') {
-      return Bad(fmt::format("unrecognized format() type specifier \"{}\"", type));
+      return Bad(fmt::format("unrecognized format() type specifier \"{}\"", specifier));
     }
     next_ = position > 0 ? static_cast<std::size_t>(position) : next_ + 1;
     if (next_ >= a_.size()) return Bad("too few arguments for format()");
@@ -163,13 +166,13 @@ std::string QuoteLiteral(std::string_view text) {
 
 namespace functions {
 
-COT_SQL(QuoteIdent, "quote_ident") { return Datum(QuoteIdentifier(a[0].text())); }
+COT_SQL(QuoteIdent, "quote_ident") { return CheckedResult(QuoteIdentifier(a[0].text()), context); }
 COT_SQL(QuoteLiteralOf, "quote_literal 1285") {
-  return Datum(QuoteLiteral(ToText(types[0], a[0], context.style)));
+  return CheckedResult(QuoteLiteral(ToText(types[0], a[0], context.style)), context);
 }
 COT_SQL(QuoteNullable, "quote_nullable 1290") {
   if (a[0].is_null()) return Datum::Text("NULL");
-  return Datum(QuoteLiteral(ToText(types[0], a[0], context.style)));
+  return CheckedResult(QuoteLiteral(ToText(types[0], a[0], context.style)), context);
 }
 COT_SQL(FormatText, "text_format text_format_nv") {
   if (a[0].is_null()) return Datum();
@@ -178,22 +181,22 @@ COT_SQL(FormatText, "text_format text_format_nv") {
 
 COT_SQL(Concatenate, "text_concat") {
   std::string out;
-  for (std::size_t i = 0; i < a.size(); ++i) {
+  for (std::size_t i = 0; i < a.size() && CheckSize(out.size(), context); ++i) {
     if (!a[i].is_null()) out += ToText(types[i], a[i], context.style);
   }
-  return Datum(std::move(out));
+  return CheckedResult(std::move(out), context);
 }
 COT_SQL(ConcatenateWith, "text_concat_ws") {
   if (a[0].is_null()) return Datum();
   std::string out;
   bool first = true;
-  for (std::size_t i = 1; i < a.size(); ++i) {
+  for (std::size_t i = 1; i < a.size() && CheckSize(out.size(), context); ++i) {
     if (a[i].is_null()) continue;
     if (!first) out += a[0].text();
     out += ToText(types[i], a[i], context.style);
     first = false;
   }
-  return Datum(std::move(out));
+  return CheckedResult(std::move(out), context);
 }
 
 }  // namespace functions

@@ -158,7 +158,9 @@ COT_SQL(InverseHyperbolicTangent, "datanh") {
 COT_SQL(Degrees, "degrees") {
   return Checked<double>(a[0].real() / (std::numbers::pi / 180), std::isinf(a[0].real()), true);
 }
-COT_SQL(Radians, "radians") { return Datum(a[0].real() * (std::numbers::pi / 180)); }
+COT_SQL(Radians, "radians") {
+  return Checked<double>(a[0].real() * (std::numbers::pi / 180), true, a[0].real() == 0);
+}
 COT_SQL(Pi, "dpi") { return Datum(std::numbers::pi); }
 COT_SQL(RandomReal, "drandom") {
   return Datum(static_cast<double>(context.random() >> 11) * 0x1p-53);
@@ -180,7 +182,8 @@ COT_SQL(BucketOfReal, "width_bucket_float8") {
   if (up ? value >= high : value <= high) {
     return count == INT32_MAX ? OutOfRange<std::int32_t>() : SqlResult<Datum>(Integer(count + 1));
   }
-  const double part = (value / 2 - low / 2) / (high / 2 - low / 2);
+  const double part = std::isinf(high - low) ? (value / 2 - low / 2) / (high / 2 - low / 2)
+                                             : (value - low) / (high - low);
   return Integer(std::min<std::int64_t>(
       count, static_cast<std::int64_t>(part * static_cast<double>(count)) + 1));
 }

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "sql/types/patterns.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -108,6 +109,7 @@ class Translation {
   SqlStatus Escape() {
     if (rest_.size() < 2) return Bad("invalid escape \\ sequence");
     const char c = rest_[1];
+    if (c == 'C') return Bad("invalid escape \\ sequence");  // RE2 would match half a character
     if (c >= '1' && c <= '9') return NotSupported("back references");
     if (std::string_view("mMy<>").contains(c)) {
       out_ += kMark;
@@ -126,6 +128,8 @@ class Translation {
       if (rest_.size() < digits + 2) return Bad("invalid escape \\ sequence");
       out_ += fmt::format("\\x{{{}}}", rest_.substr(2, digits));
       rest_.remove_prefix(digits);
+    } else if ((c & 0x80) != 0) {  // RE2 takes no backslash before other characters than ASCII
+      out_ += c;
     } else {
       out_ += rest_.substr(0, 2);
     }
@@ -180,7 +184,7 @@ class Compiled final : public Regex {
 
 SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
   RegexOptions options;
-  for (const char letter : letters) {
+  for (const char& letter : letters) {
     switch (letter) {
       case 'g':
         options.all = true;
@@ -211,7 +215,8 @@ SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
         return NotSupported(fmt::format("option \"{}\"", letter));
       default:
         return Refuse(state::kBadParameter,
-                      fmt::format("invalid regular expression option: \"{}\"", letter));
+                      fmt::format("invalid regular expression option: \"{}\"",
+                                  FirstCharacterOf({&letter, letters.data() + letters.size()})));
     }
   }
   return options;

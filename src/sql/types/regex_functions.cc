@@ -1,6 +1,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/patterns.h"
 #include "sql/types/texts.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql::functions {
 namespace {
@@ -20,18 +21,14 @@ std::size_t After(std::string_view text, const std::string_view& match) {
   return end < text.size() ? end + PlaceOf(text.substr(end), 1) : text.size() + 1;
 }
 
-/// Every match, or only the first.
-std::vector<RegexMatch> FindAll(const Regex& pattern, std::string_view text, std::size_t begin,
-                                bool all) {
-  std::vector<RegexMatch> matches;
+/// Visits one match after the other from `begin` on, until `visit` returns false.
+template <class Visit>
+void ForEachMatch(const Regex& pattern, std::string_view text, std::size_t begin, Visit visit) {
   while (begin <= text.size()) {
-    auto match = pattern.Find(text, begin);
-    if (!match) break;
+    const auto match = pattern.Find(text, begin);
+    if (!match || !visit(*match)) return;
     begin = After(text, (*match)[0]);
-    matches.push_back(std::move(*match));
-    if (!all) break;
   }
-  return matches;
 }
 
 Datum GroupDatum(std::string_view group) {
@@ -55,8 +52,9 @@ std::unexpected<SqlError> NoGlobal(std::string_view function) {
 }
 
 /// \1 is a group, \& the whole, \\ a backslash.
-void AppendReplacement(std::string_view replacement, const RegexMatch& match, std::string& out) {
-  for (std::size_t i = 0; i < replacement.size(); ++i) {
+void AppendReplacement(std::string_view replacement, const RegexMatch& match, std::size_t bytes_max,
+                       std::string& out) {
+  for (std::size_t i = 0; i < replacement.size() && out.size() <= bytes_max; ++i) {
     if (replacement[i] != '\\' || i + 1 == replacement.size()) {
       out += replacement[i];
       continue;
@@ -89,17 +87,16 @@ SqlResult<Datum> Replaced(Arguments a, std::size_t begin, std::int64_t which, Re
   std::string out;
   std::size_t copied = 0;
   std::int64_t count = 0;
-  for (const RegexMatch& match : FindAll(**pattern, text, begin, which != 1)) {
-    if (which > 0 && ++count != which) continue;
+  ForEachMatch(**pattern, text, begin, [&](const RegexMatch& match) {
+    if (which > 0 && ++count != which) return true;
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     out.append(text, copied, at - copied);
-    AppendReplacement(a[2].text(), match, out);
+    AppendReplacement(a[2].text(), match, context.result_bytes_max, out);
     copied = at + match[0].size();
-    if (auto checked = CheckSize(out.size(), context); !checked) {
-      return std::unexpected(std::move(checked.error()));
-    }
-  }
-  return Datum(out.append(text, copied));
+    return which == 0 && out.size() <= context.result_bytes_max;
+  });
+  out.append(text, copied);
+  return CheckedResult(std::move(out), context);
 }
 
 std::unexpected<SqlError> BadParameter(std::string_view name, std::int64_t value) {
@@ -135,9 +132,13 @@ SqlResult<Search> SearchOf(Arguments a, std::size_t start, std::size_t which, st
 
 /// Match number `which` from `begin` on.
 std::optional<RegexMatch> Nth(const Search& search, std::string_view text) {
-  auto matches = FindAll(*search.pattern, text, search.begin, search.which > 1);
-  if (std::ssize(matches) < search.which) return std::nullopt;
-  return std::move(matches[static_cast<std::size_t>(search.which - 1)]);
+  std::optional<RegexMatch> found;
+  std::int64_t count = 0;
+  ForEachMatch(*search.pattern, text, search.begin, [&](const RegexMatch& match) {
+    if (++count == search.which) found = match;
+    return !found;
+  });
+  return found;
 }
 
 constexpr std::size_t kNever = 100;  ///< an argument that a function does not have
@@ -149,18 +150,18 @@ SqlResult<Datum> Split(Arguments a, const CallContext& context, std::string_view
   const auto pattern = Compile(a[1].text(), *options, context.patterns);
   if (!pattern) return std::unexpected(pattern.error());
   const std::string_view text = a[0].text();
-  std::vector<Datum> parts;
+  BoundedElements parts(context);
   std::size_t copied = 0;
-  for (const RegexMatch& match : FindAll(**pattern, text, 0, true)) {
+  ForEachMatch(**pattern, text, 0, [&](const RegexMatch& match) {
     // Nothing is between a match and an empty one after it, or before the text or after it.
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     const std::size_t end = at + match[0].size();
-    if (match[0].empty() && (at >= text.size() || end <= copied)) continue;
-    parts.push_back(Datum::Text(text.substr(copied, at - copied)));
-    copied = end;
-  }
-  parts.push_back(Datum::Text(text.substr(copied)));
-  return ArrayOf(type_oid::kText, std::move(parts));
+    if (match[0].empty() && (at >= text.size() || end <= copied)) return true;
+    const std::size_t begin = std::exchange(copied, end);
+    return parts.Add(Datum::Text(text.substr(begin, at - begin)));
+  });
+  parts.Add(Datum::Text(text.substr(copied)));
+  return parts.Finish(type_oid::kText);
 }
 
 }  // namespace
@@ -212,11 +213,11 @@ COT_SQL(MatchRegexAll, "regexp_matches_no_flags regexp_matches") {
   const auto options = OptionsAt(a, 2);
   if (!options) return std::unexpected(options.error());
   return Then(Compile(a[1].text(), *options, context.patterns), [&](const Pattern& pattern) {
-    std::vector<Datum> rows;
-    for (const RegexMatch& match : FindAll(*pattern, a[0].text(), 0, options->all)) {
-      rows.push_back(GroupsOf(match));
-    }
-    return ArrayOf(type_oid::kTextArray, std::move(rows));
+    BoundedElements rows(context);
+    ForEachMatch(*pattern, a[0].text(), 0, [&](const RegexMatch& match) {
+      return rows.Add(GroupsOf(match)) && options->all;
+    });
+    return rows.Finish(type_oid::kTextArray);
   });
 }
 COT_SQL(SplitByRegex, "regexp_split_to_array_no_flags regexp_split_to_array") {
@@ -228,7 +229,10 @@ COT_SQL(SplitByRegexToRows, "regexp_split_to_table_no_flags regexp_split_to_tabl
 
 COT_SQL(CountRegex, "regexp_count_no_start regexp_count_no_flags regexp_count") {
   return Then(SearchOf(a, 2, kNever, 3, "regexp_count", context), [&](const Search& search) {
-    return Integer(std::ssize(FindAll(*search.pattern, a[0].text(), search.begin, true)));
+    std::int64_t count = 0;
+    ForEachMatch(*search.pattern, a[0].text(), search.begin,
+                 [&](const RegexMatch&) { return ++count > 0; });
+    return Integer(count);
   });
 }
 COT_SQL(LikeRegex, "regexp_like_no_flags regexp_like") {

@@ -1,6 +1,7 @@
 #include "sql/types/arrays.h"
 #include "sql/types/numeric.h"
 #include "sql/types/times.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql {
 namespace {
@@ -11,8 +12,8 @@ SqlResult<bool> IsOver(Oid type, const Datum& at, const Datum& stop, const Datum
   switch (type) {
     case type_oid::kNumeric: {
       const Numeric size = Unpack(step.text()), end = Unpack(stop.text());
-      if (!size.finite() || end.kind == Numeric::Kind::kNan) {
-        return Refuse(state::kBadParameter, "step size and stop value must be finite");
+      if (!size.finite() || !end.finite() || !Unpack(at.text()).finite()) {
+        return Refuse(state::kBadParameter, "start, stop and step of a series must be finite");
       }
       direction = size.sign();
       break;
@@ -69,17 +70,13 @@ COT_SQL(GenerateSeries,
   const Datum step = a.size() > 2 ? a[2] : type == type_oid::kNumeric ? NumericOf(1) : Integer(1);
   const auto over = IsOver(type, a[0], a[1], step);
   if (!over) return std::unexpected(over.error());
-  std::vector<Datum> rows;
-  for (Datum at = *over ? Datum() : a[0]; !at.is_null();) {
-    rows.push_back(at);
-    if (auto checked = CheckSize(rows.size() * sizeof(Datum), context); !checked) {
-      return std::unexpected(std::move(checked.error()));
-    }
+  BoundedElements rows(context);
+  for (Datum at = *over ? Datum() : a[0]; !at.is_null() && rows.Add(at);) {
     auto next = NextInSeries(type, at, a[1], step, context);
     if (!next) return next;
     at = std::move(*next);
   }
-  return ArrayOf(type, std::move(rows));
+  return rows.Finish(type);
 }
 
 }  // namespace functions

@@ -1,8 +1,11 @@
 #include "sql/types/texts.h"
 
 #include <algorithm>
+#include <unordered_map>
 
 #include "sql/types/forms.h"
+#include "sql/types/text_search.h"
+#include "sql/types/value_size.h"
 
 namespace coterie::sql::functions {
 namespace {
@@ -20,19 +23,47 @@ std::unexpected<SqlError> NegativeLength() {
   return Refuse(state::kSubstring, "negative substring length not allowed");
 }
 
+/// A text's characters, each with its first position. Long texts are hashed.
+class CharacterIndex {
+ public:
+  explicit CharacterIndex(std::string_view text) : text_(text) {
+    constexpr std::size_t kScannedBytesMax = 64;
+    if (text.size() <= kScannedBytesMax) return;
+    for (std::size_t position = 0; !text.empty(); ++position) {
+      const std::string_view character = FirstCharacterOf(text);
+      positions_.try_emplace(character, position);
+      text.remove_prefix(character.size());
+    }
+  }
+
+  std::optional<std::size_t> Find(std::string_view character) const {
+    if (positions_.empty()) {
+      const std::size_t at = text_.find(character);
+      if (at == std::string_view::npos) return std::nullopt;
+      return LengthOf(text_.substr(0, at));
+    }
+    const auto found = positions_.find(character);
+    return found == positions_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+ private:
+  std::string_view text_;
+  std::unordered_map<std::string_view, std::size_t> positions_;
+};
+
 std::string_view TrimmedLeft(std::string_view text, std::string_view set) {
-  while (!text.empty()) {
-    const std::size_t size = PlaceOf(text, 1);
-    if (!set.contains(text.substr(0, size))) break;
-    text.remove_prefix(size);
+  const CharacterIndex index(set);
+  while (!text.empty() && index.Find(FirstCharacterOf(text))) {
+    text.remove_prefix(FirstCharacterOf(text).size());
   }
   return text;
 }
 std::string_view TrimmedRight(std::string_view text, std::string_view set) {
+  const CharacterIndex index(set);
   while (!text.empty()) {
     std::size_t last = text.size() - 1;
     while (last > 0 && (text[last] & 0xc0) == 0x80) --last;
-    if (!set.contains(text.substr(last))) break;
+    if (!index.Find(text.substr(last))) break;
     text = text.substr(0, last);
   }
   return text;
@@ -57,25 +88,28 @@ SqlResult<Datum> Pad(Arguments a, bool left, const CallContext& context) {
   if (length >= wanted) return Datum(text.substr(0, PlaceOf(text, wanted)));
   if (fill.empty()) return a[0];
   const std::string padding = Filling(fill, wanted - length);
-  return Datum(left ? padding + text : text + padding);
+  return CheckedResult(left ? padding + text : text + padding, context);
 }
 
 SqlResult<Datum> Overlay(std::string_view text, std::string_view with, std::int64_t from,
-                         std::int64_t length) {
+                         std::int64_t length, const CallContext& context) {
   if (from <= 0) return NegativeLength();
   if (!std::in_range<std::int32_t>(from + length)) return OutOfRange<std::int32_t>();
-  return Datum(std::string(Between(text, 1, from)) + std::string(with) +
-               std::string(Between(text, from + length, kEnd)));
+  return CheckedResult(std::string(Between(text, 1, from)) + std::string(with) +
+                           std::string(Between(text, from + length, kEnd)),
+                       context);
 }
 
 }  // namespace
 
-COT_SQL(ConcatenateTexts, "textcat byteacat") { return Datum(a[0].text() + a[1].text()); }
+COT_SQL(ConcatenateTexts, "textcat byteacat") {
+  return CheckedResult(a[0].text() + a[1].text(), context);
+}
 COT_SQL(ConcatenateTextAndAny, "2003") {
-  return Datum(a[0].text() + ToText(types[1], a[1], context.style));
+  return CheckedResult(a[0].text() + ToText(types[1], a[1], context.style), context);
 }
 COT_SQL(ConcatenateAnyAndText, "2004") {
-  return Datum(ToText(types[0], a[0], context.style) + a[1].text());
+  return CheckedResult(ToText(types[0], a[0], context.style) + a[1].text(), context);
 }
 
 COT_SQL(LengthOfText, "textlen") {
@@ -88,19 +122,6 @@ COT_SQL(SizeOfText, "textoctetlen bpcharoctetlen byteaoctetlen") {
   return Integer(std::ssize(a[0].text()));
 }
 COT_SQL(BitsOfText, "1810 1811") { return Integer(std::ssize(a[0].text()) * 8); }
-
-COT_SQL(Lower, "lower") { return Datum(ToLower(a[0].text())); }
-COT_SQL(Upper, "upper") { return Datum(ToUpper(a[0].text())); }
-COT_SQL(Capitals, "initcap") {
-  std::string text = ToLower(a[0].text());
-  bool inside = false;
-  for (char& c : text) {
-    const bool letter = c >= 'a' && c <= 'z';
-    if (letter && !inside) c = static_cast<char>(c - 32);
-    inside = letter || (c >= '0' && c <= '9');
-  }
-  return Datum(std::move(text));
-}
 
 COT_SQL(PadLeft, "lpad 879") { return Pad(a, true, context); }
 COT_SQL(PadRight, "rpad 880") { return Pad(a, false, context); }
@@ -136,10 +157,10 @@ COT_SQL(Right, "text_right") {
 COT_SQL(OverlayText, "textoverlay textoverlay_no_len") {
   const std::int64_t length =
       a.size() > 3 ? a[3].integer() : static_cast<std::int64_t>(LengthOf(a[1].text()));
-  return Overlay(a[0].text(), a[1].text(), a[2].integer(), length);
+  return Overlay(a[0].text(), a[1].text(), a[2].integer(), length, context);
 }
 COT_SQL(Position, "textpos") {
-  const std::size_t at = a[0].text().find(a[1].text());
+  const std::size_t at = FindText(a[0].text(), a[1].text());
   if (at == std::string::npos) return Integer(0);
   return Integer(static_cast<std::int64_t>(LengthOf(std::string_view(a[0].text()).substr(0, at))) +
                  1);
@@ -147,12 +168,11 @@ COT_SQL(Position, "textpos") {
 COT_SQL(StartsWith, "text_starts_with") { return Datum(a[0].text().starts_with(a[1].text())); }
 
 COT_SQL(Reverse, "text_reverse") {
-  std::string out;
-  std::string_view text = a[0].text();
-  while (!text.empty()) {
-    const std::size_t size = PlaceOf(text, 1);
-    out.insert(0, text.substr(0, size));
-    text.remove_prefix(size);
+  std::string out = a[0].text();
+  for (std::string_view text = a[0].text(); !text.empty();) {
+    const std::string_view character = FirstCharacterOf(text);
+    text.remove_prefix(character.size());
+    character.copy(out.data() + text.size(), character.size());
   }
   return Datum(std::move(out));
 }
@@ -172,7 +192,7 @@ COT_SQL(Replace, "replace_text") {
   if (from.empty()) return a[0];
   std::string out;
   std::size_t begin = 0;
-  for (std::size_t at; (at = text.find(from, begin)) != std::string::npos;
+  for (std::size_t at; (at = FindText(text, from, begin)) != std::string::npos;
        begin = at + from.size()) {
     out.append(text, begin, at - begin).append(to);
     if (auto checked = CheckSize(out.size(), context); !checked) {
@@ -182,21 +202,24 @@ COT_SQL(Replace, "replace_text") {
   return Datum(out.append(text, begin));
 }
 COT_SQL(Translate, "translate") {
-  std::string out;
-  std::string_view text = a[0].text();
-  const std::string_view from = a[1].text(), to = a[2].text();
-  while (!text.empty()) {
-    const std::string_view character = text.substr(0, PlaceOf(text, 1));
-    text.remove_prefix(character.size());
-    const std::size_t at = from.find(character);
-    if (at == std::string_view::npos) {
-      out += character;
-      continue;
-    }
-    const auto index = static_cast<std::int64_t>(LengthOf(from.substr(0, at)));
-    out += Between(to, index + 1, index + 2);
+  const CharacterIndex from(a[1].text());
+  const std::string_view to = a[2].text();
+  std::vector<std::uint32_t> starts;
+  for (std::size_t at = 0; at < to.size(); at += FirstCharacterOf(to.substr(at)).size()) {
+    starts.push_back(static_cast<std::uint32_t>(at));
   }
-  return Datum(std::move(out));
+  std::string out;
+  for (std::string_view text = a[0].text(); !text.empty();) {
+    const std::string_view character = FirstCharacterOf(text);
+    text.remove_prefix(character.size());
+    const auto position = from.Find(character);
+    if (!position) {
+      out += character;
+    } else if (*position < starts.size()) {
+      out += FirstCharacterOf(to.substr(starts[*position]));
+    }
+  }
+  return CheckedResult(std::move(out), context);
 }
 COT_SQL(SplitPart, "split_part") {
   std::int64_t wanted = a[2].integer();
@@ -204,28 +227,23 @@ COT_SQL(SplitPart, "split_part") {
   const std::string& delimiter = a[1].text();
   if (wanted == 0) return Refuse(state::kBadParameter, "field position must not be zero");
   if (delimiter.empty()) return wanted == 1 || wanted == -1 ? a[0] : Datum(std::string());
-  std::vector<std::string_view> parts;
-  std::size_t begin = 0;
-  for (std::size_t at; (at = text.find(delimiter, begin)) != std::string::npos;
-       begin = at + delimiter.size()) {
-    parts.push_back(std::string_view(text).substr(begin, at - begin));
+  const auto next = [&](std::size_t begin) {
+    const std::size_t at = FindText(text, delimiter, begin);
+    return at == std::string::npos ? at : at + delimiter.size();
+  };
+  if (wanted < 0) {
+    ++wanted;
+    for (std::size_t at = 0; at != std::string::npos; at = next(at)) ++wanted;
   }
-  parts.push_back(std::string_view(text).substr(begin));
-  if (wanted < 0) wanted += std::ssize(parts) + 1;
-  if (wanted < 1 || wanted > std::ssize(parts)) return Datum(std::string());
-  return Datum::Text(parts[static_cast<std::size_t>(wanted - 1)]);
+  std::size_t begin = 0;
+  for (; wanted > 1 && begin != std::string::npos; --wanted) begin = next(begin);
+  if (wanted < 1 || begin == std::string::npos) return Datum(std::string());
+  return Datum(text.substr(begin, FindText(text, delimiter, begin) - begin));
 }
 
 COT_SQL(FirstCharacter, "ascii") {
   const std::string& text = a[0].text();
-  if (text.empty()) return Integer(0);
-  const std::size_t size = PlaceOf(text, 1);
-  std::uint32_t character = static_cast<std::uint8_t>(text[0]);
-  if (size > 1) character &= 0xffu >> (size + 1);
-  for (std::size_t i = 1; i < size; ++i) {
-    character = character << 6 | (static_cast<std::uint8_t>(text[i]) & 0x3f);
-  }
-  return Integer(character);
+  return Integer(text.empty() ? 0 : CodePointOf(FirstCharacterOf(text)));
 }
 COT_SQL(Character, "chr") {
   const std::int64_t code = a[0].integer();

@@ -1,6 +1,7 @@
 #include <cmath>
 
 #include "sql/types/times.h"
+#include "sql/types/zone_names.h"
 
 // Between dates, times and timestamps, and between zones.
 
@@ -17,14 +18,14 @@ SqlResult<Datum> Local(const CallContext& context, std::int64_t timestamptz,
   return Then(ToLocal(context.style.time_zone, timestamptz),
               [&](std::int64_t local) { return Integer(part(local)); });
 }
-std::int64_t Whole(std::int64_t local) { return local; }
 std::int64_t TimeOf(std::int64_t local) { return MomentOf(local).time; }
 
+SqlResult<Datum> InRange(std::int64_t time) {
+  return IsFiniteTimestamp(time) ? CheckedTimestamp(time) : SqlResult<Datum>(Integer(time));
+}
 SqlResult<Datum> Utc(std::string_view zone, SqlResult<std::int64_t> local) {
   const auto utc = Then(std::move(local), [&](std::int64_t time) { return FromLocal(zone, time); });
-  return Then(utc, [](std::int64_t time) {
-    return IsFiniteTimestamp(time) ? CheckedTimestamp(time) : SqlResult<Datum>(Integer(time));
-  });
+  return Then(utc, InRange);
 }
 std::int64_t ShiftedInDay(std::int64_t time, std::int64_t seconds) {
   return MomentOf(time + seconds * kMicrosecondsASecond).time;
@@ -37,9 +38,7 @@ SqlResult<std::string> ZoneOfInterval(const Interval& interval) {
                   fmt::format("interval time zone \"{}\" must not include months or days",
                               IntervalToText(interval, {})));
   }
-  const std::int64_t east = interval.microseconds / kMicrosecondsASecond, size = std::abs(east);
-  return fmt::format("{}{:02}:{:02}:{:02}", east < 0 ? '-' : '+', size / 3600, size / 60 % 60,
-                     size % 60);
+  return FixedZoneName(interval.microseconds / kMicrosecondsASecond);
 }
 SqlResult<Datum> MovedTimetz(const Timetz& value, std::string_view zone,
                              const CallContext& context) {
@@ -66,7 +65,7 @@ COT_SQL(TimestamptzToTime, "timestamptz_time") {
   return Local(context, a[0].integer(), TimeOf);
 }
 COT_SQL(TimestamptzToTimestamp, "timestamptz_timestamp") {
-  return Local(context, a[0].integer(), Whole);
+  return Then(ToLocal(context.style.time_zone, a[0].integer()), InRange);
 }
 COT_SQL(TimestampToTimestamptz, "timestamp_timestamptz") {
   return Utc(context.style.time_zone, a[0].integer());
@@ -124,7 +123,7 @@ COT_SQL(RoundTimestamp, "timestamp_scale timestamptz_scale") {
 }
 
 COT_SQL(TimestamptzAtZone, "timestamptz_zone") {
-  return Then(ToLocal(SessionZone(a[0].text()), a[1].integer()), Integer);
+  return Then(ToLocal(SessionZone(a[0].text()), a[1].integer()), InRange);
 }
 COT_SQL(TimestampAtZone, "timestamp_zone") { return Utc(SessionZone(a[0].text()), a[1].integer()); }
 COT_SQL(TimetzAtZone, "timetz_zone") {
@@ -133,7 +132,7 @@ COT_SQL(TimetzAtZone, "timetz_zone") {
 COT_SQL(TimestamptzAtInterval, "timestamptz_izone") {
   if (!IsFiniteTimestamp(a[1].integer())) return a[1];
   return Then(ZoneOfInterval(a[0].interval()), [&](const std::string& zone) {
-    return Then(ToLocal(zone, a[1].integer()), Integer);
+    return Then(ToLocal(zone, a[1].integer()), InRange);
   });
 }
 COT_SQL(TimestampAtInterval, "timestamp_izone") {

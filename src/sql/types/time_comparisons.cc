@@ -5,11 +5,16 @@
 namespace coterie::sql::functions {
 namespace {
 
-/// As a timestamptz, or, if `zone` is empty, a timestamp. Dates beyond those count as infinite.
+/// As a timestamptz, or, if `zone` is empty, a timestamp. Dates beyond those come just before
+/// infinity.
 SqlResult<std::int64_t> PointOf(Oid type, const Datum& value, std::string_view zone) {
   std::int64_t time = value.integer();
   if (type == type_oid::kTimestamptz) return time;
-  if (type == type_oid::kDate) time = StartOfDay(time).value_or(kTimestampInfinity);
+  if (type == type_oid::kDate) {
+    const auto start = StartOfDay(time);
+    if (!start) return kTimestampInfinity - 1;
+    time = *start;
+  }
   return zone.empty() ? SqlResult<std::int64_t>(time) : FromLocal(zone, time);
 }
 

@@ -223,8 +223,10 @@ SqlResult<std::string> PartText(const Given& given, const TimePattern& pattern) 
 
 SqlResult<Datum> Written(const Given& given, const Datum& format) {
   if (format.text().empty()) return Datum();
+  const auto patterns = ReadTimeTemplate(format.text());
+  if (!patterns) return std::unexpected(patterns.error());
   std::string out;
-  for (const TimePattern& pattern : ReadTimeTemplate(format.text())) {
+  for (const TimePattern& pattern : *patterns) {
     auto text = PartText(given, pattern);
     if (!text) return std::unexpected(std::move(text.error()));
     out += *text;

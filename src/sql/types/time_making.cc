@@ -1,6 +1,8 @@
 #include <cmath>
 
+#include "sql/types/time_fields.h"
 #include "sql/types/times.h"
+#include "sql/types/zone_names.h"
 
 namespace coterie::sql::functions {
 namespace {
@@ -40,6 +42,19 @@ SqlResult<std::int64_t> Timestamp(Arguments a) {
               [](const Datum& value) { return value.integer(); });
 }
 
+/// Here, unlike in AT TIME ZONE, an offset has the sign of ISO 8601. Error: 22023.
+SqlResult<std::string> ZoneArgument(std::string_view text) {
+  TextCursor in(text);
+  if (ascii::IsDigit(in.Peek())) {
+    return Refuse(state::kBadParameter,
+                  fmt::format("invalid input syntax for type numeric time zone: \"{}\"", text));
+  }
+  const auto offset = TakeUtcOffset(in);
+  if (!offset || !in.done()) return SessionZone(text);
+  if (offset->in_range) return FixedZoneName(offset->east);
+  return Refuse(state::kBadParameter, fmt::format("numeric time zone \"{}\" out of range", text));
+}
+
 }  // namespace
 
 COT_SQL(MakeDate, "make_date") {
@@ -50,10 +65,11 @@ COT_SQL(MakeTime, "make_time") {
 }
 COT_SQL(MakeTimestamp, "make_timestamp") { return Then(Timestamp(a), Integer); }
 COT_SQL(MakeTimestamptz, "make_timestamptz make_timestamptz_at_timezone") {
-  const std::string zone =
-      a.size() > 6 ? SessionZone(a[6].text()) : std::string(context.style.time_zone);
-  return Then(Then(Timestamp(a), [&](std::int64_t time) { return FromLocal(zone, time); }),
-              Integer);
+  const auto local = Timestamp(a);
+  if (!local) return std::unexpected(local.error());
+  const auto zone = a.size() > 6 ? ZoneArgument(a[6].text()) : std::string(context.style.time_zone);
+  return Then(Then(zone, [&](const std::string& name) { return FromLocal(name, *local); }),
+              CheckedTimestamp);
 }
 
 COT_SQL(MakeInterval, "make_interval") {

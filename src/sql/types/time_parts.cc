@@ -12,7 +12,7 @@ namespace {
 
 /// A number with digits after its point, of which there are `scale`.
 struct Part {
-  std::int64_t units;
+  __int128 units;
   int scale = 0;
 };
 using MaybePart = std::optional<Part>;
@@ -129,7 +129,7 @@ MaybePart PartOfInterval(TimeUnit unit, const Interval& interval) {
       // A year has 365.25 days here.
       const std::int64_t quarters_of_days =
           1461 * years + 120 * months + 4 * std::int64_t{interval.days};
-      return Part{quarters_of_days * (kMicrosecondsADay / 4) + interval.microseconds, 6};
+      return Part{__int128{quarters_of_days} * (kMicrosecondsADay / 4) + interval.microseconds, 6};
     }
     default:
       return PartOfTime(unit, interval.microseconds);
@@ -141,7 +141,9 @@ SqlResult<Datum> Answer(const Part& part, bool real) {
     const double scale[] = {1, 0, 0, 1e3, 0, 0, 1e6};
     return Datum(static_cast<double>(part.units) / scale[part.scale]);
   }
-  return ToDatum(Numeric(mpz_class(static_cast<long>(part.units)), part.scale));
+  constexpr long kLimb = 1L << 62;
+  const mpz_class high = static_cast<long>(part.units / kLimb);
+  return ToDatum(Numeric(high * kLimb + static_cast<long>(part.units % kLimb), part.scale));
 }
 
 /// Of infinity: what grows without end is infinite, the rest has no value.
@@ -174,7 +176,8 @@ SqlResult<Datum> FromTimestamp(Arguments a, Oid type, std::string_view zone, boo
     if (!zoned && PartOfOffset(*unit, 0)) return NotSupported(a[0], type);
     return OfInfinity(*unit, time > 0, real);
   }
-  if (*unit == TimeUnit::kEpoch) return Answer({time - kUnixEpoch * kMicrosecondsASecond, 6}, real);
+  if (*unit == TimeUnit::kEpoch)
+    return Answer({time - __int128{kUnixEpoch} * kMicrosecondsASecond, 6}, real);
   std::int64_t east = 0;
   if (zoned) {
     const auto there = ZoneOf(zone, time);

@@ -150,8 +150,8 @@ SqlResult<std::int64_t> TakeNumber(TextCursor& in, std::size_t width, const Time
                                    Quantity quantity) {
   const std::size_t spaces = in.TakeSpaces().size();
   if (in.rest().size() < width) {
-    return Refuse(state::kBadDate, fmt::format("source string too short for \"{}\" formatting field",
-                                               pattern.text));
+    return Refuse(state::kBadDate,
+                  fmt::format("source string too short for \"{}\" formatting field", pattern.text));
   }
   const std::string_view source = width == 0 ? in.rest() : in.rest().substr(0, width);
   TextCursor number(source);
@@ -187,8 +187,9 @@ SqlStatus ScanField(TextCursor& in, const TimePattern& pattern, bool digit_follo
                     Scanned& out) {
   const ScanRule* const rule = RuleOf(pattern.kind);
   if (rule == nullptr) {
-    return Refuse(state::kNotSupported,
-                  fmt::format("formatting field \"{}\" is only supported in to_char", pattern.text));
+    return Refuse(
+        state::kNotSupported,
+        fmt::format("formatting field \"{}\" is only supported in to_char", pattern.text));
   }
   if (rule->calendar != Calendar::kEither) {
     const Calendar before = std::exchange(out.calendar, rule->calendar);
@@ -209,10 +210,12 @@ SqlStatus ScanField(TextCursor& in, const TimePattern& pattern, bool digit_follo
   const std::int64_t before = std::exchange(out.values[std::to_underlying(rule->quantity)], *value);
   if (before != 0 && before != *value && rule->quantity != Quantity::kIgnored) {
     return Refuse(state::kBadDate, fmt::format("conflicting values for \"{}\" field in formatting "
-                                               "string", pattern.text));
+                                               "string",
+                                               pattern.text));
   }
   out.twelve_hours |= pattern.kind == Kind::kHour12 || pattern.kind == Kind::kHalfOfDay;
-  if (rule->quantity == Quantity::kYear) out.year_in_century = pattern.digits == 1 || pattern.digits == 2;
+  if (rule->quantity == Quantity::kYear)
+    out.year_in_century = pattern.digits == 1 || pattern.digits == 2;
   if (rule->quantity == Quantity::kZoneMinutes && out.zone_sign == 0) out.zone_sign = 1;
   if (pattern.kind == Kind::kFraction) out.precision = pattern.digits;
   return {};
@@ -239,7 +242,9 @@ bool SkipGap(TextCursor& in, std::span<const TimePattern> literals, bool exact) 
 }
 
 SqlResult<Scanned> ScanTemplate(std::string_view text, std::string_view format) {
-  const std::vector<TimePattern> patterns = ReadTimeTemplate(format);
+  const auto parsed = ReadTimeTemplate(format);
+  if (!parsed) return std::unexpected(parsed.error());
+  const std::vector<TimePattern>& patterns = *parsed;
   const bool exact = format.starts_with("FX") || format.starts_with("fx");
   Scanned out;
   TextCursor in(text);
@@ -276,12 +281,12 @@ std::optional<std::int64_t> DayOfScanned(const Scanned& given) {
   if (given[Quantity::kJulian] != 0) return given[Quantity::kJulian] + kJulianEpochDay;
   const std::int64_t year = YearOf(given);
   const auto first_of = [&](Quantity week) { return given[week] == 0 ? 0 : given[week] * 7 - 6; };
-  const std::int64_t in_year =
-      given[Quantity::kWeekOfYear] != 0 ? first_of(Quantity::kWeekOfYear)
-                                              : given[Quantity::kDayOfYear];
+  const std::int64_t in_year = given[Quantity::kWeekOfYear] != 0 ? first_of(Quantity::kWeekOfYear)
+                                                                 : given[Quantity::kDayOfYear];
   if (given.calendar == Calendar::kIsoWeeks && in_year != 0) {
     const bool by_week = given[Quantity::kWeekOfYear] != 0;
-    return DayOfIsoWeek(year, 1) + in_year - 1 + (by_week ? given.Or(Quantity::kWeekday, 1) - 1 : 0);
+    return DayOfIsoWeek(year, 1) + in_year - 1 +
+           (by_week ? given.Or(Quantity::kWeekday, 1) - 1 : 0);
   }
   CivilDay civil{year, 1, 1};
   if (in_year != 0) {
@@ -303,8 +308,8 @@ SqlResult<Moment> MomentOfScanned(const Scanned& given, std::string_view text) {
   std::int64_t hour = given.Or(Quantity::kHour, of_day / 3600);
   if (given.twelve_hours) {
     if (hour < 1 || hour > 12) {
-      auto error =
-          Refuse(state::kBadDate, fmt::format("hour \"{}\" is invalid for the 12-hour clock", hour));
+      auto error = Refuse(state::kBadDate,
+                          fmt::format("hour \"{}\" is invalid for the 12-hour clock", hour));
       error.error().hint = "Use the 24-hour clock, or give an hour between 1 and 12.";
       return error;
     }
@@ -354,8 +359,10 @@ COT_SQL(CharactersToTimestamp, "to_timestamp") {
   const __int128 local =
       __int128{moment->day} * kMicrosecondsADay + RoundTime(moment->time, given->precision);
   if (given->zone_sign != 0) {
-    const std::int64_t minutes = (*given)[Quantity::kZoneHours] * 60 + (*given)[Quantity::kZoneMinutes];
-    return CheckedTimestamp(local - __int128{minutes} * given->zone_sign * 60 * kMicrosecondsASecond);
+    const std::int64_t minutes =
+        (*given)[Quantity::kZoneHours] * 60 + (*given)[Quantity::kZoneMinutes];
+    return CheckedTimestamp(local -
+                            __int128{minutes} * given->zone_sign * 60 * kMicrosecondsASecond);
   }
   const auto utc = Then(CheckedTimestamp(local), [&](const Datum& time) {
     return FromLocal(context.style.time_zone, time.integer());

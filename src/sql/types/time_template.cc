@@ -108,7 +108,15 @@ void TakeLiteral(std::string_view& text, std::vector<TimePattern>& out) {
 
 }  // namespace
 
-std::vector<TimePattern> ReadTimeTemplate(std::string_view text) {
+SqlStatus CheckTemplateSize(std::string_view text) {
+  constexpr std::size_t kTemplateBytesMax = 64u << 10;
+  if (text.size() <= kTemplateBytesMax) return {};
+  return Refuse(state::kTooLarge,
+                fmt::format("format template is longer than {} bytes", kTemplateBytesMax));
+}
+
+SqlResult<std::vector<TimePattern>> ReadTimeTemplate(std::string_view text) {
+  if (auto checked = CheckTemplateSize(text); !checked) return std::unexpected(checked.error());
   std::vector<TimePattern> out;
   while (!text.empty()) {
     const std::string_view before = text;

@@ -54,7 +54,10 @@ struct TimePattern {
   bool quoted = false;    ///< a literal that stood in quotes
   std::string ordinal{};  ///< "TH", "th", or nothing
 };
-std::vector<TimePattern> ReadTimeTemplate(std::string_view text);
+/// Error: 54000.
+SqlResult<std::vector<TimePattern>> ReadTimeTemplate(std::string_view text);
+/// Of a template for times or numbers. Error: 54000, it has more than 64 KiB.
+SqlStatus CheckTemplateSize(std::string_view text);
 
 /// "st", "nd", "rd" or "th" after a number's digits.
 std::string OrdinalSuffix(std::string_view digits, bool upper);

@@ -81,8 +81,8 @@ SqlResult<Datum> TruncateInZone(Arguments a, std::string_view zone) {
   if (!local) return std::unexpected(local.error());
   const std::int64_t truncated = Truncate(*unit, *local);
   // Within a day the clock is where it was; a day begins where the zone says.
-  if (LengthOf(*unit) != 0) return Integer(truncated - (*local - time));
-  return Then(FromLocal(zone, truncated), Integer);
+  if (LengthOf(*unit) != 0) return CheckedTimestamp(truncated - (*local - time));
+  return Then(FromLocal(zone, truncated), CheckedTimestamp);
 }
 
 SqlResult<Datum> Binned(Arguments a) {
@@ -113,7 +113,7 @@ namespace functions {
 COT_SQL(TruncateTimestamp, "timestamp_trunc") {
   if (!IsFiniteTimestamp(a[1].integer())) return a[1];
   return Then(UnitOf(a[0], type_oid::kTimestamp),
-              [&](TimeUnit unit) { return Integer(Truncate(unit, a[1].integer())); });
+              [&](TimeUnit unit) { return CheckedTimestamp(Truncate(unit, a[1].integer())); });
 }
 COT_SQL(TruncateTimestamptz, "timestamptz_trunc") {
   return TruncateInZone(a, context.style.time_zone);

@@ -75,7 +75,8 @@ bool IsPreferred(Oid type) {
 }
 Oid ElementOf(Oid type) {
   const Type* const known = FindType(type);
-  return known != nullptr ? known->element : IsEnumArray(type) ? PartnerOf(type) : 0;
+  if (known == nullptr) return IsEnumArray(type) ? PartnerOf(type) : 0;
+  return type == type_oid::kName ? 0 : known->element;  // pg_type gives name an element type
 }
 
 }  // namespace coterie::sql

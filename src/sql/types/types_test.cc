@@ -64,6 +64,12 @@ TEST(Types, RealsAreAsShortAsTheyCanBe) {
   EXPECT_EQ(CallOperator("=", {{kFloat8, "NaN"}, {kFloat8, "NaN"}}), "boolean:true");
 }
 
+// A real has six digits, so none is left for the decimals that the template asks for.
+TEST(Types, RealsAreFormattedWithTheDigitsThatTheyHave) {
+  EXPECT_EQ(CallFunction("to_char", {{kFloat4, "123456.5"}, Unknown("FM999990.00")}),
+            "text:123456.");
+}
+
 TEST(Types, DatesAreReadInManyForms) {
   for (const char* const text : {"2020-02-29", "29 Feb 2020", "Feb 29, 2020", "20200229",
                                  "2/29/2020", "2020.060", "J2458909", "today"}) {
@@ -76,6 +82,17 @@ TEST(Types, DatesAreReadInManyForms) {
   EXPECT_EQ(Again(kTimestamptz, "2020-07-01 12:00+00", berlin), "01/07/2020 14:00:00 CEST");
   EXPECT_EQ(Again(kInterval, "1 year -2 days 3:04"), "1 year -2 days +03:04:00");
   EXPECT_EQ(Again(kInterval, "P1Y2M3DT4H5M6.7S"), "1 year 2 mons 3 days 04:05:06.7");
+}
+
+// Faults of dates and intervals have the SQLSTATEs that PostgreSQL gives them.
+TEST(Types, FaultsOfDatesAreToldApart) {
+  EXPECT_EQ(Again(kTimestamptz, "2020-01-01 25:00"), "!22008");
+  EXPECT_EQ(Again(kTimestamptz, "2020-01-01 12:00+16"), "!22009");
+  EXPECT_EQ(Again(kTimestamptz, "2020-01-01 12:00 Mars/Olympus"), "!22023");
+  EXPECT_EQ(Again(kTimestamptz, "2020-01-01 12:00 13:00"), "!22007");
+  EXPECT_EQ(Again(kTimestamp, "5874897-12-31 BC"), "!22008");
+  EXPECT_EQ(Again(kInterval, "1 day 2 days"), "!22007");
+  EXPECT_EQ(Again(kInterval, "2147483648 days"), "!22015");
 }
 
 TEST(Types, ArraysAndJsonHaveTheirOwnTexts) {

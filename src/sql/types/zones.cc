@@ -1,10 +1,15 @@
 #include <cctz/time_zone.h>
+#include <unicode/ucal.h>
 
 #include <algorithm>
 #include <charconv>
+#include <unordered_map>
 
 #include "sql/types/reals.h"
+#include "sql/types/text_cursor.h"
+#include "sql/types/texts.h"
 #include "sql/types/times.h"
+#include "sql/types/zone_names.h"
 
 namespace coterie::sql {
 namespace {
@@ -43,53 +48,58 @@ std::optional<std::int64_t> OffsetOf(std::string_view text) {
   return std::nullopt;
 }
 
-/// POSIX's "UTC+3" and "<abc>-3": a name and an offset to the west, without rules for summer.
+/// POSIX's "UTC+3", "<abc>-3" and "+02:00": an optional name and an offset to the west, without
+/// rules for summer.
 std::optional<ZoneAt> PosixZone(std::string_view zone) {
-  std::size_t name = 0;
-  if (zone.starts_with('<')) {
-    name = zone.find('>');
-    if (name == std::string_view::npos) return std::nullopt;
-    ++name;
-  } else {
-    while (name < zone.size() && std::isalpha(static_cast<unsigned char>(zone[name])) != 0) ++name;
-    if (name < 3) return std::nullopt;
-  }
-  const auto west = OffsetOf(zone.substr(name));
+  TextCursor in(zone);
+  const bool quoted = in.Take('<');
+  const std::string_view name =
+      quoted ? in.TakeWhile([](char c) { return c != '>'; }) : in.TakeLetters();
+  if (quoted ? !in.Take('>') : !name.empty() && name.size() < 3) return std::nullopt;
+  const auto west = OffsetOf(in.rest());
   if (!west) return std::nullopt;
-  std::string_view abbreviation = zone.substr(0, name);
-  if (abbreviation.starts_with('<')) abbreviation = abbreviation.substr(1, name - 2);
-  return ZoneAt{-*west, false, std::string(abbreviation)};
+  return ZoneAt{-*west, false, ToUpper(name)};
 }
 
+/// The names of the tz database by their lower case, since cctz only opens files.
+const std::unordered_map<std::string, std::string>& KnownZoneNames() {
+  static const auto by_lower_case = [] {
+    std::unordered_map<std::string, std::string> names;
+    UErrorCode status = U_ZERO_ERROR;
+    UEnumeration* const all = ucal_openTimeZones(&status);
+    while (const char* const name = uenum_next(all, nullptr, &status)) names[ToLower(name)] = name;
+    uenum_close(all);
+    return names;
+  }();
+  return by_lower_case;
+}
+
+/// A zone without transitions, which needs no file.
 std::optional<ZoneAt> FixedZone(std::string_view zone) {
   if (zone == "UTC" || zone == "GMT" || zone == "Etc/UTC") {
     return ZoneAt{0, false, zone == "GMT" ? "GMT" : "UTC"};
   }
-  if (const auto east = OffsetOf(zone)) {
-    const std::int64_t minutes = std::abs(*east) / 60;
-    std::string name = fmt::format("{}{:02}", *east < 0 ? '-' : '+', minutes / 60);
-    if (minutes % 60 != 0) name += fmt::format(":{:02}", minutes % 60);
-    return ZoneAt{*east, false, std::move(name)};
-  }
-  return std::nullopt;
+  return PosixZone(zone);
 }
 
-/// Names are found whatever their case, in the way that the files are named.
+/// A zone that is newer than ICU's list is found under its exact name.
 bool Load(std::string_view zone, cctz::time_zone& loaded) {
-  if (zone.empty() || zone.size() > 64 || zone.starts_with('/') || zone.starts_with('.') ||
-      zone.find("..") != std::string_view::npos) {
-    return false;
+  const auto known = KnownZoneNames().find(ToLower(zone));
+  if (known != KnownZoneNames().end()) return cctz::load_time_zone(known->second, &loaded);
+  // cctz takes other names for paths outside the database.
+  const auto is_plain = [](char c) {
+    return ascii::IsLetter(c) || c == '/' || c == '_' || c == '-';
+  };
+  return zone.size() <= 64 && zone.contains('/') && !zone.starts_with('/') &&
+         std::ranges::all_of(zone, is_plain) && cctz::load_time_zone(std::string(zone), &loaded);
+}
+
+SqlResult<std::int64_t> Shifted(std::int64_t timestamp, std::int64_t seconds) {
+  std::int64_t shifted = 0;
+  if (__builtin_add_overflow(timestamp, seconds * kMicrosecondsASecond, &shifted)) {
+    return TimestampOutOfRange();
   }
-  if (cctz::load_time_zone(std::string(zone), &loaded)) return true;
-  std::string upper(zone), title(zone);
-  bool first = true;
-  for (std::size_t i = 0; i < zone.size(); ++i) {
-    const auto c = static_cast<unsigned char>(zone[i]);
-    upper[i] = static_cast<char>(std::toupper(c));
-    title[i] = static_cast<char>(first ? std::toupper(c) : std::tolower(c));
-    first = c == '/' || c == '_' || c == '-';
-  }
-  return cctz::load_time_zone(title, &loaded) || cctz::load_time_zone(upper, &loaded);
+  return shifted;
 }
 
 std::unexpected<SqlError> NoZone(std::string_view zone) {
@@ -105,26 +115,30 @@ const ZoneAbbreviation* FindZoneAbbreviation(std::string_view name) {
   return at != std::end(kAbbreviations) && at->name == lower ? &*at : nullptr;
 }
 
+std::string FixedZoneName(std::int64_t east) {
+  const std::int64_t size = std::abs(east);
+  std::string digits = fmt::format("{:02}", size / 3600);
+  if (size % 3600 != 0) digits += fmt::format(":{:02}", size / 60 % 60);
+  if (size % 60 != 0) digits += fmt::format(":{:02}", size % 60);
+  return fmt::format("<{0}{2}>{1}{2}", east < 0 ? '-' : '+', east < 0 ? '+' : '-', digits);
+}
+
+std::optional<std::string> CanonicalZoneName(std::string_view zone) {
+  if (!ZoneOf(zone, 0)) return std::nullopt;
+  const auto known = KnownZoneNames().find(ToLower(zone));
+  if (known != KnownZoneNames().end()) return known->second;
+  return PosixZone(zone) ? ToUpper(zone) : std::string(zone);
+}
+
 std::string SessionZone(std::string_view at_zone) {
-  std::optional<std::int64_t> east;
-  if (const ZoneAbbreviation* const known = FindZoneAbbreviation(at_zone)) {
-    east = known->east;
-  } else if (const auto west = OffsetOf(at_zone)) {
-    east = -*west;
-  }
-  if (!east) return std::string(at_zone);
-  const std::int64_t size = std::abs(*east);
-  return fmt::format("{}{:02}:{:02}:{:02}", *east < 0 ? '-' : '+', size / 3600, size / 60 % 60,
-                     size % 60);
+  const ZoneAbbreviation* const known = FindZoneAbbreviation(at_zone);
+  return known != nullptr ? FixedZoneName(known->east) : std::string(at_zone);
 }
 
 SqlResult<ZoneAt> ZoneOf(std::string_view zone, std::int64_t timestamptz) {
   if (auto fixed = FixedZone(zone)) return std::move(*fixed);
   cctz::time_zone loaded;
-  if (!Load(zone, loaded)) {
-    if (auto posix = PosixZone(zone)) return std::move(*posix);
-    return NoZone(zone);
-  }
+  if (!Load(zone, loaded)) return NoZone(zone);
   const auto there = loaded.lookup(PointOf(timestamptz));
   return ZoneAt{there.offset, there.is_dst, there.abbr};
 }
@@ -133,18 +147,14 @@ SqlResult<std::int64_t> ToLocal(std::string_view zone, std::int64_t timestamptz)
   if (!IsFiniteTimestamp(timestamptz)) return timestamptz;
   const auto there = ZoneOf(zone, timestamptz);
   if (!there) return std::unexpected(there.error());
-  return timestamptz + there->east * kMicrosecondsASecond;
+  return Shifted(timestamptz, there->east);
 }
 
 SqlResult<std::int64_t> FromLocal(std::string_view zone, std::int64_t timestamp) {
   if (!IsFiniteTimestamp(timestamp)) return timestamp;
-  if (const auto fixed = FixedZone(zone)) return timestamp - fixed->east * kMicrosecondsASecond;
+  if (const auto fixed = FixedZone(zone)) return Shifted(timestamp, -fixed->east);
   cctz::time_zone loaded;
-  if (!Load(zone, loaded)) {
-    const auto posix = PosixZone(zone);
-    if (!posix) return NoZone(zone);
-    return timestamp - posix->east * kMicrosecondsASecond;
-  }
+  if (!Load(zone, loaded)) return NoZone(zone);
   const Moment moment = MomentOf(timestamp);
   const CivilDay day = CivilOf(moment.day);
   const std::int64_t second = moment.time / kMicrosecondsASecond;
@@ -152,8 +162,7 @@ SqlResult<std::int64_t> FromLocal(std::string_view zone, std::int64_t timestamp)
       loaded.lookup(cctz::civil_second(day.year, day.month, day.day, 0, 0, 0) + second);
   const Seconds utc =
       found.kind == cctz::time_zone::civil_lookup::REPEATED ? found.post : found.pre;
-  return (utc.time_since_epoch().count() + kUnixEpoch) * kMicrosecondsASecond +
-         moment.time % kMicrosecondsASecond;
+  return Shifted(timestamp, (utc - PointOf(timestamp)).count());
 }
 
 }  // namespace coterie::sql

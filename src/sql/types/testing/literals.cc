@@ -98,7 +98,134 @@ constexpr Literals kLiterals[] = {{type_oid::kBool, kBooleans},
                                   {type_oid::kUuid, kUuids},
                                   {type_oid::kJsonb, kJsons}};
 
+constexpr std::string_view kExtremeInt4s[] = {"2147483646", "-2147483647", "65536",  "31",
+                                              "64",         "-4714",       "294277", "1114111"};
+constexpr std::string_view kExtremeInt8s[] = {"9223372036854775806", "-9223372036854775807",
+                                              "4294967296", "2147483648"};
+constexpr std::string_view kExtremeFloat4s[] = {"3.4028235e38", "-3.4028235e38", "1e-45",      "-0",
+                                                "123456.5",     "2147483648",    "9.223372e18"};
+constexpr std::string_view kExtremeFloat8s[] = {
+    "1.7976931348623157e308", "-1.7976931348623157e308", "5e-324",       "-5e-324",      "-0",
+    "9223372036854775808",    "-9223372036854775808",    "2147483647.5", "9224318016000"};
+constexpr std::string_view kExtremeNumerics[] = {"Infinity",
+                                                 "-Infinity",
+                                                 "9e131071",
+                                                 "-9e131071",
+                                                 "1e-16383",
+                                                 "0e-16383",
+                                                 "1.00000000000000000000000000000001",
+                                                 "0.99999999",
+                                                 "2147483647",
+                                                 "-2147483648",
+                                                 "9223372036854775807.5",
+                                                 "5999.9"};
+constexpr std::string_view kExtremeTexts[] = {"\\",
+                                              "%\\",
+                                              "[\\",
+                                              "[[:alpha:]%]",
+                                              "(a*)*",
+                                              "\\\"a\\\"",
+                                              "(?i)é",
+                                              "É",
+                                              "İıſK",
+                                              "ǅß ǆemal",
+                                              "😀",
+                                              "%é",
+                                              "%2$*1$s",
+                                              "%9999999999s",
+                                              "\\1\\&",
+                                              "g",
+                                              "base64",
+                                              "escape",
+                                              "\\xé",
+                                              "FM999990.00",
+                                              "9.99EEEE",
+                                              "RN",
+                                              "S9G999D00PR",
+                                              "99V99th",
+                                              "YYYY-MM-DD HH24:MI:SS.US TZH:TZM",
+                                              "IYYY IW ID",
+                                              "Y,YYY CC J DDD",
+                                              "FXHH12 AM RM",
+                                              "2147483647",
+                                              "-2147483648",
+                                              "1e-9223372036854775808",
+                                              "5874897-12-31 BC",
+                                              "J2147483647",
+                                              "P1e300Y",
+                                              "9223372036854775807 weeks",
+                                              "epoch",
+                                              "julian",
+                                              "millennium",
+                                              "week",
+                                              "microseconds",
+                                              "America/New_York",
+                                              "+167",
+                                              "-167",
+                                              "[2147483647:2147483647]={1}",
+                                              "{1,{}}",
+                                              "\"\\é\""};
+constexpr std::string_view kExtremeDates[] = {"4714-11-24 BC", "5874897-12-31", "294276-12-31",
+                                              "294277-01-01"};
+constexpr std::string_view kExtremeTimetzs[] = {"24:00-15:59:59", "00:00+15:59:59"};
+constexpr std::string_view kExtremeTimestamps[] = {"4714-11-24 00:00 BC",
+                                                   "294276-12-31 23:59:59.999999", "-infinity"};
+constexpr std::string_view kExtremeIntervals[] = {
+    "2147483647 mons 2147483647 days 9223372036854775807 us",
+    "-2147483648 mons -2147483648 days -9223372036854775808 us",
+    "9223372036854775807 us",
+    "-9223372036854775808 us",
+    "-2147483648 days",
+    "1 mon -30 days",
+    "1 us",
+    "167:59:59",
+    "-167:59:59"};
+constexpr std::string_view kExtremeJsons[] = {" [ ] ",
+                                              "{\"\": {\"\": null}, \"é\": \"\\ud83d\\ude00\"}",
+                                              "1e400",
+                                              "-0.0",
+                                              "[[[[[[[[null]]]]]]]]",
+                                              "{\"a\": null, \"a\": [{\"b\": null}, null]}",
+                                              "\"\\\\\""};
+constexpr std::string_view kExtremeIntegerArrays[] = {"[2147483646:2147483646]={1}",
+                                                      "[-2147483648:-2147483647]={1,2}",
+                                                      "{2147483647}",
+                                                      "{-2147483648,0}",
+                                                      "{NULL}",
+                                                      "{{{{{{1}}}}}}",
+                                                      "{1,1,1,1,1,1,1}"};
+constexpr std::string_view kExtremeTextArrays[] = {"{{a,b},{é,NULL}}", "{-2147483648}",
+                                                   "{\"\",\"\"}",      "{-9223372036854775808}",
+                                                   "{NULL}",           "[0:0]={a}"};
+constexpr std::string_view kExtremeCharacters[] = {"\\377", "é"};
+constexpr Literals kExtremes[] = {{type_oid::kChar, kExtremeCharacters},
+                                  {type_oid::kInt4, kExtremeInt4s},
+                                  {type_oid::kInt8, kExtremeInt8s},
+                                  {type_oid::kFloat4, kExtremeFloat4s},
+                                  {type_oid::kFloat8, kExtremeFloat8s},
+                                  {type_oid::kNumeric, kExtremeNumerics},
+                                  {type_oid::kText, kExtremeTexts},
+                                  {type_oid::kVarchar, kExtremeTexts},
+                                  {type_oid::kBpchar, kExtremeTexts},
+                                  {type_oid::kName, kExtremeTexts},
+                                  {type_oid::kUnknown, kExtremeTexts},
+                                  {type_oid::kDate, kExtremeDates},
+                                  {type_oid::kTimetz, kExtremeTimetzs},
+                                  {type_oid::kTimestamp, kExtremeTimestamps},
+                                  {type_oid::kTimestamptz, kExtremeTimestamps},
+                                  {type_oid::kInterval, kExtremeIntervals},
+                                  {type_oid::kJson, kExtremeJsons},
+                                  {type_oid::kJsonb, kExtremeJsons},
+                                  {type_oid::kInt4Array, kExtremeIntegerArrays},
+                                  {type_oid::kInt8Array, kExtremeIntegerArrays},
+                                  {type_oid::kTextArray, kExtremeTextArrays}};
+
 }  // namespace
+
+Texts ExtremesOf(Oid type) {
+  const auto at = std::ranges::find(kExtremes, type, &Literals::type);
+  return at == std::end(kExtremes) ? Texts() : at->texts;
+}
 
 Texts LiteralsOf(Oid type) {
   const auto at = std::ranges::find(kLiterals, type, &Literals::type);

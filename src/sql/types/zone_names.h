@@ -1,0 +1,18 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace coterie::sql {
+
+/// The name of the zone that is always `east` seconds east of Greenwich: "<+02>-02". Names follow
+/// POSIX, so a bare "+02:00" is two hours to the west [PG15 App. B.5].
+std::string FixedZoneName(std::int64_t east);
+
+/// A zone's name as SHOW TimeZone gives it: "Europe/Berlin" for "europe/berlin". Empty: there is no
+/// such zone.
+std::optional<std::string> CanonicalZoneName(std::string_view zone);
+
+}  // namespace coterie::sql
