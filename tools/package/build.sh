@@ -15,7 +15,26 @@ umask 022
 
 put() { install -D -m "$1" "$2" "$stage/$3"; }
 
-# What both have: the program without its symbols, its manual pages and completions.
+# Debian packages whose code is compiled into the program.
+static_packages=(librocksdb-dev liblua5.1-0-dev lua-bitop-dev libcli11-dev libtomlplusplus-dev)
+
+# licenses PREFIX PACKAGE...: their copyright files, and the common licence texts that those refer to.
+licenses() {
+    local to=$1/share/doc/coterie/licenses package text
+    for package in "${@:2}"; do put 644 "/usr/share/doc/$package/copyright" "$to/$package"; done
+    for text in /usr/share/common-licenses/*; do
+        if grep -rqE "$text([^-.[:alnum:]]|\.?\$|\. )" "$stage/$to"; then put 644 "$text" "$to/common/$(basename "$text")"; fi
+    done
+}
+
+# The Debian package that installed a library. dpkg knows it under /lib or under /usr/lib.
+package_of() {
+    local path
+    path=$(realpath "$1")
+    dpkg-query --search "*${path#/usr}" | sed -n '1s/:.*//p'
+}
+
+# What both have: the program without its symbols, its manual pages, completions and notices.
 common() {
     local prefix=$1 share=$1/share
     strip --strip-all -o "$stage/program" "$binary"
@@ -27,9 +46,10 @@ common() {
     "$binary" completion bash >"$stage/$share/bash-completion/completions/coterie"
     "$binary" completion zsh >"$stage/$share/zsh/vendor-completions/_coterie"
     "$binary" completion fish >"$stage/$share/fish/vendor_completions.d/coterie.fish"
-    for page in "$source"/docs/*.{json,md,yml} "$source"/CHANGELOG.md; do
+    for page in "$source"/docs/*.{json,md,yml} "$source"/{CHANGELOG.md,NOTICE}; do
         put 644 "$page" "$share/doc/coterie/$(basename "$page")"
     done
+    licenses "$prefix" "${static_packages[@]}"
     chmod -R u+rwX,go+rX,go-w "$stage/$prefix"
 }
 
@@ -70,17 +90,20 @@ END
 
 # All libraries but the C library's go with it: it runs wherever that is as new as Debian 12's.
 tarball() {
-    local name=coterie-$version-linux-$machine
+    local name=coterie-$version-linux-$machine library packages=()
     common "$name"
     install -D -m 755 "$stage/program" "$stage/$name/lib/coterie"
     rm "$stage/program"
-    ldd "$binary" | awk '$3 ~ /^\// { print $3 }' |
-        grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so' |
-        while read -r library; do put 755 "$library" "$name/lib/$(basename "$library")"; done
+    for library in $(ldd "$binary" | awk '$3 ~ /^\// { print $3 }' | grep -Ev '/(libc|libm|libdl|librt|libpthread|libresolv)\.so'); do
+        put 755 "$library" "$name/lib/$(basename "$library")"
+        packages+=("$(package_of "$library")")
+    done
+    licenses "$name" "${packages[@]}"
     put 755 "$here/run.sh" "$name/bin/coterie"
     put 644 "$here/coterie.toml" "$name/coterie.toml"
     put 644 "$here/coterie.service" "$name/coterie.service"
     put 644 "$source/LICENSE" "$name/LICENSE"
+    put 644 "$source/NOTICE" "$name/NOTICE"
     local package=$out/$name.tar.gz
     tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" \
         -c "$name" | gzip -9n >"$package"
