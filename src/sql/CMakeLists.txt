@@ -2,7 +2,7 @@ coterie_library(coterie_sql
   SOURCES guard.cc parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
           catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/layout.cc catalog/names.cc catalog/system_tables.cc
           plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
-          bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
+          bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
           bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/windows.cc bind/with.cc bind/write.cc
           run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/evaluate.cc run/execution.cc run/foreign_keys.cc
           run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc

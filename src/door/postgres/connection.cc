@@ -308,6 +308,9 @@ Task<void> Connection::Obey(Message message) {
 }
 
 void Connection::Report(const sql::SqlError& error, std::string_view where) {
+  // The statement may hold secrets, so only its client is named.
+  if (error.state == "XX000")
+    door_.world.log().Error("postgres", "a statement of {} failed: {}", peer_, error.message);
   Tell();
   if (ended_) return;
   AppendError(wire_.out().bytes(), kError, error, where);

@@ -74,7 +74,6 @@ class Binder {
   struct Target {
     std::string name;
     ExprPtr value;
-    bool set = false;  // each element of it is a row
   };
 
   // expressions.cc
@@ -105,6 +104,9 @@ class Binder {
   // operators.cc
   SqlResult<ExprPtr> BindOperator(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindIn(const PgQuery__AExpr& expression);
+  /// IN as a chain of comparisons, for rows and for values without a common array type.
+  SqlResult<ExprPtr> CompareWithEach(const PgQuery__AExpr& expression, ExprPtr left, Exprs list);
+  SqlResult<ExprPtr> BindDistinct(ExprPtr left, ExprPtr right, bool distinct, int location);
   SqlResult<ExprPtr> BindBetween(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array, bool any,
                                     int location);
@@ -115,8 +117,27 @@ class Binder {
   SqlResult<ExprPtr> BindCall(const PgQuery__FuncCall& call);
   SqlResult<ExprPtr> BindFunction(std::string_view name, Exprs arguments, int location);
   SqlResult<ExprPtr> BindSessionFunction(std::string_view name, Exprs* arguments, int location);
+  /// Gives a call of a set-returning function outside of FROM a place in the row.
+  SqlResult<ExprPtr> AddSetCall(ExprPtr call);
+  /// Error: 0A000, one of the values has a set-returning function in it.
+  SqlStatus CheckNoSets(std::span<const ExprPtr> values, std::string_view construct) const;
+  /// Runs the set-returning functions that `needed` use (null: all) for each row of `plan`.
+  SqlResult<PlanPtr> PlanSets(PlanPtr plan, const Exprs* needed);
+
+  // aggregates.cc
+  /// `captures`: of this query and those around it, before the arguments were bound.
   SqlResult<ExprPtr> BindAggregate(const PgQuery__FuncCall& call, FunctionCall found,
-                                   Exprs arguments);
+                                   Exprs arguments, std::vector<std::set<Place>> captures);
+  SqlStatus BindAggregateOrder(const PgQuery__FuncCall& call, AggregateCall* out);
+  SqlResult<ExprPtr> AddAggregate(const PgQuery__FuncCall& call, AggregateCall aggregate);
+
+  // windows.cc
+  SqlStatus NameWindows(Nodes definitions);
+  /// The named window that a definition builds on; null: none. Errors: 42704, 42P20.
+  SqlResult<const PgQuery__WindowDef*> BaseOf(const PgQuery__WindowDef& definition) const;
+  /// Coerces the arguments of a window function that is no aggregate, and returns its type.
+  SqlResult<Oid> TypeWindowFunction(const PgQuery__FuncCall& call, Exprs* arguments);
+  SqlResult<ExprPtr> BindOffset(const Node* offset, std::string_view unit);
   SqlResult<ExprPtr> BindWindow(const PgQuery__FuncCall& call);
   SqlResult<ExprPtr> BindWindowed(const PgQuery__FuncCall& call, WindowCall what, Oid type);
   SqlStatus BindWindowKeys(const PgQuery__WindowDef& definition, QueryLevel::WindowSet* out);
@@ -155,7 +176,8 @@ class Binder {
   SqlResult<ExprPtr> FindVisible(std::string_view table, std::string_view name, int location);
   SqlResult<ExprPtr> FindColumn(QueryLevel& level, std::string_view table, std::string_view name);
   /// A whole row of what FROM has under a name, as a record; null: there is nothing of that name.
-  ExprPtr FindRow(std::string_view table, int location);
+  /// `as_value`: that of a scalar function is its value.
+  ExprPtr FindRow(std::string_view table, int location, bool as_value = false);
   void Use(QueryLevel& level, const Expr& column);
   void Capture(int depth, const Expr& column);
   SqlStatus ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Target>* out);
@@ -164,6 +186,7 @@ class Binder {
   SqlResult<FromItemPtr> BindFrom(Nodes items);
   SqlResult<FromItemPtr> BindItem(const Node* node);
   SqlResult<FromItemPtr> BindTable(const PgQuery__RangeVar& name);
+  SqlResult<FromItemPtr> BindSharedScan(const SharedName& shared, const PgQuery__RangeVar& name);
   SqlResult<FromItemPtr> BindJoin(const PgQuery__JoinExpr& join);
   SqlStatus BindUsing(std::vector<std::string> names, std::size_t left, std::size_t right,
                       FromItem* item);
@@ -179,6 +202,7 @@ class Binder {
   SqlResult<Query> BindView(const Table& view);
 
   // select.cc
+  struct Groups;
   /// `wanted`: types that what has none gets; may be shorter than the columns.
   SqlResult<Query> BindSelect(const PgQuery__SelectStmt& select, QueryLevel* outer,
                               std::span<const Oid> wanted = {});
@@ -186,6 +210,13 @@ class Binder {
                             std::span<const Oid> wanted);
   SqlResult<Query> BindSimple(const PgQuery__SelectStmt& select, QueryLevel* outer,
                               std::span<const Oid> wanted);
+  /// Adds steps to the height of the plan. Error: 54001, running it would overflow the stack.
+  SqlStatus Heighten(std::size_t steps);
+  /// Error: 42P19, the query uses its working table in a way that recursion does not allow.
+  SqlStatus CheckRecursion() const;
+  /// All between FROM and the select list: groups, windows and set-returning functions.
+  SqlResult<PlanPtr> PlanComputed(PlanPtr plan, Groups groups, ExprPtr having,
+                                  std::vector<Target>* targets);
   SqlResult<std::vector<Target>> BindTargets(Nodes list);
   SqlResult<Target> BindTarget(const PgQuery__ResTarget& target);
   SqlStatus SettleTargets(std::vector<Target>* targets, std::span<const Oid> wanted);
@@ -215,16 +246,20 @@ class Binder {
   PlanPtr ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
                       const std::vector<Target>& targets, Ordering* order) const;
   /// Sorts, and leaves what LIMIT and OFFSET do.
+  /// `captures`: not null if the plan is opened with the row of the query around it, which is then
+  /// the current one; gets what LIMIT and OFFSET look at.
   SqlResult<PlanPtr> OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& select,
-                                 const Ordering& order);
-  SqlResult<ExprPtr> BindCount(const Node* node, std::string_view clause);
+                                 const Ordering& order, std::set<Place>* captures = nullptr);
+  SqlResult<ExprPtr> BindCount(const Node* node, std::string_view clause,
+                               std::set<Place>* captures);
   /// ORDER BY and LIMIT over a query whose columns are all that can be named.
-  SqlResult<Query> OrderOutput(Query query, const PgQuery__SelectStmt& select);
+  SqlResult<Query> OrderOutput(Query query, const PgQuery__SelectStmt& select, QueryLevel* outer);
 
   // set_operations.cc
   SqlResult<Query> BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
                               std::span<const Oid> wanted);
   SqlResult<Query> BindSetOperation(const PgQuery__SelectStmt& select, QueryLevel* outer);
+  SqlResult<Query> Combine(const PgQuery__SelectStmt& select, Query left, Query right);
 
   // groups.cc
   struct Groups {
@@ -232,7 +267,8 @@ class Binder {
     std::vector<std::vector<bool>> sets;  // none: no groups
     int first_place = 0;
     std::vector<std::string> texts;
-    std::set<int> free;  // places that may be named beside the keys
+    std::set<int> free;     // places that may be named beside the keys
+    std::set<int> in_keys;  // places that the keys look at
   };
   SqlResult<Groups> BindGroups(const PgQuery__SelectStmt& select, std::vector<Target>& targets,
                                bool having);
@@ -257,6 +293,11 @@ class Binder {
   SqlResult<Query> BindInsert(const PgQuery__InsertStmt& insert, QueryLevel* outer);
   SqlStatus BindSource(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer);
   SqlStatus BindRows(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer);
+  /// What DEFAULT stands for in a column.
+  SqlResult<ExprPtr> DefaultValue(const Table& table, int column);
+  /// What INSERT stores in a column for which it is given `value`. Errors: 428C9, 42804.
+  SqlResult<ExprPtr> InsertedValue(const PgQuery__InsertStmt& insert, const Table& table,
+                                   int column, ExprPtr value);
   SqlStatus FillDefaults(Insert* plan);
   // conflict.cc
   SqlStatus BindConflict(const PgQuery__OnConflictClause& clause, Insert* plan);
@@ -293,7 +334,9 @@ class Binder {
   bool in_function_ = false;  // parameters are its arguments
   bool takes_sets_ = false;   // a function that gives rows may be called here
   bool in_step_ = false;      // of a recursive query
-  std::size_t steps_ = 0;     // how often one referred to itself
+  int sublinks_ = 0;          // subqueries in expressions that are being bound
+  std::size_t height_ = 0;    // of the tallest plan bound so far within the current query
+  std::size_t queries_ = 0;   // bound so far, with those of views and functions
   bool writes_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;

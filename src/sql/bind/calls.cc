@@ -104,6 +104,13 @@ SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
       return Refuse("0A000", "named arguments are not supported", call.location);
     }
   }
+  if (call.agg_within_group) return Refuse("0A000", "WITHIN GROUP is not supported", call.location);
+  std::vector<std::set<Place>> captures;  // in case it turns out to be an outer query's aggregate
+  if (level_->outer != nullptr &&
+      std::ranges::find(AllAggregates(), name, &Aggregate::name) != AllAggregates().end()) {
+    for (const QueryLevel* level = level_; level != nullptr; level = level->outer)
+      captures.push_back(level->captures);
+  }
   COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
@@ -117,71 +124,72 @@ SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
     }
   }
   if (found && found->aggregate != nullptr)
-    return BindAggregate(call, *found, std::move(arguments));
+    return BindAggregate(call, *found, std::move(arguments), std::move(captures));
   if (call.agg_star || call.agg_distinct || call.agg_filter != nullptr || call.n_agg_order > 0) {
     return Refuse("42809", fmt::format("{} is not an aggregate function", name), call.location);
   }
   COT_ASSIGN(ExprPtr out, BindFunction(name, std::move(arguments), call.location));
-  if (out->kind == Kind::kCall && out->call.function->set && !takes_sets) {
-    return Refuse("0A000", fmt::format("set-returning functions are not allowed here: {}", name),
-                  call.location);
-  }
-  return out;
+  if (out->kind != Kind::kCall || !out->call.function->set || takes_sets) return out;
+  return AddSetCall(std::move(out));
 }
 
-SqlResult<ExprPtr> Binder::BindAggregate(const PgQuery__FuncCall& call, FunctionCall found,
-                                         Exprs arguments) {
-  if (!level_->clause.empty()) {
-    return Refuse("42803", fmt::format("aggregate functions are not allowed in {}", level_->clause),
-                  call.location);
+SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {
+  const std::string name(call->call.function->name);
+  if (!level_->takes_sets) {
+    return Refuse("0A000", fmt::format("set-returning functions are not allowed here: {}", name),
+                  call->location);
   }
-  if (call.agg_within_group) return Refuse("0A000", "WITHIN GROUP is not supported", call.location);
-  AggregateCall out{.call = std::move(found)};
-  for (std::size_t i = 0; i < arguments.size(); ++i) {
-    COT_ASSIGN(arguments[i],
-               Coerce(std::move(arguments[i]), out.call.arguments[i], -1, CastContext::kImplicit));
-  }
-  out.own = arguments.size();
-  out.arguments = std::move(arguments);
-  out.distinct = call.agg_distinct;
-  std::string text = fmt::format("{}/{}/{}", out.call.aggregate->oid, out.own, out.distinct);
-  const std::size_t nested = level_->aggregates.size();
-  for (const Node* node : COT_NODES(&call, agg_order)) {
-    COT_ASSIGN(ExprPtr value, Bind(node->sort_by->node));
-    COT_ASSIGN(value, Settle(std::move(value)));
-    COT_ASSIGN(const SortKey key,
-               KeyOf(*node->sort_by, static_cast<int>(out.arguments.size()), value->type));
-    text += fmt::format("{}{}", key.descending, key.nulls_first);
-    out.arguments.push_back(std::move(value));
-    out.order.push_back(key);
-  }
-  if (call.agg_filter != nullptr) {
-    COT_ASSIGN(ExprPtr filter, BindBool(call.agg_filter, "FILTER"));
-    text += TextOf(*filter);
-    out.filter.push_back(std::move(filter));
-  }
-  for (const ExprPtr& argument : out.arguments) {
-    text += "," + TextOf(*argument);
-    bool inner = false;
-    ForEachPlace(*argument, [&](Place place) {
-      inner = inner || std::ranges::any_of(level_->aggregates, [&](const AggregateCall& other) {
-                return place == Place{.depth = 0, .slot = other.place};
-              });
+  std::vector<QueryLevel::SetCall>& sets = level_->sets;
+  std::string text = TextOf(*call);
+  auto known = std::ranges::find(sets, text, &QueryLevel::SetCall::text);
+  if (known == sets.end()) {
+    int rank = 0;
+    ForEachPlace(*call, [&](Place place) {
+      const auto inner = std::ranges::find(sets, place.slot, &QueryLevel::SetCall::place);
+      if (place.depth == 0 && inner != sets.end()) rank = std::max(rank, inner->rank + 1);
     });
-    if (inner || level_->aggregates.size() != nested) {
-      return Refuse("42803", "aggregate function calls cannot be nested", call.location);
-    }
+    const int place = level_->NewPlace(QueryLevel::Computed::kSet);
+    known = sets.insert(known, {std::move(text), call, place, rank});
   }
-  const Oid type = out.call.result;
-  const auto known = std::ranges::find(level_->aggregate_texts, text);
-  const auto at = static_cast<std::size_t>(known - level_->aggregate_texts.begin());
-  if (known == level_->aggregate_texts.end()) {
-    out.place = level_->NewPlace();
-    level_->aggregates.push_back(std::move(out));
-    level_->aggregate_texts.push_back(std::move(text));
+  return Expr::Slot(known->place, call->type, -1, name);
+}
+
+SqlStatus Binder::CheckNoSets(std::span<const ExprPtr> values, std::string_view construct) const {
+  if (level_->sets.empty()) return {};
+  for (const ExprPtr& value : values) {
+    if (!level_->Has(*value, QueryLevel::Computed::kSet)) continue;
+    return Refuse("0A000", fmt::format("set-returning functions are not allowed in {}", construct));
   }
-  return Expr::Slot(level_->aggregates[at].place, type, -1,
-                    std::string(LastWord(COT_NODES(&call, funcname))));
+  return {};
+}
+
+/// [PG15 §38.5.9]: as if they were in a LATERAL ROWS FROM, one for each level of nesting.
+SqlResult<PlanPtr> Binder::PlanSets(PlanPtr plan, const Exprs* needed) {
+  if (level_->sets.empty()) return plan;
+  std::set<Place> wanted;
+  const auto want = [&](Place place) { wanted.insert(place); };
+  for (std::size_t i = 0; needed != nullptr && i < needed->size(); ++i)
+    ForEachPlace(*(*needed)[i], want);
+  std::map<int, std::shared_ptr<FunctionScan>> ranks;
+  // A call comes after those in its arguments.
+  for (auto set = level_->sets.rbegin(); set != level_->sets.rend(); ++set) {
+    if (set->call == nullptr) continue;
+    if (needed != nullptr && !wanted.contains({.depth = 0, .slot = set->place})) continue;
+    if (needed != nullptr && level_->Has(*set->call, QueryLevel::Computed::kWindow))
+      return Refuse("42P20", "window functions are not allowed here", set->call->location);
+    ForEachPlace(*set->call, want);
+    std::shared_ptr<FunctionScan>& scan = ranks[set->rank];
+    if (scan == nullptr) scan = std::make_shared<FunctionScan>();
+    scan->calls.push_back(std::exchange(set->call, nullptr));
+    scan->slots.push_back(set->place);
+  }
+  for (auto& [rank, scan] : ranks) {
+    auto join = std::make_shared<LoopJoin>();
+    join->left = std::move(plan);
+    join->right = std::move(scan);
+    plan = std::move(join);
+  }
+  return plan;
 }
 
 }  // namespace coterie::sql

@@ -50,6 +50,12 @@ SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier
   }
   if (value->type == type && (modifier == -1 || modifier == value->modifier)) return value;
   if (value->kind == Kind::kConstant && value->type == type_oid::kUnknown) {
+    // Reading a text refuses one that is too long; an explicit cast cuts it.
+    const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
+    if (context == CastContext::kExplicit && modifier != -1 && CategoryOf(scalar) == 'S') {
+      COT_ASSIGN(value, Coerce(std::move(value), type, -1, context));
+      return Coerce(std::move(value), type, modifier, context);
+    }
     ExprPtr out = Expr::Constant(type, Datum());
     out->modifier = modifier;
     out->location = value->location;
@@ -161,7 +167,8 @@ SqlResult<Binder::TypeRef> Binder::FindTypeOf(const PgQuery__TypeName& name) {
     if (!modifier) return std::unexpected(At(std::move(modifier.error()), name.location));
     out.modifier = *modifier;
   }
-  if (name.n_array_bounds > 0 && ElementOf(type) == 0) out.type = ArrayTypeOf(type);
+  if (name.n_array_bounds > 0 && (ElementOf(type) == 0 || type == type_oid::kName))
+    out.type = ArrayTypeOf(type);
   if (out.type == 0) {
     return Refuse("42704", fmt::format("type \"{}[]\" does not exist", word), name.location);
   }

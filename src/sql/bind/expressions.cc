@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/guard.h"
+#include "sql/parse/fields.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -13,6 +15,19 @@
 namespace coterie::sql {
 
 using Kind = Expr::Kind;
+
+namespace {
+
+constexpr std::size_t kRowFieldsMax = 1664;
+
+SqlStatus CheckCollatable(Oid type) {
+  const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
+  if (scalar == type_oid::kUnknown || CategoryOf(scalar) == 'S') return {};
+  return Refuse("42804",
+                fmt::format("collations are not supported by type {}", FormatType(type, -1)));
+}
+
+}  // namespace
 
 SqlResult<std::vector<ExprPtr>> Binder::BindAll(Nodes nodes) {
   Exprs out;
@@ -24,6 +39,7 @@ SqlResult<std::vector<ExprPtr>> Binder::BindAll(Nodes nodes) {
 }
 
 SqlResult<ExprPtr> Binder::Bind(const Node* node) {
+  COT_TRY(CheckStack());
   const bool takes_sets = std::exchange(takes_sets_, false);
   switch (node->node_case) {
     case COT_NODE(A_CONST):
@@ -74,12 +90,10 @@ SqlResult<ExprPtr> Binder::Bind(const Node* node) {
     case COT_NODE(ROW_EXPR):
       return BindRow(*node->row_expr);
     case COT_NODE(COLLATE_CLAUSE): {
-      const std::string_view name = LastWord(COT_NODES(node->collate_clause, collname));
-      if (name != "C" && name != "POSIX" && name != "default" && name != "ucs_basic") {
-        return Refuse("0A000", fmt::format("collation \"{}\" is not supported", name),
-                      node->collate_clause->location);
-      }
-      return Bind(node->collate_clause->arg);
+      COT_TRY(CheckCollation(COT_NODES(node->collate_clause, collname)));
+      COT_ASSIGN(ExprPtr value, Bind(node->collate_clause->arg));
+      COT_TRY(CheckCollatable(TypeOf(*value)));
+      return value;
     }
     case COT_NODE(SET_TO_DEFAULT):
       return Refuse("42601", "DEFAULT is not allowed in this context",
@@ -117,6 +131,7 @@ SqlResult<ExprPtr> Binder::BindConstant(const PgQuery__AConst& constant) {
       const auto read = std::from_chars(text.data(), text.data() + text.size(), whole);
       const bool fits = read.ec == std::errc() && read.ptr == text.data() + text.size();
       out->type = fits ? type_oid::kInt8 : type_oid::kNumeric;
+      if (fits && std::in_range<std::int32_t>(whole)) out->type = type_oid::kInt4;  // -2147483648
       out->value = Datum(whole);
       if (!fits) {
         COT_ASSIGN(out->value, FromText(out->type, -1, text, context_->call.style));
@@ -177,6 +192,7 @@ SqlResult<ExprPtr> Binder::BindLogic(const PgQuery__BoolExpr& logic) {
     arguments.push_back(std::move(one));
   }
   level_->clause = clause;
+  COT_TRY(CheckNoSets(arguments, word));
   return Expr::Make(negates ? Kind::kNot
                     : all   ? Kind::kAnd
                             : Kind::kOr,
@@ -199,13 +215,21 @@ SqlResult<ExprPtr> Binder::BindTest(Kind kind, const Node* argument) {
   } else {
     COT_ASSIGN(value, Settle(std::move(value)));
   }
-  return Expr::Make(kind, type_oid::kBool, {std::move(value)});
+  const bool of_fields = of_null && value->type == type_oid::kRecord;
+  ExprPtr out = Expr::Make(kind, type_oid::kBool, {std::move(value)});
+  out->joined = of_fields;
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindCase(const PgQuery__CaseExpr& expression) {
+  Let let;
   ExprPtr subject;
   if (expression.arg != nullptr) {
     COT_ASSIGN(subject, Bind(expression.arg));
+    if (subject->kind == Kind::kConstant) {
+      COT_ASSIGN(subject, Settle(std::move(subject)));
+    }
+    subject = let.Share(std::move(subject));
   }
   Exprs conditions, values;
   for (const Node* node : COT_NODES(&expression, args)) {
@@ -224,20 +248,26 @@ SqlResult<ExprPtr> Binder::BindCase(const PgQuery__CaseExpr& expression) {
   if (expression.defresult != nullptr) {
     COT_ASSIGN(otherwise, Bind(expression.defresult));
   }
-  values.push_back(std::move(otherwise));
+  // ELSE comes first in choosing the type [PG15 §10.5].
+  values.insert(values.begin(), std::move(otherwise));
   COT_ASSIGN(const Oid type, Common(values, "CASE"));
+  std::rotate(values.begin(), values.begin() + 1, values.end());
   Exprs arguments;
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (i < conditions.size()) arguments.push_back(std::move(conditions[i]));
     COT_ASSIGN(ExprPtr value, Coerce(std::move(values[i]), type, -1, CastContext::kImplicit));
     arguments.push_back(std::move(value));
   }
-  return Expr::Make(Kind::kCase, type, std::move(arguments));
+  ExprPtr out = std::move(let).In(Expr::Make(Kind::kCase, type, std::move(arguments)));
+  COT_TRY(CheckNoSets(out->arguments, "CASE"));
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindChoice(Kind kind, Nodes arguments, std::string_view construct) {
   COT_ASSIGN(Exprs values, BindAll(arguments));
+  if (kind == Kind::kCoalesce) COT_TRY(CheckNoSets(values, construct));
   COT_ASSIGN(const Oid type, Common(values, construct));
+  if (kind != Kind::kCoalesce) COT_TRY(EqualityOf(0, type));
   for (ExprPtr& value : values) {
     COT_ASSIGN(value, Coerce(std::move(value), type, -1, CastContext::kImplicit));
   }
@@ -247,10 +277,9 @@ SqlResult<ExprPtr> Binder::BindChoice(Kind kind, Nodes arguments, std::string_vi
 SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
   COT_ASSIGN(const TypeRef to, FindTypeOf(*cast.type_name));
   const Oid element = ElementOf(to.type);
-  if (cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && element != 0) {
-    return BindArray(*cast.arg->a_array_expr, element);
-  }
-  COT_ASSIGN(ExprPtr value, Bind(cast.arg));
+  const bool of_array = cast.arg->node_case == COT_NODE(A_ARRAY_EXPR) && CategoryOf(to.type) == 'A';
+  COT_ASSIGN(ExprPtr value,
+             of_array ? BindArray(*cast.arg->a_array_expr, element) : Bind(cast.arg));
   const int location = cast.location >= 0 ? cast.location : value->location;
   SqlResult<ExprPtr> done = Coerce(std::move(value), to.type, to.modifier, CastContext::kExplicit);
   if (!done && done.error().position == 0 && done.error().state == "42846") {
@@ -261,12 +290,13 @@ SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
 
 /// `element`: that the elements are to be turned into; 0: what they have in common.
 SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid element) {
+  COT_TRY(CheckStack());
   Exprs elements;
   bool joined = false;
   for (const Node* node : COT_NODES(&array, elements)) {
-    joined = joined || node->node_case == COT_NODE(A_ARRAY_EXPR);
     const bool nested = node->node_case == COT_NODE(A_ARRAY_EXPR);
     COT_ASSIGN(ExprPtr one, nested ? BindArray(*node->a_array_expr, element) : Bind(node));
+    joined = joined || CategoryOf(TypeOf(*one)) == 'A';
     elements.push_back(std::move(one));
   }
   if (elements.empty() && element == 0) {
@@ -274,10 +304,8 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
     error.hint = "Explicitly cast to the desired type, for example ARRAY[]::integer[].";
     return std::unexpected(At(std::move(error), array.location));
   }
-  Oid type = element;
-  if (joined) {
-    type = elements[0]->type;
-  } else if (type == 0) {
+  Oid type = joined && element != 0 ? ArrayTypeOf(element) : element;
+  if (type == 0) {
     COT_ASSIGN(type, Common(elements, "ARRAY"));
   }
   for (ExprPtr& one : elements) {
@@ -308,6 +336,9 @@ SqlResult<ExprPtr> Binder::BindRow(const PgQuery__RowExpr& row) {
     } else {
       out->arguments.push_back(std::move(field));
     }
+    if (out->arguments.size() > kRowFieldsMax) {
+      return Refuse("54011", "ROW expressions can have at most 1664 entries", row.location);
+    }
   }
   return out;
 }
@@ -329,7 +360,7 @@ SqlResult<ExprPtr> Binder::BindIndirection(const PgQuery__AIndirection& indirect
     COT_ASSIGN(array, FieldOf(*array, WordOf(steps.front()), array->location));
   }
   if (steps.empty()) return array;
-  const Oid element = ElementOf(array->type);
+  const Oid element = CategoryOf(array->type) == 'A' ? ElementOf(array->type) : 0;
   Exprs arguments = {array};
   for (const Node* node : steps) {
     if (node->node_case != COT_NODE(A_INDICES)) {

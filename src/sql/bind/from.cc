@@ -6,13 +6,30 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/building.h"
+#include "sql/guard.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
 
+namespace {
+
+/// Ordering the joins of a query takes time that grows with the square of this.
+constexpr std::size_t kSourcesMax = 500;
+
+}  // namespace
+
+bool RefersTo(const FromItem& item, Places places) {
+  if (item.kind == FromItem::Kind::kJoin)
+    return RefersTo(*item.left, places) || RefersTo(*item.right, places);
+  const auto need = item.needs.lower_bound(places.first);
+  return need != item.needs.end() && *need < places.first + places.count;
+}
+
 SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
+  const std::string_view clause =
+      std::exchange(level_->clause, "FROM clause of their own query level");
   FromItemPtr all;
   for (const Node* node : items) {
     COT_ASSIGN(FromItemPtr item, BindItem(node));
@@ -26,10 +43,12 @@ SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
     join->right = std::move(item);
     all = std::move(join);
   }
+  level_->clause = clause;
   return all;
 }
 
 SqlResult<FromItemPtr> Binder::BindItem(const Node* node) {
+  COT_TRY(CheckStack());
   switch (node->node_case) {
     case COT_NODE(RANGE_VAR):
       return BindTable(*node->range_var);
@@ -83,6 +102,8 @@ SqlStatus Binder::Rename(Source* source, const PgQuery__Alias* alias) {
 }
 
 SqlStatus Binder::Enter(Source source) {
+  if (level_->sources.size() >= kSourcesMax)
+    return Refuse("54001", fmt::format("a FROM clause can have at most {} items", kSourcesMax));
   for (const Source& other : level_->sources) {
     if (other.name == source.name && !other.hidden && !source.name.empty()) {
       return Refuse("42712",
@@ -118,14 +139,8 @@ FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
 
 SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
   if (*name.schemaname == '\0') {
-    if (const SharedName* const shared = FindShared(name.relname)) {
-      auto scan = std::make_shared<SharedScan>();
-      scan->query = shared->query.get();
-      scan->step = shared->in_step;
-      if (shared->in_step) ++steps_;
-      return AddQuery({.plan = std::move(scan), .columns = shared->columns}, name.alias,
-                      name.relname);
-    }
+    if (const SharedName* const shared = FindShared(name.relname))
+      return BindSharedScan(*shared, name);
   }
   COT_ASSIGN(const TablePtr table, FindTable(name));
   if (table->stored.kind() == "v") {
@@ -233,10 +248,16 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   const std::size_t first_source = level_->sources.size();
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kJoin;
+  Places left_places{.first = level_->width};
   COT_ASSIGN(item->left, BindItem(join.larg));
+  left_places.count = level_->width - left_places.first;
   const std::size_t middle = level_->visible.size();
   const std::size_t middle_source = level_->sources.size();
   COT_ASSIGN(item->right, BindItem(join.rarg));
+  const bool keeps_right = join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT ||
+                           join.jointype == PG_QUERY__JOIN_TYPE__JOIN_FULL;
+  if (keeps_right && RefersTo(*item->right, left_places))
+    return Refuse("42P10", "the join type must be INNER or LEFT for a LATERAL reference");
   for (std::size_t i = first_source; i < level_->sources.size(); ++i) {
     const bool left = i < middle_source;
     level_->sources[i].nullable |=
@@ -263,7 +284,10 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   }
   if (!names.empty()) COT_TRY(BindUsing(std::move(names), begin, middle, item.get()));
   if (join.quals != nullptr) {
+    level_->first_source = first_source;
+    level_->first_visible = begin;
     COT_ASSIGN(ExprPtr condition, BindBool(join.quals, "JOIN/ON"));
+    level_->first_source = level_->first_visible = 0;
     item->conditions.push_back(std::move(condition));
   }
   if (join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT) std::swap(item->left, item->right);
@@ -300,6 +324,10 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
                   fmt::format("column \"{}\" specified in USING clause does not exist", name));
   };
   for (const std::string& name : names) {
+    if (std::ranges::find(merged, name, &VisibleColumn::name) != merged.end()) {
+      return Refuse("42701",
+                    fmt::format("column name \"{}\" appears more than once in USING clause", name));
+    }
     COT_ASSIGN(const ExprPtr a, find(left, right, name));
     COT_ASSIGN(const ExprPtr b, find(right, visible.size(), name));
     Use(*level_, *a);
@@ -308,11 +336,13 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
                Operate("=", std::make_shared<Expr>(*a), std::make_shared<Expr>(*b), -1));
     item->conditions.push_back(std::move(equal));
     ExprPtr value = a;
-    if (item->join != HashJoin::Kind::kInner) {
+    if (item->join != HashJoin::Kind::kInner || a->type != b->type) {
       COT_ASSIGN(const Oid type, Common(std::vector<ExprPtr>{a, b}, "JOIN/USING"));
       COT_ASSIGN(ExprPtr x, Coerce(std::make_shared<Expr>(*a), type, -1, CastContext::kImplicit));
       COT_ASSIGN(ExprPtr y, Coerce(std::make_shared<Expr>(*b), type, -1, CastContext::kImplicit));
-      value = Expr::Make(Expr::Kind::kCoalesce, type, {std::move(x), std::move(y)});
+      value = item->join == HashJoin::Kind::kInner
+                  ? x
+                  : Expr::Make(Expr::Kind::kCoalesce, type, {x, std::move(y)});
     }
     merged.push_back({.name = name, .value = std::move(value)});
   }

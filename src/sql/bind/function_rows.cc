@@ -39,6 +39,11 @@ class CallsInFrom {
   std::vector<const Node*> all_;
 };
 
+/// json_array_elements and its like have an OUT parameter, whose name an alias does not replace.
+bool NamesItsColumn(const Expr& call) {
+  return call.kind == Expr::Kind::kCall && call.call.function->name.contains("_array_elements");
+}
+
 /// What json_each and its like give.
 std::vector<VisibleColumn> PairOf(const Expr& call, QueryLevel& level) {
   const bool text = call.call.function->name.ends_with("_text");
@@ -53,7 +58,6 @@ std::vector<VisibleColumn> PairOf(const Expr& call, QueryLevel& level) {
 }  // namespace
 
 SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& range) {
-  if (range.n_coldeflist > 0) return Refuse("0A000", "column definition lists are not supported");
   COT_ASSIGN(FromItemPtr own, BindOwnRows(range));
   if (own != nullptr) return own;
   auto item = std::make_unique<FromItem>();
@@ -67,7 +71,8 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
     takes_sets_ = true;
     COT_ASSIGN(ExprPtr value, Bind(call));
     COT_ASSIGN(value, Settle(std::move(value)));
-    const bool pairs = value->kind == Expr::Kind::kCall && value->type == type_oid::kRecord;
+    const bool pairs = value->kind == Expr::Kind::kCall && value->type == type_oid::kRecord &&
+                       value->call.function->name.contains("_each");
     if (value->type == type_oid::kRecord && !pairs) {
       return Refuse("0A000", "a record is not supported in FROM: write its fields");
     }
@@ -78,8 +83,8 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
     if (pairs) {
       std::ranges::move(PairOf(*value, *level_), std::back_inserter(source.columns));
     } else {
-      source.columns.push_back(
-          {.name = name, .value = Expr::Slot(level_->NewPlace(), value->type, -1, name)});
+      source.columns.push_back({.name = NamesItsColumn(*value) ? "value" : name,
+                                .value = Expr::Slot(level_->NewPlace(), value->type, -1, name)});
     }
     ForEachPlace(*value, [&](Place place) {
       if (place.depth == 0) item->needs.insert(place.slot);
@@ -95,7 +100,9 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
   source.places.count = level_->width - source.places.first;
   // A function of one column has it under the alias.
   const bool one = item->calls.size() == 1 && item->calls[0]->type != type_oid::kRecord;
-  if (range.alias != nullptr && one) source.columns[0].name = range.alias->aliasname;
+  if (range.alias != nullptr && one && !NamesItsColumn(*item->calls[0]))
+    source.columns[0].name = range.alias->aliasname;
+  source.scalar = one && !range.ordinality;
   COT_TRY(Rename(&source, range.alias));
   item->source = static_cast<int>(level_->sources.size());
   COT_TRY(Enter(std::move(source)));

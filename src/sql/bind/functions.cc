@@ -87,6 +87,8 @@ Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query bod
 void Binder::AddNeeds(const Binder& other) {
   writes_ = writes_ || other.writes_;
   locks_ = locks_ || other.locks_;
+  height_ = std::max(height_, other.height_);
+  queries_ += other.queries_;
   calls_redis_ = calls_redis_ || other.calls_redis_;
   for (const auto& [table, writes] : other.uses_) uses_[table] = uses_[table] || writes;
   for (const auto& [table, times] : other.reads_) reads_[table] += times;
@@ -96,7 +98,7 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   constexpr int kCallsMax = 32;
   if (depth_ >= kCallsMax)
     return Refuse("54001", "functions are nested too deep, or call themselves");
-  QueryLevel around;  // its row has the arguments
+  QueryLevel around{.arguments = true};
   Source source{.name = f.name()};
   auto given = std::make_shared<Extend>();
   given->inner = PlanFrom(around, nullptr, {}, session_.database);

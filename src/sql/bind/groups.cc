@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/guard.h"
 #include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
@@ -12,8 +13,25 @@ namespace coterie::sql {
 using Kind = Expr::Kind;
 
 namespace {
-constexpr std::size_t kSetsMax = 64;
+constexpr std::size_t kSetsMax = 4096;
 constexpr std::size_t kGroupingMax = 31;
+
+/// QueryLevel::Has, also looking into the arguments of its set-returning functions.
+bool HasInSets(const QueryLevel& level, const Expr& e, QueryLevel::Computed what) {
+  std::set<Place> used;
+  const auto use = [&](Place place) { used.insert(place); };
+  if (!level.sets.empty()) ForEachPlace(e, use);
+  for (auto set = level.sets.rbegin(); set != level.sets.rend(); ++set) {
+    if (!used.contains({.depth = 0, .slot = set->place})) continue;
+    if (level.Has(*set->call, what)) return true;
+    ForEachPlace(*set->call, use);
+  }
+  return level.Has(e, what);
+}
+
+std::unexpected<SqlError> TooManySets() {
+  return Refuse("54001", fmt::format("too many grouping sets present (maximum {})", kSetsMax));
+}
 }  // namespace
 
 /// The key's number. [PG15 SELECT, GROUP BY]: a number is a result's column, and a lone name that
@@ -29,18 +47,28 @@ SqlResult<std::size_t> Binder::BindGroupKey(const Node* node, std::vector<Target
                     node->a_const->location);
     }
     key = targets[static_cast<std::size_t>(position) - 1].value;
+  } else if (node->node_case == COT_NODE(A_CONST)) {
+    return Refuse("42601", "non-integer constant in GROUP BY", node->a_const->location);
   } else if (node->node_case == COT_NODE(COLUMN_REF) && node->column_ref->n_fields == 1) {
     const std::string_view name = WordOf(node->column_ref->fields[0]);
     COT_ASSIGN(const ExprPtr column, FindColumn(*level_, "", name));
     const auto target = std::ranges::find(targets, name, &Target::name);
     if (column == nullptr && target != targets.end()) key = target->value;
+    for (auto other = target; key != nullptr && other != targets.end(); ++other) {
+      if (other->name == name && TextOf(*other->value) != TextOf(*key))
+        return Refuse("42702", fmt::format("GROUP BY \"{}\" is ambiguous", name));
+    }
   }
   if (key == nullptr) {
     const std::string_view clause = std::exchange(level_->clause, "GROUP BY");
     COT_ASSIGN(key, Bind(node));
     level_->clause = clause;
-    COT_ASSIGN(key, Settle(std::move(key)));
   }
+  COT_ASSIGN(key, Settle(std::move(key)));
+  if (HasInSets(*level_, *key, QueryLevel::Computed::kAggregate))
+    return Refuse("42803", "aggregate functions are not allowed in GROUP BY");
+  if (HasInSets(*level_, *key, QueryLevel::Computed::kWindow))
+    return Refuse("42P20", "window functions are not allowed in GROUP BY");
   COT_TRY(EqualityOf(0, key->type));
   const std::string text = TextOf(*key);
   for (std::size_t i = 0; i < keys->size(); ++i) {
@@ -52,11 +80,13 @@ SqlResult<std::size_t> Binder::BindGroupKey(const Node* node, std::vector<Target
 
 SqlResult<Binder::KeySets> Binder::BindGroupingSet(const Node* node, std::vector<Target>& targets,
                                                    Exprs* keys) {
-  if (node->node_case == COT_NODE(ROW_EXPR)) {
+  COT_TRY(CheckStack());
+  if (node->node_case == COT_NODE(ROW_EXPR) &&
+      node->row_expr->row_format == PG_QUERY__COERCION_FORM__COERCE_IMPLICIT_CAST) {
     std::vector<std::size_t> all;
     for (const Node* one : COT_NODES(node->row_expr, args)) {
-      COT_ASSIGN(const std::size_t key, BindGroupKey(one, targets, keys));
-      all.push_back(key);
+      COT_ASSIGN(const KeySets inner, BindGroupingSet(one, targets, keys));
+      all.insert(all.end(), inner[0].begin(), inner[0].end());
     }
     return KeySets{std::move(all)};
   }
@@ -66,8 +96,11 @@ SqlResult<Binder::KeySets> Binder::BindGroupingSet(const Node* node, std::vector
   }
   const PgQuery__GroupingSet& set = *node->grouping_set;
   std::vector<KeySets> parts;
+  std::size_t total = 0;
   for (const Node* one : COT_NODES(&set, content)) {
     COT_ASSIGN(KeySets part, BindGroupingSet(one, targets, keys));
+    total += part.size();
+    if (total > kSetsMax) return TooManySets();
     parts.push_back(std::move(part));
   }
   KeySets out;
@@ -77,8 +110,8 @@ SqlResult<Binder::KeySets> Binder::BindGroupingSet(const Node* node, std::vector
     return out;
   }
   const bool cube = set.kind == PG_QUERY__GROUPING_SET_KIND__GROUPING_SET_CUBE;
-  if (cube && parts.size() > 6)
-    return Refuse("54011", "CUBE is limited to 6 elements", set.location);
+  if (cube && parts.size() > 12)
+    return Refuse("54011", "CUBE is limited to 12 elements", set.location);
   const std::size_t count = cube ? std::size_t{1} << parts.size() : parts.size() + 1;
   for (std::size_t n = count; n-- > 0;) {
     std::vector<std::size_t> one;
@@ -100,6 +133,7 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
   KeySets sets = {{}};
   for (const Node* node : clause) {
     COT_ASSIGN(const KeySets more, BindGroupingSet(node, targets, &out.keys));
+    if (sets.size() * more.size() > kSetsMax) return TooManySets();
     KeySets product;
     for (const auto& left : sets) {
       for (const auto& right : more) {
@@ -108,12 +142,12 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
       }
     }
     sets = std::move(product);
-    if (sets.size() > kSetsMax)
-      return Refuse("54001", "too many grouping sets present (maximum 64)");
   }
+  std::set<std::vector<bool>> seen;
   for (const std::vector<std::size_t>& set : sets) {
-    std::vector<bool>& has = out.sets.emplace_back(out.keys.size());
+    std::vector<bool> has(out.keys.size());
     for (const std::size_t key : set) has[key] = true;
+    if (!select.group_distinct || seen.insert(has).second) out.sets.push_back(std::move(has));
   }
   return out;
 }
@@ -139,7 +173,13 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
                               name),
                   e->location);
   }
+  for (const Place place : e->captures) {
+    if (place.depth != 0 || groups.free.contains(place.slot) || groups.in_keys.contains(place.slot))
+      continue;
+    return Refuse("42803", "subquery uses an ungrouped column from the outer query", e->location);
+  }
   if (e->arguments.empty()) return {};
+  COT_TRY(CheckStack());
   auto own = std::make_shared<Expr>(*e);  // others may share it
   for (ExprPtr& argument : own->arguments) COT_TRY(Regroup(argument, groups));
   e = std::move(own);
@@ -151,30 +191,37 @@ SqlResult<PlanPtr> Binder::PlanGroups(Groups groups, PlanPtr plan, ExprPtr havin
   if (groups.sets.empty()) return plan;
   groups.first_place = level_->width;
   level_->width += static_cast<int>(groups.keys.size());
-  for (const ExprPtr& key : groups.keys) groups.texts.push_back(TextOf(*key));
+  for (const ExprPtr& key : groups.keys) {
+    groups.texts.push_back(TextOf(*key));
+    ForEachPlace(*key, [&](Place place) {
+      if (place.depth == 0) groups.in_keys.insert(place.slot);
+    });
+  }
   for (std::size_t i = 0; i < groups.keys.size(); ++i)
     groups.free.insert(groups.first_place + static_cast<int>(i));
-  for (const AggregateCall& aggregate : level_->aggregates) groups.free.insert(aggregate.place);
-  for (const QueryLevel::WindowSet& set : level_->windows) {
-    for (const WindowCall& call : set.calls) groups.free.insert(call.place);
-  }
-  for (const QueryLevel::Grouping& grouping : level_->groupings) groups.free.insert(grouping.place);
+  for (const auto& [place, what] : level_->computed) groups.free.insert(place);
   // A table's columns follow from its primary key.
   for (const Source& source : level_->sources) {
     const catalog::Index* const primary =
         source.table == nullptr ? nullptr : source.table->primary();
-    if (primary == nullptr || groups.sets.size() != 1) continue;
+    if (primary == nullptr) continue;
     const bool whole = std::ranges::all_of(primary->parts(), [&](const catalog::IndexPart& part) {
       const int place = source.places.first + static_cast<int>(part.column()) - 1;
-      return std::ranges::any_of(groups.keys, [&](const ExprPtr& key) {
-        return key->kind == Kind::kSlot && key->place == Place{.depth = 0, .slot = place};
+      const auto key = std::ranges::find_if(groups.keys, [&](const ExprPtr& one) {
+        return one->kind == Kind::kSlot && one->place == Place{.depth = 0, .slot = place};
       });
+      const auto at = static_cast<std::size_t>(key - groups.keys.begin());
+      return key != groups.keys.end() &&
+             std::ranges::all_of(groups.sets, [&](const auto& set) { return set[at]; });
     });
     for (int i = 0; whole && i < source.places.count; ++i)
       groups.free.insert(source.places.first + i);
   }
   for (Target& target : *targets) COT_TRY(Regroup(target.value, groups));
   if (having != nullptr) COT_TRY(Regroup(having, groups));
+  for (QueryLevel::SetCall& set : level_->sets) {
+    if (set.call != nullptr) COT_TRY(Regroup(set.call, groups));
+  }
   for (QueryLevel::WindowSet& set : level_->windows) {
     for (ExprPtr& key : set.keys) COT_TRY(Regroup(key, groups));
     for (WindowCall& call : set.calls) {
@@ -212,7 +259,7 @@ SqlResult<ExprPtr> Binder::BindGrouping(const PgQuery__GroupingFunc& grouping) {
   for (const ExprPtr& argument : out.arguments) out.text += TextOf(*argument) + ",";
   auto known = std::ranges::find(level_->groupings, out.text, &QueryLevel::Grouping::text);
   if (known == level_->groupings.end()) {
-    out.place = level_->NewPlace();
+    out.place = level_->NewPlace(QueryLevel::Computed::kAggregate);
     known = level_->groupings.insert(known, std::move(out));
   }
   return Expr::Slot(known->place, type_oid::kInt4, -1, "grouping");

@@ -72,7 +72,8 @@ SqlResult<std::shared_ptr<LockRows>> Binder::BindLocking(const PgQuery__SelectSt
       {select.n_group_clause > 0, "GROUP BY clause"},
       {select.having_clause != nullptr, "HAVING clause"},
       {!level_->aggregates.empty(), "aggregate functions"},
-      {!level_->windows.empty(), "window functions"}};
+      {!level_->windows.empty(), "window functions"},
+      {!level_->sets.empty(), "set-returning functions in the target list"}};
   for (const auto& [there, what] : kNever) {
     if (there) return Refuse("0A000", fmt::format("{} is not allowed with {}", words, what));
   }

@@ -8,6 +8,16 @@
 
 namespace coterie::sql {
 
+bool QueryLevel::Has(const Expr& expression, Computed what) const {
+  if (computed.empty()) return false;
+  bool has = false;
+  ForEachPlace(expression, [&](Place place) {
+    const auto found = place.depth == 0 ? computed.find(place.slot) : computed.end();
+    has = has || (found != computed.end() && found->second == what);
+  });
+  return has;
+}
+
 SqlResult<ExprPtr> Binder::FindVisible(std::string_view table, std::string_view name,
                                        int location) {
   int depth = 0;
@@ -38,12 +48,12 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   COT_ASSIGN(ExprPtr found, FindVisible(table, name, reference.location));
   if (found != nullptr) return found;
   if (table.empty()) {
-    if (ExprPtr row = FindRow(name, reference.location)) return row;
+    if (ExprPtr row = FindRow(name, reference.location, true)) return row;
     return Refuse("42703", fmt::format("column \"{}\" does not exist", name), reference.location);
   }
   for (const QueryLevel* level = level_; level != nullptr; level = level->outer) {
-    for (const Source& source : level->sources) {
-      if (source.name != table) continue;
+    for (const Source& source : std::span(level->sources).subspan(level->first_source)) {
+      if (source.name != table || source.hidden || level->hidden) continue;
       return Refuse("42703", fmt::format("column {}.{} does not exist", table, name),
                     reference.location);
     }
@@ -52,14 +62,15 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
                 reference.location);
 }
 
-ExprPtr Binder::FindRow(std::string_view table, int location) {
+ExprPtr Binder::FindRow(std::string_view table, int location, bool as_value) {
   int depth = 0;
   for (QueryLevel* level = level_; level != nullptr; level = level->outer, ++depth) {
     if (level->hidden) continue;
-    const auto source = std::ranges::find_if(level->sources, [&](const Source& one) {
+    const auto sources = std::span(level->sources).subspan(level->first_source);
+    const auto source = std::ranges::find_if(sources, [&](const Source& one) {
       return one.name == table && !one.hidden && !table.empty();
     });
-    if (source == level->sources.end()) continue;
+    if (source == sources.end()) continue;
     ExprPtr out = Expr::Make(Expr::Kind::kRecord, type_oid::kRecord);
     std::vector<std::string> names;
     for (const VisibleColumn& column : source->columns) {
@@ -68,6 +79,7 @@ ExprPtr Binder::FindRow(std::string_view table, int location) {
       out->arguments.push_back(std::make_shared<Expr>(*Deepened(column.value, depth)));
       names.push_back(column.name);
     }
+    if (as_value && source->scalar) return out->arguments[0];
     out->names = std::make_shared<const std::vector<std::string>>(std::move(names));
     out->joined = source->nullable;
     out->location = location;
@@ -88,9 +100,10 @@ SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, std::string_view table,
   };
   bool single = true;
   if (table.empty()) {
-    for (const VisibleColumn& column : level.visible) single = take(column) && single;
+    for (const VisibleColumn& column : std::span(level.visible).subspan(level.first_visible))
+      single = take(column) && single;
   } else {
-    for (const Source& source : level.sources) {
+    for (const Source& source : std::span(level.sources).subspan(level.first_source)) {
       if (source.name != table || source.hidden) continue;
       for (const VisibleColumn& column : source.columns) single = take(column) && single;
     }
@@ -118,9 +131,6 @@ void Binder::Capture(int depth, const Expr& column) {
     for (int out = depth - 1; out >= 0; --out, level = level->outer) {
       level->captures.insert({.depth = out + place.depth, .slot = place.slot});
     }
-    if (place.depth == 0 && level->clause.empty()) {
-      level->named_inside.push_back(std::make_shared<Expr>(column));
-    }
   });
 }
 
@@ -138,9 +148,9 @@ SqlStatus Binder::ExpandStar(const PgQuery__ColumnRef& reference, std::vector<Ta
     return {};
   }
   const std::string_view table = WordOf(fields[fields.size() - 2]);
-  for (const Source& source : level_->sources) {
-    if (source.name != table || source.hidden) continue;
-    for (const VisibleColumn& column : source.columns) add(column);
+  if (const ExprPtr row = FindRow(table, reference.location)) {
+    for (std::size_t i = 0; i < row->arguments.size(); ++i)
+      out->push_back({.name = (*row->names)[i], .value = row->arguments[i]});
     return {};
   }
   return Refuse("42P01", fmt::format("missing FROM-clause entry for table \"{}\"", table),

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/guard.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -91,21 +92,17 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
       return BindQuantified(sign, std::move(left), std::move(right),
                             e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_OP_ANY, e.location);
     case PG_QUERY__A__EXPR__KIND__AEXPR_DISTINCT:
-    case PG_QUERY__A__EXPR__KIND__AEXPR_NOT_DISTINCT: {
-      COT_ASSIGN(ExprPtr out, Operate("=", std::move(left), std::move(right), e.location));
-      if (out->kind != Kind::kCompare) {
-        return Refuse("0A000", "IS DISTINCT FROM is not supported for these types", e.location);
-      }
-      out->kind = e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_DISTINCT ? Kind::kIsDistinct
-                                                                    : Kind::kIsNotDistinct;
-      return out;
-    }
+    case PG_QUERY__A__EXPR__KIND__AEXPR_NOT_DISTINCT:
+      return BindDistinct(std::move(left), std::move(right),
+                          e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_DISTINCT, e.location);
     case PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF: {
-      COT_ASSIGN(ExprPtr equal, Operate("=", left, std::move(right), e.location));
+      Let let;
+      COT_ASSIGN(ExprPtr equal,
+                 Operate("=", let.Share(std::move(left)), std::move(right), e.location));
       left = equal->arguments[0];  // as the operator takes it: NULLIF(1, 2.5) is numeric
       const Oid type = left->type;
-      return Expr::Make(Kind::kCase, type,
-                        {std::move(equal), Expr::Constant(type, Datum()), std::move(left)});
+      return std::move(let).In(Expr::Make(
+          Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), std::move(left)}));
     }
     default:
       break;
@@ -113,6 +110,43 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
   const bool rows = left != nullptr && left->kind == Kind::kRecord && right->kind == Kind::kRecord;
   if (rows) return CompareRows(sign, left->arguments, right->arguments, e.location);
   return Operate(sign, std::move(left), std::move(right), e.location);
+}
+
+SqlResult<ExprPtr> Binder::BindDistinct(ExprPtr left, ExprPtr right, bool distinct, int location) {
+  const auto is_null = [](const Expr& e) {
+    return e.kind == Kind::kConstant && e.type == type_oid::kUnknown && e.value.is_null();
+  };
+  if (is_null(*left)) std::swap(left, right);
+  if (is_null(*right)) {  // of any type, also one without equality
+    COT_ASSIGN(left, Settle(std::move(left)));
+    return Expr::Make(distinct ? Kind::kIsNotNull : Kind::kIsNull, type_oid::kBool, {left});
+  }
+  if (left->kind == Kind::kRecord && right->kind == Kind::kRecord) {
+    if (left->arguments.size() != right->arguments.size())
+      return Refuse("42601", "unequal number of entries in row expressions", location);
+    COT_TRY(CheckStack());
+    Exprs each;
+    for (std::size_t i = 0; i < left->arguments.size(); ++i) {
+      COT_ASSIGN(each.emplace_back(),
+                 BindDistinct(left->arguments[i], right->arguments[i], distinct, location));
+    }
+    return Expr::Make(distinct ? Kind::kOr : Kind::kAnd, type_oid::kBool, std::move(each));
+  }
+  Let let;
+  COT_ASSIGN(ExprPtr equal, Operate("=", std::move(left), std::move(right), location));
+  if (equal->kind == Kind::kCompare) {
+    equal->kind = distinct ? Kind::kIsDistinct : Kind::kIsNotDistinct;
+    return equal;
+  }
+  // Two types that an operator compares: COALESCE(a = b, a IS NULL AND b IS NULL).
+  Exprs nulls;
+  for (ExprPtr& side : equal->arguments) {
+    side = let.Share(std::move(side));
+    nulls.push_back(Expr::Make(Kind::kIsNull, type_oid::kBool, {side}));
+  }
+  ExprPtr same = Expr::Make(Kind::kCoalesce, type_oid::kBool,
+                            {equal, Expr::Make(Kind::kAnd, type_oid::kBool, std::move(nulls))});
+  return std::move(let).In(distinct ? Expr::Make(Kind::kNot, type_oid::kBool, {same}) : same);
 }
 
 SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array,
@@ -125,7 +159,7 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
       COT_ASSIGN(array, Coerce(std::move(array), type, -1, CastContext::kImplicit));
     }
   }
-  const Oid element = ElementOf(type);
+  const Oid element = CategoryOf(type) == 'A' ? ElementOf(type) : 0;
   if (element == 0) {
     return Refuse("42809", "op ANY/ALL (array) requires array on right side", location);
   }
@@ -151,21 +185,11 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
   const bool in = LastWord(COT_NODES(&e, name)) == "=";
   COT_ASSIGN(ExprPtr left, Bind(e.lexpr));
   COT_ASSIGN(Exprs list, BindAll(ItemsOf(e.rexpr)));
-  if (left->kind == Kind::kRecord) {
-    Exprs each;
-    for (const ExprPtr& one : list) {
-      if (one->kind != Kind::kRecord)
-        return Refuse("42883", "a row is compared with what is none", e.location);
-      COT_ASSIGN(ExprPtr equal, CompareRows("=", left->arguments, one->arguments, e.location));
-      each.push_back(std::move(equal));
-    }
-    ExprPtr any = Expr::Make(Kind::kOr, type_oid::kBool, std::move(each));
-    return in ? any : Expr::Make(Kind::kNot, type_oid::kBool, {std::move(any)});
-  }
   Exprs all = list;
   all.push_back(left);
-  COT_ASSIGN(const Oid type, Common(all, "IN"));
-  const Oid whole = ArrayTypeOf(type);
+  const Oid type = left->kind == Kind::kRecord ? 0 : Common(all, "IN").value_or(0);
+  const Oid whole = type == 0 || type == type_oid::kRecord ? 0 : ArrayTypeOf(type);
+  if (whole == 0) return CompareWithEach(e, std::move(left), std::move(list));
   for (ExprPtr& one : list) {
     COT_ASSIGN(one, Coerce(std::move(one), type, -1, CastContext::kImplicit));
   }
@@ -181,6 +205,24 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
   return BindQuantified(in ? "=" : "<>", std::move(left), std::move(array), in, e.location);
 }
 
+SqlResult<ExprPtr> Binder::CompareWithEach(const PgQuery__AExpr& e, ExprPtr left, Exprs list) {
+  const std::string_view sign = LastWord(COT_NODES(&e, name));
+  Let let;
+  if (left->kind == Kind::kRecord) {
+    left = std::make_shared<Expr>(*left);
+    for (ExprPtr& field : left->arguments) field = let.Share(std::move(field));
+  } else {
+    left = let.Share(std::move(left));
+  }
+  for (ExprPtr& one : list) {
+    const bool rows = left->kind == Kind::kRecord && one->kind == Kind::kRecord;
+    COT_ASSIGN(one, rows ? CompareRows(sign, left->arguments, one->arguments, e.location)
+                         : Operate(sign, left, one, e.location));
+  }
+  const Kind joined = sign == "=" ? Kind::kOr : Kind::kAnd;
+  return std::move(let).In(Expr::Make(joined, type_oid::kBool, std::move(list)));
+}
+
 SqlResult<ExprPtr> Binder::BindBetween(const PgQuery__AExpr& e) {
   const bool inside = e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_BETWEEN ||
                       e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_BETWEEN_SYM;
@@ -188,6 +230,11 @@ SqlResult<ExprPtr> Binder::BindBetween(const PgQuery__AExpr& e) {
                          e.kind == PG_QUERY__A__EXPR__KIND__AEXPR_NOT_BETWEEN_SYM;
   COT_ASSIGN(ExprPtr value, Bind(e.lexpr));
   COT_ASSIGN(Exprs ends, BindAll(ItemsOf(e.rexpr)));
+  Let let;
+  value = let.Share(std::move(value));
+  for (ExprPtr& end : ends) {
+    if (symmetric) end = let.Share(std::move(end));
+  }
   const auto between = [&](const ExprPtr& low, const ExprPtr& high) -> SqlResult<ExprPtr> {
     COT_ASSIGN(ExprPtr first, Operate(">=", value, low, e.location));
     COT_ASSIGN(ExprPtr second, Operate("<=", value, high, e.location));
@@ -198,10 +245,10 @@ SqlResult<ExprPtr> Binder::BindBetween(const PgQuery__AExpr& e) {
     COT_ASSIGN(ExprPtr turned, between(ends[1], ends[0]));
     out = Expr::Make(Kind::kOr, type_oid::kBool, {std::move(out), std::move(turned)});
   }
-  return inside ? out : Expr::Make(Kind::kNot, type_oid::kBool, {std::move(out)});
+  return std::move(let).In(inside ? out : Expr::Make(Kind::kNot, type_oid::kBool, {out}));
 }
 
-/// [PG15 §9.24.5]: (a, b) < (c, d) is a < c OR (a = c AND b < d).
+/// [PG15 §9.24.5]: the first pair of fields that is not equal decides (a, b) < (c, d).
 SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs right,
                                        int location) {
   if (left.size() != right.size())
@@ -217,14 +264,18 @@ SqlResult<ExprPtr> Binder::CompareRows(std::string_view sign, Exprs left, Exprs 
     }
     return Expr::Make(sign == "=" ? Kind::kAnd : Kind::kOr, type_oid::kBool, std::move(each));
   }
-  COT_ASSIGN(ExprPtr out, Operate(sign, left.back(), right.back(), location));
-  for (std::size_t i = left.size() - 1; i-- > 0;) {
-    COT_ASSIGN(ExprPtr before, Operate(sign.substr(0, 1), left[i], right[i], location));
-    COT_ASSIGN(ExprPtr equal, Operate("=", left[i], right[i], location));
-    out = Expr::Make(Kind::kAnd, type_oid::kBool, {std::move(equal), std::move(out)});
-    out = Expr::Make(Kind::kOr, type_oid::kBool, {std::move(before), std::move(out)});
+  // A field may stand for an operand of IN's Let, but IN compares only by = and <>.
+  Let let;
+  Exprs cases;
+  for (std::size_t i = 0; i + 1 < left.size(); ++i) {
+    const ExprPtr a = let.Share(left[i]);
+    const ExprPtr b = let.Share(right[i]);
+    COT_ASSIGN(ExprPtr equal, Operate("=", a, b, location));
+    cases.push_back(Expr::Make(Kind::kIsNotTrue, type_oid::kBool, {std::move(equal)}));
+    COT_ASSIGN(cases.emplace_back(), Operate(sign, a, b, location));
   }
-  return out;
+  COT_ASSIGN(cases.emplace_back(), Operate(sign, left.back(), right.back(), location));
+  return std::move(let).In(Expr::Make(Kind::kCase, type_oid::kBool, std::move(cases)));
 }
 
 }  // namespace coterie::sql

@@ -22,11 +22,13 @@ SqlResult<SortKey> Binder::KeyOf(const PgQuery__SortBy& sort, int column, Oid ty
         fmt::format("could not identify an ordering operator for type {}", FormatType(type, -1)),
         sort.location);
   }
-  if (sort.sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_USING) {
-    return Refuse("0A000", "ORDER BY ... USING is not supported", sort.location);
+  const std::string_view sign = LastWord(COT_NODES(&sort, use_op));
+  if (!sign.empty() && sign != "<" && sign != ">") {
+    return Refuse("0A000", fmt::format("ORDER BY ... USING {} is not supported", sign),
+                  sort.location);
   }
   SortKey key{.column = column, .type = type};
-  key.descending = sort.sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC;
+  key.descending = sort.sortby_dir == PG_QUERY__SORT_BY_DIR__SORTBY_DESC || sign == ">";
   key.nulls_first = sort.sortby_nulls == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_DEFAULT
                         ? key.descending
                         : sort.sortby_nulls == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST;
@@ -44,6 +46,8 @@ SqlResult<int> Binder::BindSortTarget(const Node* node, std::vector<Target>* tar
     return Refuse("42P10", fmt::format("ORDER BY position {} is not in select list", position),
                   node->a_const->location);
   }
+  if (node->node_case == COT_NODE(A_CONST))
+    return Refuse("42601", "non-integer constant in ORDER BY", node->a_const->location);
   if (node->node_case == COT_NODE(COLUMN_REF) && node->column_ref->n_fields == 1) {
     const std::string_view name = WordOf(node->column_ref->fields[0]);
     int found = -1;
@@ -63,7 +67,7 @@ SqlResult<int> Binder::BindSortTarget(const Node* node, std::vector<Target>* tar
   COT_ASSIGN(value, Settle(std::move(value)));
   const std::string text = TextOf(*value);
   for (std::size_t i = 0; i < targets->size(); ++i) {
-    if (TextOf(*(*targets)[i].value) == text && !(*targets)[i].set) return static_cast<int>(i);
+    if (TextOf(*(*targets)[i].value) == text) return static_cast<int>(i);
   }
   targets->push_back({.value = std::move(value)});
   return static_cast<int>(targets->size()) - 1;
@@ -101,17 +105,34 @@ SqlResult<Binder::Ordering> Binder::BindOrder(const PgQuery__SelectStmt& select,
     COT_ASSIGN(const SortKey key, KeyOf(*node->sort_by, column, type_of(column)));
     out.keys.push_back(key);
   }
+  // The keys of DISTINCT ON come before any other in ORDER BY.
+  std::set<int> on, sorted;
+  for (const SortKey& key : out.distinct) on.insert(key.column);
+  for (const SortKey& key : out.keys) {
+    if (on.contains(key.column)) {
+      sorted.insert(key.column);
+    } else if (out.on && sorted != on) {
+      return Refuse("42P10",
+                    "SELECT DISTINCT ON expressions must match initial ORDER BY expressions");
+    }
+  }
   return out;
 }
 
-SqlResult<ExprPtr> Binder::BindCount(const Node* node, std::string_view clause) {
+SqlResult<ExprPtr> Binder::BindCount(const Node* node, std::string_view clause,
+                                     std::set<Place>* captures) {
   if (node == nullptr || (node->node_case == COT_NODE(A_CONST) && node->a_const->isnull))
     return ExprPtr();
   const std::string_view before = std::exchange(level_->clause, clause);
+  const bool takes_sets = std::exchange(level_->takes_sets, false);
   COT_ASSIGN(ExprPtr count, Bind(node));
+  level_->takes_sets = takes_sets;
   level_->clause = before;
   bool fixed = true;
-  ForEachPlace(*count, [&](Place) { fixed = false; });
+  ForEachPlace(*count, [&](Place place) {
+    if (captures != nullptr) captures->insert(place);
+    fixed = fixed && (captures != nullptr || place.depth > 0);
+  });
   if (!fixed)
     return Refuse("42P10", fmt::format("argument of {} must not contain variables", clause));
   return Coerce(std::move(count), type_oid::kInt8, -1, CastContext::kAssignment);
@@ -134,7 +155,6 @@ PlanPtr Binder::ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
   std::vector<OrderKey> keys;
   for (const SortKey& key : order->keys) {
     const Target& target = targets[static_cast<std::size_t>(key.column)];
-    if (target.set) return plan;
     keys.push_back({target.value.get(), key.descending, key.nulls_first});
   }
   const auto source = std::ranges::find_if(level_->sources, [&](const Source& one) {
@@ -149,12 +169,12 @@ PlanPtr Binder::ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
 }
 
 SqlResult<PlanPtr> Binder::OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& select,
-                                       const Ordering& order) {
+                                       const Ordering& order, std::set<Place>* captures) {
   if (select.limit_option == PG_QUERY__LIMIT_OPTION__LIMIT_OPTION_WITH_TIES) {
     return Refuse("0A000", "WITH TIES is not supported");
   }
-  COT_ASSIGN(const ExprPtr count, BindCount(select.limit_count, "LIMIT"));
-  COT_ASSIGN(const ExprPtr offset, BindCount(select.limit_offset, "OFFSET"));
+  COT_ASSIGN(const ExprPtr count, BindCount(select.limit_count, "LIMIT", captures));
+  COT_ASSIGN(const ExprPtr offset, BindCount(select.limit_offset, "OFFSET", captures));
   const auto make_distinct = [&] {
     auto distinct = std::make_shared<Distinct>();
     distinct->inner = std::move(plan);
@@ -183,7 +203,8 @@ SqlResult<PlanPtr> Binder::OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& 
   return plan;
 }
 
-SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& select) {
+SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& select,
+                                     QueryLevel* outer) {
   QueryLevel level;
   QueryLevel* const before = std::exchange(level_, &level);
   std::vector<Target> targets;
@@ -205,7 +226,8 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
                                         query.columns[static_cast<std::size_t>(*column)].type));
     order.keys.push_back(key);
   }
-  COT_ASSIGN(query.plan, OrderAndCut(std::move(query.plan), select, order));
+  if (outer != nullptr) level_ = outer;
+  COT_ASSIGN(query.plan, OrderAndCut(std::move(query.plan), select, order, &query.captures));
   level_ = before;
   return query;
 }

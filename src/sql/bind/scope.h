@@ -37,6 +37,8 @@ struct Source {
   std::map<Oid, IndexForm> forms{};  ///< of a table, by index; none of those that are plain
   bool hidden = false;               ///< a JOIN around it has a name of its own
   bool nullable = false;             ///< an outer join may find no row of it
+  bool scalar = false;               ///< a function whose only column is also its whole row
+  bool recursive = false;            ///< the working table of a recursive query
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.
@@ -55,6 +57,10 @@ struct FromItem {
   std::vector<ExprPtr> conditions{};  ///< all of which must hold
 };
 using FromItemPtr = std::unique_ptr<FromItem>;
+/// Whether the item refers laterally to one of the places.
+bool RefersTo(const FromItem& item, Places places);
+
+struct SharedScope;
 
 /// One query while it is bound, and the places of its wide row.
 struct QueryLevel {
@@ -66,7 +72,6 @@ struct QueryLevel {
   std::set<Place> captures{};            ///< what it looks at of the rows around it
   std::vector<AggregateCall> aggregates{};
   std::vector<std::string> aggregate_texts{};
-  std::vector<ExprPtr> named_inside{};  ///< its columns that subqueries look at
   /// Window functions over one order, and the expressions that it is of.
   struct WindowSet {
     std::string text;
@@ -87,7 +92,30 @@ struct QueryLevel {
   std::vector<Grouping> groupings{};
   std::string_view clause{};  ///< in which no aggregate may be; "": it may
 
+  /// A set-returning function outside of FROM. Those of one rank run side by side.
+  struct SetCall {
+    std::string text;
+    ExprPtr call;  ///< null once it is planned
+    int place;
+    int rank;  ///< how deep others are nested in its arguments
+  };
+  std::vector<SetCall> sets{};
+  bool takes_sets = false;  ///< the clause that is bound now may have those
+  enum class Computed : std::uint8_t { kAggregate, kWindow, kSet };
+  std::map<int, Computed> computed{};  ///< places that FROM does not fill
+  /// The ON of a join sees neither the sources nor the columns before these.
+  std::size_t first_source = 0;
+  std::size_t first_visible = 0;
+  const SharedScope* shared = nullptr;  ///< the WITH queries that it sees
+  bool arguments = false;               ///< no query: its row has a function's arguments
+
   int NewPlace() { return width++; }
+  int NewPlace(Computed what) {
+    computed[width] = what;
+    return width++;
+  }
+  /// Whether an expression of this query has a call of that kind in it.
+  bool Has(const Expr& expression, Computed what) const;
 };
 
 /// A bound query: opened with the row of the query around it.
@@ -102,8 +130,13 @@ struct SharedName {
   std::string name;
   std::shared_ptr<SharedQuery> query;
   std::vector<Column> columns{};
-  bool in_step = false;  ///< bound now is the part of it that refers to itself
-  Oid changes = 0;       ///< the table that it changes; 0: none
+  bool in_step = false;               ///< bound now is the part of it that refers to itself
+  Oid changes = 0;                    ///< the table that it changes; 0: none
+  const QueryLevel* outer = nullptr;  ///< the query around its WITH
+  std::set<Place> captures{};         ///< as Query's
+  std::size_t height = 0;             ///< of its plan
+  int sublinks = 0;                   ///< subqueries in expressions that its WITH is inside of
+  mutable int references = 0;
 };
 struct SharedScope {
   const SharedScope* outer = nullptr;

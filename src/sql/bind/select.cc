@@ -5,6 +5,8 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/column_name.h"
+#include "sql/guard.h"
+#include "sql/parse/fields.h"
 #include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
@@ -14,11 +16,32 @@ using Kind = Expr::Kind;
 
 namespace {
 constexpr std::size_t kTargetsMax = 1664;
+/// Views and functions that each use the next one twice expand exponentially.
+constexpr std::size_t kExpandedQueriesMax = 50'000;
+/// Stack that opening, running or destroying one step of a plan takes at most.
+constexpr std::size_t kStepStackBytes = 1024;
+
+/// Whether its name is only that of a type or "case", which a cast around it replaces.
+bool HasWeakName(const Node* node) {
+  if (node == nullptr) return true;
+  if (node->node_case == COT_NODE(TYPE_CAST)) return HasWeakName(node->type_cast->arg);
+  if (node->node_case == COT_NODE(CASE_EXPR)) return HasWeakName(node->case_expr->defresult);
+  if (node->node_case == COT_NODE(COLLATE_CLAUSE)) return HasWeakName(node->collate_clause->arg);
+  if (node->node_case == COT_NODE(A_INDIRECTION)) {
+    const auto is_field = [](const Node* step) { return !WordOf(step).empty(); };
+    return std::ranges::none_of(COT_NODES(node->a_indirection, indirection), is_field) &&
+           HasWeakName(node->a_indirection->arg);
+  }
+  if (node->node_case == COT_NODE(SUB_LINK)) return node->sub_link->testexpr != nullptr;
+  return NameFor(node) == "?column?";
+}
 
 std::string NameForQuery(const PgQuery__SubLink& link) {
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXISTS_SUBLINK) return "exists";
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__ARRAY_SUBLINK) return "array";
-  const PgQuery__SelectStmt& select = *link.subselect->select_stmt;
+  const PgQuery__SelectStmt* leftmost = link.subselect->select_stmt;
+  while (leftmost->larg != nullptr) leftmost = leftmost->larg;
+  const PgQuery__SelectStmt& select = *leftmost;
   if (link.sub_link_type != PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK || select.n_target_list == 0) {
     return "?column?";
   }
@@ -35,8 +58,7 @@ std::string NameFor(const Node* node) {
     case COT_NODE(FUNC_CALL):
       return std::string(LastWord(COT_NODES(node->func_call, funcname)));
     case COT_NODE(TYPE_CAST): {
-      const std::string inner = NameFor(node->type_cast->arg);
-      if (inner != "?column?") return inner;
+      if (!HasWeakName(node)) return NameFor(node->type_cast->arg);
       return std::string(LastWord(COT_NODES(node->type_cast->type_name, names)));
     }
     case COT_NODE(COLLATE_CLAUSE):
@@ -51,9 +73,7 @@ std::string NameFor(const Node* node) {
     case COT_NODE(A_EXPR):
       return node->a_expr->kind == PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF ? "nullif" : "?column?";
     case COT_NODE(CASE_EXPR): {
-      const Node* const otherwise = node->case_expr->defresult;
-      const std::string inner = otherwise == nullptr ? "?column?" : NameFor(otherwise);
-      return inner == "?column?" ? "case" : inner;
+      return HasWeakName(node) ? "case" : NameFor(node->case_expr->defresult);
     }
     case COT_NODE(COALESCE_EXPR):
       return "coalesce";
@@ -92,25 +112,45 @@ std::string NameFor(const Node* node) {
 }
 
 SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer) {
-  switch (statement->node_case) {
-    case COT_NODE(SELECT_STMT):
-      return BindSelect(*statement->select_stmt, outer);
-    case COT_NODE(INSERT_STMT):
-      return BindInsert(*statement->insert_stmt, outer);
-    case COT_NODE(UPDATE_STMT):
-      return BindUpdate(*statement->update_stmt, outer);
-    case COT_NODE(DELETE_STMT):
-      return BindDelete(*statement->delete_stmt, outer);
-    default:
-      return Refuse("0A000", "MERGE is not supported");
-  }
+  COT_TRY(CheckQueryFields(*statement));
+  SqlResult<Query> out;
+  COT_TRY(Contain([&] {
+    switch (statement->node_case) {
+      case COT_NODE(SELECT_STMT):
+        out = BindSelect(*statement->select_stmt, outer);
+        break;
+      case COT_NODE(INSERT_STMT):
+        out = BindInsert(*statement->insert_stmt, outer);
+        break;
+      case COT_NODE(UPDATE_STMT):
+        out = BindUpdate(*statement->update_stmt, outer);
+        break;
+      case COT_NODE(DELETE_STMT):
+        out = BindDelete(*statement->delete_stmt, outer);
+        break;
+      default:
+        out = Refuse("0A000", "this kind of statement is not supported here");
+    }
+  }));
+  return out;
+}
+
+SqlStatus Binder::Heighten(std::size_t steps) {
+  height_ += steps;
+  return CheckStack(height_ * kStepStackBytes);
 }
 
 SqlResult<Query> Binder::BindSelect(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                     std::span<const Oid> wanted) {
-  if (select.into_clause != nullptr)
-    return Refuse("0A000", "SELECT INTO is not supported here: use CREATE TABLE AS");
-  return BindWith(select.with_clause, outer, [&] { return BindBody(select, outer, wanted); });
+  COT_TRY(CheckStack());
+  if (++queries_ > kExpandedQueriesMax + text_.size() / 8)
+    return Refuse("54001", "the statement expands to too many subqueries");
+  const std::size_t beside = std::exchange(height_, 0);
+  SqlResult<Query> out =
+      BindWith(select.with_clause, outer, [&] { return BindBody(select, outer, wanted); });
+  if (out) COT_TRY(Heighten(2));
+  height_ = std::max(height_, beside);
+  return out;
 }
 
 SqlResult<Query> Binder::BindBody(const PgQuery__SelectStmt& select, QueryLevel* outer,
@@ -127,7 +167,7 @@ SqlResult<Query> Binder::BindBody(const PgQuery__SelectStmt& select, QueryLevel*
 SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                     std::span<const Oid> wanted) {
   const bool keeps_unknown = std::exchange(keeps_unknown_, false);
-  QueryLevel level{.outer = outer};
+  QueryLevel level{.outer = outer, .shared = shared_};
   QueryLevel* const before = std::exchange(level_, &level);
   COT_ASSIGN(FromItemPtr from, BindFrom(COT_NODES(&select, from_clause)));
   Exprs conditions;
@@ -135,9 +175,8 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
     COT_ASSIGN(ExprPtr condition, BindBool(select.where_clause, "WHERE"));
     conditions.push_back(std::move(condition));
   }
-  for (const Node* node : COT_NODES(&select, window_clause)) {
-    level.window_names[node->window_def->name] = node->window_def;
-  }
+  COT_TRY(NameWindows(COT_NODES(&select, window_clause)));
+  level.takes_sets = true;
   COT_ASSIGN(std::vector<Target> targets, BindTargets(COT_NODES(&select, target_list)));
   if (!keeps_unknown) COT_TRY(SettleTargets(&targets, wanted));
   const std::size_t shown = targets.size();
@@ -147,26 +186,27 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   ExprPtr having;
   if (select.having_clause != nullptr) {
     COT_ASSIGN(having, BindBool(select.having_clause, ""));
+    COT_TRY(CheckNoSets({&having, 1}, "HAVING"));
+    if (level.Has(*having, QueryLevel::Computed::kWindow))
+      return Refuse("42P20", "window functions are not allowed in HAVING");
   }
   COT_ASSIGN(Groups groups, BindGroups(select, targets, having != nullptr));
-
+  level.takes_sets = false;
+  COT_TRY(CheckRecursion());
+  COT_TRY(Heighten(4 + 2 * level.sources.size() + 3 * level.windows.size() + level.sets.size()));
   COT_ASSIGN(const std::shared_ptr<LockRows> lock, BindLocking(select, from.get(), conditions));
   PlanPtr plan = PlanFrom(level, std::move(from), std::move(conditions), session_.database);
-  if (groups.sets.empty() && level.windows.empty())
+  if (groups.sets.empty() && level.computed.empty())
     plan = ReadInOrder(std::move(plan), select, targets, &order);
   if (lock != nullptr) {
     lock->inner = SortWide(std::move(plan), targets, &order);
     plan = lock;
   }
-  COT_ASSIGN(plan, PlanGroups(std::move(groups), std::move(plan), std::move(having), &targets));
-  plan = PlanWindows(std::move(plan));
   auto project = std::make_shared<Project>();
-  project->inner = std::move(plan);
-  for (Target& target : targets) {
-    if (target.set) project->sets.resize(targets.size());
-    if (target.set) project->sets[project->targets.size()] = true;
-    project->targets.push_back(std::move(target.value));
-  }
+  COT_ASSIGN(project->inner,
+             PlanComputed(std::move(plan), std::move(groups), std::move(having), &targets));
+  for (Target& target : targets) project->targets.push_back(std::move(target.value));
+  project->lazy = select.limit_count != nullptr && order.keys.empty() && order.distinct.empty();
   COT_ASSIGN(plan, OrderAndCut(std::move(project), select, order));
   if (targets.size() > shown) {
     auto trim = std::make_shared<Trim>();
@@ -183,9 +223,21 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
                .captures = std::move(level.captures)};
 }
 
+SqlResult<PlanPtr> Binder::PlanComputed(PlanPtr plan, Groups groups, ExprPtr having,
+                                        std::vector<Target>* targets) {
+  COT_ASSIGN(plan, PlanSets(std::move(plan), &groups.keys));
+  COT_ASSIGN(plan, PlanGroups(std::move(groups), std::move(plan), std::move(having), targets));
+  Exprs keys;
+  for (const QueryLevel::WindowSet& set : level_->windows)
+    keys.insert(keys.end(), set.keys.begin(), set.keys.end());
+  COT_ASSIGN(plan, PlanSets(std::move(plan), &keys));
+  return PlanSets(PlanWindows(std::move(plan)), nullptr);
+}
+
 SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
   std::vector<Target> out;
   for (const Node* node : list) {
+    if (out.size() > kTargetsMax) break;
     const Node* const value = node->res_target->val;
     if (value->node_case == COT_NODE(COLUMN_REF)) {
       const Nodes fields = COT_NODES(value->column_ref, fields);
@@ -203,13 +255,9 @@ SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
 }
 
 SqlResult<Binder::Target> Binder::BindTarget(const PgQuery__ResTarget& target) {
-  takes_sets_ = target.val->node_case == COT_NODE(FUNC_CALL);
   COT_ASSIGN(ExprPtr value, Bind(target.val));
-  takes_sets_ = false;
-  Target out{.name = *target.name != '\0' ? target.name : NameFor(target.val)};
-  out.set = value->kind == Kind::kCall && value->call.function->set;
-  out.value = std::move(value);
-  return out;
+  return Target{.name = *target.name != '\0' ? target.name : NameFor(target.val),
+                .value = std::move(value)};
 }
 
 SqlStatus Binder::SettleTargets(std::vector<Target>* targets, std::span<const Oid> wanted) {

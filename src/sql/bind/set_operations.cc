@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/parse/fields.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -11,11 +12,21 @@ namespace coterie::sql {
 SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                     std::span<const Oid> wanted) {
   keeps_unknown_ = false;
-  QueryLevel level{.outer = outer, .clause = "VALUES"};
+  QueryLevel level{.outer = outer, .clause = "VALUES", .shared = shared_};
   QueryLevel* const before = std::exchange(level_, &level);
   auto values = std::make_shared<Values>();
   for (const Node* node : COT_NODES(&select, values_lists)) {
-    COT_ASSIGN(Exprs row, BindAll(COT_NODES(node->list, items)));
+    Exprs row;
+    for (const Node* item : COT_NODES(node->list, items)) {
+      COT_ASSIGN(ExprPtr value, Bind(item));
+      const bool star = item->node_case == COT_NODE(COLUMN_REF) &&
+                        LastWord(COT_NODES(item->column_ref, fields)).empty();
+      if (star) {
+        row.insert(row.end(), value->arguments.begin(), value->arguments.end());
+      } else {
+        row.push_back(std::move(value));
+      }
+    }
     if (!values->rows.empty() && row.size() != values->rows[0].size()) {
       return Refuse("42601", "VALUES lists must all be the same length");
     }
@@ -40,15 +51,30 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
   out.plan = std::move(whole);
   out.captures = std::move(level.captures);
   level_ = before;
-  return OrderOutput(std::move(out), select);
+  return OrderOutput(std::move(out), select, outer);
 }
 
 SqlResult<Query> Binder::BindSetOperation(const PgQuery__SelectStmt& select, QueryLevel* outer) {
+  // A chain of operations nests to the left. It is bound in a loop, as it may have thousands.
+  const auto is_bare = [](const PgQuery__SelectStmt& one) {
+    return one.op != PG_QUERY__SET_OPERATION__SETOP_NONE &&
+           CheckFields(one.base, "op all larg rarg");
+  };
+  std::vector<const PgQuery__SelectStmt*> chain = {&select};
+  while (is_bare(*chain.back()->larg)) chain.push_back(chain.back()->larg);
   keeps_unknown_ = true;
-  COT_ASSIGN(Query left, BindSelect(*select.larg, outer));
-  keeps_unknown_ = true;
-  COT_ASSIGN(Query right, BindSelect(*select.rarg, outer));
-  keeps_unknown_ = false;
+  COT_ASSIGN(Query out, BindSelect(*chain.back()->larg, outer));
+  for (; !chain.empty(); chain.pop_back()) {
+    keeps_unknown_ = true;
+    COT_ASSIGN(Query right, BindSelect(*chain.back()->rarg, outer));
+    keeps_unknown_ = false;
+    COT_ASSIGN(out, Combine(*chain.back(), std::move(out), std::move(right)));
+    COT_TRY(Heighten(1));
+  }
+  return OrderOutput(std::move(out), select, outer);
+}
+
+SqlResult<Query> Binder::Combine(const PgQuery__SelectStmt& select, Query left, Query right) {
   auto plan = std::make_shared<SetOperation>();
   std::string_view word = "UNION";
   if (select.op == PG_QUERY__SET_OPERATION__SETOP_INTERSECT) {
@@ -78,10 +104,18 @@ SqlResult<Query> Binder::BindSetOperation(const PgQuery__SelectStmt& select, Que
     out.columns[i].table = 0;
     out.columns[i].attribute = 0;
   }
+  // Of a chain of UNIONs only the last needs to remember the rows that it has seen.
+  const auto* const before = dynamic_cast<const SetOperation*>(left.plan.get());
+  if (plan->kind == SetOperation::Kind::kUnion && !plan->all && before != nullptr &&
+      before->kind == SetOperation::Kind::kUnion) {
+    auto all = std::make_shared<SetOperation>(*before);
+    all->all = true;
+    left.plan = std::move(all);
+  }
   plan->left = std::move(left.plan);
   plan->right = std::move(right.plan);
   out.plan = std::move(plan);
-  return OrderOutput(std::move(out), select);
+  return out;
 }
 
 }  // namespace coterie::sql

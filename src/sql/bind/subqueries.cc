@@ -18,7 +18,9 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   if (link.testexpr != nullptr) {
     COT_ASSIGN(left, Bind(link.testexpr));
   }
+  ++sublinks_;
   COT_ASSIGN(Query query, BindSelect(*link.subselect->select_stmt, level_));
+  --sublinks_;
   ExprPtr out = Expr::Make(Kind::kSubquery, type_oid::kBool);
   out->location = link.location;
   out->plan = query.plan;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/guard.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -16,6 +17,7 @@ namespace {
 
 /// Bits of the grammar's frame_options.
 enum FrameOption : std::uint32_t {
+  kExplicit = 0x1,
   kRows = 0x4,
   kGroups = 0x8,
   kFirstBound = 0x20,  // for the begin; each bound's next bit is the end's
@@ -34,30 +36,87 @@ bool IsOneOf(std::string_view name, const std::array<std::string_view, kSize>& n
 
 }  // namespace
 
+SqlStatus Binder::NameWindows(Nodes definitions) {
+  for (const Node* node : definitions) {
+    const PgQuery__WindowDef& definition = *node->window_def;
+    COT_TRY(BaseOf(definition));  // only an earlier one, so there are no cycles
+    if (level_->window_names.emplace(definition.name, &definition).second) continue;
+    return Refuse("42P20", fmt::format("window \"{}\" is already defined", definition.name),
+                  definition.location);
+  }
+  return {};
+}
+
+SqlResult<const PgQuery__WindowDef*> Binder::BaseOf(const PgQuery__WindowDef& definition) const {
+  const std::string_view name = definition.refname;
+  if (name.empty()) return nullptr;
+  const auto found = level_->window_names.find(name);
+  if (found == level_->window_names.end())
+    return Refuse("42704", fmt::format("window \"{}\" does not exist", name), definition.location);
+  const PgQuery__WindowDef& base = *found->second;
+  const std::pair<bool, std::string_view> conflicts[] = {
+      {definition.n_partition_clause > 0, "PARTITION BY"},
+      {definition.n_order_clause > 0 && base.n_order_clause > 0, "ORDER BY"},
+      {(static_cast<std::uint32_t>(base.frame_options) & kExplicit) != 0, "frame"}};
+  for (const auto& [there, clause] : conflicts) {
+    if (!there) continue;
+    return Refuse("42P20", fmt::format("cannot override {} clause of window \"{}\"", clause, name),
+                  definition.location);
+  }
+  return &base;
+}
+
+SqlResult<Oid> Binder::TypeWindowFunction(const PgQuery__FuncCall& call, Exprs* arguments) {
+  const std::string_view name = LastWord(COT_NODES(&call, funcname));
+  const bool takes = IsOneOf(name, kTaking);
+  const std::size_t least = name == "nth_value" ? 2 : takes || name == "ntile" ? 1 : 0;
+  const std::size_t most = name == "lag" || name == "lead" ? 3 : least;
+  if (arguments->size() < least || arguments->size() > most) {
+    return Refuse(
+        "42883",
+        fmt::format("function {} with {} arguments does not exist", name, arguments->size()),
+        call.location);
+  }
+  if (call.agg_filter != nullptr) {
+    return Refuse("0A000", "FILTER is not implemented for non-aggregate window functions",
+                  call.location);
+  }
+  Oid type = IsOneOf(name, kShares) ? type_oid::kFloat8
+             : name == "ntile"      ? type_oid::kInt4
+                                    : type_oid::kInt8;
+  if (takes) {
+    Exprs values = {arguments->front()};
+    if (arguments->size() == 3) values.push_back(arguments->back());
+    COT_ASSIGN(type, Common(values, name));
+  }
+  for (std::size_t i = 0; i < arguments->size(); ++i) {
+    ExprPtr& argument = (*arguments)[i];
+    const Oid wanted = i == 1 ? Oid{type_oid::kInt4} : type;
+    COT_ASSIGN(argument, Coerce(std::move(argument), wanted, -1, CastContext::kImplicit));
+  }
+  return type;
+}
+
 SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
   const std::string_view name = LastWord(COT_NODES(&call, funcname));
   if (!level_->clause.empty()) {
     return Refuse("42P20", fmt::format("window functions are not allowed in {}", level_->clause),
                   call.location);
   }
+  if (call.agg_distinct || call.n_agg_order > 0) {
+    return Refuse("0A000", "DISTINCT and ORDER BY are not implemented for window functions",
+                  call.location);
+  }
   COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
+  COT_TRY(CheckNoSets(arguments, "window function calls"));
   WindowCall out;
   Oid type = 0;
-  if (IsOneOf(name, kCounting)) {
-    type = name == "ntile" ? Oid{type_oid::kInt4} : Oid{type_oid::kInt8};
-  } else if (IsOneOf(name, kShares)) {
-    type = type_oid::kFloat8;
-  } else if (IsOneOf(name, kTaking) && !arguments.empty()) {
-    COT_ASSIGN(arguments[0], Settle(std::move(arguments[0])));
-    type = arguments[0]->type;
-  }
-  if (type != 0) {
+  if (IsOneOf(name, kCounting) || IsOneOf(name, kShares) || IsOneOf(name, kTaking)) {
     out.name = name;
-    for (std::size_t i = 0; i < arguments.size(); ++i) {
-      const bool number = i == 1 || name == "ntile";
-      const Oid wanted = number ? Oid{type_oid::kInt4} : type;
-      COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), wanted, -1, CastContext::kImplicit));
-    }
+    COT_ASSIGN(type, TypeWindowFunction(call, &arguments));
+  } else if (arguments.empty() && !call.agg_star && name == "count") {
+    return Refuse("42809", "count(*) must be used to call a parameterless aggregate function",
+                  call.location);
   } else {
     std::vector<Oid> types;
     for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
@@ -70,8 +129,6 @@ SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
                                 name),
                     call.location);
     }
-    if (call.agg_distinct)
-      return Refuse("0A000", "DISTINCT is not implemented for window functions", call.location);
     for (std::size_t i = 0; i < arguments.size(); ++i) {
       COT_ASSIGN(arguments[i],
                  Coerce(std::move(arguments[i]), found->arguments[i], -1, CastContext::kImplicit));
@@ -82,6 +139,7 @@ SqlResult<ExprPtr> Binder::BindWindow(const PgQuery__FuncCall& call) {
   if (call.agg_filter != nullptr) {
     COT_ASSIGN(ExprPtr filter, BindBool(call.agg_filter, "FILTER"));
     out.filter.push_back(std::move(filter));
+    COT_TRY(CheckNoSets(out.filter, "FILTER"));
   }
   out.arguments = std::move(arguments);
   return BindWindowed(call, std::move(out), type);
@@ -99,8 +157,13 @@ SqlResult<ExprPtr> Binder::BindWindowed(const PgQuery__FuncCall& call, WindowCal
   }
   QueryLevel::WindowSet set;
   COT_TRY(BindWindowKeys(*definition, &set));
+  const auto has_window = [&](const ExprPtr& e) {
+    return level_->Has(*e, QueryLevel::Computed::kWindow);
+  };
+  if (std::ranges::any_of(what.arguments, has_window) || std::ranges::any_of(set.keys, has_window))
+    return Refuse("42P20", "window function calls cannot be nested", call.location);
   COT_ASSIGN(what.frame, BindFrame(*definition, set));
-  what.place = level_->NewPlace();
+  what.place = level_->NewPlace(QueryLevel::Computed::kWindow);
   const int place = what.place;
   auto known = std::ranges::find(level_->windows, set.text, &QueryLevel::WindowSet::text);
   if (known == level_->windows.end()) {
@@ -112,17 +175,13 @@ SqlResult<ExprPtr> Binder::BindWindowed(const PgQuery__FuncCall& call, WindowCal
 }
 
 SqlStatus Binder::BindWindowKeys(const PgQuery__WindowDef& definition, QueryLevel::WindowSet* out) {
-  if (*definition.refname != '\0') {
-    const auto base = level_->window_names.find(std::string_view(definition.refname));
-    if (base == level_->window_names.end()) {
-      return Refuse("42704", fmt::format("window \"{}\" does not exist", definition.refname),
-                    definition.location);
-    }
-    COT_TRY(BindWindowKeys(*base->second, out));
-  }
+  COT_TRY(CheckStack());
+  COT_ASSIGN(const PgQuery__WindowDef* const base, BaseOf(definition));
+  if (base != nullptr) COT_TRY(BindWindowKeys(*base, out));
   for (const Node* node : COT_NODES(&definition, partition_clause)) {
     COT_ASSIGN(ExprPtr key, Bind(node));
     COT_ASSIGN(key, Settle(std::move(key)));
+    COT_TRY(EqualityOf(0, key->type));
     out->text += "P" + TextOf(*key);
     out->partition.push_back({.column = static_cast<int>(out->keys.size()), .type = key->type});
     out->keys.push_back(std::move(key));
@@ -139,6 +198,16 @@ SqlStatus Binder::BindWindowKeys(const PgQuery__WindowDef& definition, QueryLeve
   return {};
 }
 
+SqlResult<ExprPtr> Binder::BindOffset(const Node* offset, std::string_view unit) {
+  const std::string_view clause = std::exchange(level_->clause, unit);
+  COT_ASSIGN(ExprPtr value, Bind(offset));
+  level_->clause = clause;
+  bool fixed = true;
+  ForEachPlace(*value, [&](Place place) { fixed = fixed && place.depth > 0; });
+  if (fixed) return value;
+  return Refuse("42P10", fmt::format("argument of {} must not contain variables", unit));
+}
+
 SqlStatus Binder::BindRange(const PgQuery__WindowDef& definition, const QueryLevel::WindowSet& set,
                             WindowFrame* out) {
   if (set.order.size() != 1) {
@@ -148,31 +217,43 @@ SqlStatus Binder::BindRange(const PgQuery__WindowDef& definition, const QueryLev
   }
   const SortKey& order = set.order[0];
   const ExprPtr& key = set.keys[static_cast<std::size_t>(order.column)];
-  // int4 + 1 may be too large for one, and a date with hours is a timestamp.
-  const bool whole = key->type == type_oid::kInt2 || key->type == type_oid::kInt4;
+  // The ends of a frame may lie beyond the key's type, and a time must not wrap around at midnight.
+  const auto widened = [&](Oid offset) -> Oid {
+    if (key->type == type_oid::kTime) return type_oid::kInterval;
+    if (key->type == type_oid::kFloat4) return type_oid::kFloat8;
+    const bool small = key->type == type_oid::kInt2 || key->type == type_oid::kInt4;
+    if (key->type == type_oid::kInt8 || (small && offset == type_oid::kInt8))
+      return type_oid::kNumeric;
+    return small ? Oid{type_oid::kInt8} : key->type;
+  };
+  if (key->type == type_oid::kTimetz) {
+    return Refuse("0A000", "RANGE with an offset is not supported for time with time zone",
+                  definition.location);
+  }
   const auto reach = [&](const Node* offset, WindowFrame::Bound bound) -> SqlResult<ExprPtr> {
     if (offset == nullptr) return ExprPtr();
     const bool before = (bound == WindowFrame::Bound::kPreceding) != order.descending;
-    COT_ASSIGN(ExprPtr by, Bind(offset));
+    COT_ASSIGN(ExprPtr by, BindOffset(offset, "RANGE"));
     if (TypeOf(*by) == type_oid::kUnknown) {  // '1 day' is no date
       const Oid type = CategoryOf(key->type) == 'D' ? Oid{type_oid::kInterval} : key->type;
       COT_ASSIGN(by, Coerce(std::move(by), type, -1, CastContext::kImplicit));
     }
-    ExprPtr from = std::make_shared<Expr>(*key);
-    if (whole) {
-      COT_ASSIGN(from, Coerce(std::move(from), type_oid::kInt8, -1, CastContext::kImplicit));
-    }
+    COT_ASSIGN(ExprPtr from, Coerce(std::make_shared<Expr>(*key), widened(TypeOf(*by)), -1,
+                                    CastContext::kImplicit));
     return Operate(before ? "-" : "+", std::move(from), std::move(by), definition.location);
   };
   COT_ASSIGN(out->begin_offset, reach(definition.start_offset, out->begin));
   COT_ASSIGN(out->end_offset, reach(definition.end_offset, out->end));
-  const ExprPtr& one = out->begin_offset != nullptr ? out->begin_offset : out->end_offset;
-  if (out->end_offset != nullptr) {
-    COT_ASSIGN(out->end_offset,
-               Coerce(std::move(out->end_offset), one->type, -1, CastContext::kImplicit));
+  Exprs ends;
+  for (const ExprPtr& end : {out->begin_offset, out->end_offset}) {
+    if (end != nullptr) ends.push_back(end);
   }
-  COT_ASSIGN(out->value,
-             Coerce(std::make_shared<Expr>(*key), one->type, -1, CastContext::kImplicit));
+  COT_ASSIGN(const Oid type, Common(ends, "RANGE"));
+  out->value = std::make_shared<Expr>(*key);
+  for (ExprPtr* const one : {&out->begin_offset, &out->end_offset, &out->value}) {
+    if (*one == nullptr) continue;
+    COT_ASSIGN(*one, Coerce(*one, type, -1, CastContext::kImplicit));
+  }
   return {};
 }
 
@@ -184,6 +265,8 @@ SqlResult<WindowFrame> Binder::BindFrame(const PgQuery__WindowDef& definition,
     return Refuse("0A000", "EXCLUDE is not supported in window frames", definition.location);
   if ((options & kRows) != 0) out.unit = WindowFrame::Unit::kRows;
   if ((options & kGroups) != 0) out.unit = WindowFrame::Unit::kGroups;
+  if (out.unit == WindowFrame::Unit::kGroups && set.order.empty())
+    return Refuse("42P20", "GROUPS mode requires an ORDER BY clause", definition.location);
   static constexpr WindowFrame::Bound kBounds[] = {
       WindowFrame::Bound::kUnboundedPreceding, WindowFrame::Bound::kUnboundedFollowing,
       WindowFrame::Bound::kCurrent, WindowFrame::Bound::kPreceding, WindowFrame::Bound::kFollowing};
@@ -201,7 +284,7 @@ SqlResult<WindowFrame> Binder::BindFrame(const PgQuery__WindowDef& definition,
   for (const auto& [node, offset] : {std::pair(definition.start_offset, &out.begin_offset),
                                      std::pair(definition.end_offset, &out.end_offset)}) {
     if (node == nullptr) continue;
-    COT_ASSIGN(*offset, Bind(node));
+    COT_ASSIGN(*offset, BindOffset(node, (options & kRows) != 0 ? "ROWS" : "GROUPS"));
     COT_ASSIGN(*offset, Coerce(std::move(*offset), type_oid::kInt8, -1, CastContext::kImplicit));
   }
   return out;

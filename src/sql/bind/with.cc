@@ -38,8 +38,15 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
                     fmt::format("WITH query name \"{}\" specified more than once", query.ctename),
                     query.location);
     }
-    COT_ASSIGN(SharedName shared, with->recursive ? BindRecursive(query, outer, &captures)
-                                                  : BindShared(query, outer, &captures));
+    std::set<Place> own;
+    const std::size_t height = std::exchange(height_, 0);
+    COT_ASSIGN(SharedName shared, with->recursive ? BindRecursive(query, outer, &own)
+                                                  : BindShared(query, outer, &own));
+    shared.outer = outer;
+    shared.height = height_;
+    height_ = std::max(height_, height);
+    captures.insert(own.begin(), own.end());
+    shared.captures = std::move(own);
     plan->queries.push_back(shared.query);
     scope.names.push_back(std::move(shared));
   }
@@ -59,6 +66,51 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   return out;
 }
 
+SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
+                                              const PgQuery__RangeVar& name) {
+  if (shared.changes != 0 && shared.columns.empty()) {
+    return Refuse("0A000",
+                  fmt::format("WITH query \"{}\" does not have a RETURNING clause", shared.name),
+                  name.location);
+  }
+  if (shared.in_step && (++shared.references > 1 || sublinks_ > shared.sublinks)) {
+    return Refuse("42P19",
+                  fmt::format("recursive reference to query \"{}\" must not appear {}", shared.name,
+                              shared.references > 1 ? "more than once" : "within a subquery"),
+                  name.location);
+  }
+  // A query that reads a correlated one is correlated too, and so are those around it.
+  std::vector<QueryLevel*> readers;
+  for (QueryLevel* level = level_; level != nullptr && level != shared.outer; level = level->outer)
+    readers.push_back(level);
+  for (std::size_t i = 0; i < readers.size(); ++i) {
+    const auto between = static_cast<int>(readers.size() - 1 - i);
+    for (const Place place : shared.captures)
+      readers[i]->captures.insert({.depth = place.depth + between, .slot = place.slot});
+  }
+  height_ = std::max(height_, shared.height);
+  auto scan = std::make_shared<SharedScan>();
+  scan->query = shared.query.get();
+  scan->step = shared.in_step;
+  COT_ASSIGN(FromItemPtr item, AddQuery({.plan = std::move(scan), .columns = shared.columns},
+                                        name.alias, name.relname));
+  level_->sources.back().recursive = shared.in_step;
+  return item;
+}
+
+SqlStatus Binder::CheckRecursion() const {
+  for (const Source& source : level_->sources) {
+    if (!source.recursive) continue;
+    if (source.nullable)
+      return Refuse("42P19", "a recursive reference must not appear within an outer join");
+    if (!level_->aggregates.empty()) {
+      return Refuse("42P19",
+                    "aggregate functions are not allowed in a recursive query's recursive term");
+    }
+  }
+  return {};
+}
+
 SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, QueryLevel* outer,
                                          std::set<Place>* captures) {
   SharedName out{.name = query.ctename, .query = std::make_shared<SharedQuery>()};
@@ -68,7 +120,7 @@ SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, 
   if (body->node_case == COT_NODE(SELECT_STMT)) {
     COT_ASSIGN(bound, BindSelect(*body->select_stmt, outer));
   } else {
-    if (outer != nullptr) {
+    if (outer != nullptr || shared_->outer != nullptr) {
       return Refuse("0A000",
                     "WITH clause containing a data-modifying statement must be at the top level",
                     query.location);
@@ -100,9 +152,6 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                    body->select_stmt->with_clause == nullptr;
   if (!can) return BindShared(query, outer, captures);
   const PgQuery__SelectStmt& select = *body->select_stmt;
-  if (query.search_clause != nullptr || query.cycle_clause != nullptr) {
-    return Refuse("0A000", "SEARCH and CYCLE are not supported", query.location);
-  }
   SharedName out{.name = query.ctename, .query = std::make_shared<SharedQuery>()};
   COT_ASSIGN(Query base, BindSelect(*select.larg, outer));
   out.columns = std::move(base.columns);
@@ -112,19 +161,24 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   // Seen from the second part, the name stands for what the step before gave.
   SharedScope step{.outer = shared_, .names = {out}};
   step.names[0].in_step = true;
+  step.names[0].sublinks = sublinks_;
   const SharedScope* const before = std::exchange(shared_, &step);
   const bool in_step = std::exchange(in_step_, true);
-  const std::size_t refers = steps_;
   COT_ASSIGN(Query next, BindSelect(*select.rarg, outer, out.query->types));
   shared_ = before;
   in_step_ = in_step;
-  if (steps_ == refers) return BindShared(query, outer, captures);  // it is an ordinary union
-  if (select.n_sort_clause > 0 || select.limit_count != nullptr || select.limit_offset != nullptr) {
-    return Refuse("0A000", "ORDER BY and LIMIT in a recursive query are not implemented",
+  if (step.names[0].references == 0) return BindShared(query, outer, captures);  // a plain union
+  if (select.n_sort_clause > 0 || select.limit_count != nullptr || select.limit_offset != nullptr ||
+      select.n_locking_clause > 0) {
+    return Refuse("0A000",
+                  "ORDER BY, LIMIT and FOR UPDATE in a recursive query are not implemented",
                   query.location);
   }
   if (next.columns.size() != out.columns.size()) {
     return Refuse("42601", "each UNION query must have the same number of columns");
+  }
+  for (const Oid type : out.query->types) {
+    if (!select.all) COT_TRY(EqualityOf(0, type));
   }
   COT_ASSIGN(next, CoerceQuery(std::move(next), out.query->types, CastContext::kImplicit));
   out.query->name = out.name;

@@ -9,6 +9,20 @@
 
 namespace coterie::sql {
 
+namespace {
+
+/// SET a = DEFAULT, or the part of SET (a, b) = (DEFAULT, 1).
+bool IsDefault(const Node& source) {
+  if (source.node_case != COT_NODE(MULTI_ASSIGN_REF))
+    return source.node_case == COT_NODE(SET_TO_DEFAULT);
+  const PgQuery__MultiAssignRef& part = *source.multi_assign_ref;
+  return part.source->node_case == COT_NODE(ROW_EXPR) &&
+         std::cmp_equal(part.source->row_expr->n_args, part.ncolumns) &&
+         IsDefault(*part.source->row_expr->args[part.colno - 1]);
+}
+
+}  // namespace
+
 SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name) {
   COT_ASSIGN(TablePtr table, FindTable(name));
   if (table->is_system())
@@ -106,7 +120,7 @@ SqlStatus Binder::BindSource(const PgQuery__InsertStmt& insert, Insert* plan, Qu
   const PgQuery__SelectStmt& select = *insert.select_stmt->select_stmt;
   const bool plain = select.n_values_lists > 0 && select.with_clause == nullptr &&
                      select.n_sort_clause == 0 && select.limit_count == nullptr &&
-                     select.limit_offset == nullptr;
+                     select.limit_offset == nullptr && select.n_locking_clause == 0;
   if (plain) return BindRows(insert, plan, outer);
   std::vector<Oid> types;
   for (const int column : plan->columns)
@@ -124,7 +138,7 @@ SqlStatus Binder::BindSource(const PgQuery__InsertStmt& insert, Insert* plan, Qu
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& from = query.columns[i];
     ExprPtr value = Expr::Slot(static_cast<int>(i), from.type, from.modifier, from.name);
-    COT_ASSIGN(value, CoerceColumn(std::move(value), table.stored.columns(plan->columns[i])));
+    COT_ASSIGN(value, InsertedValue(insert, table, plan->columns[i], std::move(value)));
     project->targets.push_back(std::move(value));
   }
   project->inner = std::move(query.plan);
@@ -154,20 +168,10 @@ SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, Quer
       const int column = plan->columns[i];
       ExprPtr value;
       if (items[i]->node_case == COT_NODE(SET_TO_DEFAULT)) {
-        COT_ASSIGN(value, DefaultOf(table, column));
-        if (value == nullptr)
-          value = Expr::Constant(table.types[static_cast<std::size_t>(column)], Datum());
+        COT_ASSIGN(value, DefaultValue(table, column));
       } else {
-        const catalog::Column& to = table.stored.columns(column);
-        const bool fixed = to.generated() ||
-                           (to.identity() == "a" &&
-                            insert.override != PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE);
-        if (fixed) {
-          return Refuse("428C9", fmt::format("cannot insert a non-DEFAULT value into column \"{}\"",
-                                             to.name()));
-        }
         COT_ASSIGN(value, Bind(items[i]));
-        COT_ASSIGN(value, CoerceColumn(std::move(value), to));
+        COT_ASSIGN(value, InsertedValue(insert, table, column, std::move(value)));
       }
       row.push_back(std::move(value));
     }
@@ -178,6 +182,29 @@ SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, Quer
   plan->source = std::move(whole);
   level_ = before;
   return {};
+}
+
+SqlResult<ExprPtr> Binder::DefaultValue(const Table& table, int column) {
+  ExprPtr value;
+  if (!table.stored.columns(column).generated()) {  // which is computed when the row is written
+    COT_ASSIGN(value, DefaultOf(table, column));
+  }
+  if (value != nullptr) return value;
+  return Expr::Constant(table.types[static_cast<std::size_t>(column)], Datum());
+}
+
+SqlResult<ExprPtr> Binder::InsertedValue(const PgQuery__InsertStmt& insert, const Table& table,
+                                         int column, ExprPtr value) {
+  const catalog::Column& to = table.stored.columns(column);
+  const bool as_user = insert.override == PG_QUERY__OVERRIDING_KIND__OVERRIDING_USER_VALUE;
+  const bool as_system = insert.override == PG_QUERY__OVERRIDING_KIND__OVERRIDING_SYSTEM_VALUE;
+  if (to.generated() || (to.identity() == "a" && !as_user && !as_system)) {
+    return Refuse("428C9",
+                  fmt::format("cannot insert a non-DEFAULT value into column \"{}\"", to.name()));
+  }
+  COT_ASSIGN(value, CoerceColumn(std::move(value), to));
+  if (as_user && !to.identity().empty()) return DefaultValue(table, column);
+  return value;
 }
 
 SqlStatus Binder::FillDefaults(Insert* plan) {
@@ -232,8 +259,6 @@ SqlResult<std::vector<Assignment>> Binder::BindAssignments(Nodes targets, const 
   const std::string_view clause = std::exchange(level_->clause, "UPDATE");
   for (const Node* node : targets) {
     const PgQuery__ResTarget& target = *node->res_target;
-    if (target.n_indirection > 0)
-      return Refuse("0A000", "assigning to elements is not supported", target.location);
     const int column = table.ColumnOf(target.name);
     if (column < 0) {
       return Refuse(
@@ -248,9 +273,8 @@ SqlResult<std::vector<Assignment>> Binder::BindAssignments(Nodes targets, const 
     const catalog::Column& to = table.stored.columns(column);
     const Node* source = target.val;
     ExprPtr value;
-    if (source->node_case == COT_NODE(SET_TO_DEFAULT)) {
-      COT_ASSIGN(value, DefaultOf(table, column));
-      if (value == nullptr) value = Expr::Constant(to.type(), Datum());
+    if (IsDefault(*source)) {
+      COT_ASSIGN(value, DefaultValue(table, column));
     } else if (to.generated() || to.identity() == "a") {
       return Refuse("428C9", fmt::format("column \"{}\" can only be updated to DEFAULT", to.name()),
                     target.location);
@@ -303,12 +327,14 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
     join->kind = FromItem::Kind::kJoin;
     join->left = std::move(from);
     COT_ASSIGN(join->right, BindFrom(others));
+    if (RefersTo(*join->right, plan->places)) {
+      return Refuse("42P10", fmt::format("invalid reference to FROM-clause entry for table \"{}\"",
+                                         level.sources[0].name));
+    }
     from = std::move(join);
   }
   Exprs conditions;
   if (where != nullptr) {
-    if (where->node_case == COT_NODE(CURRENT_OF_EXPR))
-      return Refuse("0A000", "WHERE CURRENT OF is not supported");
     COT_ASSIGN(ExprPtr condition, BindBool(where, "WHERE"));
     conditions.push_back(std::move(condition));
   }
@@ -340,7 +366,6 @@ SqlResult<std::vector<Column>> Binder::BindReturning(Nodes list, Exprs* out) {
   level_->clause = clause;
   std::vector<Column> columns;
   for (Target& target : targets) {
-    if (target.set) return Refuse("0A000", "set-returning functions are not allowed in RETURNING");
     columns.push_back(Describe(target));
     out->push_back(std::move(target.value));
   }

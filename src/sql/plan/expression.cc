@@ -73,6 +73,8 @@ std::string_view Word(Kind kind) {
       return "ARRAY";
     case Kind::kSubscript:
       return "ELEMENT";
+    case Kind::kLet:
+      return "LET";
     default:
       return "";
   }
@@ -86,7 +88,32 @@ std::string TextOfQuantified(const Expr& e) {
                      e.kind == Kind::kAny ? "ANY" : "ALL", TextOf(*e.arguments[1]));
 }
 
+/// Whether it has at most `*nodes` nodes, which it counts down, and gives the same when repeated.
+bool IsCheap(const Expr& e, int* nodes) {
+  if (--*nodes < 0 || e.kind == Kind::kSubquery || e.kind == Kind::kSession) return false;
+  if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return false;
+  return std::ranges::all_of(e.arguments, [&](const ExprPtr& a) { return IsCheap(*a, nodes); });
+}
+
 }  // namespace
+
+ExprPtr Let::Share(ExprPtr value) {
+  int nodes = 12;
+  if (IsCheap(*value, &nodes)) return value;
+  ExprPtr out = Expr::Make(Kind::kBound, value->type);
+  out->modifier = value->modifier;
+  out->location = value->location;
+  out->place.slot = static_cast<int>(values_.size());
+  values_.push_back(std::move(value));
+  return out;
+}
+
+ExprPtr Let::In(ExprPtr body) && {
+  if (values_.empty()) return body;
+  const Oid type = body->type;
+  values_.push_back(std::move(body));
+  return Expr::Make(Kind::kLet, type, std::move(values_));
+}
 
 ExprPtr Expr::Make(Kind kind, Oid type, std::vector<ExprPtr> arguments) {
   auto out = std::make_shared<Expr>(Expr{.kind = kind, .type = type});
@@ -114,6 +141,8 @@ std::string TextOf(const Expr& e) {
       return TextOfConstant(e);
     case Kind::kParameter:
       return fmt::format("${}", e.place.slot + 1);
+    case Kind::kBound:
+      return fmt::format("@{}", e.place.slot + 1);
     case Kind::kSlot:
       return fmt::format("{}{}.{}", std::string(static_cast<std::size_t>(e.place.depth), '^'),
                          e.name, e.place.slot);
@@ -179,7 +208,7 @@ bool HasSubquery(const Expr& e) {
 ExprPtr Deepened(const ExprPtr& expression, int depth) {
   if (depth == 0) return expression;
   auto out = std::make_shared<Expr>(*expression);
-  if (out->kind == Kind::kSlot) out->place.depth += depth;
+  if (out->kind == Kind::kSlot || out->kind == Kind::kSubquery) out->place.depth += depth;
   for (Place& place : out->captures) place.depth += depth;
   for (ExprPtr& argument : out->arguments) argument = Deepened(argument, depth);
   return out;

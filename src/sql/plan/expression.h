@@ -70,7 +70,7 @@ struct Expr {
     kAnd,
     kOr,
     kNot,
-    kIsNull,
+    kIsNull,  ///< `joined`: of each field of a record
     kIsNotNull,
     kIsTrue,
     kIsNotTrue,
@@ -88,7 +88,9 @@ struct Expr {
     kField,      ///< place.slot, from 0, of a record
     kAny,        ///< the first argument and each element of the second, by call or comparison
     kAll,        ///< the same
-    kSubquery,   ///< see there
+    kSubquery,   ///< see there; opened with the row that is place.depth queries further out
+    kLet,        ///< the last argument, in which kBound stands for the others: see Let
+    kBound,      ///< argument place.slot of the nearest kLet around it
   };
   enum class Subquery : std::uint8_t { kValue, kExists, kArray };
 
@@ -118,6 +120,20 @@ struct Expr {
   static ExprPtr Make(Kind kind, Oid type, std::vector<ExprPtr> arguments = {});
   static ExprPtr Constant(Oid type, Datum value);
   static ExprPtr Slot(int slot, Oid type, std::int32_t modifier = -1, std::string name = {});
+};
+
+/// Operands that a construct uses more than once (NULLIF, CASE x, BETWEEN), but computes once.
+/// Repeating them would double the work at every level of nesting.
+class Let {
+ public:
+  /// What stands for `value`. A small one without side effects stands for itself, so that an index
+  /// can still be matched.
+  ExprPtr Share(ExprPtr value);
+  /// Requires: all that Share returned is in `body`, outside of any other Let.
+  ExprPtr In(ExprPtr body) &&;
+
+ private:
+  std::vector<ExprPtr> values_;
 };
 
 /// Text that is the same for expressions that mean the same, and that people can read.

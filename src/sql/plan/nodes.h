@@ -85,6 +85,8 @@ struct FunctionScan final : Plan {
   std::vector<ExprPtr> calls{};
   Places places{};
   bool ordinality = false;
+  /// Of calls in a select list, instead of `places`: the place of each, where a record stays whole.
+  std::vector<int> slots{};
   Condition condition{};
   COT_PLAN_STEP;
 };
@@ -211,8 +213,7 @@ struct Level final : Plan {
 struct Project final : Plan {
   PlanPtr inner;
   std::vector<ExprPtr> targets{};
-  /// Which of them give an array of which each element is a row; none: empty.
-  std::vector<bool> sets{};
+  bool lazy = false;  ///< under a LIMIT: computes no more rows than are wanted
   COT_PLAN_STEP;
 };
 

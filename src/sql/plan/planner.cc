@@ -38,12 +38,19 @@ Set SetOf(const std::vector<Places>& places) {
   return out;
 }
 
-Set NeedsOf(const FromItem& item) {
-  Set out = item.needs;
-  if (item.kind == FromItem::Kind::kJoin) {
-    out.merge(NeedsOf(*item.left));
-    out.merge(NeedsOf(*item.right));
-  }
+void CollectNeeds(const FromItem& item, Set* out) {
+  out->insert(item.needs.begin(), item.needs.end());
+  if (item.kind != FromItem::Kind::kJoin) return;
+  CollectNeeds(*item.left, out);
+  CollectNeeds(*item.right, out);
+}
+
+/// Places outside of the item that it refers to laterally.
+Set NeedsOf(const QueryLevel& level, const FromItem& item) {
+  Set out;
+  CollectNeeds(item, &out);
+  if (out.empty()) return out;
+  for (const int place : SetOf(PlacesOf(level, item))) out.erase(place);
   return out;
 }
 
@@ -182,7 +189,12 @@ class Planner {
 
   static bool IsJoined(const Set& own, const Exprs& conditions, const Set& known) {
     return std::ranges::any_of(conditions, [&](const ExprPtr& one) {
-      return !RestsOn(*one, own) && !RestsOn(*one, known) && RestsOn(*one, Union(own, known));
+      bool inside = false, outside = false, unknown = false;
+      ForEachPlace(*one, [&](Place place) {
+        if (place.depth != 0) return;
+        (own.contains(place.slot) ? inside : known.contains(place.slot) ? outside : unknown) = true;
+      });
+      return inside && outside && !unknown;
     });
   }
 
@@ -190,14 +202,15 @@ class Planner {
     Planned all;
     Set have = known;
     while (!units.empty()) {
-      std::size_t best = units.size();
-      Step step;
-      for (std::size_t i = 0; i < units.size(); ++i) {
-        if (!std::ranges::includes(have, NeedsOf(*units[i]))) continue;
+      // The first can always go next: lateral references point to the left.
+      constexpr std::size_t kCandidatesMax = 64;
+      std::size_t best = 0;
+      Step step = Weigh(*units[0], *conditions, have);
+      for (std::size_t i = 1; i < std::min(units.size(), kCandidatesMax); ++i) {
+        if (!std::ranges::includes(have, NeedsOf(level_, *units[i]))) continue;
         const Step one = Weigh(*units[i], *conditions, have);
-        if (best == units.size() || one.fan < step.fan) best = i, step = one;
+        if (one.fan < step.fan) best = i, step = one;
       }
-      COT_ASSERT(best < units.size());
       FromItem& next = *units[best];
       units.erase(units.begin() + static_cast<std::ptrdiff_t>(best));
       all = all.plan == nullptr
@@ -232,8 +245,10 @@ class Planner {
     const std::vector<Places> places = PlacesOf(level_, right);
     const Set own = SetOf(places);
     const double rows = left.rows;
-    const bool tied =
-        std::ranges::any_of(NeedsOf(right), [&](int need) { return have.contains(need); });
+    // The sides of a full join do not refer to each other, only to what was known before it.
+    const bool full = kind == HashJoin::Kind::kFull;
+    const Set needs = NeedsOf(level_, right);
+    const bool tied = !full && !needs.empty();
     const bool few =
         right.kind == FromItem::Kind::kTable && lookup > 0 &&
         rows * lookup <=
@@ -252,8 +267,8 @@ class Planner {
     join->kind = kind;
     TakeKeys(conditions, have, own, join.get());
     Exprs inside;
-    if (kind != HashJoin::Kind::kFull) inside = TakeRestingOn(own, conditions);
-    Planned inner = Plan(right, &inside, {});
+    if (!full) inside = TakeRestingOn(own, conditions);
+    Planned inner = Plan(right, &inside, needs);
     if (!inside.empty()) std::ranges::move(inside, std::back_inserter(*conditions));
     join->left = std::move(left.plan);
     join->right = std::move(inner.plan);

@@ -2,6 +2,7 @@
 #include <array>
 #include <utility>
 
+#include "sql/guard.h"
 #include "sql/plan/expression.h"
 #include "sql/run/execution.h"
 #include "sql/types/names.h"
@@ -35,6 +36,7 @@ bool Holds(Comparison comparison, int order) {
 const Datum& Look(const Expr& e, const Frame& frame, Execution& x, Datum& scratch) {
   if (e.kind == Kind::kConstant) return e.value;
   if (e.kind == Kind::kParameter) return x.parameters[static_cast<std::size_t>(e.place.slot)];
+  if (e.kind == Kind::kBound) return x.bound[e.place.slot];
   if (e.kind == Kind::kSlot) {
     const Frame* at = &frame;
     for (int depth = e.place.depth; depth > 0; --depth) at = at->outer;
@@ -120,6 +122,11 @@ Datum EvaluateTest(const Expr& e, const Frame& frame, Execution& x) {
   Datum scratch;
   const Datum& value = Look(*e.arguments[0], frame, x, scratch);
   if (x.stopped()) return {};
+  if (e.joined && !value.is_null()) {
+    const bool null = e.kind == Kind::kIsNull;
+    return Datum(std::ranges::all_of(value.array().elements,
+                                     [&](const Datum& field) { return field.is_null() == null; }));
+  }
   const auto is = [&](bool wanted) { return !value.is_null() && value.boolean() == wanted; };
   switch (e.kind) {
     case Kind::kIsNull:
@@ -166,6 +173,7 @@ Datum EvaluateChoice(const Expr& e, const Frame& frame, Execution& x) {
 }
 
 Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
+  constexpr std::size_t kDimensionsMax = 6;
   Array out{.element = e.kind == Kind::kRecord ? 0 : ElementOf(e.type)};
   for (const ExprPtr& argument : e.arguments) {
     Datum value = Evaluate(*argument, frame, x);
@@ -176,7 +184,7 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
     }
     const Array none;
     const Array& part = value.is_null() ? none : value.array();
-    if (out.dimensions.empty()) out.dimensions = part.dimensions;
+    if (&argument == e.arguments.data()) out.dimensions = part.dimensions;
     if (part.dimensions.size() != out.dimensions.size() ||
         !std::ranges::equal(part.dimensions, out.dimensions, {}, &Array::Dimension::length,
                             &Array::Dimension::length)) {
@@ -191,6 +199,8 @@ Datum EvaluateArray(const Expr& e, const Frame& frame, Execution& x) {
     if (e.joined && std::ranges::all_of(out.elements, &Datum::is_null)) return {};
     for (const ExprPtr& argument : e.arguments) out.fields.push_back(argument->type);
     out.names = e.names;
+  } else if (out.dimensions.size() >= kDimensionsMax) {
+    x.Fail({.state = "54000", .message = "number of array dimensions exceeds the maximum (6)"});
   } else if (!out.elements.empty()) {
     out.dimensions.insert(out.dimensions.begin(),
                           {.length = static_cast<std::int32_t>(e.arguments.size())});
@@ -277,6 +287,7 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   if (x.stopped() || right.is_null()) return {};
   if (right.array().elements.size() > kFew && IsLookup(e))
     return LookUp(e, left, KeepValues(e, right.array(), x));
+  x.Spend(right.array().elements.size() * Execution::kStepWork);
   const bool decides = e.kind == Kind::kAny;
   bool unknown = false;
   for (const Datum& element : right.array().elements) {
@@ -310,12 +321,23 @@ Datum EvaluateCast(const Expr& e, const Frame& frame, Execution& x) {
   return Take(Cast(value, e.compared, e.type, e.modifier, e.context, x.call), x);
 }
 
-}  // namespace
+Datum EvaluateLet(const Expr& e, const Frame& frame, Execution& x) {
+  Row values;
+  for (std::size_t i = 0; i + 1 < e.arguments.size(); ++i) {
+    values.push_back(Evaluate(*e.arguments[i], frame, x));
+    if (x.stopped()) return {};
+  }
+  const Datum* const outer = std::exchange(x.bound, values.data());
+  Datum out = Evaluate(*e.arguments.back(), frame, x);
+  x.bound = outer;
+  return out;
+}
 
-Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {
+Datum EvaluateByKind(const Expr& e, const Frame& frame, Execution& x) {
   switch (e.kind) {
     case Kind::kConstant:
     case Kind::kParameter:
+    case Kind::kBound:
     case Kind::kSlot: {
       Datum unused;
       return Look(e, frame, x, unused);
@@ -357,6 +379,8 @@ Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {
     case Kind::kAny:
     case Kind::kAll:
       return EvaluateQuantified(e, frame, x);
+    case Kind::kLet:
+      return EvaluateLet(e, frame, x);
     case Kind::kSubquery: {
       if (const Datum* const answer = x.Answer(e, frame)) return *answer;
       x.Ask(e, frame, {});
@@ -364,6 +388,25 @@ Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {
     }
   }
   std::unreachable();
+}
+
+}  // namespace
+
+Datum Evaluate(const Expr& e, const Frame& frame, Execution& x) {
+  if (!e.arguments.empty() && !HasStack()) {
+    x.Fail(TooDeep());
+    return {};
+  }
+  if (const Datum* const before = x.is_resumed() ? x.Resumed(e) : nullptr) {
+    x.held += BytesOf(*before);
+    return *before;
+  }
+  x.Spend(Execution::kStepWork);
+  const std::size_t held = x.held;
+  Datum out = EvaluateByKind(e, frame, x);
+  const std::size_t input_bytes = std::exchange(x.held, held) - held;
+  if (input_bytes > 0 || out.sharers() > 0 || x.is_resumed()) x.Account(e, out, input_bytes);
+  return out;
 }
 
 }  // namespace coterie::sql

@@ -2,54 +2,148 @@
 
 #include <utility>
 
+#include "sql/guard.h"
 #include "sql/run/session_state.h"
 
 namespace coterie::sql {
 
 using runtime::Task;
 
+namespace {
+
+/// Values are compared, printed and destroyed recursively.
+constexpr int kValueDepthMax = 100;
+
+struct ValueSize {
+  std::size_t bytes = 0;
+  int depth = 0;
+};
+
+void Measure(const Datum& value, int depth, ValueSize* size) {
+  if (value.is_text()) size->bytes += value.text().size();
+  if (!value.is_array()) return;
+  size->depth = std::max(size->depth, depth + 1);
+  size->bytes += sizeof(Array) + value.array().elements.size() * sizeof(Datum);
+  for (const Datum& element : value.array().elements) {
+    if (size->bytes > kStatementMemoryMax) return;
+    Measure(element, depth + 1, size);
+  }
+}
+
+}  // namespace
+
+std::size_t BytesOf(const Datum& value) {
+  ValueSize size;
+  Measure(value, 0, &size);
+  return size.bytes;
+}
+
+SqlError OverBudget() {
+  return {.state = "53200",
+          .message = "out of memory",
+          .detail = "A statement may keep 256 MiB of rows and intermediate values."};
+}
+
+void Execution::EvaluateFrom(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out,
+                             std::size_t* next, std::size_t* bytes) {
+  held = *bytes;
+  SqlStatus sound = Contain([&] {
+    for (; *next < expressions.size(); ++*next, *bytes = held) {
+      (*out)[*next] = Evaluate(*expressions[*next], frame, *this);
+      if (stopped()) return;
+      if (is_resumed()) resumed_.clear();
+    }
+  });
+  if (!sound) error_ = std::move(sound.error());
+}
+
+void Execution::Forget() {
+  error_.reset();
+  asked_ = {};
+  paused_ = false;
+  resumed_.clear();
+}
+
 bool Execution::TryCompute(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out) {
   out->resize(expressions.size());
-  for (std::size_t i = 0; i < expressions.size(); ++i) {
-    (*out)[i] = Evaluate(*expressions[i], frame, *this);
-    if (!stopped()) continue;
-    error_.reset();
-    asked_ = {};
-    return false;
-  }
-  return true;
+  std::size_t next = 0, bytes = 0;
+  if (!expressions.empty()) EvaluateFrom(expressions, frame, out, &next, &bytes);
+  held = bytes;
+  if (!stopped()) return true;
+  Forget();
+  return false;
+}
+
+bool Execution::TryInTurn(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out) {
+  if (is_tired()) return false;
+  may_pause_ = yields;
+  const bool done = TryCompute(expressions, frame, out);
+  may_pause_ = false;
+  return done;
 }
 
 Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Frame frame, Row* out) {
   out->resize(expressions->size());
-  for (std::size_t i = 0; i < expressions->size();) {
-    Datum value = Evaluate(*(*expressions)[i], frame, *this);
-    if (error_) {
-      answers_.clear();
-      asked_ = {};
-      co_return std::unexpected(*std::exchange(error_, std::nullopt));
-    }
-    if (asked_.expression == nullptr) {
-      (*out)[i++] = std::move(value);
-      continue;
-    }
-    Question question = std::exchange(asked_, {});
-    auto answers = std::exchange(answers_, {});
-    auto answer =
-        co_await Resolve(question.expression, question.frame, std::move(question.arguments));
-    answers_ = std::move(answers);
-    if (!answer) {
-      answers_.clear();
-      co_return std::unexpected(std::move(answer.error()));
-    }
-    if (question.expression->constant) {
-      kept_[question.expression] = std::move(*answer);
-    } else {
-      answers_.emplace_back(question.expression, std::move(*answer));
-    }
+  // Subqueries run in this execution too, so what is known of this row is kept here meanwhile.
+  std::map<const Expr*, Datum> answers, resumed;
+  for (std::size_t next = 0, bytes = 0;;) {
+    if (is_tired()) COT_CO_TRY(co_await Rest());
+    answers_.swap(answers);
+    resumed_.swap(resumed);
+    may_pause_ = yields;
+    EvaluateFrom(*expressions, frame, out, &next, &bytes);
+    may_pause_ = false;
+    answers_.swap(answers);
+    resumed_.swap(resumed);
+    if (!stopped()) co_return SqlStatus();
+    std::optional<SqlError> error = std::move(error_);
+    Question question = std::move(asked_);
+    Forget();
+    if (error) co_return std::unexpected(std::move(*error));
+    if (question.expression == nullptr) continue;  // it paused
+    COT_CO_ASSIGN(Datum answer, co_await Resolve(question.expression, question.frame,
+                                                 std::move(question.arguments)));
+    const std::size_t answer_bytes = BytesOf(answer);
+    (question.expression->constant ? memory_ : bytes) += answer_bytes;
+    if (memory_ + bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+    (question.expression->constant ? kept_ : answers)[question.expression] = std::move(answer);
   }
-  answers_.clear();
-  co_return SqlStatus();
+}
+
+void Execution::Account(const Expr& e, const Datum& value, std::size_t input_bytes) {
+  constexpr std::size_t kPauseWork = 16 * kTurnWork;  // less is left to the yields between rows
+  constexpr std::size_t kCostlyBytes = 64u << 10;
+  // An answer was charged when it came, and an array that is only passed on is not walked.
+  if (stopped() || e.kind == Expr::Kind::kSubquery) return;
+  ValueSize size;
+  if (value.is_text() || !e.arguments.empty()) {
+    Measure(value, 0, &size);
+  } else if (value.is_array()) {
+    size.bytes = value.array().elements.size() * sizeof(Datum);
+  }
+  held += size.bytes;
+  if (size.depth > kValueDepthMax) return Fail(TooDeep());
+  if (memory_ + held > kStatementMemoryMax) return Fail(OverBudget());
+  if (e.arguments.empty()) return;
+  spent_ += input_bytes + size.bytes;
+  // An expression takes the place of its operands, so only what is still needed is remembered.
+  bool remember = false;
+  for (std::size_t i = 0; is_resumed() && i < e.arguments.size(); ++i)
+    remember = resumed_.erase(e.arguments[i].get()) > 0 || remember;
+  paused_ = may_pause_ && spent_ >= kPauseWork && input_bytes + size.bytes >= kCostlyBytes;
+  if (remember || paused_) resumed_[&e] = value;
+}
+
+const Datum* Execution::Resumed(const Expr& expression) const {
+  const auto found = resumed_.find(&expression);
+  return found == resumed_.end() ? nullptr : &found->second;
+}
+
+SqlStatus Execution::Keep(const Row& row) {
+  memory_ += sizeof(Row) + row.size() * sizeof(Datum);
+  for (const Datum& value : row) memory_ += BytesOf(value);
+  if (memory_ <= kStatementMemoryMax) return {};
+  return std::unexpected(OverBudget());
 }
 
 Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
@@ -60,7 +154,7 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
   Row holds;
   for (std::size_t i = 0; i < rows->size(); ++i) {
     const Frame frame{.row = &(*rows)[i], .outer = outer};
-    if (!TryCompute(*condition, frame, &holds)) {
+    if (!TryInTurn(*condition, frame, &holds)) {
       COT_CO_TRY(co_await Compute(condition, frame, &holds));
     }
     if (holds[0].is_null() || !holds[0].boolean()) continue;
@@ -72,7 +166,7 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
 }
 
 Task<SqlStatus> Execution::Rest() {
-  worked_ = 0;
+  worked_ = spent_ = 0;
   co_await runtime::Yield(world.executor());
   co_return session.CheckRunning();
 }
@@ -80,10 +174,8 @@ Task<SqlStatus> Execution::Rest() {
 const Datum* Execution::Answer(const Expr& expression, const Frame&) {
   const auto kept = kept_.find(&expression);
   if (kept != kept_.end()) return &kept->second;
-  for (const auto& [asked, answer] : answers_) {
-    if (asked == &expression) return &answer;
-  }
-  return nullptr;
+  const auto found = answers_.find(&expression);
+  return found == answers_.end() ? nullptr : &found->second;
 }
 
 void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
@@ -93,6 +185,8 @@ void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
 
 Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row arguments) {
   if (e->session != nullptr) co_return co_await e->session->ask(std::move(arguments), this);
+  Spend(8 * kStepWork);
+  for (int depth = e->place.depth; depth > 0; --depth) frame = *frame.outer;
   const std::unique_ptr<Cursor> cursor = e->plan->Open(*this, frame);
   if (e->subquery == Expr::Subquery::kArray) {
     Memory memory(*this);
@@ -102,7 +196,7 @@ Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row argume
       if (rows.empty()) break;
       for (Row& row : rows) {
         COT_CO_TRY(memory.Take(row));
-        if (row.size() == 1) {
+        if (e->type != type_oid::kRecord) {
           all.elements.push_back(std::move(row[0]));
         } else {
           all.elements.emplace_back(Array{.elements = std::move(row), .fields = e->call.arguments});
@@ -132,14 +226,25 @@ SqlStatus Memory::Take(std::size_t bytes) {
   bytes_ += bytes;
   execution_.memory_ += bytes;
   if (execution_.memory_ <= kStatementMemoryMax) return {};
-  SqlError error{.state = "53200", .message = "out of memory"};
-  error.detail = "A statement may keep 256 MiB of rows to sort, group and join them.";
-  return std::unexpected(std::move(error));
+  return std::unexpected(OverBudget());
+}
+
+SqlStatus Memory::Take(const Datum& value) {
+  if (value.sharers() > 1) {
+    const void* const shared =
+        value.is_text() ? static_cast<const void*>(&value.text()) : &value.array();
+    if (!shared_.insert(shared).second) return {};
+  }
+  const std::size_t bytes = BytesOf(value);
+  execution_.Spend(bytes);
+  return Take(bytes);
 }
 
 SqlStatus Memory::Take(const Row& row) {
-  // Texts take about as much as they did where they were read.
-  return Take(sizeof(Row) + row.size() * sizeof(Datum) + execution_.row_bytes);
+  for (const Datum& value : row) {
+    if (value.is_text() || value.is_array()) COT_TRY(Take(value));
+  }
+  return Take(sizeof(Row) + row.size() * sizeof(Datum));
 }
 
 }  // namespace coterie::sql

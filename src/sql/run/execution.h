@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include <set>
 #include "runtime/world.h"
 #include "sql/plan/plan.h"
 #include "sql/run/context.h"
@@ -18,9 +19,18 @@ namespace coterie::sql {
 class Work;
 struct SessionState;
 
-/// What a statement may keep in memory at once: rows that it sorts, groups and joins. 53200 beyond.
+/// What a statement may keep in memory at once: rows that it sorts, groups and joins, and the
+/// values that it is computing. 53200 beyond.
 inline constexpr std::size_t kStatementMemoryMax = 256u << 20;
 inline constexpr std::size_t kBatchRows = 256;
+/// A batch of computed rows ends early once it has this many bytes.
+inline constexpr std::size_t kBatchBytes = 4u << 20;
+
+/// The memory that a value takes beside the Datum itself, shared or not. Stops counting above
+/// kStatementMemoryMax.
+std::size_t BytesOf(const Datum& value);
+/// 53200.
+SqlError OverBudget();
 
 /// One run of one statement: what its plan and its expressions share.
 class Execution {
@@ -53,20 +63,27 @@ class Execution {
   const std::shared_ptr<const Context>& context() const { return context_; }
 
   std::uint64_t changed = 0;   ///< rows, as the statement's tag tells them
+  bool yields = true;          ///< false: Compute suspends only for what it must ask for
   std::size_t row_bytes = 32;  ///< of the largest row that was read lately, as it is stored
 
   // For cursors.
 
   /// The expressions' values for a row, if they can be had at once. False: Compute them.
   bool TryCompute(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out);
+  /// The same, but also false if the statement has had the reactor for long enough: Compute yields.
+  bool TryInTurn(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out);
   /// The same, and waits for what has to be waited for. Errors: those of the expressions.
   runtime::Task<SqlStatus> Compute(const std::vector<ExprPtr>* expressions, Frame frame, Row* out);
   /// Leaves the rows for which the only condition holds, if there is one: NULL is no. `outer`: of
   /// the queries around.
   runtime::Task<SqlStatus> Filter(const std::vector<ExprPtr>* condition, const Frame* outer,
                                   Batch* rows);
+  /// Bytes of the long texts and arrays in the row that was computed last.
+  std::size_t computed_bytes() const { return held; }
+  /// Charges a row that is kept until the statement ends. Error: 53200.
+  SqlStatus Keep(const Row& row);
   /// Says that so many rows have been worked on; true: it is time to Rest.
-  bool Count(std::size_t rows) { return (worked_ += rows) >= 2000; }
+  bool Count(std::size_t rows) { return (worked_ += rows) >= 2000 || is_tired(); }
   /// Lets others have the reactor. Errors: 57014.
   runtime::Task<SqlStatus> Rest();
 
@@ -78,8 +95,20 @@ class Execution {
   /// What `expression` came to, if it was asked; else asks. `arguments`: of a session's function.
   const Datum* Answer(const Expr& expression, const Frame& frame);
   void Ask(const Expr& expression, const Frame& frame, Row arguments);
+  /// Counts work, in bytes or their like: a step of an expression is kStepWork.
+  void Spend(std::size_t amount) { spent_ += amount; }
+  static constexpr std::size_t kStepWork = 32;
+  /// Charges what an expression gave, from operands of `input_bytes`, to memory and to time. After
+  /// much work it remembers the value and stops the evaluation, so that Compute can yield and
+  /// resume in the middle of an expression.
+  void Account(const Expr& expression, const Datum& value, std::size_t input_bytes);
+  bool is_resumed() const { return !resumed_.empty(); }
+  /// What the expression gave before the evaluation yielded; null: it is still to be computed.
+  const Datum* Resumed(const Expr& expression) const;
+  std::size_t held = 0;          ///< bytes of the operands and results that Evaluate holds now
+  const Datum* bound = nullptr;  ///< the operands of the nearest Let
   /// There is an error or a question: whatever Evaluate gives means nothing.
-  bool stopped() const { return error_ || asked_.expression != nullptr; }
+  bool stopped() const { return error_ || asked_.expression != nullptr || paused_; }
 
   /// Many values that are the same for all rows of a statement, by their keys: each row looks for
   /// one among them. No more than the array holds that they are of.
@@ -94,6 +123,14 @@ class Execution {
 
  private:
   friend class Memory;
+  /// Work between two yields: some milliseconds.
+  static constexpr std::size_t kTurnWork = 4u << 20;
+  bool is_tired() const { return yields && spent_ >= kTurnWork; }
+  /// Evaluates the expressions from `*next` on into `out`, until one stops. `*bytes`: of those
+  /// before it.
+  void EvaluateFrom(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out,
+                    std::size_t* next, std::size_t* bytes);
+  void Forget();
   runtime::Task<SqlResult<Datum>> Resolve(const Expr* expression, Frame frame, Row arguments);
 
   std::optional<SqlError> error_;
@@ -103,9 +140,13 @@ class Execution {
     Row arguments{};
   };
   Question asked_;
-  std::vector<std::pair<const Expr*, Datum>> answers_;  // for one row
-  std::map<const Expr*, Datum> kept_;                   // for all
+  std::map<const Expr*, Datum> answers_;  // for one row
+  std::map<const Expr*, Datum> resumed_;  // for one expression
+  std::map<const Expr*, Datum> kept_;     // for all
+  bool may_pause_ = false;
+  bool paused_ = false;
   std::size_t worked_ = 0;
+  std::size_t spent_ = 0;
   std::size_t memory_ = 0;
 };
 
@@ -117,12 +158,19 @@ class Memory {
   ~Memory() { execution_.memory_ -= bytes_; }
   /// Error: 53200.
   SqlStatus Take(std::size_t bytes);
+  /// Requires: the value is kept until GiveAll. What values share is charged once.
+  SqlStatus Take(const Datum& value);
   SqlStatus Take(const Row& row);
-  void GiveAll() { execution_.memory_ -= std::exchange(bytes_, 0); }
+  void GiveAll() {
+    execution_.memory_ -= std::exchange(bytes_, 0);
+    shared_.clear();
+  }
+  std::size_t bytes() const { return bytes_; }
 
  private:
   Execution& execution_;
   std::size_t bytes_ = 0;
+  std::set<const void*> shared_;
 };
 
 }  // namespace coterie::sql

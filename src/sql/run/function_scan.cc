@@ -14,27 +14,29 @@ namespace {
 /// What one function gives, element by element. generate_series gives them as they are wanted.
 class Elements {
  public:
-  Elements(const Expr& call, Execution& x) : call_(call), x_(x) {}
+  Elements(const ExprPtr& call, Execution& x) : whole_{call}, call_(*call), x_(x) {}
 
-  Task<SqlStatus> Begin(Frame frame) {
+  Task<SqlStatus> Begin(Frame frame, Memory* memory) {
     const bool set = call_.kind == Expr::Kind::kCall && call_.call.function->set;
     series_ = set && call_.call.function->name == "generate_series";
     Row values;
     if (series_) {
       COT_CO_TRY(co_await x_.Compute(&call_.arguments, frame, &values));
       if (std::ranges::any_of(values, &Datum::is_null)) co_return SqlStatus();
-      if (values.size() == 2) values.emplace_back(Datum(std::int64_t{1}));
+      const Oid type = call_.arguments[0]->type;
+      if (values.size() == 2) {
+        COT_CO_ASSIGN(values.emplace_back(), FromText(type, -1, "1", {}));
+      }
       stop_ = std::move(values[1]);
       step_ = std::move(values[2]);
       next_ = std::move(values[0]);
-      const Oid type = call_.arguments[0]->type;
       COT_CO_TRY(NextInSeries(type, next_, stop_, step_, x_.call));  // refuses a step of 0
       const int order = Compare(type, next_, stop_);
       if (IsUp(type) ? order > 0 : order < 0) next_ = Datum();
       co_return SqlStatus();
     }
-    const std::vector<ExprPtr> whole = {std::make_shared<Expr>(call_)};
-    COT_CO_TRY(co_await x_.Compute(&whole, frame, &values));
+    COT_CO_TRY(co_await x_.Compute(&whole_, frame, &values));
+    COT_CO_TRY(memory->Take(x_.computed_bytes()));
     if (!set) {
       all_.push_back(std::move(values[0]));
     } else if (!values[0].is_null()) {
@@ -66,6 +68,7 @@ class Elements {
     return Compare(type_oid::kInterval, step_, Datum(Interval())) > 0;
   }
 
+  const std::vector<ExprPtr> whole_;
   const Expr& call_;
   Execution& x_;
   bool series_ = false;
@@ -77,13 +80,13 @@ class Elements {
 class FunctionCursor final : public Cursor {
  public:
   FunctionCursor(const FunctionScan& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame) {
-    for (const ExprPtr& call : plan.calls) calls_.emplace_back(*call, x);
+      : plan_(plan), x_(x), frame_(frame), memory_(x) {
+    for (const ExprPtr& call : plan.calls) calls_.emplace_back(call, x);
   }
 
   Task<SqlResult<Batch>> Next(std::size_t) override {
     if (!std::exchange(begun_, true)) {
-      for (Elements& call : calls_) COT_CO_TRY(co_await call.Begin(frame_));
+      for (Elements& call : calls_) COT_CO_TRY(co_await call.Begin(frame_, &memory_));
     }
     for (bool more = true; more;) {
       Batch out;
@@ -106,7 +109,9 @@ class FunctionCursor final : public Cursor {
       Datum value;
       COT_ASSIGN(const bool more, calls_[i].Next(&value));
       any = any || more;
-      if (plan_.calls[i]->type != type_oid::kRecord) {
+      if (!plan_.slots.empty()) {
+        (*row)[static_cast<std::size_t>(plan_.slots[i])] = std::move(value);
+      } else if (plan_.calls[i]->type != type_oid::kRecord) {
         (*row)[place++] = std::move(value);
       } else {  // json_each and its like give pairs
         for (std::size_t field = 0; field < 2; ++field)
@@ -120,6 +125,7 @@ class FunctionCursor final : public Cursor {
   const FunctionScan& plan_;
   Execution& x_;
   const Frame frame_;
+  Memory memory_;
   std::vector<Elements> calls_;
   std::int64_t ordinal_ = 0;
   bool begun_ = false;

@@ -38,8 +38,12 @@ class Running {
       COT_TRY(memory.Take(rows_.emplace_back(values.begin(), values.end())));
       return {};
     }
+    return Accumulate(values, memory);
+  }
+  SqlStatus Accumulate(std::span<const Datum> values, Memory& memory) {
     COT_TRY(state_->Add(values.first(call_->own)));
-    if (++added_ % 64 != 0) return {};
+    const bool large = call_->own > 0 && values[call_->own - 1].sharers() + values[0].sharers() > 0;
+    if (++added_ % 64 != 0 && !large) return {};
     const std::size_t was = std::exchange(bytes_, state_->bytes());
     return bytes_ > was ? memory.Take(bytes_ - was) : SqlStatus();
   }
@@ -52,11 +56,42 @@ class Running {
     return dynamic_cast<FoldingAccumulator&>(*state_).Take(part);
   }
 
-  SqlResult<Datum> Finish() {
-    SortRows(call_->order, &rows_);
-    for (const Row& row : rows_) COT_TRY(state_->Add(std::span(row).first(call_->own)));
-    return state_->Finish();
+  bool is_sorted() const { return rows_.empty(); }
+  /// Adds the rows that were kept for its ORDER BY: runs are sorted and merged between yields.
+  Task<SqlStatus> AddSorted(Execution* x) {
+    constexpr std::size_t kRunRows = 1000;
+    const auto before = [this](const Row& a, const Row& b) {
+      return CompareRows(call_->order, a, b) < 0;
+    };
+    const auto at = [this](std::size_t i) {
+      return rows_.begin() + static_cast<std::ptrdiff_t>(std::min(i, rows_.size()));
+    };
+    for (std::size_t run = kRunRows; run == kRunRows || run / 2 < rows_.size(); run *= 2) {
+      for (std::size_t i = 0; i < rows_.size(); i += run) {
+        Batch merged;
+        if (run == kRunRows) {
+          merged.assign(std::make_move_iterator(at(i)), std::make_move_iterator(at(i + run)));
+          SortRows(call_->order, &merged);
+        }
+        for (auto a = at(i), b = at(i + run / 2); at(i + merged.size()) < at(i + run);) {
+          const bool right = a == at(i + run / 2) || (b != at(i + run) && before(*b, *a));
+          merged.push_back(std::move(right ? *b++ : *a++));
+          if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
+        }
+        if (run == kRunRows && x->Count(merged.size())) COT_CO_TRY(co_await x->Rest());
+        std::ranges::move(merged, at(i));
+      }
+    }
+    Memory memory(*x);
+    for (const Row& row : rows_) {
+      COT_CO_TRY(Accumulate(row, memory));
+      if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
+    }
+    rows_.clear();
+    co_return SqlStatus();
   }
+  /// Requires: is_sorted().
+  SqlResult<Datum> Finish() const { return state_->Finish(); }
 
  private:
   const AggregateCall* call_;
@@ -152,6 +187,7 @@ class GroupCursor final : public Cursor {
       One& group = groups_[at_];
       for (std::size_t i = 0; i < group.running.size(); ++i) {
         const auto place = static_cast<std::size_t>(plan_.aggregates[i].place);
+        if (!group.running[i].is_sorted()) COT_CO_TRY(co_await group.running[i].AddSorted(&x_));
         COT_CO_ASSIGN(group.row[place], group.running[i].Finish());
       }
       out.push_back(std::move(group.row));
@@ -208,7 +244,7 @@ class GroupCursor final : public Cursor {
         COT_CO_ASSIGN(const bool found, table.rows.Next());
         if (!found) break;
         if (!table.scan.condition.empty() && table.rows.folded().empty()) {
-          if (!x_.TryCompute(table.scan.condition, frame, &keys_))
+          if (!x_.TryInTurn(table.scan.condition, frame, &keys_))
             COT_CO_TRY(co_await x_.Compute(&table.scan.condition, frame, &keys_));
           if (keys_[0].is_null() || !keys_[0].boolean()) continue;
         }
@@ -229,7 +265,7 @@ class GroupCursor final : public Cursor {
     const Row& row = table.rows.row();
     std::size_t at = 0;
     if (!plan_.keys.empty() || groups_.empty()) {
-      key_.assign(1, '\0');
+      key_.assign(2, '\0');  // as KeyOf begins for the first set
       for (const ExprPtr& key : plan_.keys) key_ += table.rows.StoredOf(table.ColumnOf(*key));
       auto found = index_.find(key_);
       if (found == index_.end()) {
@@ -259,13 +295,13 @@ class GroupCursor final : public Cursor {
 
   /// What a row gives its groups, if that can be had at once.
   bool TryCompute(const Frame& frame) {
-    if (!x_.TryCompute(plan_.keys, frame, &keys_)) return false;
+    if (!x_.TryInTurn(plan_.keys, frame, &keys_)) return false;
     arguments_.resize(plan_.aggregates.size());
     for (std::size_t i = 0; i < arguments_.size(); ++i) {
       const AggregateCall& call = plan_.aggregates[i];
       Given& given = arguments_[i];
-      if (!call.filter.empty() && !x_.TryCompute(call.filter, frame, &given.holds)) return false;
-      if (!given.out() && !x_.TryCompute(call.arguments, frame, &given.values)) return false;
+      if (!call.filter.empty() && !x_.TryInTurn(call.filter, frame, &given.holds)) return false;
+      if (!given.out() && !x_.TryInTurn(call.arguments, frame, &given.values)) return false;
     }
     return true;
   }
@@ -284,6 +320,7 @@ class GroupCursor final : public Cursor {
 
   /// Adds what was computed.
   SqlStatus Add(const Row& row) {
+    x_.Spend(plan_.sets.size() * (1 + arguments_.size()) * Execution::kStepWork);
     for (std::size_t set = 0; set < plan_.sets.size(); ++set) {
       const std::string& key = KeyOf(keys_, set);
       auto found = index_.find(key);
@@ -316,7 +353,7 @@ class GroupCursor final : public Cursor {
 
   /// Valid until the next call.
   const std::string& KeyOf(const Row& keys, std::size_t set) {
-    key_.assign(1, static_cast<char>(set));
+    key_ = {static_cast<char>(set >> 8), static_cast<char>(set)};
     for (std::size_t i = 0; i < keys.size(); ++i) {
       if (plan_.sets[set][i]) AppendKey(plan_.keys[i]->type, keys[i], false, key_);
     }
@@ -327,6 +364,10 @@ class GroupCursor final : public Cursor {
     for (std::size_t i = 0; i < keys.size(); ++i) {
       const auto place = static_cast<std::size_t>(plan_.first_key_place) + i;
       row[place] = plan_.sets[set][i] ? keys[i] : Datum();
+      // A subquery looks at the column itself, not at the key.
+      const Expr& key = *plan_.keys[i];
+      if (!plan_.sets[set][i] && key.kind == Expr::Kind::kSlot && key.place.depth == 0)
+        row[static_cast<std::size_t>(key.place.slot)] = Datum();
     }
     for (const Group::Grouping& grouping : plan_.groupings) {
       std::int64_t missing = 0;

@@ -25,7 +25,7 @@ Task<SqlStatus> Inserter::Complete(Batch* given) {
       whole[static_cast<std::size_t>(plan_.columns[i])] = std::move(row[i]);
     }
     Row values;
-    if (!fillers_.empty() && !x_.TryCompute(fillers_, frame_, &values)) {
+    if (!fillers_.empty() && !x_.TryInTurn(fillers_, frame_, &values)) {
       COT_CO_TRY(co_await x_.Compute(&fillers_, frame_, &values));
     }
     for (std::size_t i = 0; i < filled_.size(); ++i) {
@@ -107,9 +107,10 @@ Task<SqlStatus> Inserter::Return(const Row* row, Batch* out) {
   wide.resize(frame_.row->size());
   const Frame frame{.row = &wide, .outer = frame_.outer};
   Row values;
-  if (!x_.TryCompute(plan_.returning, frame, &values)) {
+  if (!x_.TryInTurn(plan_.returning, frame, &values)) {
     COT_CO_TRY(co_await x_.Compute(&plan_.returning, frame, &values));
   }
+  COT_CO_TRY(x_.Keep(values));
   out->push_back(std::move(values));
   co_return SqlStatus();
 }

@@ -24,13 +24,15 @@ class LoopCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
-    while (out.size() < want) {
+    // The right side stops charging for its rows when it ends, so few are gathered across ends.
+    for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes;) {
       if (right_ == nullptr) {
         if (at_ == rows_.size()) {
           at_ = 0;
           COT_CO_ASSIGN(rows_, co_await left_->Next(want));
           if (rows_.empty()) break;
         }
+        if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
         matched_ = false;
         right_ = plan_.right->Open(x_, Frame{.row = &rows_[at_], .outer = outer_});
       }
@@ -43,6 +45,11 @@ class LoopCursor final : public Cursor {
       }
       COT_CO_TRY(co_await x_.Filter(&plan_.condition, outer_, &found));
       matched_ = matched_ || !found.empty();
+      for (const Row& row : found) {
+        for (const Datum& value : row) {
+          if (value.sharers() == 1) bytes += BytesOf(value);
+        }
+      }
       std::ranges::move(found, std::back_inserter(out));
     }
     co_return out;
@@ -164,7 +171,7 @@ class HashCursor final : public Cursor {
   /// False: a key is NULL, and so equals none.
   Task<SqlResult<bool>> KeyOf(const std::vector<ExprPtr>* keys, const Row* row, std::string* out) {
     const Frame frame{.row = row, .outer = frame_.outer};
-    if (!x_.TryCompute(*keys, frame, &key_)) COT_CO_TRY(co_await x_.Compute(keys, frame, &key_));
+    if (!x_.TryInTurn(*keys, frame, &key_)) COT_CO_TRY(co_await x_.Compute(keys, frame, &key_));
     out->clear();
     for (std::size_t i = 0; i < key_.size(); ++i) {
       if (key_[i].is_null()) co_return false;
@@ -190,7 +197,10 @@ class HashCursor final : public Cursor {
           kept.values.insert(kept.values.end(), begin, begin + places.count);
         }
         COT_CO_TRY(memory_.Take(kept.values));
-        if (usable) buckets_[key].push_back(kept_.size() - 1);
+        if (!usable) continue;
+        std::vector<std::size_t>& bucket = buckets_[key];
+        if (bucket.empty()) COT_CO_TRY(memory_.Take(key.size()));
+        bucket.push_back(kept_.size() - 1);
       }
     }
     co_return SqlStatus();
@@ -225,7 +235,7 @@ class HashCursor final : public Cursor {
       Row joined = Joined(row, kept);
       if (!plan_.condition.empty()) {
         const Frame frame{.row = &joined, .outer = frame_.outer};
-        if (!x_.TryCompute(plan_.condition, frame, &holds)) {
+        if (!x_.TryInTurn(plan_.condition, frame, &holds)) {
           COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame, &holds));
         }
         if (holds[0].is_null() || !holds[0].boolean()) continue;

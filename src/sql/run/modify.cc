@@ -111,7 +111,7 @@ class ModifyCursor final : public Cursor {
     std::vector<Row> values(sources_.empty() ? 0 : found.size());
     for (std::size_t i = 0; i < values.size(); ++i) {
       const Frame frame{.row = &found[i], .outer = outer_};
-      if (!x_.TryCompute(sources_, frame, &values[i])) {
+      if (!x_.TryInTurn(sources_, frame, &values[i])) {
         COT_CO_TRY(co_await x_.Compute(&sources_, frame, &values[i]));
       }
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
@@ -144,7 +144,8 @@ class ModifyCursor final : public Cursor {
     }
     if (plan_.returning.empty()) co_return SqlStatus();
     Row& out = returned_.rows().emplace_back();
-    co_return co_await x_.Compute(&plan_.returning, frame, &out);
+    COT_CO_TRY(co_await x_.Compute(&plan_.returning, frame, &out));
+    co_return x_.Keep(out);
   }
 
   const Modify& plan_;

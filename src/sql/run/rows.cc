@@ -129,52 +129,39 @@ class LevelCursor final : public Cursor {
 class ProjectCursor final : public Cursor {
  public:
   ProjectCursor(const Project& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
-      if (rows.empty()) co_return rows;
-      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
-      Batch out;
-      out.reserve(rows.size());
-      for (const Row& row : rows) {
-        const Frame frame{.row = &row, .outer = outer_};
-        Row& values = out.emplace_back();
-        if (!x_.TryCompute(plan_.targets, frame, &values)) {
-          COT_CO_TRY(co_await x_.Compute(&plan_.targets, frame, &values));
-        }
-        if (!plan_.sets.empty()) Spread(&out);
-      }
-      if (!out.empty()) co_return out;
+    memory_.GiveAll();
+    if (at_ == rows_.size()) {
+      at_ = 0;
+      rows_.clear();
+      COT_CO_ASSIGN(rows_, co_await inner_->Next(want));
+      if (x_.Count(rows_.size())) COT_CO_TRY(co_await x_.Rest());
     }
+    const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
+    Batch out;
+    out.reserve(count);
+    while (out.size() < count && memory_.bytes() < kBatchBytes) {
+      const Row row = std::move(rows_[at_++]);
+      const Frame frame{.row = &row, .outer = outer_};
+      Row& values = out.emplace_back();
+      if (!x_.TryInTurn(plan_.targets, frame, &values)) {
+        COT_CO_TRY(co_await x_.Compute(&plan_.targets, frame, &values));
+      }
+      if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(x_.computed_bytes()));
+    }
+    co_return out;
   }
 
  private:
-  /// Makes a row for each element of the sets in the last one.
-  void Spread(Batch* out) {
-    const Row row = std::move(out->back());
-    out->pop_back();
-    std::size_t most = 0;
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      if (plan_.sets[i] && !row[i].is_null()) {
-        most = std::max(most, row[i].array().elements.size());
-      }
-    }
-    for (std::size_t n = 0; n < most; ++n) {
-      Row& one = out->emplace_back(row);
-      for (std::size_t i = 0; i < row.size(); ++i) {
-        if (!plan_.sets[i]) continue;
-        const bool has = !row[i].is_null() && n < row[i].array().elements.size();
-        one[i] = has ? row[i].array().elements[n] : Datum();
-      }
-    }
-  }
-
   const Project& plan_;
   Execution& x_;
   const Frame* const outer_;
   const std::unique_ptr<Cursor> inner_;
+  Memory memory_;  // of the last batch
+  Batch rows_;
+  std::size_t at_ = 0;
 };
 
 class ValuesCursor final : public Cursor {
@@ -184,11 +171,13 @@ class ValuesCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t) override {
     Batch out;
-    for (; at_ < plan_.rows.size() && out.size() < kBatchRows; ++at_) {
+    std::size_t bytes = 0;
+    for (; at_ < plan_.rows.size() && out.size() < kBatchRows && bytes < kBatchBytes; ++at_) {
       const std::vector<ExprPtr>& row = plan_.rows[at_];
-      if (!x_.TryCompute(row, frame_, &out.emplace_back())) {
+      if (!x_.TryInTurn(row, frame_, &out.emplace_back())) {
         COT_CO_TRY(co_await x_.Compute(&row, frame_, &out.back()));
       }
+      bytes += x_.computed_bytes();
     }
     if (x_.Count(out.size())) COT_CO_TRY(co_await x_.Rest());
     co_return out;
@@ -210,7 +199,8 @@ class LimitCursor final : public Cursor {
     if (!begun_) COT_CO_TRY(co_await Begin());
     while (left_ > 0) {
       const std::size_t enough = std::min(left_, std::size_t{1} << 40) + skip_;
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(std::min(want + skip_, enough)));
+      const std::size_t some = std::min({want + skip_, enough, want + 4 * kBatchRows});
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(some));
       if (rows.empty()) co_return rows;
       const std::size_t skipped = std::min(skip_, rows.size());
       skip_ -= skipped;

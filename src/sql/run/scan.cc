@@ -56,7 +56,7 @@ class StreamCursor final : public Cursor {
         if (!found) break;
         if (!plan_.condition.empty()) {
           const Frame frame{.row = &stream_.row(), .outer = outer_};
-          if (!x_.TryCompute(plan_.condition, frame, &holds_))
+          if (!x_.TryInTurn(plan_.condition, frame, &holds_))
             COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame, &holds_));
           if (holds_[0].is_null() || !holds_[0].boolean()) continue;
         }

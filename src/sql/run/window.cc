@@ -75,11 +75,13 @@ class WindowCursor final : public Cursor {
 
   Task<SqlStatus> Run(const WindowCall* call) {
     std::vector<Row> arguments(now_.rows.size());
+    Memory memory(x_);
     for (std::size_t i = 0; i < now_.rows.size(); ++i) {
       const Frame frame{.row = &now_.rows[i], .outer = outer_};
-      if (!x_.TryCompute(call->arguments, frame, &arguments[i])) {
+      if (!x_.TryInTurn(call->arguments, frame, &arguments[i])) {
         COT_CO_TRY(co_await x_.Compute(&call->arguments, frame, &arguments[i]));
       }
+      if (x_.computed_bytes() > 0) COT_CO_TRY(memory.Take(arguments[i]));
     }
     if (call->frame.value != nullptr) COT_CO_TRY(co_await Place(call->frame.value));
     if (call->call.aggregate != nullptr) co_return co_await Aggregate(call, std::move(arguments));
@@ -87,6 +89,7 @@ class WindowCursor final : public Cursor {
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
       COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(call, i));
       COT_CO_ASSIGN(Datum value, ValueOf(*call, i, extent, arguments));
+      if (value.sharers() > 0) COT_CO_TRY(memory_.Take(value));
       now_.rows[i][static_cast<std::size_t>(call->place)] = std::move(value);
     }
     co_return SqlStatus();
@@ -99,9 +102,11 @@ class WindowCursor final : public Cursor {
     for (const Row& row : now_.rows) {
       Row out;
       const Frame frame{.row = &row, .outer = outer_};
-      if (!x_.TryCompute(one, frame, &out)) COT_CO_TRY(co_await x_.Compute(&one, frame, &out));
+      if (!x_.TryInTurn(one, frame, &out)) COT_CO_TRY(co_await x_.Compute(&one, frame, &out));
       values_.push_back(std::move(out[0]));
     }
+    const auto first = std::ranges::find_if_not(values_, &Datum::is_null);
+    not_null_ = std::span(first, std::ranges::find_if(first, values_.end(), &Datum::is_null));
     co_return SqlStatus();
   }
 
@@ -112,16 +117,13 @@ class WindowCursor final : public Cursor {
     if (f->begin == Bound::kUnboundedPreceding) out.begin = 0;
     if (f->end == Bound::kUnboundedFollowing) out.end = now_.rows.size();
     if (values_[at].is_null()) co_return out;
-    const auto is_null = [](const Datum& value) { return value.is_null(); };
-    const auto first = std::ranges::find_if_not(values_, is_null);
-    const auto last = std::find_if(first, values_.end(), is_null);
     const bool descending = plan_.order[0].descending;
     const auto find = [&](const Datum& to, bool end) {
-      const auto found = std::partition_point(first, last, [&](const Datum& value) {
+      const auto found = std::ranges::partition_point(not_null_, [&](const Datum& value) {
         const int order = Compare(f->value->type, value, to) * (descending ? -1 : 1);
         return end ? order <= 0 : order < 0;
       });
-      return static_cast<std::size_t>(found - values_.begin());
+      return static_cast<std::size_t>(std::to_address(found) - values_.data());
     };
     const ExprPtr none = Expr::Constant(f->value->type, Datum());
     const std::vector<ExprPtr> both = {f->begin_offset != nullptr ? f->begin_offset : none,
@@ -246,10 +248,15 @@ class WindowCursor final : public Cursor {
           if (holds[0].is_null() || !holds[0].boolean()) continue;
         }
         COT_CO_TRY(state->Add(arguments[done.end]));
+        if (arguments[done.end].empty() || arguments[done.end][0].sharers() == 0) continue;
+        x_.Spend(BytesOf(arguments[done.end][0]));
+        if (state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
       }
       if (!same) {
         COT_CO_ASSIGN(last, state->Finish());
+        COT_CO_TRY(memory_.Take(last));
       }
+      if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
       now_.rows[i][static_cast<std::size_t>(call->place)] = last;
     }
     co_return SqlStatus();
@@ -261,7 +268,8 @@ class WindowCursor final : public Cursor {
   const std::unique_ptr<Cursor> inner_;
   Memory memory_;
   Partition now_;
-  std::vector<Datum> values_;  // of its rows: see Place
+  std::vector<Datum> values_;        // of its rows: see Place
+  std::span<const Datum> not_null_;  // of those
   std::size_t at_ = 0;
   Batch ahead_;
   std::size_t ahead_at_ = 0;
@@ -270,16 +278,18 @@ class WindowCursor final : public Cursor {
 class ExtendCursor final : public Cursor {
  public:
   ExtendCursor(const Extend& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)) {}
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
+    memory_.GiveAll();
     COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
     Row values;
     for (Row& row : rows) {
       const Frame frame{.row = &row, .outer = outer_};
-      if (!x_.TryCompute(plan_.values, frame, &values)) {
+      if (!x_.TryInTurn(plan_.values, frame, &values)) {
         COT_CO_TRY(co_await x_.Compute(&plan_.values, frame, &values));
       }
+      if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(values));
       std::ranges::move(values, row.begin() + plan_.first_place);
     }
     co_return rows;
@@ -290,6 +300,7 @@ class ExtendCursor final : public Cursor {
   Execution& x_;
   const Frame* const outer_;
   const std::unique_ptr<Cursor> inner_;
+  Memory memory_;  // of the last batch
 };
 
 }  // namespace

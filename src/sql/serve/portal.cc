@@ -35,6 +35,12 @@ SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement)
   return std::unexpected(std::move(error));
 }
 
+std::size_t BytesOfRow(const Row& row) {
+  std::size_t bytes = sizeof(Row) + row.size() * sizeof(Datum);
+  for (const Datum& value : row) bytes += BytesOf(value);
+  return bytes;
+}
+
 using Locks = decltype(SessionState::advisory);
 
 /// What an attempt has locked, the next one locks again: that counts once. Their names stay, for
@@ -113,13 +119,21 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
 }
 
 Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
+  constexpr std::size_t kRowsAtOnce = 10'000;
+  std::size_t bytes = 0;
   while (!ended_ && ready_.size() - ready_at_ < count) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(count - (ready_.size() - ready_at_)));
+    if (count != kAllRows && bytes >= kBatchBytes) break;
+    const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce);
+    COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
+    for (const Row& row : rows) bytes += BytesOfRow(row);
+    if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     ended_ = rows.empty();
     if (ready_at_ == ready_.size()) {
       ready_ = std::move(rows);
       ready_at_ = 0;
     } else {
+      ready_.erase(ready_.begin(),
+                   ready_.begin() + static_cast<std::ptrdiff_t>(std::exchange(ready_at_, 0)));
       std::ranges::move(rows, std::back_inserter(ready_));
     }
   }
@@ -180,8 +194,20 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     ended_ = true;
   }
   const std::size_t want = limit == 0 ? kBatchRows : limit;
-  if (cursor_ != nullptr) COT_CO_TRY(co_await Gather(want));
-  const std::size_t end = std::min(ready_.size(), ready_at_ + want);
+  // The caller encodes all that it gets, shared values each time, so it gets a bounded amount.
+  std::size_t end = ready_at_;
+  std::size_t bytes = 0;
+  for (bool gathered = cursor_ == nullptr; end - ready_at_ < want && bytes < kBatchBytes;) {
+    if (end < ready_.size()) {
+      bytes += BytesOfRow(ready_[end++]);
+      continue;
+    }
+    if (std::exchange(gathered, true)) break;
+    const std::size_t counted = end - ready_at_;
+    COT_CO_TRY(co_await Gather(want));
+    end = ready_at_ + counted;
+  }
+  if (bytes > kStatementMemoryMax + kBatchBytes) co_return std::unexpected(OverBudget());
   out.rows.assign(std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(ready_at_)),
                   std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(end)));
   ready_at_ = end;

@@ -51,7 +51,9 @@ ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges, const std::str
       execution_({world, work_, session_}, parameters_, [&] {
         session_.catalog = std::move(catalog);
         return session_.MakeContext();
-      }()) {}
+      }()) {
+  execution_.yields = false;  // its callers share rows, and yield between them
+}
 
 SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, node::Ranges& ranges,
                                                       const view::Definition& definition) {

@@ -205,6 +205,9 @@ SqlStatus TakeRows(const Plan* plan, ViewSelect* out) {
     COT_TRY(TakeJoin(*join, &all, out));
   } else if (const auto* const scan = dynamic_cast<const TableScan*>(plan)) {
     all.insert(all.end(), scan->condition.begin(), scan->condition.end());
+  } else if (const auto* const loop = dynamic_cast<const LoopJoin*>(plan);
+             loop != nullptr && dynamic_cast<const FunctionScan*>(loop->right.get()) != nullptr) {
+    return Cannot("functions that give rows");
   } else {
     return Cannot("window functions");
   }
@@ -231,7 +234,7 @@ SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text) 
   const auto* const level = dynamic_cast<const Level*>(query.plan.get());
   const auto* const project =
       level == nullptr ? nullptr : dynamic_cast<const Project*>(level->inner.get());
-  if (project == nullptr || !project->sets.empty()) return Cannot("functions that give rows");
+  if (project == nullptr) return Cannot("this kind of query");
   out.width = level->width;
   out.targets = project->targets;
   COT_TRY(CheckSteady(out.targets));
