@@ -3,6 +3,7 @@
 #include <map>
 
 #include "sql/types/patterns.h"
+#include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
@@ -108,6 +109,7 @@ class Translation {
   SqlStatus Escape() {
     if (rest_.size() < 2) return Bad("invalid escape \\ sequence");
     const char c = rest_[1];
+    if (c == 'C') return Bad("invalid escape \\ sequence");  // RE2 would match half a character
     if (c >= '1' && c <= '9') return NotSupported("back references");
     if (std::string_view("mMy<>").contains(c)) {
       out_ += kMark;
@@ -126,6 +128,8 @@ class Translation {
       if (rest_.size() < digits + 2) return Bad("invalid escape \\ sequence");
       out_ += fmt::format("\\x{{{}}}", rest_.substr(2, digits));
       rest_.remove_prefix(digits);
+    } else if ((c & 0x80) != 0) {  // RE2 takes no backslash before other characters than ASCII
+      out_ += c;
     } else {
       out_ += rest_.substr(0, 2);
     }
@@ -180,7 +184,7 @@ class Compiled final : public Regex {
 
 SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
   RegexOptions options;
-  for (const char letter : letters) {
+  for (const char& letter : letters) {
     switch (letter) {
       case 'g':
         options.all = true;
@@ -211,7 +215,8 @@ SqlResult<RegexOptions> RegexOptionsOf(std::string_view letters) {
         return NotSupported(fmt::format("option \"{}\"", letter));
       default:
         return Refuse(state::kBadParameter,
-                      fmt::format("invalid regular expression option: \"{}\"", letter));
+                      fmt::format("invalid regular expression option: \"{}\"",
+                                  FirstCharacterOf({&letter, letters.data() + letters.size()})));
     }
   }
   return options;
@@ -240,53 +245,6 @@ SqlResult<std::shared_ptr<const Regex>> Compile(std::string_view pattern, RegexO
     known.emplace(std::move(key), compiled);
   }
   return compiled;
-}
-
-SqlResult<std::string> RegexOfSimilar(std::string_view pattern,
-                                      std::optional<std::string_view> escape) {
-  const std::string_view mark = escape.value_or("\\");
-  if (LengthOf(mark) > 1) {
-    auto error = Refuse(state::kBadEscape, "invalid escape string");
-    error.error().hint = "Escape string must be empty or one character.";
-    return error;
-  }
-  std::string out = "^(?:";
-  int separators = 0;
-  bool escaped = false, bracket = false;
-  while (!pattern.empty()) {
-    const std::string_view c = pattern.substr(0, PlaceOf(pattern, 1));
-    pattern.remove_prefix(c.size());
-    if (escaped) {
-      escaped = false;
-      if (c != "\"" || bracket) {
-        out.append("\\").append(c);
-      } else if (separators++ == 0) {
-        out += "){1,1}?(";
-      } else if (separators == 2) {
-        out += "){1,1}(?:";
-      } else {
-        return Refuse("2200C",
-                      "SQL regular expression may not contain more than two escape-double-quote "
-                      "separators");
-      }
-    } else if (c == mark) {
-      escaped = true;
-    } else if (bracket) {
-      out += c == "\\" ? "\\\\" : c;
-      bracket = c != "]";
-    } else if (c == "%") {
-      out += ".*";
-    } else if (c == "_") {
-      out += '.';
-    } else if (c == "(") {
-      out += "(?:";
-    } else {
-      if (c == "\\" || c == "." || c == "^" || c == "$") out += '\\';
-      out += c;
-      bracket = c == "[";
-    }
-  }
-  return out + ")$";
 }
 
 }  // namespace coterie::sql

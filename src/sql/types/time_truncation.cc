@@ -56,12 +56,11 @@ std::optional<std::int64_t> FirstDay(TimeUnit unit, std::int64_t day) {
 SqlResult<TimeUnit> UnitOf(const Datum& name, Oid type) {
   const std::string lower = ToLower(name.text());
   const auto unit = TimeUnitByName(lower);
-  const bool special = FindTimeWord(lower) != nullptr;
   const bool known = unit && (LengthOf(*unit) != 0 || FirstDay(*unit, 0));
   if (known && !(type == type_oid::kInterval && *unit == TimeUnit::kWeek)) return *unit;
-  return Refuse(unit || special ? state::kNotSupported : state::kBadParameter,
+  return Refuse(unit ? state::kNotSupported : state::kBadParameter,
                 fmt::format("unit \"{}\" not {} for type {}", lower,
-                            unit || special ? "supported" : "recognized", FormatType(type, -1)));
+                            unit ? "supported" : "recognized", FormatType(type, -1)));
 }
 
 std::int64_t Truncate(TimeUnit unit, std::int64_t timestamp) {
@@ -82,8 +81,8 @@ SqlResult<Datum> TruncateInZone(Arguments a, std::string_view zone) {
   if (!local) return std::unexpected(local.error());
   const std::int64_t truncated = Truncate(*unit, *local);
   // Within a day the clock is where it was; a day begins where the zone says.
-  if (LengthOf(*unit) != 0) return Integer(truncated - (*local - time));
-  return Then(FromLocal(zone, truncated), Integer);
+  if (LengthOf(*unit) != 0) return CheckedTimestamp(truncated - (*local - time));
+  return Then(FromLocal(zone, truncated), CheckedTimestamp);
 }
 
 SqlResult<Datum> Binned(Arguments a) {
@@ -114,7 +113,7 @@ namespace functions {
 COT_SQL(TruncateTimestamp, "timestamp_trunc") {
   if (!IsFiniteTimestamp(a[1].integer())) return a[1];
   return Then(UnitOf(a[0], type_oid::kTimestamp),
-              [&](TimeUnit unit) { return Integer(Truncate(unit, a[1].integer())); });
+              [&](TimeUnit unit) { return CheckedTimestamp(Truncate(unit, a[1].integer())); });
 }
 COT_SQL(TruncateTimestamptz, "timestamptz_trunc") {
   return TruncateInZone(a, context.style.time_zone);
