@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include <cmath>
 #include <functional>
 #include <string>
 #include <vector>
@@ -334,6 +335,72 @@ TEST_P(OrderedPeer, AnswersOddWordsAsRedisDoes) {
   for (const char* line : kOddLines) {
     const OwnedWords words = Split(line);
     if (!IsRefused(words)) EXPECT_EQ(Ours(words), redis.Run(words)) << line;
+  }
+}
+
+// Scores, geohashes, distances and the order of unsorted searches are Redis's, at every scale and
+// at the edges of the map.
+TEST_P(OrderedPeer, SearchesPlacesAsRedisDoes) {
+  RedisServer redis;
+  ASSERT_TRUE(redis.connected());
+  Random random(3);
+  const auto within = [&](double most) {
+    return most * static_cast<double>(random.Between(-100'000, 100'000)) / 100'000;
+  };
+  for (int round = 0; round < 30 * Rounds(); ++round) {
+    const double east = within(200), north = within(90), spread = std::ldexp(200, -(round % 15));
+    const auto place = [&] {
+      const double longitude = std::clamp(east + within(spread), -180.0, 180.0);
+      return fmt::format("{} {}", longitude,
+                         std::clamp(north + within(spread), -85.05112878, 85.05112878));
+    };
+    std::vector<std::string> lines = {"GEOADD g"};
+    for (int i = 0; i < 30; ++i) lines.back() += fmt::format(" {} m{}", place(), i);
+    lines.insert(lines.end(),
+                 {"ZRANGE g 0 -1 WITHSCORES", "GEOHASH g m0 m1 m2", "GEODIST g m0 m1"});
+    for (int i = 0; i < 8; ++i) {
+      const double a = std::abs(within(spread * 200)), b = std::abs(within(spread * 200));
+      lines.push_back(fmt::format("GEORADIUS g {} {} km WITHDIST WITHCOORD", place(), a));
+      lines.push_back(fmt::format("GEOSEARCH g FROMLONLAT {} BYBOX {} {} km", place(), a, b));
+    }
+    for (const std::string& line : lines) {
+      OwnedWords words = Split(line);
+      words[1] += std::to_string(round);
+      ASSERT_EQ(Ours(words), redis.Run(words)) << line << " after " << lines[0];
+    }
+  }
+}
+
+// A HyperLogLog has the same bytes as in Redis, from its first element until it is dense.
+TEST_P(OrderedPeer, StoresHyperLogLogsAsRedisDoes) {
+  RedisServer redis;
+  ASSERT_TRUE(redis.connected());
+  Random random(4);
+  for (int i = 0; i < 100 * Rounds(); ++i) {
+    if (i % 100 == 0) ASSERT_EQ(Ours({"DEL", "h"}), redis.Run({"DEL", "h"}));
+    OwnedWords add = {"PFADD", "h"};
+    for (int n = 0; n < 20; ++n) add.push_back(std::to_string(random.Next() >> random.Below(50)));
+    for (const OwnedWords& words : {add, OwnedWords{"GET", "h"}}) {
+      ASSERT_EQ(Ours(words), redis.Run(words)) << "step " << i;
+    }
+  }
+  for (const char* line : {"PFDEBUG ENCODING h", "PFCOUNT h"}) {
+    EXPECT_EQ(Ours(Split(line)), redis.Run(Split(line)));
+  }
+  // Short runs of low ranks, which adding an element splits and joins.
+  for (int i = 0; i < 10 * Rounds(); ++i) {
+    std::string value("HYLL\1\0\0\0\0\0\0\0\0\0\0\x80", 16);
+    for (std::uint64_t left = 16384; left > 0;) {
+      const bool zeros = random.Chance(0.3);
+      const std::uint64_t size = std::min(left, 1 + random.Below(zeros ? 64 : 4));
+      value += static_cast<char>((zeros ? 0 : 0x80 | random.Below(2) << 2) | (size - 1));
+      left -= size;
+    }
+    OwnedWords add = {"PFADD", "h"};
+    for (int n = 0; n < 300; ++n) add.push_back(std::to_string(random.Next()));
+    for (const OwnedWords& words : {OwnedWords{"SET", "h", value}, add, OwnedWords{"GET", "h"}}) {
+      ASSERT_EQ(Ours(words), redis.Run(words)) << "value " << i;
+    }
   }
 }
 

@@ -1,107 +1,105 @@
 #include "door/redis/types/geohash.h"
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <numbers>
+#include <tuple>
+#include <utility>
 
+// The map is a grid that halves each axis once per level, and a score is the Z-order index of a
+// cell of the finest level. The two axes are independent, so all work is done one axis at a time.
 namespace coterie::door::redis::geo {
 namespace {
 
-constexpr int kStepMax = 26;  // bits of each coordinate
+constexpr int kFinestLevel = 26;
+constexpr double kRadiansPerDegree = std::numbers::pi / 180.0;
+/// Metres. Replies have the same digits as Redis's only on its sphere.
 constexpr double kEarthRadius = 6372797.560856;
-constexpr double kMercatorMax = 20037726.37;
 
-double Radians(double degrees) { return degrees * (std::numbers::pi / 180.0); }
-double Degrees(double radians) { return radians / (std::numbers::pi / 180.0); }
-
-/// Every second bit is one of the number's.
-std::uint64_t Spread(std::uint32_t number) {
-  std::uint64_t out = 0;
-  for (int i = 0; i < 32; ++i) out |= std::uint64_t{number >> i & 1} << 2 * i;
-  return out;
-}
-std::uint32_t Gather(std::uint64_t bits) {
-  std::uint32_t out = 0;
-  for (int i = 0; i < 32; ++i) out |= static_cast<std::uint32_t>(bits >> 2 * i & 1) << i;
-  return out;
-}
-
-/// A square of a map that is cut `step` times in each direction.
-struct Square {
-  std::uint32_t x = 0, y = 0;
-  int step = 0;
-  std::uint64_t bits() const { return Spread(y) | Spread(x) << 1; }
+/// Degrees along one axis.
+struct Interval {
+  double low = 0, high = 0;
 };
 
-std::uint32_t Cell(double value, double max, int step) {
-  const double share = (value + max) / (max + max);
-  return static_cast<std::uint32_t>(share * static_cast<double>(std::uint64_t{1} << step));
+struct Axis {
+  double limit;  ///< it reaches from -limit to limit
+  int lane;      ///< the lowest of the alternating bits that it has in a Z-order index
+
+  /// `limit` itself lies in an extra cell after the last one.
+  std::uint64_t CellOf(double degrees, int level) const {
+    return static_cast<std::uint64_t>(std::ldexp((degrees + limit) / (2 * limit), level));
+  }
+  Interval Extent(std::uint64_t cell, int level) const {
+    const auto edge = [&](std::uint64_t index) {
+      return std::ldexp(static_cast<double>(index), -level) * (2 * limit) - limit;
+    };
+    return {edge(cell), edge(cell + 1)};
+  }
+  std::uint64_t ToLane(std::uint64_t cell) const {
+    std::uint64_t index = 0;
+    for (int bit = lane; cell != 0; cell /= 2, bit += 2) index |= cell % 2 << bit;
+    return index;
+  }
+  /// The middle of the finest cell that `score` names.
+  double Middle(std::uint64_t score) const {
+    std::uint64_t cell = 0;
+    for (int bit = 62 + lane; bit >= 0; bit -= 2) cell = 2 * cell + (score >> bit) % 2;
+    const auto [low, high] = Extent(cell, kFinestLevel);
+    return std::clamp((low + high) / 2, -limit, limit);
+  }
+};
+constexpr Axis kEastward{kLongitudeMax, 1}, kNorthward{kLatitudeMax, 0};
+
+std::uint64_t ZOrder(Point point, const Axis& northward) {
+  return kEastward.ToLane(kEastward.CellOf(point.longitude, kFinestLevel)) |
+         northward.ToLane(northward.CellOf(point.latitude, kFinestLevel));
 }
 
-Square SquareOf(Point point, int step, double latitude_max = kLatitudeMax) {
-  return {Cell(point.longitude, kLongitudeMax, step), Cell(point.latitude, latitude_max, step),
-          step};
-}
+/// A search along one axis: the cell of its center, and the cell on either side.
+class Strip {
+ public:
+  /// The search reaches `reach` degrees from `center`.
+  Strip(const Axis& axis, double center, double reach, int level)
+      : axis_(axis),
+        level_(level),
+        home_(axis.CellOf(center, level)),
+        wanted_{center - reach, center + reach} {}
 
-struct Area {
-  Point low, high;
+  bool Suffices() const { return Extent(-1).low <= wanted_.low && Extent(1).high >= wanted_.high; }
+  /// `side` is -1, 0 or 1. At level 1 the only other cell lies on both sides.
+  bool Needs(int side) const {
+    if (side == 0 || level_ == 1) return true;
+    return !(side < 0 ? Extent(0).low < wanted_.low : Extent(0).high > wanted_.high);
+  }
+  std::uint64_t Lane(int side) const { return axis_.ToLane(Cell(side)); }
+
+ private:
+  /// The axis is a ring.
+  std::uint64_t Cell(int side) const {
+    if (side == 0) return home_;
+    return (home_ + static_cast<std::uint64_t>(side)) % (std::uint64_t{1} << level_);
+  }
+  Interval Extent(int side) const { return axis_.Extent(Cell(side), level_); }
+
+  Axis axis_;
+  int level_;
+  std::uint64_t home_;
+  Interval wanted_;
 };
 
-Area AreaOf(const Square& square) {
-  const auto cells = static_cast<double>(std::uint64_t{1} << square.step);
-  const auto at = [&](double cell, double max) { return -max + (cell / cells) * (max + max); };
-  const double x = square.x, y = square.y;
-  return {{at(x, kLongitudeMax), at(y, kLatitudeMax)},
-          {at(x + 1, kLongitudeMax), at(y + 1, kLatitudeMax)}};
+/// The level to search first. Any coarser one would find the same members, but unsorted replies and
+/// COUNT ANY show the order of the cells, so the result must be Redis's: cells at least twice as
+/// wide as `radius` on the equator, doubled beyond 66 and again beyond 80 degrees of latitude.
+int PreferredLevel(double radius, double latitude) {
+  constexpr double kEquator = 2 * 20037726.37;  // metres
+  const int doublings = 1 + (std::abs(latitude) > 66 ? 1 : 0) + (std::abs(latitude) > 80 ? 1 : 0);
+  int level = kFinestLevel;
+  while (level > 1 && std::ldexp(kEquator, -level - doublings) <= radius) --level;
+  return level;
 }
 
-/// The map has no edges: behind the last column comes the first.
-Square Neighbour(const Square& square, int dx, int dy) {
-  const auto mask = static_cast<std::uint32_t>((std::uint64_t{1} << square.step) - 1);
-  return {(square.x + static_cast<std::uint32_t>(dx)) & mask,
-          (square.y + static_cast<std::uint32_t>(dy)) & mask, square.step};
-}
-
-double Between(double latitude_a, double latitude_b) {
-  return kEarthRadius * std::fabs(Radians(latitude_b) - Radians(latitude_a));
-}
-
-/// What encloses the shape.
-Area BoundsOf(const Shape& shape) {
-  const double height = shape.box ? shape.height / 2 : shape.radius;
-  const double width = shape.box ? shape.width / 2 : shape.radius;
-  const Point center = shape.center;
-  const double dy = Degrees(height / kEarthRadius);
-  // Towards its pole a shape spans more degrees.
-  const double edge = center.latitude < 0 ? center.latitude - dy : center.latitude + dy;
-  const double dx = Degrees(width / kEarthRadius / std::cos(Radians(edge)));
-  return {{center.longitude - dx, center.latitude - dy},
-          {center.longitude + dx, center.latitude + dy}};
-}
-
-/// So fine that nine squares cover a circle.
-int StepFor(double radius, double latitude) {
-  if (radius == 0) return kStepMax;
-  int step = 1;
-  for (; radius < kMercatorMax; radius *= 2) ++step;
-  step -= 2;
-  if (std::fabs(latitude) > 66) --step;
-  if (std::fabs(latitude) > 80) --step;
-  return std::clamp(step, 1, kStepMax);
-}
-
-/// Whether the squares around this one reach as far as the shape.
-bool Reaches(const Square& square, const Area& bounds) {
-  return AreaOf(Neighbour(square, 0, 1)).high.latitude >= bounds.high.latitude &&
-         AreaOf(Neighbour(square, 0, -1)).low.latitude <= bounds.low.latitude &&
-         AreaOf(Neighbour(square, 1, 0)).high.longitude >= bounds.high.longitude &&
-         AreaOf(Neighbour(square, -1, 0)).low.longitude <= bounds.low.longitude;
-}
-
-Scores ScoresOf(const Square& square) {
-  const int shift = 2 * (kStepMax - square.step);
-  return {square.bits() << shift, (square.bits() + 1) << shift};
+double RadiansBetween(double from, double to) {
+  return to * kRadiansPerDegree - from * kRadiansPerDegree;
 }
 
 }  // namespace
@@ -110,72 +108,71 @@ bool IsValid(Point point) {
   return std::fabs(point.longitude) <= kLongitudeMax && std::fabs(point.latitude) <= kLatitudeMax;
 }
 
-std::uint64_t Encode(Point point) { return SquareOf(point, kStepMax).bits(); }
+std::uint64_t Encode(Point point) { return ZOrder(point, kNorthward); }
 
-Point Decode(std::uint64_t bits) {
-  const Area area = AreaOf({Gather(bits >> 1), Gather(bits), kStepMax});
-  return {std::clamp((area.low.longitude + area.high.longitude) / 2, -kLongitudeMax, kLongitudeMax),
-          std::clamp((area.low.latitude + area.high.latitude) / 2, -kLatitudeMax, kLatitudeMax)};
-}
+Point Decode(std::uint64_t bits) { return {kEastward.Middle(bits), kNorthward.Middle(bits)}; }
 
-// Of the 55 bits of 11 characters there are 52: the last character is always the first of them.
+// A standard geohash spans the latitudes from pole to pole. Ten characters hold 50 of the 52 bits;
+// Redis always writes '0' as the eleventh.
 std::string ToText(Point point) {
-  constexpr std::string_view kCharacters = "0123456789bcdefghjkmnpqrstuvwxyz";
-  const std::uint64_t bits = SquareOf(point, kStepMax, 90).bits();
-  std::string out;
-  for (int shift = 47; shift > 0; shift -= 5) out += kCharacters[bits >> shift & 31];
-  return out + kCharacters.front();
+  constexpr std::string_view kBase32 = "0123456789bcdefghjkmnpqrstuvwxyz";
+  std::string text(11, '0');
+  std::uint64_t rest = ZOrder(point, {90, kNorthward.lane}) / 4;
+  for (std::size_t i = 10; i-- > 0; rest /= 32) text[i] = kBase32[rest % 32];
+  return text;
 }
 
-// The haversine formula.
+// The haversine formula. Along a meridian the arc itself is known, and exact.
 double Distance(Point a, Point b) {
-  const double v = std::sin((Radians(b.longitude) - Radians(a.longitude)) / 2);
-  if (v == 0) return Between(a.latitude, b.latitude);
-  const double lower = Radians(a.latitude), upper = Radians(b.latitude);
-  const double u = std::sin((upper - lower) / 2);
-  const double share = u * u + std::cos(lower) * std::cos(upper) * v * v;
-  return 2.0 * kEarthRadius * std::asin(std::sqrt(share));
+  const double northward = RadiansBetween(a.latitude, b.latitude);
+  const double across = std::sin(RadiansBetween(a.longitude, b.longitude) / 2);
+  if (across == 0) return kEarthRadius * std::abs(northward);
+  const double along = std::sin(northward / 2);
+  const double parallels =
+      std::cos(a.latitude * kRadiansPerDegree) * std::cos(b.latitude * kRadiansPerDegree);
+  return 2 * kEarthRadius * std::asin(std::sqrt(along * along + parallels * across * across));
 }
 
 bool Contains(const Shape& shape, Point point, double& distance) {
-  if (shape.box) {
-    if (Between(point.latitude, shape.center.latitude) > shape.height / 2) return false;
-    const Point beside{shape.center.longitude, point.latitude};
-    if (Distance(point, beside) > shape.width / 2) return false;
-  }
   distance = Distance(shape.center, point);
-  return shape.box || distance <= shape.radius;
+  if (!shape.box) return distance <= shape.radius;
+  // The way from the center leads along its meridian to this corner, then to the point.
+  const Point corner{shape.center.longitude, point.latitude};
+  return !(Distance(corner, shape.center) > shape.height / 2 ||
+           Distance(point, corner) > shape.width / 2);
 }
 
 std::vector<Scores> Cover(const Shape& shape) {
-  const Area bounds = BoundsOf(shape);
-  const double radius =
-      shape.box
-          ? std::sqrt(shape.width / 2 * (shape.width / 2) + shape.height / 2 * (shape.height / 2))
-          : shape.radius;
-  Square center = SquareOf(shape.center, StepFor(radius, shape.center.latitude));
-  if (center.step > 1 && !Reaches(center, bounds)) {
-    center = SquareOf(shape.center, center.step - 1);
+  const auto [longitude, latitude] = shape.center;
+  const double east = shape.box ? shape.width / 2 : shape.radius;
+  const double north = shape.box ? shape.height / 2 : shape.radius;
+  const double north_degrees = north / kEarthRadius / kRadiansPerDegree;
+  // A metre spans the most longitude on the parallel that is nearest to a pole.
+  const double narrowest = std::cos((std::abs(latitude) + north_degrees) * kRadiansPerDegree);
+  const double east_degrees = east / kEarthRadius / narrowest / kRadiansPerDegree;
+  const auto strips = [&](int level) {
+    return std::pair(Strip(kEastward, longitude, east_degrees, level),
+                     Strip(kNorthward, latitude, north_degrees, level));
+  };
+
+  int level = PreferredLevel(shape.box ? std::sqrt(east * east + north * north) : east, latitude);
+  auto [columns, rows] = strips(level);
+  if (level > 1 && !(columns.Suffices() && rows.Suffices())) {
+    std::tie(columns, rows) = strips(--level);
   }
-  const Area area = AreaOf(center);
-  const bool fine = center.step >= 2;
-  // Sides on which the square in the middle reaches beyond the shape already.
-  const bool no_south = fine && area.low.latitude < bounds.low.latitude;
-  const bool no_north = fine && area.high.latitude > bounds.high.latitude;
-  const bool no_west = fine && area.low.longitude < bounds.low.longitude;
-  const bool no_east = fine && area.high.longitude > bounds.high.longitude;
-  constexpr std::array<std::array<int, 2>, 9> kOrder = {
-      {{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}};
-  std::vector<Scores> out;
-  for (const auto& [dx, dy] : kOrder) {
-    if ((no_south && dy < 0) || (no_north && dy > 0) || (no_west && dx < 0) || (no_east && dx > 0))
-      continue;
-    const Scores scores = ScoresOf(Neighbour(center, dx, dy));
-    // Of very few squares neighbours are the same.
-    if (out.size() > 1 && scores == out.back()) continue;
-    out.push_back(scores);
+
+  // As {column, row}, in the order that clients see from Redis.
+  constexpr std::pair<int, int> kSides[] = {{0, 0}, {0, 1},  {0, -1}, {1, 0},  {-1, 0},
+                                            {1, 1}, {-1, 1}, {1, -1}, {-1, -1}};
+  const std::uint64_t scores_per_cell = std::uint64_t{1} << 2 * (kFinestLevel - level);
+  std::vector<Scores> cover;
+  for (const auto& [column, row] : kSides) {
+    const std::uint64_t first = (columns.Lane(column) | rows.Lane(row)) * scores_per_cell;
+    const Scores cell{first, first + scores_per_cell};
+    const bool listed = std::ranges::find(cover, cell) != cover.end();
+    if (columns.Needs(column) && rows.Needs(row) && !listed) cover.push_back(cell);
   }
-  return out;
+  return cover;
 }
 
 }  // namespace coterie::door::redis::geo

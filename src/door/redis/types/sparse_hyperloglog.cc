@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <utility>
+#include <vector>
 
 namespace coterie::door::redis::hll {
 namespace {
@@ -42,17 +43,14 @@ std::optional<Run> ReadRun(std::string_view bytes, std::size_t at) {
   return Run{((head & 0x3fu) << 8 | At(bytes, at + 1)) + 1, 0, 2};
 }
 
-void PutRun(std::string& out, std::size_t size, std::uint8_t rank) {
-  if (size == 0) return;
-  const std::size_t n = size - 1;
-  if (rank > 0) {
-    out += static_cast<char>(0x80 | (rank - 1) << 2 | static_cast<int>(n));
-  } else if (size <= Run::kShortZeros) {
-    out += static_cast<char>(n);
-  } else {
-    out += static_cast<char>(0x40 | n >> 8);
-    out += static_cast<char>(n & 0xff);
-  }
+Run ShortestRun(std::size_t size, std::uint8_t rank) {
+  return {size, rank, size > Run::kShortZeros ? 2u : 1u};
+}
+
+void PutRun(std::string& out, const Run& run) {
+  const std::size_t n = run.size - 1;
+  if (run.bytes == 2) out += static_cast<char>(0x40 | n >> 8);
+  out += static_cast<char>(run.rank == 0 ? n : 0x80 | (run.rank - 1u) << 2 | n);
 }
 
 std::uint8_t DenseRank(std::string_view bytes, std::size_t index) {
@@ -70,32 +68,79 @@ void SetDenseRank(std::string& bytes, std::size_t index, std::uint8_t rank) {
   bytes[at + 1] = static_cast<char>((At(bytes, at + 1) & ~(mask >> 8)) | value >> 8);
 }
 
-/// Neighbours of one rank become one run, where one can hold them: as far as Redis looks.
-void MergeFrom(std::string& bytes, std::size_t at) {
-  for (int looked = 0; looked < 5 && at < bytes.size(); ++looked) {
-    const auto run = ReadRun(bytes, at);
-    const auto next = run ? ReadRun(bytes, at + run->bytes) : std::nullopt;
-    if (!run) return;
-    if (run->rank == 0 || !next || next->rank != run->rank ||
-        run->size + next->size > Run::kValues) {
-      at += run->bytes;
-      continue;
+/// The runs of a sparse value that raising one register can change, decoded: the run that holds the
+/// register, the one before it and a few after it.
+class Window {
+ public:
+  /// nullopt: the runs end before the register.
+  static std::optional<Window> Around(std::string_view bytes, std::size_t index) {
+    Window window;
+    std::optional<Run> previous;
+    for (std::optional<Run> run; (run = ReadRun(bytes, window.end_)); previous = run) {
+      if (index < run->size) break;
+      index -= run->size;
+      window.begin_ = std::exchange(window.end_, window.end_ + run->bytes);
     }
-    std::string merged;
-    PutRun(merged, run->size + next->size, run->rank);
-    bytes.replace(at, 2, merged);
+    if (previous) window.runs_.push_back(*previous);
+    window.holder_ = window.runs_.size();
+    window.offset_ = index;
+    while (window.runs_.size() <= kJoinsMax) {
+      const auto run = ReadRun(bytes, window.end_);
+      if (!run) break;
+      window.runs_.push_back(*run);
+      window.end_ += run->bytes;
+    }
+    if (window.runs_.size() == window.holder_) return std::nullopt;
+    return window;
   }
-}
+
+  std::uint8_t rank() const { return runs_[holder_].rank; }
+
+  /// Gives the register a run of its own. Returns by how many bytes the value grows.
+  std::size_t Isolate(std::uint8_t rank) {
+    const Run whole = std::exchange(runs_[holder_], ShortestRun(1, rank));
+    std::size_t bytes = 1;
+    for (const auto& [place, size] :
+         {std::pair(holder_ + 1, whole.size - offset_ - 1), std::pair(holder_, offset_)}) {
+      if (size == 0) continue;
+      const Run rest = ShortestRun(size, whole.rank);
+      runs_.insert(runs_.begin() + static_cast<std::ptrdiff_t>(place), rest);
+      bytes += rest.bytes;
+    }
+    return bytes - std::min(bytes, whole.bytes);
+  }
+
+  /// Writes the runs back, with equal neighbours joined where one run can hold both.
+  void Store(std::string& bytes) const {
+    std::string encoded;
+    Run pending = runs_.front();
+    for (std::size_t i = 1; i < runs_.size(); ++i) {
+      const Run& next = runs_[i];
+      if (i <= kJoinsMax && next.rank > 0 && next.rank == pending.rank &&
+          pending.size + next.size <= Run::kValues) {
+        pending.size += next.size;
+      } else {
+        PutRun(encoded, std::exchange(pending, next));
+      }
+    }
+    PutRun(encoded, pending);
+    bytes.replace(begin_, end_ - begin_, encoded);
+  }
+
+ private:
+  /// GET returns the same bytes as from Redis only if just the first five boundaries are joined.
+  static constexpr std::size_t kJoinsMax = 5;
+
+  std::size_t begin_ = kHead, end_ = kHead;  // in the value
+  std::vector<Run> runs_;
+  std::size_t holder_ = 0;  // the register's run
+  std::size_t offset_ = 0;  // of the register in that run
+};
 
 Change RaiseDense(std::string& bytes, std::size_t index, std::uint8_t rank) {
   if (DenseRank(bytes, index) >= rank) return Change::kNone;
   SetDenseRank(bytes, index, rank);
   return Change::kDone;
-}
-
-Change Promote(std::string& bytes, std::size_t index, std::uint8_t rank) {
-  if (MakeDense(bytes) == Change::kCorrupt) return Change::kCorrupt;
-  return RaiseDense(bytes, index, rank);
 }
 
 }  // namespace
@@ -104,7 +149,7 @@ std::string Empty() {
   std::string bytes = "HYLL";
   bytes += static_cast<char>(Encoding::kSparse);
   bytes.resize(kHead);
-  PutRun(bytes, kRegisters, 0);
+  PutRun(bytes, ShortestRun(kRegisters, 0));
   return bytes;
 }
 
@@ -132,48 +177,28 @@ std::optional<std::uint64_t> KeptCount(std::string_view bytes) {
 
 Change MakeDense(std::string& bytes) {
   if (EncodingOf(bytes) == Encoding::kDense) return Change::kNone;
-  std::string dense(bytes, 0, kHead);
-  dense[kEncodingAt] = static_cast<char>(Encoding::kDense);
-  dense.resize(kDenseSize);
-  std::size_t index = 0;
-  for (std::size_t at = kHead; at < bytes.size();) {
-    const auto run = ReadRun(bytes, at);
-    if (!run || run->size > kRegisters - index) return Change::kCorrupt;
-    for (std::size_t end = index + run->size; index < end; ++index) {
-      if (run->rank > 0) SetDenseRank(dense, index, run->rank);
-    }
-    at += run->bytes;
-  }
-  if (index != kRegisters) return Change::kCorrupt;
-  bytes = std::move(dense);
+  HllRanks ranks{};
+  if (!Join(ranks, bytes)) return Change::kCorrupt;
+  bytes.resize(kHead);
+  bytes.resize(kDenseSize);
+  bytes[kEncodingAt] = static_cast<char>(Encoding::kDense);
+  for (std::size_t index = 0; index < kRegisters; ++index) SetDenseRank(bytes, index, ranks[index]);
   return Change::kDone;
 }
 
 Change Raise(std::string& bytes, std::size_t index, std::uint8_t rank) {
-  if (EncodingOf(bytes) == Encoding::kDense) return RaiseDense(bytes, index, rank);
-  if (rank > kSparseRankMax) return Promote(bytes, index, rank);
-  std::size_t at = kHead, before = kHead, first = 0;
-  auto run = ReadRun(bytes, at);
-  while (run && index >= first + run->size) {
-    before = at;
-    at += run->bytes;
-    first += run->size;
-    run = ReadRun(bytes, at);
+  if (EncodingOf(bytes) == Encoding::kSparse && rank <= kSparseRankMax) {
+    auto window = Window::Around(bytes, index);
+    if (!window) return Change::kCorrupt;
+    if (window->rank() >= rank) return Change::kNone;
+    const std::size_t growth = window->Isolate(rank);
+    if (growth == 0 || bytes.size() + growth <= kSparseSizeMax) {
+      window->Store(bytes);
+      Outdate(bytes);
+      return Change::kDone;
+    }
   }
-  if (!run) return Change::kCorrupt;
-  if (run->rank >= rank) return Change::kNone;
-  std::string runs;
-  PutRun(runs, index - first, run->rank);
-  PutRun(runs, 1, rank);
-  PutRun(runs, first + run->size - 1 - index, run->rank);
-  const bool longer = runs.size() > run->bytes;
-  if (longer && bytes.size() + runs.size() - run->bytes > kSparseSizeMax) {
-    return Promote(bytes, index, rank);
-  }
-  bytes.replace(at, run->bytes, runs);
-  MergeFrom(bytes, before);
-  Outdate(bytes);
-  return Change::kDone;
+  return MakeDense(bytes) == Change::kCorrupt ? Change::kCorrupt : RaiseDense(bytes, index, rank);
 }
 
 // MurmurHash64A [Appleby] with Redis's seed; the lowest bits name the register.
