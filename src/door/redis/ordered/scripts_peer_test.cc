@@ -1,6 +1,7 @@
 // As peer_test.cc, which says on which keyspaces: scripts and functions.
 #include <gtest/gtest.h>
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -193,6 +194,113 @@ TEST_P(OrderedPeer, RunsScriptsAsRedisDoes) {
                                 {"SCRIPT", "FLUSH"},
                                 {"EVALSHA", scripts::Sha1Hex("return 'kept'"), "0"}};
   for (const OwnedWords& words : scripts) EXPECT_EQ(Ours(words), redis.Run(words)) << Joined(words);
+}
+
+/// Up to `most` of the pieces, joined.
+std::string DrawText(Random& random, std::span<const std::string_view> pieces, std::uint64_t most) {
+  std::string text;
+  for (auto n = random.Below(most + 1); n > 0; --n) text += pieces[random.Below(pieces.size())];
+  return text;
+}
+
+// `try` tells all that a call returns or raises; `draw` makes a value from math.random.
+constexpr std::string_view kLibraryPrelude = R"(
+  local function show(v)
+    if type(v) == 'number' then return v ~= v and 'nan' or string.format('%.17g', v) end
+    if type(v) ~= 'table' then return type(v) == 'userdata' and 'null' or type(v) .. tostring(v) end
+    local all = {}
+    for k, x in pairs(v) do all[#all + 1] = show(k) .. '=' .. show(x) end
+    table.sort(all)
+    return '{' .. table.concat(all, ' ') .. '}'
+  end
+  local function try(...) return show({pcall(...)}) end
+  local function draw(depth)
+    local kind = math.random(depth > 0 and 9 or 5)
+    if kind == 1 then return (-1) ^ math.random(2) * 2 ^ math.random(65) + math.random(-1, 1) end
+    if kind == 2 then return ({0.5, 0.1, -1e300, 1 / 0, 0, 1 / 3})[math.random(6)] end
+    if kind == 3 then return string.rep(string.char(math.random(0, 255)), math.random(0, 40)) end
+    if kind == 4 then return ({true, false, cjson.null, 'x', 7})[math.random(5)] end
+    if kind == 5 then return math.random(-40, 300) end
+    local t = {}
+    for i = 1, math.random(0, math.random(2) == 1 and 3 or 17) do
+      local odd = ({'a', 'b', 1, 2.5, true})[math.random(5)]
+      t[kind < 8 and i or kind == 8 and math.random(14) or odd] = draw(depth - math.random(2))
+    end
+    return t
+  end
+  math.randomseed(tonumber(ARGV[3]))
+)";
+
+// cjson, cmsgpack, struct and bit give Redis's results and errors for drawn input, valid or not.
+TEST_P(OrderedPeer, HasLuaLibrariesAsRedisDoes) {
+  using namespace std::string_view_literals;
+  RedisServer redis;
+  ASSERT_TRUE(redis.connected());
+  const std::vector<std::string_view> json = {"[",       "[",           "]",
+                                              "]",       "{",           "}",
+                                              ",",       ",",           ":",
+                                              "{\"k\":", "\"a\"",       "\"",
+                                              " ",       "1",           "0",
+                                              "-",       "+",           "2.5e3",
+                                              "0x1F",    "Inf",         "nan",
+                                              "null",    "true",        "fals",
+                                              "\\n",     "\\q",         "\\",
+                                              "\\u00e9", "\"\\ud83d",   "\\ude00\"",
+                                              "\\u12",   "\"\\u20AC\"", "[1,{\"b\":[]}]",
+                                              "\0"sv,    "\xff"};
+  const std::vector<std::string_view> bytes = {
+      "\0"sv, "\0\0\0"sv, "\1",   "\2",   "\x7f", "\x80", "\x81", "\x90", "\x92", "\xa1",    "\xc0",
+      "\xc1", "\xc3",     "\xc4", "\xca", "\xcb", "\xcc", "\xcd", "\xce", "\xcf", "\xd0",    "\xd1",
+      "\xd2", "\xd3",     "\xd9", "\xda", "\xdc", "\xdd", "\xde", "\xe0", "\xff", "abcdefgh"};
+  const std::vector<std::string_view> formats = {
+      "b",  "B",  "h",   "H",   "l",  "L",  "T",  "i", "I",           "i3", "I7",
+      "i8", "i9", "I16", "i33", "f",  "d",  "x",  "s", "c",           "c0", "c3",
+      "<",  ">",  " ",   "!",   "!2", "!4", "!3", "y", "c99999999999"};
+  const struct {
+    std::string_view script;
+    const std::vector<std::string_view>& pieces;
+  } cases[] = {
+      {"cjson.decode_invalid_numbers(math.random(2) == 1) cjson.decode_max_depth(math.random(4)) "
+       "return try(cjson.decode, ARGV[1])",
+       json},
+      {"return {try(cjson.encode_sparse_array, math.random(2) == 1, math.random(0, 3), "
+       "math.random(0, 9)), try(cjson.encode_invalid_numbers, ({true, 'off', "
+       "'null'})[math.random(3)]), "
+       "try(cjson.encode_number_precision, math.random(14)), try(cjson.encode_number_precision, "
+       "15), "
+       "try(cjson.encode_max_depth, math.random(4)), try(cjson.encode_keep_buffer, 'x'), "
+       "try(cjson.decode_max_depth, 1, 2), try(cjson.encode, draw(3))}",
+       json},
+      {"local packed = cmsgpack.pack(draw(3), draw(0)) return {packed, try(cmsgpack.unpack, "
+       "packed), "
+       "try(cmsgpack.unpack, ARGV[1]), try(cmsgpack.unpack_one, ARGV[1], math.random(-1, 3)), "
+       "try(cmsgpack.unpack_limit, ARGV[1], math.random(-1, 3), math.random(0, 2))}",
+       bytes},
+      {"return {try(struct.size, ARGV[1]), try(struct.unpack, ARGV[1], ARGV[2], math.random(0, "
+       "4)), "
+       "try(struct.pack, ARGV[1], draw(0), draw(0), draw(0), 300, -2)}",
+       formats},
+      {"local all = {try(unpack, {}, 2^31 - 2, 2^31 - 1), type(string.gfind)} "
+       "for _, name in ipairs({'tobit', 'bnot', 'bswap', 'band', 'bor', 'bxor', 'lshift', "
+       "'rshift', "
+       "'arshift', 'rol', 'ror'}) do all[#all + 1] = try(bit[name], draw(0), draw(0)) end "
+       "return {all, try(bit.tohex, draw(0), math.random(-10, 10))}",
+       bytes},
+  };
+  Random random(11);
+  for (int i = 0; i < 500 * Rounds(); ++i) {
+    for (const auto& [script, pieces] : cases) {
+      const OwnedWords words = {"EVAL",
+                                std::string(kLibraryPrelude).append(script),
+                                "0",
+                                DrawText(random, pieces, 6),
+                                DrawText(random, bytes, 24),
+                                std::to_string(random.Below(1u << 30))};
+      const std::string theirs = redis.Run(words);
+      ASSERT_FALSE(theirs.starts_with('-')) << theirs;
+      ASSERT_EQ(Ours(words), theirs) << script << Joined({words[3], words[4], words[5]});
+    }
+  }
 }
 
 const char* const kLibraries[] = {

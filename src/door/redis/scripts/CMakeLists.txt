@@ -2,13 +2,14 @@
 # runs.
 find_path(LUA51_INCLUDE lua.hpp PATH_SUFFIXES lua5.1 REQUIRED)
 find_library(LUA51_LIBRARY NAMES liblua5.1-c++.a REQUIRED)
+find_library(LUA51_BITOP_LIBRARY NAMES liblua5.1-bitop.a REQUIRED)
 
 coterie_library(coterie_door_redis_scripts
-  SOURCES bits.cc execution.cc functions.cc interpreter.cc json_decode.cc json_encode.cc machine.cc msgpack.cc pattern.cc
+  SOURCES bits.cc costs.cc execution.cc functions.cc interpreter.cc json_decode.cc json_encode.cc machine.cc msgpack.cc pattern.cc
           redis_library.cc replies.cc sandbox.cc script_text.cc strings.cc struct.cc
   DEPS coterie_door_redis_words coterie_base fmt::fmt)
 target_include_directories(coterie_door_redis_scripts SYSTEM PRIVATE ${LUA51_INCLUDE})
-target_link_libraries(coterie_door_redis_scripts PRIVATE ${LUA51_LIBRARY})
+target_link_libraries(coterie_door_redis_scripts PRIVATE ${LUA51_BITOP_LIBRARY} ${LUA51_LIBRARY})
 coterie_test(door_redis_scripts_test SOURCES interpreter_test.cc libraries_test.cc DEPS coterie_door_redis_scripts)
 coterie_test_includes(door_redis_scripts_test ${LUA51_INCLUDE})
 coterie_fuzz(door_redis_scripts_fuzz SOURCES scripts_fuzz.cc DEPS coterie_door_redis_scripts)

@@ -204,12 +204,15 @@ std::string Interpreter::State::RunBounded(lua_CFunction function, void* argumen
   machine.memory_max = machine.memory + kMemoryMax;
   machine.began = machine.now();
   machine.ended = false;
+  machine.interval = Machine::kIntervalMax;
+  machine.ticks = 0;
   *machine.json = {};
   std::string raised;
   if (lua_cpcall(lua, function, argument) != 0 && !machine.ended) {
     const char* const text = lua_tostring(lua, -1);
     raised = text != nullptr ? text : "execution failure";
   }
+  machine.thread = nullptr;
   lua_sethook(lua, nullptr, 0, 0);
   lua_settop(lua, 0);
   machine.host = nullptr;

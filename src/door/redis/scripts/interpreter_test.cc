@@ -155,6 +155,56 @@ TEST_F(ScriptTest, EndlessScriptsEnd) {
   EXPECT_LE(taken.steps, 1000u);
 }
 
+// No library function outlasts the step limit within one call.
+TEST_F(ScriptTest, LongLibraryCallsEnd) {
+  const std::string prelude =
+      "local s, t = string.rep('0', 2^20), {} for i = 1, 7000 do t[i] = s end ";
+  for (const char* call : {
+           "table.sort(t)",
+           "table.insert({}, -2^31 + 1, 1)",
+           "string.gfind(string.rep('a', 30000), '.-.-.-.-.-b')()",
+           "math.max(unpack(t))",
+           "string.char(unpack(t))",
+           "string.format(string.rep('%d', 7000), unpack(t))",
+           "bit.bor(unpack(t))",
+           "redis.pcall(unpack(t))",
+           "string.gsub(s, '', string.rep('%0', 2^20))",
+           "cjson.encode_sparse_array(false, 0) cjson.encode({[2^31 - 1] = 1})",
+           "for i = 1, #t do t[i] = {ok = s} end return t",
+       }) {
+    EXPECT_EQ(Run(prelude + call).substr(0, 80), "<ended>") << call;
+    EXPECT_EQ(host.calls, 0) << call;
+  }
+  EXPECT_EQ(Run("local t = {} for i = 1, 1e5 do t[i] = i * 7919 % 100003 end table.sort(t) "
+                "return t[1] < t[2]"),
+            ":1\r\n");
+}
+
+// Where single instructions or callbacks can be slow, the clock is read often enough to end the
+// script. Here each reading takes 1 ms, and all scripts are far below the step limit.
+TEST_F(ScriptTest, SlowInstructionsAreTimed) {
+  int readings = 0;
+  Interpreter slow([&] { return Instant{} + ++readings * Duration(1ms); });
+  const auto ends = [&](const std::string& text) {
+    std::string out;
+    Reply reply(out);
+    return slow.Execute({.sha1 = slow.Keep(text, reply)}, host, reply).ended;
+  };
+  const std::string fill = "local t = {} for i = 1, 1000 do t[i] = i end ";
+  const std::string loop = "for i = 1, 5000 do local less = s < 'a' end";
+  EXPECT_FALSE(ends(fill + "local s = 'x' " + loop));
+  EXPECT_TRUE(ends("local s = string.rep('x', 2^23) " + loop));
+  EXPECT_TRUE(ends("local s = 'x' coroutine.wrap(function() " + loop + " end)()"));
+  for (const char* function : {"sort", "foreach", "foreachi"}) {
+    EXPECT_TRUE(ends(fmt::format("{} table.{}(t, redis.debug)", fill, function))) << function;
+  }
+  EXPECT_TRUE(ends("loadstring(string.rep(' ', 2^19))"));
+  std::string out;
+  Reply reply(out);
+  EXPECT_EQ(slow.Keep(std::string(1u << 19, ' '), reply), "");
+  EXPECT_TRUE(out.contains("takes too long to compile")) << out;
+}
+
 // What steps do not measure is measured in time.
 TEST_F(ScriptTest, SlowScriptsEnd) {
   int looks = 0;
@@ -274,6 +324,9 @@ TEST_F(ScriptTest, EndlessLibrariesEnd) {
 TEST_F(ScriptTest, Logs) {
   EXPECT_EQ(Run("redis.log(redis.LOG_WARNING, 'a', 1)"), "$-1\r\n");
   EXPECT_EQ(host.logged, std::vector<std::string>{"3 a 1"});
+  Run("local s, t = string.rep('x', 2^20), {} for i = 1, 7000 do t[i] = s end "
+      "redis.log(redis.LOG_WARNING, unpack(t))");
+  EXPECT_EQ(host.logged.back(), "3 " + std::string(1024, 'x'));
 }
 
 }  // namespace

@@ -1,287 +1,247 @@
-// JSON as Lua's values, with the errors of cjson.
-#include <cctype>
+// cjson.decode: JSON [RFC 8259] as Lua values, by a pushdown automaton whose stack is Lua's.
+// Scripts match on cjson's error messages, so its token names and positions are kept.
+#include <strings.h>
+
+#include <algorithm>
+#include <charconv>
 #include <cstdlib>
-#include <cstring>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "door/redis/scripts/machine.h"
 
 namespace coterie::door::redis::scripts {
 namespace {
 
-constexpr std::uint64_t kBytesOfStep = 2;
+/// A state of the automaton: the symbols that may come next, and how errors describe them. A symbol
+/// is a punctuation mark, '"' for a string, 'v' for any other scalar, or '$' for the end.
+struct Expectation {
+  std::string_view symbols;
+  const char* description;
+};
+constexpr Expectation kValue{"{[\"v", "value"};
+constexpr Expectation kFirstElement{"{[\"v]", "value"};
+constexpr Expectation kAfterElement{",]", "comma or array end"};
+constexpr Expectation kKey{"\"", "object key string"};
+constexpr Expectation kFirstKey{"\"}", "object key string"};
+constexpr Expectation kAfterKey{":", "colon"};
+constexpr Expectation kAfterMember{",}", "comma or object end"};
+constexpr Expectation kAfterDocument{"$", "the end"};
 
-bool BeginsWith(const char* text, std::string_view word) {
-  for (const char c : word) {
-    if (std::tolower(static_cast<unsigned char>(*text++)) != c) return false;
+struct Lexeme {
+  char symbol;       ///< '!': malformed
+  const char* name;  ///< for errors; if malformed, what is wrong
+};
+
+/// The value of "\uXXXX" at the start of `text`.
+std::optional<char32_t> CodeUnit(std::string_view text) {
+  if (text.size() < 6 || !text.starts_with("\\u")) return std::nullopt;
+  std::uint16_t unit = 0;
+  const char* const end = text.data() + 6;
+  if (std::from_chars(text.data() + 2, end, unit, 16).ptr != end) return std::nullopt;
+  return unit;
+}
+
+/// Decodes the escaped code point at the start of `text`. Returns the bytes used, 0 if malformed.
+std::size_t UnescapeCodePoint(std::string_view text, std::string& out) {
+  const auto surrogate = [](std::optional<char32_t> unit, char32_t first) {
+    return unit >= first && unit < first + 0x400;
+  };
+  const auto unit = CodeUnit(text);
+  if (!unit || surrogate(unit, 0xdc00)) return 0;
+  char32_t code = *unit;
+  const bool pair = surrogate(unit, 0xd800);
+  if (pair) {
+    const auto second = CodeUnit(text.substr(6));
+    if (!surrogate(second, 0xdc00)) return 0;
+    code = 0x10000 + (code - 0xd800) * 0x400 + (*second - 0xdc00);
   }
-  return true;
+  constexpr char32_t kLeadBytes[] = {0x00, 0xc0, 0xe0, 0xf0};  // [RFC 3629 §3]
+  int following = (code >= 0x80 ? 1 : 0) + (code >= 0x800 ? 1 : 0) + (pair ? 1 : 0);
+  out += static_cast<char>(kLeadBytes[following] | code >> 6 * following);
+  while (following-- > 0) out += static_cast<char>(0x80 | (code >> 6 * following & 0x3f));
+  return pair ? 12 : 6;
 }
 
-int DigitOf(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  c = static_cast<char>(c | 0x20);
-  return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
-/// Four hexadecimal digits; -1: there are fewer.
-int CodeAt(const char* text) {
-  int code = 0;
-  for (int i = 0; i < 4; ++i) {
-    const int digit = DigitOf(text[i]);
-    if (digit < 0) return -1;
-    code = code << 4 | digit;
-  }
-  return code;
-}
-
-void AppendUtf8(std::string& out, int code) {
-  const auto tail = [&](int shift) { out += static_cast<char>(0x80 | (code >> shift & 0x3f)); };
-  if (code < 0x80) {
-    out += static_cast<char>(code);
-  } else if (code < 0x800) {
-    out += static_cast<char>(0xc0 | code >> 6);
-    tail(0);
-  } else if (code < 0x10000) {
-    out += static_cast<char>(0xe0 | code >> 12);
-    tail(6);
-    tail(0);
-  } else {
-    out += static_cast<char>(0xf0 | code >> 18);
-    tail(12);
-    tail(6);
-    tail(0);
-  }
-}
-
-/// Reads a string that a zero byte ends: no look ahead can leave it.
-class Decoder {
+class JsonLexer {
  public:
-  Decoder(lua_State* lua, const char* text, const JsonOptions& options)
-      : lua_(lua), options_(options), begin_(text), at_(text) {}
+  /// `text` is a C string: a zero byte ends the document.
+  JsonLexer(lua_State* lua, const char* text, bool extended_numbers)
+      : lua_(lua), text_(text), extended_numbers_(extended_numbers) {}
 
-  void DecodeAll() {
-    NextToken();
-    Value();
-    NextToken();
-    if (token_ != kEnd) Unexpected("the end");
+  /// Reads a lexeme, and pushes its value if it is a scalar.
+  Lexeme Next() {
+    constexpr Lexeme kMarks[] = {{',', "T_COMMA"},   {':', "T_COLON"},     {'{', "T_OBJ_BEGIN"},
+                                 {'}', "T_OBJ_END"}, {'[', "T_ARR_BEGIN"}, {']', "T_ARR_END"}};
+    begin_ = end_ = std::min(text_.find_first_not_of(" \t\r\n", end_), text_.size());
+    if (end_ == text_.size()) return {'$', "T_END"};
+    const Lexeme* const mark = std::ranges::find(kMarks, text_[end_], &Lexeme::symbol);
+    if (mark != std::end(kMarks)) {
+      ++end_;
+      return *mark;
+    }
+    if (Skip("\"")) return RestOfString();
+    if (Skip("null")) {
+      lua_pushlightuserdata(lua_, nullptr);
+      return {'v', "T_NULL"};
+    }
+    if (const bool truth = Skip("true"); truth || Skip("false")) {
+      lua_pushboolean(lua_, truth ? 1 : 0);
+      return {'v', "T_BOOLEAN"};
+    }
+    return Number();
   }
+  /// Of the last lexeme, or of the fault within it, counted from 1.
+  int position() const { return static_cast<int>(begin_ + 1); }
 
  private:
-  enum Token {
-    kObjectBegin,
-    kObjectEnd,
-    kArrayBegin,
-    kArrayEnd,
-    kString,
-    kNumber,
-    kBoolean,
-    kNull,
-    kColon,
-    kComma,
-    kEnd,
-    kError
-  };
-
-  void Unexpected(const char* expected) {
-    constexpr const char* kNames[] = {"T_OBJ_BEGIN", "T_OBJ_END", "T_ARR_BEGIN", "T_ARR_END",
-                                      "T_STRING",    "T_NUMBER",  "T_BOOLEAN",   "T_NULL",
-                                      "T_COLON",     "T_COMMA",   "T_END"};
-    luaL_error(lua_, "Expected %s but found %s at character %d", expected,
-               token_ == kError ? error_ : kNames[token_],
-               static_cast<int>(token_at_ - begin_ + 1));
-  }
-  void Error(const char* error) {
-    token_ = kError;
-    error_ = error;
-    token_at_ = at_;
+  bool Skip(std::string_view word) {
+    const bool found = text_.substr(end_).starts_with(word);
+    if (found) end_ += word.size();
+    return found;
   }
 
-  void NextToken() {
-    while (*at_ == ' ' || *at_ == '\t' || *at_ == '\n' || *at_ == '\r') ++at_;
-    token_at_ = at_;
-    constexpr std::string_view kSigns = "{}[]:,";
-    constexpr Token kTokens[] = {kObjectBegin, kObjectEnd, kArrayBegin, kArrayEnd, kColon, kComma};
-    const char c = *at_;
-    if (c == '\0') {
-      token_ = kEnd;
-    } else if (const std::size_t sign = kSigns.find(c); sign != kSigns.npos) {
-      token_ = kTokens[sign];
-      ++at_;
-    } else if (c == '"') {
-      String();
-    } else if (c == '-' || (c >= '0' && c <= '9')) {
-      if (!options_.decode_invalid_numbers && IsInvalidNumber()) return Error("invalid number");
-      Number();
-    } else {
-      Word();
-    }
+  Lexeme Malformed(const char* why) {
+    begin_ = end_;
+    return {'!', why};
   }
 
-  void Word() {
-    if (std::strncmp(at_, "true", 4) == 0 || std::strncmp(at_, "false", 5) == 0) {
-      token_ = kBoolean;
-      boolean_ = *at_ == 't';
-      at_ += boolean_ ? 4 : 5;
-    } else if (std::strncmp(at_, "null", 4) == 0) {
-      token_ = kNull;
-      at_ += 4;
-    } else if (std::string_view("fiInNt+").find(*at_) != std::string_view::npos &&
-               options_.decode_invalid_numbers && IsInvalidNumber()) {
-      Number();
-    } else {
-      Error("invalid token");
-    }
+  /// A number is whatever strtod reads. The forms that it adds to JSON's can be turned off.
+  Lexeme Number() {
+    const auto digit = [](char c) { return c >= '0' && c <= '9'; };
+    const char* const start = text_.data() + end_;
+    const char* const magnitude = start + (*start == '-' ? 1 : 0);
+    const auto begins = [magnitude](std::string_view word) {
+      return ::strncasecmp(magnitude, word.data(), word.size()) == 0;
+    };
+    const bool extended = *start == '+' || (*magnitude == '0' && digit(magnitude[1])) ||
+                          begins("0x") || begins("inf") || begins("nan");
+    const bool numeric = *start == '-' || digit(*start) || (extended && extended_numbers_);
+    if (!numeric) return Malformed("invalid token");
+    char* stop = nullptr;
+    const double number = std::strtod(start, &stop);
+    if (stop == start || (extended && !extended_numbers_)) return Malformed("invalid number");
+    end_ += static_cast<std::size_t>(stop - start);
+    lua_pushnumber(lua_, number);
+    return {'v', "T_NUMBER"};
   }
 
-  /// What strtod takes for a number, and JSON does not.
-  bool IsInvalidNumber() const {
-    const char* text = at_;
-    if (*text == '+') return true;
-    if (*text == '-') ++text;
-    if (*text == '0') return (text[1] | 0x20) == 'x' || (text[1] >= '0' && text[1] <= '9');
-    return *text > '9' && (BeginsWith(text, "inf") || BeginsWith(text, "nan"));
-  }
-
-  void Number() {
-    char* end = nullptr;
-    number_ = std::strtod(at_, &end);
-    if (end == at_) return Error("invalid number");
-    token_ = kNumber;
-    at_ = end;
-  }
-
-  void String() {
-    text_.clear();
-    for (++at_; *at_ != '"'; ++at_) {
-      if (*at_ == '\0') return Error("unexpected end of string");
-      if (*at_ != '\\') {
-        text_ += *at_;
-        continue;
+  Lexeme RestOfString() {
+    constexpr std::string_view kNames = "\"\\/bfnrt", kBytes = "\"\\/\b\f\n\r\t";
+    string_.clear();
+    for (;;) {
+      const std::size_t stop = std::min(text_.find_first_of("\"\\", end_), text_.size());
+      string_ += text_.substr(end_, stop - end_);
+      end_ = stop;
+      if (Skip("\"")) break;
+      const std::string_view escape = text_.substr(end_);
+      if (escape.empty()) return Malformed("unexpected end of string");
+      if (escape.starts_with("\\u")) {
+        const std::size_t size = UnescapeCodePoint(escape, string_);
+        if (size == 0) return Malformed("invalid unicode escape code");
+        end_ += size;
+      } else {
+        const std::size_t known = escape.size() > 1 ? kNames.find(escape[1]) : kNames.npos;
+        if (known == kNames.npos) return Malformed("invalid escape code");
+        string_ += kBytes[known];
+        end_ += 2;
       }
-      if (at_[1] == 'u') {
-        if (!Unicode()) return Error("invalid unicode escape code");
-        continue;
-      }
-      constexpr std::string_view kEscapes = "\"\\/btnfr";
-      constexpr std::string_view kMeant = "\"\\/\b\t\n\f\r";
-      const std::size_t escape = at_[1] == '\0' ? kEscapes.npos : kEscapes.find(at_[1]);
-      if (escape == kEscapes.npos) return Error("invalid escape code");
-      text_ += kMeant[escape];
-      ++at_;
     }
-    ++at_;
-    token_ = kString;
-  }
-
-  /// "\uXXXX", or two of them for what is beyond 16 bits; leaves `at_` on its last digit.
-  bool Unicode() {
-    int code = CodeAt(at_ + 2);
-    if (code < 0) return false;
-    int size = 6;
-    if ((code & 0xf800) == 0xd800) {
-      if ((code & 0x400) != 0 || at_[6] != '\\' || at_[7] != 'u') return false;
-      const int low = CodeAt(at_ + 8);
-      if (low < 0 || (low & 0xfc00) != 0xdc00) return false;
-      code = ((code & 0x3ff) << 10 | (low & 0x3ff)) + 0x10000;
-      size = 12;
-    }
-    AppendUtf8(text_, code);
-    at_ += size - 1;
-    return true;
-  }
-
-  void Value() {
-    switch (token_) {
-      case kString:
-        return PushText(lua_, text_);
-      case kNumber:
-        return lua_pushnumber(lua_, number_);
-      case kBoolean:
-        return lua_pushboolean(lua_, boolean_ ? 1 : 0);
-      case kNull:
-        return lua_pushlightuserdata(lua_, nullptr);
-      case kObjectBegin:
-        return Object();
-      case kArrayBegin:
-        return Array();
-      default:
-        Unexpected("value");
-    }
-  }
-
-  void Descend() {
-    constexpr int kSlotsMax = 4000;  // whatever the setting allows
-    const bool fits = ++depth_ <= options_.decode_depth_max && lua_gettop(lua_) < kSlotsMax &&
-                      lua_checkstack(lua_, 4) != 0;
-    if (fits) return;
-    luaL_error(lua_, "Found too many nested data structures (%d) at character %d", depth_,
-               static_cast<int>(at_ - begin_));
-  }
-
-  void Member() {
-    if (token_ != kString) Unexpected("object key string");
-    PushText(lua_, text_);
-    NextToken();
-    if (token_ != kColon) Unexpected("colon");
-    NextToken();
-    Value();
-    lua_rawset(lua_, -3);
-    NextToken();
-  }
-
-  void Object() {
-    Descend();
-    lua_newtable(lua_);
-    NextToken();
-    if (token_ != kObjectEnd) Member();
-    while (token_ != kObjectEnd) {
-      if (token_ != kComma) Unexpected("comma or object end");
-      NextToken();
-      Member();
-    }
-    --depth_;
-  }
-
-  void Array() {
-    Descend();
-    lua_newtable(lua_);
-    NextToken();
-    for (int i = 1; token_ != kArrayEnd; ++i) {
-      if (i > 1) {
-        if (token_ != kComma) Unexpected("comma or array end");
-        NextToken();
-      }
-      Value();
-      lua_rawseti(lua_, -2, i);
-      NextToken();
-    }
-    --depth_;
+    PushText(lua_, string_);
+    return {'"', "T_STRING"};
   }
 
   lua_State* const lua_;
-  const JsonOptions& options_;
-  const char* const begin_;
-  const char* at_;
-  int depth_ = 0;
-  Token token_ = kEnd;
-  const char* token_at_ = nullptr;
-  const char* error_ = "";
-  std::string text_;
-  double number_ = 0;
-  bool boolean_ = false;
+  const std::string_view text_;
+  const bool extended_numbers_;
+  std::size_t begin_ = 0, end_ = 0;
+  std::string string_;
+};
+
+/// Builds the document on Lua's stack: each open table, and after an object its pending key.
+class JsonParser {
+ public:
+  JsonParser(lua_State* lua, const char* text, const JsonOptions& options)
+      : lua_(lua),
+        lexer_(lua, text, options.decode_invalid_numbers != 0),
+        depth_max_(options.decode_depth_max) {}
+
+  void PushDocument() {
+    for (const Expectation* state = &kValue; state != nullptr;) {
+      Tick(lua_, 0);
+      const Lexeme lexeme = lexer_.Next();
+      if (!state->symbols.contains(lexeme.symbol)) {
+        luaL_error(lua_, "Expected %s but found %s at character %d", state->description,
+                   lexeme.name, lexer_.position());
+      }
+      state = Shift(state, lexeme.symbol);
+    }
+  }
+
+ private:
+  static constexpr int kObject = -1;
+
+  const Expectation* Shift(const Expectation* state, char symbol) {
+    switch (symbol) {
+      case '$':
+        return nullptr;
+      case ':':
+        return &kValue;
+      case ',':
+        return open_.back() == kObject ? &kKey : &kValue;
+      case '{':
+        Open(kObject);
+        return &kFirstKey;
+      case '[':
+        Open(0);
+        return &kFirstElement;
+      case '}':
+      case ']':
+        open_.pop_back();
+        return Store();
+      default:
+        return state == &kKey || state == &kFirstKey ? &kAfterKey : Store();
+    }
+  }
+
+  void Open(int table) {
+    open_.push_back(table);
+    if (std::ssize(open_) > depth_max_ || !HasRoomForJsonTable(lua_)) {
+      luaL_error(lua_, "Found too many nested data structures (%d) at character %d",
+                 static_cast<int>(open_.size()), lexer_.position());
+    }
+    lua_newtable(lua_);
+  }
+
+  /// Moves the finished value on top into the table that encloses it.
+  const Expectation* Store() {
+    if (open_.empty()) return &kAfterDocument;
+    if (open_.back() == kObject) {
+      lua_rawset(lua_, -3);
+      return &kAfterMember;
+    }
+    lua_rawseti(lua_, -2, ++open_.back());
+    return &kAfterElement;
+  }
+
+  lua_State* const lua_;
+  JsonLexer lexer_;
+  const int depth_max_;
+  std::vector<int> open_;  // for each open table: kObject, or an array's length so far
 };
 
 }  // namespace
 
 int DecodeJson(lua_State* lua) {
+  constexpr std::uint64_t kBytesOfStep = 2;
   luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  const auto& options = *static_cast<const JsonOptions*>(lua_touserdata(lua, lua_upvalueindex(1)));
   const std::string_view text = TextAt(lua, 1);
-  if (text.size() >= 2 && (text[0] == '\0' || text[1] == '\0'))
+  if (text.size() > 1 && text.substr(0, 2).contains('\0')) {
     luaL_error(lua, "JSON parser does not support UTF-16 or UTF-32");
+  }
   Take(lua, text.size() / kBytesOfStep);
-  Decoder(lua, text.data(), options).DecodeAll();
+  JsonParser(lua, text.data(), JsonOptionsOf(lua)).PushDocument();
   return 1;
 }
 

@@ -1,5 +1,8 @@
-// The table `cjson`: its settings, and values as JSON.
+// The table `cjson`: cjson.encode, and the functions that read and change its settings.
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
 #include <climits>
 #include <cmath>
 #include <cstdio>
@@ -7,275 +10,206 @@
 #include <string>
 
 #include "door/redis/scripts/machine.h"
+#include "door/redis/scripts/value_cursor.h"
 
 namespace coterie::door::redis::scripts {
 namespace {
 
-constexpr std::uint64_t kBytesOfStep = 2;
-
-JsonOptions& OptionsOf(lua_State* lua) {
-  return *static_cast<JsonOptions*>(lua_touserdata(lua, lua_upvalueindex(1)));
+/// How each byte is written within a string.
+const std::array<std::string, 256>& JsonSpellings() {
+  static const auto kSpellings = [] {
+    constexpr std::string_view kBytes = "\"\\/\b\f\n\r\t", kNames = "\"\\/bfnrt";
+    std::array<std::string, 256> spellings;
+    for (std::size_t byte = 0; byte < spellings.size(); ++byte) {
+      const bool control = byte < 0x20 || byte == 0x7f;
+      spellings[byte] =
+          control ? fmt::format("\\u{:04x}", byte) : std::string(1, static_cast<char>(byte));
+    }
+    for (std::size_t i = 0; i < kBytes.size(); ++i) {
+      spellings[static_cast<unsigned char>(kBytes[i])] = {'\\', kNames[i]};
+    }
+    return spellings;
+  }();
+  return kSpellings;
 }
 
-class Encoder {
+/// Writes the value on top of the stack. Each stop of the cursor adds its punctuation and its text.
+class JsonWriter {
  public:
-  explicit Encoder(lua_State* lua) : lua_(lua), options_(OptionsOf(lua)) {}
-  const std::string& out() const { return out_; }
+  explicit JsonWriter(lua_State* lua) : lua_(lua), options_(JsonOptionsOf(lua)), cursor_(lua) {}
 
-  /// The value on top of the stack.
-  void Encode(int depth) {
-    switch (lua_type(lua_, -1)) {
-      case LUA_TSTRING:
-        return EncodeString(TextAt(lua_, -1));
-      case LUA_TNUMBER:
-        return EncodeNumber(-1);
-      case LUA_TBOOLEAN:
-        return Append(lua_toboolean(lua_, -1) != 0 ? "true" : "false");
-      case LUA_TTABLE:
-        return EncodeTable(depth + 1);
-      case LUA_TNIL:
-        return Append("null");
-      case LUA_TLIGHTUSERDATA:
-        if (lua_touserdata(lua_, -1) == nullptr) return Append("null");
-        break;
-      default:
-        break;
+  const std::string& Write() {
+    using enum ValueCursor::Role;
+    while (cursor_.Next()) {
+      const ValueCursor::Role role = cursor_.role();
+      if (role == kArrayEnd || role == kMapEnd) {
+        out_ += role == kArrayEnd ? ']' : '}';
+        continue;
+      }
+      if (!cursor_.first()) out_ += role == kMember ? ':' : ',';
+      if (const char* const refusal = role == kKey ? PutKey() : PutValue()) {
+        luaL_error(lua_, "Cannot serialise %s: %s", luaL_typename(lua_, -1), refusal);
+      }
+      if (out_.size() > kMemoryMax) Raise(lua_, "not enough memory");
     }
-    Refuse(-1, "type not supported");
+    return out_;
   }
 
  private:
-  void Append(std::string_view text) {
-    if (out_.size() + text.size() > kMemoryMax) Raise(lua_, "not enough memory");
-    out_ += text;
-  }
-  void Refuse(int index, const char* reason) {
-    luaL_error(lua_, "Cannot serialise %s: %s", luaL_typename(lua_, index), reason);
-  }
-
-  void EncodeString(std::string_view text) {
-    Take(lua_, text.size() / kBytesOfStep);
-    Append("\"");
-    for (const char c : text) {
-      switch (c) {
-        case '"':
-          Append("\\\"");
-          break;
-        case '\\':
-          Append("\\\\");
-          break;
-        case '/':
-          Append("\\/");
-          break;
-        case '\b':
-          Append("\\b");
-          break;
-        case '\t':
-          Append("\\t");
-          break;
-        case '\n':
-          Append("\\n");
-          break;
-        case '\f':
-          Append("\\f");
-          break;
-        case '\r':
-          Append("\\r");
-          break;
-        default:
-          EncodeByte(static_cast<unsigned char>(c));
-      }
-    }
-    Append("\"");
-  }
-  void EncodeByte(unsigned char byte) {
-    constexpr std::string_view kDigits = "0123456789abcdef";
-    if (byte >= 0x20 && byte != 0x7f) return Append({reinterpret_cast<const char*>(&byte), 1});
-    const char code[] = {'\\', 'u', '0', '0', kDigits[byte >> 4], kDigits[byte & 15]};
-    Append({code, sizeof code});
+  // Each returns why the value cannot be written, or nullptr.
+  const char* PutKey() {
+    if (lua_type(lua_, -1) == LUA_TSTRING) return PutString();
+    if (lua_type(lua_, -1) != LUA_TNUMBER) return "table key must be a number or string";
+    out_ += '"';
+    const char* const refusal = PutNumber();
+    out_ += '"';
+    return refusal;
   }
 
-  void EncodeNumber(int index) {
-    const double number = lua_tonumber(lua_, index);
-    if (std::isinf(number) || std::isnan(number)) {
-      if (options_.encode_invalid_numbers == 0) Refuse(index, "must not be NaN or Inf");
-      if (options_.encode_invalid_numbers == 2) return Append("null");
-      if (std::isnan(number)) return Append("nan");
-    }
-    char text[32];
-    const int size = std::snprintf(text, sizeof text, "%.*g", options_.precision, number);
-    Append({text, static_cast<std::size_t>(size)});
+  const char* PutValue() {
+    const int type = lua_type(lua_, -1);
+    if (type == LUA_TTABLE) return OpenTable();
+    if (type == LUA_TSTRING) return PutString();
+    if (type == LUA_TNUMBER) return PutNumber();
+    const bool null =
+        type == LUA_TNIL || (type == LUA_TLIGHTUSERDATA && lua_touserdata(lua_, -1) == nullptr);
+    if (!null && type != LUA_TBOOLEAN) return "type not supported";
+    out_ += null ? "null" : lua_toboolean(lua_, -1) != 0 ? "true" : "false";
+    return nullptr;
   }
 
-  /// Elements of an array; 0: it is an object.
-  int ArraySize() {
-    double last = 0;
-    double size = 0;
-    lua_pushnil(lua_);
-    while (lua_next(lua_, -2) != 0) {
-      lua_pop(lua_, 1);
-      const double key = lua_type(lua_, -1) == LUA_TNUMBER ? lua_tonumber(lua_, -1) : 0;
-      if (key < 1 || key > INT_MAX || std::floor(key) != key) {
-        lua_pop(lua_, 1);
-        return 0;
-      }
-      last = std::max(last, key);
-      ++size;
+  const char* PutString() {
+    constexpr std::uint64_t kBytesOfStep = 2;
+    const std::string_view text = TextAt(lua_, -1);
+    Tick(lua_, text.size() / kBytesOfStep);
+    const auto& spellings = JsonSpellings();
+    out_ += '"';
+    for (const char byte : text) {
+      const std::string& spelling = spellings[static_cast<unsigned char>(byte)];
+      spelling.size() == 1 ? out_ += byte : out_ += spelling;
     }
-    Take(lua_, static_cast<std::uint64_t>(size));
-    const bool sparse = options_.sparse_ratio > 0 && last > size * options_.sparse_ratio &&
-                        last > options_.sparse_safe;
-    if (!sparse) return static_cast<int>(last);
-    if (!options_.sparse_convert) Refuse(-1, "excessively sparse array");
-    return 0;
+    out_ += '"';
+    return nullptr;
   }
 
-  void EncodeTable(int depth) {
-    constexpr int kSlotsMax = 4000;  // whatever the setting allows
-    const bool fits = depth <= options_.encode_depth_max && lua_gettop(lua_) < kSlotsMax &&
-                      lua_checkstack(lua_, 4) != 0;
-    if (!fits) luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", depth);
-    Take(lua_, 1);
-    const int size = ArraySize();
-    if (size == 0) return EncodeObject(depth);
-    Append("[");
-    for (int i = 1; i <= size; ++i) {
-      if (i > 1) Append(",");
-      lua_rawgeti(lua_, -1, i);
-      Encode(depth);
-      lua_pop(lua_, 1);
-    }
-    Append("]");
+  const char* PutNumber() {
+    const double number = lua_tonumber(lua_, -1);
+    const int treatment =
+        std::isfinite(number) ? JsonOptions::kOn : options_.encode_invalid_numbers;
+    if (treatment == JsonOptions::kOff) return "must not be NaN or Inf";
+    char digits[32];
+    std::snprintf(digits, sizeof digits, "%.*g", options_.precision, number);
+    out_ += treatment == JsonOptions::kNull ? "null" : std::isnan(number) ? "nan" : digits;
+    return nullptr;
   }
 
-  void EncodeObject(int depth) {
-    Append("{");
-    bool first = true;
-    lua_pushnil(lua_);
-    while (lua_next(lua_, -2) != 0) {
-      if (!first) Append(",");
-      first = false;
-      if (lua_type(lua_, -2) == LUA_TNUMBER) {
-        Append("\"");
-        EncodeNumber(-2);
-        Append("\"");
-      } else if (lua_type(lua_, -2) == LUA_TSTRING) {
-        EncodeString(TextAt(lua_, -2));
-      } else {
-        Refuse(-2, "table key must be a number or string");
-      }
-      Append(":");
-      Encode(depth);
-      lua_pop(lua_, 1);
+  const char* OpenTable() {
+    if (cursor_.depth() >= options_.encode_depth_max || !HasRoomForJsonTable(lua_)) {
+      luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", cursor_.depth() + 1);
     }
-    Append("}");
+    const KeyCensus census = cursor_.CountKeys();
+    const std::int64_t length_max =
+        options_.sparse_ratio == 0
+            ? INT_MAX
+            : std::max<std::int64_t>(std::int64_t{census.keys} * options_.sparse_ratio,
+                                     options_.sparse_safe);
+    const bool indexed = census.keys > 0 && census.indexes == census.keys;
+    if (indexed && census.last_index <= length_max) {
+      out_ += '[';
+      cursor_.EnterArray(census.last_index);
+      return nullptr;
+    }
+    if (indexed && options_.sparse_convert == JsonOptions::kOff) return "excessively sparse array";
+    out_ += '{';
+    cursor_.EnterMap();
+    return nullptr;
   }
 
   lua_State* const lua_;
   const JsonOptions& options_;
+  ValueCursor cursor_;
   std::string out_;
 };
 
-// Settings: each answers what holds, and sets it first if there is an argument.
-
-JsonOptions& Settings(lua_State* lua, int arguments) {
-  luaL_argcheck(lua, lua_gettop(lua) <= arguments, arguments + 1, "found too many arguments");
-  lua_settop(lua, arguments);
-  return OptionsOf(lua);
+int EncodeJson(lua_State* lua) {
+  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
+  PushText(lua, JsonWriter(lua).Write());
+  return 1;
 }
 
-void Set(lua_State* lua, int index, int* setting, int low, int high) {
-  if (!lua_isnil(lua, index)) {
-    const lua_Integer value = luaL_checkinteger(lua, index);
-    const char* const expected =
-        lua_pushfstring(lua, "expected integer between %d and %d", low, high);
-    luaL_argcheck(lua, low <= value && value <= high, 1, expected);
-    lua_pop(lua, 1);
-    *setting = static_cast<int>(value);
+constexpr const char* kSwitchWords[] = {"off", "on", nullptr};
+constexpr const char* kSwitchOrNullWords[] = {"off", "on", "null", nullptr};
+
+/// One argument of a function that changes settings: an integer, or one of `words`.
+struct JsonSetting {
+  std::string_view function;
+  int JsonOptions::* value;
+  const char* const* words = nullptr;
+  int least = 0, most = INT_MAX;
+};
+/// Sorted by function, then by argument.
+constexpr JsonSetting kJsonSettings[] = {
+    {"decode_invalid_numbers", &JsonOptions::decode_invalid_numbers, kSwitchWords},
+    {"decode_max_depth", &JsonOptions::decode_depth_max, nullptr, 1},
+    {"encode_invalid_numbers", &JsonOptions::encode_invalid_numbers, kSwitchOrNullWords},
+    {"encode_keep_buffer", &JsonOptions::keep_buffer, kSwitchWords},
+    {"encode_max_depth", &JsonOptions::encode_depth_max, nullptr, 1},
+    {"encode_number_precision", &JsonOptions::precision, nullptr, 1, 14},
+    {"encode_sparse_array", &JsonOptions::sparse_convert, kSwitchWords},
+    {"encode_sparse_array", &JsonOptions::sparse_ratio},
+    {"encode_sparse_array", &JsonOptions::sparse_safe}};
+
+int ReadSetting(lua_State* lua, int argument, const JsonSetting& setting) {
+  if (setting.words != nullptr) {
+    return lua_isboolean(lua, argument) ? lua_toboolean(lua, argument)
+                                        : luaL_checkoption(lua, argument, nullptr, setting.words);
   }
-  lua_pushinteger(lua, *setting);
+  const lua_Integer value = luaL_checkinteger(lua, argument);
+  if (value >= setting.least && value <= setting.most) return static_cast<int>(value);
+  return luaL_argerror(
+      lua, 1,
+      lua_pushfstring(lua, "expected integer between %d and %d", setting.least, setting.most));
 }
 
-void Set(lua_State* lua, int index, bool* setting) {
-  constexpr const char* kWords[] = {"off", "on", nullptr};
-  if (lua_isboolean(lua, index)) {
-    *setting = lua_toboolean(lua, index) != 0;
-  } else if (!lua_isnil(lua, index)) {
-    *setting = luaL_checkoption(lua, index, nullptr, kWords) != 0;
+/// Changes the settings whose arguments are not nil and returns all. Upvalue 2: the function's
+/// name.
+int Configure(lua_State* lua) {
+  const auto settings = std::ranges::equal_range(kJsonSettings, TextAt(lua, lua_upvalueindex(2)),
+                                                 {}, &JsonSetting::function);
+  const auto count = static_cast<int>(settings.size());
+  if (lua_gettop(lua) > count) luaL_argerror(lua, count + 1, "found too many arguments");
+  lua_settop(lua, count);
+  for (int argument = 1; const JsonSetting& setting : settings) {
+    int& value = JsonOptionsOf(lua).*setting.value;
+    if (!lua_isnil(lua, argument)) value = ReadSetting(lua, argument, setting);
+    if (setting.words == nullptr) {
+      lua_pushinteger(lua, value);
+    } else {
+      value == JsonOptions::kNull ? lua_pushstring(lua, "null") : lua_pushboolean(lua, value);
+    }
+    ++argument;
   }
-  lua_pushboolean(lua, *setting ? 1 : 0);
+  return count;
 }
 
-int SparseArrays(lua_State* lua) {
-  JsonOptions& options = Settings(lua, 3);
-  Set(lua, 1, &options.sparse_convert);
-  Set(lua, 2, &options.sparse_ratio, 0, INT_MAX);
-  Set(lua, 3, &options.sparse_safe, 0, INT_MAX);
-  return 3;
-}
-int EncodeDepth(lua_State* lua) {
-  Set(lua, 1, &Settings(lua, 1).encode_depth_max, 1, INT_MAX);
-  return 1;
-}
-int DecodeDepth(lua_State* lua) {
-  Set(lua, 1, &Settings(lua, 1).decode_depth_max, 1, INT_MAX);
-  return 1;
-}
-int Precision(lua_State* lua) {
-  Set(lua, 1, &Settings(lua, 1).precision, 1, 14);
-  return 1;
-}
-int KeepBuffer(lua_State* lua) {
-  Set(lua, 1, &Settings(lua, 1).keep_buffer);
-  return 1;
-}
-int DecodeInvalidNumbers(lua_State* lua) {
-  Set(lua, 1, &Settings(lua, 1).decode_invalid_numbers);
-  return 1;
-}
-int EncodeInvalidNumbers(lua_State* lua) {
-  constexpr const char* kWords[] = {"off", "on", "null", nullptr};
-  int& setting = Settings(lua, 1).encode_invalid_numbers;
-  if (lua_isboolean(lua, 1)) {
-    setting = lua_toboolean(lua, 1);
-  } else if (!lua_isnil(lua, 1)) {
-    setting = luaL_checkoption(lua, 1, nullptr, kWords);
-  }
-  if (setting == 2) {
-    lua_pushstring(lua, "null");
-  } else {
-    lua_pushboolean(lua, setting);
-  }
-  return 1;
-}
-
-JsonOptions* PushWithOptions(lua_State* lua);
-
-int NewJson(lua_State* lua) {
-  PushWithOptions(lua);
-  return 1;
-}
-
-constexpr luaL_Reg kFunctions[] = {{"encode", EncodeJson},
-                                   {"decode", DecodeJson},
-                                   {"encode_sparse_array", SparseArrays},
-                                   {"encode_max_depth", EncodeDepth},
-                                   {"decode_max_depth", DecodeDepth},
-                                   {"encode_number_precision", Precision},
-                                   {"encode_keep_buffer", KeepBuffer},
-                                   {"encode_invalid_numbers", EncodeInvalidNumbers},
-                                   {"decode_invalid_numbers", DecodeInvalidNumbers},
-                                   {"new", NewJson}};
-
-/// A table of its own, with settings of its own.
-JsonOptions* PushWithOptions(lua_State* lua) {
+/// Pushes an instance of the library and returns its settings, which its functions share.
+JsonOptions* PushJsonInstance(lua_State* lua) {
   lua_newtable(lua);
   auto* const options = new (lua_newuserdata(lua, sizeof(JsonOptions))) JsonOptions();
-  for (const luaL_Reg& one : kFunctions) {
-    lua_pushvalue(lua, -1);
-    lua_pushcclosure(lua, one.func, 1);
-    lua_setfield(lua, -3, one.name);
-  }
+  const auto add = [lua](std::string_view name, lua_CFunction function) {
+    PushText(lua, name);
+    lua_pushvalue(lua, -2);
+    lua_pushvalue(lua, -2);
+    lua_pushcclosure(lua, function, 2);
+    lua_rawset(lua, -4);
+  };
+  add("encode", EncodeJson);
+  add("decode", DecodeJson);
+  add("new", [](lua_State* state) {
+    PushJsonInstance(state);
+    return 1;
+  });
+  for (const JsonSetting& setting : kJsonSettings) add(setting.function, Configure);
   lua_pop(lua, 1);
   lua_pushlightuserdata(lua, nullptr);
   lua_setfield(lua, -2, "null");
@@ -288,14 +222,15 @@ JsonOptions* PushWithOptions(lua_State* lua) {
 
 }  // namespace
 
-int EncodeJson(lua_State* lua) {
-  luaL_argcheck(lua, lua_gettop(lua) == 1, 1, "expected 1 argument");
-  Encoder encoder(lua);
-  encoder.Encode(0);
-  PushText(lua, encoder.out());
-  return 1;
+JsonOptions& JsonOptionsOf(lua_State* lua) {
+  return *static_cast<JsonOptions*>(lua_touserdata(lua, lua_upvalueindex(1)));
 }
 
-void PushJsonLibrary(lua_State* lua) { MachineOf(lua).json = PushWithOptions(lua); }
+bool HasRoomForJsonTable(lua_State* lua) {
+  constexpr int kSlotsMax = 4000;
+  return lua_gettop(lua) < kSlotsMax && lua_checkstack(lua, 4) != 0;
+}
+
+void PushJsonLibrary(lua_State* lua) { MachineOf(lua).json = PushJsonInstance(lua); }
 
 }  // namespace coterie::door::redis::scripts

@@ -49,8 +49,10 @@ TEST_F(ScriptTest, PatternsAreLuas) {
       "show(pcall(string.gsub, s, p, function(x) return x ~= 'a' and x end)), "
       "table.concat(all, ';')}, '|')";
   constexpr const char* kParts[] = {
-      "a", "b", ".",  "%w", "%A", "%d",   "[ab]",   "[^a]", "[0-9]", "%1", "*",  "-",     "+", "?",
-      "(", ")", "()", "^",  "$",  "%b()", "%f[%w]", "%",    "[",     "]",  "%s", "[%d-]", "%z"};
+      "a",      "b",    ".",    "%w",    "%A",   "%d",     "[ab]", "[^a]", "[0-9]", "%1",
+      "*",      "-",    "+",    "?",     "(",    ")",      "()",   "^",    "$",     "%b()",
+      "%f[%w]", "%",    "[",    "]",     "%s",   "[%d-]",  "%z",   "%2",   "%0",    "%b",
+      "%f",     "(.-)", "(a*)", "[]-a]", "[^]]", "[ -%%]", "%p",   "%C",   "%-",    "%baa"};
   constexpr std::string_view kLetters("ab01 ()\0-", 9);
   PlainLua plain;
   Random random(5);
@@ -63,6 +65,20 @@ TEST_F(ScriptTest, PatternsAreLuas) {
                                                 std::to_string(random.Between(-5, 9))};
     ASSERT_EQ(Run(kText, arguments), plain.Run(kText, arguments))
         << "'" << text << "' and '" << pattern << "' from " << arguments[2];
+  }
+}
+
+// Every escape stands for the same bytes as in Lua, in a set and outside.
+TEST_F(ScriptTest, ClassesAreLuas) {
+  constexpr const char* kText =
+      "local all, out = '', {} for c = 0, 255 do all = all .. string.char(c) end "
+      "for _, form in ipairs({'%%%s', '[^%%%s]', '[a-%s]'}) do "
+      "out[#out + 1] = select(2, pcall(string.gsub, all, form:format(ARGV[1]), '%')) end "
+      "return table.concat(out)";
+  PlainLua plain;
+  for (int byte = 1; byte < 256; ++byte) {
+    const std::vector<std::string> arguments = {std::string(1, static_cast<char>(byte))};
+    ASSERT_EQ(Run(kText, arguments), plain.Run(kText, arguments)) << byte;
   }
 }
 

@@ -1,15 +1,35 @@
 #include "door/redis/scripts/machine.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstdlib>
 #include <limits>
 
 namespace coterie::door::redis::scripts {
 namespace {
 
-constexpr int kStepsBetweenLooks = 1000;
+void CheckLimits(lua_State* lua, Machine& machine) {
+  machine.ticks = 0;
+  const bool over = machine.ended || machine.steps > machine.steps_max ||
+                    machine.now() - machine.began > kTimeMax;
+  if (over) End(lua);
+}
 
-void OnCount(lua_State* lua, lua_Debug*) { Take(lua, kStepsBetweenLooks); }
+void OnCount(lua_State* lua, lua_Debug*) {
+  Take(lua, static_cast<std::uint64_t>(lua_gethookcount(lua)));
+}
+
+/// Keeps the bytes that instructions can read between two checks near kMemoryMax.
+void ShortenInterval(Machine& machine, std::size_t block_size) {
+  if (block_size * static_cast<std::size_t>(machine.interval) <= kMemoryMax) return;
+  // Powers of two: each change restarts Lua's count, so there must be few.
+  const auto fitting = static_cast<int>(std::bit_floor(kMemoryMax / block_size));
+  const int interval = std::max(fitting, Machine::kIntervalMin);
+  if (interval == machine.interval) return;
+  machine.interval = interval;
+  // lua_sethook may be called at any moment, even from a signal handler.
+  if (machine.thread != nullptr && !machine.ended) CountSteps(machine.thread);
+}
 
 }  // namespace
 
@@ -29,11 +49,21 @@ void* Allocate(void* of, void* block, std::size_t old_size, std::size_t size) {
   const bool grows = size > old_size;
   if (grows && machine.memory + (size - old_size) > machine.memory_max) return nullptr;
   void* const moved = std::realloc(block, size);
-  if (moved != nullptr) machine.memory = machine.memory - old_size + size;
+  if (moved == nullptr) return nullptr;
+  machine.memory = machine.memory - old_size + size;
+  if (grows) ShortenInterval(machine, size);
   return moved;
 }
 
-void CountSteps(lua_State* lua) { lua_sethook(lua, OnCount, LUA_MASKCOUNT, kStepsBetweenLooks); }
+void CountSteps(lua_State* lua) {
+  Machine& machine = MachineOf(lua);
+  machine.thread = lua;
+  lua_sethook(lua, OnCount, LUA_MASKCOUNT, machine.interval);
+}
+
+void CountStepsClosely(lua_State* coroutine) {
+  lua_sethook(coroutine, OnCount, LUA_MASKCOUNT, Machine::kIntervalMin);
+}
 
 void End(lua_State* lua) {
   MachineOf(lua).ended = true;
@@ -45,9 +75,16 @@ void Take(lua_State* lua, std::uint64_t steps) {
   Machine& machine = MachineOf(lua);
   if (machine.host == nullptr || steps == 0) return;
   machine.steps += steps;
-  const bool over = machine.ended || machine.steps > machine.steps_max ||
-                    machine.now() - machine.began > kTimeMax;
-  if (over) End(lua);
+  CheckLimits(lua, machine);
+}
+
+void Tick(lua_State* lua, std::uint64_t steps) {
+  Machine& machine = MachineOf(lua);
+  if (machine.host == nullptr) return;
+  machine.steps += steps;
+  if (++machine.ticks >= machine.interval || machine.steps > machine.steps_max || machine.ended) {
+    CheckLimits(lua, machine);
+  }
 }
 
 bool IsReadOnly(lua_State* lua, int index) {

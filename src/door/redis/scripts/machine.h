@@ -16,15 +16,17 @@ namespace coterie::door::redis::scripts {
 
 /// Settings of cjson; a script's own hold until it ends.
 struct JsonOptions {
-  bool sparse_convert = false;
+  enum Switch : std::uint8_t { kOff, kOn, kNull };
+
+  int sparse_convert = kOff;
   int sparse_ratio = 2;
   int sparse_safe = 10;
   int encode_depth_max = 1000;
   int decode_depth_max = 1000;
-  int encode_invalid_numbers = 0;  ///< 0: refused, 1: written, 2: null
-  bool decode_invalid_numbers = true;
+  int encode_invalid_numbers = kOff;
+  int decode_invalid_numbers = kOn;
   int precision = 14;
-  bool keep_buffer = true;  ///< told only
+  int keep_buffer = kOn;  ///< has no effect
 };
 
 /// What the text of a library registers while it runs.
@@ -42,6 +44,12 @@ struct Machine {
   std::uint64_t steps_max = UINT64_MAX;
   Instant began{};
   bool ended = false;
+  /// Instructions, or calls of Tick, between two checks of the limits. One instruction can read a
+  /// whole string or table, so the interval shrinks as the script allocates larger ones.
+  static constexpr int kIntervalMax = 1000, kIntervalMin = 4;
+  int interval = kIntervalMax;
+  int ticks = 0;                ///< since the last check
+  lua_State* thread = nullptr;  ///< the script's main thread, while its instructions are counted
 
   Host* host = nullptr;  ///< null: no script runs
   int protocol = 2;      ///< of redis.call
@@ -62,9 +70,13 @@ void* Allocate(void* machine, void* block, std::size_t old_size, std::size_t siz
 /// Counts steps, looks at the clock, and ends the script if it is over a bound: as an error that
 /// comes again with the next instruction.
 void Take(lua_State* lua, std::uint64_t steps);
+/// Take for tight loops: reads the clock only once in an interval. `steps` may be 0.
+void Tick(lua_State* lua, std::uint64_t steps);
 void End(lua_State* lua);
-/// Has Lua count instructions.
+/// Has Lua count the instructions of the main thread.
 void CountSteps(lua_State* lua);
+/// The same for a coroutine, at the shortest interval.
+void CountStepsClosely(lua_State* coroutine);
 
 bool IsReadOnly(lua_State* lua, int index);
 /// An error without a place, as Lua's own functions raise it.
@@ -110,6 +122,8 @@ void PushMsgpackLibrary(lua_State* lua);
 void PushStructLibrary(lua_State* lua);
 /// Replaces what could run long without an instruction in `string`, on top of the stack.
 void ReplaceStringFunctions(lua_State* lua);
+/// Wraps the functions of Lua's libraries whose time depends on their arguments.
+void ChargeForLibraryFunctions(lua_State* lua);
 /// Globals as Redis has them; what they lead to cannot be changed.
 void FurnishGlobals(lua_State* lua);
 /// Sets a global that scripts may read. Takes the value from the stack.
@@ -134,7 +148,10 @@ void AddVersion(lua_State* lua);
 /// Raises {err = "ERR ..."}.
 int RaiseError(lua_State* lua, const char* error);
 
-int EncodeJson(lua_State* lua);
+/// The settings of the cjson instance whose function is running.
+JsonOptions& JsonOptionsOf(lua_State* lua);
+/// Whether the stack allows one more level of nesting, whatever the settings allow.
+bool HasRoomForJsonTable(lua_State* lua);
 int DecodeJson(lua_State* lua);
 
 }  // namespace coterie::door::redis::scripts

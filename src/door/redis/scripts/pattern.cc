@@ -1,272 +1,256 @@
 #include "door/redis/scripts/pattern.h"
 
-#include <cctype>
-#include <cstring>
+#include <algorithm>
+#include <bit>
+#include <utility>
 
 #include "door/redis/scripts/machine.h"
 
 namespace coterie::door::redis::scripts {
 namespace {
 
-bool IsOfClass(unsigned char c, char letter) {
-  bool fits = false;
-  switch (std::tolower(static_cast<unsigned char>(letter))) {
-    case 'a':
-      fits = std::isalpha(c) != 0;
-      break;
-    case 'c':
-      fits = std::iscntrl(c) != 0;
-      break;
-    case 'd':
-      fits = std::isdigit(c) != 0;
-      break;
-    case 'l':
-      fits = std::islower(c) != 0;
-      break;
-    case 'p':
-      fits = std::ispunct(c) != 0;
-      break;
-    case 's':
-      fits = std::isspace(c) != 0;
-      break;
-    case 'u':
-      fits = std::isupper(c) != 0;
-      break;
-    case 'w':
-      fits = std::isalnum(c) != 0;
-      break;
-    case 'x':
-      fits = std::isxdigit(c) != 0;
-      break;
-    case 'z':
-      fits = c == 0;
-      break;
-    default:
-      return static_cast<unsigned char>(letter) == c;
-  }
-  return std::isupper(static_cast<unsigned char>(letter)) != 0 ? !fits : fits;
+using namespace std::string_view_literals;
+
+std::bitset<256> ByteRange(char first, char last) {
+  const auto all = ~std::bitset<256>();
+  return all << static_cast<unsigned char>(first) & all >> (255 - static_cast<unsigned char>(last));
 }
 
-/// `set` is at its '[', `last` at its ']'.
-bool IsInSet(unsigned char c, const char* set, const char* last) {
-  const auto byte = [](const char* at) { return static_cast<unsigned char>(*at); };
-  const bool wanted = set[1] != '^';
-  if (!wanted) ++set;
-  while (++set < last) {
-    if (*set == '%') {
-      ++set;
-      if (IsOfClass(c, *set)) return wanted;
-    } else if (set[1] == '-' && set + 2 < last) {
-      if (byte(set) <= c && c <= byte(set + 2)) return wanted;
-      set += 2;
-    } else if (byte(set) == c) {
-      return wanted;
+/// The bytes that '%' followed by `name` stands for, in the C locale.
+const std::bitset<256>& EscapedBytes(char name) {
+  static const auto kSets = [] {
+    // Each class as the first and last byte of its ranges.
+    constexpr std::pair<unsigned char, std::string_view> kClasses[] = {
+        {'a', "AZaz"},  {'c', "\0\x1f\x7f\x7f"sv}, {'d', "09"},
+        {'l', "az"},    {'s', "\t\r  "},           {'p', "!/:@[`{~"},
+        {'u', "AZ"},    {'w', "09AZaz"},           {'x', "09AFaf"},
+        {'z', "\0\0"sv}};
+    std::array<std::bitset<256>, 256> sets;
+    for (std::size_t byte = 0; byte < sets.size(); ++byte) sets[byte].set(byte);
+    for (const auto& [letter, ranges] : kClasses) {
+      sets[letter].reset();
+      for (std::size_t i = 0; i < ranges.size(); i += 2) {
+        sets[letter] |= ByteRange(ranges[i], ranges[i + 1]);
+      }
+      sets[letter ^ 0x20u] = ~sets[letter];  // the capital letter is the complement
     }
-  }
-  return !wanted;
+    return sets;
+  }();
+  return kSets[static_cast<unsigned char>(name)];
 }
 
 }  // namespace
 
-Pattern::Pattern(lua_State* lua, std::string_view text, std::string_view pattern)
+Pattern::Pattern(lua_State* lua, std::string_view subject, std::string_view source, Caret caret)
     : lua_(lua),
-      text_(text.data()),
-      text_end_(text.data() + text.size()),
-      pattern_(pattern.data()),
-      pattern_end_(pattern.data() + pattern.size()) {}
-
-const char* Pattern::Match(const char* from) {
-  captures_ = nesting_ = 0;
-  return Go(from, pattern_);
+      subject_(subject),
+      source_(source),
+      anchored_(caret == Caret::kAnchor && Consume("^")) {
+  items_.reserve(std::min<std::size_t>(source_.size(), 16));
 }
 
-void Pattern::Step() {
-  constexpr std::uint32_t kStepsTaken = 1024;
-  if (++steps_ % kStepsTaken == 0) Take(lua_, kStepsTaken);
+bool Pattern::Consume(std::string_view prefix) {
+  if (!source_.starts_with(prefix)) return false;
+  source_.remove_prefix(prefix.size());
+  return true;
 }
 
-const char* Pattern::Go(const char* at, const char* pattern) {
-  if (++nesting_ > kNestingMax) luaL_error(lua_, "pattern too complex");
-  const char* found = nullptr;
-  for (;;) {
-    Step();
-    if (pattern == pattern_end_) {
-      found = at;
-      break;
-    }
-    const char next = PatternAt(pattern + 1);
-    if (*pattern == '(') {
-      found = next == ')' ? Open(at, pattern + 2, kPosition) : Open(at, pattern + 1, kOpen);
-      break;
-    }
-    if (*pattern == ')') {
-      found = Close(at, pattern + 1);
-      break;
-    }
-    if (*pattern == '$' && pattern + 1 == pattern_end_) {
-      found = at == text_end_ ? at : nullptr;
-      break;
-    }
-    if (*pattern == '%' && next == 'b') {
-      at = Balanced(at, pattern + 2);
-      if (at == nullptr) break;
-      pattern += 4;
-      continue;
-    }
-    if (*pattern == '%' && next == 'f') {
-      pattern += 2;
-      if (PatternAt(pattern) != '[') luaL_error(lua_, "missing '[' after '%%f' in pattern");
-      const char* const set_end = ItemEnd(pattern);
-      if (!AtFrontier(at, pattern, set_end)) break;
-      pattern = set_end;
-      continue;
-    }
-    if (*pattern == '%' && std::isdigit(static_cast<unsigned char>(next)) != 0) {
-      at = Again(at, next);
-      if (at == nullptr) break;
-      pattern += 2;
-      continue;
-    }
-    const char* const item_end = ItemEnd(pattern);
-    const bool fits = Fits(at, pattern, item_end);
-    const char suffix = PatternAt(item_end);
-    if (suffix == '*' || suffix == '-' || suffix == '+') {
-      if (suffix == '-') {
-        found = Shortest(at, pattern, item_end);
-      } else if (suffix == '*' || fits) {
-        found = Longest(suffix == '+' ? at + 1 : at, pattern, item_end);
-      }
-      break;
-    }
-    if (suffix == '?') {
-      if (fits) found = Go(at + 1, item_end + 1);
-      if (found != nullptr) break;
-      pattern = item_end + 1;
-      continue;
-    }
-    if (!fits) break;
-    ++at;
-    pattern = item_end;
+Pattern::Item Pattern::CompileItem() {
+  constexpr std::size_t kStepsOfItem = 16;  // so that the step limit also bounds items_
+  Charge(kStepsOfItem);
+  if (source_ == "$" && Consume("$")) return {.op = Op::kSubjectEnd};
+  if (source_[0] == '(' || source_[0] == ')') return CompileParenthesis();
+  if (source_[0] == '%' && source_.size() > 1 && "bf0123456789"sv.contains(source_[1])) {
+    return CompileSpecialEscape();
   }
-  --nesting_;
-  return found;
-}
-
-const char* Pattern::ItemEnd(const char* pattern) const {
-  const char first = *pattern++;
-  if (first == '%') {
-    if (pattern == pattern_end_) luaL_error(lua_, "malformed pattern (ends with '%%')");
-    return pattern + 1;
+  Item item{.set = CompileSet()};
+  if (Consume("-")) {
+    item.op = Op::kLazy;
+  } else if (!source_.empty() && "*+?"sv.contains(source_[0])) {
+    item.least = source_[0] == '+' ? 1 : 0;
+    item.most = source_[0] == '?' ? 1 : UINT32_MAX;
+    source_.remove_prefix(1);
   }
-  if (first != '[') return pattern;
-  if (PatternAt(pattern) == '^') ++pattern;
-  do {
-    if (pattern == pattern_end_) luaL_error(lua_, "malformed pattern (missing ']')");
-    if (*pattern++ == '%' && pattern < pattern_end_) ++pattern;
-  } while (PatternAt(pattern) != ']');
-  return pattern + 1;
+  return item;
 }
 
-bool Pattern::Fits(const char* at, const char* pattern, const char* item_end) const {
-  if (at >= text_end_) return false;
-  const auto c = static_cast<unsigned char>(*at);
-  switch (*pattern) {
-    case '.':
+// A pattern has no alternatives, so every match passes the same groups in the same order: they are
+// numbered here, and backtracking never has to restore one.
+Pattern::Item Pattern::CompileParenthesis() {
+  if (Consume(")")) {
+    if (unclosed_ == 0) luaL_error(lua_, "invalid pattern capture");
+    const auto innermost = static_cast<std::uint8_t>(std::bit_width(unclosed_) - 1);
+    unclosed_ ^= 1u << innermost;
+    return {.op = Op::kGroupEnd, .group = innermost};
+  }
+  if (groups_ == kGroupsMax) luaL_error(lua_, "too many captures");
+  source_.remove_prefix(1);
+  (Consume(")") ? positional_ : unclosed_) |= 1u << groups_;
+  return {.op = Op::kGroupBegin, .group = static_cast<std::uint8_t>(groups_++)};
+}
+
+Pattern::Item Pattern::CompileSpecialEscape() {
+  if (Consume("%f")) {
+    if (!source_.starts_with('[')) luaL_error(lua_, "missing '[' after '%%f' in pattern");
+    return {.op = Op::kFrontier, .set = CompileSet()};
+  }
+  if (Consume("%b")) {
+    if (source_.size() < 2) luaL_error(lua_, "unbalanced pattern");
+    const Item item{.op = Op::kBalanced, .open = source_[0], .close = source_[1]};
+    source_.remove_prefix(2);
+    return item;
+  }
+  const int group = source_[1] - '1';
+  source_.remove_prefix(2);
+  const bool closed = group >= 0 && group < groups_ && (unclosed_ >> group & 1) == 0;
+  if (!closed) luaL_error(lua_, "invalid capture index");
+  // A position has no text to repeat; an empty set matches nothing.
+  if ((positional_ >> group & 1) != 0) return {};
+  return {.op = Op::kBackReference, .group = static_cast<std::uint8_t>(group)};
+}
+
+Pattern::ByteSet Pattern::CompileSet() {
+  if (Consume(".")) return ~ByteSet();
+  if (!Consume("[")) {
+    const bool escaped = Consume("%");
+    if (source_.empty()) luaL_error(lua_, "malformed pattern (ends with '%%')");
+    const char byte = source_[0];
+    source_.remove_prefix(1);
+    return escaped ? EscapedBytes(byte) : ByteSet().set(static_cast<unsigned char>(byte));
+  }
+  const bool negated = Consume("^");
+  // The set ends at the first unescaped ']' that is not its first member.
+  std::size_t close = 0;
+  while (close < source_.size() && (close == 0 || source_[close] != ']')) {
+    close += source_[close] == '%' ? 2 : 1;
+    Charge(1);
+  }
+  if (close >= source_.size()) luaL_error(lua_, "malformed pattern (missing ']')");
+  ByteSet set;
+  for (std::size_t i = 0; i < close;) {
+    const bool escaped = source_[i] == '%';
+    const bool range = !escaped && i + 2 < close && source_[i + 1] == '-';
+    set |=
+        escaped ? EscapedBytes(source_[i + 1]) : ByteRange(source_[i], source_[range ? i + 2 : i]);
+    i += escaped ? 2 : range ? 3 : 1;
+  }
+  source_.remove_prefix(close + 1);
+  return negated ? ~set : set;
+}
+
+std::optional<Pattern::Span> Pattern::Search(std::size_t from) {
+  for (std::size_t begin = from; begin <= subject_.size(); ++begin) {
+    if (const auto end = MatchAt(begin)) return match_ = {begin, *end};
+    if (anchored_) break;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::size_t> Pattern::MatchAt(std::size_t at) {
+  depth_ = 0;
+  for (std::size_t index = 0;; ++index) {
+    if (index == items_.size()) {
+      if (source_.empty()) return at;
+      items_.push_back(CompileItem());
+    }
+    Charge(1);
+    if (!Advance(index, at) && !Backtrack(index, at)) return std::nullopt;
+  }
+}
+
+bool Pattern::Advance(std::size_t index, std::size_t& at) {
+  const Item& item = items_[index];
+  switch (item.op) {
+    case Op::kGreedy: {
+      const std::size_t begin = at, shortest = at + item.least;
+      const std::size_t longest = std::min(subject_.size(), at + item.most);
+      while (at < longest && InSet(item, at)) ++at;
+      if (at <= shortest) return at == shortest;
+      Charge(at - begin);
+      Remember({index, at, shortest});
       return true;
-    case '%':
-      return IsOfClass(c, pattern[1]);
-    case '[':
-      return IsInSet(c, pattern, item_end - 1);
-    default:
-      return static_cast<unsigned char>(*pattern) == c;
-  }
-}
-
-const char* Pattern::Longest(const char* at, const char* pattern, const char* item_end) {
-  std::ptrdiff_t size = 0;
-  for (; Fits(at + size, pattern, item_end); ++size) Step();
-  for (; size >= 0; --size) {
-    const char* const found = Go(at + size, item_end + 1);
-    if (found != nullptr) return found;
-  }
-  return nullptr;
-}
-
-const char* Pattern::Shortest(const char* at, const char* pattern, const char* item_end) {
-  for (;; ++at) {
-    const char* const found = Go(at, item_end + 1);
-    if (found != nullptr) return found;
-    if (!Fits(at, pattern, item_end)) return nullptr;
-  }
-}
-
-// "%b()": from an opening character to the closing one that belongs to it.
-const char* Pattern::Balanced(const char* at, const char* pattern) {
-  if (pattern + 1 >= pattern_end_) luaL_error(lua_, "unbalanced pattern");
-  if (at >= text_end_ || *at != *pattern) return nullptr;
-  const char opening = pattern[0], closing = pattern[1];
-  int depth = 1;
-  while (++at < text_end_) {
-    Step();
-    if (*at == closing) {
-      if (--depth == 0) return at + 1;
-    } else if (*at == opening) {
-      ++depth;
     }
+    case Op::kLazy:
+      Remember({index, at, subject_.size()});
+      return true;
+    case Op::kGroupBegin:
+      spans_[item.group].begin = at;
+      return true;
+    case Op::kGroupEnd:
+      spans_[item.group].end = at;
+      return true;
+    case Op::kBackReference: {
+      constexpr std::size_t kBytesOfCompareStep = 64;
+      const auto [begin, end] = spans_[item.group];
+      Charge((end - begin) / kBytesOfCompareStep);
+      const bool same = subject_.substr(at).starts_with(subject_.substr(begin, end - begin));
+      at += end - begin;
+      return same;
+    }
+    case Op::kBalanced:
+      return SkipBalanced(item, at);
+    case Op::kFrontier:
+      return InSet(item, at) && !InSet(item, at - 1);
+    case Op::kSubjectEnd:
+      return at == subject_.size();
   }
-  return nullptr;
+  return false;
 }
 
-const char* Pattern::Again(const char* at, char digit) {
-  const int index = digit - '1';
-  if (index < 0 || index >= captures_ || capture_[index].size == kOpen)
-    luaL_error(lua_, "invalid capture index");
-  // A position is no text: nothing is that long.
-  const auto size = static_cast<std::size_t>(capture_[index].size);
-  if (static_cast<std::size_t>(text_end_ - at) < size) return nullptr;
-  return std::memcmp(capture_[index].begin, at, size) == 0 ? at + size : nullptr;
-}
-
-const char* Pattern::Open(const char* at, const char* pattern, std::ptrdiff_t size) {
-  if (captures_ >= kCapturesMax) luaL_error(lua_, "too many captures");
-  capture_[captures_++] = {at, size};
-  const char* const found = Go(at, pattern);
-  if (found == nullptr) --captures_;
-  return found;
-}
-
-const char* Pattern::Close(const char* at, const char* pattern) {
-  int index = captures_ - 1;
-  while (index >= 0 && capture_[index].size != kOpen) --index;
-  if (index < 0) luaL_error(lua_, "invalid pattern capture");
-  capture_[index].size = at - capture_[index].begin;
-  const char* const found = Go(at, pattern);
-  if (found == nullptr) capture_[index].size = kOpen;
-  return found;
-}
-
-bool Pattern::AtFrontier(const char* at, const char* set, const char* set_end) const {
-  const auto before = static_cast<unsigned char>(at == text_ ? '\0' : at[-1]);
-  const auto here = static_cast<unsigned char>(at == text_end_ ? '\0' : *at);
-  return !IsInSet(before, set, set_end - 1) && IsInSet(here, set, set_end - 1);
-}
-
-void Pattern::PushCapture(int index, const char* from, const char* to) const {
-  if (index >= captures_) {
-    if (index != 0) luaL_error(lua_, "invalid capture index");
-    return PushText(lua_, {from, static_cast<std::size_t>(to - from)});
+bool Pattern::Backtrack(std::size_t& index, std::size_t& at) {
+  for (; depth_ > 0; --depth_) {
+    Choice& choice = choices_[depth_ - 1];
+    const Item& item = items_[choice.item];
+    const bool grows = item.op == Op::kLazy;
+    if (choice.end == choice.limit || (grows && !InSet(item, choice.end))) continue;
+    index = choice.item;
+    at = grows ? ++choice.end : --choice.end;
+    return true;
   }
-  const auto& capture = capture_[index];
-  if (capture.size == kOpen) luaL_error(lua_, "unfinished capture");
-  if (capture.size == kPosition) return lua_pushinteger(lua_, capture.begin - text_ + 1);
-  PushText(lua_, {capture.begin, static_cast<std::size_t>(capture.size)});
+  return false;
 }
 
-int Pattern::PushCaptures(const char* from, const char* to) const {
-  const int size = captures_ == 0 && from != nullptr ? 1 : captures_;
-  luaL_checkstack(lua_, size, "too many captures");
-  for (int i = 0; i < size; ++i) PushCapture(i, from, to);
-  return size;
+void Pattern::Remember(Choice choice) {
+  if (depth_ == kChoicesMax) luaL_error(lua_, "pattern too complex");
+  choices_[depth_++] = choice;
+}
+
+bool Pattern::SkipBalanced(const Item& item, std::size_t& at) {
+  if (!subject_.substr(at).starts_with(item.open)) return false;
+  std::size_t unclosed = 1;
+  for (++at; at < subject_.size() && unclosed > 0; ++at) {
+    Charge(1);
+    const char byte = subject_[at];
+    unclosed = byte == item.close ? unclosed - 1 : unclosed + (byte == item.open ? 1 : 0);
+  }
+  return unclosed == 0;
+}
+
+bool Pattern::InSet(const Item& item, std::size_t at) const {
+  return item.set[at < subject_.size() ? static_cast<unsigned char>(subject_[at]) : 0];
+}
+
+void Pattern::Charge(std::size_t steps) {
+  constexpr std::size_t kBatch = 1024;  // Take reads the clock
+  uncharged_ += steps;
+  if (uncharged_ >= kBatch) Take(lua_, std::exchange(uncharged_, 0));
+}
+
+void Pattern::PushCapture(int index) const {
+  if (index >= std::max(groups_, 1)) luaL_error(lua_, "invalid capture index");
+  if ((unclosed_ >> index & 1) != 0) luaL_error(lua_, "unfinished capture");
+  const auto [begin, end] = groups_ == 0 ? match_ : spans_[static_cast<std::size_t>(index)];
+  if ((positional_ >> index & 1) != 0) {
+    lua_pushinteger(lua_, static_cast<lua_Integer>(begin + 1));
+  } else {
+    PushText(lua_, subject_.substr(begin, end - begin));
+  }
+}
+
+int Pattern::PushCaptures(int count) const {
+  luaL_checkstack(lua_, count, "too many captures");
+  for (int index = 0; index < count; ++index) PushCapture(index);
+  return count;
 }
 
 }  // namespace coterie::door::redis::scripts

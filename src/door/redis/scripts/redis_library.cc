@@ -3,12 +3,15 @@
 
 #include <string>
 
+#include "base/utf8_prefix.h"
 #include "door/redis/scripts/machine.h"
 
 namespace coterie::door::redis::scripts {
 namespace {
 
 constexpr std::uint64_t kStepsOfCall = 100;
+constexpr std::uint64_t kArgumentBytesOfStep = 32;
+constexpr std::size_t kLogBytesMax = 1024;
 
 /// Numbers as they are, not as Lua prints them.
 bool ReadWords(lua_State* lua, std::vector<std::string_view>& words) {
@@ -38,7 +41,10 @@ bool TakeWords(lua_State* lua, std::vector<std::string_view>& words) {
 int CallHost(lua_State* lua, bool raises) {
   Machine& machine = MachineOf(lua);
   if (!TakeWords(lua, machine.words)) return raises ? lua_error(lua) : 1;
-  Take(lua, kStepsOfCall);
+  // The same long string can be passed thousands of times, and the host copies each.
+  std::uint64_t bytes = 0;
+  for (const std::string_view word : machine.words) bytes += word.size();
+  Take(lua, kStepsOfCall + bytes / kArgumentBytesOfStep);
   machine.reply.clear();
   if (!machine.host->Call(machine.words, machine.protocol, machine.reply)) End(lua);
   Take(lua, kStepsOfCall);
@@ -91,10 +97,10 @@ int Log(lua_State* lua) {
   const auto level = static_cast<int>(ToInteger(lua_tonumber(lua, 1)));
   if (level < 0 || level > kWarning) return RaiseError(lua, "Invalid debug level.");
   std::string text;
-  for (int i = 2; i <= size; ++i) {
+  for (int i = 2; i <= size && text.size() < kLogBytesMax; ++i) {
     if (lua_isstring(lua, i) == 0) continue;
     if (i != 2) text += ' ';
-    text += TextAt(lua, i);
+    text += Utf8Prefix(TextAt(lua, i), kLogBytesMax - text.size());
   }
   Take(lua, kStepsOfCall);
   const Machine& machine = MachineOf(lua);

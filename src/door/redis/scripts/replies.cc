@@ -10,6 +10,7 @@ namespace coterie::door::redis::scripts {
 namespace {
 
 constexpr std::string_view kLineEnds = "\r\n";
+constexpr std::uint64_t kReplyBytesOfStep = 16;
 
 std::int64_t NumberOf(std::string_view text) {
   std::int64_t number = 0;
@@ -84,9 +85,12 @@ std::string OneLine(std::string_view text) {
 bool Has(lua_State* lua, const char* name, int type) {
   lua_pushstring(lua, name);
   lua_rawget(lua, -2);
-  if (lua_type(lua, -1) == type) return true;
-  lua_pop(lua, 1);
-  return false;
+  if (lua_type(lua, -1) != type) {
+    lua_pop(lua, 1);
+    return false;
+  }
+  if (type == LUA_TSTRING) Take(lua, lua_objlen(lua, -1) / kReplyBytesOfStep);
+  return true;
 }
 
 std::size_t CountPairs(lua_State* lua) {
@@ -196,6 +200,7 @@ void PushError(lua_State* lua, std::string_view error) {
 }
 
 void PushReply(lua_State* lua, std::string_view& in) {
+  Tick(lua, 0);  // strings whose hashes collide take long to intern
   luaL_checkstack(lua, 4, "a reply is nested too deeply");
   const char type = in.front();
   const std::size_t end = in.find("\r\n");
@@ -235,7 +240,6 @@ void PushReply(lua_State* lua, std::string_view& in) {
 }
 
 void WriteReply(lua_State* lua, Reply& reply) {
-  constexpr std::uint64_t kBytesOfStep = 16;
   constexpr int kSlotsMax = 2000;  // each level of nesting has one at least
   if (lua_gettop(lua) > kSlotsMax || lua_checkstack(lua, 4) == 0) {
     reply.Error("ERR reached lua stack limit");
@@ -244,7 +248,7 @@ void WriteReply(lua_State* lua, Reply& reply) {
   switch (lua_type(lua, -1)) {
     case LUA_TSTRING: {
       const std::string_view text = TextAt(lua, -1);
-      Take(lua, text.size() / kBytesOfStep);
+      Take(lua, text.size() / kReplyBytesOfStep);
       reply.Bulk(text);
       break;
     }

@@ -40,32 +40,6 @@ int Guarded(lua_State* lua) {
 
 // -- what takes longer than an instruction
 
-struct Measure {
-  const char* library;
-  const char* name;
-  int steps;           ///< of every call
-  int steps_of_eight;  ///< elements or bytes of the first argument
-  int short_with;      ///< so many arguments: only `steps`
-};
-constexpr Measure kMeasures[] = {
-    // A coroutine counts its instructions anew.
-    {"coroutine", "create", 1000, 0, 0}, {"coroutine", "wrap", 1000, 0, 0},
-    {"string", "lower", 1, 1, 0},        {"string", "upper", 1, 1, 0},
-    {"string", "reverse", 1, 1, 0},      {"table", "concat", 1, 8, 0},
-    {"table", "insert", 1, 8, 2},        {"table", "maxn", 1, 8, 0},
-    {"table", "remove", 1, 8, 1},        {"table", "sort", 1, 256, 0},
-};
-
-/// Upvalues: Lua's own function, and its place in kMeasures.
-int Measured(lua_State* lua) {
-  const Measure& measure = kMeasures[lua_tointeger(lua, lua_upvalueindex(2))];
-  auto steps = static_cast<std::uint64_t>(measure.steps);
-  if (measure.steps_of_eight > 0 && lua_gettop(lua) != measure.short_with)
-    steps += lua_objlen(lua, 1) * static_cast<std::uint64_t>(measure.steps_of_eight) / 8;
-  if (steps > 1) Take(lua, steps);
-  return Guarded(lua);
-}
-
 int CollectGarbage(lua_State* lua) {
   constexpr const char* kWords[] = {"collect", "count",    "step",       "stop",
                                     "restart", "setpause", "setstepmul", nullptr};
@@ -108,10 +82,32 @@ int ProtectedCall(lua_State* lua) {
   return lua_gettop(lua);
 }
 
+/// Feeds the compiler in pieces and reads the clock between them: Lua needs quadratic time for long
+/// chains of `or`, `elseif` or `break`.
+struct TimedSource {
+  std::string_view rest;
+  Instant began;
+
+  static const char* Read(lua_State* lua, void* self, std::size_t* size) {
+    constexpr std::size_t kPieceBytes = 1024;
+    TimedSource& source = *static_cast<TimedSource*>(self);
+    if (MachineOf(lua).now() - source.began > kTimeMax) {
+      luaL_checkstack(lua, 1, "compiling");
+      Raise(lua, "the script takes too long to compile");
+    }
+    const std::string_view piece = source.rest.substr(0, kPieceBytes);
+    source.rest.remove_prefix(piece.size());
+    *size = piece.size();
+    return piece.data();
+  }
+};
+
 int LoadText(lua_State* lua, std::string_view text, const char* name) {
   constexpr std::size_t kBytesOfStep = 2;
   Take(lua, 1 + text.size() / kBytesOfStep);
-  if (PushCompiled(lua, text, name) == 0) return 1;
+  const int status = PushCompiled(lua, text, name);
+  Take(lua, 1);
+  if (status == 0) return 1;
   lua_pushnil(lua);
   lua_insert(lua, -2);
   return 2;
@@ -127,6 +123,7 @@ int Load(lua_State* lua) {
   const char* const name = luaL_optstring(lua, 2, "=(load)");
   std::string text;
   for (;;) {
+    Take(lua, 1);
     lua_pushvalue(lua, 1);
     lua_call(lua, 0, 1);
     if (lua_isnil(lua, -1)) break;
@@ -140,43 +137,39 @@ int Load(lua_State* lua) {
   return LoadText(lua, text, name);
 }
 
-// Lua's own counts the results in an int, which overflows.
-int Unpack(lua_State* lua) {
-  luaL_checktype(lua, 1, LUA_TTABLE);
-  const std::int64_t first = luaL_optint(lua, 2, 1);
-  const std::int64_t last =
-      lua_isnoneornil(lua, 3) ? static_cast<int>(lua_objlen(lua, 1)) : luaL_checkint(lua, 3);
-  if (first > last) return 0;
-  const std::int64_t size = last - first + 1;
-  if (size >= INT_MAX || lua_checkstack(lua, static_cast<int>(size)) == 0)
-    return luaL_error(lua, "too many results to unpack");
-  for (std::int64_t i = first; i <= last; ++i) lua_rawgeti(lua, 1, static_cast<int>(i));
-  return static_cast<int>(size);
+/// Upvalue: Lua's unpack, which counts its results in an int and must not see a range that
+/// overflows it.
+int UnpackWithinInt(lua_State* lua) {
+  const auto bound = [lua](int argument, std::size_t otherwise) -> std::int64_t {
+    return luaL_optint(lua, argument, static_cast<lua_Integer>(otherwise));
+  };
+  if (lua_istable(lua, 1)) {
+    const std::int64_t first = bound(2, 1), last = bound(3, lua_objlen(lua, 1));
+    if (last - first >= LUAI_MAXCSTACK) return luaL_error(lua, "too many results to unpack");
+  }
+  return lua_tocfunction(lua, lua_upvalueindex(1))(lua);
 }
 
 // -- math.random: the same numbers from the same seed as Redis's
 
-int RandomNumber(lua_State* lua) {
+/// The next value of POSIX's lrand48, scaled to [0, 1).
+double DrawFraction(std::uint64_t& state) {
   constexpr std::uint64_t kFactor = 0x5deece66d, kAdded = 0xb, kMask = (1ull << 48) - 1;
-  std::uint64_t& state = MachineOf(lua).random;
   state = (state * kFactor + kAdded) & kMask;
-  const double drawn = static_cast<double>((state >> 17) % INT_MAX) / INT_MAX;
-  int low = 1;
-  switch (lua_gettop(lua)) {
-    case 0:
-      lua_pushnumber(lua, drawn);
-      return 1;
-    case 1:
-      break;
-    case 2:
-      low = luaL_checkint(lua, 1);
-      break;
-    default:
-      return luaL_error(lua, "wrong number of arguments");
+  return static_cast<double>((state >> 17) % INT_MAX) / INT_MAX;
+}
+
+int RandomNumber(lua_State* lua) {
+  const int bounds = lua_gettop(lua);
+  double number = DrawFraction(MachineOf(lua).random);
+  if (bounds > 2) return luaL_error(lua, "wrong number of arguments");
+  if (bounds > 0) {
+    const double least = bounds == 2 ? luaL_checkint(lua, 1) : 1;
+    const double choices = luaL_checkint(lua, bounds) - least + 1;
+    if (choices < 1) return luaL_argerror(lua, bounds, "interval is empty");
+    number = least + std::floor(number * choices);
   }
-  const int high = luaL_checkint(lua, lua_gettop(lua));
-  luaL_argcheck(lua, low <= high, lua_gettop(lua), "interval is empty");
-  lua_pushnumber(lua, std::floor(drawn * (static_cast<double>(high) - low + 1)) + low);
+  lua_pushnumber(lua, number);
   return 1;
 }
 
@@ -227,7 +220,6 @@ void ReplaceFunctions(lua_State* lua) {
   constexpr luaL_Reg kOwn[] = {{"pcall", ProtectedCall},
                                {"load", Load},
                                {"loadstring", LoadString},
-                               {"unpack", Unpack},
                                {"collectgarbage", CollectGarbage}};
   for (const luaL_Reg& one : kOwn) Replace(lua, "_G", one.name, one.func);
   Replace(lua, "math", "random", RandomNumber);
@@ -240,14 +232,10 @@ void ReplaceFunctions(lua_State* lua) {
     lua_pushcclosure(lua, Guarded, 1);
     lua_setglobal(lua, name);
   }
-  for (std::size_t i = 0; i < std::size(kMeasures); ++i) {
-    lua_getglobal(lua, kMeasures[i].library);
-    lua_getfield(lua, -1, kMeasures[i].name);
-    lua_pushinteger(lua, static_cast<lua_Integer>(i));
-    lua_pushcclosure(lua, Measured, 2);
-    lua_setfield(lua, -2, kMeasures[i].name);
-    lua_pop(lua, 1);
-  }
+  lua_getglobal(lua, "unpack");
+  lua_pushcclosure(lua, UnpackWithinInt, 1);
+  lua_setglobal(lua, "unpack");
+  ChargeForLibraryFunctions(lua);
 }
 
 // The methods of strings are those of the sealed `string`.
@@ -291,7 +279,11 @@ int PushCompiled(lua_State* lua, std::string_view text, const char* name) {
   }
   // The parser of Lua 5.1.5 does not hold on to the name that it uses: this does.
   lua_pushstring(lua, name);
-  const int status = luaL_loadbuffer(lua, text.data(), text.size(), name);
+  constexpr std::size_t kAlwaysQuickBytes = 16u << 10;
+  TimedSource source{text, MachineOf(lua).now()};
+  const int status = text.size() <= kAlwaysQuickBytes
+                         ? luaL_loadbuffer(lua, text.data(), text.size(), name)
+                         : lua_load(lua, TimedSource::Read, &source, name);
   lua_remove(lua, -2);
   return status;
 }

@@ -1,7 +1,7 @@
-// find, match, gmatch, gsub and rep: what in Lua's `string` may take long within one instruction.
+// string.find, match, gmatch, gsub and rep [Lua §5.4], with their work charged to the script.
 #include <algorithm>
-#include <cctype>
 #include <cstring>
+#include <optional>
 #include <string>
 
 #include "door/redis/scripts/machine.h"
@@ -12,158 +12,179 @@ namespace {
 
 constexpr std::uint64_t kBytesOfStep = 16;
 
-/// A pattern ends with its first zero byte.
-std::string_view PatternText(lua_State* lua, int index) { return luaL_checkstring(lua, index); }
+/// In Lua 5.1 a pattern ends at its first zero byte.
+std::string_view PatternSource(lua_State* lua, int index) { return luaL_checkstring(lua, index); }
 
-/// Where a search begins: counted from the end if negative.
-std::size_t StartOf(lua_State* lua, int index, std::size_t size) {
-  lua_Integer start = luaL_optinteger(lua, index, 1);
-  if (start < 0) start = std::max<lua_Integer>(start + static_cast<lua_Integer>(size) + 1, 0);
-  return std::min(static_cast<std::size_t>(std::max<lua_Integer>(start - 1, 0)), size);
+/// The offset that the optional position argument means; negative positions count from the end.
+std::size_t StartOffset(lua_State* lua, std::string_view subject) {
+  const lua_Integer position = luaL_optinteger(lua, 3, 1), size = std::ssize(subject);
+  const lua_Integer offset = position < 0 ? size + position : position - 1;
+  return static_cast<std::size_t>(std::clamp<lua_Integer>(offset, 0, size));
 }
 
-int FindPlain(lua_State* lua, std::string_view text, std::size_t start, std::string_view wanted) {
-  Take(lua, (text.size() - start) / kBytesOfStep);
-  // Not string_view::find: its time may be the product of both sizes.
-  const void* const found =
-      ::memmem(text.data() + start, text.size() - start, wanted.data(), wanted.size());
-  if (found == nullptr) {
-    lua_pushnil(lua);
-    return 1;
-  }
-  const std::ptrdiff_t at = static_cast<const char*>(found) - text.data();
-  lua_pushinteger(lua, at + 1);
-  lua_pushinteger(lua, at + static_cast<std::ptrdiff_t>(wanted.size()));
-  return 2;
+/// Where the search for the next match begins. An empty match must not be found again.
+std::size_t OffsetAfter(Pattern::Span match) { return std::max(match.end, match.begin + 1); }
+
+int PushMatch(const Pattern& pattern) {
+  return pattern.PushCaptures(std::max(pattern.captures(), 1));
 }
 
-int Search(lua_State* lua, bool find) {
-  const std::string_view text = TextAt(lua, 1);
-  std::string_view pattern = TextAt(lua, 2);
-  const std::size_t start = StartOf(lua, 3, text.size());
-  const bool plain = find && (lua_toboolean(lua, 4) != 0 ||
-                              PatternText(lua, 2).find_first_of("^$*+?.([%-") == pattern.npos);
-  if (plain) return FindPlain(lua, text, start, pattern);
-  pattern = PatternText(lua, 2);
-  const bool anchored = pattern.starts_with('^');
-  if (anchored) pattern.remove_prefix(1);
-  Pattern matcher(lua, text, pattern);
-  for (const char* at = text.data() + start; at <= matcher.end(); ++at) {
-    const char* const end = matcher.Match(at);
-    if (end != nullptr && !find) return matcher.PushCaptures(at, end);
-    if (end != nullptr) {
-      lua_pushinteger(lua, at - text.data() + 1);
-      lua_pushinteger(lua, end - text.data());
-      return 2 + matcher.PushCaptures(nullptr, nullptr);
-    }
-    if (anchored) break;
-  }
+int PushNoMatch(lua_State* lua) {
   lua_pushnil(lua);
   return 1;
 }
 
-int Find(lua_State* lua) { return Search(lua, true); }
-int MatchOnce(lua_State* lua) { return Search(lua, false); }
+int PushPositions(lua_State* lua, Pattern::Span match) {
+  lua_pushinteger(lua, static_cast<lua_Integer>(match.begin + 1));
+  lua_pushinteger(lua, static_cast<lua_Integer>(match.end));
+  return 2;
+}
 
-// Upvalues: text, pattern, where to go on.
-int MatchNext(lua_State* lua) {
-  const std::string_view text = TextAt(lua, lua_upvalueindex(1));
-  Pattern matcher(lua, text, PatternText(lua, lua_upvalueindex(2)));
-  const char* at = text.data() + lua_tointeger(lua, lua_upvalueindex(3));
-  for (; at <= matcher.end(); ++at) {
-    const char* const end = matcher.Match(at);
-    if (end == nullptr) continue;
-    const std::ptrdiff_t next = end - text.data() + (end == at ? 1 : 0);
-    lua_pushinteger(lua, next);
-    lua_replace(lua, lua_upvalueindex(3));
-    return matcher.PushCaptures(at, end);
+int Find(lua_State* lua) {
+  const std::string_view subject = TextAt(lua, 1), needle = TextAt(lua, 2);
+  const std::string_view source = PatternSource(lua, 2);
+  const std::size_t from = StartOffset(lua, subject);
+  if (lua_toboolean(lua, 4) == 0 && source.find_first_of("$%(*+-.?[^") != source.npos) {
+    Pattern pattern(lua, subject, source, Pattern::Caret::kAnchor);
+    const auto match = pattern.Search(from);
+    if (!match) return PushNoMatch(lua);
+    PushPositions(lua, *match);
+    return 2 + pattern.PushCaptures(pattern.captures());
   }
-  return 0;
+  Take(lua, (subject.size() - from) / kBytesOfStep);
+  // Not string_view::find: its time may be the product of both sizes.
+  const auto* const found = static_cast<const char*>(
+      ::memmem(subject.data() + from, subject.size() - from, needle.data(), needle.size()));
+  if (found == nullptr) return PushNoMatch(lua);
+  const auto begin = static_cast<std::size_t>(found - subject.data());
+  return PushPositions(lua, {begin, begin + needle.size()});
+}
+
+int MatchOnce(lua_State* lua) {
+  const std::string_view subject = TextAt(lua, 1);
+  Pattern pattern(lua, subject, PatternSource(lua, 2), Pattern::Caret::kAnchor);
+  return pattern.Search(StartOffset(lua, subject)) ? PushMatch(pattern) : PushNoMatch(lua);
+}
+
+/// The iterator of gmatch. Upvalues: the subject, the pattern, the offset to search from.
+int MatchNext(lua_State* lua) {
+  Pattern pattern(lua, TextAt(lua, lua_upvalueindex(1)), PatternSource(lua, lua_upvalueindex(2)),
+                  Pattern::Caret::kLiteral);
+  const auto match =
+      pattern.Search(static_cast<std::size_t>(lua_tointeger(lua, lua_upvalueindex(3))));
+  if (!match) return 0;
+  lua_pushinteger(lua, static_cast<lua_Integer>(OffsetAfter(*match)));
+  lua_replace(lua, lua_upvalueindex(3));
+  return PushMatch(pattern);
 }
 
 int MatchAll(lua_State* lua) {
-  luaL_checkstring(lua, 1);
-  luaL_checkstring(lua, 2);
-  lua_settop(lua, 2);
+  for (const int argument : {1, 2}) PushText(lua, TextAt(lua, argument));
   lua_pushinteger(lua, 0);
   lua_pushcclosure(lua, MatchNext, 3);
   return 1;
 }
 
-/// The replacement with its "%1" filled in.
-void AddTemplate(const Pattern& matcher, luaL_Buffer* out, const char* from, const char* to) {
-  const std::string_view text = TextAt(out->L, 3);
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      luaL_addchar(out, text[i]);
-      continue;
-    }
-    const char next = ++i < text.size() ? text[i] : '\0';
-    if (next == '0') {
-      luaL_addlstring(out, from, static_cast<std::size_t>(to - from));
-    } else if (std::isdigit(static_cast<unsigned char>(next)) != 0) {
-      matcher.PushCapture(next - '1', from, to);
-      luaL_addvalue(out);
-    } else {
-      luaL_addchar(out, next);
-    }
-  }
-}
+/// The result of gsub: the subject, with the spans that are replaced left out. Its memory is Lua's,
+/// so it counts against the script's limit.
+class Rewriter {
+ public:
+  static constexpr int kReplacement = 3;  ///< gsub's argument
 
-void AddReplacement(const Pattern& matcher, luaL_Buffer* out, const char* from, const char* to) {
-  lua_State* const lua = out->L;
-  const int type = lua_type(lua, 3);
-  if (type == LUA_TNUMBER || type == LUA_TSTRING) return AddTemplate(matcher, out, from, to);
-  if (type == LUA_TFUNCTION) {
-    lua_pushvalue(lua, 3);
-    lua_call(lua, matcher.PushCaptures(from, to), 1);
-  } else {
-    matcher.PushCapture(0, from, to);
-    lua_gettable(lua, 3);
+  Rewriter(lua_State* lua, std::string_view subject) : lua_(lua), subject_(subject) {
+    luaL_buffinit(lua, &buffer_);
   }
-  if (lua_toboolean(lua, -1) == 0) {
-    lua_pop(lua, 1);
-    PushText(lua, {from, static_cast<std::size_t>(to - from)});
-  } else if (lua_isstring(lua, -1) == 0) {
-    luaL_error(lua, "invalid replacement value (a %s)", luaL_typename(lua, -1));
+
+  void Replace(const Pattern& pattern, Pattern::Span match) {
+    Take(lua_, 1);
+    CopyUpTo(match.begin);
+    if (lua_isstring(lua_, kReplacement) != 0) {
+      Expand(pattern, subject_.substr(match.begin, match.end - match.begin));
+    } else if (!AppendLookedUp(pattern)) {
+      return;
+    }
+    copied_ = match.end;
   }
-  luaL_addvalue(out);
-}
+
+  void PushResult() {
+    CopyUpTo(subject_.size());
+    luaL_pushresult(&buffer_);
+  }
+
+ private:
+  void Append(std::string_view text) {
+    Tick(lua_, text.size() / kBytesOfStep);
+    luaL_addlstring(&buffer_, text.data(), text.size());
+  }
+  void CopyUpTo(std::size_t end) {
+    Append(subject_.substr(copied_, end - copied_));
+    copied_ = end;
+  }
+
+  void Expand(const Pattern& pattern, std::string_view matched) {
+    std::string_view rest = TextAt(lua_, kReplacement);
+    for (std::size_t escape = 0; (escape = rest.find('%')) != rest.npos;) {
+      Tick(lua_, 1);
+      Append(rest.substr(0, escape));
+      // Lua 5.1 takes a final '%' for the escape of a zero byte.
+      const char name = escape + 1 < rest.size() ? rest[escape + 1] : '\0';
+      rest.remove_prefix(std::min(escape + 2, rest.size()));
+      if (name >= '1' && name <= '9') {
+        pattern.PushCapture(name - '1');
+        luaL_addvalue(&buffer_);
+      } else {
+        Append(name == '0' ? matched : std::string_view(&name, 1));
+      }
+    }
+    Append(rest);
+  }
+
+  /// Asks the table or function. False: it answered nil or false, and the match stays.
+  bool AppendLookedUp(const Pattern& pattern) {
+    if (lua_istable(lua_, kReplacement)) {
+      pattern.PushCapture(0);
+      lua_gettable(lua_, kReplacement);
+    } else {
+      lua_pushvalue(lua_, kReplacement);
+      lua_call(lua_, PushMatch(pattern), 1);
+    }
+    if (lua_isstring(lua_, -1) != 0) {
+      luaL_addvalue(&buffer_);
+      return true;
+    }
+    if (lua_toboolean(lua_, -1) != 0) {
+      luaL_error(lua_, "invalid replacement value (a %s)", luaL_typename(lua_, -1));
+    }
+    lua_pop(lua_, 1);
+    return false;
+  }
+
+  lua_State* const lua_;
+  const std::string_view subject_;
+  std::size_t copied_ = 0;  // the subject before it has been copied or replaced
+  luaL_Buffer buffer_;
+};
 
 int Substitute(lua_State* lua) {
-  const std::string_view text = TextAt(lua, 1);
-  std::string_view pattern = PatternText(lua, 2);
-  const int type = lua_type(lua, 3);
-  const lua_Integer most = luaL_optinteger(lua, 4, static_cast<lua_Integer>(text.size()) + 1);
-  const bool takes =
-      type == LUA_TNUMBER || type == LUA_TSTRING || type == LUA_TFUNCTION || type == LUA_TTABLE;
-  luaL_argcheck(lua, takes, 3, "string/function/table expected");
-  const bool anchored = pattern.starts_with('^');
-  if (anchored) pattern.remove_prefix(1);
-  Pattern matcher(lua, text, pattern);
-  luaL_Buffer out;
-  luaL_buffinit(lua, &out);
-  const char* at = text.data();
-  lua_Integer count = 0;
-  while (count < most) {
-    const char* const end = matcher.Match(at);
-    if (end != nullptr) {
-      ++count;
-      Take(lua, 1);
-      AddReplacement(matcher, &out, at, end);
-    }
-    if (end != nullptr && end > at) {
-      at = end;
-    } else if (at < matcher.end()) {
-      luaL_addchar(&out, *at++);
-    } else {
-      break;
-    }
-    if (anchored) break;
+  constexpr int kReplacement = Rewriter::kReplacement;
+  const std::string_view subject = TextAt(lua, 1);
+  Pattern pattern(lua, subject, PatternSource(lua, 2), Pattern::Caret::kAnchor);
+  lua_Integer limit = luaL_optinteger(lua, 4, std::ssize(subject) + 1);
+  if (pattern.anchored()) limit = std::min<lua_Integer>(limit, 1);
+  if (lua_isstring(lua, kReplacement) == 0 && !lua_istable(lua, kReplacement) &&
+      !lua_isfunction(lua, kReplacement)) {
+    luaL_argerror(lua, kReplacement, "string/function/table expected");
   }
-  luaL_addlstring(&out, at, static_cast<std::size_t>(matcher.end() - at));
-  luaL_pushresult(&out);
-  lua_pushinteger(lua, count);
+  Rewriter rewriter(lua, subject);
+  lua_Integer replaced = 0;
+  for (std::size_t from = 0; replaced < limit; ++replaced) {
+    const auto match = pattern.Search(from);
+    if (!match) break;
+    rewriter.Replace(pattern, *match);
+    from = OffsetAfter(*match);
+  }
+  rewriter.PushResult();
+  lua_pushinteger(lua, replaced);
   return 2;
 }
 
@@ -174,9 +195,10 @@ int Repeat(lua_State* lua) {
   if (count > 0 && !text.empty()) {
     const auto times = static_cast<std::size_t>(count);
     if (times > kMemoryMax / text.size()) return Raise(lua, "not enough memory");
-    Take(lua, times * text.size() / kBytesOfStep);
-    out.reserve(times * text.size());
-    for (std::size_t i = 0; i < times; ++i) out += text;
+    const std::size_t size = times * text.size();
+    Take(lua, size / kBytesOfStep);
+    out.reserve(size);
+    for (out += text; out.size() < size;) out.append(out, 0, size - out.size());
   }
   PushText(lua, out);
   return 1;
@@ -185,11 +207,9 @@ int Repeat(lua_State* lua) {
 }  // namespace
 
 void ReplaceStringFunctions(lua_State* lua) {
-  constexpr luaL_Reg kFunctions[] = {{"find", Find},
-                                     {"match", MatchOnce},
-                                     {"gmatch", MatchAll},
-                                     {"gsub", Substitute},
-                                     {"rep", Repeat}};
+  constexpr luaL_Reg kFunctions[] = {{"find", Find},       {"match", MatchOnce},
+                                     {"gmatch", MatchAll}, {"gfind", MatchAll},
+                                     {"gsub", Substitute}, {"rep", Repeat}};
   for (const luaL_Reg& one : kFunctions) {
     lua_pushcfunction(lua, one.func);
     lua_setfield(lua, -2, one.name);

@@ -1,9 +1,10 @@
-// The table `struct`: numbers and strings as bytes, by a format as Redis's scripts know it.
+// The table `struct`: values as bytes, laid out by a format string. Each format letter is a row of
+// kCodecs; pack, unpack and size only walk the fields and call the row's functions.
 #include <algorithm>
 #include <bit>
 #include <cctype>
-#include <climits>
-#include <cstring>
+#include <charconv>
+#include <optional>
 #include <string>
 
 #include "door/redis/scripts/machine.h"
@@ -11,274 +12,257 @@
 namespace coterie::door::redis::scripts {
 namespace {
 
-constexpr std::size_t kIntegerMax = 32;  ///< bytes
-constexpr int kAlignDefault = 8;
+struct Codec;
 
-/// One letter of a format, with what led to it.
-struct Item {
-  char letter = 0;
-  std::size_t size = 0;  ///< bytes; 0 of 'c': as long as it is
-  std::size_t padding = 0;
+struct Field {
+  const Codec* codec = nullptr;
+  std::size_t offset = 0;  ///< after alignment
+  std::size_t width = 0;   ///< bytes; 0 for a string whose length is not in the format
+  bool big_endian = false;
+
+  /// How far its byte `i` is shifted within a number.
+  std::size_t ShiftOf(std::size_t i) const { return 8 * (big_endian ? width - 1 - i : i); }
 };
 
-class Format {
- public:
-  explicit Format(lua_State* lua) : lua_(lua), rest_(luaL_checkstring(lua, 1)) {}
+struct Packing {
+  lua_State* lua;
+  int argument = 1;  ///< the last one used
+  std::string out{};
 
-  /// The next item that stands at `position`; false at the end.
-  bool Next(std::size_t position, Item* item) {
-    while (!rest_.empty()) {
-      item->letter = rest_.front();
-      rest_.remove_prefix(1);
-      const bool known = SizeOf(item);
-      if (!known) {
-        Control(item->letter);
-        continue;
-      }
-      item->padding = PaddingAt(position, *item);
-      return true;
+  double NextNumber() { return luaL_checknumber(lua, ++argument); }
+  /// Bytes beyond the 64 bits are zero, also for negative numbers.
+  void PutBits(const Field& field, std::uint64_t bits) {
+    for (std::size_t i = 0; i < field.width; ++i) {
+      out += static_cast<char>(field.ShiftOf(i) < 64 ? bits >> field.ShiftOf(i) : 0);
     }
-    return false;
   }
-  bool little() const { return little_; }
+};
+
+struct Unpacking {
+  static constexpr int kArguments = 3;  ///< the results follow them on the stack
+  lua_State* lua;
+  std::string_view in;
+  std::size_t offset = 0;
+
+  std::string_view TakeBytes(std::size_t size) {
+    if (offset > in.size() || size > in.size() - offset) {
+      luaL_argerror(lua, 2, "data string too short");
+    }
+    offset += size;
+    return in.substr(offset - size, size);
+  }
+  /// Bytes beyond the 64 bits are ignored.
+  std::uint64_t TakeBits(const Field& field) {
+    const std::string_view bytes = TakeBytes(field.width);
+    std::uint64_t bits = 0;
+    for (std::size_t i = 0; i < field.width; ++i) {
+      if (field.ShiftOf(i) >= 64) continue;
+      bits |= std::uint64_t{static_cast<std::uint8_t>(bytes[i])} << field.ShiftOf(i);
+    }
+    return bits;
+  }
+};
+
+/// Two's complement below zero; numbers out of range as Redis converts them on x86.
+std::uint64_t IntegerBits(double number) {
+  if (number < 0x1p63) return static_cast<std::uint64_t>(ToInteger(number));
+  return number < 0x1p64 ? static_cast<std::uint64_t>(number) : 0;
+}
+
+void PackInteger(Packing& to, const Field& field) {
+  to.PutBits(field, IntegerBits(to.NextNumber()));
+}
+void UnpackUnsigned(Unpacking& from, const Field& field) {
+  lua_pushnumber(from.lua, static_cast<lua_Number>(from.TakeBits(field)));
+}
+void UnpackSigned(Unpacking& from, const Field& field) {
+  // In a field of more than 8 bytes, Redis looks for the sign at the width modulo 8.
+  const std::uint64_t sign = ~std::uint64_t{0} << (8 * field.width - 1) % 64;
+  const std::uint64_t bits = from.TakeBits(field);
+  const auto number = static_cast<std::int64_t>((bits & sign) == 0 ? bits : bits | sign);
+  lua_pushnumber(from.lua, static_cast<lua_Number>(number));
+}
+
+template <class Float, class Bits>
+void PackFloat(Packing& to, const Field& field) {
+  to.PutBits(field, std::bit_cast<Bits>(static_cast<Float>(to.NextNumber())));
+}
+template <class Float, class Bits>
+void UnpackFloat(Unpacking& from, const Field& field) {
+  lua_pushnumber(from.lua, std::bit_cast<Float>(static_cast<Bits>(from.TakeBits(field))));
+}
+
+void PackFiller(Packing& to, const Field&) { to.out += '\0'; }
+void UnpackFiller(Unpacking& from, const Field&) { from.TakeBytes(1); }
+
+void PackChars(Packing& to, const Field& field) {
+  std::string_view text = TextAt(to.lua, ++to.argument);
+  // Redis's message names the argument after the short one.
+  if (text.size() < field.width) luaL_argerror(to.lua, to.argument + 1, "string too short");
+  if (field.width != 0) text = text.substr(0, field.width);
+  if (to.out.size() + text.size() > kMemoryMax) Raise(to.lua, "not enough memory");
+  to.out += text;
+}
+/// "c0" takes its length from the previous result, which it replaces.
+void UnpackChars(Unpacking& from, const Field& field) {
+  std::size_t size = field.width;
+  if (size == 0) {
+    const bool known =
+        lua_gettop(from.lua) > Unpacking::kArguments && lua_isnumber(from.lua, -1) != 0;
+    if (!known) luaL_error(from.lua, "format 'c0' needs a previous size");
+    size = IntegerBits(lua_tonumber(from.lua, -1));
+    lua_pop(from.lua, 1);
+  }
+  PushText(from.lua, from.TakeBytes(size));
+}
+
+void PackTerminated(Packing& to, const Field& field) {
+  PackChars(to, field);
+  to.out += '\0';
+}
+void UnpackTerminated(Unpacking& from, const Field&) {
+  const std::size_t zero = from.in.find('\0', from.offset);
+  if (zero == from.in.npos) luaL_error(from.lua, "unfinished string in data");
+  PushText(from.lua, from.TakeBytes(zero - from.offset));
+  from.TakeBytes(1);
+}
+
+struct Codec {
+  char letter;
+  int width;      ///< unless a number follows the letter
+  int width_max;  ///< of that number; 0: none may follow
+  void (*pack)(Packing&, const Field&);
+  void (*unpack)(Unpacking&, const Field&);
+  const char* variable = nullptr;  ///< strings only: the option's name when its width is 0
+};
+constexpr Codec kCodecs[] = {
+    {'b', 1, 0, PackInteger, UnpackSigned},
+    {'h', 2, 0, PackInteger, UnpackSigned},
+    {'i', 4, 32, PackInteger, UnpackSigned},
+    {'l', 8, 0, PackInteger, UnpackSigned},
+    {'B', 1, 0, PackInteger, UnpackUnsigned},
+    {'H', 2, 0, PackInteger, UnpackUnsigned},
+    {'I', 4, 32, PackInteger, UnpackUnsigned},
+    {'L', 8, 0, PackInteger, UnpackUnsigned},
+    {'T', 8, 0, PackInteger, UnpackUnsigned},
+    {'f', 4, 0, PackFloat<float, std::uint32_t>, UnpackFloat<float, std::uint32_t>},
+    {'d', 8, 0, PackFloat<double, std::uint64_t>, UnpackFloat<double, std::uint64_t>},
+    {'x', 1, 0, PackFiller, UnpackFiller},
+    {'c', 1, INT32_MAX, PackChars, UnpackChars, "c0"},
+    {'s', 0, 0, PackTerminated, UnpackTerminated, "s"},
+};
+
+/// The format in argument 1. It is read as far as it is used, so errors come in the order of the
+/// fields.
+class Layout {
+ public:
+  /// `lenient`: unknown letters and digits are skipped, as Redis's struct.size skips them.
+  explicit Layout(lua_State* lua, bool lenient = false)
+      : lua_(lua), lenient_(lenient), rest_(luaL_checkstring(lua, 1)) {}
+
+  /// The field after the one that ended at `offset`; nullopt at the end of the format.
+  std::optional<Field> Next(std::size_t offset) {
+    while (!rest_.empty()) {
+      Tick(lua_, 1);
+      const char letter = rest_.front();
+      rest_.remove_prefix(1);
+      const Codec* const codec = std::ranges::find(kCodecs, letter, &Codec::letter);
+      if (codec != std::end(kCodecs)) return Place(*codec, offset);
+      if (letter == '!') {
+        alignment_ = TakeNumber().value_or(8);
+        if (std::has_single_bit(static_cast<unsigned>(alignment_))) continue;
+        luaL_error(lua_, "alignment %d is not a power of 2", alignment_);
+      } else if (letter == '<' || letter == '>') {
+        big_endian_ = letter == '>';
+      } else if (letter != ' ' &&
+                 !(lenient_ && std::isalnum(static_cast<unsigned char>(letter)) != 0)) {
+        luaL_argerror(lua_, 1, lua_pushfstring(lua_, "invalid format option '%c'", letter));
+      }
+    }
+    return std::nullopt;
+  }
 
  private:
-  int Number(int otherwise) {
-    if (rest_.empty() || std::isdigit(static_cast<unsigned char>(rest_.front())) == 0)
-      return otherwise;
+  std::optional<int> TakeNumber() {
+    const std::string_view digits = rest_.substr(0, rest_.find_first_not_of("0123456789"));
+    if (digits.empty()) return std::nullopt;
+    rest_.remove_prefix(digits.size());
     int number = 0;
-    while (!rest_.empty() && std::isdigit(static_cast<unsigned char>(rest_.front())) != 0) {
-      const int digit = rest_.front() - '0';
-      if (number > INT_MAX / 10 || number * 10 > INT_MAX - digit)
-        luaL_error(lua_, "integral size overflow");
-      number = number * 10 + digit;
-      rest_.remove_prefix(1);
+    if (std::from_chars(digits.begin(), digits.end(), number).ec != std::errc()) {
+      luaL_error(lua_, "integral size overflow");
     }
     return number;
   }
 
-  bool SizeOf(Item* item) {
-    switch (item->letter) {
-      case 'b':
-      case 'B':
-      case 'x':
-        item->size = 1;
-        return true;
-      case 'h':
-      case 'H':
-        item->size = 2;
-        return true;
-      case 'f':
-        item->size = 4;
-        return true;
-      case 'l':
-      case 'L':
-      case 'T':
-      case 'd':
-        item->size = 8;
-        return true;
-      case 's':
-        item->size = 0;
-        return true;
-      case 'c':
-        item->size = static_cast<std::size_t>(Number(1));
-        return true;
-      case 'i':
-      case 'I':
-        item->size = static_cast<std::size_t>(Number(4));
-        if (item->size > kIntegerMax)
-          luaL_error(lua_, "integral size %d is larger than limit of %d",
-                     static_cast<int>(item->size), static_cast<int>(kIntegerMax));
-        return true;
-      default:
-        return false;
+  Field Place(const Codec& codec, std::size_t offset) {
+    const std::optional<int> given = codec.width_max > 0 ? TakeNumber() : std::nullopt;
+    if (given > codec.width_max) {
+      luaL_error(lua_, "integral size %d is larger than limit of %d", *given, codec.width_max);
     }
-  }
-
-  void Control(char letter) {
-    switch (letter) {
-      case ' ':
-        return;
-      case '>':
-      case '<':
-        little_ = letter == '<';
-        return;
-      case '!':
-        align_ = Number(kAlignDefault);
-        if (!std::has_single_bit(static_cast<unsigned>(align_)))
-          luaL_error(lua_, "alignment %d is not a power of 2", align_);
-        return;
-      default:
-        luaL_argerror(lua_, 1, lua_pushfstring(lua_, "invalid format option '%c'", letter));
+    const int width = given.value_or(codec.width);
+    if (codec.variable == nullptr && width > 0) {
+      // For a power of two this rounds up to a multiple; other widths get Redis's padding.
+      const auto mask = static_cast<std::size_t>(std::min(width, alignment_) - 1);
+      offset += ((~offset & mask) + 1) & mask;
     }
-  }
-
-  std::size_t PaddingAt(std::size_t position, const Item& item) const {
-    if (item.size == 0 || item.letter == 'c') return 0;
-    const std::size_t size = std::min(item.size, static_cast<std::size_t>(align_));
-    return (size - (position & (size - 1))) & (size - 1);
+    return {&codec, offset, static_cast<std::size_t>(width), big_endian_};
   }
 
   lua_State* const lua_;
+  const bool lenient_;
   std::string_view rest_;
-  bool little_ = true;
-  int align_ = 1;
+  bool big_endian_ = false;
+  int alignment_ = 1;
 };
 
-/// Bytes of a number from its least one on, in the order of the format.
-std::string Ordered(std::string bytes, bool little) {
-  if (!little) std::ranges::reverse(bytes);
-  return bytes;
-}
-
-std::uint64_t BitsOf(double number) {
-  constexpr double kHalf = 9223372036854775808.0;  // 2^63
-  if (number < kHalf) return static_cast<std::uint64_t>(ToInteger(number));
-  return number < 2 * kHalf ? static_cast<std::uint64_t>(number) : 0;
-}
-
-std::string FromBits(std::uint64_t bits, std::size_t size) {
-  std::string bytes(size, '\0');
-  for (std::size_t i = 0; i < std::min<std::size_t>(size, 8); ++i)
-    bytes[i] = static_cast<char>(bits >> 8 * i);
-  return bytes;
-}
-
-std::uint64_t ToBits(const std::string& bytes) {
-  std::uint64_t bits = 0;
-  for (std::size_t i = 0; i < std::min<std::size_t>(bytes.size(), 8); ++i)
-    bits |= std::uint64_t{static_cast<std::uint8_t>(bytes[i])} << 8 * i;
-  return bits;
-}
-
-void Append(lua_State* lua, std::string& out, std::string_view bytes) {
-  if (out.size() + bytes.size() > kMemoryMax) Raise(lua, "not enough memory");
-  out += bytes;
-}
-
-int Pack(lua_State* lua) {
-  Format format(lua);
-  std::string out;
-  int argument = 2;
-  for (Item item; format.Next(out.size(), &item);) {
-    Take(lua, 1);
-    Append(lua, out, std::string(item.padding, '\0'));
-    switch (item.letter) {
-      case 'x':
-        out += '\0';
-        break;
-      case 'f': {
-        const auto number = static_cast<float>(luaL_checknumber(lua, argument++));
-        out += Ordered(FromBits(std::bit_cast<std::uint32_t>(number), 4), format.little());
-        break;
-      }
-      case 'd': {
-        const double number = luaL_checknumber(lua, argument++);
-        out += Ordered(FromBits(std::bit_cast<std::uint64_t>(number), 8), format.little());
-        break;
-      }
-      case 'c':
-      case 's': {
-        const std::string_view text = TextAt(lua, argument++);
-        const std::size_t size = item.size == 0 ? text.size() : item.size;
-        luaL_argcheck(lua, text.size() >= size, argument, "string too short");
-        Append(lua, out, text.substr(0, size));
-        if (item.letter == 's') out += '\0';
-        break;
-      }
-      default:
-        out += Ordered(FromBits(BitsOf(luaL_checknumber(lua, argument++)), item.size),
-                       format.little());
-    }
+int PackStruct(lua_State* lua) {
+  Layout layout(lua);
+  lua_pushnil(lua);  // Redis reports a missing argument as nil
+  Packing to{lua};
+  while (const auto field = layout.Next(to.out.size())) {
+    to.out.resize(field->offset);
+    field->codec->pack(to, *field);
   }
-  PushText(lua, out);
+  PushText(lua, to.out);
   return 1;
 }
 
-lua_Number IntegerOf(const std::string& bytes, bool has_sign) {
-  const std::uint64_t bits = ToBits(bytes);
-  if (!has_sign) return static_cast<lua_Number>(bits);
-  const std::uint64_t signs = ~std::uint64_t{0} << (bytes.size() * 8 + 63) % 64;
-  return static_cast<lua_Number>(
-      static_cast<std::int64_t>((bits & signs) != 0 ? bits | signs : bits));
-}
-
-/// The string at `data`, and how many bytes it takes there.
-std::size_t UnpackText(lua_State* lua, std::string_view data, const Item& item, int results) {
-  if (item.letter == 's') {
-    const std::size_t end = data.find('\0');
-    if (end == data.npos) luaL_error(lua, "unfinished string in data");
-    PushText(lua, data.substr(0, end));
-    return end + 1;
-  }
-  std::size_t size = item.size;
-  if (size == 0) {
-    if (results == 0 || lua_isnumber(lua, -1) == 0)
-      luaL_error(lua, "format 'c0' needs a previous size");
-    size = BitsOf(lua_tonumber(lua, -1));
-    lua_pop(lua, 1);
-    luaL_argcheck(lua, size <= data.size(), 2, "data string too short");
-  }
-  PushText(lua, data.substr(0, size));
-  return size;
-}
-
-int Unpack(lua_State* lua) {
-  Format format(lua);
-  const std::string_view data = TextAt(lua, 2);
-  const lua_Integer from = luaL_optinteger(lua, 3, 1);
-  luaL_argcheck(lua, from > 0, 3, "offset must be 1 or greater");
-  auto position = static_cast<std::size_t>(from - 1);
-  lua_settop(lua, 3);
-  for (Item item; format.Next(position, &item);) {
-    Take(lua, 1);
-    position += item.padding;
-    luaL_argcheck(lua, item.size <= data.size() && position <= data.size() - item.size, 2,
-                  "data string too short");
+int UnpackStruct(lua_State* lua) {
+  Layout layout(lua);
+  Unpacking from{lua, TextAt(lua, 2)};
+  const lua_Integer position = luaL_optinteger(lua, 3, 1);
+  if (position < 1) luaL_argerror(lua, 3, "offset must be 1 or greater");
+  from.offset = static_cast<std::size_t>(position - 1);
+  lua_settop(lua, Unpacking::kArguments);
+  while (const auto field = layout.Next(from.offset)) {
+    from.offset = field->offset;
+    from.TakeBytes(0);  // even a field without bytes must begin within the data
     luaL_checkstack(lua, 3, "too many results");
-    if (item.letter == 'c' || item.letter == 's') {
-      position += UnpackText(lua, data.substr(position), item, lua_gettop(lua) - 3);
-      continue;
-    }
-    const std::string bytes =
-        Ordered(std::string(data.substr(position, item.size)), format.little());
-    position += item.size;
-    if (item.letter == 'x') continue;
-    if (item.letter == 'f') {
-      lua_pushnumber(lua, std::bit_cast<float>(static_cast<std::uint32_t>(ToBits(bytes))));
-    } else if (item.letter == 'd') {
-      lua_pushnumber(lua, std::bit_cast<double>(ToBits(bytes)));
-    } else {
-      const bool has_sign = std::islower(static_cast<unsigned char>(item.letter)) != 0;
-      lua_pushnumber(lua, IntegerOf(bytes, has_sign));
-    }
+    field->codec->unpack(from, *field);
   }
-  lua_pushinteger(lua, static_cast<lua_Integer>(position + 1));
-  return lua_gettop(lua) - 3;
+  lua_pushinteger(lua, static_cast<lua_Integer>(from.offset + 1));
+  return lua_gettop(lua) - Unpacking::kArguments;
 }
 
-int Size(lua_State* lua) {
-  Format format(lua);
-  std::size_t size = 0;
-  for (Item item; format.Next(size, &item);) {
-    if (item.letter == 's') luaL_argerror(lua, 1, "option 's' has no fixed size");
-    if (item.letter == 'c' && item.size == 0)
-      luaL_argerror(lua, 1, "option 'c0' has no fixed size");
-    size += item.padding + item.size;
+int MeasureStruct(lua_State* lua) {
+  std::size_t end = 0;
+  for (Layout layout(lua, /*lenient=*/true); const auto field = layout.Next(end);) {
+    if (const char* const option = field->codec->variable; option != nullptr && field->width == 0) {
+      luaL_argerror(lua, 1, lua_pushfstring(lua, "option '%s' has no fixed size", option));
+    }
+    end = field->offset + field->width;
   }
-  lua_pushinteger(lua, static_cast<lua_Integer>(size));
+  lua_pushinteger(lua, static_cast<lua_Integer>(end));
   return 1;
 }
 
 }  // namespace
 
 void PushStructLibrary(lua_State* lua) {
-  constexpr luaL_Reg kFunctions[] = {{"pack", Pack}, {"unpack", Unpack}, {"size", Size}};
+  constexpr luaL_Reg kFunctions[] = {
+      {"pack", PackStruct}, {"unpack", UnpackStruct}, {"size", MeasureStruct}, {}};
   lua_newtable(lua);
-  for (const luaL_Reg& one : kFunctions) {
-    lua_pushcfunction(lua, one.func);
-    lua_setfield(lua, -2, one.name);
-  }
+  luaL_register(lua, nullptr, kFunctions);
 }
 
 }  // namespace coterie::door::redis::scripts
