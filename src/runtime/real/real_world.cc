@@ -22,7 +22,19 @@ namespace {
 
 std::string TextLine(std::string_view date, LogLevel level, std::string_view room,
                      std::string_view message) {
-  return fmt::format("{} {:5} {}: {}", date, NameOf(level), room, message);
+  std::string line = fmt::format("{} {:5} {}: ", date, NameOf(level), room);
+  // Messages quote clients, who must not be able to begin a line or to steer a terminal.
+  for (const char c : message) {
+    const auto byte = static_cast<unsigned char>(c);
+    if (c == '\n' || c == '\r') {
+      line += c == '\n' ? "\\n" : "\\r";
+    } else if ((byte < 0x20 && c != '\t') || byte == 0x7f) {
+      line += fmt::format("\\x{:02x}", byte);
+    } else {
+      line += c;
+    }
+  }
+  return line;
 }
 
 Logger::Sink ToStderr(decltype(RealOptions::log_line) line_of) {
