@@ -3,53 +3,62 @@
 #include <fmt/format.h>
 #include <simdjson.h>
 
+#include <cstdlib>
+
 #include "base/assert.h"
 #include "base/json_quote.h"
+#include "base/masked_json.h"
 
 namespace coterie::cli {
 namespace {
 
 const Json kNullJson;
 
-Json Convert(const simdjson::dom::element& element) {
-  using Type = simdjson::dom::element_type;
-  switch (element.type()) {
-    case Type::OBJECT: {
-      Json object = Json::Object();
-      for (const auto field : simdjson::dom::object(element)) {
-        object.Set(std::string(field.key), Convert(field.value));
-      }
-      return object;
-    }
-    case Type::ARRAY: {
-      Json array = Json::Array();
-      for (const auto item : simdjson::dom::array(element)) array.Push(Convert(item));
-      return array;
-    }
-    case Type::STRING:
-      return Json(std::string_view(element));
-    case Type::INT64:
-      return Json(std::int64_t(element));
-    case Type::UINT64:
-      return Json(static_cast<double>(std::uint64_t(element)));
-    case Type::DOUBLE:
-      return Json(double(element));
-    case Type::BOOL:
-      return Json(bool(element));
-    case Type::NULL_VALUE:
-      return Json();
-  }
-  return Json();
-}
-
 }  // namespace
 
 Result<Json> Json::Parse(std::string_view text) {
+  const MaskedJson masked(text);
   simdjson::dom::parser parser;
   simdjson::dom::element root;
-  const auto error = parser.parse(text.data(), text.size()).get(root);
+  const auto error = parser.parse(masked.text()).get(root);
   if (error) return Fail(ErrorCode::kMalformed, simdjson::error_message(error));
-  return Convert(root);
+  // A number that is no int64 keeps its spelling in text_, and is printed with all its digits.
+  const auto spelled = [](std::string spelling) {
+    Json number(std::strtod(spelling.c_str(), nullptr));
+    number.text_ = std::move(spelling);
+    return number;
+  };
+  const auto convert = [&](const auto& self, const simdjson::dom::element& element) -> Json {
+    using Type = simdjson::dom::element_type;
+    switch (element.type()) {
+      case Type::OBJECT: {
+        Json object = Json::Object();
+        for (const auto field : simdjson::dom::object(element)) {
+          object.Set(std::string(field.key), self(self, field.value));
+        }
+        return object;
+      }
+      case Type::ARRAY: {
+        Json array = Json::Array();
+        for (const auto item : simdjson::dom::array(element)) array.Push(self(self, item));
+        return array;
+      }
+      case Type::STRING:
+        return Json(std::string_view(element));
+      case Type::INT64:
+        return Json(std::int64_t(element));
+      case Type::UINT64:
+        return spelled(fmt::to_string(std::uint64_t(element)));
+      case Type::DOUBLE:
+        return spelled(std::string(masked.Spelling(double(element))));
+      case Type::BOOL:
+        return Json(bool(element));
+      case Type::NULL_VALUE:
+        return Json();
+    }
+    return Json();
+  };
+  return convert(convert, root);
 }
 
 std::int64_t Json::Int() const {
@@ -105,7 +114,7 @@ void Json::Append(std::string& out, int depth) const {
       out += fmt::to_string(int_);
       return;
     case Kind::kDouble:
-      out += fmt::format("{:.6g}", double_);
+      out += text_.empty() ? fmt::format("{:.6g}", double_) : text_;
       return;
     case Kind::kText:
       out += Quote(text_);

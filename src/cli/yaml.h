@@ -7,9 +7,10 @@
 
 namespace coterie::cli {
 
-/// One document of YAML as the JSON that it says. What is not quoted, and is a number, true, false
-/// or null in JSON, is that; so is `~`, and nothing. All else is a text. Errors: kInvalidArgument,
-/// with the line; also over 100,000 values or 64 levels, aliases counted as what they mean.
+/// One YAML 1.2 document, read by the core schema, as JSON. Numbers keep all their digits.
+/// Errors: kInvalidArgument, with the line: for what JSON cannot hold (.inf, keys that are
+/// collections, other tags), duplicate keys, merge keys, and over 100,000 values, 64 levels or
+/// 16 MiB with aliases expanded.
 Result<Json> ParseYaml(std::string_view text);
 
 }  // namespace coterie::cli

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/utf8_prefix.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
@@ -75,7 +76,7 @@ Status CheckName(std::string_view name) {
   }
   return Contradiction(fmt::format(
       "The name '{}' against the rule for names: 1 to {} characters of a-z, 0-9, '_' and '-'.",
-      name.substr(0, kNameBytesMax), kNameBytesMax));
+      Utf8Prefix(name, kNameBytesMax), kNameBytesMax));
 }
 
 /// A promise can come from an older or newer version's bytes.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/more_errors.h"
+#include "base/utf8_prefix.h"
 #include "keyspace/events.h"
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
@@ -174,7 +175,7 @@ Result<ReadConsistency> ParseReadConsistency(std::string_view text) {
       ErrorCode::kInvalidArgument,
       fmt::format("read level '{}' is none of linearizable, sequential, causal, session, "
                   "bounded(<milliseconds up to a day>), bounded(<number>versions), eventual.",
-                  text.substr(0, 64)));
+                  Utf8Prefix(text, 64)));
 }
 
 std::vector<ReadOffer> ReadOffersOf(const Promise& promise) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/masked_json.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
@@ -59,10 +60,11 @@ std::string TextOfExpected(std::int64_t expected) {
 
 /// What JSON can say, as it is; anything else as a text.
 std::string Embedded(const std::string& bytes) {
+  const MaskedJson masked(bytes);
   simdjson::dom::parser parser;
   simdjson::dom::element value;
-  if (!bytes.empty() && parser.parse(bytes).get(value) == simdjson::SUCCESS) {
-    return simdjson::minify(value);
+  if (!bytes.empty() && parser.parse(masked.text()).get(value) == simdjson::SUCCESS) {
+    return masked.Restore(simdjson::minify(value));
   }
   return Quote(bytes);
 }
@@ -83,13 +85,14 @@ std::string EventJson(const events::Found& found) {
       Quote(event.door()), Quote(event.user()));
 }
 
-Status ParseEvent(const simdjson::dom::object& parts, Random& random, events::NewEvent& out) {
+Status ParseEvent(const simdjson::dom::object& parts, const MaskedJson& masked, Random& random,
+                  events::NewEvent& out) {
   out.set_id(events::NewId(random));
   for (const auto& [name, value] : parts) {
     std::string_view text;
     const bool is_text = value.get(text) == simdjson::SUCCESS;
     if (name == "data" || name == "metadata") {
-      std::string json = simdjson::minify(value);
+      std::string json = masked.Restore(simdjson::minify(value));
       if (name == "metadata") {
         out.set_metadata(std::move(json));
       } else {
@@ -112,10 +115,11 @@ Status ParseEvent(const simdjson::dom::object& parts, Random& random, events::Ne
 }
 
 Status ParseAppend(std::string_view body, Random& random, events::Append& out) {
+  const MaskedJson masked(body);
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   simdjson::dom::array writes;
-  if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS ||
+  if (parser.parse(masked.text()).get(members) != simdjson::SUCCESS ||
       members["writes"].get(writes) != simdjson::SUCCESS) {
     return Bad("The body must be a JSON object with 'writes'.");
   }
@@ -140,19 +144,20 @@ Status ParseAppend(std::string_view body, Random& random, events::Append& out) {
     for (const simdjson::dom::element event : list) {
       simdjson::dom::object parts;
       if (event.get(parts) != simdjson::SUCCESS) return Bad("An event must be a JSON object.");
-      COT_TRY(ParseEvent(parts, random, *write.add_events()));
+      COT_TRY(ParseEvent(parts, masked, random, *write.add_events()));
     }
   }
   return Ok();
 }
 
 Status ParseSnapshot(std::string_view body, events::Append& out) {
+  const MaskedJson masked(body);
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   std::string_view stream;
   std::int64_t revision = 0;
   simdjson::dom::element data;
-  if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS ||
+  if (parser.parse(masked.text()).get(members) != simdjson::SUCCESS ||
       members["stream"].get(stream) != simdjson::SUCCESS ||
       members["revision"].get(revision) != simdjson::SUCCESS ||
       members["data"].get(data) != simdjson::SUCCESS) {
@@ -162,7 +167,7 @@ Status ParseSnapshot(std::string_view body, events::Append& out) {
   write.set_stream(std::string(stream));
   write.set_expected(revision);
   events::NewEvent& state = *write.add_events();
-  state.set_data(simdjson::minify(data));
+  state.set_data(masked.Restore(simdjson::minify(data)));
   state.set_json(true);
   return Ok();
 }

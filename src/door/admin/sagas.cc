@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/masked_json.h"
+#include "base/utf8_prefix.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
 #include "door/admin/reply.h"
@@ -90,9 +92,10 @@ struct Body {
 Result<Body> ParseBody(std::string_view json, std::initializer_list<std::string_view> known) {
   Body body;
   if (json.empty()) return body;
+  const MaskedJson masked(json);
   simdjson::dom::parser parser;
   simdjson::dom::object members;
-  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS) {
+  if (parser.parse(masked.text()).get(members) != simdjson::SUCCESS) {
     return Fail(ErrorCode::kInvalidArgument, "The body must be a JSON object.");
   }
   for (const auto& [name, value] : members) {
@@ -101,7 +104,7 @@ Result<Body> ParseBody(std::string_view json, std::initializer_list<std::string_
     }
     std::string_view text;
     if (value.get(text) == simdjson::SUCCESS) body.texts.emplace(name, text);
-    body.values.emplace(name, simdjson::minify(value));
+    body.values.emplace(name, masked.Restore(simdjson::minify(value)));
   }
   return body;
 }
@@ -263,7 +266,7 @@ Task<net::HttpResponse> Settle(SagasHost host, std::shared_ptr<SagaCoordinator> 
                               : verb == "refuse" ? What::kRefused
                                                  : What::kNotDone,
                       .output = JsonOr(body->Value("output")),
-                      .trouble = body->Text("reason").substr(0, 300)};
+                      .trouble = std::string(Utf8Prefix(body->Text("reason"), 300))};
   const Status settled =
       co_await sagas->SettleTask(body->Text("receipt"), std::move(answer), deadline);
   co_return settled ? JsonReply("{}\n") : Refuse(settled.error());

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/masked_json.h"
 #include "door/admin/admin_door.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
@@ -22,7 +23,7 @@ std::unexpected<Error> Bad(std::string message) {
   return Fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 
-Status SetParticipants(const element& value, Record& record) {
+Status SetParticipants(const element& value, const MaskedJson& json, Record& record) {
   simdjson::dom::array list;
   if (value.get(list) != simdjson::SUCCESS) return Bad("'participants' must be a list.");
   for (const element one : list) {
@@ -32,7 +33,7 @@ Status SetParticipants(const element& value, Record& record) {
     for (const auto& [name, part] : members) {
       std::string_view url;
       if (name == "payload") {
-        participant.set_payload(simdjson::minify(part));
+        participant.set_payload(json.Restore(simdjson::minify(part)));
       } else if (name == "url" && part.get(url) == simdjson::SUCCESS) {
         participant.set_url(std::string(url));
       } else {
@@ -46,8 +47,9 @@ Status SetParticipants(const element& value, Record& record) {
 }
 
 /// Read once to know that they can be done.
-Status SetOperations(const element& value, Record& record) {
-  std::string operations = fmt::format(R"({{"operations":{}}})", simdjson::minify(value));
+Status SetOperations(const element& value, const MaskedJson& json, Record& record) {
+  std::string operations =
+      fmt::format(R"({{"operations":{}}})", json.Restore(simdjson::minify(value)));
   COT_ASSIGN(const auto parsed, ParseOperations(operations));
   for (const RangeOperation& one : parsed) {
     if (one.kind == RangeOperation::Kind::kGet || one.kind == RangeOperation::Kind::kScan) {
@@ -58,9 +60,10 @@ Status SetOperations(const element& value, Record& record) {
   return Ok();
 }
 
-Status SetMember(std::string_view name, const element& value, WantedTransaction& wanted) {
-  if (name == "participants") return SetParticipants(value, wanted.record);
-  if (name == "operations") return SetOperations(value, wanted.record);
+Status SetMember(std::string_view name, const element& value, const MaskedJson& json,
+                 WantedTransaction& wanted) {
+  if (name == "participants") return SetParticipants(value, json, wanted.record);
+  if (name == "operations") return SetOperations(value, json, wanted.record);
   if (name == "vote_within_ms") {
     std::uint64_t ms = 0;
     const auto most =
@@ -96,14 +99,15 @@ std::string ParticipantJson(const Record& record, const commit::Participant& par
 }  // namespace
 
 Result<WantedTransaction> ParseTransaction(std::string_view body) {
+  const MaskedJson json(body);
   simdjson::dom::parser parser;
   simdjson::dom::object members;
-  if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) {
+  if (parser.parse(json.text()).get(members) != simdjson::SUCCESS) {
     return Bad("The body must be a JSON object.");
   }
   WantedTransaction wanted;
   wanted.record.set_protocol(static_cast<std::uint32_t>(txn::CommitProtocol::kTwoPhase));
-  for (const auto& [name, value] : members) COT_TRY(SetMember(name, value, wanted));
+  for (const auto& [name, value] : members) COT_TRY(SetMember(name, value, json, wanted));
   return wanted;
 }
 

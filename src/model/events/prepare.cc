@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/masked_json.h"
 #include "model/events/applier.h"
 #include "model/events/ids.h"
 
@@ -41,7 +42,7 @@ void ForEachMember(const std::string& json, const Take& take) {
   if (json.empty() || json.find('{') == std::string::npos) return;
   simdjson::dom::parser parser;
   simdjson::dom::object members;
-  if (parser.parse(json).get(members) != simdjson::SUCCESS) return;
+  if (parser.parse(MaskedJson(json).text()).get(members) != simdjson::SUCCESS) return;
   for (const auto& [name, value] : members) take(name, value);
 }
 

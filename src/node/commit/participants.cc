@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "base/json_quote.h"
+#include "base/masked_json.h"
+#include "base/utf8_prefix.h"
 #include "net/http_call.h"
 #include "net/http_url.h"
 
@@ -19,6 +21,7 @@ using atomic_commit::Verb;
 namespace {
 
 constexpr std::size_t kAnswerBytesMax = 64u << 10;
+constexpr std::size_t kQuotedBytesMax = 100;  // of an answer, in an error that is stored
 
 std::string BodyOf(const atomic_commit::Request& request, const ParticipantCall& call) {
   std::string body = fmt::format(R"({{"transaction":{},"do":"{}","ballot":{})",
@@ -41,9 +44,10 @@ Result<Report> ParseReport(std::string_view body) {
   std::string_view state;
   const auto bad = [&] {
     return FailUnknown(ErrorCode::kMalformed,
-                       fmt::format("An answer without a 'state' that there is: {:.100}", body));
+                       fmt::format("An answer without a 'state' that there is: {}",
+                                   Utf8Prefix(body, kQuotedBytesMax)));
   };
-  if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) return bad();
+  if (parser.parse(MaskedJson(body).text()).get(members) != simdjson::SUCCESS) return bad();
   if (members["state"].get(state) != simdjson::SUCCESS) return bad();
   using enum Standing;
   for (const Standing one : {kNone, kPrepared, kPreCommitted, kPreAborted, kCommitted, kAborted}) {
@@ -71,8 +75,9 @@ runtime::Task<Result<Report>> AskParticipant(runtime::World* world, std::string 
       co_await net::HttpCallWithin(*world, std::move(to.address), std::move(http), deadline,
                                    to.tls ? credentials : nullptr, kAnswerBytesMax));
   if (answer.status != 200) {
-    co_return FailUnknown(ErrorCode::kMalformed,
-                          fmt::format("HTTP {}: {:.100}", answer.status, answer.body));
+    co_return FailUnknown(
+        ErrorCode::kMalformed,
+        fmt::format("HTTP {}: {}", answer.status, Utf8Prefix(answer.body, kQuotedBytesMax)));
   }
   co_return ParseReport(answer.body);
 }

@@ -7,6 +7,7 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
+#include "base/utf8_prefix.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
 #include "node/saga/grpc_method.h"
@@ -93,7 +94,7 @@ void Judge(const net::HttpAnswer& http, bool probe, Answer& answer) {
   }
   // What is not there has been undone.
   if (answer.attempt.undo && none) return;
-  answer.trouble = fmt::format("HTTP {} {}", status, http.body.substr(0, kTroubleBytesMax));
+  answer.trouble = fmt::format("HTTP {} {}", status, Utf8Prefix(http.body, kTroubleBytesMax));
   if (status == 425 || status == 429) {
     answer.what = What::kNotDone;
   } else if (status == 408 || status >= 500 || (probe && !none)) {
@@ -104,7 +105,7 @@ void Judge(const net::HttpAnswer& http, bool probe, Answer& answer) {
 }
 
 void Judge(const Error& error, Answer& answer) {
-  answer.trouble = Describe(error).substr(0, kTroubleBytesMax);
+  answer.trouble = Utf8Prefix(Describe(error), kTroubleBytesMax);
   answer.what = error.outcome == Outcome::kUnknown ? What::kUnknown : What::kNotDone;
 }
 

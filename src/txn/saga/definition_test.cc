@@ -87,5 +87,49 @@ TEST(SagaTemplate, PutsValuesIn) {
   }
 }
 
+TEST(SagaTemplate, KeepsEveryDigit) {
+  for (const std::string number :
+       {"1.000000000000000001", "25000000000000000000", "-9223372036854775809", "1e999", "1.10",
+        "-0", "0.5", "2E-7", "18446744073709551615"}) {
+    const std::string input = fmt::format(R"({{"s":"\\\"0.25","n":[0.75, {}]}})", number);
+    const Lookup lookup = [&](std::string_view) { return input; };
+    EXPECT_EQ(MemberOf(input, "n"), "[0.75," + number + "]");
+    EXPECT_EQ(MemberOf(input, "s"), R"("\\\"0.25")");
+    EXPECT_EQ(FillText("${input.n.1}", lookup).value(), number);
+    EXPECT_EQ(FillJson(R"([3.5,"${input.n.1}",)" + number + "]", lookup).value(),
+              fmt::format("[3.5,{0},{0}]", number));
+    const auto parsed = ParseDefinition(Steps(fmt::format(
+        R"({{"id":"a","task":{{"queue":"q","payload":{0}}},"retry":{{"backoffMultiplier":2.25}},)"
+        R"("compensate":{{"task":{{"queue":"q","payload":[{0}]}}}}}})",
+        number)));
+    ASSERT_TRUE(parsed) << Describe(parsed.error());
+    EXPECT_EQ(parsed->steps[0].act.body, number);
+    EXPECT_EQ(parsed->steps[0].undo.body, "[" + number + "]");
+    EXPECT_EQ(parsed->steps[0].retry.backoff_multiplier, 2.25);
+  }
+  for (const char* malformed :
+       {"01.5", "1.", "1.5.5", "-", "1e", "1e+", ".5", "1.5x", "[1.5 2.5]"}) {
+    EXPECT_EQ(MemberOf(malformed, ""), std::nullopt) << malformed;
+  }
+}
+
+TEST(SagaTemplate, ValuesStayInTheirPathSegment) {
+  const auto fill = [](std::string_view url, const std::string& json) {
+    return FillUrl(url, [&](std::string_view) { return json; }).value_or("refused");
+  };
+  for (const char* json : {R"("..")", R"(".")", R"("")", R"("/")", R"("../x")", R"("x\\..")"}) {
+    for (const char* url : {"/a/${input}", "/${input}/b", "/a/${input}?q"}) {
+      EXPECT_EQ(fill(url, json), "refused") << url << " with " << json;
+    }
+  }
+  EXPECT_EQ(fill("/a/${input}${input}", R"(".")"), "refused");
+  EXPECT_EQ(fill("/a/%2e${input}", R"(".")"), "refused");
+  EXPECT_EQ(fill("/x${input}/${input}", R"("")"), "refused");
+  EXPECT_EQ(fill("/a${input}/../b?q=/${input}", R"("..")"), "/a../../b?q=/..");
+  EXPECT_EQ(fill("/a?${input}", R"("")"), "/a?");
+  EXPECT_EQ(fill("/${input}", R"("%2e%2e")"), "/%252e%252e");
+  EXPECT_EQ(fill("/${input}", R"("...")"), "/...");
+}
+
 }  // namespace
 }  // namespace coterie::saga

@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <utility>
 
+#include "base/masked_json.h"
 #include "txn/saga/definition.h"
 #include "txn/saga/template.h"
 
@@ -142,7 +144,7 @@ Status ParseOnly(const element& value, std::string_view what, Call& call) {
                    : "'compensate' is http, grpc, keys, append or task");
 }
 
-Status ParseRetry(const element& value, resilience::RetryPolicy& retry) {
+Status ParseRetry(const element& value, const MaskedJson& json, resilience::RetryPolicy& retry) {
   object members;
   if (value.get(members) != simdjson::SUCCESS) return Bad("'retry' must be an object");
   for (const auto& [name, member] : members) {
@@ -153,8 +155,9 @@ Status ParseRetry(const element& value, resilience::RetryPolicy& retry) {
       }
       retry.max_attempts = static_cast<std::uint32_t>(count);
     } else if (name == "backoffMultiplier") {
-      double times = 0;
-      if (member.get(times) != simdjson::SUCCESS || times < 1 || times > 10) {
+      // 0 for what is not a number.
+      const double times = std::strtod(json.Restore(simdjson::minify(member)).c_str(), nullptr);
+      if (times < 1 || times > 10) {
         return Bad("'backoffMultiplier' must be from 1 to 10");
       }
       retry.backoff_multiplier = times;
@@ -178,10 +181,11 @@ struct Draft {
   std::vector<std::string> after;
 };
 
-Status ParseMember(std::string_view name, const element& value, Draft& draft) {
+Status ParseMember(std::string_view name, const element& value, const MaskedJson& json,
+                   Draft& draft) {
   StepDefinition& step = draft.step;
   if (name == "id") return GetText(value, name, step.id);
-  if (name == "retry") return ParseRetry(value, step.retry);
+  if (name == "retry") return ParseRetry(value, json, step.retry);
   if (name == "compensate") return ParseOnly(value, name, step.undo);
   if (name == "probe") return ParseOnly(value, name, step.probe);
   if (name == "timeout") {
@@ -298,7 +302,7 @@ Status CheckNames(const Definition& definition, std::size_t at) {
   return Ok();
 }
 
-Result<Draft> ParseStep(const element& value) {
+Result<Draft> ParseStep(const element& value, const MaskedJson& json) {
   object members;
   if (value.get(members) != simdjson::SUCCESS) return Bad("a step must be an object");
   Draft draft;
@@ -308,20 +312,24 @@ Result<Draft> ParseStep(const element& value) {
     return Bad(fmt::format("Step '{:.64}': {}.", id, status.error().message));
   };
   for (const auto& [name, member] : members) {
-    if (const Status parsed = ParseMember(name, member, draft); !parsed) return within(parsed);
+    if (const Status parsed = ParseMember(name, member, json, draft); !parsed)
+      return within(parsed);
+  }
+  for (Call* const call : {&draft.step.act, &draft.step.undo, &draft.step.probe}) {
+    call->body = json.Restore(call->body);
   }
   if (const Status good = CheckStep(draft.step); !good) return within(good);
   return draft;
 }
 
-Status ParseSteps(const element& value, Definition& definition) {
+Status ParseSteps(const element& value, const MaskedJson& json, Definition& definition) {
   simdjson::dom::array list;
   if (value.get(list) != simdjson::SUCCESS || list.size() == 0 || list.size() > Limits::kStepsMax) {
     return Bad(fmt::format("'steps' must be a list of 1 to {}.", Limits::kStepsMax));
   }
   std::vector<std::vector<std::string>> after;
   for (const element one : list) {
-    COT_ASSIGN(Draft draft, ParseStep(one));
+    COT_ASSIGN(Draft draft, ParseStep(one, json));
     const std::string id = draft.step.id;
     if (definition.Find(id) != definition.steps.size()) {
       return Bad(fmt::format("There are two steps '{}'.", id));
@@ -352,9 +360,10 @@ Result<Definition> ParseDefinition(std::string_view json) {
     return Fail(ErrorCode::kTooLarge,
                 fmt::format("A definition has {} bytes at most.", Limits::kDefinitionBytesMax));
   }
+  const MaskedJson masked(json);
   simdjson::dom::parser parser;
   object members;
-  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS) {
+  if (parser.parse(masked.text()).get(members) != simdjson::SUCCESS) {
     return Bad("A definition must be a JSON object.");
   }
   Definition definition;
@@ -364,7 +373,7 @@ Result<Definition> ParseDefinition(std::string_view json) {
     } else if (name == "deadline") {
       COT_TRY(GetTime(value, name, 1s, std::chrono::hours(24 * 365), definition.deadline));
     } else if (name == "steps") {
-      COT_TRY(ParseSteps(value, definition));
+      COT_TRY(ParseSteps(value, masked, definition));
     } else {
       return Bad(fmt::format("A definition has no '{:.64}': saga, deadline, steps.", name));
     }

@@ -4,9 +4,12 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
+#include <vector>
 
 #include "base/json_quote.h"
+#include "base/masked_json.h"
 
 namespace coterie::saga {
 namespace {
@@ -53,7 +56,9 @@ Result<std::string> PlainAt(std::string_view path, const Lookup& lookup) {
   if (!value) return Bad(fmt::format("'${{{:.64}}}' is not there", path));
   simdjson::dom::parser parser;
   element parsed;
-  if (parser.parse(*value).get(parsed) != simdjson::SUCCESS) return Bad("a value is no JSON");
+  if (parser.parse(MaskedJson(*value).text()).get(parsed) != simdjson::SUCCESS) {
+    return Bad("a value is no JSON");
+  }
   std::string_view text;
   if (parsed.get(text) == simdjson::SUCCESS) return std::string(text);
   if (parsed.is_array() || parsed.is_object() || parsed.is_null()) {
@@ -62,6 +67,7 @@ Result<std::string> PlainAt(std::string_view path, const Lookup& lookup) {
   return *value;
 }
 
+/// `encode` gets each value and its offset in the result.
 template <class Encode>
 Result<std::string> Fill(std::string_view text, const Lookup& lookup, Encode encode) {
   std::string out;
@@ -70,7 +76,7 @@ Result<std::string> Fill(std::string_view text, const Lookup& lookup, Encode enc
     out += text.substr(at, place ? place->begin - at : text.size());
     if (!place) return out;
     COT_ASSIGN(const std::string value, PlainAt(place->path, lookup));
-    out += encode(value);
+    out += encode(value, out.size());
     at = place->end;
   }
 }
@@ -85,13 +91,29 @@ std::string PercentEncoded(std::string_view text) {
   return out;
 }
 
-Status FillElement(const element& value, const Lookup& lookup, std::string& out) {
+/// Whether a server may take this percent-encoded path segment for a step to another resource. Many
+/// decode a path, slashes included, before they resolve dots and merge empty segments.
+bool LeavesItsPlace(std::string_view segment) {
+  std::string decoded = "/";
+  for (std::size_t i = 0; i < segment.size(); ++i) {
+    auto byte = static_cast<unsigned char>(segment[i]);
+    const std::string_view hex = segment.substr(i + 1, 2);
+    if (byte == '%' && std::from_chars(hex.begin(), hex.end(), byte, 16).ptr == hex.end()) i += 2;
+    decoded += byte == '\\' ? '/' : static_cast<char>(byte);
+  }
+  decoded += '/';
+  return decoded.find_first_not_of('/') == decoded.npos || decoded.contains("/./") ||
+         decoded.contains("/../");
+}
+
+Status FillElement(const element& value, const MaskedJson& json, const Lookup& lookup,
+                   std::string& out) {
   if (value.type() == element_type::OBJECT) {
     out += '{';
     for (const auto& [name, member] : simdjson::dom::object(value)) {
       if (out.back() != '{') out += ',';
       out += Quote(name) + ":";
-      COT_TRY(FillElement(member, lookup, out));
+      COT_TRY(FillElement(member, json, lookup, out));
     }
     out += '}';
     return Ok();
@@ -100,14 +122,14 @@ Status FillElement(const element& value, const Lookup& lookup, std::string& out)
     out += '[';
     for (const element item : simdjson::dom::array(value)) {
       if (out.back() != '[') out += ',';
-      COT_TRY(FillElement(item, lookup, out));
+      COT_TRY(FillElement(item, json, lookup, out));
     }
     out += ']';
     return Ok();
   }
   std::string_view text;
   if (value.get(text) != simdjson::SUCCESS) {
-    out += simdjson::minify(value);
+    out += json.Restore(simdjson::minify(value));
     return Ok();
   }
   COT_ASSIGN(const std::optional<Place> place, NextPlace(text, 0));
@@ -123,19 +145,37 @@ Status FillElement(const element& value, const Lookup& lookup, std::string& out)
 }  // namespace
 
 Result<std::string> FillText(std::string_view text, const Lookup& lookup) {
-  return Fill(text, lookup, [](const std::string& value) { return value; });
+  return Fill(text, lookup, [](const std::string& value, std::size_t) { return value; });
 }
 
 Result<std::string> FillUrl(std::string_view text, const Lookup& lookup) {
-  return Fill(text, lookup, PercentEncoded);
+  std::vector<std::size_t> offsets;
+  const auto encode = [&offsets](const std::string& value, std::size_t offset) {
+    offsets.push_back(offset);
+    return PercentEncoded(value);
+  };
+  COT_ASSIGN(std::string url, Fill(text, lookup, encode));
+  const std::string_view path = std::string_view(url).substr(0, url.find('?'));
+  std::size_t checked = 0;
+  for (const std::size_t offset : offsets) {
+    if (offset > path.size() || offset < checked) continue;
+    const std::size_t begin = path.substr(0, offset).rfind('/') + 1;
+    const std::string_view segment = path.substr(begin, path.find('/', offset) - begin);
+    checked = begin + segment.size() + 1;
+    if (!LeavesItsPlace(segment)) continue;
+    return Bad(
+        fmt::format("a value would change the URL's path: it makes the segment '{:.64}'", segment));
+  }
+  return url;
 }
 
 Result<std::string> FillJson(std::string_view json, const Lookup& lookup) {
+  const MaskedJson masked(json);
   simdjson::dom::parser parser;
   element whole;
-  if (parser.parse(json.data(), json.size()).get(whole) != simdjson::SUCCESS) return Bad("no JSON");
+  if (parser.parse(masked.text()).get(whole) != simdjson::SUCCESS) return Bad("no JSON");
   std::string out;
-  COT_TRY(FillElement(whole, lookup, out));
+  COT_TRY(FillElement(whole, masked, lookup, out));
   return out;
 }
 
@@ -149,9 +189,10 @@ Status NamesIn(std::string_view text, const std::function<Status(std::string_vie
 }
 
 std::optional<std::string> MemberOf(std::string_view json, std::string_view path) {
+  const MaskedJson masked(json);
   simdjson::dom::parser parser;
   element value;
-  if (parser.parse(json.data(), json.size()).get(value) != simdjson::SUCCESS) return std::nullopt;
+  if (parser.parse(masked.text()).get(value) != simdjson::SUCCESS) return std::nullopt;
   while (!path.empty()) {
     const std::string_view name = FirstOf(path);
     path.remove_prefix(std::min(name.size() + 1, path.size()));
@@ -171,7 +212,7 @@ std::optional<std::string> MemberOf(std::string_view json, std::string_view path
     }
     if (found != simdjson::SUCCESS) return std::nullopt;
   }
-  return simdjson::minify(value);
+  return masked.Restore(simdjson::minify(value));
 }
 
 }  // namespace coterie::saga
