@@ -152,6 +152,7 @@ const PeerScript kScripts[] = {
     {"return struct.pack('y', 1)"},
     {"return struct.pack('i33', 1)"},
     {"return struct.size('!8bi8')"},
+    {"return struct.pack('I8', 0/0)"},
     {"return {bit.band(7, 12), bit.bor(1, 2), bit.lshift(1, 4), bit.tohex(255), bit.bnot(0)}"},
     {"return {bit.rshift(-1, 28), bit.arshift(-256, 4), bit.rol(0x12345678, 12), bit.bxor(5, 3, "
      "1)}"},

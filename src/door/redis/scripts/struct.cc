@@ -4,6 +4,7 @@
 #include <bit>
 #include <cctype>
 #include <charconv>
+#include <cmath>
 #include <optional>
 #include <string>
 
@@ -65,7 +66,7 @@ struct Unpacking {
 
 /// Two's complement below zero; numbers out of range as Redis converts them on x86.
 std::uint64_t IntegerBits(double number) {
-  if (number < 0x1p63) return static_cast<std::uint64_t>(ToInteger(number));
+  if (std::isnan(number) || number < 0x1p63) return static_cast<std::uint64_t>(ToInteger(number));
   return number < 0x1p64 ? static_cast<std::uint64_t>(number) : 0;
 }
 
@@ -160,6 +161,11 @@ class Layout {
   explicit Layout(lua_State* lua, bool lenient = false)
       : lua_(lua), lenient_(lenient), rest_(luaL_checkstring(lua, 1)) {}
 
+  /// Whether the format goes on with something that is not a field.
+  bool AtOption() const {
+    return !rest_.empty() && std::ranges::count(kCodecs, rest_.front(), &Codec::letter) == 0;
+  }
+
   /// The field after the one that ended at `offset`; nullopt at the end of the format.
   std::optional<Field> Next(std::size_t offset) {
     while (!rest_.empty()) {
@@ -233,6 +239,7 @@ int UnpackStruct(lua_State* lua) {
   const lua_Integer position = luaL_optinteger(lua, 3, 1);
   if (position < 1) luaL_argerror(lua, 3, "offset must be 1 or greater");
   from.offset = static_cast<std::size_t>(position - 1);
+  if (layout.AtOption()) from.TakeBytes(0);  // Redis checks the position before it reads an option
   lua_settop(lua, Unpacking::kArguments);
   while (const auto field = layout.Next(from.offset)) {
     from.offset = field->offset;
