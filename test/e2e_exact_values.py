@@ -35,6 +35,12 @@ class Service(http.server.BaseHTTPRequestHandler):
         pass
 
 
+def serve(port):
+    server = http.server.ThreadingHTTPServer((SERVICE, port), Service)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"http://{SERVICE}:{port}"
+
+
 def admin(demo, method, path, body=None):
     """The status and the text of the answer, which must be valid UTF-8 and JSON if it says that it is JSON."""
     if isinstance(body, dict):
@@ -50,7 +56,8 @@ def admin(demo, method, path, body=None):
 
 
 def define(demo, name, *steps):
-    wait_for(f"{name} is defined", lambda: admin(demo, "POST", "/keyspaces/sagas/saga-definitions", {"saga": name, "steps": steps})[0] == 200)
+    definition = {"saga": name, "steps": steps}
+    wait_for(f"{name} is defined", lambda: admin(demo, "POST", "/keyspaces/sagas/saga-definitions", definition)[0] == 200)
 
 
 def numbers_keep_their_digits(demo):
@@ -58,7 +65,8 @@ def numbers_keep_their_digits(demo):
            {"id": "b", "http": {"url": f"{URL}/output/${{a.numbers.1}}", "body": "${a.numbers}"}})
     done = demo.coterie("saga", "start", "exact", "--input", NUMBERS, "--wait", "60", "--output", "json")
     claim(done.code == 0 and f'"input":{NUMBERS}' in done.out, "the saga completes and shows its input", done)
-    claim(Service.bodies["/input"][0] == Service.bodies["/output/25000000000000000000"][0] == NUMBERS, "steps get every digit", Service.bodies)
+    claim(Service.bodies["/input"][0] == Service.bodies["/output/25000000000000000000"][0] == NUMBERS,
+          "steps get every digit", Service.bodies)
 
     request = f'{{"participants":[{{"url":"{URL}/pay","payload":{NUMBERS}}}]}}'
     status, text = admin(demo, "POST", "/keyspaces/sagas/transactions/exact", request)
@@ -153,14 +161,16 @@ def any_text_survives_a_restart(demo):
         return status, answer
 
     retry = {"maxAttempts": 1000, "initialBackoff": "2s", "backoffMultiplier": 1}
-    define(demo, "failing", {"id": "a", "http": {"url": f"{URL}/fail/${{saga.id}}"}, "retry": retry})
     for number, text in enumerate(texts):
+        url = serve(8001 + number)  # one service for all would open its circuit breaker
+        define(demo, f"failing{number}", {"id": "a", "http": {"url": f"{url}/fail/s{number}"}, "retry": retry})
         for request in requests_that_name(text):
             ask(text, *request)
         Service.failures[f"/fail/s{number}"] = Service.failures[f"/fail/t{number}"] = text.encode(errors="surrogateescape")
-        begun = ask(text, "POST", "/keyspaces/sagas/sagas", {"saga": "failing", "id": f"s{number}", "input": "" if text in invalid else text})
+        saga = {"saga": f"failing{number}", "id": f"s{number}", "input": "" if text in invalid else text}
+        begun = ask(text, "POST", "/keyspaces/sagas/sagas", saga)
         claim(begun[0] == 200, "a saga begins", begun)
-        participants = [{"url": f"{URL}/fail/t{number}"}]
+        participants = [{"url": f"{url}/fail/t{number}"}]
         begun = ask(text, "POST", f"/keyspaces/sagas/transactions/t{number}", {"participants": participants, "vote_within_ms": 100})
         claim(begun[0] == 200, "a transaction begins", begun)
     for number, text in enumerate(texts):
@@ -178,12 +188,12 @@ def any_text_survives_a_restart(demo):
         saga = json.loads(admin(demo, "GET", f"/keyspaces/sagas/sagas/s{texts.index(text)}")[1])
         claim(saga["input"] == text, "the input is unchanged", saga)
     claim(admin(demo, "GET", "/users") == users, "users and roles are unchanged", users)
-    for path in ("status", "keyspaces", "nodes", "views", "audit?lines=1000", "slow", "keyspaces/sagas/sagas", "keyspaces/sagas/transactions?ended=1"):
+    for path in ("status", "keyspaces", "nodes", "views", "audit?lines=1000", "slow", "keyspaces/sagas/sagas",
+                 "keyspaces/sagas/transactions?ended=1"):
         claim((listed := admin(demo, "GET", "/" + path))[0] == 200, f"{path} is readable", listed)
 
 
 if __name__ == "__main__":
-    server = http.server.ThreadingHTTPServer((SERVICE, 8000), Service)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    serve(8000)
     main(numbers_keep_their_digits, a_value_cannot_change_a_path, yaml_follows_the_core_schema, a_script_cannot_forge_a_log_line,
          any_text_survives_a_restart, cluster=DemoCluster(nodes=1))
