@@ -87,7 +87,9 @@ int Start(const StartOptions& options) {
     return kExitOk;
   }
   for (const Error& warning : configuration->warnings) {
-    fmt::print(stderr, "coterie: {}\n", Describe(warning));
+    // The error's fixed cause and hint would be wrong for a setting that is still accepted.
+    const bool deprecated = warning.code == ErrorCode::kUnknownConfigKey;
+    fmt::print(stderr, "coterie: {}\n", deprecated ? warning.message : Describe(warning));
   }
   const node::NodeConfig& config = configuration->node;
   if (!options.join_token.empty() && !HasBegun(config.data_dir)) {
