@@ -6,6 +6,8 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <set>
 
 #include "cli/owner.h"
 #include "cli/process.h"
@@ -33,7 +35,8 @@ struct Login {
   std::string user;
   std::string password;
   bool done = false;
-  std::string token;  // "": users are not asked for
+  std::optional<Error> refusal;  // a wrong password is not tried again
+  std::string token;             // "": users are not asked for
 };
 Login& CurrentLogin() {
   static Login login;
@@ -108,24 +111,34 @@ Task<Status> LogInAt(runtime::World* world, runtime::Address node, Instant deadl
   co_return Ok();
 }
 
-/// At the first node that answers.
+/// At the first node that answers. Each gets the whole timeout, so that a hung node does not hide
+/// the others. `unreached` is set if none answered.
 Task<Status> LogIn(runtime::World* world, const std::vector<AdminRequest>* requests,
-                   Instant deadline, security::Credentials* credentials) {
+                   Duration timeout, security::Credentials* credentials,
+                   std::optional<Error>* unreached) {
+  Login& login = CurrentLogin();
+  if (login.refusal) co_return std::unexpected(*login.refusal);
+  std::set<runtime::Address> tried;
   for (const AdminRequest& request : *requests) {
-    Status in = co_await LogInAt(world, request.node, deadline, credentials);
-    const bool unreached = !in && (in.error().code == ErrorCode::kConnectFailed ||
-                                   in.error().code == ErrorCode::kTimedOut);
-    if (unreached) continue;
-    CurrentLogin().done = true;
-    if (!in && in.error().code != ErrorCode::kUnimplemented) co_return in;
-    break;
+    if (!tried.insert(request.node).second) continue;
+    Status in = co_await LogInAt(world, request.node, world->Now() + timeout, credentials);
+    if (in || in.error().code == ErrorCode::kUnimplemented) {
+      login.done = true;
+      unreached->reset();
+      break;
+    }
+    const ErrorCode code = in.error().code;
+    if (code == ErrorCode::kPermissionDenied) login.refusal = in.error();
+    if (code != ErrorCode::kConnectFailed && code != ErrorCode::kTimedOut &&
+        code != ErrorCode::kConnectionClosed)
+      co_return in;
+    *unreached = in.error();
   }
   co_return Ok();
 }
 
 Task<void> CallAll(runtime::World* world, std::vector<AdminRequest> requests, Duration timeout,
                    Calls* calls) {
-  const Instant deadline = world->Now() + timeout;
   runtime::Scope scope;
   if (!Certificates().empty()) {
     auto loaded = co_await security::Credentials::Load(world, {.certs = Certificates()},
@@ -136,19 +149,27 @@ Task<void> CallAll(runtime::World* world, std::vector<AdminRequest> requests, Du
     }
     calls->credentials = std::move(*loaded);
   }
+  std::optional<Error> unreached;
   if (!CurrentLogin().user.empty() && !CurrentLogin().done) {
-    const Status in = co_await LogIn(world, &requests, deadline, calls->credentials.get());
+    const Status in =
+        co_await LogIn(world, &requests, timeout, calls->credentials.get(), &unreached);
     if (!in) {
       calls->answers.assign(requests.size(), std::unexpected(in.error()));
       co_return;
     }
   }
+  const Instant deadline = world->Now() + timeout;
   calls->answers.assign(requests.size(), Json());
   calls->open = requests.size();
   for (std::size_t i = 0; i < requests.size(); ++i) {
     scope.Spawn(CallOne(world, requests[i], deadline, calls, i));
   }
   while (calls->open > 0) co_await calls->all_done.Wait();
+  for (Result<Json>& answer : calls->answers) {
+    // A node that came up after the login failed has not judged the password.
+    const bool denied = !answer && answer.error().code == ErrorCode::kPermissionDenied;
+    if (denied && unreached) answer = std::unexpected(*unreached);
+  }
   // The last call's frame is still finishing below this one: leave its turn before ending the
   // scope.
   co_await runtime::Yield(world->executor());

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/more_errors.h"
@@ -13,6 +14,24 @@
 
 namespace coterie::cli {
 namespace {
+
+/// The Redis database number for a keyspace that comes back under its own name: the one that it had
+/// if that is free, else the lowest that neither the cluster nor the rest of the backup uses.
+Result<std::uint32_t> ChooseRedisDatabase(const ClusterChoice& cluster,
+                                          const BackupManifest& manifest,
+                                          const BackedUpKeyspace& from) {
+  COT_ASSIGN(const Json map, NewestMap(cluster, "/keyspaces", kChangePatience));
+  std::set<std::int64_t> taken;
+  for (const Json& each : map["keyspaces"].items()) taken.insert(each["redis_database"].Int());
+  std::int64_t number = from.declared["redis_database"].Int();
+  if (taken.contains(number)) {
+    for (const BackedUpKeyspace& each : manifest.keyspaces)
+      taken.insert(each.declared["redis_database"].Int());
+    number = 0;
+    while (taken.contains(number)) ++number;
+  }
+  return static_cast<std::uint32_t>(number);
+}
 
 /// Makes the keyspace that a backup goes into, or finds it empty. Errors: kNotEmpty, and those of
 /// the cluster.
@@ -50,11 +69,16 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
     promise.write = std::min(promise.write, promise.replicas);
     promise.copies = std::min(promise.copies, promise.replicas - 1);
   }
-  COT_TRY(AskCluster(spec.cluster,
-                     {.method = "POST",
-                      .path = "/keyspaces",
-                      .body = DeclarationOf(promise, /*name_database=*/false)},
-                     kChangePatience));
+  if (there) {  // clients of this cluster go on selecting the same number
+    promise.redis_database = static_cast<std::uint32_t>((*there)["redis_database"].Int());
+  } else if (name == from.name) {
+    COT_ASSIGN(promise.redis_database, ChooseRedisDatabase(spec.cluster, backup.manifest, from));
+  }
+  const bool name_database = there.has_value() || name == from.name;
+  COT_TRY(AskCluster(
+      spec.cluster,
+      {.method = "POST", .path = "/keyspaces", .body = DeclarationOf(promise, name_database)},
+      kChangePatience));
   return Ok();
 }
 
@@ -99,6 +123,11 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                 fmt::format("'{}' holds something else than the backup: {} instead of {}. Was it "
                             "written to meanwhile?",
                             name, now.digest().ToText(), want.ToText()));
+  }
+  const std::int64_t database = declared["redis_database"].Int();
+  if (name == from.name && database != from.declared["redis_database"].Int()) {
+    fmt::print(stderr, "Warning: '{}' was Redis database {} and is database {} in this cluster.\n",
+               name, from.declared["redis_database"].Int(), database);
   }
   return fmt::format(
       "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),

@@ -153,6 +153,9 @@ class NewObject final : public NewFile {
                  requests_.Send({.method = "POST", .object = object_, .query = {{"uploads", ""}}}));
       COT_TRY(Stored(begun));
       upload_ = ElementOf(begun.body, "UploadId");
+      if (upload_.empty()) {
+        return Fail(ErrorCode::kIo, fmt::format("s3://{}: the store gave no upload id.", object_));
+      }
     }
     const std::string number = std::to_string(tags_.size() + 1);
     COT_ASSIGN(const net::HttpAnswer answer,

@@ -3,6 +3,9 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
 #include <utility>
 
 #include "base/more_errors.h"
@@ -49,16 +52,97 @@ std::string HostOf(const S3Access& access) {
   return v6 ? "[" + access.named.host + "]" : access.named.host;
 }
 
-std::string Unescaped(std::string text) {
-  constexpr std::pair<std::string_view, char> kEntities[] = {{"&quot;", '"'},  {"&#34;", '"'},
-                                                             {"&lt;", '<'},    {"&gt;", '>'},
-                                                             {"&apos;", '\''}, {"&amp;", '&'}};
-  for (const auto& [entity, c] : kEntities) {
-    for (std::size_t at = 0; (at = text.find(entity, at)) != std::string::npos; ++at) {
-      text.replace(at, entity.size(), 1, c);
-    }
+std::string Utf8Of(std::uint32_t code_point) {
+  if (code_point < 0x80) return {static_cast<char>(code_point)};
+  const int following = code_point < 0x800 ? 1 : code_point < 0x10000 ? 2 : 3;
+  std::string bytes(1, static_cast<char>(0xFF80 >> following | code_point >> (6 * following)));
+  for (int i = following - 1; i >= 0; --i) {
+    bytes += static_cast<char>(0x80 | (code_point >> (6 * i) & 0x3F));
   }
-  return text;
+  return bytes;
+}
+
+/// The character for the text between '&' and ';'; "" if it is not a reference.
+std::string ResolveReference(std::string_view name) {
+  constexpr std::pair<std::string_view, char> kEntities[] = {
+      {"quot", '"'}, {"lt", '<'}, {"gt", '>'}, {"apos", '\''}, {"amp", '&'}};
+  for (const auto& [entity, c] : kEntities) {
+    if (name == entity) return {c};
+  }
+  if (!name.starts_with('#')) return "";
+  const bool hex = name.starts_with("#x");
+  const char* const last = name.data() + name.size();
+  std::uint32_t code_point = 0;
+  const auto [end, error] =
+      std::from_chars(name.data() + (hex ? 2 : 1), last, code_point, hex ? 16 : 10);
+  return error == std::errc{} && end == last && code_point <= 0x10FFFF ? Utf8Of(code_point) : "";
+}
+
+std::string Unescaped(std::string_view text) {
+  constexpr std::size_t kReferenceBytesMax = 16;
+  std::string out;
+  while (!text.empty()) {
+    const std::size_t end =
+        text[0] == '&' ? text.substr(0, kReferenceBytesMax).find(';') : text.npos;
+    const std::string resolved = end == text.npos ? "" : ResolveReference(text.substr(1, end - 1));
+    out += resolved.empty() ? text.substr(0, 1) : std::string_view(resolved);
+    text.remove_prefix(resolved.empty() ? 1 : end + 1);
+  }
+  return out;
+}
+
+/// Whether the document has a root element, and that element is closed.
+bool IsWholeDocument(std::string_view xml) {
+  std::size_t at = xml.find('<');
+  while (at != xml.npos && (xml.substr(at).starts_with("<?") || xml.substr(at).starts_with("<!"))) {
+    at = xml.find('<', at + 1);
+  }
+  const std::size_t close = xml.find('>', at);
+  if (close == xml.npos) return false;
+  const std::string_view tag = xml.substr(at + 1, close - at - 1);
+  const std::string_view root = tag.substr(0, tag.find_first_of(" \t\r\n"));
+  return tag.ends_with('/') || xml.contains(fmt::format("</{}>", root));
+}
+
+/// Whether the body is as long as its Content-Range ("bytes 0-99/200") says, if there is one.
+bool IsWholeRange(const net::HttpAnswer& answer) {
+  for (const auto& [name, value] : answer.headers) {
+    const std::size_t dash = value.find('-');
+    if (name != "content-range" || !value.starts_with("bytes ") || dash == value.npos) continue;
+    std::uint64_t first = 0, last = 0;
+    std::from_chars(value.data() + value.find(' ') + 1, value.data() + dash, first);
+    std::from_chars(value.data() + dash + 1, value.data() + value.size(), last);
+    return answer.body.size() == last - first + 1;
+  }
+  return true;
+}
+
+/// Why a retry may succeed although the HTTP status does not say so; "" if there is no such reason.
+std::string TransientFailureOf(const S3Requests::Ask& ask, const net::HttpAnswer& answer) {
+  constexpr std::string_view kCodes[] = {"RequestTimeout",
+                                         "RequestTimeoutException",
+                                         "PriorRequestNotComplete",
+                                         "OperationAborted",
+                                         "IncompleteBody",
+                                         "BadDigest",
+                                         "SlowDown",
+                                         "Throttling",
+                                         "ThrottlingException",
+                                         "RequestLimitExceeded",
+                                         "BandwidthLimitExceeded"};
+  constexpr const char* kCut = "the response was cut short";
+  if (answer.status / 100 != 2) {
+    // net::Outgoing has retried 429 and 5xx already.
+    const bool retried = answer.status == 429 || answer.status >= 500;
+    const bool transient =
+        answer.status == 408 || std::ranges::count(kCodes, ElementOf(answer.body, "Code")) != 0;
+    return transient && !retried ? WhyRefused(answer) : "";
+  }
+  if (!ask.range.empty()) return IsWholeRange(answer) ? "" : kCut;
+  // S3 sends 200 and blanks while it still works, so only the document tells the outcome.
+  if (answer.body.contains("<Error>") || answer.body.contains("<Error ")) return WhyRefused(answer);
+  const bool document = ask.method == "POST" || ask.method == "GET";
+  return document && !IsWholeDocument(answer.body) ? kCut : "";
 }
 
 }  // namespace
@@ -78,7 +162,7 @@ std::vector<std::string_view> ElementsOf(std::string_view xml, std::string_view 
 
 std::string ElementOf(std::string_view xml, std::string_view name) {
   const std::vector<std::string_view> found = ElementsOf(xml, name);
-  return found.empty() ? "" : Unescaped(std::string(found.front()));
+  return found.empty() ? "" : Unescaped(found.front());
 }
 
 std::string WhyRefused(const net::HttpAnswer& answer) {
@@ -111,7 +195,7 @@ Status S3Requests::FindStore() {
   return found || !store_.host.empty() ? Ok() : Status(std::unexpected(found.error()));
 }
 
-Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
+Result<net::HttpAnswer> S3Requests::SignAndCall(const Ask& ask, Instant deadline) {
   COT_TRY(FindStore());
   const std::string path = "/" + Encoded(ask.object, /*slashes=*/false);
   const std::string query = Encoded(ask.query);
@@ -134,16 +218,30 @@ Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
       .key = fmt::format("{:016x}", world_.random().Next()),
       .answer_bytes_max = kAnswerBytesMax,
       .patience = kPatience};
-  COT_ASSIGN(net::HttpAnswer answer, BlockOn(world_, outgoing_.Call(std::move(request), kPolicy,
-                                                                    world_.Now() + ask.deadline)));
+  return BlockOn(world_, outgoing_.Call(std::move(request), kPolicy, deadline));
+}
+
+Result<net::HttpAnswer> S3Requests::CallWithRetry(const Ask& ask) {
+  const Instant deadline = world_.Now() + ask.deadline;
+  for (std::uint32_t attempt = 1;; ++attempt) {
+    COT_ASSIGN(net::HttpAnswer answer, SignAndCall(ask, deadline));
+    const std::string failure = TransientFailureOf(ask, answer);
+    if (failure.empty()) return answer;
+    const Duration pause = resilience::BackoffAfter(kPolicy, attempt, world_.random());
+    if (attempt == kPolicy.max_attempts || world_.Now() + pause >= deadline) {
+      return Fail(errors::kLeftAlone, fmt::format("s3://{}: {}", ask.object, failure));
+    }
+    SleepFor(pause);
+  }
+}
+
+Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
+  COT_ASSIGN(net::HttpAnswer answer, CallWithRetry(ask));
   const int status = answer.status;
-  // A store may begin to answer before it knows that it fails.
-  const bool failed = ask.method == "POST" && !ElementsOf(answer.body, "Error").empty();
-  if (status / 100 == 2 && !failed) return answer;
-  if (status == 404 || status == 416) return answer;
+  if (status / 100 == 2 || status == 404 || status == 416) return answer;
   const std::string why = fmt::format("s3://{}: {}", ask.object, WhyRefused(answer));
   if (status == 401 || status == 403) return Fail(ErrorCode::kPermissionDenied, why);
-  if (status == 429 || status >= 500 || failed) return Fail(errors::kLeftAlone, why);
+  if (status == 429 || status >= 500) return Fail(errors::kLeftAlone, why);
   return Fail(
       ErrorCode::kInvalidArgument,
       fmt::format("{}. The region is {}: AWS_REGION names another.", why, access_.key.region));

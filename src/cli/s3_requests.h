@@ -13,8 +13,9 @@
 
 namespace coterie::cli {
 
-/// Signed requests to an S3-compatible store, repeated as net::Outgoing does: whatever is asked
-/// here may be asked twice. Blocks.
+/// Signed requests to an S3-compatible store, retried as net::Outgoing does, and also after
+/// S3's own transient errors, a 200 that holds an error, and a cut body. Every request must be safe
+/// to send twice. Blocks.
 class S3Requests {
  public:
   static constexpr std::size_t kAnswerBytesMax = 48u << 20;
@@ -41,6 +42,8 @@ class S3Requests {
   S3Requests(runtime::RealWorld& world, S3Access access,
              std::shared_ptr<security::Credentials> credentials);
   Status FindStore();
+  Result<net::HttpAnswer> SignAndCall(const Ask& ask, Instant deadline);
+  Result<net::HttpAnswer> CallWithRetry(const Ask& ask);
 
   runtime::RealWorld& world_;
   const S3Access access_;

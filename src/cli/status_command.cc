@@ -31,7 +31,8 @@ const Error* Distrust(const ClusterView& view) {
   for (const NodeView& node : view.nodes) {
     const Error& why = node.report.error();
     const bool distrust = why.code == ErrorCode::kUntrusted || why.code == ErrorCode::kNeedsTls ||
-                          why.code == ErrorCode::kInvalidConfig;
+                          why.code == ErrorCode::kInvalidConfig ||
+                          why.code == ErrorCode::kPermissionDenied;
     if (distrust) return &why;
   }
   return nullptr;
@@ -40,6 +41,7 @@ const Error* Distrust(const ClusterView& view) {
 struct Seen {
   int code = kExitOk;
   bool healthy = false;
+  bool denied = false;  ///< waiting does not correct a password
   std::string text;
 };
 
@@ -50,7 +52,9 @@ Seen Look(const StatusOptions& options) {
   if (!nodes) return {.code = Complain(nodes.error())};
   const Result<Json> map = NewestMapOf(*nodes, "/keyspaces", kPatience);
   const ClusterView view = Judge(std::move(*nodes), map ? (*map)["keyspaces"] : Json());
-  if (const Error* why = Distrust(view)) return {.code = Complain(*why)};
+  if (const Error* why = Distrust(view)) {
+    return {.code = Complain(*why), .denied = why->code == ErrorCode::kPermissionDenied};
+  }
   Seen seen;
   seen.healthy = view.IsHealthy();
   seen.text = options.format == OutputFormat::kJson
@@ -70,6 +74,7 @@ int ShowStatus(const StatusOptions& options) {
   const Instant deadline = MonotonicNow() + *patience;
   for (;;) {
     const Seen seen = Look(options);
+    if (seen.denied) return seen.code;
     const bool waits = !options.wait.empty() && !seen.healthy && MonotonicNow() < deadline;
     if (options.watch) {
       // From the upper left, over what was there.
@@ -92,8 +97,8 @@ void AddStatus(Command& app, Run& run) {
       "status", "Show the nodes, and what each keyspace can do now and after more failures.");
   command->SetFooter(
       "Exit code 6: a keyspace does not serve reads and writes now, or a node has a critical\n"
-      "condition, or --wait was in vain. 2: no node answers. 3: they want another certificate, or\n"
-      "one at all.\n"
+      "condition, or --wait was in vain. 2: no node answers. 3: the certificate, user or password\n"
+      "is missing or wrong.\n"
       "Examples:\n"
       "  coterie status\n"
       "  coterie status --wait healthy --patience 30s");
