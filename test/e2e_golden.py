@@ -1,0 +1,124 @@
+#!/usr/bin/env python3
+"""Clusters that released versions stored open whole: every value is there, also after the cluster has risen to the newest version and
+restarted, and their backups restore. docs/compatibility.md says how to add a version."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from claims import claim, main, wait_for
+from golden import checks
+from golden.loopback import isolate
+
+HERE = Path(__file__).resolve().parent
+ARCHIVES = {int(path.name[1:].partition(".")[0]): path for path in (HERE / "golden").glob("v*.tar.xz")}
+NEWEST = int(re.search(r"kNewestVersion = (\d+);", (HERE.parent / "src/node/host/config.h").read_text())[1])
+
+
+def must(answer):
+    claim(not answer.startswith("failed: "), answer)
+    return answer
+
+
+def compare(when, cases):
+    """Reads are retried until they are right, since a replica may be catching up."""
+    for case in cases:
+        what = f"{when}: {case.name} is {case.expected!r}"
+        if case.repeatable:
+            wait_for(what, lambda case=case: case.ask() == case.expected, seconds=120, evidence=case.ask)
+        else:
+            answer = case.ask()
+            claim(answer == case.expected, what, answer)
+
+
+def active_version(node):
+    return json.loads(checks.http("GET", f"http://127.0.0.{node}:7070/status"))["active_version"]
+
+
+def wait_for_newest_version():
+    wait_for(f"the cluster rises to version {NEWEST}", lambda: all(active_version(node) == NEWEST for node in (1, 2, 3)))
+
+
+@contextlib.contextmanager
+def unpacked(version):
+    with tempfile.TemporaryDirectory(prefix="coterie-golden-") as name:
+        os.environ.update(XDG_RUNTIME_DIR=name, XDG_CONFIG_HOME=name)
+        must(checks.run("tar", "-C", name, "--no-same-owner", "-xJf", str(ARCHIVES[version])))
+        try:
+            yield Path(name)
+        except BaseException:
+            for log in sorted(Path(name).rglob("n?.log")):
+                print(f"--- {log}", *log.read_text(errors="replace").splitlines()[-30:], sep="\n", file=sys.stderr)
+            raise
+
+
+@contextlib.contextmanager
+def nodes(home, *names):
+    """Runs nodes from the first release's own configuration files."""
+    with contextlib.ExitStack() as stack:
+        for name in names:
+            log = stack.enter_context((home / f"{name}.log").open("a"))
+            # The checks read old revisions, which a slow run would otherwise see compacted.
+            command = [sys.argv[1], "start", "--config", home / f"{name}.toml", "--data-dir", home / name, "--redis-history-kept", "12h"]
+            node = stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
+            stack.callback(node.kill)
+        yield
+
+
+@contextlib.contextmanager
+def demo(directory, user="root"):
+    try:
+        must(checks.run(sys.argv[1], "demo", "--detach", "--nodes", "3", "--dir", str(directory), user=""))
+        wait_for_newest_version()
+        must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=user))
+        yield
+    finally:
+        checks.run(sys.argv[1], "demo", "--stop", "--dir", str(directory), user="")
+
+
+def the_first_release_opens():
+    with unpacked(1) as home:
+        with nodes(home, "n1", "n2"):
+            compare("at version 1", checks.first_release())
+            claim(active_version(1) == 1, "the version stays while a node has not run the new binary")
+            with nodes(home, "n3"):
+                wait_for_newest_version()
+                compare("at the newest version", checks.first_release())
+        with nodes(home, "n1", "n2", "n3"):
+            compare("after a crash", checks.first_release())
+            wait_for("it takes writes", lambda: checks.run("etcdctl", "put", "new", "1", user="") == "OK")
+
+
+def later_releases_open():
+    for version in sorted(ARCHIVES.keys() - {1}):
+        with unpacked(version) as home:
+            with demo(home / "demo"):
+                compare(f"v{version}", checks.stored_values(restored=False))
+            with demo(home / "demo"):
+                compare(f"v{version} after a restart", [*checks.stored_values(restored=False), *checks.continued_work(restored=False)])
+
+
+def their_backups_restore():
+    for version in sorted(ARCHIVES.keys() - {1}):
+        with unpacked(version) as home, demo(home / "restored", user=""):
+            must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", "--key-file", str(home / "backup.key"), user=""))
+            must(checks.coterie("status", "--wait", "healthy", "--patience", "150s"))
+            compare(f"v{version}'s backup", [*checks.stored_values(restored=True), *checks.continued_work(restored=True)])
+
+
+def every_released_version_is_stored():
+    """Versions 2 to 8 were never released, and the newest may be unreleased."""
+    missing = {1, 9, *range(9, NEWEST)} - ARCHIVES.keys()
+    claim(not missing, "test/golden/add_version.py was run with the binary of each released version", missing)
+
+
+if __name__ == "__main__":
+    isolate()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    main(every_released_version_is_stored, the_first_release_opens, later_releases_open, their_backups_restore)

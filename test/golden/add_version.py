@@ -1,0 +1,336 @@
+#!/usr/bin/env python3
+"""Fills a three-node demo with a little of everything that users can store, and packs it as test/golden/vN.tar.xz.
+
+    test/golden/add_version.py BINARY [DIRECTORY]
+
+N is the binary's format version. Run it once with the binary of each release that has a new version, and commit the archive; an archive is
+never replaced. It holds the stopped demo as `demo/`, an encrypted backup of it as `backup/`, and that backup's key. checks.py has the
+expected values.
+
+Most data is flushed to the engines' files. What is written after the restart, and the paxos keyspace, are in the write-ahead log. One
+message is delayed by ten years, and the cluster forgets the finished saga's record after a day; whatever else expires lasts until 2100.
+Needs etcdctl, redis-cli, psql, kcat, curl, tar, xz and fallocate.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from loopback import isolate
+
+ROOT = Path(tempfile.gettempdir(), f"coterie-golden-{os.getpid()}")
+DEMO = ROOT / "demo"
+ENVIRONMENT = {"ETCDCTL_API": "3", "no_proxy": "*", "COTERIE_SNAPSHOT_EVERY_ENTRIES": "10"}
+YEAR_2100_MS = "4102444800000"
+CENTURY_S = 3_155_760_000
+DECADE_MS = 315_360_000_000
+
+# Name, Redis database, declaration. A demo has cart (0), main (1) and lock (2); pbft needs four nodes.
+KEYSPACES = [
+    ("k1-raft", 3, "--replication raft"),
+    ("k2-range", 4, "--replication raft --partition range --split-at m"),
+    ("k3-sync", 5, "--replication primary --ack sync"),
+    ("k4-semi-sync", 6, "--replication primary --ack semi-sync"),
+    ("k5-async", 7, "--replication primary --ack async"),
+    ("k6-lww", 8, "--replication leaderless --conflict lww --shards 2"),
+    ("k7-siblings", 9, "--replication leaderless --conflict siblings --shards 2"),
+    ("k8-sites", 10, "--replication multi-leader --replicas 1"),
+]
+STRINGS = rf"""
+SET text "gr\xc3\xbc\xc3\x9fe"
+SET bytes "\x00\xff\r\n"
+SET expires soon PXAT {YEAR_2100_MS}
+INCRBY counter 41
+INCR counter
+SET deleted x
+DEL deleted
+"""
+MERGING = """
+HSET hash name lamp stock 3
+HINCRBY hash stock 4
+SADD set red green blue
+SREM set green
+ZADD zset 1.5 ann -2 bo
+PFADD visitors ann bo cy
+"""
+ORDERED = f"""
+RPUSH list b c
+LPUSH list a
+SETBIT bitmap 100 1
+GEOADD places 7.1 50.7 bonn 11.6 50.9 jena
+HSET session token t user ann
+HPEXPIREAT session {YEAR_2100_MS} FIELDS 1 token
+XADD stream 1-1 n one
+XADD stream 2-1 n two
+XGROUP CREATE stream readers 0
+XREADGROUP GROUP readers ann COUNT 1 STREAMS stream >
+"""
+LIBRARY = "#!lua name=shop\nredis.register_function('twice', function(k, a) return 2 * a[1] end)"
+SCHEMA = r"""
+CREATE TYPE mood AS ENUM ('sad', 'happy');
+ALTER TYPE mood ADD VALUE 'fine' BEFORE 'happy';
+CREATE SEQUENCE tickets START 100 INCREMENT 5;
+CREATE TABLE customer (id serial PRIMARY KEY, name text NOT NULL UNIQUE, mood mood DEFAULT 'fine', old int);
+CREATE TABLE purchase (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+                       customer int REFERENCES customer ON DELETE CASCADE, cents int CHECK (cents > 0));
+CREATE INDEX by_customer ON purchase (customer, cents DESC);
+CREATE INDEX large ON purchase (cents) WHERE cents > 100;
+CREATE INDEX by_lower_name ON customer (lower(name));
+CREATE VIEW spent AS SELECT name, sum(cents) AS cents
+    FROM customer c JOIN purchase p ON p.customer = c.id GROUP BY name;
+CREATE MATERIALIZED VIEW totals WITH (inline) AS SELECT customer, count(*) AS n FROM purchase GROUP BY customer;
+CREATE FUNCTION euros(cents int) RETURNS numeric LANGUAGE sql AS 'SELECT round(cents / 100.0, 2)';
+INSERT INTO customer (name, mood, old) VALUES ('Ann', 'happy', 1), ('Bo', 'sad', 2);
+INSERT INTO purchase (customer, cents) VALUES (1, 250), (1, 50), (2, 999);
+ALTER TABLE customer DROP COLUMN old;
+ALTER TABLE customer ADD COLUMN city text DEFAULT 'Bonn';
+CREATE SCHEMA archive;
+CREATE TABLE archive.sample (b bool, i2 smallint, i8 bigint, f float8, n numeric(12, 3), t varchar(9), raw bytea,
+                             d date, tm time, ts timestamptz, iv interval, u uuid, j jsonb, a int[], nothing text);
+INSERT INTO archive.sample VALUES (true, -7, 9007199254740993, 0.1, 12345.678, 'grüße', '\x00ff',
+    '2024-02-29', '23:59:58', '2024-02-29 12:00:00+00', '1 mon 2 days 03:00',
+    '00000000-0000-4000-8000-000000000001', '{"k": [1, null]}', '{1,NULL,3}', NULL);
+SELECT nextval('tickets');
+"""
+SAGA = {
+    "saga": "order",
+    "steps": [
+        {"id": "count", "keys": [{"op": "add", "key": "orders", "amount": 1}]},
+        {"id": "pay", "signal": "paid"},
+        {"id": "note", "keys": [{"op": "put", "key": "paid/${saga.id}", "value": "${input.who}"}]},
+    ],
+}
+
+
+def run(*words: str, stdin: str = "") -> str:
+    environment = {k: v for k, v in os.environ.items() if not k.startswith(("COTERIE_", "PG"))}
+    done = subprocess.run(words, input=stdin, capture_output=True, encoding="utf-8", timeout=120,
+                          env={**environment, **ENVIRONMENT})
+    if done.returncode != 0:
+        raise RuntimeError(f"{' '.join(words)}: {done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def coterie(*words: str, stdin: str = "") -> str:
+    return run(sys.argv[1], *words, "--dir", str(DEMO), stdin=stdin)
+
+
+def active_version() -> int:
+    return min(int(json.loads(run("curl", "-sS", f"http://127.0.0.{n}:7070/status"))["active_version"]) for n in (1, 2, 3))
+
+
+def start() -> None:
+    coterie("demo", "--detach", "--nodes", "3")
+    coterie("status", "--wait", "healthy", "--patience", "90s")
+    deadline = time.monotonic() + 90
+    while active_version() == 1:  # a new cluster raises it once its nodes have compared versions
+        if time.monotonic() > deadline:
+            raise RuntimeError("the cluster's active version does not rise")
+        time.sleep(0.2)
+
+
+def redis(database: int, commands: str) -> None:
+    replies = run("redis-cli", "--no-raw", "-n", str(database), stdin=commands.lstrip())
+    if "(error)" in replies:
+        raise RuntimeError(f"Redis database {database}: {replies}")
+
+
+def sql(text: str) -> None:
+    run("psql", "-X", "-h", "127.0.0.1", "-U", "postgres", "-v", "ON_ERROR_STOP=1", stdin=text)
+
+
+def kcat(*words: str, stdin: str = "") -> str:
+    return run("kcat", "-b", "127.0.0.1", *words, stdin=stdin)
+
+
+def queue(method: str, path: str, body: str = "") -> str:
+    return run("curl", "-sS", "--fail-with-body", "-X", method, "--data-binary", "@-",
+               f"http://127.0.0.1:7072/v1/queues/{path}", stdin=body)
+
+
+def field(number: int, content: bytes) -> bytes:
+    """A protobuf field of fewer than 128 bytes."""
+    return bytes([number << 3 | 2, len(content)]) + content
+
+
+def subscribe(stream: bytes, group: bytes) -> None:
+    """KurrentDB's PersistentSubscriptions.Create, from the stream's start."""
+    source = field(1, field(3, stream)) + field(3, b"")
+    settings = bytes([5 << 3, 10, 13 << 3, 1])  # ten retries, round robin
+    request = field(1, field(2, group) + field(3, settings) + field(4, source))
+    service = "event_store.client.persistent_subscriptions.PersistentSubscriptions"
+    answer = subprocess.run(
+        ["curl", "-sS", "-i", "--noproxy", "*", "--http2-prior-knowledge", "--data-binary", "@-",
+         "-H", "content-type: application/grpc", "-H", "te: trailers", f"http://127.0.0.1:2113/{service}/Create"],
+        input=b"\0" + len(request).to_bytes(4, "big") + request, capture_output=True, timeout=60).stdout
+    if b"grpc-status: 0" not in answer:
+        raise RuntimeError(f"no subscription: {answer!r}")
+
+
+def fill_etcd() -> None:
+    for value in ("one", "two", "three"):  # revisions 2, 3, 4
+        run("etcdctl", "put", "config/colour", value)
+    run("etcdctl", "put", "config/deleted", "x")
+    run("etcdctl", "del", "config/deleted")
+    run("curl", "-sS", "--fail-with-body", "http://127.0.0.1:2379/v3/lease/grant",
+        "-d", json.dumps({"ID": 0x1234, "TTL": CENTURY_S}))
+    run("etcdctl", "put", "--lease=1234", "services/web", "up")
+    run("etcdctl", "compact", "3")
+
+
+def fill_redis() -> None:
+    for name, database, declaration in KEYSPACES:
+        coterie("keyspace", "create", name, "--redis-database", str(database), *declaration.split())
+    coterie("status", "--wait", "healthy", "--patience", "90s")
+    for database in (3, 4, 5):
+        redis(database, STRINGS + MERGING + ORDERED)
+    for database in (0, 10):
+        redis(database, STRINGS + MERGING + "XADD stream * n one")
+    for database in (2, 6, 7):
+        redis(database, STRINGS)
+    for database in (8, 9):
+        redis(database, "SET text plain")
+    run("redis-cli", "-n", "3", "FUNCTION", "LOAD", LIBRARY)
+    coterie("kv", "txn", "k2-range", "--id", "pay-7", "add alice -10", "add zoe 10")
+
+    coterie("fault", "partition", "n3")  # two values that know nothing of each other
+    for host, value in (("127.0.0.1", "left"), ("127.0.0.3", "right")):
+        run("redis-cli", "-h", host, "-n", "9", stdin=f"COTERIE WRITE 1\nCOTERIE READ 1\nSET race {value}\n")
+    coterie("fault", "heal")
+    coterie("status", "--wait", "healthy", "--patience", "90s")
+
+
+def fill_streams() -> None:
+    coterie("stream", "create", "clicks", "--partitions", "2", "--set", "retention.ms=-1")
+    kcat("-P", "-t", "clicks", "-p", "0", "-K", ":", "-H", "from=web", stdin="ann:/home\nann:/cart\nann:/pay\n")
+    kcat("-P", "-t", "clicks", "-p", "1", "-K", ":", "-z", "zstd", stdin="bo:/" + "help" * 20 + "\n")
+    coterie("stream", "create", "payments", "--set", "retention.ms=-1")
+    kcat("-P", "-t", "payments", "-X", "transactional.id=till", stdin="debit\ncredit\n")
+    kcat("-G", "billing", "clicks", "-e", "-q", "-X", "auto.offset.reset=earliest")
+
+    # A transaction that is aborted: kcat does so when it is interrupted.
+    producer = subprocess.Popen(["kcat", "-b", "127.0.0.1", "-P", "-t", "payments", "-X", "transactional.id=till"],
+                                stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert producer.stdin is not None
+    producer.stdin.write(b"aborted\n" + b"\n" * 65536)  # more than kcat's buffer; empty lines are no records
+    producer.stdin.flush()
+    for _ in range(60):
+        if "aborted" in kcat("-C", "-t", "payments", "-e", "-q", "-X", "isolation.level=read_uncommitted"):
+            break
+        time.sleep(0.5)
+    producer.terminate()
+    producer.stdin.close()
+    producer.wait(60)
+    kcat("-P", "-t", "payments", "-X", "transactional.id=till", stdin="refund\n")
+
+    queue("PUT", "jobs")
+    run("curl", "-sS", "--fail-with-body", "http://127.0.0.1:7070/streams/jobs", "-d", '{"retention.ms":"-1"}')
+    for body, verdict in (("done", "ack"), ("poison", "reject")):
+        queue("POST", "jobs/messages", body)
+        receipt = json.loads(queue("POST", "jobs/receive?wait_ms=10000"))["messages"][0]["receipt"]
+        queue("POST", f"jobs/{verdict}?receipt={receipt}", "unreadable")
+    queue("POST", "jobs/messages", "resize 17")
+    queue("POST", f"jobs/messages?delay_ms={DECADE_MS}", "later")
+
+
+def fill_events() -> None:
+    coterie("keyspace", "create", "eventstore", "--model", "events")
+    coterie("events", "append", "eventstore", "order-17", "Placed", '{"total":40}', "--expected", "none",
+            "--metadata", '{"$correlationId":"c1"}')
+    coterie("events", "append", "eventstore", "order-17", "Paid", '{"amount":40}', "--expected", "0")
+    coterie("events", "snapshot", "eventstore", "order-17", "0", '{"open":40}')
+    subscribe(b"order-17", b"shipping")
+    coterie("events", "encrypt", "eventstore", "customer-")
+    coterie("events", "append", "eventstore", "customer-4", "Moved", '{"city":"Ghent"}')
+    coterie("events", "append", "eventstore", "customer-5", "Moved", '{"city":"Turku"}')
+    coterie("events", "shred", "eventstore", "customer-5")
+
+
+def fill_views_and_sagas() -> None:
+    select = "SELECT customer, sum(cents) AS cents FROM purchase GROUP BY 1"
+    coterie("view", "create", "revenue", "--from", "postgres", "--as", select)
+    coterie("view", "create", "key-count", "--mode", "live", "--from", "main", "--as", "SELECT count(*) AS n FROM main")
+    definition = ROOT / "order.json"
+    definition.write_text(json.dumps(SAGA))
+    coterie("saga", "apply", str(definition))
+    coterie("saga", "start", "order", "--id", "finished", "--input", '{"who":"ann"}')
+    coterie("saga", "signal", "finished", "paid", "true")
+    coterie("saga", "start", "order", "--id", "waiting", "--input", '{"who":"bo"}')
+
+
+def flush() -> None:
+    """Has the engines write what they hold in memory."""
+    for _ in range(12):  # more entries than snapshot_every_entries
+        redis(3, "SET deleted x\nDEL deleted")
+    run("etcdctl", "--endpoints=127.0.0.1:2379,127.0.0.2:2379,127.0.0.3:2379", "--command-timeout=60s", "defrag")
+    time.sleep(3)
+
+
+def fill_users() -> None:
+    coterie("set", "slow_operation", "2500ms")
+    coterie("set", "bytes_max", "10GiB", "--keyspace", "k1-raft")
+    for user in ("root", "alice"):
+        coterie("user", "add", user, "--new-password-file", "-", stdin=f"{user}-password\n")
+    coterie("user", "grant", "alice", "read,write", "main", "--prefix", "config/")
+    coterie("role", "add", "analyst")
+    coterie("role", "grant", "analyst", "read", "streams", "--key", "clicks")
+    coterie("user", "grant", "alice", "--role", "analyst")
+    sql("GRANT SELECT ON customer TO alice")
+    coterie("auth", "enable")
+
+
+def main() -> None:
+    if len(sys.argv) not in (2, 3):
+        sys.exit(__doc__)
+    isolate()
+    directory = Path(sys.argv[2] if len(sys.argv) == 3 else Path(__file__).parent).resolve()
+    ROOT.mkdir()
+    try:
+        start()
+        archive = directory / f"v{active_version()}.tar.xz"
+        if archive.exists():
+            sys.exit(f"{archive} exists. Archives of released versions are never replaced.")
+        fill_etcd()
+        fill_redis()
+        sql(SCHEMA)
+        fill_streams()
+        fill_events()
+        fill_views_and_sagas()
+        flush()
+        coterie("demo", "--stop")
+        start()
+        run("etcdctl", "put", "late", "in the log")
+        for database in (0, 2, 3, 4, 5, 10):
+            redis(database, 'SET late "in the log"')
+        sql("INSERT INTO customer (name, city) VALUES ('Cy', 'Jena')")
+        kcat("-P", "-t", "clicks", "-p", "0", "-K", ":", stdin="ann:/bye\n")
+        coterie("events", "append", "eventstore", "order-17", "Shipped", "{}", "--expected", "1")
+        fill_users()
+        time.sleep(3)  # asynchronous copies catch up
+        (ROOT / "backup.key").write_text("0123456789abcdef" * 4 + "\n")
+        coterie("backup", "create", str(ROOT / "backup"), "--key-file", str(ROOT / "backup.key"),
+                "--user", "root", "--password-file", "-", stdin="root-password\n")
+        coterie("demo", "--stop")
+        state = json.loads((DEMO / "demo.json").read_text())
+        (DEMO / "demo.json").write_text(json.dumps({**state, "executable": "coterie"}, indent=2) + "\n")
+        files = [path for path in DEMO.rglob("*") if path.is_file()]
+        for path in files:  # what people read; the engines' numbered *.log files are data
+            if path.match("n?.log") or path.match("audit*.log") or path.match("LOG*"):
+                path.unlink()
+            elif path.stat().st_size > 0:
+                run("fallocate", "--dig-holes", str(path))
+        run("tar", "-C", str(ROOT), "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
+            "-cJf", str(archive), "demo", "backup", "backup.key")
+        print(f"{archive.name}: {archive.stat().st_size} bytes, written by {run(sys.argv[1], 'version')}")
+    finally:
+        subprocess.run([sys.argv[1], "demo", "--stop", "--dir", str(DEMO)], capture_output=True)
+        shutil.rmtree(ROOT)
+
+
+if __name__ == "__main__":
+    main()
