@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/redis_changes.h"
 #include "cli/redis_target.h"
 
 namespace coterie::cli {
@@ -87,6 +88,79 @@ TEST(RedisTarget, RepliesAreFoundWhole) {
       EXPECT_EQ(ReplyEnd(reply.substr(0, size), 0), std::string::npos) << reply << size;
     EXPECT_EQ(ReplyEnd(reply + "+next\r\n", 0), reply.size()) << reply;
   }
+}
+
+using Commands = std::vector<std::vector<std::string_view>>;
+using Names = std::vector<std::string>;
+
+/// What of `stream` is replayed for database 0; "!" marks a key that is copied again.
+Names Selected(const Commands& stream) {
+  ChangeSelection selection(0);
+  for (const auto& words : stream) EXPECT_TRUE(selection.Add(words));
+  Names lines;
+  for (const RedisChange& change : selection.Take()) {
+    lines.emplace_back(change.recopy ? "!" : "");
+    for (const std::string& word : change.words) lines.back() += word + " ";
+  }
+  return lines;
+}
+
+// A command that involves two databases has only its effect on the imported one.
+TEST(RedisChanges, CommandsAcrossDatabases) {
+  EXPECT_EQ(Selected({{"SELECT", "0"},
+                      {"move", "a", "3"},
+                      {"COPY", "b", "c", "DB", "3"},
+                      {"COPY", "b", "d", "db", "0"},
+                      {"SWAPDB", "1", "2"}}),
+            (Names{"DEL a ", "COPY b d REPLACE "}));
+  EXPECT_EQ(Selected({{"SELECT", "3"},
+                      {"MOVE", "a", "0"},
+                      {"MOVE", "b", "1"},
+                      {"COPY", "c", "d"},
+                      {"COPY", "c", "e", "REPLACE", "DB", "0"},
+                      {"SET", "f", "1"},
+                      {"FUNCTION", "FLUSH"}}),
+            (Names{"!DEL a ", "!DEL e ", "FUNCTION FLUSH "}));
+  const std::string_view swap[] = {"SWAPDB", "1", "0"};
+  EXPECT_FALSE(ChangeSelection(0).Add(swap));
+}
+
+// A key is copied again if a replay may have found it expired, or computed it from such a key.
+TEST(RedisChanges, LateReplayMakesKeysStale) {
+  StaleKeys keys;
+  const auto at = [&keys](std::uint64_t now_ms, Names words) {
+    return keys.Observe({.words = std::move(words)}, now_ms, /*skew_ms=*/10);
+  };
+  keys.Track({.key = "session", .expires_at_ms = 1000});
+  keys.Track({.key = "hash", .value = {.deadlines = {0, 1000}}});
+  EXPECT_FALSE(at(500, {"SET", "count", "1", "PXAT", "1000"}));
+  EXPECT_FALSE(at(500, {"SET", "kept", "1", "PXAT", "1000"}));
+  EXPECT_FALSE(at(500, {"PEXPIREAT", "kept", "9000"}));
+  EXPECT_FALSE(at(500, {"RENAME", "count", "renamed"}));
+  EXPECT_FALSE(at(2000, {"INCR", "kept"}));
+  EXPECT_FALSE(at(2000, {"DEL", "count"}));
+  EXPECT_FALSE(keys.any());
+  EXPECT_TRUE(at(995, {"PERSIST", "session"}));
+  EXPECT_TRUE(at(2000, {"HPERSIST", "hash", "FIELDS", "1", "f"}));
+  EXPECT_TRUE(at(2000, {"BITOP", "NOT", "inverse", "renamed"}));
+  EXPECT_TRUE(at(2000, {"SUNIONSTORE", "union", "other", "session"}));
+  EXPECT_EQ(keys.BeginCopy(100), (Names{"hash", "inverse", "session", "union"}));
+  keys.EndCopy({});
+  EXPECT_FALSE(at(2000, {"SADD", "session", "x"}));
+  EXPECT_FALSE(keys.any());
+}
+
+// Two lists that feed each other are copied together, or each would make the other stale forever.
+TEST(RedisChanges, LinkedKeysAreCopiedTogether) {
+  StaleKeys keys;
+  keys.Observe({.words = {"DEL", "a"}, .recopy = true}, 1, 0);
+  EXPECT_EQ(keys.BeginCopy(100), Names{"a"});
+  keys.Observe({.words = {"RPOPLPUSH", "a", "b"}}, 1, 0);
+  keys.EndCopy({});
+  EXPECT_EQ(keys.BeginCopy(100), (Names{"a", "b"}));
+  keys.Observe({.words = {"RPOPLPUSH", "b", "a"}}, 1, 0);
+  keys.EndCopy({});
+  EXPECT_FALSE(keys.any());
 }
 
 }  // namespace

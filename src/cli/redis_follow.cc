@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/redis_changes.h"
 #include "cli/redis_target.h"
 #include "runtime/disk.h"
 
@@ -16,98 +17,35 @@ namespace coterie::cli {
 namespace {
 
 using runtime::Task;
-using Words = std::span<const std::string_view>;
 
 constexpr std::size_t kTogetherBytes = 256u << 10;  // of one transaction
 constexpr std::size_t kTogetherMax = 1000;
 constexpr Duration kPause = 500ms;
 constexpr int kTriesMax = 120;
-
-/// The name of a command, in small letters.
-std::string NameOf(Words words) {
-  std::string name(words.empty() ? "" : words.front());
-  std::ranges::transform(name, name.begin(), [](char c) {
-    return 'A' <= c && c <= 'Z' ? static_cast<char>(c + 32) : c;
-  });
-  return name;
-}
-
-/// Changes that have yet to be made at the target.
-struct Changes {
-  std::vector<std::string> commands;
-  std::vector<std::string> names;  ///< what each is about
-  std::size_t bytes = 0;
-
-  void Add(Words words) {
-    commands.emplace_back();
-    AddCommand(commands.back(), {words.begin(), words.end()});
-    names.emplace_back(words.size() > 1 ? words[1] : words[0]);
-    bytes += commands.back().size();
-  }
-  bool full() const { return bytes >= kTogetherBytes || commands.size() >= kTogetherMax; }
-};
-
-/// What of a server's stream is about one of its databases.
-class Selection {
- public:
-  explicit Selection(std::uint64_t database) : wanted_(std::to_string(database)) {}
-
-  /// Between MULTI and EXEC: what comes happens together.
-  bool inside() const { return inside_; }
-  /// Errors: kUnimplemented.
-  Status Take(Words words, Changes* changes) {
-    const std::string name = NameOf(words);
-    if (name == "select" && words.size() == 2) {
-      selected_ = words[1] == wanted_;
-    } else if (name == "multi" || name == "exec") {
-      inside_ = name == "multi";
-    } else if (name == "flushall") {
-      constexpr std::string_view kAll[] = {"FLUSHDB"};
-      changes->Add(kAll);
-    } else if (name == "swapdb") {
-      return Fail(ErrorCode::kUnimplemented,
-                  "The Redis server has exchanged databases (SWAPDB): begin anew.");
-    } else if (selected_ && !name.empty() && !IsNoChange(name)) {
-      changes->Add(words);
-    }
-    return Ok();
-  }
-
- private:
-  /// Messages reach who subscribes at the server that they were sent to.
-  static bool IsNoChange(std::string_view name) {
-    return name == "ping" || name == "replconf" || name == "publish" || name == "spublish";
-  }
-
-  const std::string wanted_;
-  bool selected_ = false;
-  bool inside_ = false;
-};
+constexpr std::size_t kRecopiedMax = 1000;  // keys in one transaction at the server
+constexpr Duration kForgetEvery = 60s;
+constexpr std::uint64_t kNodeSkewMs = 1000;       // between the clocks of the target's nodes
+constexpr std::uint64_t kServerSkewMs = 600'000;  // between theirs and the Redis server's
 
 /// Makes changes at the target once each. A transaction also writes its own number, and happens
 /// only if nobody has written that meanwhile: so after a failure it is known whether it did.
 class Writer {
  public:
-  Writer(runtime::World* world, RedisTarget* target, ImportResult* result)
+  Writer(runtime::World* world, RedisTarget* target)
       : world_(world),
         target_(target),
-        result_(result),
         marker_(fmt::format("coterie-import:{:016x}", world->random().Next())) {}
 
-  Task<Status> Make(Changes changes) {
-    const std::size_t count = changes.commands.size();
+  /// Notes in each change the error that the target answered it with.
+  Task<Status> Make(std::span<RedisChange> changes) {
     std::string refused;
     COT_CO_TRY(co_await MakeTogether(changes, &refused));
-    for (std::size_t i = 0; i < count && !refused.empty(); ++i) {
+    for (std::size_t i = 0; i < changes.size() && !refused.empty(); ++i) {
       std::string why = refused;
       // Refused together, most of them may be taken one by one.
-      if (count > 1) {
-        const Changes one{{changes.commands[i]}, {changes.names[i]}};
-        COT_CO_TRY(co_await MakeTogether(one, &why));
-      }
-      if (!why.empty()) NoteRefusal(*result_, changes.names[i], why);
+      if (changes.size() > 1) COT_CO_TRY(co_await MakeTogether(changes.subspan(i, 1), &why));
+      if (!why.empty()) changes[i].error = std::move(why);
     }
-    result_->changes += count;
     co_return Ok();
   }
   /// Leaves nothing of its own behind.
@@ -120,14 +58,16 @@ class Writer {
 
  private:
   /// `refused`: why none of it will ever happen; "": it has.
-  Task<Status> MakeTogether(const Changes& changes, std::string* refused) {
+  Task<Status> MakeTogether(std::span<RedisChange> changes, std::string* refused) {
     refused->clear();
     const std::string number = std::to_string(++number_);
     std::string look, make;
     AddCommand(look, {"WATCH", marker_});
     AddCommand(look, {"GET", marker_});
     AddCommand(make, {"MULTI"});
-    for (const std::string& command : changes.commands) make += command;
+    for (const RedisChange& change : changes) {
+      AddCommand(make, {change.words.begin(), change.words.end()});
+    }
     AddCommand(make, {"SET", marker_, number, "EX", "86400"});
     AddCommand(make, {"EXEC"});
     for (int tries = 1; tries <= kTriesMax; ++tries) {
@@ -135,7 +75,7 @@ class Writer {
       const auto seen = co_await target_->Ask(look, 2);
       if (!seen || seen->front() != "+OK\r\n") continue;
       if (seen->back() == fmt::format("${}\r\n{}\r\n", number.size(), number)) co_return Ok();
-      const auto made = co_await target_->AskOnward(make, changes.commands.size() + 3);
+      const auto made = co_await target_->AskOnward(make, changes.size() + 3);
       if (!made || MayPass(made->back()) || made->back() == "*-1\r\n") continue;
       const std::string& answer = made->back();
       if (answer.starts_with('*')) {
@@ -152,19 +92,18 @@ class Writer {
     co_return Fail(ErrorCode::kTimedOut, "the node takes no changes");
   }
 
-  void NoteEach(std::string_view answer, const Changes& changes) {
+  static void NoteEach(std::string_view answer, std::span<RedisChange> changes) {
     std::size_t at = answer.find('\n') + 1;
-    for (const std::string& name : changes.names) {
+    for (RedisChange& change : changes) {
       const std::size_t end = ReplyEnd(answer, at);
       if (end == answer.npos) return;
-      if (answer[at] == '-') NoteRefusal(*result_, name, answer.substr(at, end - at));
+      if (answer[at] == '-') change.error = answer.substr(at, end - at);
       at = end;
     }
   }
 
   runtime::World* const world_;
   RedisTarget* const target_;
-  ImportResult* const result_;
   const std::string marker_;
   std::uint64_t number_ = 0;
 };
@@ -182,24 +121,116 @@ Task<Status> NeedTransactions(RedisTarget* target, std::string keyspace) {
       fmt::format("Changes are made in transactions, which {} does not have.", keyspace));
 }
 
-Task<Status> MakeChanges(RedisSource* source, Writer* writer, const ImportSpec* spec,
-                         const FollowSpec* follow, const ImportResult* result) {
-  COT_CO_ASSIGN(const std::uint64_t end, co_await source->ServerOffset());
-  Selection selection(spec->database);
-  Changes changes;
-  for (;;) {
-    const bool stopped = spec->stop != nullptr && *spec->stop;
-    const bool there = !follow->follow && source->offset() >= end;
-    if (changes.commands.empty() && !selection.inside() && (stopped || there)) co_return Ok();
-    COT_CO_ASSIGN(const RedisSource::Change words,
-                  co_await source->Next(changes.commands.empty() ? kPause : Duration(0)));
-    if (words) COT_CO_TRY(selection.Take(*words, &changes));
-    const bool now = !words || changes.full() || stopped;
-    if (!changes.commands.empty() && !selection.inside() && now)
-      COT_CO_TRY(co_await writer->Make(std::exchange(changes, {})));
-    if (follow->progress) follow->progress(result->changes, source->waiting());
+/// Replays the server's stream, and copies the keys again that a replay cannot get right.
+class Follower {
+ public:
+  Follower(runtime::World* world, RedisSource* source, RedisTarget* target, StaleKeys* stale,
+           const ImportSpec* spec, ImportResult* result)
+      : world_(world),
+        source_(source),
+        target_(target),
+        stale_(stale),
+        spec_(spec),
+        result_(result),
+        writer_(world, target),
+        selection_(spec->database) {}
+
+  Task<Status> Run(const FollowSpec* follow) {
+    COT_CO_ASSIGN(const std::uint64_t end, co_await source_->ServerOffset());
+    for (;;) {
+      const bool stopped = spec_->stop != nullptr && *spec_->stop;
+      const bool there = !follow->follow && source_->offset() >= end;
+      if (selection_.empty() && !selection_.inside()) {
+        if (stopped || there) break;
+        COT_CO_TRY(co_await Recopy());
+        co_await ForgetOldDeadlines();
+      }
+      const Duration timeout = selection_.empty() ? kPause : Duration(0);
+      COT_CO_ASSIGN(const RedisSource::Change words, co_await source_->Next(timeout));
+      if (words) COT_CO_TRY(selection_.Add(*words));
+      const bool full = selection_.bytes() >= kTogetherBytes || selection_.size() >= kTogetherMax;
+      const bool now = !words || full || stopped || DumpIsDue();
+      if (!selection_.empty() && !selection_.inside() && now) COT_CO_TRY(co_await Replay());
+      if (follow->progress) follow->progress(result_->changes, source_->waiting());
+    }
+    // No change follows, so the remaining copies need not wait for their place in the stream.
+    while (dump_ || stale_->any()) {
+      if (!dump_) COT_CO_TRY(co_await TakeDump());
+      COT_CO_TRY(co_await WriteDump());
+    }
+    COT_CO_TRY(co_await writer_.End());
+    co_return Ok();
   }
-}
+
+ private:
+  Task<Status> Replay() {
+    std::vector<RedisChange> changes = selection_.Take();
+    COT_CO_TRY(co_await writer_.Make(changes));
+    std::string time;
+    AddCommand(time, {"TIME"});
+    COT_CO_ASSIGN(const std::vector<std::string> now,
+                  co_await target_->AskForGood(std::move(time), 1));
+    target_ms_ = MillisecondsOfTime(now.front());
+    if (target_ms_ == 0) co_return Fail(ErrorCode::kMalformed, "TIME: " + now.front());
+    for (const RedisChange& change : changes) {
+      const bool recopied = stale_->Observe(change, target_ms_, kNodeSkewMs);
+      if (recopied || change.error.empty()) continue;
+      NoteRefusal(*result_, change.words[change.words.size() > 1 ? 1 : 0], change.error);
+    }
+    result_->changes += changes.size();
+    co_return Ok();
+  }
+
+  /// A dump is written exactly where it stands in the stream, so no change is applied to it twice.
+  bool DumpIsDue() const { return dump_ && source_->offset() >= dump_->offset; }
+
+  Task<Status> Recopy() {
+    while (DumpIsDue() || (!dump_ && stale_->any())) {
+      if (!dump_) COT_CO_TRY(co_await TakeDump());
+      if (DumpIsDue()) COT_CO_TRY(co_await WriteDump());
+    }
+    co_return Ok();
+  }
+
+  Task<Status> TakeDump() {
+    COT_CO_ASSIGN(dump_,
+                  co_await source_->DumpKeys(spec_->database, stale_->BeginCopy(kRecopiedMax)));
+    co_return Ok();
+  }
+
+  Task<Status> WriteDump() {
+    COT_CO_TRY(co_await ReplaceKeys(target_, &dump_->records, &dump_->missing, result_));
+    stale_->EndCopy(dump_->records);
+    dump_.reset();
+    co_return Ok();
+  }
+
+  /// Once the stream has passed an offset, keys that had expired when the server was there are gone
+  /// on both sides.
+  Task<void> ForgetOldDeadlines() {
+    if (source_->offset() < horizon_offset_ || world_->Now() < next_forgetting_) co_return;
+    if (horizon_ms_ > kServerSkewMs) stale_->ForgetBefore(horizon_ms_ - kServerSkewMs);
+    next_forgetting_ = world_->Now() + kForgetEvery;
+    const Result<std::uint64_t> offset = co_await source_->ServerOffset();
+    if (!offset) co_return;
+    horizon_offset_ = *offset;
+    horizon_ms_ = target_ms_;
+  }
+
+  runtime::World* const world_;
+  RedisSource* const source_;
+  RedisTarget* const target_;
+  StaleKeys* const stale_;
+  const ImportSpec* const spec_;
+  ImportResult* const result_;
+  Writer writer_;
+  ChangeSelection selection_;
+  std::optional<RedisSource::Dump> dump_;  // read, and not written yet
+  std::uint64_t target_ms_ = 0;            // the target's clock after the last replay
+  std::uint64_t horizon_offset_ = 0;
+  std::uint64_t horizon_ms_ = 0;
+  Instant next_forgetting_;
+};
 
 }  // namespace
 
@@ -210,15 +241,16 @@ Task<Result<ImportResult>> ImportRedisServer(runtime::World* world, ImportSpec s
   RedisSource source(world, follow.from);
   spec.file =
       fmt::format("{}/coterie-import-{:016x}.rdb", follow.directory, world->random().Next());
+  StaleKeys stale;
+  spec.on_key = [&stale](const RdbRecord& record) { stale.Track(record); };
   const Status received = co_await source.Snapshot(spec.file);
   Result<ImportResult> result = ImportResult();
   if (received) result = co_await ImportRedisFile(world, spec);
   static_cast<void>(co_await world->disk().Remove(spec.file));
   COT_CO_TRY(received);
   if (!result) co_return result;
-  Writer writer(world, &target, &*result);
-  COT_CO_TRY(co_await MakeChanges(&source, &writer, &spec, &follow, &*result));
-  COT_CO_TRY(co_await writer.End());
+  Follower follower(world, &source, &target, &stale, &spec, &*result);
+  COT_CO_TRY(co_await follower.Run(&follow));
   co_return result;
 }
 

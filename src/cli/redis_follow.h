@@ -23,7 +23,7 @@ struct FollowSpec {
 /// Puts what a running Redis server holds into a keyspace, as ImportRedisFile does with
 /// `spec.file`, and then each change that it makes, in order and once, whatever fails on the way.
 /// The keyspace must have transactions. Errors: those of ImportRedisFile and RedisSource;
-/// kUnimplemented: SWAPDB came.
+/// kUnimplemented: SWAPDB involved the imported database.
 runtime::Task<Result<ImportResult>> ImportRedisServer(runtime::World* world, ImportSpec spec,
                                                       FollowSpec follow);
 

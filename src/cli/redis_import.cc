@@ -129,6 +129,18 @@ void NoteRefusal(ImportResult& result, std::string_view about, std::string_view 
   if (result.first_refused.empty()) result.first_refused = fmt::format("{:.100}: {}", about, error);
 }
 
+Task<Status> ReplaceKeys(RedisTarget* target, const std::vector<RdbRecord>* records,
+                         const std::vector<std::string>* missing, ImportResult* result) {
+  Batch batch;
+  for (const std::string& key : *missing) batch.Add(key, {"DEL", key});
+  for (const RdbRecord& record : *records) {
+    AddValue(batch, record);
+    if (batch.commands.size() >= kBatchBytes) COT_CO_TRY(co_await Send(target, &batch, result));
+  }
+  COT_CO_TRY(co_await Send(target, &batch, result));
+  co_return Ok();
+}
+
 Task<Result<ImportResult>> ImportRedisFile(runtime::World* world, ImportSpec spec) {
   COT_CO_ASSIGN(const std::unique_ptr<runtime::File> file,
                 co_await world->disk().Open(spec.file, runtime::Disk::Mode::kOpenExisting));
@@ -168,6 +180,7 @@ Task<Result<ImportResult>> ImportRedisFile(runtime::World* world, ImportSpec spe
       ++result.other_databases;
     } else {
       AddValue(batch, record);
+      if (spec.on_key) spec.on_key(record);
       ++result.keys;
     }
     if (batch.commands.size() < kBatchBytes) continue;

@@ -8,11 +8,14 @@
 #include <vector>
 
 #include "base/status.h"
+#include "cli/rdb_file.h"
 #include "runtime/network.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
 
 namespace coterie::cli {
+
+class RedisTarget;
 
 struct ImportSpec {
   std::string file;
@@ -22,6 +25,8 @@ struct ImportSpec {
   std::string certs;                 ///< "": plain text
   /// Told now and then: bytes that are done, and how many there are.
   std::function<void(std::uint64_t done, std::uint64_t size, std::uint64_t keys)> progress;
+  /// Called with each key that is imported.
+  std::function<void(const RdbRecord& record)> on_key;
   /// Ends soon after this has become true.
   const bool* stop = nullptr;
 };
@@ -37,6 +42,10 @@ struct ImportResult {
 
 /// An error that a node answered to a command about `about`.
 void NoteRefusal(ImportResult& result, std::string_view about, std::string_view reply);
+
+/// Replaces the keys of `records` and deletes those in `missing`. Errors: those of AskForGood.
+runtime::Task<Status> ReplaceKeys(RedisTarget* target, const std::vector<RdbRecord>* records,
+                                  const std::vector<std::string>* missing, ImportResult* result);
 
 /// Puts what an RDB file holds into a keyspace. The file's checksum is proven before anything is
 /// written. Each key replaces what was there, and is there as a whole when the next begins: an

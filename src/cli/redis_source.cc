@@ -25,6 +25,55 @@ std::uint64_t NumberIn(std::string_view text) {
   return number;
 }
 
+/// The elements of an array reply, each a whole reply.
+std::vector<std::string_view> SplitArray(std::string_view reply) {
+  std::vector<std::string_view> elements;
+  for (std::size_t at = reply.find('\n') + 1; at < reply.size();) {
+    elements.push_back(reply.substr(at, ReplyEnd(reply, at) - at));
+    at += elements.back().size();
+  }
+  return elements;
+}
+
+std::string_view BulkContent(std::string_view reply) {
+  return reply.substr(reply.find('\n') + 1, NumberIn(reply.substr(1)));
+}
+
+constexpr std::string_view kOffsetField = "master_repl_offset:";
+
+/// `replies`: those of INFO, then of DUMP and the deadline for each key. A relative deadline is a
+/// PTTL, and TIME follows it.
+Result<RedisSource::Dump> ParseDump(const std::vector<std::string_view>& replies,
+                                    const std::vector<std::string>& keys, bool relative) {
+  namespace rdb = door::redis::rdb;
+  const std::size_t per_key = relative ? 3 : 2;
+  const bool whole = replies.size() == 1 + per_key * keys.size();
+  const std::size_t field = whole ? replies[0].find(kOffsetField) : std::string_view::npos;
+  if (field == std::string_view::npos) {
+    return Fail(ErrorCode::kMalformed, "The Redis server did not report its replication offset.");
+  }
+  RedisSource::Dump dump{.offset = NumberIn(replies[0].substr(field + kOffsetField.size()))};
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const auto reply = std::span(replies).subspan(1 + per_key * i, per_key);
+    if (reply[0].starts_with("$-1") || reply[1].starts_with(":-2")) {
+      dump.missing.push_back(keys[i]);
+      continue;
+    }
+    std::optional<std::string_view> encoded = rdb::Open(BulkContent(reply[0]));
+    std::optional<rdb::Value> value = encoded ? rdb::Decode(*encoded) : std::nullopt;
+    if (!value) {
+      return Fail(
+          ErrorCode::kUnimplemented,
+          fmt::format("Key '{:.100}' holds a value of a module or of a newer Redis.", keys[i]));
+    }
+    std::uint64_t deadline_ms = NumberIn(reply[1].substr(1));  // 0 for -1: it has none
+    if (relative && !reply[1].starts_with(":-1")) deadline_ms += MillisecondsOfTime(reply[2]);
+    dump.records.push_back(
+        {.key = keys[i], .value = std::move(*value), .expires_at_ms = deadline_ms});
+  }
+  return dump;
+}
+
 }  // namespace
 
 Task<Status> RedisSource::Connection::More() {
@@ -55,6 +104,24 @@ Task<Result<std::string>> RedisSource::Connection::Ask(std::vector<std::string_v
   COT_CO_TRY(co_await stream->Write(std::move(command)));
   Result<std::string> line = co_await Line();
   co_return line;
+}
+
+Task<Result<std::vector<std::string>>> RedisSource::Connection::Exchange(std::string commands,
+                                                                         std::size_t count) {
+  COT_CO_TRY(co_await stream->Write(std::move(commands)));
+  std::vector<std::string> replies;
+  std::size_t at = 0;
+  while (replies.size() < count) {
+    const std::size_t end = ReplyEnd(input, at);
+    if (end == input.npos) {
+      COT_CO_TRY(co_await More());
+      continue;
+    }
+    replies.push_back(input.substr(at, end - at));
+    at = end;
+  }
+  input.erase(0, at);
+  co_return replies;
 }
 
 Task<Result<RedisSource::Connection>> RedisSource::Connect() {
@@ -183,12 +250,55 @@ Task<Result<RedisSource::Change>> RedisSource::Next(Duration patience) {
 Task<Result<std::uint64_t>> RedisSource::ServerOffset() {
   COT_CO_ASSIGN(Connection asked, co_await Connect());
   COT_CO_ASSIGN(std::string line, co_await asked.Ask({"INFO", "replication"}));
-  constexpr std::string_view kOffset = "master_repl_offset:";
-  while (!line.starts_with(kOffset)) {
+  while (!line.starts_with(kOffsetField)) {
     if (line.starts_with('-')) co_return Fail(ErrorCode::kPermissionDenied, line);
     COT_CO_ASSIGN(line, co_await asked.Line());
   }
-  co_return NumberIn(std::string_view(line).substr(kOffset.size()));
+  co_return NumberIn(std::string_view(line).substr(kOffsetField.size()));
+}
+
+Task<Result<std::vector<std::string>>> RedisSource::Query(std::string commands, std::size_t count) {
+  constexpr Duration kTimeout = 60s;
+  for (int tries = 1; tries <= kTriesMax; ++tries) {
+    if (tries > 1) co_await runtime::Sleep(world_->executor(), kPause);
+    if (!queries_) {
+      Result<Connection> made = co_await Connect();
+      if (!made) continue;
+      queries_ = std::move(*made);
+    }
+    auto replies = co_await runtime::WithDeadline(
+        world_->executor(), queries_->Exchange(commands, count), world_->Now() + kTimeout);
+    if (replies && *replies) co_return std::move(*replies);
+    queries_.reset();
+  }
+  co_return Fail(ErrorCode::kConnectionClosed, "by the Redis server");
+}
+
+Task<Result<RedisSource::Dump>> RedisSource::DumpKeys(std::uint64_t database,
+                                                      std::vector<std::string> keys) {
+  std::string probe, read;
+  AddCommand(probe, {"PEXPIRETIME", keys.front()});  // new in Redis 7
+  COT_CO_ASSIGN(const std::vector<std::string> probed, co_await Query(std::move(probe), 1));
+  const bool relative = probed.front().starts_with('-');
+  AddCommand(read, {"SELECT", std::to_string(database)});
+  AddCommand(read, {"MULTI"});
+  AddCommand(read, {"INFO", "replication"});
+  for (const std::string& key : keys) {
+    AddCommand(read, {"DUMP", key});
+    AddCommand(read, {relative ? "PTTL" : "PEXPIRETIME", key});
+    if (relative) AddCommand(read, {"TIME"});
+  }
+  AddCommand(read, {"EXEC"});
+  const std::size_t count = 4 + keys.size() * (relative ? 3 : 2);
+  COT_CO_ASSIGN(const std::vector<std::string> replies, co_await Query(std::move(read), count));
+  for (const std::string& reply : replies) {
+    if (!reply.starts_with('-')) continue;
+    co_return Fail(
+        ErrorCode::kPermissionDenied,
+        fmt::format("Key '{:.100}' must be read from the Redis server again, which answers: {}",
+                    keys.front(), reply.substr(1, reply.size() - 3)));
+  }
+  co_return ParseDump(SplitArray(replies.back()), keys, relative);
 }
 
 }  // namespace coterie::cli

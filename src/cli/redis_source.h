@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "cli/rdb_file.h"
 #include "door/redis/wire/request_parser.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"
@@ -50,6 +51,16 @@ class RedisSource {
   /// Where the server is now. Errors: as Snapshot.
   runtime::Task<Result<std::uint64_t>> ServerOffset();
 
+  /// Keys as the server held them at one offset of its stream.
+  struct Dump {
+    std::uint64_t offset = 0;
+    std::vector<RdbRecord> records;
+    std::vector<std::string> missing;
+  };
+  /// Reads the keys (at least one) in one transaction. Errors: kPermissionDenied (the server's
+  /// message), kUnimplemented (a module's value), and kConnectionClosed after a minute of retries.
+  runtime::Task<Result<Dump>> DumpKeys(std::uint64_t database, std::vector<std::string> keys);
+
  private:
   /// Of one connection, with what came and nobody has taken.
   struct Connection {
@@ -59,8 +70,12 @@ class RedisSource {
     /// The next line that is not empty.
     runtime::Task<Result<std::string>> Line();
     runtime::Task<Result<std::string>> Ask(std::vector<std::string_view> words);
+    runtime::Task<Result<std::vector<std::string>>> Exchange(std::string commands,
+                                                             std::size_t count);
   };
   runtime::Task<Result<Connection>> Connect();
+  /// The replies to `count` commands, on a connection of its own that is reopened if it breaks.
+  runtime::Task<Result<std::vector<std::string>>> Query(std::string commands, std::size_t count);
   runtime::Task<Status> Receive();
   runtime::Task<void> KeepReceiving();
   runtime::Task<Status> Resume();
@@ -69,6 +84,7 @@ class RedisSource {
   runtime::World* const world_;
   const Login login_;
   std::shared_ptr<runtime::Stream> stream_;
+  std::optional<Connection> queries_;
   std::string history_;  ///< the server's name of its stream
   std::uint64_t offset_ = 0;
   std::string input_;  ///< from the first change on that was not given up

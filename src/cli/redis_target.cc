@@ -47,6 +47,18 @@ std::size_t ReplyEnd(std::string_view bytes, std::size_t at) {
   return at <= bytes.size() ? at : bytes.npos;
 }
 
+std::uint64_t MillisecondsOfTime(std::string_view reply) {
+  if (!reply.starts_with("*2\r\n")) return 0;
+  const auto number_in_line = [reply](int line) {
+    std::string_view rest = reply;
+    while (line-- > 0) rest.remove_prefix(rest.find('\n') + 1);
+    std::uint64_t number = 0;
+    std::from_chars(rest.data(), rest.data() + rest.size(), number);
+    return number;
+  };
+  return number_in_line(2) * 1000 + number_in_line(4) / 1000;
+}
+
 bool MayPass(std::string_view reply) {
   return reply.starts_with("-CLUSTERDOWN") || reply.starts_with("-TRYAGAIN") ||
          reply.starts_with("-LOADING") || reply.starts_with("-COT COT-1");

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -20,6 +21,8 @@ void AddCommand(std::string& out, const std::vector<std::string_view>& words);
 /// Where the reply that begins at `at` ends; npos: not all of it is there. Pure, total on any
 /// input.
 std::size_t ReplyEnd(std::string_view bytes, std::size_t at);
+/// A reply to TIME as milliseconds since the epoch; 0 if it is none.
+std::uint64_t MillisecondsOfTime(std::string_view reply);
 /// Whether an error says that the same may be answered otherwise in a moment.
 bool MayPass(std::string_view reply);
 
