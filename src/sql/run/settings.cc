@@ -3,16 +3,19 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 #include <charconv>
+#include <cmath>
 #include <functional>
 #include <iterator>
+#include <ranges>
 #include <span>
 #include <unordered_map>
 #include <utility>
 
+#include "sql/types/reals.h"
 #include "sql/types/type.h"
+#include "sql/types/zone_names.h"
 
 namespace coterie::sql {
 
@@ -42,7 +45,7 @@ constexpr SettingInfo kSettings[] = {
     {"check_function_bodies", "on", Kind::kBool},
     {"client_encoding", "UTF8", Kind::kText, true},
     {"client_min_messages", "notice", Kind::kEnum, false,
-     "debug5,debug4,debug3,debug2,debug1,debug,log,notice,warning,error"},
+     "debug5,debug4,debug3,debug2,debug1,debug,log,info,notice,warning,error"},
     {"coterie.as_of", "", Kind::kText},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
     {"coterie.token", "", Kind::kText},
@@ -53,6 +56,7 @@ constexpr SettingInfo kSettings[] = {
     {"default_statistics_target", "100", Kind::kInteger},
     {"default_table_access_method", "heap", Kind::kText},
     {"default_tablespace", "", Kind::kText},
+    {"default_transaction_deferrable", "off", Kind::kBool},
     {"default_transaction_isolation", "read committed", Kind::kEnum, false,
      "serializable,repeatable read,read committed,read uncommitted"},
     {"default_transaction_read_only", "off", Kind::kBool},
@@ -133,12 +137,8 @@ std::optional<std::int64_t> Number(std::string_view text) {
 }
 
 std::optional<std::string> Bool(std::string_view text) {
-  static constexpr std::array<std::string_view, 4> kOn = {"on", "true", "yes", "1"};
-  static constexpr std::array<std::string_view, 4> kOff = {"off", "false", "no", "0"};
-  const std::string word = Lower(text);
-  if (std::ranges::find(kOn, word) != kOn.end()) return "on";
-  if (std::ranges::find(kOff, word) != kOff.end()) return "off";
-  return std::nullopt;
+  const auto value = FromText(type_oid::kBool, -1, text, {});
+  return value ? std::optional<std::string>(value->boolean() ? "on" : "off") : std::nullopt;
 }
 
 /// As SHOW tells it: in the largest unit that has no remainder.
@@ -149,16 +149,118 @@ std::string TextIn(Units units, std::int64_t value) {
   return fmt::format("{}{}", value / unit->second, unit->first);
 }
 
+/// "1.5s", "64 MB" or a bare number, rounded to the last of `units`.
 std::optional<std::int64_t> ValueIn(Units units, std::string_view text) {
-  const std::size_t end = std::min(text.find_first_not_of("0123456789"), text.size());
-  const auto number = Number(text.substr(0, end));
-  std::string_view name = text.substr(end);
-  while (name.starts_with(' ')) name.remove_prefix(1);
+  text = Trimmed(text);
+  double number = 0;
+  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
+  const std::string_view name = Trimmed({read.ptr, text.data() + text.size()});
   const auto unit = name.empty()
                         ? std::prev(units.end())
                         : std::ranges::find(units, name, [](const auto& u) { return u.first; });
-  if (!number || unit == units.end() || *number > (std::int64_t{1} << 31)) return std::nullopt;
-  return *number * unit->second;
+  if (read.ec != std::errc() || unit == units.end() || !(number >= 0 && number <= 0x1p31)) {
+    return std::nullopt;
+  }
+  return std::llrint(number * static_cast<double>(unit->second));
+}
+
+/// A list of an output format, a field order or both [PG15 §8.5.2]. What it leaves out stays as in
+/// `current`. The result is always of the form "ISO, MDY", which is what sql/types reads.
+std::optional<std::string> NormalDateStyle(std::string_view list, std::string_view current,
+                                           std::string_view initial) {
+  struct Word {
+    std::string_view spelling, format, order;
+  };
+  const auto parts_of = [](std::string_view style) {
+    return Word{"default", style.substr(0, style.find(',')), style.substr(style.size() - 3)};
+  };
+  constexpr Word kWords[] = {{"iso", "ISO", ""},
+                             {"sql", "SQL", ""},
+                             {"postgres", "Postgres", ""},
+                             {"postgresql", "Postgres", ""},
+                             {"german", "German", ""},
+                             {"ymd", "", "YMD"},
+                             {"dmy", "", "DMY"},
+                             {"euro", "", "DMY"},
+                             {"european", "", "DMY"},
+                             {"mdy", "", "MDY"},
+                             {"us", "", "MDY"},
+                             {"noneuro", "", "MDY"},
+                             {"noneuropean", "", "MDY"}};
+  const auto merge = [](std::string_view& said, std::string_view more) {
+    if (said.empty()) said = more;
+    return more.empty() || said == more;
+  };
+  Word said, otherwise = parts_of(current);
+  for (const auto part : std::views::split(list, ',')) {
+    std::string word = Lower(Trimmed(std::string_view(part)));
+    std::erase(word, '"');
+    const auto* const known = std::ranges::find(kWords, word, &Word::spelling);
+    if (word == "default") {
+      otherwise = parts_of(initial);
+    } else if (known == std::end(kWords) || !merge(said.format, known->format) ||
+               !merge(said.order, known->order)) {
+      return std::nullopt;
+    }
+  }
+  if (said.format == "German") otherwise.order = "DMY";
+  return fmt::format("{}, {}", said.format.empty() ? otherwise.format : said.format,
+                     said.order.empty() ? otherwise.order : said.order);
+}
+
+/// A number of hours or "INTERVAL '...'" counts to the east; anything else is a zone's name.
+std::optional<std::string> NormalTimeZone(std::string_view text) {
+  constexpr std::string_view kInterval = "interval '";
+  std::optional<double> seconds;
+  if (Lower(text).starts_with(kInterval) && text.ends_with('\'')) {
+    text = text.substr(kInterval.size(), text.size() - kInterval.size() - 1);
+    const auto span = FromText(type_oid::kInterval, -1, text, {});
+    if (!span || span->interval().months != 0 || span->interval().days != 0) return std::nullopt;
+    seconds = static_cast<double>(span->interval().microseconds) / 1e6;
+  } else if (const auto hours = RealFromText(text, false)) {
+    seconds = *hours * 3600;
+  }
+  if (!seconds) return CanonicalZoneName(text);
+  constexpr double kWeek = 7 * 86'400;
+  if (!(std::fabs(*seconds) < kWeek)) return std::nullopt;
+  return FixedZoneName(static_cast<std::int64_t>(*seconds));
+}
+
+/// A timestamp, or a time before now: "-5s".
+bool IsPointInTime(std::string_view text, std::string_view zone) {
+  if (text.starts_with('-')) return ValueIn(kTimes, text.substr(1)).has_value();
+  return FromText(type_oid::kTimestamptz, -1, text, {.time_zone = zone}).has_value();
+}
+
+/// Whether to_char writes names and numbers in this locale as it does in "C".
+bool IsEnglish(std::string_view locale) {
+  const std::string_view name = locale.substr(0, locale.find('.'));
+  return name.empty() || name == "C" || name == "POSIX" || name == "en_US";
+}
+
+/// Error 0A000: in PostgreSQL the value changes results or permissions, and here it would not.
+SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
+  const std::string_view name = info.name;
+  if (name == "role" && value != "none") return Refuse("0A000", "SET ROLE is not supported");
+  if (name == "client_encoding") {
+    const std::string encoding = Lower(value);
+    if (encoding != "utf8" && encoding != "utf-8" && encoding != "unicode" &&
+        encoding != "sql_ascii") {
+      return Refuse("0A000", fmt::format("client encoding \"{}\" is not supported", value));
+    }
+  }
+  bool honored = true;
+  if (name == "lc_monetary" || name == "lc_numeric" || name == "lc_time") {
+    honored = IsEnglish(value);
+  } else if (name == "array_nulls" || name == "timezone_abbreviations" ||
+             name == "default_table_access_method") {
+    honored = Lower(value) == Lower(info.initial);
+  } else if (name == "default_tablespace") {
+    honored = value.empty() || value == "pg_default";
+  }
+  if (honored) return {};
+  return Refuse("0A000",
+                fmt::format("value \"{}\" of parameter \"{}\" is not supported", value, name));
 }
 
 /// The value as it is kept; empty: it is none for this setting.
@@ -168,6 +270,7 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
       return Bool(value);
     case Kind::kInteger: {
       const auto number = Number(value);
+      if (info.name == "extra_float_digits" && (number < -15 || number > 3)) return std::nullopt;
       return number ? std::optional(std::to_string(*number)) : std::nullopt;
     }
     case Kind::kMilliseconds: {
@@ -175,13 +278,15 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
       return ms ? std::optional(TextIn(kTimes, *ms)) : std::nullopt;
     }
     case Kind::kEnum: {
-      const std::string word = Lower(value);
       const std::string all = fmt::format(",{},", info.choices);
-      return all.find("," + word + ",") == std::string::npos ? std::nullopt : std::optional(word);
+      const std::string word = Bool(value).value_or(Lower(value));
+      return word.contains(',') || !all.contains("," + word + ",") ? std::nullopt
+                                                                   : std::optional(word);
     }
     default:
       break;
   }
+  if (info.name == "TimeZone") return NormalTimeZone(value);
   if (info.name.ends_with("work_mem")) {
     const auto size = ValueIn(kSizes, value);
     return size ? std::optional(TextIn(kSizes, *size)) : std::nullopt;
@@ -246,45 +351,41 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
   if (info == nullptr && key.find('.') == std::string::npos) {
     return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
   }
+  if (info == nullptr && key.starts_with("coterie.")) {
+    return Refuse("42602", fmt::format("invalid configuration parameter name \"{}\"", name));
+  }
   if (info != nullptr) {
+    const auto at_start = initial_.find(key);
+    const std::string_view initial =
+        at_start == initial_.end() ? info->initial : std::string_view(at_start->second);
+    if (key == "session_authorization" && at_start != initial_.end() && value != initial) {
+      return Refuse("0A000", "SET SESSION AUTHORIZATION is not supported");
+    }
     if (info->kind == Kind::kFixed) {
       const std::optional<std::string> wanted = Bool(value);
       if (value == Get(name) || (wanted && *wanted == Get(name))) return {};
       return Refuse("55P02", fmt::format("parameter \"{}\" cannot be changed", info->name));
     }
-    const std::optional<std::string> normal = Normal(*info, value);
+    const std::optional<std::string> normal =
+        key == "datestyle" ? NormalDateStyle(value, Get(name), initial) : Normal(*info, value);
     if (!normal) {
       return Refuse("22023",
                     fmt::format("invalid value for parameter \"{}\": \"{}\"", info->name, value));
     }
     value = *normal;
-    if (key == "role" && value != "none") return Refuse("0A000", "SET ROLE is not supported");
-    if (key == "client_encoding") {
-      const std::string encoding = Lower(value);
-      if (encoding != "utf8" && encoding != "utf-8" && encoding != "unicode" &&
-          encoding != "sql_ascii") {
-        return Refuse("0A000", fmt::format("client encoding \"{}\" is not supported", value));
-      }
-      value = "UTF8";
-    } else if (key == "coterie.as_of" && !value.empty()) {
-      const TextStyle style{.time_zone = Get("TimeZone")};
-      const bool sound = value[0] == '-'
-                             ? Milliseconds(std::string_view(value).substr(1)).has_value()
-                             : FromText(type_oid::kTimestamptz, -1, value, style).has_value();
-      if (!sound) {
-        return Refuse("22023",
-                      fmt::format("invalid value for parameter \"coterie.as_of\": \"{}\"", value));
-      }
-    } else if (key == "timezone" &&
-               !FromText(type_oid::kTimestamptz, -1, "2000-01-01", TextStyle{.time_zone = value})) {
+    if (auto checked = CheckHonored(*info, value); !checked) return checked;
+    if (key == "client_encoding") value = "UTF8";
+    if (key == "coterie.as_of" && !value.empty() && !IsPointInTime(value, Get("TimeZone"))) {
       return Refuse("22023",
-                    fmt::format("invalid value for parameter \"TimeZone\": \"{}\"", value));
+                    fmt::format("invalid value for parameter \"coterie.as_of\": \"{}\"", value));
     }
   }
   if (in_transaction_ && !before_) before_ = values_;
   const auto old = values_.find(key);
-  if (local) {
+  if (local || (in_transaction_ && info != nullptr && key.starts_with("transaction_"))) {
     after_.try_emplace(key, old == values_.end() ? std::nullopt : std::optional(old->second));
+  } else {
+    after_.erase(key);  // SET outlasts an earlier SET LOCAL
   }
   if (info != nullptr && info->reported && Get(name) != value) {
     reported_[std::string(info->name)] = value;
@@ -301,16 +402,15 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
   const auto initial = initial_.find(key);
   if (initial != initial_.end()) return Set(name, initial->second, local);
   const SettingInfo* const info = FindInfo(name);
-  if (info == nullptr) {
-    values_.erase(key);
-    return {};
-  }
+  if (info == nullptr) return Set(name, "", local);
+  // Outside a transaction these follow their default_ settings, and a value would hide those.
+  if (key.starts_with("transaction_") && !in_transaction_) return {};
   return Set(name, std::string(info->initial), local);
 }
 
 void Settings::ResetAll() {
-  for (const SettingInfo& info : kSettings) {
-    if (info.kind != Kind::kFixed) static_cast<void>(Reset(info.name));
+  for (const auto& [key, value] : Values(values_)) {
+    if (!key.starts_with("transaction_") || key.contains('.')) static_cast<void>(Reset(key));
   }
 }
 

@@ -15,6 +15,7 @@
 #include "sql/serve/online_index.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
+#include "sql/types/reals.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -27,9 +28,19 @@ namespace {
 Column TextColumn(std::string name) { return {.name = std::move(name), .type = type_oid::kText}; }
 
 /// What stands behind SET, as one text: lists have commas.
-SqlResult<std::string> ValueOf(Nodes arguments) {
+SqlResult<std::string> ValueOf(std::string_view name, Nodes arguments) {
+  const bool of_names = IsWord(name, "search_path");
+  if (arguments.size() > 1 && !of_names && !IsWord(name, "datestyle")) {
+    return Refuse("22023", fmt::format("SET {} takes only one argument", name));
+  }
   std::string out;
   for (const Node* node : arguments) {
+    // The grammar allows a cast only in SET TIME ZONE INTERVAL '...'.
+    if (node->node_case == COT_NODE(TYPE_CAST)) {
+      COT_ASSIGN(const std::string text, ValueOf(name, Nodes(&node->type_cast->arg, 1)));
+      const bool hours = node->type_cast->type_name->n_typmods > 0 && RealFromText(text, false);
+      return hours ? text : fmt::format("INTERVAL '{}'", text);
+    }
     if (node->node_case != COT_NODE(A_CONST))
       return Refuse("0A000", "only constants are supported as values of settings");
     const PgQuery__AConst& value = *node->a_const;
@@ -39,7 +50,7 @@ SqlResult<std::string> ValueOf(Nodes arguments) {
     if (value.val_case == PG_QUERY__A__CONST__VAL_BOOLVAL)
       out += value.boolval->boolval ? "on" : "off";
     if (value.val_case == PG_QUERY__A__CONST__VAL_SVAL) {
-      out += arguments.size() > 1 ? Quoted(value.sval->sval) : std::string(value.sval->sval);
+      out += of_names ? Quoted(value.sval->sval) : std::string(value.sval->sval);
     }
   }
   return out;
@@ -66,7 +77,7 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
   switch (s.kind) {
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE: {
-      COT_ASSIGN(std::string value, ValueOf(COT_NODES(&s, args)));
+      COT_ASSIGN(std::string value, ValueOf(s.name, COT_NODES(&s, args)));
       if (std::string_view(s.name).starts_with("transaction_"))
         return SetOfTransaction(session, s.name, std::move(value));
       return settings.Set(s.name, std::move(value), s.is_local);
@@ -82,7 +93,7 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
       for (const Node* node : COT_NODES(&s, args)) {
         const PgQuery__DefElem& option = *node->def_elem;
         Node* const value = option.arg;
-        COT_ASSIGN(const std::string text, ValueOf(Nodes(&value, 1)));
+        COT_ASSIGN(const std::string text, ValueOf(option.defname, Nodes(&value, 1)));
         COT_TRY(all ? settings.Set(fmt::format("default_{}", option.defname), text)
                     : SetOfTransaction(session, option.defname, text));
       }

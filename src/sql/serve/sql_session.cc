@@ -506,6 +506,11 @@ Session::Told SqlSession::TakeTold() {
   Told out = std::exchange(state_.told, {});
   state_.told.end = out.end;
   state_.told_bytes = 0;
+  std::erase_if(out.notices, [&](const Told::Notice& notice) {
+    const std::string& least = state_.settings.Get("client_min_messages");
+    return (notice.severity == "NOTICE" && (least == "warning" || least == "error")) ||
+           (notice.severity == "WARNING" && least == "error");
+  });
   out.settings = state_.settings.TakeReported();
   return out;
 }
