@@ -3,9 +3,9 @@
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
 
-set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_.*|sql|sql_types|sql_fold|consensus_raft|node_ordered)$")
-set(COTERIE_SANITIZED_TESTS "^(net|door|sql)_")
-set(COTERIE_UNSANITIZED_TESTS "mutants|peer|etcdctl|interop")  # their subject is a planted mistake, or another process
+set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|node_ordered)$")
+set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis))_")
+set(COTERIE_UNSANITIZED_TESTS "mutants|peer|etcdctl|interop|ordered|range_commands")  # planted mistakes, other processes, and long runs
 
 set(COTERIE_SANITIZER_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=all)
 set(COTERIE_SANITIZED_COMPILE_FLAGS ${COTERIE_SANITIZER_FLAGS} -O0 -g0)

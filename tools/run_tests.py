@@ -46,7 +46,7 @@ class Run:
         return True
 
     def build(self, directory: Path, target: str, niceness: int = 0) -> bool:
-        return self.require(f"build {target}", "nice", f"-n{niceness}", "ninja", "-C", directory, f"-j{self.jobs}", target)
+        return self.require(f"build {target}", "nice", f"-n{niceness}", "ninja", "-k0", "-C", directory, f"-j{self.jobs}", target)
 
     def test(self, step: str, directory: Path, *selection: str, jobs: int = 0) -> None:
         """Runs the selected tests below `directory`. Steps that run at the same time need different directories for ctest's own files."""

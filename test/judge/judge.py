@@ -601,10 +601,10 @@ def main():
     demo_cluster.end_after(int(options.seconds) + 900)
     checkers.self_test()
     if grpc is None:
-        print("without python3-grpcio: no watches, no leases", file=sys.stderr)
+        demo_cluster.skip("watches and leases, since python3-grpcio is not installed")
         options.only = [name for name in options.only if name not in NEED_GRPC]
     if psycopg2 is None:
-        print("without python3-psycopg2: no transactions", file=sys.stderr)
+        demo_cluster.skip("transactions, since python3-psycopg2 is not installed")
         options.only = [name for name in options.only if name != "transactions"]
     totals = {name: {"class": name, "operations": 0, "undecided": 0, "violations": 0} for name in options.only}
     rounds = broken = 0
@@ -615,7 +615,7 @@ def main():
         with small_disks(directory, names, DISK_MEBIBYTES) as disks, \
                 DemoCluster(nodes=options.nodes, directory=directory, environment=clocks.environment()) as demo:
             if disks is None:
-                print("a file system of limited size cannot be mounted here: no full disks", file=sys.stderr)
+                demo_cluster.skip("full disks, since this user cannot mount a file system")
             made = demo.coterie("keyspace", "create", "judged", "--replication", "leaderless", "--conflict", "lww",
                                 "--read", 2, "--write", 2, "--redis-database", LWW)
             demo_cluster.claim(made.code == 0, "the judged keyspace is made", made)
