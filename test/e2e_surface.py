@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The public surface only grows: every entry of surface/entries.txt is still offered by the binary and by a running demo.
+"""The public surface only grows: every entry in surface/entries/ is still offered by the binary and by a running demo.
 
     e2e_surface.py BINARY            checks
     e2e_surface.py BINARY --update   also adds what is new to the list
@@ -19,9 +19,9 @@ from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
 from surface import scenario
 
 ROOT = Path(__file__).resolve().parent.parent
-ENTRIES, WITHDRAWN = ROOT / "test/surface/entries.txt", ROOT / "test/surface/withdrawn.txt"
+ENTRIES, WITHDRAWN = ROOT / "test/surface/entries", ROOT / "test/surface/withdrawn.txt"
 UPDATE = "--update" in sys.argv
-STORED = set(ENTRIES.read_text().splitlines())
+STORED = {entry for path in ENTRIES.glob("*.txt") for entry in path.read_text().splitlines()}
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
 # Not recorded: elements and types that depend on the machine's load, and objects whose keys are prose.
 OPAQUE = re.compile(r"\b(conditions|operations)\[\]|sections\[\]\.(rows|tests)")
@@ -159,9 +159,22 @@ def nothing_is_missing():
     implied = {entry.rpartition(" ")[0] for entry in surface.found | STORED if entry.rpartition(" ")[2] in TYPES.values()}
     new = surface.found - STORED - implied - withdrawn()
     if UPDATE:
-        ENTRIES.write_text("".join(f"{entry}\n" for entry in sorted(STORED | new)))
+        store(STORED | new)
     if new:
         print(f"{len(new)} new entries" + (" were added" if UPDATE else f"; add them with: {sys.argv[0]} {sys.argv[1]} --update"))
+
+
+def file_of(entry):
+    if command := re.match(r"(?:command )?coterie( [\w-]+)?", entry):
+        return command[0].removeprefix("command ").replace(" ", "-")
+    if route := re.match(r"[A-Z]+ :\d+/(\w+)", entry):
+        return f"http-{route[1]}"
+    return re.match(r"(?:live )?(\w+)", entry)[1] + "s"
+
+
+def store(entries):
+    for name in set(map(file_of, entries)):
+        (ENTRIES / f"{name}.txt").write_text("".join(f"{entry}\n" for entry in sorted(entries) if file_of(entry) == name))
 
 
 def withdrawn():
@@ -170,10 +183,10 @@ def withdrawn():
 
 
 def the_list_only_grows():
-    history = run("git", "-c", "safe.directory=*", "-C", ROOT, "log", "--patch", "--no-color", "--format=", "--", ENTRIES)
+    history = run("git", "-c", "safe.directory=*", "-C", ROOT, "log", "--patch", "--no-color", "--no-renames", "--format=", "--", ENTRIES)
     claim(history.code == 0, "git shows the list's history", history)
     dropped = sorted(set(re.findall(r"^\+(?!\+\+ )(.+)$", history.out, re.M)) - STORED - withdrawn())
-    claim(not dropped, f"entries left {ENTRIES.name} without a reason in {WITHDRAWN.name}", *dropped)
+    claim(not dropped, f"entries left the list without a reason in {WITHDRAWN.name}", *dropped)
 
 
 if __name__ == "__main__":
