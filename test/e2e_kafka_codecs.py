@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 from demo_cluster import BINARY, claim, main, run
+from software import fetched
 
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "src/door/kafka/protocol"))
@@ -41,9 +42,10 @@ def differences(fields, ours, theirs, path):
 
 
 def the_java_client_agrees_on_every_message():
-    claim(list(LIBRARIES.glob("kafka-clients-*.jar")), f"Kafka's Java client is in {LIBRARIES} (the test kafka_clients_packages fetches it)")
+    fetched(["java"], LIBRARIES.parents[1])
     samples = list(table.samples(table.load()))
-    done = run("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{LIBRARIES}/*", HERE / "kafka_clients/Codecs.java",
+    done = run("java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", f"{LIBRARIES}/*",
+               HERE / "kafka_clients/Codecs.java",
                stdin="".join(f"{sample.message.name} {sample.version} {sample.encoded.hex()}\n" for sample in samples), timeout=600)
     claim(done.code == 0, "the client runs", done.err)
     wrong, unknown = [], set()

@@ -102,7 +102,8 @@ def debian_package():
         claim((root / "var/lib/coterie").stat().st_mode & 0o777 == 0o700, "data are for the service's user alone")
         claim("coterie:" in (root / "etc/passwd").read_text(), "who is there")
         for name in ("share/man/man1/coterie.1.gz", "share/man/man1/coterie-backup.1.gz",
-                     "share/bash-completion/completions/coterie", "share/doc/coterie/copyright"):
+                     "share/bash-completion/completions/coterie", "share/doc/coterie/copyright", "share/doc/coterie/NOTICE",
+                     "share/doc/coterie/licenses/librocksdb-dev", "share/doc/coterie/licenses/common/Apache-2.0"):
             claim((root / "usr" / name).exists(), f"{name} is there")
         with machine.started():
             etcdctl("put", "greeting", "hello")
@@ -149,6 +150,8 @@ def tarball():
             claim(binary.read(4) == b"\x7fELF", "the program is there")
         for library in ("libprotobuf", "libcrypto"):
             claim(list(program.parent.parent.glob(f"lib/{library}*")), f"{library} goes with it")
+        for name in ("NOTICE", "share/doc/coterie/licenses/libssl3", "share/doc/coterie/licenses/common/LGPL-3"):
+            claim((program.parent.parent / name).exists(), f"{name} is there")
 
 
 def handbook(part):

@@ -42,7 +42,8 @@ TOKEN = re.compile(r"""--[^\n]*|/\*.*?\*/|(?<!\w)[eE]'(?:[^'\\]|\\.|'')*'|'[^']*
                    r"|\\[^\n]*|\w+|.", re.S)
 CONTROL = re.compile(r"(begin|start|commit|end|rollback|abort|savepoint|release|(set|prepare)\s+transaction|vacuum|discard)\b"
                      r"|.*\bconcurrently\b", re.I | re.S)
-SKIPPED = re.compile(r"(explain|alter\s+system|(create|drop)\s+(database|tablespace)|(set|reset)\s+(session\s+auth\w+|role|statement_timeout))\b"
+SKIPPED = re.compile(r"(explain|alter\s+system|(create|drop)\s+(database|tablespace)"
+                     r"|(set|reset)\s+(session\s+auth\w+|role|statement_timeout))\b"
                      r"|copy\b.*\b(to|program)\s+[':]", re.I | re.S)
 
 

@@ -193,7 +193,7 @@ SqlStatus CheckFields(const ProtobufCMessage& node, std::string_view consumed) {
 }
 
 SqlStatus CheckQueryFields(const Node& root) {
-  static const std::unordered_map<std::string_view, std::string_view> kConsumed(
+  static const std::unordered_map<std::string_view, std::string_view> consumed_by_type(
       std::begin(kQueryFields), std::end(kQueryFields));
   std::vector<const ProtobufCMessage*> pending = {&root.base};
   while (!pending.empty()) {
@@ -201,8 +201,8 @@ SqlStatus CheckQueryFields(const Node& root) {
     pending.pop_back();
     if (node == nullptr) continue;
     const std::string_view type = NodeTypeName(*node->descriptor);
-    const auto consumed = kConsumed.find(type);
-    if (consumed == kConsumed.end()) return RefuseClause(type, "");
+    const auto consumed = consumed_by_type.find(type);
+    if (consumed == consumed_by_type.end()) return RefuseClause(type, "");
     COT_TRY(CheckFields(*node, consumed->second));
     PushChildren(*node, &pending);
   }
