@@ -17,7 +17,9 @@ namespace {
 /// Takes every signature for a good one, so that whatever may follow from them is tried.
 class Gullible final : public Keys {
  public:
-  Digest Hash(std::string_view bytes) const override { return testing::ToyHash(bytes); }
+  Digest Hash(std::string_view bytes) const override {
+    return coterie::pbft::testing::ToyHash(bytes);
+  }
   std::string Sign(std::string_view) const override { return "s"; }
   bool IsSigned(coterie::NodeId, std::string_view, std::string_view) const override { return true; }
 };
@@ -26,7 +28,7 @@ void Talk(std::string_view in, const Keys& keys) {
   const Group group{
       .id = "g",
       .replicas = {coterie::NodeId(1), coterie::NodeId(2), coterie::NodeId(3), coterie::NodeId(4)}};
-  testing::ToyService service;
+  coterie::pbft::testing::ToyService service;
   coterie::Instant now{};
   Pbft core({.group = group, .self = group.replicas[0]}, keys, service, {}, now);
   while (!in.empty()) {
@@ -56,7 +58,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t siz
   if (const auto record = DecodeRecord(in)) Encode(*record);
   if (const auto certificate = DecodeCertificate(in)) Encode(*certificate);
   if (const auto contradiction = DecodeContradiction(in)) Encode(*contradiction);
-  Talk(in, testing::ToyKeys(coterie::NodeId(1)));
+  Talk(in, coterie::pbft::testing::ToyKeys(coterie::NodeId(1)));
   Talk(in, Gullible());
   return 0;
 }
