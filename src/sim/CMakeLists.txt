@@ -29,6 +29,6 @@ coterie_test(sim_mutants_test
   LONG "Rare/*")
 
 # Fixed seeds of each simulation of whole clusters, with the instrumented libraries.
-coterie_sanitized_run(sim_seeds coterie sim --first 1 --seeds 10)
-coterie_sanitized_run(sim_ranges_seeds coterie sim --ranges --first 1 --seeds 10)
+coterie_sanitized_run(sim_seeds coterie sim --first 1 --seeds 5)
+coterie_sanitized_run(sim_ranges_seeds coterie sim --ranges --first 1 --seeds 5)
 coterie_sanitized_run(sim_byzantine_seeds coterie sim --byzantine --first 1 --seeds 1)

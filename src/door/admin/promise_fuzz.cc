@@ -11,7 +11,7 @@
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  const std::string quoted = door::admin::Quote(text);
+  const std::string quoted = coterie::Quote(text);
   COT_ASSERT(quoted.size() >= 2);
   auto declared = door::admin::ParseDeclaration(text);
   if (!declared) return 0;

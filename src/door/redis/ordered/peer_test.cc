@@ -474,11 +474,11 @@ TEST_P(OrderedPeer, WatchesBreakAsRedisDoes) {
   }
 }
 
-class OrderedEvents : public OrderedTest {};
+class OrderedEventsPeer : public OrderedTest {};
 
 // Subscribers are told of a key's changes in the same words, in the same order. One that a command
 // names twice is told of once here.
-TEST_F(OrderedEvents, TellsOfChangesAsRedisDoes) {
+TEST_F(OrderedEventsPeer, TellsOfChangesAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
