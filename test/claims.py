@@ -42,7 +42,7 @@ def skip(what):
     claim(os.environ.get("CI") != "true", f"nothing is skipped when CI=true: {what}")
     line = f"{Path(sys.argv[0]).name}: {what}"
     print(f"SKIPPED {line}", flush=True)
-    if log := os.environ.get("COTERIE_SKIP_LOG"):
+    if log := os.environ.get("TEST_SKIP_LOG"):
         with open(log, "a") as file:
             print(line, file=file)
 

@@ -22,7 +22,7 @@ def fetch(files, ci):
             (home / "sources" / name).parent.mkdir(parents=True, exist_ok=True)
             (home / "sources" / name).write_text(text)
         (home / "skips").touch()
-        environment = {**os.environ, "CI": ci, "COTERIE_SKIP_LOG": str(home / "skips"), "PIP_NO_INDEX": "1"}
+        environment = {**os.environ, "CI": ci, "TEST_SKIP_LOG": str(home / "skips"), "PIP_NO_INDEX": "1"}
         done = subprocess.run([sys.executable, PACKAGES, home / "out", home / "sources"], env=environment, capture_output=True, text=True)
         return done.returncode, done.stdout + done.stderr, (home / "skips").read_text()
 

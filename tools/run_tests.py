@@ -33,7 +33,7 @@ class Run:
         self.skip_log.touch()
 
     def succeeds(self, step: str, *command: str | Path) -> bool:
-        environment = {**os.environ, "COTERIE_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1"}
+        environment = {**os.environ, "TEST_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1"}
         code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
         print(f"--- {step}: {'done' if code == 0 else 'FAILED'} after {(time.monotonic() - self.began) / 60:.1f} minutes", flush=True)
         return code == 0

@@ -3,7 +3,7 @@
 // - `--source=FILE`, given once or more, runs only the tests that those files define. FILE is
 //   relative to src/. Modules that share a binary are run separately in this way.
 // - A skipped test fails the run when CI=true. Otherwise it is appended to the file that
-//   COTERIE_SKIP_LOG names, which `make test` prints at its end.
+//   TEST_SKIP_LOG names, which `make test` prints at its end.
 
 #include <gtest/gtest.h>
 
@@ -73,7 +73,7 @@ bool ReportSkips() {
     const std::string line =
         FullName(*test) + ": " + result.GetTestPartResult(result.total_part_count() - 1).message();
     std::printf("SKIPPED %s\n", line.c_str());
-    std::ofstream(Variable("COTERIE_SKIP_LOG"), std::ios::app) << line << '\n';
+    std::ofstream(Variable("TEST_SKIP_LOG"), std::ios::app) << line << '\n';
   }
   return any_skipped;
 }
