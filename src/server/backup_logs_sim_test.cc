@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
@@ -13,11 +14,13 @@
 #include "keyspace/streams.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
+#include "model/streams/transaction_row.h"
 #include "node/backup/backups.h"
 #include "node/events/event_keyspaces.h"
 #include "node/kind/event_replica.h"
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
+#include "runtime/scope.h"
 #include "storage/backup_block.h"
 
 namespace coterie::node {
@@ -79,6 +82,7 @@ Task<Result<Copy>> CopyOut(Served* served, Backups::What what) {
     last = block.last;
     copy.blocks.push_back(std::move(bytes));
   }
+  served->backups.End(copy.begun.cut);
   co_return copy;
 }
 
@@ -213,6 +217,112 @@ Task<Result<events::Reply>> Ask(Served* served, std::string keyspace, events::Re
   co_return reply;
 }
 
+constexpr std::uint32_t kLedgerPartitions = 3;
+
+struct Producers {
+  int committed = 0;
+  bool stop = false;
+};
+
+/// Commits one transaction after the other, with a record in each partition, as Kafka's coordinator
+/// does. The markers arrive some milliseconds apart.
+Task<Status> Transact(Served* served, std::int64_t producer, Producers* producers) {
+  using State = streams::TransactionState;
+  const std::string row = fmt::format("{}{}", streams::kTransactionRows, producer);
+  const auto row_in = [producer](State state) {
+    std::string value;
+    streams::PutTransactionHead(value, {.producer = producer, .epoch = 0, .state = state});
+    return value;
+  };
+  StreamKeyspaces& all = served->streams;
+  std::uint64_t version = 0;
+  for (std::int32_t n = 0; !producers->stop; ++n) {
+    const Instant deadline = served->Deadline();
+    COT_CO_ASSIGN(version,
+                  co_await all.WriteGroup(row, {version, row_in(State::kOngoing)}, deadline));
+    const std::string value = fmt::format("{}-{}", producer, n);
+    const streams::NewRecord record{.value = value};
+    const std::string batch = streams::MakeBatch({&record, 1}, {producer, 0, n, 0x10});
+    for (std::uint32_t i = 0; i < kLedgerPartitions; ++i)
+      COT_CO_TRY(co_await all.Append({"ledger", i}, batch, deadline));
+    COT_CO_ASSIGN(version,
+                  co_await all.WriteGroup(row, {version, row_in(State::kCommitting)}, deadline));
+    for (std::uint32_t i = 0; i < kLedgerPartitions; ++i) {
+      COT_CO_TRY(
+          co_await all.EndTransaction({"ledger", i}, {producer, 0}, {version, true}, deadline));
+      co_await runtime::Sleep(served->node.world().executor(), producer * 7ms);
+    }
+    ++producers->committed;
+  }
+  COT_CO_TRY(
+      co_await all.WriteGroup(row, {version, row_in(State::kCommitted)}, served->Deadline()));
+  co_return Ok();
+}
+
+Task<void> KeepTransacting(Served* served, std::int64_t producer, Producers* producers) {
+  const Status done = co_await Transact(served, producer, producers);
+  EXPECT_TRUE(done) << Describe(done.error());
+}
+
+/// The sorted values of a partition, whose last batch must reach its end.
+Task<Result<std::vector<std::string>>> ValuesToTheEnd(Served* served, StreamPartition partition) {
+  COT_CO_ASSIGN(const Records records, co_await Read(served, partition, 0));
+  std::vector<std::string> values;
+  for (const auto& [offset, value] : records) values.push_back(value);
+  std::ranges::sort(values);
+  const Instant now = served->node.world().Now();
+  COT_CO_ASSIGN(const Streams::Read all,
+                co_await served->streams.Follow(partition, 0, 1 << 20, now, served->Deadline()));
+  std::int64_t next = 0;
+  for (std::string_view left = all.batches; const auto head = streams::ReadHead(left);) {
+    next = head->next();
+    left.remove_prefix(head->bytes);
+  }
+  EXPECT_EQ(next, all.extent.end);
+  co_return values;
+}
+
+Task<Result<bool>> TransactionsComeBackWhole(Node* node) {
+  Served served(*node);
+  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::kByStream));
+  StreamInfo ledger{.name = "ledger", .partitions = kLedgerPartitions};
+  ledger.settings["queue.dead.letters"] = "dead";
+  COT_CO_TRY(co_await served.streams.Create(ledger, "", served.Deadline()));
+  COT_CO_TRY(co_await served.streams.Create({.name = "dead"}, "", served.Deadline()));
+  co_await runtime::Sleep(node->world().executor(), 2s);  // until every node knows all leaders
+  std::vector<std::pair<int, Copy>> copies;               // with how many had committed before
+  Producers producers;
+  runtime::Scope working;
+  for (std::int64_t id = 1; id <= 4; ++id) working.Spawn(KeepTransacting(&served, id, &producers));
+  while (copies.size() < 8) {
+    co_await runtime::Sleep(node->world().executor(), 50ms);
+    const int before = producers.committed;
+    COT_CO_ASSIGN(Copy copy, co_await CopyOut(&served, {.keyspace = "streams"}));
+    copies.emplace_back(before, std::move(copy));
+  }
+  producers.stop = true;
+  while (!working.empty()) co_await runtime::Sleep(node->world().executor(), 50ms);
+  EXPECT_GT(copies.back().first, 10);
+  for (std::size_t i = 0; i < copies.size(); ++i) {
+    const std::string prefix = fmt::format("copy{}.", i);
+    COT_CO_TRY(co_await CopyIn(&served, "copy", prefix, &copies[i].second));
+    COT_CO_ASSIGN(const auto first, co_await ValuesToTheEnd(&served, {prefix + "ledger", 0}));
+    EXPECT_GE(std::ssize(first), copies[i].first);
+    for (std::uint32_t number = 1; number < kLedgerPartitions; ++number) {
+      COT_CO_ASSIGN(const auto other,
+                    co_await ValuesToTheEnd(&served, {prefix + "ledger", number}));
+      EXPECT_EQ(other, first) << "backup " << i;
+    }
+    EXPECT_EQ(served.streams.Find(prefix + "ledger")->settings.at("queue.dead.letters"),
+              prefix + "dead");
+    if (i > 0) continue;
+    COT_CO_ASSIGN(const Copy again,
+                  co_await CopyOut(&served, {.keyspace = "copy", .prefix = prefix}));
+    EXPECT_EQ(again.digest.ToText(), copies[i].second.digest.ToText());
+  }
+  co_return true;
+}
+
 events::Request AppendTo(const std::string& stream, std::int64_t expected, int number) {
   events::Request request;
   events::Write& write = *request.mutable_append()->add_writes();
@@ -269,6 +379,16 @@ TEST(BackupLogsSim, StreamsComeBackWithWhoReadsThem) {
   cluster.AwaitLeader();
   const auto done =
       cluster.Run<bool>(NodeId(2), [](Node& node) { return StreamsComeBack(&node); }, 120s);
+  ASSERT_TRUE(done) << Describe(done.error());
+}
+
+// Whenever a backup is cut, it has a transaction in all of its partitions or in none.
+TEST(BackupLogsSim, TransactionsInFlightComeBackWhole) {
+  NodeCluster cluster(73, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  const auto done = cluster.Run<bool>(
+      NodeId(2), [](Node& node) { return TransactionsComeBackWhole(&node); }, 120s);
   ASSERT_TRUE(done) << Describe(done.error());
 }
 

@@ -13,6 +13,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
+#include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "model/streams/records.h"
@@ -26,6 +27,8 @@ using node::Streams;
 namespace {
 
 constexpr std::size_t kReadBytes = 1u << 20;
+/// A page of records ends here, however well its batches were compressed.
+constexpr std::size_t kListBytesMax = 16u << 20;
 constexpr std::size_t kPlainBytesMax = 64u << 20;
 constexpr std::size_t kRecordsMax = 10'000;
 constexpr std::uint64_t kWaitMaxMs = 5000;
@@ -161,23 +164,19 @@ runtime::Task<net::HttpResponse> Produce(StreamsHost host, StreamInfo info,
                                   appended->first + std::ssize(produced.records) - 1));
 }
 
-bool WasAborted(const Streams::Read& read, const streams::BatchHead& head) {
-  return head.transactional() && std::ranges::any_of(read.aborted, [&](const auto& one) {
-           return one.producer == head.producer && one.first <= head.base;
-         });
-}
-
 /// Records from an offset on, and where to go on.
 Result<std::string> ReadJson(const Streams::Read& read, std::int64_t from, std::uint64_t count) {
   std::string list;
   std::int64_t next = from;
   std::uint64_t seen = 0;
+  streams::AbortedBatches aborted;
+  for (const Streams::Aborted& one : read.aborted) aborted.Add(one.producer, one.first);
   for (std::string_view left = read.batches; !left.empty() && seen < count;) {
     const auto head = streams::ReadHead(left);
     if (!head) return Fail(errors::kBadBatch, "what was read");
     const std::string_view bytes = left.substr(0, head->bytes);
     left.remove_prefix(head->bytes);
-    if (!head->control() && !WasAborted(read, *head)) {
+    if (!aborted.IsAborted(*head) && !head->control()) {
       COT_ASSIGN(const std::string plain, streams::Decompressed(bytes, kPlainBytesMax));
       streams::RecordReader records(plain);
       while (const auto record = records.Next()) {
@@ -188,6 +187,7 @@ Result<std::string> ReadJson(const Streams::Read& read, std::int64_t from, std::
         list += (list.empty() ? "" : ",") + one;
         next = offset + 1;
         ++seen;
+        if (list.size() >= kListBytesMax) count = seen;
       }
     }
     if (seen < count) next = head->next();

@@ -27,6 +27,7 @@ Task<std::optional<Pieces>> Run(Call* call, std::int32_t correlation, std::strin
   if (!Read(in, call->version, request)) co_return std::nullopt;
   if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
   auto response = co_await Handle(call, std::move(request));
+  if (call->overflows) co_return std::nullopt;
   if (call->silent) co_return Pieces();
   Writer out;
   out.Put(correlation);

@@ -16,6 +16,8 @@
 
 namespace coterie::door::kafka {
 
+inline constexpr std::size_t kOffsetMetadataBytesMax = 4096;
+
 /// One request on its way through the door.
 struct Call {
   DoorState& door;
@@ -24,11 +26,17 @@ struct Call {
   std::string_view client_id{};
   std::uint64_t place = 0;  ///< of a Produce, in client.produces
 
-  bool silent = false;   ///< no answer is wanted
-  bool closes = false;   ///< the connection ends after the answer
-  bool waits = false;    ///< for others: nothing is lost if it ends here
-  bool waited = false;   ///< ever
-  Budget::Share held{};  ///< records in the answer, until the client has taken them
+  bool silent = false;     ///< no answer is wanted
+  bool closes = false;     ///< the connection ends after the answer
+  bool waits = false;      ///< for others: nothing is lost if it ends here
+  bool waited = false;     ///< ever
+  bool overflows = false;  ///< Reserve has failed
+  Budget::Share held{};    ///< records in the answer, or what was reserved, until the client has it
+
+  /// Charges memory that the response is about to take, where that can be far more than the
+  /// request's size. False: there is no room. The handler returns at once; as Kafka has no error
+  /// for this, the connection is closed. Not for fetches, which have a budget of their own.
+  [[nodiscard]] bool Reserve(std::size_t bytes);
 
   /// An error as the answer has it, and counted.
   std::int16_t Tell(KafkaError error) const;

@@ -1,5 +1,7 @@
 // What is served, by whom, and what is not.
 #include <algorithm>
+#include <charconv>
+#include <numeric>
 #include <utility>
 
 #include "door/kafka/call.h"
@@ -10,8 +12,27 @@ namespace coterie::door::kafka {
 
 using runtime::Task;
 
-Task<ApiVersionsResponse> Handle(Call* call, ApiVersionsRequest) {
+namespace {
+
+/// librdkafka does since 2.0. Its bindings give its version as their own, or after "rdkafka-".
+bool ResumesCommits(std::string_view name, std::string_view version) {
+  constexpr std::string_view kInBinding = "rdkafka-";
+  if (const std::size_t at = version.find(kInBinding); at != std::string_view::npos) {
+    version.remove_prefix(at + kInBinding.size());
+  } else if (name != "librdkafka" && !name.starts_with("confluent-kafka")) {
+    return false;
+  }
+  int major = 0;
+  std::from_chars(version.data(), version.data() + version.size(), major);
+  return major >= 2;
+}
+
+}  // namespace
+
+Task<ApiVersionsResponse> Handle(Call* call, ApiVersionsRequest request) {
   ApiVersionsResponse response;
+  call->client.resumes_commits =
+      ResumesCommits(request.client_software_name, request.client_software_version);
   const KafkaDoorOptions& options = call->door.options;
   const bool shares_out = options.all_share_out();
   const bool shares_records = options.all_share_records();
@@ -67,11 +88,15 @@ Task<DescribeLogDirsResponse> Handle(Call* call, DescribeLogDirsRequest request)
     const node::StreamInfo* const stream = streams.Find(names[i]);
     if (stream == nullptr || call->OperationsOn(names[i]) == 0) continue;
     Topic topic{.name = names[i]};
-    for (std::uint32_t number = 0; number < stream->partitions; ++number) {
-      const auto index = static_cast<std::int32_t>(number);
-      const auto* const wanted = request.topics ? &(*request.topics)[i].partitions : nullptr;
-      if (wanted != nullptr && std::ranges::find(*wanted, index) == wanted->end()) continue;
-      const auto bytes = streams.BytesOf({names[i], number});
+    std::vector<std::int32_t> numbers(request.topics ? 0 : stream->partitions);
+    std::iota(numbers.begin(), numbers.end(), 0);
+    if (request.topics) numbers = std::move((*request.topics)[i].partitions);
+    std::ranges::sort(numbers);
+    numbers.erase(std::ranges::unique(numbers).begin(), numbers.end());
+    if (!call->Reserve(numbers.size() * sizeof(topic.partitions.front()))) co_return response;
+    for (const std::int32_t index : numbers) {
+      if (static_cast<std::uint32_t>(index) >= stream->partitions) continue;
+      const auto bytes = streams.BytesOf({names[i], static_cast<std::uint32_t>(index)});
       if (bytes) topic.partitions.push_back({index, static_cast<std::int64_t>(*bytes)});
     }
     if (!topic.partitions.empty()) directory.topics.push_back(std::move(topic));

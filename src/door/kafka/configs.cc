@@ -71,6 +71,16 @@ Described Show(const DescribeConfigsRequest& request, const streams::SettingInfo
   return shown;
 }
 
+std::size_t BytesOf(const std::vector<Described>& configs) {
+  std::size_t bytes = 0;
+  for (const Described& one : configs) {
+    const std::size_t copies = 1 + one.synonyms.size();
+    bytes += copies * (sizeof one + one.name.size() + one.value->size());
+    if (one.documentation) bytes += one.documentation->size();
+  }
+  return bytes;
+}
+
 bool IsWanted(const DescribeConfigsRequest::DescribeConfigsResource& resource,
               std::string_view name) {
   const auto& keys = resource.configuration_keys;
@@ -82,6 +92,8 @@ bool IsWanted(const DescribeConfigsRequest::DescribeConfigsResource& resource,
 Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request) {
   DescribeConfigsResponse response;
   for (const auto& resource : request.resources) {
+    if (!response.results.empty() && !call->Reserve(BytesOf(response.results.back().configs)))
+      break;
     auto& answer = response.results.emplace_back();
     answer.resource_type = resource.resource_type;
     answer.resource_name = resource.resource_name;

@@ -160,6 +160,7 @@ Task<ConsumerGroupDescribeResponse> Handle(Call* call, ConsumerGroupDescribeRequ
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
       const auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      if (view && !call->Reserve(view->bytes())) break;
       if (!view) {
         error = view.error();
       } else if (view->consumers.empty() || view->consumers.together()) {

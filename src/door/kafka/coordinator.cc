@@ -323,6 +323,26 @@ Task<Coordinator::Answer<Coordinator::Positions>> Coordinator::PositionsOf(std::
 
 // ---- for operators
 
+std::size_t Coordinator::View::bytes() const {
+  constexpr std::size_t kMemberBytes = 512;
+  constexpr std::size_t kTopicBytes = 320;  // with the longest name
+  std::size_t bytes = protocol_type.size() + protocol.size();
+  for (const auto& [member, metadata] : members) {
+    bytes += kMemberBytes + member.name.id.size() + member.name.instance.value_or("").size() +
+             member.client_id.size() + metadata.size() + member.assignment.size();
+  }
+  for (const auto& [id, member] : consumers.members()) {
+    bytes += kMemberBytes + id.size() + member.instance.value_or("").size() +
+             member.client_id.size() + member.pattern.size();
+    for (const std::string& topic : member.topics) bytes += sizeof topic + topic.size();
+    for (const Share* const share : {&member.share, &member.target}) {
+      for (const auto& [topic, partitions] : *share)
+        bytes += kTopicBytes + partitions.size() * sizeof(std::int32_t);
+    }
+  }
+  return bytes;
+}
+
 Task<Coordinator::Answer<Coordinator::View>> Coordinator::Describe(std::string name,
                                                                    Instant deadline) {
   const auto led = co_await Find(name);

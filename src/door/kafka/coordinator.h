@@ -64,6 +64,9 @@ class Coordinator {
     };
     std::vector<Member> members;
     Consumers consumers;  ///< has the members if its coordinator shares the work out
+
+    /// About how much memory a response takes that describes it.
+    std::size_t bytes() const;
   };
   runtime::Task<Answer<View>> Describe(std::string group, Instant deadline);
   /// The group and all its positions. Errors: kGroupIdNotFound, kNonEmptyGroup.

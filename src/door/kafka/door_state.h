@@ -36,6 +36,7 @@ struct DoorState final : net::StreamServer {
   node::Streams& streams;
   Budget requests;
   Budget fetched;
+  Budget replies;
   Coordinator coordinator;
   Transactions transactions;
   runtime::Scope returns;  ///< of records whose consumers have gone

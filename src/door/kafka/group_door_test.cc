@@ -217,5 +217,68 @@ TEST_F(GroupDoorTest, SharesTheWorkOutItself) {
             other->member_epoch + 1);
 }
 
+/// A door whose responses may take 64 KiB.
+class ReplyBudgetTest : public DoorTest {
+ protected:
+  ReplyBudgetTest() {
+    Start({.reply_bytes_max = 64U << 10});
+    Connect().Ask(
+        2, CreateTopicsRequest{
+               .topics = {{.name = "t", .num_partitions = 2, .replication_factor = 1},
+                          {.name = "wide", .num_partitions = 1000, .replication_factor = 1}}});
+  }
+  template <class Request>
+  std::string OutcomeOf(int version, Request request) {
+    KafkaClient client = Connect();
+    client.Tell(version, std::move(request));
+    client.Run(5s);
+    if (client.Take<Request>(version)) return "answered";
+    return client.closed() ? "closed" : "silent";
+  }
+};
+
+// Each request is answered when it names its subject once, and ends its connection at 100 times.
+TEST_F(ReplyBudgetTest, RepeatedNamesBuildNoUnboundedResponse) {
+  const std::string large(4000, 'm');
+  OffsetCommitRequest commit{.group_id = "positions"};
+  commit.topics.push_back(
+      {"t", {{.partition_index = 0, .committed_offset = 5, .committed_metadata = large}}});
+  ASSERT_EQ(OutcomeOf(7, commit), "answered");
+  JoinGroupRequest join{.group_id = "members",
+                        .session_timeout_ms = 300'000,
+                        .rebalance_timeout_ms = 300'000,
+                        .protocol_type = "consumer"};
+  join.protocols.push_back({"range", large});
+  ASSERT_EQ(OutcomeOf(3, join), "answered");
+  for (const std::size_t times : {1U, 100U}) {
+    const std::string expected = times == 1 ? "answered" : "closed";
+    OffsetFetchRequest partitions{.group_id = "positions"};
+    partitions.topics.emplace().push_back({"t", std::vector<std::int32_t>(times, 0)});
+    EXPECT_EQ(OutcomeOf(7, partitions), expected);
+    OffsetFetchRequest groups;
+    groups.groups.assign(times, {.group_id = "positions"});
+    EXPECT_EQ(OutcomeOf(8, groups), expected);
+    EXPECT_EQ(OutcomeOf(5, DescribeGroupsRequest{.groups = {times, "members"}}), expected);
+    DescribeConfigsRequest configs;
+    configs.resources.assign(times, {.resource_type = 2, .resource_name = "t"});
+    EXPECT_EQ(OutcomeOf(4, configs), expected);
+    CreateTopicsRequest create{.validate_only = true};
+    create.topics.assign(times, {.name = "new", .num_partitions = 1, .replication_factor = 1});
+    EXPECT_EQ(OutcomeOf(7, create), expected);
+    ProduceRequest produce{.acks = -1, .timeout_ms = 1000};
+    produce.topic_data.push_back({large, {times, {0, ""}}});
+    EXPECT_EQ(OutcomeOf(7, produce), expected);
+  }
+}
+
+TEST_F(ReplyBudgetTest, MetadataDescribesATopicOnceAndWithinTheBudget) {
+  MetadataRequest request;
+  request.topics.emplace(1000, MetadataRequest::MetadataRequestTopic{.name = "t"});
+  EXPECT_EQ(Connect().Ask(9, request)->topics.size(), 1U);
+  request.topics->push_back({.name = "wide"});
+  EXPECT_EQ(OutcomeOf(9, request), "closed");
+  EXPECT_EQ(OutcomeOf(9, MetadataRequest{}), "closed");
+}
+
 }  // namespace
 }  // namespace coterie::door::kafka

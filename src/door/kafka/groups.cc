@@ -132,6 +132,7 @@ Task<DescribeGroupsResponse> Handle(Call* call, DescribeGroupsRequest request) {
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
       auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      if (view && !call->Reserve(view->bytes())) break;
       // Of a group that shares its partitions Kafka says here that there is none.
       if (view && view->consumers.together()) *view = {.state = "Dead", .consumers = Consumers()};
       if (view) {

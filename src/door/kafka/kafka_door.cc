@@ -10,6 +10,7 @@
 #include "door/kafka/door_state.h"
 #include "node/host/transport.h"
 #include "node/kind/kv_keyspace.h"
+#include "node/kind/stream_lag.h"
 #include "node/route/router.h"
 
 namespace coterie::door::kafka {
@@ -61,6 +62,7 @@ DoorState::DoorState(runtime::World& the_world, KafkaDoorOptions the_options)
       streams(*options.streams),
       requests(world.executor(), options.limits.all_request_bytes_max),
       fetched(world.executor(), options.limits.all_fetch_bytes_max),
+      replies(world.executor(), options.limits.all_reply_bytes_max),
       coordinator(world, streams, options.self, options.limits.groups),
       transactions(world, streams, options.self),
       acceptor(world, "kafka", *this) {}
@@ -119,6 +121,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.all_share_records = [&directory] {
     return directory.map()->active_version >= kSharesRecordsSince;
   };
+  options.lag = dynamic_cast<node::StreamLag*>(host.streams);
   options.self = directory.self();
   options.cluster_id = fmt::format("{:016x}", host.main.cluster_id());
   options.data_dir = host.config.data_dir;

@@ -15,6 +15,7 @@
 namespace coterie::node {
 class AccessControl;
 class Queues;
+class StreamLag;
 class Streams;
 }  // namespace coterie::node
 
@@ -29,6 +30,9 @@ struct KafkaDoorLimits {
   std::size_t fetch_bytes_max = 64u << 20;  ///< of one answer, whatever is asked for
   /// Of records that were read and not taken yet, by all clients.
   std::size_t all_fetch_bytes_max = 256u << 20;
+  /// Memory of one response apart from records; over it the connection is closed.
+  std::size_t reply_bytes_max = 128u << 20;
+  std::size_t all_reply_bytes_max = 512u << 20;         ///< of those over 1 MiB, of all connections
   std::size_t produces_max = 16;                        ///< of one connection, under way at once
   std::size_t inflated_bytes_max = 64u << 20;           ///< of a compressed batch
   std::size_t topics_made_max = 100;                    ///< by naming them, in one request
@@ -54,6 +58,7 @@ struct Broker {
 struct KafkaDoorOptions {
   node::Streams* streams = nullptr;              ///< never null
   node::Queues* queues = nullptr;                ///< on the same streams; never null
+  node::StreamLag* lag = nullptr;                ///< null: no replica is ever behind
   std::function<std::vector<Broker>()> brokers;  ///< nodes with such a door, by their numbers
   NodeId self;
   std::string cluster_id;

@@ -38,6 +38,15 @@ TEST_F(LeadersTest, WhoIsGoneIsNotTold) {
   EXPECT_EQ(partition.offline_replicas, (std::vector<std::int32_t>{2}));
 }
 
+TEST_F(LeadersTest, WhoLagsIsNotInSync) {
+  lag.lagging = {NodeId(3)};
+  const MetadataResponse metadata = Metadata();
+  const auto& partition = metadata.topics.at(0).partitions.at(0);
+  EXPECT_EQ(partition.replica_nodes, (std::vector<std::int32_t>{1, 2, 3}));
+  EXPECT_EQ(partition.isr_nodes, (std::vector<std::int32_t>{1, 2}));
+  EXPECT_TRUE(partition.offline_replicas.empty());
+}
+
 // Nor is another replica named: only who leads takes records.
 TEST_F(LeadersTest, WhoLeadsNoMoreIsNotAsked) {
   brokers[1].reached = false;

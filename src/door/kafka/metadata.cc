@@ -1,5 +1,6 @@
 // Who leads what, and where: what every client asks first.
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/more_errors.h"
@@ -7,6 +8,7 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
+#include "node/kind/stream_lag.h"
 
 namespace coterie::door::kafka {
 
@@ -19,6 +21,10 @@ constexpr std::size_t kTopicsOfTurn = 128;
 /// A node that has just started learns where its doors are for others.
 constexpr Duration kLearnsWithin = 5s;
 constexpr Duration kLook = 50ms;
+/// Clients that look for a new leader must not wait long for one that has just failed.
+constexpr Duration kLagWithin = 250ms;
+/// With its lists of replicas.
+constexpr std::size_t kPartitionBytes = sizeof(MetadataResponse::MetadataResponsePartition) + 32;
 
 using Topic = MetadataResponse::MetadataResponseTopic;
 
@@ -36,11 +42,16 @@ Topic Describe(const Call& call, const std::vector<Broker>& brokers, const node:
     partition.leader_id = LeaderOf(brokers, place);
     partition.leader_epoch = EpochOf(place.epoch);
     if (partition.leader_id < 0) partition.error_code = Code(KafkaError::kLeaderNotAvailable);
+    std::vector<NodeId> lagging;
+    if (call.door.options.lag != nullptr)
+      lagging = call.door.options.lag->LaggingOf({stream.name, number});
     for (const NodeId node : place.replicas) {
       const auto replica = static_cast<std::int32_t>(node.value);
       const bool there = std::ranges::find(brokers, replica, &Broker::id) != brokers.end();
       partition.replica_nodes.push_back(replica);
-      (there ? partition.isr_nodes : partition.offline_replicas).push_back(replica);
+      const bool behind = node != place.leader && std::ranges::find(lagging, node) != lagging.end();
+      if (!there) partition.offline_replicas.push_back(replica);
+      if (there && !behind) partition.isr_nodes.push_back(replica);
     }
   }
   if (with_operations) topic.topic_authorized_operations = call.OperationsOn(stream.name);
@@ -84,6 +95,9 @@ Task<std::vector<Broker>> BrokersWithSelf(const Call* call) {
 Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   DoorState& door = call->door;
   MetadataResponse response;
+  const bool names_none = request.topics && request.topics->empty() && call->version > 0;
+  if (door.options.lag != nullptr && !names_none)
+    co_await door.options.lag->RefreshLag(door.world.Now() + kLagWithin);
   const std::vector<Broker> brokers = co_await BrokersWithSelf(call);
   for (const Broker& broker : brokers) {
     response.brokers.push_back({broker.id, broker.host, broker.port,
@@ -99,12 +113,15 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
     const std::vector<node::StreamInfo> streams = door.streams.All();
     for (std::size_t i = 0; i < streams.size(); ++i) {
       if (i % kTopicsOfTurn == kTopicsOfTurn - 1) co_await runtime::Yield(door.world.executor());
-      if (call->May(access::kRead, streams[i].name) || call->May(access::kWrite, streams[i].name))
-        response.topics.push_back(Describe(*call, brokers, streams[i], operations));
+      if (!call->May(access::kRead, streams[i].name) && !call->May(access::kWrite, streams[i].name))
+        continue;
+      if (!call->Reserve(streams[i].partitions * kPartitionBytes)) break;
+      response.topics.push_back(Describe(*call, brokers, streams[i], operations));
     }
     co_return response;
   }
   std::size_t made = 0;
+  std::set<std::string> described;  // each once, as Kafka does
   for (std::size_t i = 0; i < request.topics->size(); ++i) {
     if (i % kTopicsOfTurn == kTopicsOfTurn - 1) co_await runtime::Yield(door.world.executor());
     const auto& wanted = (*request.topics)[i];
@@ -115,6 +132,7 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
       response.topics.back().topic_id = wanted.topic_id;
       continue;
     }
+    if (!described.insert(name).second) continue;
     if (!call->May(access::kRead, name) && !call->May(access::kWrite, name)) {
       response.topics.push_back(Refused(*call, name, KafkaError::kTopicAuthorizationFailed));
       continue;
@@ -123,6 +141,7 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
     const bool may_make = request.allow_auto_topic_creation &&
                           (is_known || made++ < door.options.limits.topics_made_max);
     const auto stream = co_await FindOrMake(call, name, may_make);
+    if (stream && !call->Reserve(stream->partitions * kPartitionBytes)) break;
     response.topics.push_back(stream ? Describe(*call, brokers, *stream, operations)
                                      : Refused(*call, name, stream.error()));
   }

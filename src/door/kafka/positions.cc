@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "door/kafka/call.h"
+#include "door/kafka/topics.h"
 
 namespace coterie::door::kafka {
 
 using runtime::Task;
 
 namespace {
-
-constexpr std::size_t kMetadataMax = 4096;
 
 std::int64_t NowMs(runtime::World& world) { return world.DateNow().latest_ns / 1'000'000; }
 
@@ -23,7 +22,8 @@ KafkaError CheckPosition(const Call& call, std::string_view topic, std::int32_t 
   if (stream == nullptr || partition < 0 ||
       static_cast<std::uint32_t>(partition) >= stream->partitions)
     return KafkaError::kUnknownTopicOrPartition;
-  return metadata.size() > kMetadataMax ? KafkaError::kOffsetMetadataTooLarge : KafkaError::kNone;
+  return metadata.size() > kOffsetMetadataBytesMax ? KafkaError::kOffsetMetadataTooLarge
+                                                   : KafkaError::kNone;
 }
 
 node::StreamPartition PartitionOf(std::string_view topic, std::int32_t number) {
@@ -87,13 +87,16 @@ Partition Shown(std::int32_t number, const node::Streams::Position* position) {
 }
 
 /// `topics` of an answer, which has them in two forms; `wanted` null: all that were committed.
+/// Incomplete if the call overflows.
 template <class Topic, class Partition>
-std::vector<Topic> TopicsOf(const Call& call, const std::optional<std::vector<Wanted>>& wanted,
+std::vector<Topic> TopicsOf(Call& call, const std::optional<std::vector<Wanted>>& wanted,
                             const Coordinator::Positions& positions) {
   std::vector<Topic> topics;
   if (!wanted) {
     for (const auto& [partition, position] : positions) {
       if (!call.May(access::kRead, partition.stream)) continue;
+      if (!call.Reserve(sizeof(Partition) + partition.stream.size() + position.metadata.size()))
+        break;
       if (topics.empty() || topics.back().name != partition.stream)
         topics.push_back({.name = partition.stream});
       topics.back().partitions.push_back(
@@ -108,6 +111,7 @@ std::vector<Topic> TopicsOf(const Call& call, const std::optional<std::vector<Wa
     for (const std::int32_t number : *one.partitions) {
       const auto found = positions.find(PartitionOf(one.topic, number));
       const bool known = allowed && found != positions.end();
+      if (known && !call.Reserve(sizeof(Partition) + found->second.metadata.size())) return topics;
       Partition& shown =
           topic.partitions.emplace_back(Shown<Partition>(number, known ? &found->second : nullptr));
       if (!allowed) shown.error_code = call.Tell(KafkaError::kTopicAuthorizationFailed);
@@ -171,6 +175,7 @@ Task<OffsetFetchResponse> Handle(Call* call, OffsetFetchRequest request) {
   using Response = OffsetFetchResponse;
   Response response;
   for (const auto& asked : request.groups) {
+    if (call->overflows) co_return response;
     auto& group = response.groups.emplace_back();
     group.group_id = asked.group_id;
     const auto known = co_await PositionsOf(call, asked.group_id, request.require_stable);
@@ -239,7 +244,7 @@ Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
       const KafkaError error =
           subscribed.contains(topic.name) ? KafkaError::kGroupSubscribedToTopic : KafkaError::kNone;
       answered.partitions.push_back({partition.partition_index, call->Tell(error)});
-      if (error == KafkaError::kNone)
+      if (error == KafkaError::kNone && IsTopicName(topic.name))
         removed[PartitionOf(topic.name, partition.partition_index)] = {};
     }
   }

@@ -44,8 +44,9 @@ KafkaError CheckTransaction(const streams::BatchHead& head, const OfTransaction&
   const Transaction& transaction = **of;
   if (transaction.producer.id != head.producer || transaction.producer.epoch != head.producer_epoch)
     return KafkaError::kInvalidProducerEpoch;
-  return transaction.partitions.contains(partition) ? KafkaError::kNone
-                                                    : KafkaError::kInvalidTxnState;
+  const bool added = transaction.state == Transaction::State::kOngoing &&
+                     transaction.partitions.contains(partition);
+  return added ? KafkaError::kNone : KafkaError::kInvalidTxnState;
 }
 
 struct Gathering {
@@ -184,6 +185,14 @@ std::vector<Part> PartsOf(const ProduceRequest& request, ProduceResponse& respon
 
 Task<ProduceResponse> Handle(Call* call, ProduceRequest request) {
   ProduceResponse response;
+  for (const auto& topic : request.topic_data) {
+    // Each partition has a copy of the name, and its error may repeat it.
+    const std::size_t bytes = sizeof(Part) + sizeof(Answered) + 2 * topic.name.size();
+    if (call->Reserve(topic.partition_data.size() * bytes)) continue;
+    co_await call->client.produces.Turn(call->place);
+    call->client.produces.Leave();
+    co_return response;
+  }
   const Instant deadline = call->Until(request.timeout_ms);
   const bool known_acks = request.acks >= -1 && request.acks <= 1;
   std::vector<Part> parts = PartsOf(request, response);

@@ -93,6 +93,7 @@ Task<ShareGroupDescribeResponse> Handle(Call* call, ShareGroupDescribeRequest re
     KafkaError error = call->CheckGroup(name);
     if (error == KafkaError::kNone) {
       const auto view = co_await call->door.coordinator.Describe(std::string(name), call->Until());
+      if (view && !call->Reserve(view->bytes())) break;
       if (!view) {
         error = view.error();
       } else if (!view->consumers.together()) {

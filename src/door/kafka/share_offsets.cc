@@ -68,6 +68,9 @@ Task<DescribedTopic> Describe(Call* call, std::string group, std::string topic,
   }
   std::vector<std::int32_t> numbers;
   for (std::size_t i = 0; i < parts.size(); ++i) numbers.push_back(static_cast<std::int32_t>(i));
+  const std::size_t count = wanted == nullptr ? numbers.size() : wanted->size();
+  if (!call->Reserve(sizeof described + topic.size() + count * sizeof described.partitions.front()))
+    co_return described;
   for (const std::int32_t number : wanted == nullptr ? numbers : *wanted) {
     auto& partition = described.partitions.emplace_back();
     partition.partition_index = number;
@@ -106,6 +109,7 @@ Task<DescribeShareGroupOffsetsResponse> Handle(Call* call,
       for (const auto& topic : *asked.topics) {
         DescribedTopic described =
             co_await Describe(call, name, std::string(topic.topic_name), &topic.partitions);
+        if (call->overflows) co_return response;
         group.topics.push_back(std::move(described));
       }
       continue;
@@ -113,6 +117,7 @@ Task<DescribeShareGroupOffsetsResponse> Handle(Call* call,
     for (const std::string_view topic : view->consumers.topics()) {
       if (CheckTopic(*call, topic) != KafkaError::kNone) continue;
       DescribedTopic described = co_await Describe(call, name, std::string(topic), nullptr);
+      if (call->overflows) co_return response;
       group.topics.push_back(std::move(described));
     }
   }

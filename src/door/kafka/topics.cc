@@ -75,6 +75,9 @@ void Show(const Call& call, const node::StreamInfo& stream,
 
 Task<CreateTopicsResponse> Handle(Call* call, CreateTopicsRequest request) {
   CreateTopicsResponse response;
+  constexpr std::size_t kSettingBytes = 100;  // the response lists all settings of each topic
+  if (!call->Reserve(request.topics.size() * streams::AllSettings().size() * kSettingBytes))
+    co_return response;
   const Instant deadline = call->Until(request.timeout_ms);
   std::set<std::string_view> names;
   std::set<std::string_view> twice;

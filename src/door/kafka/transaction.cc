@@ -6,7 +6,6 @@ namespace coterie::door::kafka {
 namespace {
 
 constexpr std::uint64_t kFormat = 1;
-constexpr std::string_view kTransactions("\0transaction/", 13);
 constexpr std::string_view kPositions("\0positions/", 11);
 
 void PutSigned(std::string& out, std::int64_t value) {
@@ -34,12 +33,7 @@ void PutPartition(std::string& out, const node::StreamPartition& partition) {
 
 std::string Transaction::Encode() const {
   std::string out;
-  PutVarint(out, kFormat);
-  PutSigned(out, producer.id);
-  PutSigned(out, producer.epoch);
-  PutSigned(out, replaced);
-  PutSigned(out, timeout_ms);
-  PutVarint(out, static_cast<std::uint64_t>(state));
+  streams::PutTransactionHead(out, {producer.id, producer.epoch, replaced, timeout_ms, state});
   PutSigned(out, began_ms);
   PutVarint(out, partitions.size());
   for (const node::StreamPartition& partition : partitions) PutPartition(out, partition);
@@ -49,16 +43,13 @@ std::string Transaction::Encode() const {
 }
 
 std::optional<Transaction> Transaction::Decode(std::string_view bytes) {
+  const auto head = streams::TakeTransactionHead(bytes);
+  if (!head) return std::nullopt;
+  Transaction transaction{.producer = {head->producer, static_cast<std::int16_t>(head->epoch)},
+                          .replaced = static_cast<std::int16_t>(head->replaced_epoch),
+                          .timeout_ms = static_cast<std::int32_t>(head->timeout_ms),
+                          .state = head->state};
   RowFields in{{bytes}};
-  if (in.Number() != kFormat) return std::nullopt;
-  Transaction transaction;
-  transaction.producer.id = in.Signed();
-  transaction.producer.epoch = static_cast<std::int16_t>(in.Signed());
-  transaction.replaced = static_cast<std::int16_t>(in.Signed());
-  transaction.timeout_ms = static_cast<std::int32_t>(in.Signed());
-  const std::uint64_t state = in.Number();
-  if (state > static_cast<std::uint64_t>(State::kAborted)) return std::nullopt;
-  transaction.state = State(state);
   transaction.began_ms = in.Signed();
   for (std::uint64_t left = in.Number(); left > 0 && in.ok; --left)
     transaction.partitions.insert(in.Partition());
@@ -109,11 +100,13 @@ std::optional<OpenPositions> DecodePositions(std::string_view bytes) {
   return all;
 }
 
-std::string RowOfTransaction(std::string_view id) { return std::string(kTransactions).append(id); }
+std::string RowOfTransaction(std::string_view id) {
+  return std::string(streams::kTransactionRows).append(id);
+}
 
 std::optional<std::string> TransactionOf(std::string_view row) {
-  if (!row.starts_with(kTransactions)) return std::nullopt;
-  return std::string(row.substr(kTransactions.size()));
+  if (!row.starts_with(streams::kTransactionRows)) return std::nullopt;
+  return std::string(row.substr(streams::kTransactionRows.size()));
 }
 
 std::string RowOfPositions(std::string_view group) { return std::string(kPositions).append(group); }

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/streams/transaction_row.h"
 #include "node/kind/streams.h"
 
 namespace coterie::door::kafka {
@@ -14,14 +15,7 @@ namespace coterie::door::kafka {
 /// What is known of one transactional id, in a row of its own: who may use it, and how far its
 /// newest transaction has come.
 struct Transaction {
-  enum class State : std::uint8_t {
-    kNone,
-    kOngoing,
-    kCommitting,  ///< decided; not everybody knows
-    kAborting,
-    kCommitted,
-    kAborted,
-  };
+  using State = streams::TransactionState;
   node::Streams::Producer producer{-1, -1};
   std::int16_t replaced = -1;  ///< the epoch that its producer gave up for this one; -1: none
   std::int32_t timeout_ms = 0;
@@ -30,7 +24,7 @@ struct Transaction {
   std::set<node::StreamPartition> partitions{};
   std::set<std::string> groups{};  ///< whose positions are part of it
 
-  bool decided() const { return state == State::kCommitting || state == State::kAborting; }
+  bool decided() const { return streams::IsDecided(state); }
   bool commits() const { return state == State::kCommitting || state == State::kCommitted; }
 
   std::string Encode() const;

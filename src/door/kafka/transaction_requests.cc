@@ -115,9 +115,13 @@ Task<EndTxnResponse> Handle(Call* call, EndTxnRequest request) {
   EndTxnResponse response;
   KafkaError error = KafkaError::kTransactionalIdAuthorizationFailed;
   if (MayUse(*call, request.transactional_id)) {
-    error = co_await call->door.transactions.End(
-        std::string(request.transactional_id), {request.producer_id, request.producer_epoch},
-        request.committed, call->client.number, call->Until());
+    using Verdict = Transactions::Verdict;
+    const Verdict abort =
+        call->client.resumes_commits ? Verdict::kAbortUncommitted : Verdict::kAbort;
+    const Verdict verdict = request.committed ? Verdict::kCommit : abort;
+    error = co_await call->door.transactions.End(std::string(request.transactional_id),
+                                                 {request.producer_id, request.producer_epoch},
+                                                 verdict, call->client.number, call->Until());
   }
   response.error_code = TellEpoch(*call, error, kFencedSince);
   co_return response;
@@ -130,8 +134,11 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
   for (const auto& topic : request.topics) {
     auto& answered = response.topics.emplace_back(std::string(topic.name));
     for (const auto& partition : topic.partitions) {
-      const KafkaError error =
+      KafkaError error =
           CheckPartition(*call, access::kRead, topic.name, partition.partition_index);
+      const std::size_t metadata_bytes = partition.committed_metadata.value_or("").size();
+      if (error == KafkaError::kNone && metadata_bytes > kOffsetMetadataBytesMax)
+        error = KafkaError::kOffsetMetadataTooLarge;
       answered.partitions.push_back({partition.partition_index, Code(error)});
       if (error != KafkaError::kNone) continue;
       positions[PartitionOf(topic.name, partition.partition_index)] = {
@@ -164,7 +171,8 @@ Task<TxnOffsetCommitResponse> Handle(Call* call, TxnOffsetCommitRequest request)
     } else if (transaction->producer.id != producer.id ||
                transaction->producer.epoch != producer.epoch) {
       all = KafkaError::kInvalidProducerEpoch;
-    } else if (!transaction->groups.contains(group)) {
+    } else if (transaction->state != Transaction::State::kOngoing ||
+               !transaction->groups.contains(group)) {
       all = KafkaError::kInvalidTxnState;
     }
   }

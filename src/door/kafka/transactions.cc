@@ -132,6 +132,8 @@ Task<Transactions::Answer<Transactions::Producer>> Transactions::Begin(std::stri
   const bool repeats = before.id == transaction.producer.id && before.epoch == transaction.replaced;
   if (known && !repeats && Check(transaction, before) != KafkaError::kNone)
     co_return std::unexpected(KafkaError::kProducerFenced);
+  // A copy of the request that comes late must not fence the epoch that its retry got.
+  if (known && repeats && transaction.state == State::kNone) co_return transaction.producer;
   transaction.replaced = before.epoch;
   KafkaError error = KafkaError::kNone;
   if (transaction.decided()) error = co_await Finish(&*row, deadline);
@@ -175,8 +177,9 @@ Task<KafkaError> Transactions::Add(std::string id, Producer producer,
   co_return error;
 }
 
-Task<KafkaError> Transactions::End(std::string id, Producer producer, bool commit,
+Task<KafkaError> Transactions::End(std::string id, Producer producer, Verdict verdict,
                                    std::uint64_t connection, Instant deadline) {
+  const bool commit = verdict == Verdict::kCommit;
   auto row = co_await Read(id, deadline);
   if (!row) co_return row.error();
   Transaction& transaction = row->transaction;
@@ -189,19 +192,20 @@ Task<KafkaError> Transactions::End(std::string id, Producer producer, bool commi
     transaction.state = commit ? State::kCommitting : State::kAborting;
     const KafkaError decided = co_await Write(&*row, deadline);
     if (decided != KafkaError::kNone) co_return decided;
-  } else if (transaction.state == State::kNone || transaction.commits() != commit) {
+  } else if (transaction.commits() != commit && verdict != Verdict::kAbortUncommitted) {
     co_return KafkaError::kInvalidTxnState;
   }
   if (transaction.decided()) co_await Finish(&*row, deadline);  // or somebody does later
-  connections_.erase(id);
+  // Its retry may have been faster, and the next transaction be under way.
+  const auto last = connections_.find(id);
+  if (last != connections_.end() && last->second <= connection) connections_.erase(last);
   co_return KafkaError::kNone;
 }
 
 Task<Transactions::Answer<Transaction>> Transactions::Find(std::string id, Instant deadline) {
   auto row = co_await Read(std::move(id), deadline);
   if (!row) co_return std::unexpected(row.error());
-  if (row->transaction.state != State::kOngoing)
-    co_return std::unexpected(KafkaError::kInvalidTxnState);
+  if (row->version == 0) co_return std::unexpected(KafkaError::kInvalidTxnState);
   co_return std::move(row->transaction);
 }
 

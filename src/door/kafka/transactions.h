@@ -43,13 +43,20 @@ class Transactions {
                                 std::set<node::StreamPartition> partitions,
                                 std::set<std::string> groups, std::uint64_t connection,
                                 Instant deadline);
+  enum class Verdict : std::uint8_t {
+    kCommit,
+    kAbort,
+    /// From a client that never aborts a transaction that it has asked to commit. After a commit it
+    /// means the next transaction, whose first Add never took effect.
+    kAbortUncommitted,
+  };
   /// Answers when it is decided, as a rule when all is done. Asking again changes nothing.
-  runtime::Task<KafkaError> End(std::string id, Producer producer, bool commit,
+  runtime::Task<KafkaError> End(std::string id, Producer producer, Verdict verdict,
                                 std::uint64_t connection, Instant deadline);
 
   // At any node:
 
-  /// Error: there is no such transaction under way.
+  /// The newest transaction of that id, in whatever state. Error besides: there is no such id.
   runtime::Task<Answer<Transaction>> Find(std::string id, Instant deadline);
   /// Holds positions back until the producer's transaction has ended.
   runtime::Task<KafkaError> Keep(std::string group, Producer producer,

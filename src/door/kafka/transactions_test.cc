@@ -265,5 +265,44 @@ TEST_F(TransactionsTest, OthersFinish) {
   EXPECT_EQ(End(next, producer, true), "PRODUCER_FENCED");
 }
 
+// librdkafka also aborts a transaction whose only AddPartitionsToTxn has timed out, and takes
+// INVALID_TXN_STATE for fatal. Other clients may mean the transaction that has just committed.
+TEST_F(TransactionsTest, AbortingWhatNeverBeganSucceeds) {
+  KafkaClient first = Connect();
+  const auto producer = Begin(first);
+  EXPECT_EQ(End(first, producer, true), "INVALID_TXN_STATE");
+  EXPECT_EQ(End(first, producer, false), "NONE");
+  Add(first, producer);
+  EXPECT_EQ(End(first, producer, true), "NONE");
+  const auto abort_by = [&](std::string_view name, std::string_view version) {
+    KafkaClient client = Connect();
+    client.Ask(3, ApiVersionsRequest{name, version});
+    return End(client, producer, false);
+  };
+  EXPECT_EQ(abort_by("librdkafka", "2.0.2"), "NONE");
+  EXPECT_EQ(abort_by("confluent-kafka-python", "2.16.2-rdkafka-2.16.0"), "NONE");
+  EXPECT_EQ(abort_by("librdkafka", "1.9.2"), "INVALID_TXN_STATE");
+  EXPECT_EQ(abort_by("sarama", "2.0.0"), "INVALID_TXN_STATE");
+  EXPECT_EQ(streams.ended, (std::vector<std::pair<std::string, bool>>{{"t", true}}));
+}
+
+// As in Kafka, the error names the epoch and not the state.
+TEST_F(TransactionsTest, AProducerThatTimedOutIsToldOfItsEpoch) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  Add(client, producer);
+  client.Run(120s);
+  EXPECT_EQ(Write(client, producer, "late"), "INVALID_PRODUCER_EPOCH");
+}
+
+TEST_F(TransactionsTest, ARepeatedEpochBumpFencesNobody) {
+  KafkaClient client = Connect();
+  const auto producer = Begin(client);
+  const InitProducerIdRequest bump{"x", 60'000, producer.producer_id, producer.producer_epoch};
+  const auto bumped = *client.Ask(4, bump);
+  EXPECT_EQ(client.Ask(4, bump)->producer_epoch, bumped.producer_epoch);
+  EXPECT_EQ(Add(client, bumped), "NONE");
+}
+
 }  // namespace
 }  // namespace coterie::door::kafka

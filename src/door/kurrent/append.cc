@@ -9,6 +9,7 @@
 #include <map>
 #include <utility>
 
+#include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "door/kurrent/service.h"
 #include "model/events/applier.h"
@@ -141,10 +142,10 @@ Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
 
 // ---- BatchAppend
 
-void SetError(GrpcCode code, std::string text, const google::protobuf::Message& details,
+void SetError(GrpcCode code, std::string_view text, const google::protobuf::Message& details,
               BatchAppendResp& answer) {
   answer.mutable_error()->set_code(static_cast<std::int32_t>(code));
-  answer.mutable_error()->set_message(std::move(text));
+  answer.mutable_error()->set_message(utf8::Repaired(text));
   answer.mutable_error()->mutable_details()->PackFrom(details);
 }
 
@@ -163,7 +164,7 @@ void SetRefusal(const GrpcStatus& refusal, std::size_t bytes_max, BatchAppendRes
     SetError(status.code, status.message, exceeded, answer);
   } else if (status.code == GrpcCode::kInvalidArgument) {
     event_store::client::BadRequest bad;
-    bad.set_message(status.message);
+    bad.set_message(utf8::Repaired(status.message));
     SetError(status.code, status.message, bad, answer);
   } else {
     SetError(status.code, status.message, event_store::client::Unknown(), answer);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/utf8.h"
 #include "door/kurrent/service.h"
 #include "kurrent/persistent.pb.h"
 #include "model/events/ids.h"
@@ -71,8 +72,8 @@ class Consumer {
     if (refusal.code != net::GrpcCode::kOk) co_return refusal;
     ReadResp confirmation;
     const std::string source = group_.stream().empty() ? "$all" : group_.stream();
-    confirmation.mutable_subscription_confirmation()->set_subscription_id(source +
-                                                                          "::" + group_.group());
+    confirmation.mutable_subscription_confirmation()->set_subscription_id(
+        utf8::Repaired(source + "::" + group_.group()));
     co_await stream_.Send(confirmation.SerializeAsString());
     scope_.Spawn(Listen());
     scope_.Spawn(Deliver());

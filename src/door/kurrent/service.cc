@@ -8,6 +8,7 @@
 #include "access/rights.h"
 #include "base/coding.h"
 #include "base/more_errors.h"
+#include "base/utf8.h"
 #include "keyspace/events.h"
 #include "model/events/applier.h"
 #include "model/events/chain.h"
@@ -201,7 +202,7 @@ void RecordOne(const events::Event& event, bool structured, Recorded& out) {
   out.set_prepare_position(event.position());
   out.set_commit_position(event.position());
   auto& metadata = *out.mutable_metadata();
-  metadata["type"] = event.type();
+  metadata["type"] = utf8::Repaired(event.type());
   metadata["content-type"] = event.json() ? "application/json" : "application/octet-stream";
   metadata["created"] = std::to_string(event.at_ms() * kTicksInMs);
   out.set_custom_metadata(event.metadata());

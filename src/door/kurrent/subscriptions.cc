@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/utf8.h"
 #include "door/kurrent/service.h"
 #include "kurrent/persistent.pb.h"
 #include "model/events/errors.h"
@@ -168,8 +169,9 @@ persistent::SubscriptionInfo InfoOf(const events::SubscriptionState& state) {
   const events::Subscription& subscription = state.subscription();
   if (!info.ParseFromString(subscription.settings())) info.Clear();
   const bool all = subscription.stream().empty();
-  info.set_event_source(all ? std::string(kAll) : subscription.stream());
-  info.set_group_name(subscription.group());
+  // A stream's name may be any bytes, but clients refuse a `string` field that is not UTF-8.
+  info.set_event_source(all ? std::string(kAll) : utf8::Repaired(subscription.stream()));
+  info.set_group_name(utf8::Repaired(subscription.group()));
   info.set_status("Live");
   for (std::uint32_t i = 0; i < state.consumers(); ++i) info.add_connections();
   const std::uint64_t last = state.next() - std::min<std::uint64_t>(state.next(), 1);

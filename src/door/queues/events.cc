@@ -8,6 +8,7 @@
 #include "door/common/record_json.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
+#include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "runtime/scope.h"
@@ -66,15 +67,14 @@ Task<void> SendEvents(const Streams::Read* read, std::uint32_t partition, Follow
   std::string events;
   std::int64_t& next = all->next[partition];
   next = std::clamp(next, read->extent.start, std::max(read->extent.start, read->extent.end));
+  streams::AbortedBatches transactions;
+  for (const Streams::Aborted& one : read->aborted) transactions.Add(one.producer, one.first);
   for (std::string_view left = read->batches; !left.empty();) {
     const auto head = streams::ReadHead(left);
     if (!head) break;
     const std::string_view bytes = left.substr(0, head->bytes);
     left.remove_prefix(head->bytes);
-    const bool aborted =
-        head->transactional() && std::ranges::any_of(read->aborted, [&](const auto& one) {
-          return one.producer == head->producer && one.first <= head->base;
-        });
+    const bool aborted = transactions.IsAborted(*head);
     const auto plain = streams::Decompressed(bytes, kPlainBytesMax);
     if (!head->control() && !aborted && plain) {
       streams::RecordReader records(*plain);

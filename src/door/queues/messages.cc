@@ -22,6 +22,9 @@ using runtime::Task;
 
 namespace {
 
+/// Only a compressed batch can hold a larger record, and as JSON it may be six times as large.
+constexpr std::size_t kRecordBytesMax = 16u << 20;
+
 Queues::Queue OwnQueue(std::string name) {
   std::string own = OwnQueueOf(name);
   return {std::move(name), std::move(own)};
@@ -47,6 +50,20 @@ std::string BatchOf(std::span<const NewMessage> messages, std::int64_t now_ms,
                             {.producer = streams::OnceProducerOf(once), .epoch = 0, .sequence = 0});
 }
 
+/// Retention spares delayed messages only in partitions that have had a consumer.
+Status CheckDelays(std::span<const NewMessage> messages, const streams::Limits& limits) {
+  if (!limits.deletes || limits.keep_ms < 0) return Ok();
+  for (const NewMessage& message : messages) {
+    const std::int64_t delay_ms = message.delay / std::chrono::milliseconds(1);
+    if (delay_ms <= 0 || delay_ms < limits.keep_ms) continue;
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("A delay of {} ms is not below the queue's retention of {} ms. Raise "
+                            "its retention.ms (MessageRetentionPeriod), or set that to -1.",
+                            delay_ms, limits.keep_ms));
+  }
+  return Ok();
+}
+
 std::optional<Queues::Settlement> ReadReceipt(std::string_view receipt) {
   std::array<std::uint64_t, 3> parts{};
   for (std::uint64_t& part : parts) {
@@ -65,6 +82,13 @@ std::string TextOf(std::uint32_t partition, std::int64_t offset, std::uint64_t r
   return fmt::format("{}-{}-{}", partition, offset, receipt);
 }
 
+bool FitsReply(const Queues::Message& message) {
+  if (message.record.size() > kRecordBytesMax || !streams::ReadHead(message.record)) return false;
+  const auto record = streams::RecordReader(message.record).Next();
+  return record && streams::HeadersOf(*record);
+}
+
+/// Those that fit no reply are listed without their contents.
 std::vector<Message> ReadAll(const std::vector<Queues::Message>& given) {
   std::vector<Message> messages;
   for (const Queues::Message& one : given) {
@@ -72,17 +96,17 @@ std::vector<Message> ReadAll(const std::vector<Queues::Message>& given) {
     if (!head) continue;
     streams::RecordReader reader(one.record);
     const auto record = reader.Next();
-    const auto headers = record ? streams::HeadersOf(*record) : std::nullopt;
-    if (!headers) continue;
+    if (!record) continue;
     Message& message = messages.emplace_back();
     message.id = fmt::format("{}-{}", one.partition, one.offset);
     message.receipt = TextOf(one.partition, one.offset, one.receipt);
     message.deliveries = one.deliveries;
     message.reason = one.reason;
     message.sent_ms = head->stamped() ? head->newest_ms : head->first_ms + record->time_delta;
+    if (!FitsReply(one)) continue;
     if (record->key) message.key = *record->key;
     message.body = record->value.value_or("");
-    for (const auto& [name, value] : *headers)
+    for (const auto& [name, value] : streams::HeadersOf(*record).value_or(streams::Headers()))
       message.headers.emplace_back(name, value.value_or(""));
   }
   return messages;
@@ -101,6 +125,7 @@ Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
                                                       Instant deadline, std::string_view once) {
   const node::StreamInfo* const stream = streams_.Find(queue);
   if (stream == nullptr) co_return Fail(errors::kNoStream, std::move(queue));
+  COT_CO_TRY(CheckDelays(messages, streams::LimitsOf(stream->settings)));
   const auto& key = messages.front().key;
   // One that is sent again has to come to the same partition.
   const std::uint32_t chosen = key             ? streams::HashOfKey(*key)
@@ -133,8 +158,21 @@ Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wis
                          .delay = std::chrono::milliseconds(limits.delay_ms)};
   const Duration wait = wish.wait.value_or(std::chrono::milliseconds(limits.wait_ms));
   const Instant until = world_.Now() + wait;
-  COT_CO_ASSIGN(const auto given, co_await queues_.Receive(OwnQueue(std::move(queue)), all, until,
-                                                           std::max(deadline, until + 1s)));
+  const Queues::Queue own = OwnQueue(std::move(queue));
+  deadline = std::max(deadline, until + 1s);
+  COT_CO_ASSIGN(auto given, co_await queues_.Receive(own, all, until, deadline));
+  std::vector<Queues::Settlement> rejected;
+  std::erase_if(given, [&rejected](const Queues::Message& one) {
+    if (FitsReply(one)) return false;
+    rejected.push_back({.partition = one.partition,
+                        .offset = one.offset,
+                        .receipt = one.receipt,
+                        .what = Queues::Do::kReject,
+                        .reason = "too large to deliver over HTTP"});
+    return true;
+  });
+  // If this fails, they come again once their lock has expired.
+  if (!rejected.empty()) (void)co_await queues_.Settle(own, std::move(rejected), deadline);
   co_return ReadAll(given);
 }
 

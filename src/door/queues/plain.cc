@@ -7,6 +7,7 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
+#include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
 
@@ -21,6 +22,7 @@ constexpr std::uint64_t kWaitMaxMs = 20'000;
 constexpr std::uint64_t kTimeMaxMs = 12ull * 60 * 60 * 1000;
 constexpr std::uint64_t kDelayMaxMs = 10ull * 365 * 24 * 60 * 60 * 1000;
 constexpr std::size_t kReceiptsMax = 500;
+constexpr std::size_t kReasonBytesMax = 1000;
 constexpr std::size_t kLinesMax = 10'000;
 constexpr std::uint32_t kPriorityMax = 9;
 constexpr std::string_view kHelp =
@@ -120,13 +122,14 @@ Task<net::HttpResponse> Settle(Call* call, std::string queue, Queues::Do what) {
     co_return Refuse(ErrorCode::kInvalidArgument, "'ms' says for how long.");
   std::vector<Messages::Settlement> all;
   const std::string said = Parameter(call->request.query, "receipt").value_or("");
+  const std::string reason = utf8::Repaired(call->request.body, kReasonBytesMax);
   std::string_view receipts = said;
-  while (!receipts.empty()) {
+  while (!receipts.empty() && all.size() <= kReceiptsMax) {
     const std::size_t end = std::min(receipts.find(','), receipts.size());
     all.push_back({.receipt = std::string(receipts.substr(0, end)),
                    .what = what,
                    .time = time->value_or(Duration::zero()),
-                   .reason = std::string(call->request.body.substr(0, 1000))});
+                   .reason = reason});
     receipts.remove_prefix(std::min(end + 1, receipts.size()));
   }
   if (all.empty() || all.size() > kReceiptsMax)

@@ -8,6 +8,7 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
+#include "base/utf8.h"
 #include "door/queues/sqs.h"
 #include "model/streams/settings.h"
 #include "security/aws_signature.h"
@@ -21,6 +22,8 @@ using runtime::Task;
 namespace {
 
 constexpr std::size_t kBatchMax = 10;
+/// Each is compared with every attribute of every message.
+constexpr std::size_t kWantedMax = 1000;
 constexpr std::int64_t kWaitMaxS = 20;
 constexpr std::int64_t kLockMaxS = 43'200;
 constexpr std::int64_t kDelayMaxS = 900;
@@ -98,12 +101,16 @@ SqsAttributes AttributesOf(const Message& message, const std::vector<std::string
   SqsAttributes attributes;
   for (const auto& [name, value] : message.headers) {
     if (!name.starts_with(kOwnHeaders) && is_wanted(name))
-      attributes[name] = {std::string(kString), value};
+      attributes[utf8::Repaired(name)] = {std::string(kString), value};
   }
   for (const auto& [name, type] : message.headers) {
     if (!name.starts_with(kTypeOf)) continue;
     const auto found = attributes.find(name.substr(kTypeOf.size()));
-    if (found != attributes.end()) found->second.type = type;
+    if (found != attributes.end()) found->second.type = utf8::Repaired(type);
+  }
+  // Kafka's headers may be any bytes.
+  for (auto& [name, one] : attributes) {
+    if (!one.binary() && !utf8::IsValid(one.value)) one.type = "Binary";
   }
   return attributes;
 }
@@ -137,12 +144,25 @@ std::string SystemAttributesJson(const Message& message, bool fifo,
   return List(parts);
 }
 
+/// What Quote makes a client read: a byte that is not UTF-8 becomes the text \xNN.
+std::string AsText(std::string_view bytes) {
+  std::string text;
+  while (!bytes.empty()) {
+    const std::size_t size = utf8::CharacterBytes(bytes);
+    if (size == 0) text += fmt::format("\\x{:02x}", static_cast<unsigned char>(bytes.front()));
+    text += bytes.substr(0, size);
+    bytes.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return text;
+}
+
 std::string MessageJson(const Message& message, const SqsRequest& request) {
   const SqsAttributes attributes = AttributesOf(message, request.wanted_of_messages);
-  std::string json =
-      fmt::format(R"({{"MessageId":"{}","ReceiptHandle":"{}","MD5OfBody":"{}",)"
-                  R"("Body":{})",
-                  message.id, message.receipt, security::Md5(message.body), Quote(message.body));
+  // Clients check the sum against the text that they get, and drop all messages if it differs.
+  const std::string body = AsText(message.body);
+  std::string json = fmt::format(R"({{"MessageId":"{}","ReceiptHandle":"{}","MD5OfBody":"{}",)"
+                                 R"("Body":{})",
+                                 message.id, message.receipt, security::Md5(body), Quote(body));
   const std::string known =
       SystemAttributesJson(message, IsFifo(request.queue), request.wanted_of_queue);
   if (!known.empty()) json += fmt::format(R"(,"Attributes":{{{}}})", known);
@@ -304,6 +324,10 @@ Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
     co_return std::unexpected(SqsRefusal{
         "InvalidParameterValue",
         "MaxNumberOfMessages is from 1 to 10, WaitTimeSeconds to 20, VisibilityTimeout to 43200."});
+  }
+  if (std::max(call->in.wanted_of_messages.size(), call->in.wanted_of_queue.size()) > kWantedMax) {
+    co_return std::unexpected(
+        SqsRefusal{"InvalidParameterValue", "A request names up to 1000 attributes."});
   }
   Messages::Wish wish{.max = static_cast<std::uint32_t>(max)};
   if (call->in.wait_s) wish.wait = std::chrono::seconds(wait_s);

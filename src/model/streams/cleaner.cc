@@ -32,7 +32,7 @@ bool Cleaner::Note(std::string_view batch, bool aborted) {
 }
 
 std::optional<std::string> Cleaner::Clean(std::string_view batch, bool aborted,
-                                          std::int64_t removals_before_ms) const {
+                                          std::int64_t removals_end) const {
   const auto head = ReadHead(batch);
   if (!head || head->control()) return std::nullopt;
   if (aborted) return "";
@@ -46,7 +46,7 @@ std::optional<std::string> Cleaner::Clean(std::string_view batch, bool aborted,
       const auto newest = newest_.find(HashOf(*record->key));
       const bool older =
           newest != newest_.end() && newest->second > head->base + record->offset_delta;
-      if (older || (!record->value && head->newest_ms < removals_before_ms)) continue;
+      if (older || (!record->value && head->next() <= removals_end)) continue;
     }
     left += record->bytes;
     ++count;

@@ -20,10 +20,10 @@ class Cleaner {
   /// decompressed counts for nothing, and stays.
   bool Note(std::string_view batch, bool aborted);
   /// What is left of a batch, as one that takes its place; "": nothing; nullopt: all of it. Records
-  /// without a value, which say that their key is gone, go themselves if they are older than
-  /// `removals_before_ms`.
+  /// without a value, which say that their key is gone, go themselves if their batch ends at or
+  /// before the offset `removals_end`.
   std::optional<std::string> Clean(std::string_view batch, bool aborted,
-                                   std::int64_t removals_before_ms) const;
+                                   std::int64_t removals_end) const;
 
  private:
   using Hash = std::pair<std::uint64_t, std::uint64_t>;

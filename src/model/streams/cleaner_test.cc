@@ -64,7 +64,7 @@ TEST(Cleaner, LeavesTheNewestOfEachKey) {
     for (const std::string& batch : batches) ASSERT_TRUE(cleaner.Note(batch, false));
     std::vector<std::string> left;
     for (const std::string& batch : batches) {
-      auto rest = cleaner.Clean(batch, false, random.Between(0, 30));
+      auto rest = cleaner.Clean(batch, false, random.Between(0, next));
       if (!rest) left.push_back(batch);
       if (rest && !rest->empty()) left.push_back(std::move(*rest));
     }

@@ -8,6 +8,7 @@
 #include "model/streams/batch.h"
 #include "model/streams/in_order.h"
 #include "model/streams/layout.h"
+#include "model/streams/records.h"
 
 namespace coterie::streams {
 
@@ -88,6 +89,8 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
     COT_ASSIGN(const auto bytes, engine_.Get(layout::Key(layout::kPartitions, name_), view_));
     if (!bytes) return false;  // nothing was ever written to it
     if (!partition_.emplace().ParseFromString(*bytes)) return Corrupt("streams: partition");
+    for (const OpenTransaction& open : partition_->open())
+      omitted_.try_emplace(open.producer(), open.first());
     next_ = SlotKey(kSpaces.front(), partition_->slot());
   }
   const std::uint64_t slot = partition_->slot();
@@ -110,7 +113,7 @@ Result<bool> ContentsReader::ReadSome(const Visit& visit) {
 }
 
 Status ContentsReader::Give(std::string_view key, std::string_view value, const Visit& visit) {
-  if (key.front() == layout::kBatches) return GiveBatch(key, value, visit);
+  if (key.front() == layout::kBatches) return GiveBatch(value, visit);
   const std::string_view rest = key.substr(kSlotEnd);
   if (key.front() != layout::kGiven) {
     visit({key.front(), rest, value});
@@ -129,18 +132,23 @@ Status ContentsReader::Give(std::string_view key, std::string_view value, const 
   return Ok();
 }
 
-Status ContentsReader::GiveBatch(std::string_view key, std::string_view value, const Visit& visit) {
+Status ContentsReader::GiveBatch(std::string_view value, const Visit& visit) {
   const auto head = ReadHead(value);
   if (!head) return Corrupt("streams: batch");
-  const bool open = head->transactional() &&
-                    std::ranges::any_of(partition_->open(), [&](const OpenTransaction& one) {
-                      return one.producer() == head->producer && one.first() <= head->base;
-                    });
-  if (open) return Ok();
-  if (!first_) GiveExtent(first_.emplace(head->base), visit);
-  std::string batch(value);
-  PlaceBatch(batch, head->base, 0);  // the leader's epoch is this log's
-  visit({key.front(), key.substr(kSlotEnd), batch});
+  const auto from = omitted_.find(head->producer);
+  const bool omitted = head->transactional() && !head->control() && from != omitted_.end() &&
+                       from->second <= head->base;
+  if (omitted && head->next() != partition_->end()) return Ok();
+  // A consumer that reads up to the end waits for a batch that ends there. A marker is one that
+  // every client skips.
+  std::string batch = omitted
+                          ? MakeMarker(head->producer, head->producer_epoch, true, head->newest_ms)
+                          : std::string(value);
+  const std::int64_t base = omitted ? head->next() - 1 : head->base;
+  if (!first_) GiveExtent(first_.emplace(base), visit);
+  PlaceBatch(batch, base, 0);  // the leader's epoch is this log's
+  const std::string key = SlotKey(layout::kBatches, partition_->slot(), base);
+  visit({layout::kBatches, std::string_view(key).substr(kSlotEnd), batch});
   return Ok();
 }
 

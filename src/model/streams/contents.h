@@ -3,9 +3,11 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "coterie/streams.pb.h"
 #include "storage/engine.h"
@@ -31,11 +33,14 @@ std::optional<ContentRow> NextRow(std::string_view& rows);
 /// been aborted; what consumers of queues have is free. Producers are not remembered.
 class ContentsReader {
  public:
+  /// By producer, the offset from which its transactions are left out.
+  using Omitted = std::map<std::int64_t, std::int64_t>;
+
   /// None may change, and all outlive it. `view` null: the latest state. `partition`: a
   /// layout::PartitionName.
   ContentsReader(const storage::Engine& engine, const storage::ReadView* view,
-                 std::string partition)
-      : engine_(engine), view_(view), name_(std::move(partition)) {}
+                 std::string partition, Omitted omitted = {})
+      : engine_(engine), view_(view), name_(std::move(partition)), omitted_(std::move(omitted)) {}
 
   using Visit = std::function<void(const ContentRow& row)>;
   /// Goes on over some rows, for about a millisecond; false: that was all. Errors: kCorruptState,
@@ -44,12 +49,13 @@ class ContentsReader {
 
  private:
   Status Give(std::string_view key, std::string_view value, const Visit& visit);
-  Status GiveBatch(std::string_view key, std::string_view value, const Visit& visit);
+  Status GiveBatch(std::string_view value, const Visit& visit);
   void GiveExtent(std::int64_t end, const Visit& visit) const;
 
   const storage::Engine& engine_;
   const storage::ReadView* const view_;
   const std::string name_;
+  Omitted omitted_;  // with the open transactions
   std::optional<PartitionRecord> partition_;
   std::optional<std::int64_t> first_;  // of the first batch, once that is known
   std::size_t space_ = 0;              // that it goes on in,

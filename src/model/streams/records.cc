@@ -81,6 +81,9 @@ std::optional<Record> RecordReader::Next() {
 }
 
 std::optional<Headers> HeadersOf(const Record& record) {
+  // Two bytes of a record make a header, and a compressed batch may hold millions of them.
+  constexpr std::uint32_t kHeadersMax = 100'000;
+  if (record.headers > kHeadersMax) return std::nullopt;
   Headers headers;
   std::string_view in = record.header_bytes;
   for (std::uint32_t i = 0; i < record.headers; ++i) {

@@ -1,5 +1,6 @@
 #include "model/streams/store.h"
 
+#include <algorithm>
 #include <tuple>
 
 #include "base/assert.h"
@@ -34,6 +35,9 @@ Status Store::Load(storage::Engine& engine) {
   state_ = {};
   tail_.Clear();
   opened_.Clear();
+  for (const auto& held : recorded_ends_) {
+    if (const auto ends = held.lock()) ends->complete = false;
+  }
   COT_ASSIGN(const auto bytes, engine.Get(std::string(1, layout::kMeta)));
   if (bytes && !state_.shard.ParseFromString(*bytes)) return Corrupt("streams: meta record");
   COT_TRY(LoadAll<PartitionRecord>(
@@ -97,6 +101,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
       return Corrupt("streams: command");
     if (!parsed && !answers.empty() && Applier::IsFirst(request)) break;
     if (!parsed && request.has_replace_batch()) opened_.Clear();
+    if (!parsed && request.has_end_transaction()) RecordEnd(request);
     std::tie(upto, upto_term) = std::pair(command.index, command.term);
     COT_ASSIGN(Reply reply, append   ? applier.Run(*append, command.term)
                             : import ? applier.Run(*import, command.term)
@@ -115,6 +120,28 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   }
   if (streams_changed_ && state_.shard.streams() != streams) streams_changed_();
   return answers;
+}
+
+std::shared_ptr<const TransactionEnds> Store::RecordEnds() const {
+  std::erase_if(recorded_ends_, [](const auto& held) { return held.expired(); });
+  auto ends = std::make_shared<TransactionEnds>();
+  recorded_ends_.emplace_back(ends);
+  return ends;
+}
+
+void Store::RecordEnd(const Request& command) {
+  std::erase_if(recorded_ends_, [](const auto& held) { return held.expired(); });
+  if (recorded_ends_.empty()) return;
+  const PartitionRecord* const partition = FindPartition(command.partition());
+  if (partition == nullptr) return;
+  const EndTransaction& end = command.end_transaction();
+  const auto open =
+      std::ranges::find(partition->open(), end.producer(), &OpenTransaction::producer);
+  if (open == partition->open().end()) return;
+  for (const auto& held : recorded_ends_) {
+    held.lock()->all.push_back({layout::PartitionName(command.partition()), end.producer(),
+                                end.decision(), open->first()});
+  }
 }
 
 const PartitionRecord* Store::FindPartition(const Partition& partition) const {

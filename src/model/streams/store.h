@@ -24,6 +24,18 @@ struct Answer final : model::StateMachine::Answer {
 /// One read looks at about so many bytes of batches at most.
 inline constexpr std::size_t kReadBytesMax = 4u << 20;
 
+/// The transactions that ended in a shard's partitions during some time.
+struct TransactionEnds {
+  struct End {
+    std::string partition;  ///< a layout::PartitionName
+    std::int64_t producer;
+    std::uint64_t decision;  ///< as in EndTransaction
+    std::int64_t first;      ///< the offset of its first record there
+  };
+  std::vector<End> all;
+  bool complete = true;  ///< false: a snapshot replaced the state meanwhile
+};
+
 /// What one stream shard holds: partitions of streams, each with its batches, the producers that
 /// wrote them and the transactions under way; in the first shard of the default keyspace the list
 /// of all streams, too; in any shard of that, rows and positions of groups. Commands are Requests
@@ -74,6 +86,9 @@ class Store final : public model::StateMachine {
                                                     std::uint64_t before_ms,
                                                     std::int64_t& after) const;
 
+  /// Every transaction that ends from now on is added to the result, for as long as that is held.
+  std::shared_ptr<const TransactionEnds> RecordEnds() const;
+
   /// Keeps so much of the newest batches in memory, from now on; 0: nothing.
   void KeepTail(std::size_t bytes_max) {
     tail_.SetBytesMax(bytes_max);
@@ -107,11 +122,14 @@ class Store final : public model::StateMachine {
   Reply PageOfStreams(const ListStreams& list) const;
 
   const PartitionRecord* FindPartition(const Partition& partition) const;
+  /// Before the command is applied.
+  void RecordEnd(const Request& command);
 
   storage::Engine* engine_ = nullptr;
   State state_;
   Tail tail_;
   mutable OpenedBatches opened_;
+  mutable std::vector<std::weak_ptr<TransactionEnds>> recorded_ends_;
   std::function<void(const std::string&)> changed_;
   std::function<void()> streams_changed_;
 };

@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "base/coding.h"
@@ -30,6 +32,8 @@ constexpr Duration kReadPatience = 10s;
 constexpr std::size_t kBytesOfCommand = 256u << 10;
 constexpr std::size_t kPositionsAtOnce = 500;
 constexpr int kLookedAtInTurn = 1000;
+/// The setting that names another stream. One of the same backup is renamed with it.
+constexpr const char* kDeadLetters = "queue.dead.letters";
 
 bool Has(const std::vector<ShardId>& shards, ShardId shard) {
   return std::ranges::find(shards, shard) != shards.end();
@@ -143,6 +147,7 @@ class StreamsCut final : public Cut {
   struct Seen {
     LoggedShard shard;
     std::unique_ptr<storage::ReadView> view;
+    std::shared_ptr<const streams::TransactionEnds> ends;  // until the view is taken
   };
 
   /// The name in backups: other keyspaces' streams may have it.
@@ -157,10 +162,14 @@ class StreamsCut final : public Cut {
     if (!place_.alone && !COT_BACKUP_MUTANT(kForgetPositions)) {
       COT_CO_ASSIGN(groups_, co_await place_.places->AllGroups(deadline));
     }
+    for (std::size_t i = 0; i < streams_.size(); ++i) by_name_.emplace(streams_[i].name, i);
     for (std::size_t i = 0; i < streams_.size(); ++i) {
-      const std::string bytes = StreamRecord(streams_[i], NameOf(i));
+      StreamInfo info = streams_[i];
+      const auto letters = info.settings.find(kDeadLetters);
+      if (letters != info.settings.end() && by_name_.contains(letters->second))
+        letters->second = NameOf(by_name_.at(letters->second));
+      const std::string bytes = StreamRecord(info, NameOf(i));
       block->Add(NameOf(i), {.kind = BackupKind::kStream, .bytes = bytes});
-      by_name_.emplace(streams_[i].name, i);
     }
     co_return Ok();
   }
@@ -182,19 +191,48 @@ class StreamsCut final : public Cut {
     co_return Ok();
   }
 
-  Task<Status> TakeViews() {
+  Task<Status> CatchUpShards() {
     const Instant deadline = place_.world.Now() + kReadPatience;
     for (const ShardId shard : shards_) {
       const auto here = LoggedShardOf(place_.ordered, shard);
       if (!here) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
       if (!place_.alone) COT_CO_TRY(co_await here->replica->ReadBarrier(deadline));
     }
+    co_return Ok();
+  }
+
+  /// A transaction's markers reach its partitions one by one, so no instant need have all
+  /// transactions whole. The cut takes those that are decided now, waits until they have ended
+  /// everywhere, and leaves out the later ones that end before the views are taken.
+  Task<Status> TakeViews() {
+    COT_CO_TRY(co_await CatchUpShards());
+    std::map<ShardId, Seen> seen;
     for (const ShardId shard : shards_) {
       auto here = LoggedShardOf(place_.ordered, shard);
-      if (!here) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      auto view = here->engine->View();
-      here_.emplace(shard, Seen{std::move(*here), std::move(view)});
+      auto ends = place_.places->RecordEnds(shard);
+      if (!here || ends == nullptr) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
+      seen.emplace(shard, Seen{std::move(*here), nullptr, std::move(ends)});
     }
+    StreamPlaces::Decisions decisions;
+    if (!place_.alone) {
+      const Instant deadline = place_.world.Now() + kReadPatience;
+      COT_CO_ASSIGN(decisions, co_await place_.places->AwaitDecisions(deadline));
+      if (!decisions.empty()) COT_CO_TRY(co_await CatchUpShards());
+    }
+    omitted_.clear();
+    for (auto& [shard, one] : seen) {
+      const auto here = LoggedShardOf(place_.ordered, shard);
+      const auto ends = std::move(one.ends);
+      if (!here || here->replica != one.shard.replica || !ends->complete)
+        co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
+      one.shard = *here;
+      one.view = here->engine->View();
+      for (const streams::TransactionEnds::End& end : ends->all) {
+        if (end.decision > decisions[end.producer])
+          omitted_[end.partition].try_emplace(end.producer, end.first);
+      }
+    }
+    here_ = std::move(seen);
     co_return Ok();
   }
 
@@ -203,7 +241,8 @@ class StreamsCut final : public Cut {
     if (reader_ == nullptr) {
       const Seen& seen = here_.at(partition.where.shard);
       reader_ = std::make_unique<streams::ContentsReader>(*seen.shard.engine, seen.view.get(),
-                                                          partition.where.name);
+                                                          partition.where.name,
+                                                          omitted_[partition.where.name]);
     }
     const std::string_view name = NameOf(partition.stream);
     const std::string head = PartitionText(name, partition.number);
@@ -234,7 +273,8 @@ class StreamsCut final : public Cut {
   std::size_t next_group_ = 0;
   std::vector<Partition> partitions_;
   std::map<ShardId, Seen> here_;
-  std::size_t next_ = 0;  // of partitions_
+  std::map<std::string, streams::ContentsReader::Omitted> omitted_;  // by partition
+  std::size_t next_ = 0;                                             // of partitions_
   std::unique_ptr<streams::ContentsReader> reader_;
 };
 
@@ -242,7 +282,13 @@ class StreamsCut final : public Cut {
 class Restoring {
  public:
   Restoring(const Place& place, const Returned& returned, Instant deadline, bool lists)
-      : place_(place), returned_(returned), deadline_(deadline), lists_(lists) {}
+      : place_(place), returned_(returned), deadline_(deadline), lists_(lists) {
+    std::string_view rest = returned.block.records;
+    while (const auto record = storage::NextRecord(rest)) {
+      if (record->kind != BackupKind::kStream) break;  // they lead the first block
+      if (const auto info = ParseStream(record->bytes)) names_.insert(info->name);
+    }
+  }
 
   Task<Status> Take(BackupRecord record) {
     std::string_view in = record.bytes;
@@ -322,6 +368,9 @@ class Restoring {
 
   Task<Status> Make(StreamInfo info) {
     info.name.insert(0, place_.prefix);
+    const auto letters = info.settings.find(kDeadLetters);
+    if (letters != info.settings.end() && names_.contains(letters->second))
+      letters->second.insert(0, place_.prefix);
     const auto made = co_await place_.streams->Create(info, place_.keyspace, deadline_);
     if (made) co_return Ok();
     if (made.error().code != errors::kStreamExists) co_return std::unexpected(made.error());
@@ -347,6 +396,7 @@ class Restoring {
   const Returned& returned_;
   const Instant deadline_;
   const bool lists_;
+  std::set<std::string> names_;  // of the backup's streams
   bool caught_up_ = false;
   std::string group_;
   Streams::Positions positions_;

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -9,6 +12,10 @@
 #include "base/time.h"
 #include "node/kind/streams.h"
 #include "runtime/task.h"
+
+namespace coterie::streams {
+struct TransactionEnds;
+}
 
 namespace coterie::node {
 
@@ -27,6 +34,13 @@ class StreamPlaces {
   virtual Result<Where> WhereIs(const StreamPartition& partition) const = 0;
   /// Of consumers, whichever node coordinates them. Errors: kNoLeader, kTimedOut.
   virtual runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) = 0;
+
+  /// As streams::Store::RecordEnds, of this node's replica; null: it has none.
+  virtual std::shared_ptr<const streams::TransactionEnds> RecordEnds(ShardId shard) const = 0;
+  /// By producer, a number (Streams::Decision). Its transactions up to that number include all that
+  /// were decided before the call, and have ended in all their partitions. Errors: as AllGroups.
+  using Decisions = std::map<std::int64_t, std::uint64_t>;
+  virtual runtime::Task<Result<Decisions>> AwaitDecisions(Instant deadline) = 0;
 };
 
 /// Null: it has none.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -19,6 +20,8 @@ namespace coterie::node {
 /// A streams::Request to a stream shard's replica. Numbers among those of peer_types.h never
 /// change.
 inline constexpr Method kStreamCall{40};
+/// To a stream shard's leader, since version 10: StreamReplica::Lagging, as varints.
+inline constexpr Method kStreamLagCall{41};
 
 /// Is told that a partition which it watches may have more than before.
 class StreamWatcher {
@@ -46,6 +49,9 @@ class StreamReplica {
 
   virtual Replica& replica() = 0;
   virtual const streams::Store& store() const = 0;
+  /// The replicas that lack something that was applied here a second or two ago. Requires: this one
+  /// leads.
+  virtual std::vector<NodeId> Lagging() const = 0;
   /// Hands leadership to `to`, if this one leads and `to` could.
   virtual runtime::Task<void> HandOver(NodeId to, Instant deadline) = 0;
 };

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/coding.h"
 #include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
@@ -22,6 +23,8 @@ namespace {
 constexpr std::size_t kTailBytes = 4u << 20;
 // A list of streams is answered by then, whether or not there are new ones.
 constexpr Duration kListPatience = 5s;
+// A replica that has taken longer than this for an entry is behind.
+constexpr Duration kLagAllowed = 1s;
 constexpr Duration kReclaimLook = 10s;
 constexpr std::uint64_t kReclaimBytes = 64u << 20;
 
@@ -38,7 +41,10 @@ StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
       leader_(host, shard, kStreamCall, streams::CommandOf),
       streams_changed_(world_.executor()) {
   store_.OnStreams([this] { streams_changed_.NotifyAll(); });
-  store_.OnChanged([this](const std::string& partition) { Tell(partition); });
+  store_.OnChanged([this](const std::string& partition) {
+    SampleProgress();
+    Tell(partition);
+  });
 }
 
 runtime::Task<Result<std::unique_ptr<StreamGroup>>> StreamGroup::Open(
@@ -58,6 +64,8 @@ void StreamGroup::Start() {
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
+  host_.transport.OnShardCall(shard_, kStreamLagCall,
+                              [this](NodeId, std::string, Instant) { return OnAskForLag(); });
   scope_.Spawn(FollowLeadership());
   scope_.Spawn(ReclaimLoop());
 }
@@ -189,6 +197,38 @@ void StreamGroup::Unwatch(const std::string& partition, StreamWatcher& watcher) 
   const auto found =
       std::find_if(begin, end, [&](const auto& one) { return one.second == &watcher; });
   if (found != end) watchers_.erase(found);
+}
+
+void StreamGroup::SampleProgress() {
+  const Progress now{world_.Now(), store_.applied()};
+  if (newer_.at + kLagAllowed <= now.at) {
+    older_ = latest_.at + kLagAllowed <= now.at ? latest_ : newer_;
+    newer_ = now;
+  }
+  latest_ = now;
+}
+
+std::vector<NodeId> StreamGroup::Lagging() const {
+  const auto is_old = [this](const Progress& one) { return one.at + kLagAllowed <= world_.Now(); };
+  LogIndex needed = is_old(newer_) ? newer_.applied : older_.applied;
+  // Without a change since this process started, all that it has is old.
+  if (is_old(latest_)) needed = latest_.applied == LogIndex() ? store_.applied() : latest_.applied;
+  const raft::Raft& core = group_->replica().core();
+  std::vector<NodeId> lagging;
+  const raft::Configuration& members = core.configuration();
+  for (const auto* const nodes : {&members.voters, &members.outgoing, &members.learners}) {
+    for (const NodeId node : *nodes) {
+      if (node != host_.self && core.MatchIndex(node) < needed) lagging.push_back(node);
+    }
+  }
+  return lagging;
+}
+
+runtime::Task<Result<std::string>> StreamGroup::OnAskForLag() {
+  if (!replica().status().leading) co_return Fail(ErrorCode::kNotLeader);
+  std::string nodes;
+  for (const NodeId node : Lagging()) PutVarint(nodes, node.value);
+  co_return nodes;
 }
 
 // One that lags would have everybody wait until it has caught up.

@@ -36,6 +36,7 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   void Unwatch(const std::string& partition, StreamWatcher& watcher) override;
   Replica& replica() override { return group_->replica(); }
   const streams::Store& store() const override { return store_; }
+  std::vector<NodeId> Lagging() const override;
   runtime::Task<void> HandOver(NodeId to, Instant deadline) override;
 
  private:
@@ -43,6 +44,8 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
 
   StreamGroup(const GroupHost& host, ShardId shard);
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
+  runtime::Task<Result<std::string>> OnAskForLag();
+  void SampleProgress();
   /// What a leader answers, in its term.
   runtime::Task<Result<Reply>> Lead(streams::Request request, Term term, Instant deadline);
   runtime::Task<Result<Reply>> Read(streams::Request request, Instant deadline);
@@ -94,6 +97,14 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
     bool others_wait = false;   // for what they leave
   };
   std::map<std::string, Taken> taken_;  // by both names
+  /// How far the store was at some time.
+  struct Progress {
+    Instant at = Instant::min();
+    LogIndex applied;
+  };
+  Progress latest_;  // at the last change
+  Progress newer_;   // within a second before that
+  Progress older_;   // a second or more before `newer_`
   std::unique_ptr<RaftGroup> group_;
   runtime::Scope scope_;
 };

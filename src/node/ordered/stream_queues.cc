@@ -1,13 +1,13 @@
 // Consumers of queues, at the leader of a partition: they wait here, and are given records by the
 // log.
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <optional>
 #include <utility>
 
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
+#include "model/streams/due.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
 #include "node/ordered/stream_consumers.h"
@@ -34,15 +34,7 @@ std::uint64_t DueOf(std::string_view batch, std::uint64_t delay_ms) {
   std::uint64_t due_ms = 0;
   if (delay_ms > 0)
     due_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(head->newest_ms, 0)) + delay_ms;
-  const auto headers =
-      record->headers == 0 ? std::optional<streams::Headers>() : streams::HeadersOf(*record);
-  for (const auto& [name, value] : headers.value_or(streams::Headers())) {
-    if (name != streams::kDueHeader || !value) continue;
-    std::uint64_t said = 0;
-    const auto [end, error] = std::from_chars(value->data(), value->data() + value->size(), said);
-    if (error == std::errc()) due_ms = std::max(due_ms, said);
-  }
-  return due_ms;
+  return std::max(due_ms, streams::DueByHeader(*record));
 }
 
 /// A receive on its way through the log. Others need not follow it there for the same records: of
@@ -131,7 +123,8 @@ runtime::Task<Result<Reply>> StreamGroup::Give(Request request, Term term, Insta
   int place = 0;
   for (streams::Given& one : *reply.mutable_given()) {
     const bool fits = place++ < *filled;
-    const std::uint64_t due_ms = one.deliveries() == 1 ? DueOf(one.record(), delay_ms) : 0;
+    // A leader may have died, or a backup been cut, between giving a record and postponing it.
+    const std::uint64_t due_ms = DueOf(one.record(), one.deliveries() == 1 ? delay_ms : 0);
     if (!one.record().empty() && due_ms <= now_ms) {
       *given.add_given() = std::move(one);
       continue;

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/cleaner.h"
 #include "model/streams/layout.h"
@@ -21,13 +22,6 @@ constexpr Duration kWithin = 5s;
 constexpr std::size_t kBytesInTurn = 256u << 10;
 /// Readers who are at the end see all records: what is younger stays.
 constexpr std::uint64_t kYoungMs = 60'000;
-
-bool WasAborted(const Reply& page, const streams::BatchHead& head) {
-  return head.transactional() &&
-         std::ranges::any_of(page.aborted(), [&](const streams::Aborted& one) {
-           return one.producer() == head.producer && one.first() <= head.base;
-         });
-}
 }  // namespace
 
 runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard, std::string name,
@@ -49,10 +43,12 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard,
     COT_CO_ASSIGN(const Reply page, here->store().Read(request));
     std::string_view left = page.batches();
     if (left.empty() || next >= end) co_return next;
+    streams::AbortedBatches aborted;
+    for (const streams::Aborted& one : page.aborted()) aborted.Add(one.producer(), one.first());
     while (const auto head = streams::ReadHead(left)) {
       if (head->base >= end) co_return head->base;
       const std::string_view batch = left.substr(0, head->bytes);
-      COT_CO_ASSIGN(const bool more, co_await take(batch, *head, WasAborted(page, *head)));
+      COT_CO_ASSIGN(const bool more, co_await take(batch, *head, aborted.IsAborted(*head)));
       if (!more) co_return head->base;
       next = head->next();
       left.remove_prefix(head->bytes);
@@ -84,8 +80,11 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
   const Catalog::Entry* const stream =
       catalog_.FindId(streams::layout::ParsePartitionName(name).stream());
   if (stream == nullptr) co_return Ok();
-  const auto removals_before_ms = static_cast<std::int64_t>(
-      now_ms - std::min(now_ms, static_cast<std::uint64_t>(stream->limits.keep_removals_ms)));
+  // By when a tombstone was appended: its own timestamp is whatever its producer chose.
+  const auto keep_removals_ms = static_cast<std::uint64_t>(stream->limits.keep_removals_ms);
+  COT_CO_ASSIGN(const std::int64_t removals_end,
+                here->store().OffsetToKeep(partition, now_ms - std::min(now_ms, keep_removals_ms),
+                                           std::numeric_limits<std::uint64_t>::max()));
   streams::Cleaner cleaner;
   bool more = false;
   const OnBatch note = [&](std::string_view batch, const streams::BatchHead&,
@@ -98,7 +97,7 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
                             bool aborted) -> runtime::Task<Result<bool>> {
     // Who reads up to the end must meet a batch that ends there, or waits for ever.
     if (head.next() == last) co_return true;
-    std::optional<std::string> rest = cleaner.Clean(batch, aborted, removals_before_ms);
+    std::optional<std::string> rest = cleaner.Clean(batch, aborted, removals_end);
     if (!rest) co_return true;
     Request request;
     *request.mutable_partition() = streams::layout::ParsePartitionName(name);

@@ -198,5 +198,143 @@ TEST(StreamLeaders, WhoIsBackLeadsOnceItsClientsAreBackToo) {
   EXPECT_TRUE(cluster.RunUntil(leads));
 }
 
+/// The offsets of the records that the partition still has, markers aside.
+Task<Result<std::string>> StoredOffsets(Served* served) {
+  const Instant now = served->world.Now();
+  COT_CO_ASSIGN(const Streams::Read read,
+                co_await served->streams.Follow({"s", 0}, 0, 1 << 20, now, served->Deadline()));
+  std::string offsets;
+  std::string_view left = read.batches;
+  while (const auto head = streams::ReadHead(left)) {
+    if (!head->control()) offsets += std::to_string(head->base) + " ";
+    left.remove_prefix(head->bytes);
+  }
+  co_return offsets;
+}
+
+std::string RunOnOneNode(Task<Result<std::string>> (*scenario)(Node*)) {
+  testing::NodeCluster cluster(1, 1);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  const auto result =
+      cluster.Run<std::string>(NodeId(1), [&](Node& node) { return scenario(&node); }, 600s);
+  return result ? *result : Describe(result.error());
+}
+
+Task<Result<std::string>> DeleteWithOldTimestamps(Node* node) {
+  Served served(*node);
+  StreamInfo wanted{.name = "s"};
+  wanted.settings = {{"cleanup.policy", "compact"}, {"delete.retention.ms", "80000"}};
+  COT_CO_TRY(co_await served.streams.Create(std::move(wanted), "", served.Deadline()));
+  const std::string large(1000, 'v');  // so that another pass pays
+  const std::vector<std::vector<streams::NewRecord>> rounds = {
+      {{.key = "k", .value = "v"}, {.key = "k"}, {.key = "other", .value = "v"}},
+      {{.key = "next", .value = "v"}},
+      {{.key = "last", .value = large}}};
+  std::string seen;
+  for (const auto& round : rounds) {
+    for (const streams::NewRecord& record : round) {  // all dated 1970
+      COT_CO_TRY(co_await served.streams.Append({"s", 0}, streams::MakeBatch({&record, 1}),
+                                                served.Deadline()));
+    }
+    co_await runtime::Sleep(served.world.executor(), 90s);
+    COT_CO_ASSIGN(const std::string offsets, co_await StoredOffsets(&served));
+    seen += offsets + "| ";
+  }
+  co_return seen;
+}
+
+// A tombstone stays for delete.retention.ms after it was appended, whatever its timestamp.
+TEST(StreamLeaders, ATombstoneAgesFromItsAppend) {
+  EXPECT_EQ(RunOnOneNode(DeleteWithOldTimestamps), "1 2 | 1 2 3 | 2 3 4 | ");
+}
+
+Task<Result<std::string>> AbortThenCommit(Node* node) {
+  constexpr std::uint16_t kTransactional = 0x10;
+  Served served(*node);
+  StreamInfo wanted{.name = "s"};
+  wanted.settings = {{"cleanup.policy", "compact"}};
+  COT_CO_TRY(co_await served.streams.Create(std::move(wanted), "", served.Deadline()));
+  for (std::int32_t n = 0; n < 3; ++n) {
+    const std::string key = std::to_string(n);
+    COT_CO_TRY(co_await served.Append({.key = key, .value = "v"}, {7, 0, n, kTransactional}));
+    const Streams::Decision decision{static_cast<std::uint64_t>(n + 1), n == 1};
+    COT_CO_TRY(
+        co_await served.streams.EndTransaction({"s", 0}, {7, 0}, decision, served.Deadline()));
+  }
+  co_await runtime::Sleep(served.world.executor(), 90s);
+  auto offsets = co_await StoredOffsets(&served);
+  co_return offsets;
+}
+
+// Of a producer's three transactions the second commits.
+TEST(StreamLeaders, CompactionKeepsACommitThatFollowsAnAbort) {
+  EXPECT_EQ(RunOnOneNode(AbortThenCommit), "2 ");
+}
+
+Task<Result<std::string>> DelayBeyondRetention(Node* node) {
+  Served served(*node);
+  StreamInfo wanted{.name = "s"};
+  wanted.settings = {{"retention.ms", "30000"}};
+  COT_CO_TRY(co_await served.streams.Create(std::move(wanted), "", served.Deadline()));
+  const std::string due = std::to_string(clock::MiddleMs(served.world.WallNow()) + 100'000);
+  const streams::NewRecord later{.value = "later", .headers = {{streams::kDueHeader, due}}};
+  COT_CO_TRY(co_await served.Append({.value = "now"}));
+  COT_CO_TRY(co_await served.Append(later));
+  const Queues::Queue queue{"s", "q"};
+  const Queues::Wish wish{.max = 10, .lock = 1s, .deliveries_max = 5};
+  std::string seen;
+  for (const Duration pause : {0s, 80s, 25s, 50s}) {
+    co_await runtime::Sleep(served.world.executor(), pause);
+    COT_CO_ASSIGN(const auto given, co_await served.streams.Receive(queue, wish, served.world.Now(),
+                                                                    served.Deadline()));
+    COT_CO_ASSIGN(const std::string stored, co_await StoredOffsets(&served));
+    seen += "stored " + stored;
+    for (const Queues::Message& one : given) seen += "given " + std::to_string(one.offset) + " ";
+    seen += "| ";
+  }
+  co_return seen;
+}
+
+// Retention counts from when a message is due.
+TEST(StreamLeaders, ADelayedMessageOutlivesRetention) {
+  EXPECT_EQ(RunOnOneNode(DelayBeyondRetention),
+            "stored 0 1 given 0 | stored 1 | stored 1 given 1 | stored | ");
+}
+
+/// Appends a record if asked to, and says a little later who lags.
+Task<Result<std::vector<NodeId>>> WhoLags(Node* node, bool appends) {
+  Served served(*node);
+  COT_CO_TRY(co_await served.streams.CatchUp(served.Deadline()));
+  if (appends) COT_CO_TRY(co_await served.Append({.value = "v"}));
+  co_await runtime::Sleep(served.world.executor(), 3s);
+  co_await served.streams.RefreshLag(served.Deadline());
+  co_return served.streams.LaggingOf({"s", 0});
+}
+
+// The leader and its follower both know of a replica that lacks a record, until it has that.
+TEST(StreamLeaders, EveryNodeKnowsWhoLags) {
+  testing::NodeCluster cluster(1, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.On(NodeId(id), [](Node& node) { return ServeOn(&node); });
+  cluster.sim().RunFor(15s);  // until the stream is there and the leaders are spread
+  const auto lagging = [&](std::uint64_t at, bool appends) {
+    const auto nodes = cluster.Run<std::vector<NodeId>>(
+        NodeId(at), [&](Node& node) { return WhoLags(&node, appends); });
+    EXPECT_TRUE(nodes) << Describe(nodes.error());
+    return nodes.value_or(std::vector<NodeId>());
+  };
+  EXPECT_TRUE(lagging(1, true).empty());
+  cluster.sim().Pause(cluster.handle(NodeId(3)));
+  cluster.sim().RunFor(10s);
+  EXPECT_EQ(lagging(1, true), std::vector{NodeId(3)});
+  EXPECT_EQ(lagging(2, false), std::vector{NodeId(3)});
+  cluster.sim().Resume(cluster.handle(NodeId(3)));
+  cluster.sim().RunFor(5s);
+  for (std::uint64_t at = 1; at <= 3; ++at) EXPECT_TRUE(lagging(at, false).empty()) << at;
+}
+
 }  // namespace
 }  // namespace coterie::node

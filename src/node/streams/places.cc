@@ -1,6 +1,9 @@
 // Streams and groups of the whole cluster, for backups.
 #include "model/streams/layout.h"
+#include "model/streams/store.h"
+#include "model/streams/transaction_row.h"
 #include "node/streams/stream_keyspaces.h"
+#include "runtime/at_once.h"
 
 namespace coterie::node {
 
@@ -39,6 +42,48 @@ runtime::Task<Result<std::vector<std::string>>> StreamKeyspaces::AllGroups(Insta
     }
   }
   co_return groups;
+}
+
+std::shared_ptr<const streams::TransactionEnds> StreamKeyspaces::RecordEnds(ShardId shard) const {
+  const StreamReplica* const here = host_.replica(shard);
+  return here == nullptr ? nullptr : here->store().RecordEnds();
+}
+
+// A decision's number is the version of the row that holds it, and the coordinator replaces that
+// row only when every partition has its marker.
+runtime::Task<Status> StreamKeyspaces::AwaitDecision(std::string row, Decisions* decisions,
+                                                     Instant deadline) {
+  constexpr Duration kPoll = 20ms;
+  COT_CO_ASSIGN(const GroupRow read, co_await ReadGroup(row, deadline));
+  std::string_view value = read.value;
+  const auto head = streams::TakeTransactionHead(value);
+  if (!head) co_return Ok();  // the id was forgotten since it was listed
+  (*decisions)[head->producer] = read.version;
+  for (bool ending = streams::IsDecided(head->state); ending;) {
+    if (host_.world.Now() >= deadline)
+      co_return Fail(ErrorCode::kTimedOut, "a decided Kafka transaction has not ended everywhere");
+    co_await runtime::Sleep(host_.world.executor(), kPoll);
+    COT_CO_ASSIGN(const GroupRow now, co_await ReadGroup(row, deadline));
+    ending = now.version == read.version;
+  }
+  co_return Ok();
+}
+
+runtime::Task<Result<StreamPlaces::Decisions>> StreamKeyspaces::AwaitDecisions(Instant deadline) {
+  constexpr std::size_t kRowsAtOnce = 256;
+  COT_CO_ASSIGN(std::vector<std::string> rows, co_await AllGroups(deadline));
+  std::erase_if(rows,
+                [](const std::string& row) { return !row.starts_with(streams::kTransactionRows); });
+  Decisions decisions;
+  Status all = Ok();
+  const auto await = [&](std::size_t i) -> runtime::Task<void> {
+    if (!all) co_return;
+    Status done = co_await AwaitDecision(rows[i], &decisions, deadline);
+    if (!done) all = std::move(done);
+  };
+  co_await runtime::ForEachAtOnce(&host_.world.executor(), rows.size(), kRowsAtOnce, &await);
+  COT_CO_TRY(all);
+  co_return decisions;
 }
 
 }  // namespace coterie::node

@@ -13,6 +13,7 @@
 #include "node/control/control.h"
 #include "node/host/transport.h"
 #include "node/kind/queues.h"
+#include "node/kind/stream_lag.h"
 #include "node/kind/stream_places.h"
 #include "node/kind/stream_replica.h"
 #include "node/kind/streams.h"
@@ -25,7 +26,7 @@ namespace coterie::node {
 
 /// The streams of all keyspaces that hold such, on a node: who is asked for what. What is in them
 /// is their shards' (node/ordered/stream_group.h).
-class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces {
+class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces, public StreamLag {
  public:
   /// All outlive it.
   struct Host {
@@ -101,6 +102,12 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
   std::vector<StreamInfo> In(std::string_view keyspace) const override;
   Result<Where> WhereIs(const StreamPartition& partition) const override;
   runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) override;
+  std::shared_ptr<const streams::TransactionEnds> RecordEnds(ShardId shard) const override;
+  runtime::Task<Result<Decisions>> AwaitDecisions(Instant deadline) override;
+
+  // StreamLag (lag.cc)
+  runtime::Task<void> RefreshLag(Instant until) override;
+  std::vector<NodeId> LaggingOf(const StreamPartition& partition) const override;
 
  private:
   std::string IdOf(const std::string& stream) const;
@@ -145,6 +152,13 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
   /// The shard of the default keyspace that has the group.
   Result<ShardId> ShardOfGroup(std::string_view group) const;
 
+  // places.cc
+  /// Adds the decision that a transactional id's row stands for, once it has been carried out.
+  runtime::Task<Status> AwaitDecision(std::string row, Decisions* decisions, Instant deadline);
+
+  // lag.cc
+  runtime::Task<void> AskForLag(ShardId shard, NodeId leader);
+
   // compaction.cc
   /// False: it wants no more.
   using OnBatch = std::function<runtime::Task<Result<bool>>(
@@ -183,6 +197,12 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
     bool asking = false;
   };
   mutable std::map<ShardId, Led> led_;
+  struct LagReport {
+    std::vector<NodeId> lagging;
+    Instant asked = Instant::min();
+    bool pending = false;
+  };
+  std::map<ShardId, LagReport> lag_;
   mutable bool making_default_ = false;
   struct Presence {
     bool there = false;

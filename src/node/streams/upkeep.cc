@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "model/streams/compression.h"
+#include "model/streams/due.h"
 #include "model/streams/layout.h"
 #include "model/streams/once.h"
 #include "model/streams/store.h"
@@ -31,9 +33,27 @@ constexpr std::uint64_t kSilentMs = 24ull * 60 * 60 * 1000;
 /// Every so many looks; the first one right away.
 constexpr std::uint64_t kLooksForSilence = 60;
 constexpr std::uint64_t kLooksForOnce = 6;
+constexpr std::size_t kInflatedBytesMax = 64u << 20;
 
 std::uint64_t Before(std::uint64_t now_ms, std::uint64_t ms) {
   return now_ms - std::min(now_ms, ms);
+}
+
+bool HasQueue(const streams::State& state, const PartitionRecord& partition) {
+  const auto from = [&](std::uint64_t slot) {
+    return state.queues.lower_bound(streams::layout::SlotKey(streams::layout::kQueues, slot));
+  };
+  return from(partition.slot()) != from(partition.slot() + 1);
+}
+
+bool HasRecordDueAfter(std::string_view batch, std::uint64_t date_ms) {
+  const auto plain = streams::Decompressed(batch, kInflatedBytesMax);
+  if (!plain) return false;
+  streams::RecordReader records(*plain);
+  while (const auto record = records.Next()) {
+    if (streams::DueByHeader(*record) > date_ms) return true;
+  }
+  return false;
 }
 }  // namespace
 
@@ -127,7 +147,8 @@ runtime::Task<Status> StreamKeyspaces::LookAfterOne(ShardId shard, std::string n
   co_return Ok();
 }
 
-/// Records that are too old or too many.
+/// Records that are too old or too many. A delayed message ages from when it is due. To find those
+/// takes a read of all that expires, so it is done only in partitions that a queue consumes.
 runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
                                              streams::Limits limits, std::uint64_t now_ms) {
   StreamReplica* const here = host_.replica(shard);
@@ -137,12 +158,26 @@ runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
   if (found == partitions.end()) co_return Ok();
   const auto bytes = static_cast<std::uint64_t>(limits.keep_bytes);  // -1: the greatest there is
   const auto keep_ms = static_cast<std::uint64_t>(limits.keep_ms);
-  const std::uint64_t since_ms = now_ms - std::min(now_ms, keep_ms);
-  COT_CO_ASSIGN(const std::int64_t start,
-                here->store().OffsetToKeep(found->second, since_ms, bytes));
-  if (start <= found->second.start()) co_return Ok();
+  const streams::Partition which = streams::layout::ParsePartitionName(name);
+  const Catalog::Entry* const stream = catalog_.FindId(which.stream());
+  if (stream == nullptr) co_return Ok();
+  const std::uint64_t since_ms =
+      Before(Before(now_ms, keep_ms), streams::QueueLimitsOf(stream->info.settings).delay_ms);
+  const std::int64_t first = found->second.start();
+  COT_CO_ASSIGN(const std::int64_t by_size, here->store().OffsetToKeep(found->second, 0, bytes));
+  COT_CO_ASSIGN(std::int64_t start, here->store().OffsetToKeep(found->second, since_ms, bytes));
+  if (start > by_size && HasQueue(here->store().state(), found->second)) {
+    const OnBatch expired = [&](std::string_view batch, const streams::BatchHead&,
+                                bool aborted) -> runtime::Task<Result<bool>> {
+      co_return aborted || !HasRecordDueAfter(batch, Before(now_ms, keep_ms));
+    };
+    COT_CO_ASSIGN(const std::int64_t held,
+                  co_await ForEachBatch(shard, name, by_size, start, expired));
+    start = std::clamp(held, by_size, start);
+  }
+  if (start <= first) co_return Ok();
   Request request;
-  *request.mutable_partition() = streams::layout::ParsePartitionName(name);
+  *request.mutable_partition() = which;
   request.mutable_trim()->set_offset(start);
   const Instant deadline = host_.world.Now() + kWithin;
   COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));

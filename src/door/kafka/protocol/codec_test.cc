@@ -99,8 +99,8 @@ TEST(Codec, BoundsWhatAMessageMayClaim) {
 TEST(Codec, TakesTextsForUtf8) {
   const auto takes = [](std::string_view text) {
     Writer out;
-    out.Text(text);
-    const std::string bytes = Joined(std::move(out).Finish()).substr(4);
+    out.Put(static_cast<std::int16_t>(text.size()));
+    const std::string bytes = Joined(std::move(out).Finish()).substr(4).append(text);
     Reader in(bytes);
     std::string_view read;
     in.Text(read);
@@ -112,6 +112,33 @@ TEST(Codec, TakesTextsForUtf8) {
   for (const char* text : {"\x80", "\xc3", "\xc0\xaf", "\xe0\x9f\xbf", "\xed\xa0\x80",
                            "\xf4\x90\x80\x80", "\xff", "\xe2\x82", "a\xf0\x9f\x90"})
     EXPECT_FALSE(takes(text)) << Hex(text);
+}
+
+// The length of a text has 15 bits in the classic encoding, whichever version it came in.
+TEST(Codec, WritesOnlyTextsThatClientsCanRead) {
+  const auto written = [](std::string_view text, bool flexible) {
+    Writer out;
+    out.set_flexible(flexible);
+    out.Text(text);
+    const std::string bytes = Joined(std::move(out).Finish()).substr(4);
+    Reader in(bytes);
+    in.set_flexible(flexible);
+    std::string read;
+    in.Text(read);
+    return in.ok() && in.left().empty() ? read : "(unreadable)";
+  };
+  std::string umlauts;
+  while (umlauts.size() < 70'000) umlauts += "\xc3\xa4";
+  for (const bool flexible : {false, true}) {
+    EXPECT_EQ(written(umlauts, flexible), umlauts.substr(0, 32'766));
+    EXPECT_EQ(written("a\xff-\xc3", flexible), "a\xef\xbf\xbd-\xef\xbf\xbd");
+  }
+  const std::string too_long = "\x81\x80\x02" + std::string(32'768, 'a');
+  Reader in(too_long);
+  in.set_flexible(true);
+  std::string_view read;
+  in.Text(read);
+  EXPECT_FALSE(in.ok());
 }
 
 // Records are moved into the answer, not copied, and an empty set of them is not null.

@@ -1,4 +1,5 @@
 #include "door/kafka/protocol/reader.h"
+#include "base/utf8.h"
 
 #include <algorithm>
 
@@ -51,27 +52,9 @@ std::string_view Reader::Sized(std::int64_t size) {
 }
 
 std::string_view Reader::Utf8(std::string_view text) {
-  const auto byte_at = [&](std::size_t i) {
-    return i < text.size() ? static_cast<std::uint8_t>(text[i]) : std::uint8_t{0};
-  };
-  for (std::size_t i = 0; i < text.size();) {
-    const std::uint8_t first = byte_at(i++);
-    if (first < 0x80) continue;
-    const std::size_t more = first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-    std::uint32_t code = first & (0x3fu >> more);
-    bool good = first >= 0xc2 && first <= 0xf4;
-    for (std::size_t end = i + more; i < end; ++i) {
-      good = good && (byte_at(i) & 0xc0) == 0x80;
-      code = code << 6 | (byte_at(i) & 0x3fu);
-    }
-    // The shortest form there is, no half of a pair, and no more than there are.
-    constexpr std::uint32_t kLeast[] = {0, 0x80, 0x800, 0x10000};
-    if (good && code >= kLeast[more] && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff))
-      continue;
-    Fail();
-    return {};
-  }
-  return text;
+  if (text.size() <= kTextBytesMax && utf8::IsValid(text)) return text;
+  Fail();
+  return {};
 }
 
 std::size_t Reader::Count(bool* null) {

@@ -11,10 +11,13 @@ namespace coterie::door::kafka {
 
 using Uuid = std::array<std::uint8_t, 16>;
 
+/// The classic encoding has no room for more, and Kafka allows no more in the flexible one.
+inline constexpr std::size_t kTextBytesMax = 0x7fff;
+
 /// Takes the fields of one of Kafka's messages from its bytes, in both encodings there are: the
 /// classic one, and the flexible one with compact lengths and tagged fields (KIP-482). After the
 /// first field that does not fit, everything is empty and ok() false. Texts are views of the bytes,
-/// and are UTF-8: what is none does not fit.
+/// and are UTF-8 of up to kTextBytesMax: others do not fit.
 class Reader {
  public:
   /// Elements of all arrays of a message together: what bounds the memory that its bytes may claim.

@@ -1,10 +1,20 @@
 #include "door/kafka/protocol/writer.h"
 
+#include "base/utf8.h"
+
 namespace coterie::door::kafka {
 
 void Writer::Varint(std::uint32_t value) {
   for (; value >= 0x80; value >>= 7) out_ += static_cast<char>(value | 0x80);
   out_ += static_cast<char>(value);
+}
+
+void Writer::Text(std::string_view text) {
+  std::string repaired;
+  if (text.size() > kTextBytesMax || !utf8::IsValid(text))
+    text = repaired = utf8::Repaired(text, kTextBytesMax);
+  TextSize(static_cast<std::int64_t>(text.size()));
+  out_ += text;
 }
 
 void Writer::Records(std::string records) {

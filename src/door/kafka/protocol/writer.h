@@ -34,10 +34,8 @@ class Writer {
   void Put(bool value) { out_ += value ? '\1' : '\0'; }
   void Put(const Uuid& value) { out_.append(value.begin(), value.end()); }
 
-  void Text(std::string_view text) {
-    TextSize(static_cast<std::int64_t>(text.size()));
-    out_ += text;
-  }
+  /// Clients cannot parse a text that is too long or not UTF-8, so such a one is cut and repaired.
+  void Text(std::string_view text);
   /// Null where the version has no null is written as empty.
   template <class T>
   void Text(const std::optional<T>& text, bool nullable) {

@@ -15,8 +15,21 @@
 #include "door/kafka/testing/memory_queues.h"
 #include "door/kafka/testing/memory_streams.h"
 #include "model/streams/records.h"
+#include "node/kind/stream_lag.h"
 
 namespace coterie::door::kafka {
+
+/// Knows who lags once it has been asked to find out.
+struct FakeLag final : node::StreamLag {
+  runtime::Task<void> RefreshLag(Instant) override {
+    reported = lagging;
+    co_return;
+  }
+  std::vector<NodeId> LaggingOf(const node::StreamPartition&) const override { return reported; }
+
+  std::vector<NodeId> lagging;
+  std::vector<NodeId> reported;
+};
 
 class DoorTest : public testing::Test {
  protected:
@@ -27,6 +40,7 @@ class DoorTest : public testing::Test {
         .streams = &streams, .queues = &queues, .self = NodeId(1), .cluster_id = "c0"};
     options.brokers = [this] { return brokers; };
     options.access = access;
+    options.lag = &lag;
     options.limits = limits;
     door = std::make_unique<KafkaDoor>(world, std::move(options));
     door->acceptor().Serve(*world.network().Listen({"10.0.0.1", kPort}));
@@ -78,6 +92,7 @@ class DoorTest : public testing::Test {
   net::test::TestWorld world;
   MemoryStreams streams{world, NodeId(1)};
   MemoryQueues queues{world, streams};
+  FakeLag lag;
   std::unique_ptr<KafkaDoor> door;
 };
 
