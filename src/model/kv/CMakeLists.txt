@@ -1,5 +1,5 @@
 coterie_library(coterie_model_kv
-  SOURCES apply.cc command_codec.cc event_reader.cc history.cc import.cc key_cache.cc layout.cc lease_keeper.cc lease_table.cc
+  SOURCES apply.cc command_codec.cc command_options.cc dead_ranges.cc event_reader.cc history.cc import.cc key_cache.cc layout.cc lease_keeper.cc lease_table.cc
           minitransaction.cc
           pending.cc purge.cc range.cc range_backwards.cc range_index.cc range_reader.cc store.cc txn.cc validate.cc watch_hub.cc writer.cc
   DEPS coterie_storage coterie_proto_coterie xxhash)

@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "base/more_errors.h"
+#include "model/kv/command_options.h"
 #include "model/kv/range.h"
 
 namespace coterie::kv {
@@ -53,6 +54,15 @@ bool IsBroken(ErrorCode code) {
   }
 }
 
+/// Replaces the answer of a command that was applied, but whose answer exceeded its budget.
+Error AnswerDropped(const Answer::Response& response, Revision revision) {
+  std::string detail = "; the request was applied at revision " + std::to_string(revision);
+  if (const auto* txn = std::get_if<TxnResponse>(&response)) {
+    detail += txn->succeeded() ? " (succeeded: true)" : " (succeeded: false)";
+  }
+  return AnswerBudget::Exceeded(Outcome::kUnknown, detail);
+}
+
 }  // namespace
 
 Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
@@ -63,30 +73,47 @@ Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
   index_ = command.index;
   resumed_ = std::exchange(writer_.state().unfinished, std::nullopt);
   COT_ASSERT(!resumed_ || resumed_->index == index_);
+  scanned_before_ = writer_.history().scanned();
+  budget_ = resumed_ ? resumed_->budget : AnswerBudget();
+  txn_ = resumed_ ? std::move(resumed_->txn) : TxnProgress();
   if (resumed_) writer_.Resume(resumed_->changes);
-  Result<Response> response = Fail(ErrorCode::kMalformed, "command");
-  if (const auto part = DecodeImport(command.payload)) {
-    response = Apply(*part, command.index);
-  } else if (writer_.state().import.running()) {
-    response = Fail(errors::kBeingRestored);
-  } else if (const auto put = DecodePut(command.payload)) {
-    if (put->key.empty()) writer_.state().leases.Renew(put->lease, command.index);
-    response = Apply(*put);
-  } else if (const auto transaction = DecodeMinitransaction(command.payload)) {
-    response = Apply(*transaction);
-  } else {
-    google::protobuf::Arena arena;
-    auto* parsed = google::protobuf::Arena::CreateMessage<Command>(&arena);
-    if (parsed->ParseFromArray(command.payload.data(), static_cast<int>(command.payload.size()))) {
-      response = Dispatch(*parsed, command.index);
-    }
-  }
+  Result<Response> response = Decode(command);
   if (!response && IsBroken(response.error().code))
     return std::unexpected(std::move(response.error()));
-  if (paused_) return nullptr;
+  if (paused_) {
+    writer_.state().unfinished->txn = std::move(txn_);
+    return nullptr;
+  }
   writer_.EndCommand();
   if (!answer_wanted_) return nullptr;
+  if (response && budget_.exceeded()) {
+    response = std::unexpected(AnswerDropped(*response, writer_.current()));
+  }
   return std::make_unique<Answer>(std::move(response));
+}
+
+Result<Applier::Response> Applier::Decode(const model::StateMachine::Command& command) {
+  std::string_view payload = command.payload;
+  if (const auto part = DecodeImport(payload)) return Apply(*part, command.index);
+  if (writer_.state().import.running()) return Fail(errors::kBeingRestored);
+  if (const auto put = DecodePut(payload)) {
+    if (put->key.empty()) writer_.state().leases.Renew(put->lease, command.index);
+    return Apply(*put);
+  }
+  const CommandOptions options = TakeOptions(payload);
+  pausable_ = options.pausable;
+  if (options.term != Term() && options.term != command.term) {
+    TxnResponse failed;
+    failed.mutable_header()->set_revision(writer_.current());
+    return failed;
+  }
+  if (const auto transaction = DecodeMinitransaction(payload)) return Apply(*transaction);
+  google::protobuf::Arena arena;
+  auto* parsed = google::protobuf::Arena::CreateMessage<Command>(&arena);
+  if (!parsed->ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {
+    return Fail(ErrorCode::kMalformed, "command");
+  }
+  return Dispatch(*parsed, command.index);
 }
 
 Result<Applier::Response> Applier::Dispatch(const Command& command, LogIndex index) {
@@ -137,13 +164,13 @@ Result<PutResponse> Applier::Put(const PutView& put, const Head& old) {
   COT_ASSERT(!put.key.empty());
   PutResponse response;
   std::optional<History::Version> replaced;
-  if (old.live() && (put.ignore_value || (put.prev_kv && answer_wanted_))) {
+  if (old.live() && (put.ignore_value || (put.prev_kv && answering()))) {
     COT_ASSIGN(replaced, writer_.history().VersionAt(put.key, old.mod));
     if (!replaced) return Fail(ErrorCode::kCorruptState, "kv: the newest version has no record");
   }
-  if (answer_wanted_) {
+  if (answering()) {
     response.mutable_header()->set_revision(writer_.next());
-    if (put.prev_kv && old.live()) {
+    if (put.prev_kv && old.live() && budget_.ChargePair(put.key, replaced->value)) {
       SetKeyValue({put.key, old, replaced->value}, *response.mutable_prev_kv());
     }
   }
@@ -155,53 +182,68 @@ Result<PutResponse> Applier::Put(const PutView& put, const Head& old) {
 
 Result<Applier::Response> Applier::Apply(const DeleteRangeRequest& request) {
   COT_TRY(Store::Validate(request));
-  return DeleteRange(request, true);
+  return DeleteRange(request);
 }
 
-Result<DeleteRangeResponse> Applier::DeleteRange(const DeleteRangeRequest& request,
-                                                 bool may_pause) {
+void Applier::Pause(DeleteRangeResponse response, std::string next) {
+  paused_ = true;
+  writer_.state().unfinished = Unfinished{.index = index_,
+                                          .txn = {},
+                                          .budget = budget_,
+                                          .response = std::move(response),
+                                          .next = std::move(next),
+                                          .changes = writer_.Pause()};
+}
+
+// It reads the state before the command and leaves out what earlier operations deleted. Reading the
+// command's own revision would not do: after a crash that holds tombstones of the first attempt.
+Result<DeleteRangeResponse> Applier::DeleteRange(const DeleteRangeRequest& request) {
   DeleteRangeResponse response;
-  const std::size_t records_max = writer_.state().options.apply_records_max;
   History::Stop stop{.records_max = std::numeric_limits<std::size_t>::max(), .next = {}};
-  if (may_pause && records_max > 0) {
-    // Each is looked at, has two records written, and changes what is known of its key.
-    stop.records_max = std::max(records_max / 4, History::Stop::kRecordsMin);
-  }
   if (resumed_) {
     response = std::move(resumed_->response);
     stop.next = std::move(resumed_->next);
     resumed_.reset();
   }
-  // The first change of a command is of what was there before, also when it is made once more
-  // beside tombstones that it has left; a later one may meet what is deleted already.
-  const Revision seen = may_pause ? writer_.state().meta.revision : writer_.current();
-  std::vector<std::pair<std::string, Head>> doomed;
-  const bool prev_kv = request.prev_kv() && answer_wanted_;
-  if (request.range_end().empty() && !prev_kv) {
-    COT_ASSIGN(const Head old, writer_.history().At(request.key(), seen));
-    if (old.live()) doomed.emplace_back(request.key(), old);
-  } else {
-    const auto visit = [&](const VersionView& version) {
-      doomed.emplace_back(version.key, version.head);
-      if (prev_kv) SetKeyValue(version, *response.add_prev_kvs());
-      return true;
-    };
-    if (request.range_end().empty()) {
-      COT_TRY(writer_.history().Scan(request.key(), {}, seen, visit));
-    } else {
-      COT_TRY(writer_.history().Scan(request.key(), request.range_end(), seen, visit, stop));
+  const bool one_key = request.range_end().empty();
+  const std::size_t records_max = writer_.state().options.apply_records_max;
+  if (txn_.may_pause && records_max > 0 && !one_key) {
+    // Each is looked at, has two records written, and changes what is known of its key.
+    stop.records_max = std::max(records_max / 4, History::Stop::kRecordsMin);
+    if (writer_.history().scanned() - scanned_before_ >= stop.records_max) {
+      Pause(std::move(response), std::move(stop.next));
+      return DeleteRangeResponse();
     }
+  }
+  const Revision before = writer_.state().meta.revision;
+  std::vector<std::pair<std::string, Head>> doomed;
+  const bool prev_kv = request.prev_kv() && answering();
+  const auto visit = [&](const VersionView& version) {
+    if (txn_.deleted.Contains(version.key)) return true;
+    doomed.emplace_back(version.key, version.head);
+    if (prev_kv && budget_.ChargePair(version.key, version.value)) {
+      SetKeyValue(version, *response.add_prev_kvs());
+    }
+    return true;
+  };
+  if (!one_key) {
+    COT_TRY(writer_.history().Scan(request.key(), request.range_end(), before, visit, stop));
+  } else if (prev_kv) {
+    COT_TRY(writer_.history().Scan(request.key(), {}, before, visit));
+  } else {
+    COT_ASSIGN(const Head old, Old(request.key()));
+    if (old.live()) visit({request.key(), old, {}});
   }
   for (const auto& [key, old] : doomed) writer_.Delete(key, old);
   response.set_deleted(response.deleted() + static_cast<std::int64_t>(doomed.size()));
   if (!stop.next.empty()) {
-    paused_ = true;
-    writer_.state().unfinished = Unfinished{.index = index_,
-                                            .path = std::nullopt,
-                                            .response = std::move(response),
-                                            .next = std::move(stop.next),
-                                            .changes = writer_.Pause()};
+    Pause(std::move(response), std::move(stop.next));
     return DeleteRangeResponse();
+  }
+  if (std::cmp_greater_equal(response.deleted(), DeadRanges::kKeysMin)) {
+    writer_.state().dead.Add(
+        {layout::KeyPrefix(request.key()), layout::KeyRangeEnd(request.range_end())},
+        writer_.next());
   }
   response.mutable_header()->set_revision(writer_.current());
   return response;
@@ -210,22 +252,18 @@ Result<DeleteRangeResponse> Applier::DeleteRange(const DeleteRangeRequest& reque
 // [etcd] decides every compare and checks every operation on the taken path before the first write,
 // so that a txn never stops half-way.
 Result<Applier::Response> Applier::Apply(const TxnRequest& request) {
-  TxnPath path;
-  if (resumed_) {
-    path = std::move(resumed_->path).value();
-  } else {
+  if (!resumed_) {
     // The number of operations is for the door to limit: the limit may differ between replicas.
     COT_TRY(Store::Validate(request, std::numeric_limits<std::size_t>::max()));
     const layout::Meta& meta = writer_.state().meta;
-    COT_ASSIGN(path, DecidePath(writer_.history(), request, meta.revision));
-    COT_TRY(CheckPuts(request, path));
-    COT_TRY(CheckRanges(request, path, meta.revision, meta.compacted));
+    COT_ASSIGN(txn_.path, DecidePath(writer_.history(), request, meta.revision));
+    COT_TRY(CheckPuts(request, txn_.path));
+    COT_TRY(CheckRanges(request, txn_.path, meta.revision, meta.compacted));
   }
-  TxnResponse response;
-  COT_TRY(RunTxn(request, path, response, true));
-  if (paused_) writer_.state().unfinished->path = std::move(path);
-  response.mutable_header()->set_revision(writer_.current());
-  return response;
+  COT_TRY(RunTxn(request, txn_.path, txn_.response));
+  if (paused_) return TxnResponse();
+  txn_.response.mutable_header()->set_revision(writer_.current());
+  return std::move(txn_.response);
 }
 
 Status Applier::CheckPuts(const TxnRequest& request, const TxnPath& path) {
@@ -243,39 +281,49 @@ Status Applier::CheckPuts(const TxnRequest& request, const TxnPath& path) {
   return Ok();
 }
 
-Status Applier::RunTxn(const TxnRequest& request, const TxnPath& path, TxnResponse& response,
-                       bool outermost) {
+// A txn that is resumed goes on with the last operation that has a response.
+Status Applier::RunTxn(const TxnRequest& request, const TxnPath& path, TxnResponse& response) {
   response.set_succeeded(path.succeeded);
+  const auto& operations = path.Branch(request);
+  const int resumed_at = response.responses_size() - 1;
   auto nested = path.nested.begin();
-  for (const auto& op : path.Branch(request)) {
-    auto& out = *response.add_responses();
-    if (op.has_request_txn()) {
+  for (int i = 0; i < operations.size(); ++i) {
+    const RequestOp& op = operations[i];
+    const TxnPath* const inner = op.has_request_txn() ? &*nested++ : nullptr;
+    if (i < resumed_at) continue;
+    auto& out = i == resumed_at ? *response.mutable_responses(i) : *response.add_responses();
+    if (!pausable_ && (i > 0 || inner != nullptr)) txn_.may_pause = false;
+    if (inner != nullptr) {
       out.mutable_response_txn()->mutable_header();  // present and empty, as etcd's
-      COT_TRY(RunTxn(op.request_txn(), *nested++, *out.mutable_response_txn(), false));
+      COT_TRY(RunTxn(op.request_txn(), *inner, *out.mutable_response_txn()));
     } else {
-      const bool may_pause = outermost && response.responses_size() == 1;
-      COT_TRY(RunOperation(op, out, may_pause));
-      if (paused_) return Ok();
+      COT_TRY(RunOperation(op, out));
     }
+    if (paused_) return Ok();
   }
   COT_ASSERT(nested == path.nested.end());
   return Ok();
 }
 
-Status Applier::RunOperation(const RequestOp& op, etcdserverpb::ResponseOp& out, bool may_pause) {
+Status Applier::RunOperation(const RequestOp& op, etcdserverpb::ResponseOp& out) {
   if (op.has_request_range()) {
-    if (!answer_wanted_) return Ok();  // reads change nothing
-    COT_ASSIGN(auto range,
-               EvaluateRange(writer_.history(), op.request_range(), writer_.current(), nullptr));
-    *out.mutable_response_range() = std::move(range);
+    // On a second attempt it would see what later operations wrote in the first.
+    if (writer_.current() == writer_.next()) txn_.may_pause = false;
+    if (!answering()) return Ok();  // reads change nothing
+    auto range =
+        EvaluateRange(writer_.history(), op.request_range(), writer_.current(), nullptr, budget_);
+    if (range) *out.mutable_response_range() = std::move(*range);
+    if (!range && !AnswerBudget::IsExceeded(range.error())) return std::unexpected(range.error());
   } else if (op.has_request_put()) {
     const PutView put = ViewOf(op.request_put());
     COT_ASSIGN(const Head old, Old(put.key));
     COT_ASSIGN(*out.mutable_response_put(), Put(put, old));
   } else {
     COT_ASSERT(op.has_request_delete_range());
-    COT_ASSIGN(*out.mutable_response_delete_range(),
-               DeleteRange(op.request_delete_range(), may_pause));
+    const DeleteRangeRequest& request = op.request_delete_range();
+    COT_ASSIGN(*out.mutable_response_delete_range(), DeleteRange(request));
+    if (paused_) return Ok();
+    txn_.deleted.Insert(request.key(), KeyRanges::EndOf(request.key(), request.range_end()));
   }
   return Ok();
 }

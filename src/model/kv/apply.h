@@ -28,6 +28,7 @@ class Applier {
   bool paused() const { return paused_; }
 
  private:
+  Result<Response> Decode(const model::StateMachine::Command& command);
   Result<Response> Dispatch(const Command& command, LogIndex index);
   Result<Response> Apply(const PutView& put);
   Result<Response> Apply(const etcdserverpb::DeleteRangeRequest& request);
@@ -42,18 +43,25 @@ class Applier {
   Result<Head> Old(std::string_view key);
   Status CheckLease(std::int64_t lease) const;
   Result<etcdserverpb::PutResponse> Put(const PutView& put, const Head& old);
-  /// With `may_pause`, the command's first change, it may stop after enough for one turn: paused().
+  /// May stop after enough for one turn, if `txn_.may_pause`: paused().
   Result<etcdserverpb::DeleteRangeResponse> DeleteRange(
-      const etcdserverpb::DeleteRangeRequest& request, bool may_pause);
+      const etcdserverpb::DeleteRangeRequest& request);
+  void Pause(etcdserverpb::DeleteRangeResponse response, std::string next);
+  /// Whether the answer is still being built.
+  bool answering() const { return answer_wanted_ && !budget_.exceeded(); }
   Status CheckPuts(const etcdserverpb::TxnRequest& request, const TxnPath& path);
   Status RunTxn(const etcdserverpb::TxnRequest& request, const TxnPath& path,
-                etcdserverpb::TxnResponse& response, bool outermost);
-  Status RunOperation(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp& response,
-                      bool may_pause);
+                etcdserverpb::TxnResponse& response);
+  Status RunOperation(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp& response);
 
   Writer& writer_;
   bool answer_wanted_ = false;
+  // Of the command under way:
   LogIndex index_;
+  bool pausable_ = false;             // see CommandOptions
+  std::uint64_t scanned_before_ = 0;  // by this Apply call
+  AnswerBudget budget_;
+  TxnProgress txn_;
   std::optional<Unfinished> resumed_;  // until the deletion takes it up
   bool paused_ = false;
 };

@@ -16,6 +16,17 @@ std::unexpected<Error> Corrupt(std::string_view record) {
   return Fail(ErrorCode::kCorruptState, "kv record " + Hex(record));
 }
 
+/// Seeks to the first record from `position` on that is in no known dead range. False: there is
+/// none before `end`.
+bool SeekPastDead(Cursor& cursor, DeadRangeScan& dead, std::string_view position,
+                  std::string_view end) {
+  std::string skipped;
+  if (dead.Reached(position)) position = skipped = dead.Skip(position);
+  if (position >= end) return false;
+  cursor.Seek(position);
+  return true;
+}
+
 }  // namespace
 
 Cursor& History::KeysCursor() {
@@ -116,7 +127,8 @@ Status History::Scan(std::string_view key, std::string_view range_end, Revision 
 }
 
 // One forward scan. Of each key's records, newest first: those after `revision` are stepped over,
-// the next one counts, the rest is stepped over; a long run is left with a seek.
+// the next one counts, the rest is stepped over; a long run is left with a seek. So are the ranges
+// known to hold only deleted keys.
 Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std::string& end,
                             Revision revision, const Visit& visit, Stop* stop) {
   COT_ASSERT(revision >= 0);
@@ -124,13 +136,19 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
   std::string done;     // the prefix of the key already decided
   std::string scratch;  // an unescaped key
   int steps = 0;
-  cursor.Seek(begin);
-  while (cursor.Valid() && cursor.key() < end) {
+  DeadRangeScan dead(dead_, begin, end, revision);
+  bool more = SeekPastDead(cursor, dead, begin, end);
+  while (more && cursor.Valid() && cursor.key() < end) {
+    if (dead.Reached(cursor.key())) {
+      more = SeekPastDead(cursor, dead, cursor.key(), end);
+      continue;
+    }
     const auto record = layout::ParseKeyRecord(cursor.key());
     if (!record) return Corrupt(cursor.key());
     ++scanned_;
     if (stop != nullptr && stop->records_max-- == 0) {
       stop->next = record->prefix == done ? layout::AfterVersions(done) : cursor.key();
+      dead.EndRun(record->prefix);
       return Ok();
     }
     if (record->prefix == done) {
@@ -142,6 +160,7 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
       continue;
     }
     if (record->revision > revision) {
+      dead.PassLive(record->prefix);
       if (++steps <= kStepsBeforeSeek) {
         cursor.Next();
         continue;
@@ -155,15 +174,24 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
     const auto parsed = layout::ParseVersion(record->revision, cursor.value());
     const auto user_key = layout::UserKey(record->prefix, scratch);
     if (!parsed || !user_key) return Corrupt(cursor.key());
-    if (parsed->head.live() && !visit({*user_key, parsed->head, parsed->value})) {
+    const bool live = parsed->head.live();
+    live ? dead.PassLive(record->prefix) : dead.PassDead();
+    if (live && !visit({*user_key, parsed->head, parsed->value})) {
       if (stop != nullptr) stop->next = layout::AfterVersions(record->prefix);
       return Ok();
     }
     done = record->prefix;
     steps = 0;
-    cursor.Next();
+    // Next would make the Engine step over its own tombstones of purged records.
+    if (live && dead.Reached(dead.after_live())) {
+      more = SeekPastDead(cursor, dead, dead.after_live(), end);
+    } else {
+      cursor.Next();
+    }
   }
-  return cursor.status();
+  COT_TRY(cursor.status());
+  dead.EndRun(end);
+  return Ok();
 }
 
 Status History::ScanSome(const std::string& begin, const std::string& end, Revision revision,

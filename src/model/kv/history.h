@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "model/kv/dead_ranges.h"
 #include "model/kv/key_cache.h"
 #include "model/kv/layout.h"
 #include "model/kv/pending.h"
@@ -25,8 +26,8 @@ struct VersionView {
 class History {
  public:
   /// `pending` nullptr: the Engine alone.
-  History(const storage::Engine& engine, KeyCache& cache, Pending* pending)
-      : engine_(engine), cache_(cache), pending_(pending) {}
+  History(const storage::Engine& engine, KeyCache& cache, DeadRanges& dead, Pending* pending)
+      : engine_(engine), cache_(cache), dead_(dead), pending_(pending) {}
 
   /// The newest change of `key` at or before `revision`, the store's newest or the one before:
   /// beyond it lies only what a command writes that is not over. What it learns goes into the
@@ -76,6 +77,7 @@ class History {
 
   const storage::Engine& engine_;
   KeyCache& cache_;
+  DeadRanges& dead_;
   Pending* pending_;
   std::uint64_t scanned_ = 0;
   std::unique_ptr<Cursor> keys_;  // over all keys, shared by the reads of one Apply call

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "model/kv/apply.h"
+#include "model/kv/command_options.h"
 
 namespace coterie::kv {
 namespace {
@@ -52,6 +53,7 @@ std::optional<Minitransaction> DecodeMinitransaction(std::string_view command) {
   if (command.empty()) return std::nullopt;
   const bool together = command.front() == kTogetherTag;
   if (!together && command.front() != kTag) return std::nullopt;
+  TakeOptions(command);
   command.remove_prefix(1);
   auto in = GetLengthPrefixed(command);
   const auto head = in && command.empty() ? GetVarint(*in) : std::nullopt;

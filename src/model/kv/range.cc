@@ -103,7 +103,7 @@ void SetKeyValue(const VersionView& version, mvccpb::KeyValue& out) {
 // gathered, ordered and cut last. A bare sort target (order NONE) sorts what the limit, plus the
 // one that proves `more`, let through: so does etcd.
 Result<RangeResponse> EvaluateRange(History& history, const RangeRequest& request, Revision current,
-                                    PageCounts* pages) {
+                                    PageCounts* pages, AnswerBudget& budget) {
   COT_ASSERT(request.revision() <= current);
   const Revision at = request.revision() > 0 ? request.revision() : current;
   const bool limit_last = request.sort_order() != RangeRequest::NONE || HasFilter(request);
@@ -120,15 +120,21 @@ Result<RangeResponse> EvaluateRange(History& history, const RangeRequest& reques
   std::int64_t count = 0;
   COT_TRY(history.Scan(request.key(), request.range_end(), at, [&](const VersionView& version) {
     ++count;
+    if (!budget.Charge(AnswerBudget::kVisitBytes)) return false;
     if (request.count_only() || !PassesFilter(request, version.head)) return true;
     if (!limit_last && response.kvs_size() >= gather_max) return !known_count;
-    SetKeyValue(wants_value ? version : VersionView{version.key, version.head, {}},
-                *response.add_kvs());
+    const VersionView answered{version.key, version.head, wants_value ? version.value : ""};
+    if (!budget.ChargePair(answered.key, answered.value)) return false;
+    SetKeyValue(answered, *response.add_kvs());
     return true;
   }));
+  if (budget.exceeded()) return std::unexpected(AnswerBudget::Exceeded(Outcome::kNotApplied));
   response.set_count(known_count.value_or(count));
   Sort(request, *response.mutable_kvs());
   if (response.kvs_size() > limit) {
+    for (int i = static_cast<int>(limit); i < response.kvs_size(); ++i) {
+      budget.RefundPair(response.kvs(i).key(), response.kvs(i).value());
+    }
     response.mutable_kvs()->DeleteSubrange(static_cast<int>(limit),
                                            response.kvs_size() - static_cast<int>(limit));
     response.set_more(true);

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "etcd/rpc.pb.h"
+#include "model/kv/answer_budget.h"
 #include "model/kv/history.h"
 #include "model/kv/layout.h"
 
@@ -49,9 +50,11 @@ void Sort(const etcdserverpb::RangeRequest& request,
 
 /// Answers `request`, whose revision was checked, with the store at `current`; sets
 /// header.revision. `pages` nullptr: none are remembered, as for a state that is not applied yet.
+/// Error kTooLarge: `budget` is exceeded.
 Result<etcdserverpb::RangeResponse> EvaluateRange(History& history,
                                                   const etcdserverpb::RangeRequest& request,
-                                                  Revision current, PageCounts* pages);
+                                                  Revision current, PageCounts* pages,
+                                                  AnswerBudget& budget);
 
 /// Fills `out` with a version as clients see it.
 void SetKeyValue(const VersionView& version, mvccpb::KeyValue& out);

@@ -57,23 +57,37 @@ Result<Found> TakeKey(storage::Iterator& at, Revision revision) {
 
 Status RangeReader::VisitBackwards(const Store& store, std::string_view key,
                                    std::string_view range_end, const Store::Visit& visit) {
-  const StoreState& state = *store.state_;
+  StoreState& state = *store.state_;
   COT_ASSERT(state.engine != nullptr);
   const std::string begin = layout::KeyPrefix(key);
   const std::string end = layout::KeyRangeEnd(range_end);
   if (begin >= end) return Ok();
   const auto at = state.engine->Iterate(begin, end);
   std::string scratch;
-  at->SeekToLast();
-  while (at->Valid()) {
+  // TakeKey ignores the puts of an unfinished command, which are about to become visible.
+  ReverseDeadRangeScan dead(state.dead, begin, end, state.meta.revision, !state.unfinished);
+  std::string position = dead.Skip(end);
+  if (position > begin) position == end ? at->SeekToLast() : at->SeekForPrev(position);
+  while (position > begin && at->Valid()) {
+    if (dead.Reached(at->key())) {
+      const auto record = layout::ParseKeyRecord(at->key());
+      if (!record) return Corrupt(at->key());
+      position = dead.Skip(layout::AfterVersions(record->prefix));
+      if (position > begin) at->SeekForPrev(position);
+      continue;
+    }
     COT_ASSIGN(const Found found, TakeKey(*at, state.meta.revision));
     if (!found.revision) continue;
     const auto parsed = layout::ParseVersion(*found.revision, found.value);
     const auto user_key = layout::UserKey(found.prefix, scratch);
     if (!parsed || !user_key) return Corrupt(found.prefix);
-    if (parsed->head.live() && !visit(*user_key, parsed->value, *found.revision)) return Ok();
+    const bool live = parsed->head.live();
+    live ? dead.PassLive(found.prefix) : dead.PassDead();
+    if (live && !visit(*user_key, parsed->value, *found.revision)) return Ok();
   }
-  return at->status();
+  COT_TRY(at->status());
+  dead.EndRun(begin);
+  return Ok();
 }
 
 }  // namespace coterie::kv

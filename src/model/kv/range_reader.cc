@@ -168,7 +168,7 @@ Result<bool> RangeReader::State::Step(const History::Visit& visit) {
   if (loads != store.leases.loads() && at < store.meta.compacted) {
     return Fail(ErrorCode::kCompacted, std::to_string(store.meta.compacted));
   }
-  History history(*store.engine, store.cache, nullptr);
+  History history(*store.engine, store.cache, store.dead, nullptr);
   History::Stop stop{.records_max = options.records_per_step, .next = {}};
   COT_TRY(history.ScanSome(next, end, at, visit, stop));
   next = std::move(stop.next);
@@ -244,6 +244,8 @@ Result<std::unique_ptr<RangeReader>> RangeReader::Open(const Store& store, Range
   state->holding = !options.unmeasured;
   return std::unique_ptr<RangeReader>(new RangeReader(std::move(state)));
 }
+
+Term RangeReader::AppliedTerm(const Store& store) { return store.state_->meta.term; }
 
 Revision RangeReader::store_revision() const { return state_->current; }
 

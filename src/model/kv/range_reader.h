@@ -40,6 +40,10 @@ class RangeReader {
   static Status VisitBackwards(const Store& store, std::string_view key, std::string_view range_end,
                                const Store::Visit& visit);
 
+  /// The term of the last log entry applied to `store`. With the revision it identifies a state
+  /// also where a new primary reuses the revisions that its predecessor lost.
+  static Term AppliedTerm(const Store& store);
+
   /// The store's revision when this was opened: the header's.
   Revision store_revision() const;
   /// The next step of measuring; true once it is done. Errors: kTooLarge (over ordered_bytes_max or

@@ -9,6 +9,7 @@
 
 #include "model/kv/import.h"
 #include "model/kv/key_cache.h"
+#include "model/kv/key_ranges.h"
 #include "model/kv/layout.h"
 #include "model/kv/lease_table.h"
 #include "model/kv/range.h"
@@ -18,14 +19,23 @@
 
 namespace coterie::kv {
 
+/// How far a txn has come.
+struct TxnProgress {
+  TxnPath path;                        ///< decided before its first write
+  etcdserverpb::TxnResponse response;  ///< ends with the operation under way
+  KeyRanges deleted;                   ///< by the operations that are complete
+  bool may_pause = true;               ///< in the operation under way
+};
+
 /// A command that deletes more than one turn may look at, half done. What it has written lies at a
 /// revision that nobody reads before it is over; after a crash it is begun anew and writes the
 /// same.
 struct Unfinished {
   LogIndex index;
-  std::optional<TxnPath> path;  ///< of a txn: decided before its first write
+  TxnProgress txn;
+  AnswerBudget budget;
   etcdserverpb::DeleteRangeResponse response;
-  std::string next;  ///< the key record that the deletion goes on at
+  std::string next;  ///< the key record that the deletion goes on at; "": its first
   std::uint32_t changes = 0;
 };
 
@@ -44,6 +54,7 @@ struct StoreState {
   ImportState import;
   std::optional<Unfinished> unfinished;
   KeyCache cache;
+  DeadRanges dead;
   PageCounts pages;
   LeaseTable leases;
   std::multiset<Revision> read_at;  ///< by RangeReaders: PurgeSome takes nothing of these

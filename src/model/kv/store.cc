@@ -20,6 +20,7 @@ Status Store::Load(storage::Engine& engine) {
   state_->purge = layout::PurgeCursor();
   state_->unfinished.reset();
   state_->pages.Clear();
+  state_->dead.Clear();
   COT_ASSIGN(const auto meta, engine.Get(layout::MetaRecord()));
   state_->cache.Clear(/*none_exist=*/!meta);
   if (meta) {
@@ -92,8 +93,9 @@ Result<etcdserverpb::RangeResponse> Store::Range(const etcdserverpb::RangeReques
   COT_ASSERT(state_->engine != nullptr);
   const layout::Meta& meta = state_->meta;
   COT_TRY(CheckRevision(request.revision(), meta.revision, meta.compacted));
-  History history(*state_->engine, state_->cache, nullptr);
-  auto response = EvaluateRange(history, request, meta.revision, &state_->pages);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
+  AnswerBudget budget;
+  auto response = EvaluateRange(history, request, meta.revision, &state_->pages, budget);
   state_->cache.Trim();
   return response;
 }
@@ -101,7 +103,7 @@ Result<etcdserverpb::RangeResponse> Store::Range(const etcdserverpb::RangeReques
 Status Store::VisitRange(std::string_view key, std::string_view range_end,
                          const Visit& visit) const {
   COT_ASSERT(state_->engine != nullptr);
-  History history(*state_->engine, state_->cache, nullptr);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
   const Status visited =
       history.Scan(key, range_end, state_->meta.revision, [&](const VersionView& version) {
         return visit(version.key, version.value, version.head.mod);
@@ -112,7 +114,7 @@ Status Store::VisitRange(std::string_view key, std::string_view range_end,
 
 Result<Revision> Store::LastChange(std::string_view key) const {
   COT_ASSERT(state_->engine != nullptr);
-  History history(*state_->engine, state_->cache, nullptr);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
   COT_ASSIGN(const Head head, history.At(key, state_->meta.revision));
   state_->cache.Trim();
   return head.mod;
@@ -122,7 +124,7 @@ Status Store::VisitSome(std::string_view key, std::string_view range_end, VisitP
                         std::size_t records_max, const Visit& visit) const {
   COT_ASSERT(state_->engine != nullptr);
   COT_TRY(CheckRevision(progress.revision, state_->meta.revision, state_->meta.compacted));
-  History history(*state_->engine, state_->cache, nullptr);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
   const std::string begin = progress.next.empty() ? layout::KeyPrefix(key) : progress.next;
   History::Stop stop{.records_max = std::max(records_max, History::Stop::kRecordsMin), .next = {}};
   COT_TRY(history.ScanSome(
@@ -140,7 +142,7 @@ Result<etcdserverpb::TxnResponse> Store::ReadTxn(const etcdserverpb::TxnRequest&
   COT_ASSERT(state_->engine != nullptr);
   COT_ASSERT(IsReadOnly(request));
   const layout::Meta& meta = state_->meta;
-  History history(*state_->engine, state_->cache, nullptr);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
   auto response = EvaluateReadTxn(history, request, meta.revision, meta.compacted);
   state_->cache.Trim();
   return response;
@@ -162,7 +164,7 @@ std::optional<LeaseInfo> Store::FindLease(std::int64_t id, bool with_keys) const
   if (lease == nullptr) return std::nullopt;
   LeaseInfo info{.id = id, .granted_ttl_seconds = lease->ttl_seconds, .keys = {}};
   if (!with_keys) return info;
-  History history(*state_->engine, state_->cache, nullptr);
+  History history(*state_->engine, state_->cache, state_->dead, nullptr);
   // Damage shows as fewer keys here; whatever reads or revokes the lease's keys reports it.
   (void)history.ScanAttachments(id, [&](std::string_view key) { info.keys.emplace_back(key); });
   return info;

@@ -68,19 +68,19 @@ Result<bool> Holds(History& history, const Compare& compare, Revision current) {
 }
 
 Status FillReadTxn(History& history, const TxnRequest& request, const TxnPath& path,
-                   Revision current, TxnResponse& response) {
+                   Revision current, AnswerBudget& budget, TxnResponse& response) {
   response.set_succeeded(path.succeeded);
   auto nested = path.nested.begin();
   for (const auto& op : path.Branch(request)) {
     auto& out = *response.add_responses();
     if (op.has_request_txn()) {
       out.mutable_response_txn()->mutable_header();
-      COT_TRY(
-          FillReadTxn(history, op.request_txn(), *nested++, current, *out.mutable_response_txn()));
+      COT_TRY(FillReadTxn(history, op.request_txn(), *nested++, current, budget,
+                          *out.mutable_response_txn()));
       continue;
     }
     COT_ASSERT(op.has_request_range());
-    COT_ASSIGN(auto range, EvaluateRange(history, op.request_range(), current, nullptr));
+    COT_ASSIGN(auto range, EvaluateRange(history, op.request_range(), current, nullptr, budget));
     *out.mutable_response_range() = std::move(range);
   }
   return Ok();
@@ -124,7 +124,8 @@ Result<TxnResponse> EvaluateReadTxn(History& history, const TxnRequest& request,
   COT_TRY(CheckRanges(request, path, current, compacted));
   TxnResponse response;
   response.mutable_header()->set_revision(current);
-  COT_TRY(FillReadTxn(history, request, path, current, response));
+  AnswerBudget budget;
+  COT_TRY(FillReadTxn(history, request, path, current, budget, response));
   return response;
 }
 

@@ -28,7 +28,7 @@ Result<TxnPath> DecidePath(History& history, const etcdserverpb::TxnRequest& req
 Status CheckRanges(const etcdserverpb::TxnRequest& request, const TxnPath& path, Revision current,
                    Revision compacted);
 
-/// Answers a txn that only reads.
+/// Answers a txn that only reads. Error kTooLarge: the answer exceeds an AnswerBudget.
 Result<etcdserverpb::TxnResponse> EvaluateReadTxn(History& history,
                                                   const etcdserverpb::TxnRequest& request,
                                                   Revision current, Revision compacted);

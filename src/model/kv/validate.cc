@@ -1,11 +1,11 @@
 #include <algorithm>
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "model/kv/command_codec.h"
 #include "model/kv/import.h"
+#include "model/kv/key_ranges.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/store.h"
 
@@ -58,62 +58,41 @@ Status CheckTxn(const TxnRequest& request, std::size_t operations_max) {
 class WriteSet {
  public:
   /// False if the key is written already.
-  bool AddPut(std::string_view key) { return !Deletes(key) && puts_.insert(key).second; }
+  bool AddPut(std::string_view key) { return !deleted_.Contains(key) && puts_.insert(key).second; }
 
   /// False if a key in it is put already.
   bool AddDeletion(std::string_view key, std::string_view range_end) {
-    std::string end = EndOf(key, range_end);
-    if (Ends(end, key)) return true;  // an empty range
-    const auto put = puts_.lower_bound(key);
-    if (put != puts_.end() && !Ends(end, *put)) return false;
-    Insert(std::string(key), std::move(end));
+    std::string end = KeyRanges::EndOf(key, range_end);
+    if (KeyRanges::Ends(end, key)) return true;  // an empty range
+    if (PutsIn(key, end)) return false;
+    deleted_.Insert(std::string(key), std::move(end));
     return true;
   }
   /// Adds `other`, which happens besides this: false if both write a key, deletions apart.
   bool Add(const WriteSet& other) {
-    for (const auto& [begin, end] : other.deleted_) {
-      const auto put = puts_.lower_bound(begin);
-      if (put != puts_.end() && !Ends(end, *put)) return false;
+    for (const auto& [begin, end] : other.deleted_.ranges()) {
+      if (PutsIn(begin, end)) return false;
     }
     for (const auto key : other.puts_) {
       if (!AddPut(key)) return false;
     }
-    for (const auto& [begin, end] : other.deleted_) Insert(begin, end);
+    for (const auto& [begin, end] : other.deleted_.ranges()) deleted_.Insert(begin, end);
     return true;
   }
   /// Adds `other`, which happens instead of this.
   void AddAlternative(const WriteSet& other) {
     puts_.insert(other.puts_.begin(), other.puts_.end());
-    for (const auto& [begin, end] : other.deleted_) Insert(begin, end);
+    for (const auto& [begin, end] : other.deleted_.ranges()) deleted_.Insert(begin, end);
   }
 
  private:
-  // Ends are exclusive; "" means there is none.
-  static bool Ends(std::string_view end, std::string_view key) {
-    return !end.empty() && key >= end;
-  }
-  static std::string EndOf(std::string_view key, std::string_view range_end) {
-    if (range_end.empty()) return std::string(key) + '\0';
-    if (range_end == std::string_view("\0", 1)) return {};
-    return std::string(range_end);
-  }
-  bool Deletes(std::string_view key) const {
-    auto after = deleted_.upper_bound(key);
-    return after != deleted_.begin() && !Ends(std::prev(after)->second, key);
-  }
-  void Insert(std::string begin, std::string end) {
-    auto at = deleted_.upper_bound(begin);
-    if (at != deleted_.begin() && !Ends(std::prev(at)->second, begin)) --at;
-    while (at != deleted_.end() && !Ends(end, at->first)) {
-      begin = std::min(begin, at->first);
-      end = end.empty() || at->second.empty() ? std::string() : std::max(end, at->second);
-      at = deleted_.erase(at);
-    }
-    deleted_.emplace(std::move(begin), std::move(end));
+  bool PutsIn(std::string_view begin, std::string_view end) const {
+    const auto put = puts_.lower_bound(begin);
+    return put != puts_.end() && !KeyRanges::Ends(end, *put);
   }
 
   std::set<std::string_view> puts_;
-  std::map<std::string, std::string, std::less<>> deleted_;  // begin -> end
+  KeyRanges deleted_;
 };
 
 bool CollectWrites(const Operations& operations, WriteSet& out) {

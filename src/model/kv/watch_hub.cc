@@ -165,7 +165,7 @@ Status WatchCursor::ReadEngine(std::size_t bytes_max, std::size_t& left, std::si
                                Events& out) {
   const Revision upto = std::min(state_.hub.recent_from(), state_.meta.revision + 1);
   COT_ASSERT(next_ < upto);
-  History history(*state_.engine, state_.cache, nullptr);
+  History history(*state_.engine, state_.cache, state_.dead, nullptr);
   EventReader at(*state_.engine, {next_, std::exchange(sub_, 0)}, upto);
   for (; at.Valid(); at.Next()) {
     const auto [revision, sub] = at.position();
@@ -219,7 +219,7 @@ Status WatchCursor::Append(const RecentEvent& event, std::size_t& bytes, Events&
   bytes += event.key.size() + event.value.size() + 32;
   if (!spec_.prev_kv || event.prev_mod == 0 || event.revision - 1 < state_.meta.compacted)
     return Ok();
-  History history(*state_.engine, state_.cache, nullptr);
+  History history(*state_.engine, state_.cache, state_.dead, nullptr);
   COT_ASSIGN(const auto prev, history.VersionAt(event.key, event.prev_mod));
   if (!prev) return Fail(ErrorCode::kCorruptState, "kv: a live version has no record");
   SetKeyValue({event.key, prev->head, prev->value}, *made.mutable_prev_kv());

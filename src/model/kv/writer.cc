@@ -15,6 +15,7 @@ void Writer::Put(std::string_view key, std::string_view value, const Head& old,
                   .create = old.live() ? old.create : next(),
                   .version = old.version + 1,
                   .lease = lease};
+  if (!old.live()) state_.dead.Revive(key);
   const std::int64_t old_lease = old.live() ? old.lease : 0;
   if (old_lease != lease) {
     if (old_lease != 0) pending_.Delete(layout::AttachmentRecord(old_lease, key));
@@ -72,6 +73,7 @@ void Writer::RevokeLease(std::int64_t id) {
 
 void Writer::Import(std::string_view key, const Head& head, std::string_view value) {
   COT_ASSERT(head.live() && head.mod > state_.meta.revision);
+  state_.dead.Revive(key);
   if (head.lease != 0) pending_.Put(layout::AttachmentRecord(head.lease, key), std::string());
   pending_.Put(layout::KeyRecord(key, head.mod), layout::EncodeVersion(head, value));
 }
@@ -83,6 +85,7 @@ void Writer::EndImport(Revision revision, LogIndex index) {
   state_.meta.compacted = state_.meta.revision;
   state_.cache.Clear();
   state_.pages.Clear();
+  state_.dead.Clear();
   std::vector<std::int64_t> leases;
   for (const auto& [id, lease] : state_.leases.all()) leases.push_back(id);
   for (const std::int64_t id : leases) state_.leases.Renew(id, index);

@@ -16,7 +16,7 @@ namespace coterie::kv {
 class Writer {
  public:
   explicit Writer(StoreState& state)
-      : state_(state), history_(*state.engine, state.cache, &pending_) {}
+      : state_(state), history_(*state.engine, state.cache, state.dead, &pending_) {}
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
 

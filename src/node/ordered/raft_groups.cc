@@ -71,8 +71,10 @@ runtime::Task<Status> ApplyRest(runtime::World* world, const RaftReplica* replic
     const auto split = Split(entry->payload);
     if (entry->kind != raft::EntryKind::kCommand || !split) continue;
     const model::StateMachine::Command command{next, entry->term, split->command};
-    COT_CO_TRY(store->Apply(std::span(&command, 1), next, entry->term));
-    co_await runtime::Yield(world->executor());
+    while (store->applied() < next) {  // a large deletion takes several calls
+      COT_CO_TRY(store->Apply(std::span(&command, 1), next, entry->term));
+      co_await runtime::Yield(world->executor());
+    }
   }
   co_return Ok();
 }

@@ -1,0 +1,45 @@
+#include "model/kv/command_options.h"
+
+#include "base/coding.h"
+
+namespace coterie::kv {
+namespace {
+
+constexpr char kPausableTag = 10 << 3;
+constexpr char kTermTag = 11 << 3;
+
+/// Consumes the varint field `tag` if `fields` begins with it; 0 otherwise.
+std::uint64_t TakeVarintField(std::string_view& fields, char tag) {
+  if (!fields.starts_with(tag)) return 0;
+  std::string_view rest = fields.substr(1);
+  const auto value = GetVarint(rest);
+  if (value) fields = rest;
+  return value.value_or(0);
+}
+
+}  // namespace
+
+void AppendOptions(std::string& command, const CommandOptions& options) {
+  if (options.pausable) {
+    command.push_back(kPausableTag);
+    PutVarint(command, 1);
+  }
+  if (options.term != Term()) {
+    command.push_back(kTermTag);
+    PutVarint(command, options.term.value);
+  }
+}
+
+CommandOptions TakeOptions(std::string_view& command) {
+  std::string_view rest = command;
+  if (!GetVarint(rest) || !GetLengthPrefixed(rest)) return {};
+  const std::size_t operation_size = command.size() - rest.size();
+  CommandOptions options;
+  options.pausable = TakeVarintField(rest, kPausableTag) != 0;
+  options.term = Term(TakeVarintField(rest, kTermTag));
+  if (!rest.empty()) return {};
+  command = command.substr(0, operation_size);
+  return options;
+}
+
+}  // namespace coterie::kv

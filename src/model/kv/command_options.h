@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/ids.h"
+
+namespace coterie::kv {
+
+/// A proposer may attach CommandOptions once the cluster's active version is at least this.
+inline constexpr std::uint32_t kCommandOptionsVersion = 10;
+
+/// Options of a txn or a minitransaction. They follow the operation as fields 10 and 11 of Command.
+struct CommandOptions {
+  /// Any range deletion of the txn may span several Apply calls, not only its first operation. An
+  /// older replica could not finish such a txn from a snapshot taken in the middle of it.
+  bool pausable = false;
+  /// The command does nothing and answers `succeeded = false` unless its log entry has this term.
+  /// Its comparisons then cannot match revisions that a new primary has reused. 0: any term.
+  Term term;
+};
+
+/// Appends `options` to an encoded command that has none.
+void AppendOptions(std::string& command, const CommandOptions& options);
+/// Removes the options from the end of `command` and returns them.
+CommandOptions TakeOptions(std::string_view& command);
+
+}  // namespace coterie::kv
