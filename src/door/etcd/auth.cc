@@ -216,13 +216,14 @@ GrpcReply TellUser(Shared& shared, const etcdserverpb::AuthUserGetRequest& reque
   if (user == nullptr) return Refuse(EtcdError::kUserNotFound);
   etcdserverpb::AuthUserGetResponse response;
   response.mutable_header()->set_revision(shared.keyspace.store().revision());
-  for (const std::string& role : user->roles) response.add_roles(role);
+  for (const std::string& role : user->roles) response.add_roles(AsUtf8(role));
   return Encode(shared, response);
 }
 GrpcReply TellUsers(Shared& shared, const etcdserverpb::AuthUserListRequest&) {
   etcdserverpb::AuthUserListResponse response;
   response.mutable_header()->set_revision(shared.keyspace.store().revision());
-  for (const auto& [name, user] : shared.options.access->users().users) response.add_users(name);
+  for (const auto& [name, user] : shared.options.access->users().users)
+    response.add_users(AsUtf8(name));
   return Encode(shared, response);
 }
 GrpcReply TellRole(Shared& shared, const etcdserverpb::AuthRoleGetRequest& request) {
@@ -243,7 +244,8 @@ GrpcReply TellRole(Shared& shared, const etcdserverpb::AuthRoleGetRequest& reque
 GrpcReply TellRoles(Shared& shared, const etcdserverpb::AuthRoleListRequest&) {
   etcdserverpb::AuthRoleListResponse response;
   response.mutable_header()->set_revision(shared.keyspace.store().revision());
-  for (const auto& [name, role] : shared.options.access->users().roles) response.add_roles(name);
+  for (const auto& [name, role] : shared.options.access->users().roles)
+    response.add_roles(AsUtf8(name));
   return Encode(shared, response);
 }
 

@@ -40,10 +40,10 @@ std::vector<node::Member> MembersOf(Shared& shared) {
 
 void Describe(const node::Member& member, etcdserverpb::Member& row) {
   row.set_id(member.id.value);
-  row.set_name(member.name);
-  row.add_peerurls(std::string(kHttp) + member.peer);
+  row.set_name(AsUtf8(member.name));
+  row.add_peerurls(std::string(kHttp) + AsUtf8(member.peer));
   const auto here = member.addresses.find("etcd");
-  if (here != member.addresses.end()) row.add_clienturls(std::string(kHttp) + here->second);
+  if (here != member.addresses.end()) row.add_clienturls(std::string(kHttp) + AsUtf8(here->second));
   row.set_islearner(member.learner);
 }
 

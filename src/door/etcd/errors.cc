@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/more_errors.h"
+#include "model/kv/answer_budget.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -63,7 +64,8 @@ GrpcStatus StatusOf(const Error& error) {
     case ErrorCode::kTooManyOperations:
       return StatusOf(EtcdError::kTooManyOperations);
     case ErrorCode::kTooLarge:
-      return StatusOf(EtcdError::kRequestTooLarge);
+      if (!kv::AnswerBudget::IsExceeded(error)) return StatusOf(EtcdError::kRequestTooLarge);
+      return {GrpcCode::kResourceExhausted, "etcdserver: " + error.message};
     case ErrorCode::kCompacted:
       return StatusOf(EtcdError::kCompacted);
     case ErrorCode::kFutureRevision:

@@ -92,6 +92,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.request_bytes_max = host.config.request_bytes_max;
   options.metrics = host.metrics;
   options.access = &host.access;
+  options.active_version = [&host] { return host.control.map()->active_version; };
   options.strangers = host.config.security.AnswersStrangers(
       node::AddressOf(host.config.listen, kName).host, /*nodes=*/false);
   options.membership = Membership{

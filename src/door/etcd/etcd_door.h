@@ -63,6 +63,8 @@ struct EtcdDoorOptions {
   std::optional<Membership> membership;  ///< none: MemberAdd and MemberRemove are refused
   /// What /metrics answers: etcd's are on its clients' port. Empty: there is no such page.
   std::function<std::string()> metrics;
+  /// The cluster's active version. Empty: commands are proposed as the first version has them.
+  std::function<std::uint32_t()> active_version;
 };
 
 /// Serves the etcd v3 API for one keyspace: KV, Watch, Lease, Cluster and Maintenance over gRPC,

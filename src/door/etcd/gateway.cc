@@ -198,6 +198,8 @@ class WholeAnswer final : public net::GrpcParts {
     whole += bytes;
     co_return true;
   }
+  /// For an answer that came whole.
+  void Measure(std::size_t bytes) { bytes_ = std::max(bytes_, bytes); }
   bool too_large() const { return bytes_ > kAnswerBytesMax; }
   GrpcStatus Refusal() const {
     return {GrpcCode::kResourceExhausted, net::TooLargeText(bytes_, kAnswerBytesMax)};
@@ -216,6 +218,7 @@ Task<HttpResponse> ServeUnary(Shared* shared, const Method* method, Call* call,
   COT_ASSERT(handler != nullptr);
   auto reply = co_await Timely(shared, call->context.deadline,
                                (*handler)(call->context, std::move(message)));
+  if (reply && *reply && parts.whole.empty()) parts.Measure((*reply)->size());
   if (parts.too_large()) co_return ErrorAnswer(parts.Refusal());
   if (!reply) co_return ErrorAnswer(StatusOf(EtcdError::kDeadlineExceeded));
   if (!*reply) co_return ErrorAnswer(reply->error());

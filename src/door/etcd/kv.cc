@@ -8,6 +8,7 @@
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
 #include "model/kv/command_codec.h"
+#include "model/kv/command_options.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -72,7 +73,12 @@ Task<GrpcReply> Txn(Shared& shared, const GrpcContext& context, std::string byte
   }
   if (bytes.size() > shared.options.request_bytes_max)
     return Ready(Refuse(EtcdError::kRequestTooLarge));
-  return Propose<etcdserverpb::TxnResponse>(&shared, kv::EncodeTxn(bytes),
+  std::string command = kv::EncodeTxn(bytes);
+  const auto& version = shared.options.active_version;
+  if (version && version() >= kv::kCommandOptionsVersion) {
+    kv::AppendOptions(command, {.pausable = true, .term = {}});
+  }
+  return Propose<etcdserverpb::TxnResponse>(&shared, std::move(command),
                                             PatienceOf(shared, context));
 }
 

@@ -36,7 +36,7 @@ GrpcReply StatusPage(Shared& shared, const GrpcContext& context, const std::stri
   response.set_storageversion(shared.options.version);
   response.mutable_downgradeinfo();
   if (status.leader == NodeId(0)) response.add_errors(std::string(TextOf(EtcdError::kNoLeader)));
-  if (auto condition = CriticalCondition(shared)) response.add_errors(std::move(*condition));
+  if (auto condition = CriticalCondition(shared)) response.add_errors(AsUtf8(*condition));
   return Encode(shared, response);
 }
 

@@ -5,6 +5,9 @@
 #include <google/protobuf/unknown_field_set.h>
 
 #include <algorithm>
+#include <bit>
+
+#include "base/coding.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -17,29 +20,37 @@ bool LacksLeader(const Error& error) {
   return error.code == ErrorCode::kNoLeader && error.outcome == Outcome::kNotApplied;
 }
 
-bool IsUtf8(std::string_view text) {
-  std::size_t i = 0;
-  while (i < text.size()) {
-    const auto lead = static_cast<unsigned char>(text[i]);
-    std::size_t length = 4;
-    if (lead < 0x80)
-      length = 1;
-    else if (lead >= 0xc2 && lead < 0xe0)
-      length = 2;
-    else if (lead >= 0xe0 && lead < 0xf0)
-      length = 3;
-    else if (lead < 0xf0 || lead > 0xf4)
-      return false;
-    if (text.size() - i < length) return false;
-    for (std::size_t k = 1; k < length; ++k) {
-      if ((static_cast<unsigned char>(text[i + k]) & 0xc0) != 0x80) return false;
-    }
-    i += length;
+/// The length of the UTF-8 sequence that `text` begins with; 0: it is not valid [RFC 3629 §4].
+std::size_t SequenceLength(std::string_view text) {
+  const auto lead = static_cast<unsigned char>(text.front());
+  if (lead < 0x80) return 1;
+  const auto length = static_cast<std::size_t>(std::countl_one(lead));
+  if (length < 2 || length > 4 || text.size() < length) return 0;
+  std::uint32_t point = lead & (0x7fu >> length);
+  for (const char c : text.substr(1, length - 1)) {
+    const auto byte = static_cast<unsigned char>(c);
+    if ((byte & 0xc0) != 0x80) return 0;
+    point = point << 6 | (byte & 0x3fu);
   }
-  return true;
+  constexpr std::uint32_t kLeast[] = {0, 0, 0x80, 0x800, 0x10000};
+  const bool surrogate = point >= 0xd800 && point <= 0xdfff;
+  return point < kLeast[length] || surrogate || point > 0x10ffff ? 0 : length;
 }
 
+bool IsUtf8(std::string_view text) { return AsUtf8(text).size() == text.size(); }
+
 }  // namespace
+
+std::string AsUtf8(std::string_view text) {
+  std::string out;
+  while (!text.empty()) {
+    const std::size_t length = SequenceLength(text);
+    if (length == 0) out += "\\x" + Hex(text.substr(0, 1));
+    out += text.substr(0, length);
+    text.remove_prefix(std::max<std::size_t>(length, 1));
+  }
+  return out;
+}
 
 runtime::Task<void> Turns::Next() {
   while (taken_) co_await free_.Wait();

@@ -101,6 +101,10 @@ runtime::Task<std::expected<Response, net::GrpcStatus>> CallOwn(Shared* shared,
   co_return response;
 }
 
+/// `text` for a protobuf string field, with each byte that is not UTF-8 written as \xNN. Other
+/// protocols take any bytes as names, and clients refuse a whole message for one invalid string.
+std::string AsUtf8(std::string_view text);
+
 /// An answer that is known already.
 runtime::Task<net::GrpcReply> Ready(net::GrpcReply reply);
 
