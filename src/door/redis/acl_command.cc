@@ -146,7 +146,7 @@ void Tell(DoorState& door, std::string_view user, Words words, Reply& reply) {
 Refusal SetUser(Users& users, const OwnedWords& words, std::string* wrong) {
   const auto found = users.users.find(words[2]);
   User user = found == users.users.end() ? NewAclUser() : found->second;
-  const access::Password before = user.password;
+  const User before = user;
   wrong->clear();
   for (std::size_t i = 3; i < words.size(); ++i) {
     const std::string why = ApplyRule(user, words[i]);
@@ -154,7 +154,12 @@ Refusal SetUser(Users& users, const OwnedWords& words, std::string* wrong) {
     *wrong = fmt::format("ERR Error in ACL SETUSER modifier '{:.128}': {}", words[i], why);
     return Refusal::kNone;  // with users as they were
   }
-  const bool changed = found == users.users.end() || user.password != before;
+  const std::string why = WhyUnenforced(users, words[2], before, user, std::span(words).subspan(3));
+  if (!why.empty()) {
+    *wrong = "ERR " + why;
+    return Refusal::kNone;
+  }
+  const bool changed = found == users.users.end() || user.password != before.password;
   if (changed) user.since = users.revision + 1;
   users.users.insert_or_assign(words[2], std::move(user));
   return Refusal::kNone;
@@ -185,8 +190,11 @@ Task<std::string> RunAcl(DoorState* door, std::string user, int protocol, Instan
   const auto is_password = [](const std::string& word) {
     return word.starts_with('>') || word.starts_with('<');
   };
-  if (sets && (words[2].empty() || words[2].size() > access::kNameBytesMax ||
-               words[2].find(' ') != std::string::npos)) {
+  if (sets && (words[2].empty() || words[2].size() > access::kNameBytesMax)) {
+    reply.Error(fmt::format("ERR {}", access::TextOf(access::Refusal::kNoUserName)));
+    co_return out;
+  }
+  if (sets && HasSpaces(words[2])) {
     reply.Error("ERR Usernames can't contain spaces or null characters");
     co_return out;
   }

@@ -26,6 +26,37 @@ constexpr Row kRows[] = {
 };
 static_assert(std::ranges::is_sorted(kRows, {}, &Row::command));
 
+/// Subcommands whose categories differ from those of their command.
+struct SubcommandGroup {
+  CommandId command;
+  std::string_view names;
+  std::string_view categories;
+};
+constexpr SubcommandGroup kSubcommandGroups[] = {
+    {CommandId::kAcl, "deluser dryrun getuser list load log save setuser users",
+     "admin slow dangerous"},
+    {CommandId::kClient,
+     "caching getname getredir help id info no-touch reply setinfo setname tracking trackinginfo",
+     "slow connection"},
+    {CommandId::kClient, "kill list no-evict pause unblock unpause",
+     "admin slow dangerous connection"},
+    {CommandId::kConfig, "get resetstat rewrite set", "admin slow dangerous"},
+    {CommandId::kCoterie, "conflicts siblings", "read string slow"},
+    {CommandId::kCoterie, "resolve", "write string slow"},
+    {CommandId::kFunction, "dump help kill list stats", "slow scripting"},
+    {CommandId::kFunction, "delete flush load restore", "write slow scripting"},
+    {CommandId::kLatency, "doctor graph histogram history latest reset", "admin slow dangerous"},
+    {CommandId::kMemory, "usage", "read slow"},
+    {CommandId::kObject, "encoding freq idletime refcount", "keyspace read slow"},
+    {CommandId::kObject, "help", "keyspace slow"},
+    {CommandId::kPubsub, "channels numpat numsub shardchannels shardnumsub", "pubsub slow"},
+    {CommandId::kScript, "debug exists flush help kill load", "slow scripting"},
+    {CommandId::kSlowlog, "get len reset", "admin slow dangerous"},
+    {CommandId::kXgroup, "create createconsumer delconsumer destroy setid", "write stream slow"},
+    {CommandId::kXgroup, "help", "stream slow"},
+    {CommandId::kXinfo, "consumers groups stream", "read stream slow"},
+    {CommandId::kXinfo, "help", "stream slow"}};
+
 constexpr std::string_view kCategories[] = {
     "keyspace", "read",   "write",       "set",       "sortedset",  "list",        "hash",
     "string",   "bitmap", "hyperloglog", "geo",       "stream",     "pubsub",      "admin",
@@ -44,6 +75,19 @@ std::vector<std::string_view> Split(std::string_view text) {
   return words;
 }
 
+/// Whether `word`, in any case, is one of the lower-case words of `list`.
+bool IsListed(std::string_view list, std::string_view word) {
+  return std::ranges::any_of(Split(list), [word](auto listed) { return IsWord(word, listed); });
+}
+
+bool HasAllKeys(const access::User& user) {
+  constexpr std::uint8_t kReadWrite = access::kRead | access::kWrite;
+  return std::ranges::any_of(user.grants, [](const access::Grant& grant) {
+    return grant.keyspace == access::kEveryKeyspace && grant.keys == access::Prefix("") &&
+           (grant.access & kReadWrite) == kReadWrite;
+  });
+}
+
 /// What a pattern matches, if that is one key or all that begin so.
 std::optional<access::Range> RangeOf(std::string_view pattern) {
   const bool prefix = pattern.ends_with('*');
@@ -53,6 +97,11 @@ std::optional<access::Range> RangeOf(std::string_view pattern) {
 }
 
 std::string AddKeys(access::User& user, std::string_view pattern, std::uint8_t access) {
+  if (HasSpaces(pattern)) return "Syntax error";
+  if (pattern != "*" && HasAllKeys(user)) {
+    return "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not "
+           "have any effect. Try 'resetkeys' to start with an empty list of patterns";
+  }
   const auto range = RangeOf(pattern);
   if (!range) {
     return "Here a pattern is one key, or '*' behind what keys begin with: others are refused";
@@ -117,10 +166,15 @@ std::optional<std::string> ApplyOwnRule(access::User& user, std::string_view rul
   } else if (IsWord(rule, "resetchannels")) {
     rules.SetChannels(false, {});
   } else if (rule.starts_with('&')) {
-    if (rule.find(' ') != std::string_view::npos) return "Syntax error";
+    if (rules.all_channels()) {
+      return "Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and "
+             "does not have any effect. Try 'resetchannels' to start with an empty list of "
+             "channels";
+    }
+    if (HasSpaces(rule)) return "Syntax error";
     std::vector<std::string> channels = rules.channels();
     channels.emplace_back(rule.substr(1));
-    if (!rules.all_channels()) rules.SetChannels(false, std::move(channels));
+    rules.SetChannels(false, std::move(channels));
   } else {
     return std::nullopt;
   }
@@ -140,7 +194,9 @@ std::vector<std::string_view> CategoriesOf(const Command& command) {
   return Split(row->categories);
 }
 
-AclRules::AclRules(std::string_view text) : allowed_(AllCommands().size(), true) {
+AclRules::AclRules(std::string_view text)
+    : allowed_(AllCommands().size(), true),
+      subcommands_allowed_(std::size(kSubcommandGroups), true) {
   for (const std::string_view word : Split(text)) {
     if (word == "resetchannels") {
       all_channels_ = false;
@@ -152,12 +208,29 @@ AclRules::AclRules(std::string_view text) : allowed_(AllCommands().size(), true)
   }
 }
 
+bool AclRules::Allows(const Command& command, std::string_view subcommand) const {
+  for (std::size_t i = 0; i < std::size(kSubcommandGroups); ++i) {
+    const SubcommandGroup& group = kSubcommandGroups[i];
+    if (group.command == command.id && IsListed(group.names, subcommand)) {
+      return subcommands_allowed_[i];
+    }
+  }
+  return allowed_[static_cast<std::size_t>(command.id)];
+}
+
 bool AclRules::AddCommandRule(std::string_view rule) {
   const bool allow = rule.starts_with('+');
   const std::string name = ToLower(rule.substr(1));
   const auto set = [&](const Command& command) {
     allowed_[static_cast<std::size_t>(command.id)] = allow;
   };
+  for (std::size_t i = 0; i < std::size(kSubcommandGroups); ++i) {
+    const SubcommandGroup& group = kSubcommandGroups[i];
+    const bool named = name.starts_with('@')
+                           ? name == "@all" || IsListed(group.categories, name.substr(1))
+                           : name == RowOf(group.command).name;
+    if (named) subcommands_allowed_[i] = allow;
+  }
   if (name == "@all") {
     std::ranges::for_each(AllCommands(), set);
     commands_ = allow ? "+@all" : "-@all";
@@ -236,6 +309,32 @@ std::string ApplyRule(access::User& user, std::string_view rule) {
   if (rule.starts_with('(') || IsWord(rule, "clearselectors"))
     return "Selectors are refused here: a role of the cluster does what they do";
   return ApplyOwnRule(user, rule).value_or("Syntax error");
+}
+
+bool HasSpaces(std::string_view text) {
+  return text.find_first_of(std::string_view(" \t\n\v\f\r\0", 7)) != std::string_view::npos;
+}
+
+std::string WhyUnenforced(const access::Users& users, std::string_view name,
+                          const access::User& before, const access::User& after,
+                          std::span<const std::string> rules) {
+  const bool unrestricted =
+      !after.disabled && after.any_password && after.redis_rules.empty() && HasAllKeys(after);
+  if (name == "default" && !users.enabled && !unrestricted) {
+    return "The 'default' user cannot be restricted while authentication is disabled, because "
+           "every client has full access; run 'coterie auth enable' first";
+  }
+  const bool restricts = !after.redis_rules.empty() && after.redis_rules != before.redis_rules;
+  if (restricts && after.roles.contains(access::kRoot)) {
+    return "A user with the role 'root' may use every command and channel; revoke the role first";
+  }
+  const bool resets = std::ranges::any_of(rules, [](const std::string& rule) {
+    return IsWord(rule, "reset") || IsWord(rule, "resetkeys");
+  });
+  if (resets && !after.roles.empty()) {
+    return "The user would keep the keys that its roles grant; revoke the roles first";
+  }
+  return "";
 }
 
 access::User NewAclUser() {

@@ -23,9 +23,8 @@ class AclRules {
   /// "": everything.
   explicit AclRules(std::string_view text);
 
-  bool Allows(const Command& command) const {
-    return allowed_[static_cast<std::size_t>(command.id)];
-  }
+  /// `subcommand`: the command's second word, in any case; "" if it has none.
+  bool Allows(const Command& command, std::string_view subcommand) const;
   /// `literally`: the channel is a pattern, which must be allowed as it is written.
   bool AllowsChannel(std::string_view channel, bool literally) const;
 
@@ -43,13 +42,21 @@ class AclRules {
 
  private:
   std::string commands_ = "+@all";
-  std::vector<bool> allowed_;
+  std::vector<bool> allowed_;              // by command
+  std::vector<bool> subcommands_allowed_;  // by group of subcommands with categories of their own
   bool all_channels_ = true;
   std::vector<std::string> channels_;  // patterns
 };
 
+/// Whether `text` has white space or a NUL, which no user name and no pattern may have.
+bool HasSpaces(std::string_view text);
 /// Applies one word of ACL SETUSER. "", or what Redis says is wrong with it.
 std::string ApplyRule(access::User& user, std::string_view rule);
+/// Why the cluster would not enforce `rules`, which turned `before` into `after` for the user
+/// `name`; "" if it would.
+std::string WhyUnenforced(const access::Users& users, std::string_view name,
+                          const access::User& before, const access::User& after,
+                          std::span<const std::string> rules);
 /// A user as ACL SETUSER makes it before any rule.
 access::User NewAclUser();
 /// Its keys as Redis writes them: "~app:* %R~x"; grants of single keyspaces are left out.

@@ -9,6 +9,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
+#include "door/redis/wire/reply_limits.h"
 #include "keyspace/sites.h"
 #include "node/control/control.h"
 #include "security/tls_stream.h"
@@ -217,6 +218,7 @@ Connection::Stop Connection::BeginAll() {
       expected = LookAhead(input_.unread().substr(parser_.consumed()));
     }
     const std::size_t begin = out_.size();
+    const std::size_t held = held_.size();
     filtering_ = reply_mode != ReplyMode::kOn;
     running_ = true;  // what it has this client told comes behind its reply
     const bool suspended = !parser_.words().empty() && BeginOne(parser_.words());
@@ -224,7 +226,10 @@ Connection::Stop Connection::BeginAll() {
     if (leaving_) return Stop::kLeaving;  // it has not begun, and is begun there
     input_.Consume(parser_.consumed());
     context_.operation.clear();
-    if (!suspended && !parser_.words().empty()) FilterReply(begin);
+    if (!suspended && !parser_.words().empty()) {
+      if (begun_ != nullptr && held_.size() == held) LimitReply(*begun_, out_, begin, begin);
+      FilterReply(begin);
+    }
     if (!pushed_.empty()) out_ += std::exchange(pushed_, {});
     if (suspended_.empty() && !behind_.empty()) out_ += std::exchange(behind_, {});
   }
@@ -296,7 +301,13 @@ runtime::Task<void> Connection::RunSuspended() {
   waits.Begin(runtime::Waits::For::kNothing, now);
   const bool silent = reply_mode != ReplyMode::kOn;
   if (reply_mode == ReplyMode::kSkip) reply_mode = ReplyMode::kOn;
+  std::size_t bytes = out_.size();
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    LimitReply(*waited[i].command, replies[i], 0, bytes);
+    bytes += replies[i].size();
+  }
   std::string merged;
+  merged.reserve(bytes + behind_.size());
   std::size_t copied = 0;
   for (std::size_t i = 0; i < replies.size(); ++i) {
     if (replies[i].starts_with('-')) {

@@ -174,6 +174,10 @@ class Connection final : public net::StreamServer::Connection {
   runtime::Task<bool> AwaitTaken();
   std::size_t OutputBound() const;
   void AccountOutput();
+  /// Replaces the reply to `command`, which begins at `begin` in `out`, with an error if it is too
+  /// large, or is large while the node's clients have not taken too much. `before`: bytes of this
+  /// batch's earlier replies.
+  void LimitReply(const Command& command, std::string& out, std::size_t begin, std::size_t before);
   /// Takes what a client still sends after its last reply: it would not see that otherwise.
   runtime::Task<void> Linger();
   /// The same for the replies before those of suspended commands.

@@ -1,10 +1,13 @@
 // How replies and messages leave a connection, and what happens to who does not take them.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
+#include "door/redis/wire/reply_limits.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -15,6 +18,9 @@ constexpr Duration kLingerMax = 60s;
 constexpr Duration kLingerPause = 2s;
 /// Written at once; then the client is seen to have taken it.
 constexpr std::size_t kWriteMax = 1u << 20;
+/// While the node's clients have not taken too much, a batch may have this much in large replies.
+constexpr std::size_t kOverloadedBatchBytes = 4u << 20;
+constexpr std::size_t kSmallReplyBytes = 64u << 10;
 
 struct Discarding {
   explicit Discarding(runtime::Executor& executor) : ended(executor) {}
@@ -47,6 +53,26 @@ void Connection::AccountOutput() {
   door_.output_bytes += now;
   door_.output_bytes -= std::exchange(output_accounted_, now);
   if (traveller_ != nullptr) TellSighting();
+}
+
+void Connection::LimitReply(const Command& command, std::string& out, std::size_t begin,
+                            std::size_t before) {
+  const std::size_t bytes = out.size() - begin;
+  if (bytes <= kSmallReplyBytes) return;
+  const std::size_t untaken_max = door_.options.limits.all_output_bytes_max;
+  const bool of_keys = MayChange(command) || (command.flags & kRead) != 0;
+  const bool overloaded =
+      of_keys && before + bytes > kOverloadedBatchBytes && door_.output_bytes > untaken_max;
+  if (!overloaded && !ExceedsReplyLimit(out)) return;
+  const Outcome outcome = (command.flags & kRead) != 0 ? Outcome::kNotApplied : Outcome::kUnknown;
+  const Error error =
+      ExceedsReplyLimit(out)
+          ? ReplyTooLarge(outcome)
+          : Error{ErrorCode::kOverloaded, outcome,
+                  fmt::format("clients have not read more than {} bytes of replies", untaken_max)};
+  out.resize(begin);
+  out.shrink_to_fit();
+  Reply(out, context_.protocol).Error(error);
 }
 
 runtime::Task<void> Connection::Settle() {

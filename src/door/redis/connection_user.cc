@@ -54,13 +54,12 @@ ConnectionUser::ConnectionUser(DoorState& door, Connection& connection, std::str
     : door_(door), connection_(connection), certificate_(std::move(certificate)) {}
 
 bool ConnectionUser::IsAsked() const {
-  return door_.options.access != nullptr && door_.options.access->on();
+  return door_.options.access != nullptr && (door_.options.access->on() || identity_.has_value());
 }
 
 std::string_view ConnectionUser::name() const {
   if (identity_) return identity_->user;
-  const bool known = door_.options.access != nullptr &&
-                     door_.options.access->ByCertificate(certificate_).has_value();
+  const bool known = IsAsked() && door_.options.access->ByCertificate(certificate_).has_value();
   return known ? std::string_view(certificate_) : kDefault;
 }
 

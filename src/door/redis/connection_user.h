@@ -34,7 +34,10 @@ class ConnectionUser final : public Executor {
   /// Whether it may do anything with the keys of that keyspace, as far as it is known now.
   bool MayUseAll(std::string_view keyspace);
   /// RESET: as when it connected.
-  void Forget() { identity_.reset(); }
+  void Forget() {
+    identity_.reset();
+    rules_.reset();
+  }
   std::string_view name() const;
 
   // Executor
@@ -44,6 +47,7 @@ class ConnectionUser final : public Executor {
   runtime::Task<std::string> Run(Context context, OwnedWords words) override;
 
  private:
+  /// Whether its commands are checked: authentication is enabled, or it has logged in anyway.
   bool IsAsked() const;
   bool Judges(const Command& command, Words words, Reply& reply);
   /// Who it is if it has not said so: by its certificate, or `default` if that needs no password.

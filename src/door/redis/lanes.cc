@@ -9,6 +9,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/migration.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "node/kind/lanes.h"
 
 namespace coterie::door::redis {
@@ -49,6 +50,8 @@ using Answers = LaneCrossings::Answers;
 
 /// Of the words or replies of what crosses: many pipelines need no more.
 constexpr std::size_t kBatchBytes = 4096;
+/// With more replies than this, the remaining commands are run one by one.
+constexpr std::size_t kBatchReplyBytesMax = 4u << 20;
 
 /// Commands as a LaneCrossings has written them.
 class WrittenWords {
@@ -124,6 +127,7 @@ Task<Result<Answers>> RunHere(LaneDoor* door, Batch batch) {
       }
       context.command = batch.commands[i];
       if (!cells.Serves(context.keyspace->ShardOf(commands[i][1]))) break;
+      if (answers.replies.size() > kBatchReplyBytesMax) break;
       node::WriteTicket ticket;
       const Step step = state.cells->Begin(context, commands[i], answers.replies, ticket);
       if (step == Step::kSuspend) break;
@@ -193,7 +197,11 @@ Task<Answers> LaneCrossings::RunOn(std::size_t lane, Context context, Batch batc
       place.number == 0 ? static_cast<Executor*>(door_.cells.get()) : door_.first_lane.get();
   for (std::size_t i = answers->ends.size(); i < commands.size(); ++i) {
     context.command = commands[i];
-    answers->replies += co_await rest->Run(context, OwnedWords(words[i].begin(), words[i].end()));
+    if (answers->replies.size() > kPipelineReplyBytesMax) {
+      Reply(answers->replies, context.protocol).Error(PipelineTooLarge());
+    } else {
+      answers->replies += co_await rest->Run(context, OwnedWords(words[i].begin(), words[i].end()));
+    }
     answers->ends.push_back(answers->replies.size());
   }
   co_return std::move(*answers);

@@ -83,6 +83,14 @@ bool NeedsAdmin(const Command& command, Words words) {
   }
 }
 
+/// "get", or "config|get".
+std::string FullNameOf(const Command& command, std::string_view subcommand) {
+  for (const Subcommand& known : SubcommandsOf(command.id)) {
+    if (IsWord(subcommand, known.name)) return fmt::format("{}|{}", command.name, known.name);
+  }
+  return std::string(command.name);
+}
+
 Denial JudgeChannels(const AclRules& rules, const Command& command, Words words) {
   const bool patterns = command.id == CommandId::kPsubscribe;
   const bool sends = command.id == CommandId::kPublish || command.id == CommandId::kSpublish;
@@ -166,9 +174,13 @@ std::string Denial::DryRunText() const {
 
 Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keyspace,
              const Command& command, Words words) {
-  if (rights.root()) return {};
-  const Denial denied{Denial::Reason::kCommand, std::string(command.name)};
-  if (!rules.Allows(command)) return denied;
+  const CommandId id = command.id;
+  const bool logs_in = id == CommandId::kAuth || id == CommandId::kHello ||
+                       id == CommandId::kQuit || id == CommandId::kReset;
+  if (rights.root() || logs_in) return {};
+  const std::string_view subcommand = words.size() > 1 ? words[1] : "";
+  const Denial denied{Denial::Reason::kCommand, FullNameOf(command, subcommand)};
+  if (!rules.Allows(command, subcommand)) return denied;
   if (NeedsAdmin(command, words) && !rights.administers()) return denied;
   if (Denial channel = JudgeChannels(rules, command, words);
       channel.reason != Denial::Reason::kNone)

@@ -88,7 +88,8 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
                           .receivers =
                               [this](auto channel) { return publisher.Receivers(channel); }},
            .history = options.history,
-           .ranges = [this] { return directory.ranges(); }}),
+           .ranges = [this] { return directory.ranges(); },
+           .map = [this] { return directory.map(); }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "door/redis/convergent/cell_view.h"
+#include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis {
@@ -11,10 +13,33 @@ namespace {
 void OnKeys(CellCall& call) {
   CellView view(call);
   const Command& command = *call.context.command;
+  const std::size_t begin = call.reply.out().size();
   KeyHandlerOf(command.id)({view, command, call.words, call.reply});
+  if (!view.over_budget()) return;
+  call.reply.out().resize(begin);
+  call.reply.Error(WorkingSetTooLarge());
+}
+
+runtime::Task<std::string> ChargedPart(runtime::Task<std::string> part, std::size_t* total_bytes) {
+  std::string reply = co_await std::move(part);
+  *total_bytes += reply.size();
+  if (*total_bytes <= kReplyBytesMax) co_return reply;
+  std::string error;
+  Reply(error).Error(ReplyTooLarge());
+  co_return error;
 }
 
 }  // namespace
+
+runtime::Task<std::vector<std::string>> AllParts(runtime::Executor& executor,
+                                                 std::vector<runtime::Task<std::string>> parts) {
+  std::size_t total_bytes = 0;
+  std::vector<runtime::Task<std::string>> charged;
+  charged.reserve(parts.size());
+  for (auto& part : parts) charged.push_back(ChargedPart(std::move(part), &total_bytes));
+  std::vector<std::string> replies = co_await All(executor, std::move(charged));
+  co_return replies;
+}
 
 CellHandler HandlerOf(CommandId id) {
   switch (id) {

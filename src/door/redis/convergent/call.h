@@ -110,4 +110,9 @@ void XRead(CellCall&);
 void XDel(CellCall&);
 }  // namespace cell_streams
 
+/// Runs the parts of one command at the same time. Once their replies together are over
+/// kReplyBytesMax, each further reply is replaced with that error as it arrives.
+runtime::Task<std::vector<std::string>> AllParts(runtime::Executor& executor,
+                                                 std::vector<runtime::Task<std::string>> parts);
+
 }  // namespace coterie::door::redis

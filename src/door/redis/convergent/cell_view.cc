@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "door/redis/types/sampling.h"
+#include "door/redis/wire/reply_limits.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -56,10 +57,19 @@ std::optional<double> CellView::ScoreOf(std::string_view key, std::string_view m
   return store_.Score(call_.IdOf(key), key, member);
 }
 
+bool CellView::over_budget() const { return charged_bytes_ > kWorkingBytesMax; }
+
+bool CellView::Charge(const Element& element) {
+  constexpr std::size_t kOverheadBytes = 64;
+  charged_bytes_ += kOverheadBytes + element.name.size() + element.value.size();
+  return !over_budget();
+}
+
 void CellView::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
-  if (type == ObjectType::kSortedSet) return VisitWithin(key, {}, visit);
+  const auto charged = [&](const Element& element) { return Charge(element) && visit(element); };
+  if (type == ObjectType::kSortedSet) return VisitWithin(key, {}, std::ref(charged));
   const auto each = [&](std::string_view name, std::string_view value = {}) {
-    return visit({name, value});
+    return charged({name, value});
   };
   if (type == ObjectType::kHash) return store_.VisitHash(call_.IdOf(key), key, {}, each);
   store_.VisitSet(call_.IdOf(key), key, {}, each);
@@ -76,9 +86,8 @@ void CellView::VisitDrawn(std::string_view key, ObjectType type, std::int64_t co
     all.push_back({std::string(element.name), std::string(element.value), element.score});
     return true;
   });
-  for (const Kept& drawn : Sample(std::move(all), count, call_.world.random())) {
-    if (!visit({drawn.name, drawn.value, drawn.score})) return;
-  }
+  VisitSample(all, count, call_.world.random(),
+              [&](const Kept& drawn) { return visit({drawn.name, drawn.value, drawn.score}); });
 }
 
 void CellView::VisitWithin(std::string_view key, const SortedRange& range, const Visitor& visit) {
@@ -108,8 +117,9 @@ std::vector<Scored> CellView::Within(std::string_view key, const SortedRange& ra
   std::vector<Scored> found;
   std::int64_t passed = 0;
   VisitWithin(key, range, [&](const Element& member) {
-    if (passed++ >= range.offset) found.push_back({std::string(member.name), member.score});
-    return std::ssize(found) != range.limit;
+    if (passed++ < range.offset) return true;
+    found.push_back({std::string(member.name), member.score});
+    return Charge(member) && std::ssize(found) != range.limit;
   });
   return found;
 }
@@ -139,6 +149,7 @@ bool CellView::MayDecide(std::string_view option) {
 }
 
 bool CellView::Change(std::string_view key, const std::function<void()>& make) {
+  if (over_budget()) return false;
   return call_.Write(key, [&](cells::Edit& edit) {
     edit_ = &edit;
     make();

@@ -57,14 +57,21 @@ class CellView final : public KeyView {
     return edit_->SortedSetIncrement(key, member, amount);
   }
 
+  /// Whether the command has visited more than kWorkingBytesMax of elements. Visits end early from
+  /// then on, Change does nothing, and the reply must be replaced.
+  bool over_budget() const;
+
  private:
+  /// Counts an element that the command may keep; false: over budget.
+  bool Charge(const Element& element);
   /// Those within the limits of `range`, whatever its offset and limit are.
   void VisitWithin(std::string_view key, const SortedRange& range, const Visitor& visit);
 
   CellCall& call_;
   cells::Store& store_;
   cells::Edit* edit_ = nullptr;  // within Change
-  std::string scratch_;          // of StringOf
+  std::size_t charged_bytes_ = 0;
+  std::string scratch_;  // of StringOf
 };
 
 }  // namespace coterie::door::redis

@@ -8,6 +8,7 @@
 
 #include "door/redis/convergent/call.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
 #include "keyspace/sites.h"
@@ -172,6 +173,11 @@ Step CellCommands::Execute(const Context& context, Words words, std::string& out
     out.resize(before);
     return Step::kSuspend;
   }
+  if (ExceedsReplyLimit(out)) {  // only reads have long replies here
+    out.resize(before);
+    out.shrink_to_fit();
+    Reply(out, context.protocol).Error(ReplyTooLarge());
+  }
   return ticket.number == 0 ? Step::kDone : Step::kAcked;
 }
 
@@ -221,22 +227,26 @@ bool CellCommands::MayJoin(const Context& front, const Command& next) const {
 }
 
 runtime::Task<std::vector<std::string>> CellCommands::ReadTogether(std::vector<Request> requests) {
-  std::vector<std::string> replies(requests.size());
+  PipelineReplies pipeline;
   std::vector<runtime::Task<Status>> refreshes;
   std::vector<std::size_t> whose;
   for (std::size_t i = 0; i < requests.size(); ++i) {
+    if (pipeline.RefuseIfFull()) continue;
     const Context& context = requests[i].context;
     auto keys = ReadsFirst(context) ? KeysToRefresh(requests[i]) : std::nullopt;
-    if (!keys) {
-      replies[i] = co_await Run(context, requests[i].words);
-      continue;
+    std::string reply;
+    if (keys) {
+      node::WriteTicket none;
+      const auto views = ViewsOf(requests[i].words);
+      Execute(context, views, reply, none);
+      refreshes.push_back(Refresh(context, std::move(*keys)));
+      whose.push_back(i);
+    } else {
+      reply = co_await Run(context, requests[i].words);
     }
-    node::WriteTicket none;
-    const auto views = ViewsOf(requests[i].words);
-    Execute(context, views, replies[i], none);
-    refreshes.push_back(Refresh(context, std::move(*keys)));
-    whose.push_back(i);
+    pipeline.Add(std::move(reply));
   }
+  std::vector<std::string> replies = pipeline.Take();
   const std::vector<Status> refreshed = co_await All(world_.executor(), std::move(refreshes));
   for (std::size_t i = 0; i < whose.size(); ++i) {
     if (!refreshed[i])
@@ -259,22 +269,25 @@ runtime::Task<std::vector<std::string>> CellCommands::RunTogether(std::vector<Re
     whose.push_back(i);
   }
   const std::vector<Status> refreshed = co_await All(world_.executor(), std::move(refreshes));
-  std::vector<std::string> replies(requests.size());
+  PipelineReplies replies;
   for (std::size_t i = 0, next = 0; i < requests.size(); ++i) {
+    if (replies.RefuseIfFull()) continue;
     const Context& context = requests[i].context;
     const bool prepared = next < whose.size() && whose[next] == i;
+    std::string reply;
     if (prepared && !refreshed[next]) {
-      replies[i] = Encoded(context, refreshed[next].error());
+      reply = Encoded(context, refreshed[next].error());
     } else if (prepared && KeysToRefresh(requests[i])) {  // its shards are still here
       node::WriteTicket none;
       const auto views = ViewsOf(requests[i].words);
-      Execute(context, views, replies[i], none);
+      Execute(context, views, reply, none);
     } else {
-      replies[i] = co_await Run(context, requests[i].words);
+      reply = co_await Run(context, requests[i].words);
     }
+    replies.Add(std::move(reply));
     if (prepared) ++next;
   }
-  co_return replies;
+  co_return replies.Take();
 }
 
 runtime::Task<std::string> CellCommands::ExecuteFresh(Context context, OwnedWords words) {
@@ -331,7 +344,7 @@ runtime::Task<std::string> CellCommands::RunSplit(Context context, OwnedWords wo
     places.push_back(std::move(part.places));
     tasks.push_back(RunOnShard(context, std::move(part.words), std::move(part.key)));
   }
-  std::vector<std::string> replies = co_await All(world_.executor(), std::move(tasks));
+  std::vector<std::string> replies = co_await AllParts(world_.executor(), std::move(tasks));
   co_return Join(context, keys.size(), places, replies);
 }
 

@@ -8,6 +8,7 @@
 #include "door/redis/convergent/call.h"
 #include "door/redis/convergent/commands.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis {
@@ -133,7 +134,7 @@ runtime::Task<std::string> CellCommands::Keys(Context context, OwnedWords words)
   std::vector<runtime::Task<std::string>> tasks;
   for (const placement::Shard& shard : context.keyspace->shards)
     tasks.push_back(OnShard(context, words, shard));
-  std::vector<std::string> replies = co_await All(world_.executor(), std::move(tasks));
+  std::vector<std::string> replies = co_await AllParts(world_.executor(), std::move(tasks));
   std::string body;
   std::size_t count = 0;
   for (const std::string& part : replies) {

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "door/redis/convergent/call.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::cell_streams {
@@ -100,12 +101,12 @@ std::size_t WriteEntries(CellCall& call, std::string_view key, StreamId first, S
                          bool reverse, std::uint64_t count) {
   std::size_t n = 0;
   call.reply.Counted(&Reply::Array, [&] {
-    call.store.VisitStream(call.IdOf(key), key, first, last, reverse,
-                           [&](const StreamEntry& entry) {
-                             WriteEntry(entry, call.reply);
-                             ++n;
-                             return count == 0 || n < count;
-                           });
+    call.store.VisitStream(
+        call.IdOf(key), key, first, last, reverse, [&](const StreamEntry& entry) {
+          WriteEntry(entry, call.reply);
+          ++n;
+          return (count == 0 || n < count) && !ExceedsReplyLimit(call.reply.out());
+        });
     return n;
   });
   return n;
@@ -319,6 +320,7 @@ void XRead(CellCall& call) {
   const std::size_t begin = out.size();
   std::size_t streams = 0;
   for (std::size_t k = 0; k < keys.size(); ++k) {
+    if (ExceedsReplyLimit(out)) return;
     if (!from[k]) continue;
     const StreamId last = ReadableEnd(call, call.ShardOf(keys[k]));
     const std::size_t before = out.size();

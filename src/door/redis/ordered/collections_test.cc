@@ -3,6 +3,7 @@
 #include <set>
 #include <string>
 
+#include "base/more_errors.h"
 #include "door/redis/ordered/testing/fixture.h"
 
 namespace coterie::door::redis {
@@ -428,6 +429,147 @@ TEST_F(OrderedCollections, RefuseTooLargeChanges) {
   for (int i = 0; i < 10'001; ++i) words.push_back(std::to_string(i));
   EXPECT_NE(Raw(*self, words).find("COT-3004"), std::string::npos);
   EXPECT_EQ(Do("SCARD s"), "0");
+}
+
+/// A cluster whose active version leaves the elements of large deleted collections for later.
+class DeferredRemovals : public OrderedCollections {
+ protected:
+  static constexpr std::size_t kElements = 1001;
+
+  DeferredRemovals() {
+    auto newer = std::make_shared<placement::ClusterMap>(*map);
+    newer->active_version = 10;
+    map = newer;
+    self = Connect();
+  }
+  /// `type`: the command that adds to it.
+  void Fill(const std::string& type, const std::string& key) {
+    OwnedWords words = {type, key};
+    for (std::size_t i = 1; i <= kElements; ++i) {
+      const std::string number = std::to_string(i);
+      if (type == "XADD") Do("XADD " + key + " " + number + "-1 f v");
+      words.insert(words.end(), type == "HSET" || type == "ZADD" ? 2 : 1, number);
+    }
+    ASSERT_EQ(
+        type == "XADD" ? Do("XGROUP CREATE " + key + " 1 0") : ReplyText::Of(Raw(*self, words)),
+        type == "XADD" ? "OK" : "1001");
+  }
+};
+
+// The command that removes a large collection changes a few records; the elements go later, in
+// transactions of bounded size.
+TEST_F(DeferredRemovals, ElementsGoInTheBackground) {
+  for (const std::string removal : {"DEL", "UNLINK", "SET", "PEXPIRE"}) {
+    Fill("ZADD", removal);
+    const std::size_t before = Records();
+    Do(removal + " " + removal + (removal == "SET" || removal == "PEXPIRE" ? " 1" : ""));
+    world.executor().Advance(Duration(2ms));
+    EXPECT_EQ(Do("TYPE " + removal), removal == "SET" ? "string" : "none");
+    EXPECT_GE(Records(), before) << removal;
+  }
+  EXPECT_EQ(Do("DBSIZE"), "1");
+  const LogIndex before = node.status().last;
+  commands.SweepExpired("main");
+  world.executor().Advance(Duration(3s));
+  EXPECT_EQ(Records(), 1u);
+  EXPECT_GE(node.status().last.value - before.value, 4 * 2 * kElements / 400);
+}
+
+// No command can tell a key whose elements are still stored from one that never existed.
+TEST_F(DeferredRemovals, NoCommandSeesTheElements) {
+  const char* const lines[] = {"HGET K 1",
+                               "HGETALL K",
+                               "HSCAN K 0",
+                               "HRANDFIELD K",
+                               "HTTL K FIELDS 1 1",
+                               "HDEL K 1",
+                               "SISMEMBER K 1",
+                               "SMEMBERS K",
+                               "SPOP K",
+                               "SUNION K K",
+                               "SORT K",
+                               "ZSCORE K 1",
+                               "ZRANK K 1",
+                               "ZRANGE K 0 -1",
+                               "ZRANGEBYSCORE K -inf inf",
+                               "ZRANGEBYLEX K - +",
+                               "ZCOUNT K 0 9",
+                               "ZPOPMAX K",
+                               "LRANGE K 0 -1",
+                               "LINDEX K 0",
+                               "LPOS K 1",
+                               "RPOP K",
+                               "LREM K 0 1",
+                               "XRANGE K - +",
+                               "XREVRANGE K + -",
+                               "XREAD STREAMS K 0",
+                               "XDEL K 1-1",
+                               "XTRIM K MINID 9",
+                               "XACK K 1 1-1",
+                               "XREADGROUP GROUP 1 c STREAMS K >",
+                               "DUMP K",
+                               "MEMORY USAGE K",
+                               "EXISTS K"};
+  const std::pair<std::string, std::string> creations[] = {
+      {"HSET", "HSET K 1 new"},
+      {"SADD", "SADD K 1"},
+      {"ZADD", "ZADD K 5 1"},
+      {"RPUSH", "LPUSH K new"},
+      {"XADD", "XGROUP CREATE K 1 0 MKSTREAM"}};
+  const auto expect_alike = [&](const std::string& line) {
+    std::string replies[2];
+    for (const int fresh : {0, 1}) {
+      OwnedWords words = Split(line);
+      std::ranges::replace(words, std::string("K"), std::string(fresh == 1 ? "new" : "old"));
+      replies[fresh] = Raw(*self, words);
+      const std::size_t name = replies[fresh].find(fresh == 1 ? "'new'" : "'old'");
+      if (name != std::string::npos) replies[fresh].erase(name, 5);
+    }
+    EXPECT_EQ(replies[0], replies[1]) << line;
+  };
+  for (const auto& [type, creation] : creations) {
+    Fill(type, "old");
+    EXPECT_EQ(Do("DEL old"), "1");
+    for (const char* line : lines) expect_alike(line);
+    expect_alike(creation);
+    expect_alike("DUMP K");
+    EXPECT_EQ(Do("DEL old new"), "2");
+    EXPECT_EQ(Records(), 0u) << type;
+  }
+}
+
+// A key may be changed, deleted and created again in one transaction, or while its elements are
+// being removed.
+TEST_F(DeferredRemovals, CreatingTheKeyAgainEndsTheRemoval) {
+  Fill("SADD", "s");
+  Expect(R"(
+    MULTI -> OK
+    SADD s early -> QUEUED
+    DEL s -> QUEUED
+    SADD s 7 late -> QUEUED
+    SMEMBERS s -> QUEUED
+    EXEC -> [1 1 2 ["7" "late"]]
+    DEL s -> 1
+  )");
+  EXPECT_EQ(Records(), 0u);
+  Fill("SADD", "s");
+  EXPECT_EQ(Do("DEL s"), "1");
+  commands.SweepExpired("main");
+  node.hold_proposals = true;
+  Begin(*self, Split("SADD s 1"));
+  world.executor().Advance(Duration(1100ms));  // the first part is proposed behind it
+  node.Release();
+  world.executor().Advance(Duration(3s));
+  EXPECT_EQ(Do("SMEMBERS s"), "[\"1\"]");
+  EXPECT_EQ(Records(), 2u);
+}
+
+// A full keyspace takes no record that marks garbage: there a deletion removes everything at once.
+TEST_F(DeferredRemovals, FullKeyspacesGetPlainDeletions) {
+  Fill("SADD", "s");
+  node.propose_error = Error{errors::kQuota, Outcome::kNotApplied, ""};
+  Do("DEL s");
+  EXPECT_FALSE(node.store().Adds(node.proposed.back()));
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "door/redis/ordered/user_registers.h"
 #include "door/redis/ordered/waiting.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/words/command_keys.h"
 #include "door/redis/words/range_kind.h"
 #include "keyspace/traits.h"
@@ -40,7 +41,8 @@ struct OrderedCommands::State {
         scripting(the_world, parts.publishing) {}
 
   RaftJobs& Jobs(const std::string& keyspace);
-  RaftJobs& Jobs(const Context& context);
+  RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, context.keyspace->promise); }
+  RaftJobs& Jobs(const placement::ClusterMap& map, const keyspace::Promise& promise);
   Task<std::string> RunOnRaft(Context context, OwnedWords words);
   Task<std::string> Watch(Context context, OwnedWords words);
   Task<std::string> Exec(Context context, OwnedWords words);
@@ -91,6 +93,13 @@ bool ReadsAllKeys(const Command& command) {
 }
 
 ShardId LogOf(const Context& context) { return context.keyspace->shards.front().id; }
+
+/// Names the keyspace whose revisions a WATCH remembers. One that is dropped and created again
+/// counts them anew, in another log.
+std::string WatchScopeOf(const Context& context) {
+  if (!IsKv(context) || context.keyspace->shards.empty()) return NameOf(context);
+  return fmt::format("{}/{}", NameOf(context), LogOf(context).value);
+}
 
 /// Reads of one client on a log, where it has said what they ask for.
 class SessionReads {
@@ -172,15 +181,16 @@ BlockedClients& OrderedCommands::State::Blocked(const std::string& keyspace) {
   return *slot;
 }
 
-RaftJobs& OrderedCommands::State::Jobs(const Context& context) {
-  RaftJobs& found = Jobs(context.keyspace->promise.name);
-  const keyspace::Promise& promise = context.keyspace->promise;
+RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
+                                       const keyspace::Promise& promise) {
+  RaftJobs& found = Jobs(promise.name);
   found.database = promise.redis_database;
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
-  found.minitransactions = context.map->active_version >=
-                           (found.revisions_recur ? kLostMinitransactions : kMinitransactions);
-  found.events_together = context.map->active_version >= kEventsTogether;
+  found.minitransactions =
+      map.active_version >= (found.revisions_recur ? kLostMinitransactions : kMinitransactions);
+  found.events_together = map.active_version >= kEventsTogether;
+  found.command_options = map.active_version >= kv::kCommandOptionsVersion;
   return found;
 }
 
@@ -246,7 +256,7 @@ Task<std::string> OrderedCommands::State::Watch(Context context, OwnedWords word
     reply.Bulk(ordered::EncodeVersion(watched.front().version));
     co_return out;
   }
-  if (!transaction->watched.empty() && transaction->keyspace != NameOf(context)) {
+  if (!transaction->watched.empty() && transaction->keyspace != WatchScopeOf(context)) {
     reply.Error("ERR keys of another keyspace are watched: UNWATCH first");
     co_return out;
   }
@@ -254,7 +264,7 @@ Task<std::string> OrderedCommands::State::Watch(Context context, OwnedWords word
     reply.Error(fmt::format("ERR {} keys may be watched at most", Transaction::kWatchedMax));
     co_return out;
   }
-  transaction->keyspace = NameOf(context);
+  transaction->keyspace = WatchScopeOf(context);
   for (Watched& one : watched) transaction->watched.push_back(std::move(one));
   reply.Ok();
   co_return out;
@@ -272,7 +282,8 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
   } else {
     Transaction::State& transaction = *context.transaction->state_;
     const bool aborted = transaction.aborted;
-    const bool elsewhere = !transaction.watched.empty() && transaction.keyspace != NameOf(context);
+    const bool elsewhere =
+        !transaction.watched.empty() && transaction.keyspace != WatchScopeOf(context);
     job.commands = std::move(transaction.queued);
     job.watched = std::move(transaction.watched);
     transaction.Close();
@@ -390,14 +401,16 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
 Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     std::vector<Request> requests) {
   const std::string keyspace = NameOf(requests.front().context);
-  std::vector<std::string> replies;
   if (parts.kv(keyspace) == nullptr) {
+    PipelineReplies forwarded;
     for (Request& request : requests) {
+      if (forwarded.RefuseIfFull()) continue;
       std::string reply = co_await PassOn(std::move(request.context), std::move(request.words));
-      replies.push_back(std::move(reply));
+      forwarded.Add(std::move(reply));
     }
-    co_return replies;
+    co_return forwarded.Take();
   }
+  std::vector<std::string> replies;
   bool changes = false;
   std::string queue(QueueOf(*requests.front().context.command, requests.front().words));
   std::vector<Job> in_order;
@@ -425,11 +438,20 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
 }
 
 Task<void> OrderedCommands::State::Sweep(std::string keyspace) {
-  constexpr Duration kPause = 100ms;   // between steps
-  constexpr Duration kRound = 1000ms;  // between passes
+  constexpr Duration kPause = 100ms;     // between steps
+  constexpr Duration kRound = 1000ms;    // between passes
+  constexpr int kGarbagePartsMax = 100;  // in one step
   std::string after;
+  bool garbage = false;
   for (;;) {
-    co_await runtime::Sleep(world.executor(), after.empty() ? kRound : kPause);
+    co_await runtime::Sleep(world.executor(), after.empty() && !garbage ? kRound : kPause);
+    // No client of this node may have used the keyspace yet.
+    const placement::ClusterMapPtr map = parts.map ? parts.map() : nullptr;
+    if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, found->promise);
+    garbage = true;
+    for (int i = 0; garbage && i < kGarbagePartsMax; ++i) {
+      garbage = co_await Jobs(keyspace).CollectGarbage();
+    }
     after = co_await Jobs(keyspace).Sweep(std::move(after));
     if (after.empty()) co_await Jobs(keyspace).CompactHistory();
   }
@@ -495,11 +517,13 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
         state_->world, state_->cursors, state_->scripting, visible, std::move(requests));
     co_return replies;
   }
+  PipelineReplies one_by_one;
   for (Request& request : requests) {  // the map changed between them, or they are passed on
+    if (one_by_one.RefuseIfFull()) continue;
     std::string reply = co_await Run(std::move(request.context), std::move(request.words));
-    replies.push_back(std::move(reply));
+    one_by_one.Add(std::move(reply));
   }
-  co_return replies;
+  co_return one_by_one.Take();
 }
 
 void OrderedCommands::SweepExpired(std::string keyspace) {

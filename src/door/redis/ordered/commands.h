@@ -46,6 +46,8 @@ class OrderedCommands final : public Executor {
     ordered::HistoryBound history = {};
     /// Null, or empty: no transactions over ranges are coordinated here.
     std::function<node::Ranges*()> ranges = {};
+    /// The newest cluster map, for background work. May be empty.
+    std::function<placement::ClusterMapPtr()> map = {};
   };
 
   OrderedCommands(runtime::World& world, Parts parts);
@@ -65,7 +67,8 @@ class OrderedCommands final : public Executor {
                                            const Context& context, OwnedWords words);
 
   /// Removes what has expired in a raft keyspace while this node leads it, a bounded number of keys
-  /// at a time; what nobody reads would stay forever. And compacts its history while commands
+  /// at a time; what nobody reads would stay forever. So it does with the elements of large deleted
+  /// collections. And compacts its history while commands
   /// change it through this node: see HistoryBound. Once a keyspace, until EndSweep.
   void SweepExpired(std::string keyspace);
   void EndSweep(const std::string& keyspace);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "door/redis/ordered/mutants.h"
+#include "door/redis/wire/reply_limits.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/minitransaction.h"
 
@@ -15,7 +16,8 @@ namespace {
 using etcdserverpb::Compare;
 using etcdserverpb::TxnRequest;
 
-constexpr std::size_t kHeadersMax = 1000;  // beside kTransactionOperationsMax
+constexpr std::size_t kHeadersMax = 1000;         // beside kTransactionOperationsMax
+constexpr std::size_t kRecordOverheadBytes = 64;  // charged beside a record and its value
 
 bool IsOpen(const KeyRange& range) { return range.end.size() == 1 && range.end.front() == '\0'; }
 
@@ -74,8 +76,16 @@ void KvTransaction::Note(Status read) {
   if (!read && !error_) error_ = std::move(read.error());
 }
 
+void KvTransaction::Charge(std::size_t bytes) {
+  charged_bytes_ += bytes;
+  if (!interruptible || charged_bytes_ + bytes_ <= kWorkingBytesMax) return;
+  Refuse(WorkingSetTooLarge());
+  throw OverBudget();
+}
+
 /// Commands come back to the same few records, and all begin alike.
 KvTransaction::Buffered& KvTransaction::At(const std::string& record) {
+  Charge(record.size());  // each time: a key may be long, and named with each of many elements
   auto& recent = recent_[std::hash<std::string>()(record) % recent_.size()];
   if (recent == nullptr || recent->first != record) recent = &*buffer_.try_emplace(record).first;
   return recent->second;
@@ -92,6 +102,7 @@ KvTransaction::Buffered& KvTransaction::Load(const std::string& record) {
     if (visible) buffered.value = value;
     return false;
   }));
+  Charge(kRecordOverheadBytes + (buffered.value ? buffered.value->size() : 0));
   return buffered;
 }
 
@@ -179,6 +190,11 @@ void KvTransaction::Erase(const std::string& record) {
 }
 
 void KvTransaction::Erase(const KeyRange& range) {
+  DropWrites(range);
+  EraseStored(range);
+}
+
+void KvTransaction::DropWrites(const KeyRange& range) {
   for (auto at = buffer_.lower_bound(range.begin);
        at != buffer_.end() && Contains(range, at->first); ++at) {
     Buffered& buffered = at->second;
@@ -188,6 +204,13 @@ void KvTransaction::Erase(const KeyRange& range) {
     }
     buffered.written = false;
     buffered.value.reset();
+  }
+}
+
+void KvTransaction::EraseStored(const KeyRange& range) {
+  for (auto at = buffer_.lower_bound(range.begin);
+       at != buffer_.end() && Contains(range, at->first); ++at) {
+    if (!at->second.written) at->second.value.reset();
   }
   if (std::ranges::any_of(erased_, [&](const KeyRange& r) { return Covers(r, range); })) return;
   std::erase_if(erased_, [&](const KeyRange& r) { return Covers(range, r); });
@@ -253,6 +276,7 @@ std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std
     const bool overwritten = written.Take(record, max, out);
     if (max != 0 && out.size() == max) return false;
     if (overwritten) return true;
+    Charge(kRecordOverheadBytes + record.size() + value.size());
     Entry entry{std::string(record), std::string(value)};
     if (!Erased(entry.record)) out.push_back(std::move(entry));
     return max == 0 || out.size() < max;
@@ -352,7 +376,9 @@ Result<std::string> KvTransaction::Encode() const {
       AddErase(operations, record, "");
     }
   }
-  return kv::EncodeTxn(request.SerializeAsString());
+  std::string command = kv::EncodeTxn(request.SerializeAsString());
+  kv::AppendOptions(command, options);
+  return command;
 }
 
 Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
@@ -392,9 +418,12 @@ std::string KvTransaction::EncodeMini() const {
     if (COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
     kv::AppendItem(items, item);
   }
-  return kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
-                                    .then_only = !passed_.empty(),
-                                    .items = items});
+  std::string command =
+      kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
+                                 .then_only = !passed_.empty(),
+                                 .items = items});
+  kv::AppendOptions(command, {.pausable = false, .term = options.term});
+  return command;
 }
 
 Result<bool> Succeeded(const model::StateMachine::Answer& answer) {

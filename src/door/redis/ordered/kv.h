@@ -14,6 +14,7 @@
 #include "base/status.h"
 #include "door/redis/ordered/layout.h"
 #include "door/redis/ordered/records.h"
+#include "model/kv/command_options.h"
 
 namespace coterie::door::redis::ordered {
 
@@ -21,6 +22,10 @@ namespace coterie::door::redis::ordered {
 inline constexpr std::size_t kTransactionOperationsMax = 10'000;  ///< puts and deletions
 inline constexpr std::size_t kTransactionComparesMax = 30'000;    ///< guards
 inline constexpr std::size_t kTransactionBytesMax = 1536u << 10;
+
+/// Thrown by an interruptible KvTransaction that has exceeded its budget; its error() says so. One
+/// command may loop over a million arguments, and only this ends every such loop.
+struct OverBudget {};
 
 /// A transaction on a keyspace's records: reads of one state, writes that wait in a buffer and are
 /// visible to its own later reads. Of a kv store it then becomes one command for the log that does
@@ -39,6 +44,10 @@ class KvTransaction {
   bool revisions_recur = false;
   /// One that guards ranges holds only if nothing at all has changed: worth one try.
   bool hopeful = false;
+  /// Of the encoded command.
+  kv::CommandOptions options;
+  /// Whether any call may throw OverBudget. Set while commands run, by who catches it.
+  bool interruptible = false;
 
   struct Found {
     std::string_view value;         ///< until this transaction changes the record
@@ -54,6 +63,10 @@ class KvTransaction {
   void PutNew(const std::string& record, std::string value);
   void Erase(const std::string& record);
   void Erase(const KeyRange& range);
+  /// Erases the stored records of `range`, but keeps what this transaction has written there.
+  void EraseStored(const KeyRange& range);
+  /// Undoes this transaction's writes to `range`, which must not be read before it is erased.
+  void DropWrites(const KeyRange& range);
   /// The record's revision as it would be if everything up to now had happened: 0 if it is absent,
   /// kWrittenHere if this transaction wrote it, else the store's; with the promise.
   static constexpr std::int64_t kWrittenHere = -1;
@@ -89,12 +102,16 @@ class KvTransaction {
   std::size_t visited() const { return visited_; }
   /// Counts what took as long as looking at so many records.
   void AddWork(std::size_t records) { visited_ += records; }
+  /// Counts memory that a command takes, against kWorkingBytesMax. Reads and writes count
+  /// themselves.
+  void Charge(std::size_t bytes);
   /// Several jobs share it: what is read first from now on is read for this one.
   void BeginJob(std::size_t job) { job_ = job; }
   /// Those for which something was read that the store no longer has so.
   std::set<std::size_t> Overtaken() const;
 
   const Records& records() const { return records_; }
+  bool on_store() const { return of_store_.has_value(); }
 
   /// Whether it may be committed. Errors (not applied): kTooLarge.
   Status Fits() const;
@@ -148,6 +165,7 @@ class KvTransaction {
   std::size_t writes_ = 0;
   std::size_t bytes_ = 0;
   std::size_t visited_ = 0;
+  std::size_t charged_bytes_ = 0;
   std::optional<Error> error_;
 };
 

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "door/redis/ordered/raft.h"
+#include "door/redis/wire/reply_limits.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -92,6 +93,7 @@ Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
         });
     if (!visited && visited.error().code == ErrorCode::kCompacted) continue;
     if (!visited) co_return Encoded(visited.error(), job->protocol);
+    if (ExceedsReplyLimit(body)) co_return Encoded(ReplyTooLarge(), job->protocol);
     std::string out;
     Reply reply(out, job->protocol);
     ReplyHead(reply, whole, count);

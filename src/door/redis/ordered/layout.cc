@@ -256,6 +256,9 @@ std::vector<KeyRange> KeptByFlush() {
   return {Functions(), Libraries(), Scripts(), WithPrefix(SettingRecord(""))};
 }
 
+std::string GarbageRecord(std::string_view key) { return Reserved('g').append(key); }
+KeyRange Garbage() { return WithPrefix(Reserved('g')); }
+
 std::string ExpiryRecord(std::string_view key) { return Reserved('x').append(key); }
 KeyRange Expiries() { return WithPrefix(Reserved('x')); }
 std::string KeyOfExpiry(std::string_view record) {

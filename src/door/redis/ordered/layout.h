@@ -113,6 +113,10 @@ std::string SettingRecord(std::string_view name);
 /// What FLUSHALL leaves alone, in order: no keys of users.
 std::vector<KeyRange> KeptByFlush();
 
+/// Marks a deleted collection whose elements are still stored. It exists only without a header.
+std::string GarbageRecord(std::string_view key);
+KeyRange Garbage();
+
 /// When a key expires.
 std::string ExpiryRecord(std::string_view key);
 KeyRange Expiries();

@@ -80,10 +80,27 @@ void Objects::Erase(const std::string& key) {
   kv_.Erase(StringRecord(key));
   kv_.Erase(ExpiryRecord(key));
   const std::string header = HeaderRecord(key);
-  if (!kv_.Get(header)) return;
+  const auto stored = kv_.Get(header);
+  if (!stored) return;
+  constexpr std::uint64_t kErasedAtOnceMax = 1000;  // elements
+  const auto decoded = DecodeHeader(stored->value);
+  const bool defer = defers_removal && decoded && decoded->count > kErasedAtOnceMax;
   kv_.Erase(header);
-  kv_.Erase(ordered::Elements(key));
-  kv_.Erase(ordered::Scores(key));
+  // A stream's consumer groups are read without its header, so they cannot be left behind.
+  const bool defer_scores = defer && decoded->type != ObjectType::kStream;
+  defer ? kv_.DropWrites(ordered::Elements(key)) : kv_.Erase(ordered::Elements(key));
+  defer_scores ? kv_.DropWrites(ordered::Scores(key)) : kv_.Erase(ordered::Scores(key));
+  if (defer) kv_.Put(GarbageRecord(key), "");
+  deferred_removal = deferred_removal || defer;
+}
+
+// Also where removals are not deferred: another node may know of a newer active version.
+void Objects::EraseGarbage(std::string_view key) {
+  const std::string record = GarbageRecord(key);
+  if (!kv_.on_store() || !kv_.Get(record)) return;
+  kv_.Erase(record);
+  kv_.EraseStored(ordered::Elements(key));
+  kv_.EraseStored(ordered::Scores(key));
 }
 
 void Objects::Remove(std::string_view key) {
@@ -136,12 +153,14 @@ void Objects::WriteExpiry(std::string_view key, const Object& object) {
 
 // The last element takes the header and the expiry with it.
 void Objects::WriteHeader(std::string_view key, const Object& object) {
+  const std::string header = HeaderRecord(key);
   if (object.count > 0 || object.type == ObjectType::kStream) {
-    kv_.Put(HeaderRecord(key), EncodeHeader({object.type, static_cast<std::uint64_t>(object.count),
-                                             object.list, object.stream, object.fields_due_ms}));
+    if (!kv_.Peek(header)) EraseGarbage(key);
+    kv_.Put(header, EncodeHeader({object.type, static_cast<std::uint64_t>(object.count),
+                                  object.list, object.stream, object.fields_due_ms}));
     return;
   }
-  kv_.Erase(HeaderRecord(key));
+  kv_.Erase(header);
   if (kv_.Get(ExpiryRecord(key))) kv_.Erase(ExpiryRecord(key));
 }
 

@@ -106,6 +106,8 @@ class Objects final : public View {
   struct Version {
     std::int64_t string = 0, header = 0, expiry = 0;
     bool exists = false;
+    /// The `term` of the state that it was read from. VersionOf leaves it to the caller.
+    std::uint64_t term = 0;
     friend bool operator==(const Version&, const Version&) = default;
   };
   Version VersionOf(std::string_view key);
@@ -127,6 +129,12 @@ class Objects final : public View {
   /// All that anybody was answered before is in this state: what a command reads of it need not be
   /// guarded to be new.
   bool fresh = false;
+  /// The term of the last applied entry, where a new primary may reuse revisions; else 0.
+  std::uint64_t term = 0;
+
+  /// Whether the elements of a large collection that is deleted are left to CollectGarbage.
+  bool defers_removal = false;
+  bool deferred_removal = false;  ///< that has happened
 
   /// Dates that scripts were told, in their order, if commands are run again on more of the same
   /// state: then scripts are told the same. Null: they are run once.
@@ -145,6 +153,8 @@ class Objects final : public View {
   /// Before each change of `object`, which is under `key`.
   void Touch(std::string_view key, const Object& object);
   void Erase(const std::string& key);
+  /// For a collection that is created under the name of one whose removal was deferred.
+  void EraseGarbage(std::string_view key);
   void WriteHeader(std::string_view key, const Object& object);
   void DropExpired(std::vector<std::string>& keys);
   /// Records of `range` in front of `record`.

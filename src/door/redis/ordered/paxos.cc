@@ -15,6 +15,7 @@
 #include "door/redis/ordered/scan.h"
 #include "door/redis/types/commands.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
 
@@ -28,7 +29,7 @@ using Value = Registers::Value;
 constexpr std::size_t kPage = 1000;
 constexpr std::size_t kRemovedAtOnce = 100;
 
-/// What the steps of one command share; lives in RunOnRegisters' frame.
+/// What the steps of one command share; lives in RunRound's frame.
 struct Round {
   runtime::World& world;
   Cursors& cursors;
@@ -38,6 +39,7 @@ struct Round {
   OwnedWords words;
   Duration patience{};                       ///< of one page of a command on all keys
   std::vector<View::Message> messages = {};  ///< of the last execution
+  std::size_t* pipeline_bytes = nullptr;     ///< of the replies to its pipeline so far; null: none
 
   View::Surroundings surroundings() {
     return {DateMilliseconds(world), context.keyspace->promise.redis_database, world.random(),
@@ -59,6 +61,11 @@ Registers::Change Execute(Round& round, const OwnedWords& words, std::string_vie
   out.clear();
   Reply reply(out, round.context.protocol);
   HandlerOf(round.context.command->id)({view, *round.context.command, views, reply});
+  if (ExceedsReplyLimit(out)) {
+    out = Encoded(round, ReplyTooLarge());
+    view.Refuse(ReplyTooLarge());
+    view.messages.clear();
+  }
   round.messages = std::move(view.messages);
   return view.TakeChange();
 }
@@ -113,6 +120,11 @@ Task<std::string> RunMGet(Round* round) {
     } else {
       reply.Null();
     }
+    if (ExceedsReplyLimit(out)) co_return Encoded(*round, ReplyTooLarge());
+    if (round->pipeline_bytes == nullptr) continue;
+    *round->pipeline_bytes += object.value.size();  // the MGETs of a pipeline grow side by side
+    if (*round->pipeline_bytes > kPipelineReplyBytesMax)
+      co_return Encoded(*round, PipelineTooLarge());
   }
   co_return out;
 }
@@ -272,12 +284,8 @@ Task<std::string> RunOfScripts(Round* round) {
   co_return out;
 }
 
-}  // namespace
-
-Task<std::string> RunOnRegisters(runtime::World& world, Cursors& cursors, Scripting& scripting,
-                                 Registers& registers, Context context, OwnedWords words) {
-  const Duration patience = context.deadline - world.Now();
-  Round round{world, cursors, scripting, registers, std::move(context), std::move(words), patience};
+Task<std::string> RunRound(Round round) {
+  round.patience = round.context.deadline - round.world.Now();
   std::string out;
   switch (round.context.command->id) {
     case CommandId::kDel:
@@ -322,6 +330,13 @@ Task<std::string> RunOnRegisters(runtime::World& world, Cursors& cursors, Script
   co_return out;
 }
 
+}  // namespace
+
+Task<std::string> RunOnRegisters(runtime::World& world, Cursors& cursors, Scripting& scripting,
+                                 Registers& registers, Context context, OwnedWords words) {
+  return RunRound({world, cursors, scripting, registers, std::move(context), std::move(words)});
+}
+
 namespace {
 
 /// Commands of one connection that go on side by side: each is a chain of requests, by their
@@ -360,6 +375,7 @@ struct Pipeline {
   Registers& registers;
   std::vector<Request> requests;
   std::vector<std::string> replies;
+  std::size_t bytes = 0;  ///< of the replies that may be longer than one register
 
   /// Executes the chain on what `key` holds.
   Registers::Change Execute(const std::vector<std::size_t>& chain, std::string_view key,
@@ -414,9 +430,19 @@ Task<Status> AnswerChain(Pipeline* pipeline, std::string key, std::vector<std::s
 
 Task<Status> AnswerOfSeveral(Pipeline* pipeline, std::size_t place) {
   Request& request = pipeline->requests[place];
-  pipeline->replies[place] = co_await RunOnRegisters(
-      pipeline->world, pipeline->cursors, pipeline->scripting, pipeline->registers,
-      std::move(request.context), std::move(request.words));
+  const Command& command = *request.context.command;
+  const int protocol = request.context.protocol;
+  Round round{pipeline->world,     pipeline->cursors,          pipeline->scripting,
+              pipeline->registers, std::move(request.context), std::move(request.words)};
+  round.pipeline_bytes = &pipeline->bytes;
+  std::string reply = co_await RunRound(std::move(round));
+  if (command.group == "scripting") {
+    pipeline->bytes += reply.size();
+    if (pipeline->bytes > kPipelineReplyBytesMax) {
+      reply = ordered::Encoded(PipelineTooLarge(Outcome::kUnknown), protocol);
+    }
+  }
+  pipeline->replies[place] = std::move(reply);
   co_return Ok();
 }
 

@@ -38,8 +38,10 @@ Task<std::string> RaftJobs::Change(std::string key, Job job) {
 
 Task<std::vector<std::string>> RaftJobs::ChangeInOrder(std::string key, std::vector<Job> jobs) {
   Group group;
+  const auto pipeline_bytes = std::make_shared<std::size_t>(0);
   for (Job& job : jobs) {
     job.key = key;
+    job.pipeline_bytes = pipeline_bytes;
     group.push_back(std::make_shared<Waiting>(world_.executor(), std::move(job)));
   }
   Waits* const waits = co_await runtime::CurrentWaits();
@@ -144,7 +146,11 @@ Task<void> RaftJobs::Answer(Group group, bool of_all) {
       continue;
     }
     if (replies) {
-      for (std::string& reply : *replies) group[answered++]->reply.Set(std::move(reply));
+      for (std::string& reply : *replies) {
+        Waiting& waiting = *group[answered++];
+        if (waiting.job.pipeline_bytes) *waiting.job.pipeline_bytes += reply.size();
+        waiting.reply.Set(std::move(reply));
+      }
       continue;
     }
     // What is about one job was reached with that one alone.

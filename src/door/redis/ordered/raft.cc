@@ -1,7 +1,6 @@
 #include "door/redis/ordered/raft.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 
 #include "base/more_errors.h"
@@ -9,6 +8,7 @@
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/register_view.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "model/kv/minitransaction.h"
 
 namespace coterie::door::redis::ordered {
@@ -39,9 +39,22 @@ bool IsThere(Objects& objects, const Awaited& awaited) {
   return type == awaited.type;
 }
 
+bool HoldsCollection(const kv::Store& store, std::string_view key) {
+  bool found = false;
+  const auto visit = [&found](auto, auto, kv::Revision) { return found = true; };
+  return store.VisitRange(HeaderRecord(key), "", visit) && found;
+}
+
 /// Whether the transaction was dropped on its way, and nothing else is wrong.
 bool Dropped(const Error& error) {
   return error.code == ErrorCode::kProposalDropped && error.outcome == Outcome::kNotApplied;
+}
+
+/// Whether the keyspace takes only deletions at the moment.
+bool IsFull(const Error& error) {
+  return error.outcome == Outcome::kNotApplied &&
+         (error.code == ErrorCode::kDiskFull || error.code == errors::kQuota ||
+          error.code == errors::kWriteRate);
 }
 
 }  // namespace
@@ -53,20 +66,27 @@ std::string Encoded(const Error& error, int protocol) {
 }
 
 bool IsOfOneJob(const Error& error) {
-  const bool full = error.outcome == Outcome::kNotApplied &&
-                    (error.code == ErrorCode::kDiskFull || error.code == errors::kQuota ||
-                     error.code == errors::kWriteRate);
-  return full || error.code == ErrorCode::kTooLarge || error.code == ErrorCode::kTooManyOperations;
+  return IsFull(error) || error.code == ErrorCode::kTooLarge ||
+         error.code == ErrorCode::kTooManyOperations;
 }
 
 std::string RunCommands(Objects& objects, const Job& job) {
   std::string out;
   if (job.exec) Reply(out, job.protocol).Array(job.commands.size());
-  for (const QueuedCommand& queued : job.commands) {
-    objects.kv().GuardScans(job.guards_keys && KeyspaceHandler(queued.command->id) != nullptr);
-    Run(objects, queued, job.protocol, out);
+  KvTransaction& kv = objects.kv();
+  kv.interruptible = true;
+  try {
+    for (const QueuedCommand& queued : job.commands) {
+      kv.GuardScans(job.guards_keys && KeyspaceHandler(queued.command->id) != nullptr);
+      Run(objects, queued, job.protocol, out);
+      if (ExceedsReplyLimit(out)) kv.Refuse(ReplyTooLarge());
+      if (kv.error()) break;
+    }
+  } catch (const OverBudget&) {
+    out.clear();
   }
-  objects.kv().GuardScans(false);
+  kv.interruptible = false;
+  kv.GuardScans(false);
   return out;
 }
 
@@ -99,9 +119,14 @@ EventClasses RaftJobs::Events() {
 }
 
 std::string RaftJobs::Execute(Objects& objects, const Job& job) {
+  if (job.pipeline_bytes && *job.pipeline_bytes > kPipelineReplyBytesMax) {
+    return Encoded(PipelineTooLarge(), job.protocol);
+  }
   std::string out;
   for (const Watched& watched : job.watched) {
-    if (objects.VersionOf(watched.key) == watched.version) continue;
+    Objects::Version version = objects.VersionOf(watched.key);
+    if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
+    if (version == watched.version) continue;
     Reply(out, job.protocol).NullArray();
     return out;
   }
@@ -126,7 +151,7 @@ std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& job
     const bool full = replies.size() == max || kv.visited() >= kTogetherVisitedMax ||
                       kv.operations() >= kTogetherOperationsMax ||
                       std::max(kv.bytes(), reply_bytes) >= kTogetherBytesMax;
-    if (full && !replies.empty()) break;
+    if ((full || kv.error()) && !replies.empty()) break;
     kv.BeginJob(replies.size());
     replies.push_back(Execute(objects, *job));
     reply_bytes += replies.back().size();
@@ -134,9 +159,19 @@ std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& job
   return replies;
 }
 
-void RaftJobs::Prepare(KvTransaction& kv) const {
+void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
+  KvTransaction& kv = objects.kv();
   kv.may_be_mini = minitransactions;
   kv.revisions_recur = revisions_recur;
+  if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
+  if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
+  objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
+}
+
+bool RaftJobs::StopsDeferring(const Objects& objects, const Error& error) {
+  if (!objects.deferred_removal || !IsFull(error)) return false;
+  defer_removals_from_ = world_.Now() + Duration(10s);
+  return true;
 }
 
 Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
@@ -145,7 +180,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   if (keyspace == nullptr) co_return std::unexpected(NoReplica());
   Objects objects(keyspace->store(), surroundings());
   objects.fresh = fresh;
-  Prepare(objects.kv());
+  Prepare(objects, keyspace->store());
   objects.kv().hopeful = !fresh;
   Happened happened{.replies = ExecuteSome(objects, *jobs, max)};
   for (std::size_t i = 0; fresh && i < happened.replies.size(); ++i) {
@@ -173,7 +208,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   if (!command) co_return std::unexpected(std::move(command.error()));
   if (events_together) kv::PutEventsTogether(*command);
   auto answer = co_await keyspace->replica().Propose(std::move(*command), deadline);
-  if (!answer && Dropped(answer.error())) {
+  if (!answer && (Dropped(answer.error()) || StopsDeferring(objects, answer.error()))) {
     happened.outcome = Happened::kDropped;
     co_return happened;
   }
@@ -266,8 +301,16 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   if (!alike || !change[0].write || !change[0].value) return std::nullopt;
   const auto& value = *change[0].value;
   if (value.bytes.size() > kTransactionBytesMax) return std::nullopt;
-  return std::pair(EncodeBlindSet(queued.words[1], value.bytes, value.expires_at_ms),
-                   std::move(reply[0]));
+  std::string command = EncodeBlindSet(queued.words[1], value.bytes, value.expires_at_ms);
+  if (command_options) {
+    // It would remove a large collection in the foreground.
+    node::KvKeyspace* const keyspace = keyspace_();
+    if (keyspace != nullptr && HoldsCollection(keyspace->store(), queued.words[1])) {
+      return std::nullopt;
+    }
+    kv::AppendOptions(command, {.pausable = true, .term = {}});
+  }
+  return std::pair(std::move(command), std::move(reply[0]));
 }
 
 Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, Job job) {
@@ -284,12 +327,13 @@ Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, J
 }
 
 Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
-  std::vector<std::string> replies;
+  PipelineReplies replies;
   while (replies.size() < jobs.size()) {
+    if (replies.RefuseIfFull()) continue;
     const std::size_t first = replies.size();
     if (ReadsMuch(jobs[first])) {
       auto reply = co_await ReadInSteps(&jobs[first]);
-      if (reply) replies.push_back(std::move(*reply));
+      if (reply) replies.Add(std::move(*reply));
       if (reply) continue;
     }
     Jobs rest = {&jobs[first]};
@@ -297,12 +341,12 @@ Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
       rest.push_back(&jobs[i]);
     auto some = co_await Decide(std::move(rest), true, jobs[replies.size()].deadline);
     if (some) {
-      std::ranges::move(*some, std::back_inserter(replies));
+      for (std::string& reply : *some) replies.Add(std::move(reply));
     } else {
-      replies.push_back(Encoded(some.error(), jobs[replies.size()].protocol));
+      replies.Add(Encoded(some.error(), jobs[replies.size()].protocol));
     }
   }
-  co_return replies;
+  co_return replies.Take();
 }
 
 Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys,
@@ -314,9 +358,11 @@ Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys
   keyspace = keyspace_();
   if (keyspace == nullptr) co_return std::unexpected(NoReplica());
   Objects objects(keyspace->store(), surroundings());
+  Prepare(objects, keyspace->store());
   std::vector<Watched> watched;
   for (std::string& key : keys) {
-    const auto version = objects.VersionOf(key);
+    Objects::Version version = objects.VersionOf(key);
+    version.term = objects.term;
     watched.push_back({std::move(key), version});
   }
   if (objects.kv().error()) co_return std::unexpected(*objects.kv().error());
@@ -329,12 +375,12 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
     if (keyspace == nullptr) co_return std::unexpected(NoReplica());
     if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "fields have expired");
     Objects objects(keyspace->store(), surroundings());
-    Prepare(objects.kv());
+    Prepare(objects, keyspace->store());
     for (const std::string& key : keys) objects.Find(key);
     if (!objects.kv().changed()) break;
     COT_CO_ASSIGN(std::string command, objects.kv().Encode());
     auto answer = co_await keyspace->replica().Propose(std::move(command), deadline);
-    if (!answer && Dropped(answer.error())) continue;
+    if (!answer && (Dropped(answer.error()) || StopsDeferring(objects, answer.error()))) continue;
     if (!answer) {
       answer.error().outcome = Outcome::kNotApplied;
       co_return std::unexpected(std::move(answer.error()));
@@ -356,7 +402,7 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
   if (keyspace == nullptr || !keyspace->replica().status().leading) co_return std::string();
   if (!world_.date().settled()) co_return std::string();
   Objects objects(keyspace->store(), surroundings());
-  Prepare(objects.kv());
+  Prepare(objects, keyspace->store());
   std::vector<std::string> past;
   const KeyRange range = Expiries();
   kv::Store::VisitProgress progress{.revision = keyspace->store().revision(),
@@ -381,6 +427,7 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
   if (!command) co_return next;
   auto answer =
       co_await keyspace->replica().Propose(std::move(*command), world_.Now() + Duration(5s));
+  if (!answer) StopsDeferring(objects, answer.error());
   // Lost against another change: the next round sees to it.
   if (answer && Succeeded(**answer).value_or(false)) SendMessages(objects);
   (void)co_await RemoveExpired(std::move(objects.overdue), world_.Now() + Duration(5s));

@@ -55,6 +55,8 @@ struct Job {
   node::LogNeed need = {};
   /// Of Read and ReadInOrder: takes the revision that it was answered from. It outlives the call.
   std::uint64_t* shown = nullptr;
+  /// Bytes of the replies so far to the pipeline that it belongs to; null: it came alone.
+  std::shared_ptr<std::size_t> pipeline_bytes = {};
 };
 
 /// A job that stands in a line, and whoever waits for its reply.
@@ -103,6 +105,7 @@ class RaftJobs {
   bool minitransactions = false;  ///< see KvTransaction::may_be_mini
   bool revisions_recur = false;   ///< see KvTransaction
   bool events_together = false;   ///< see kv::PutEventsTogether
+  bool command_options = false;   ///< see kv::CommandOptions; all nodes know garbage records, too
 
   /// The encoded reply. `key` is the one it is likely to change: jobs of one key are run in the
   /// order in which they come.
@@ -142,6 +145,8 @@ class RaftJobs {
   /// Removes what has expired of these keys, by as many transactions as it takes. Errors: those of
   /// a proposal, as not applied: nothing that a client has asked for is.
   runtime::Task<Status> RemoveExpired(std::set<std::string> keys, Instant deadline);
+  /// Removes one part of a deleted large collection, if this node leads; false: it removed nothing.
+  runtime::Task<bool> CollectGarbage();
   /// Compacts what HistoryBound does not keep, if commands have come through this node.
   runtime::Task<void> CompactHistory();
 
@@ -194,8 +199,11 @@ class RaftJobs {
                                           Instant deadline);
   static std::vector<std::string> ExecuteSome(Objects& objects, const Jobs& jobs, std::size_t max);
   static std::string Execute(Objects& objects, const Job& job);
-  /// How what `kv` does may be told to the log.
-  void Prepare(KvTransaction& kv) const;
+  /// How what `objects`, a view of `store`, does may be told to the log.
+  void Prepare(Objects& objects, const kv::Store& store) const;
+  /// A full keyspace takes deletions, but no garbage record. If that is why the transaction of
+  /// `objects` was refused, returns true, and removals are not deferred for a while.
+  bool StopsDeferring(const Objects& objects, const Error& error);
   /// A plain SET: happens whatever the key holds, so nothing is read.
   runtime::Task<std::string> SetBlindly(std::string command, std::string reply, Job job);
   std::optional<std::pair<std::string, std::string>> BlindSet(const Job& job);
@@ -210,6 +218,7 @@ class RaftJobs {
   Scripting& scripting_;
   const std::function<node::KvKeyspace*()> keyspace_;
   HistoryPolicy history_;
+  Instant defer_removals_from_{};
   EventClasses events_ = 0;
   Instant events_until_{};                         // then they are read anew
   Instant followed_until_{};                       // by who asks for writers
@@ -224,7 +233,8 @@ class RaftJobs {
 
 std::string Encoded(const Error& error, int protocol);
 
-/// What the job's commands answer, whatever it watches or waits for.
+/// What the job's commands answer, whatever it watches or waits for. If they exceed a limit of
+/// `wire/reply_limits.h`, the transaction has an error, and the reply is worth nothing.
 std::string RunCommands(Objects& objects, const Job& job);
 /// Whether one job is to blame, whatever others it shared a transaction with.
 bool IsOfOneJob(const Error& error);

@@ -8,6 +8,7 @@
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/places.h"
 #include "door/redis/types/gather.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/words/command_keys.h"
 #include "node/kind/range_comparison.h"
 
@@ -101,8 +102,9 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
   objects.dates = &draw.dates;
   Decided decided;
   for (const std::string& key : overdue) objects.Find(key);
+  std::size_t reply_bytes = 0;
   for (const Job& job : jobs) {
-    if (!overdue.empty()) break;
+    if (!overdue.empty() || objects.kv().error()) break;
     const bool as_watched = std::ranges::all_of(job.watched, [&](const Watched& one) {
       return (objects.Find(one.key).type != ObjectType::kNone) == one.version.exists;
     });
@@ -112,6 +114,8 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
     } else {
       Reply(decided.replies.back(), job.protocol).NullArray();
     }
+    reply_bytes += decided.replies.back().size();
+    if (reply_bytes > kReplyBytesMax) objects.kv().Refuse(ReplyTooLarge());  // each is run alone
   }
   if (!overdue.empty() || !objects.overdue.empty()) decided.overdue = std::move(objects.overdue);
   if (decided.overdue && overdue.empty()) return decided;
@@ -233,18 +237,19 @@ Task<Result<std::string>> RangeJobs::RunIn(RangeTransaction* transaction, Queued
 Task<std::vector<std::string>> RangeJobs::RunAll(std::vector<Job> jobs) {
   auto done = co_await Decide(&jobs);
   if (done) co_return std::move(done->replies);
-  std::vector<std::string> replies;
+  PipelineReplies replies;
   const bool of_one = IsOfOneJob(done.error());
   for (Job& job : jobs) {
+    if (replies.RefuseIfFull()) continue;
     std::vector<std::string> reply = {Encoded(done.error(), job.protocol)};
     if (of_one && jobs.size() > 1) {
       reply = co_await RunAll(Alone(std::move(job)));
     } else if (of_one && Deletes(job)) {
       reply.front() = co_await Delete(std::move(job), done.error());
     }
-    replies.push_back(std::move(reply.front()));
+    replies.Add(std::move(reply.front()));
   }
-  co_return replies;
+  co_return replies.Take();
 }
 
 Task<Result<std::vector<Watched>>> RangeJobs::Watch(std::vector<std::string> keys,

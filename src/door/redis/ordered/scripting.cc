@@ -12,6 +12,7 @@
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/objects.h"
 #include "door/redis/ordered/waiting.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
 
@@ -83,6 +84,13 @@ bool Caller::Call(Words words, int protocol, std::string& out) {
   } catch (const NotRead& lacks) {
     lacks_ = lacks;
     return false;
+  } catch (const OverBudget&) {
+    refusal_ = WorkingSetTooLarge();
+    return false;
+  }
+  if (ExceedsReplyLimit(out)) {
+    refusal_ = ReplyTooLarge();
+    return false;
   }
   if (view_.objects() == nullptr) return true;
   const Status fits = view_.objects()->kv().Fits();
@@ -149,6 +157,8 @@ bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
       return true;
     case CommandId::kPublish: {
       const auto& receivers = view_.scripting()->publishing.receivers;
+      if (view_.objects() != nullptr)
+        view_.objects()->kv().Charge(words[1].size() + words[2].size());
       view_.messages.push_back({std::string(words[1]), std::string(words[2])});
       reply.Integer(receivers ? static_cast<std::int64_t>(receivers(words[1])) : 0);
       return true;

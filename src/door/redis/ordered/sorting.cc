@@ -54,8 +54,8 @@ std::optional<Request> Parse(const Call& call) {
 }
 
 /// What the key, or with "->" the field, that the pattern names for `element` holds.
-std::optional<std::string> LookUp(const Call& call, std::string_view pattern,
-                                  const std::string& element) {
+std::optional<std::string> ValueByPattern(const Call& call, std::string_view pattern,
+                                          const std::string& element) {
   if (pattern == "#") return element;
   const std::size_t star = pattern.find('*');
   if (star == pattern.npos) return std::nullopt;
@@ -74,6 +74,14 @@ std::optional<std::string> LookUp(const Call& call, std::string_view pattern,
   }
   if (object.type != ObjectType::kString) return std::nullopt;
   return object.value;
+}
+
+/// The same, charged to the budget: SORT keeps a copy for each element and pattern.
+std::optional<std::string> LookUp(const Call& call, std::string_view pattern,
+                                  const std::string& element) {
+  auto value = ValueByPattern(call, pattern, element);
+  call.objects().kv().Charge(sizeof value + pattern.size() + (value ? value->size() : 0));
+  return value;
 }
 
 struct Row {

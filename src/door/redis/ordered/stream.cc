@@ -33,7 +33,7 @@ void Stream::PutShorter(std::int64_t size, StreamState state) {
 }
 
 bool Stream::Remove(StreamId id) {
-  if (!objects_.kv().Peek(Record(id))) return false;
+  if (size() == 0 || !objects_.kv().Peek(Record(id))) return false;
   objects_.kv().Erase(Record(id));
   StreamState state = this->state();
   state.deleted = std::max(state.deleted, id);
@@ -69,7 +69,8 @@ std::int64_t Stream::CountBefore(StreamId id, std::size_t max) const {
 std::vector<Stream::Entry> Stream::Between(StreamId first, StreamId last, std::size_t max,
                                            Order order) const {
   std::vector<Entry> out;
-  if (first > last) return out;
+  // Entries of a deleted stream may still be stored.
+  if (first > last || objects_.Glance(key_).count == 0) return out;
   const KeyRange range{Record(first), Record(last) + '\0'};
   const auto from =
       order == Order::kOldestFirst ? KvTransaction::From::kFirst : KvTransaction::From::kLast;
@@ -81,6 +82,7 @@ std::vector<Stream::Entry> Stream::Between(StreamId first, StreamId last, std::s
 }
 
 std::optional<Stream::Entry> Stream::Find(StreamId id) const {
+  if (objects_.Glance(key_).count == 0) return std::nullopt;
   const auto found = objects_.kv().Peek(Record(id));
   if (!found) return std::nullopt;
   return Entry{id, std::string(found->value)};

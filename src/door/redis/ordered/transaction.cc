@@ -104,6 +104,7 @@ std::string EncodeVersion(const Objects::Version& version) {
     PutVarint(out, static_cast<std::uint64_t>(part));
   }
   PutVarint(out, version.exists ? 1 : 0);
+  if (version.term != 0) PutVarint(out, version.term);  // version 9 ignores it
   return out;
 }
 
@@ -114,7 +115,8 @@ std::optional<Objects::Version> DecodeVersion(std::string_view bytes) {
     if (!number) return std::nullopt;
     part = static_cast<std::int64_t>(*number);
   }
-  return Objects::Version{parts[0], parts[1], parts[2], parts[3] != 0};
+  return Objects::Version{parts[0], parts[1], parts[2], parts[3] != 0,
+                          GetVarint(bytes).value_or(0)};
 }
 
 std::string EncodeExec(const std::vector<QueuedCommand>& commands,

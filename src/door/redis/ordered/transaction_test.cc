@@ -430,5 +430,34 @@ TEST_F(OrderedTransactions, ArePassedOn) {
   EXPECT_NE(Do("GET a").find("COT-1012"), std::string::npos);
 }
 
+// A new primary reuses the revisions that its predecessor lost, so an equal revision proves nothing
+// across a change of term: neither to WATCH, nor to a command that is on its way to the log.
+TEST_F(OrderedTransactions, WatchesEndWithThePrimary) {
+  auto primary = std::make_shared<placement::ClusterMap>(*map);
+  primary->active_version = 10;
+  primary->keyspaces["main"].promise.replication = keyspace::Replication::kPrimary;
+  map = primary;
+  self = Connect();
+  const auto watch_and_queue = [&] { Expect("WATCH k -> OK\n MULTI -> OK\n INCR k -> QUEUED"); };
+  Expect("SET k 1 -> OK");
+  watch_and_queue();
+  Expect("EXEC -> [2]");
+
+  watch_and_queue();
+  node.mutable_status().term = Term(4);
+  PutAsEtcd("other", "v");
+  Expect("EXEC -> (nil array)");
+
+  watch_and_queue();
+  node.hold_proposals = true;
+  Begin(*self, {"EXEC"});
+  world.executor().Settle();
+  node.mutable_status().term = Term(5);
+  node.Release();
+  world.executor().Settle();
+  EXPECT_EQ(self->reply, "*-1\r\n");
+  Expect("INCR k -> 3");
+}
+
 }  // namespace
 }  // namespace coterie::door::redis

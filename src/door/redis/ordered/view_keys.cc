@@ -6,16 +6,24 @@
 #include "door/redis/ordered/objects.h"
 #include "door/redis/ordered/pick.h"
 #include "door/redis/ordered/view.h"
+#include "door/redis/types/sampling.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
 
+/// More draws with repetitions than this are made without copying what is drawn.
+constexpr std::int64_t kCopiedDrawsMax = 32;
+
+bool VisitOne(const Objects::Element& element, ObjectType type, const KeyView::Visitor& visit) {
+  const auto& [name, value] = element;
+  return visit({name, value, type == ObjectType::kSortedSet ? DecodeScore(value) : 1});
+}
+
 void VisitEach(const std::vector<Objects::Element>& elements, ObjectType type,
                const KeyView::Visitor& visit) {
-  for (const auto& [name, value] : elements) {
-    const double score = type == ObjectType::kSortedSet ? DecodeScore(value) : 1;
-    if (!visit({name, value, score})) return;
+  for (const Objects::Element& element : elements) {
+    if (!VisitOne(element, type, visit)) return;
   }
 }
 
@@ -54,7 +62,10 @@ void View::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
 
 void View::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                       const Visitor& visit) {
-  VisitEach(PickElements(*objects(), key, count), type, visit);
+  if (count >= -kCopiedDrawsMax)
+    return VisitEach(PickElements(*objects(), key, count), type, visit);
+  VisitSample(objects()->Elements(key), count, random(),
+              [&](const Objects::Element& element) { return VisitOne(element, type, visit); });
 }
 
 std::int64_t View::RankOf(std::string_view key, const Scored& member, bool reversed) {

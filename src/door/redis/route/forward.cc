@@ -77,6 +77,15 @@ std::string Encoded(int protocol, const Error& error) {
   return out;
 }
 
+/// The transport would drop a larger reply, and the caller would time out.
+runtime::Task<Result<std::string>> FitsMessage(runtime::Task<Result<std::string>> serve) {
+  constexpr std::size_t kBytesMax = 63u << 20;
+  Result<std::string> reply = co_await std::move(serve);
+  if (!reply || reply->size() <= kBytesMax) co_return reply;
+  co_return FailUnknown(ErrorCode::kTooLarge, "the reply from another node is larger than " +
+                                                  std::to_string(kBytesMax) + " bytes");
+}
+
 }  // namespace
 
 std::string Encode(const ForwardedCommand& command) {
@@ -144,7 +153,9 @@ Forwarder::Forwarder(node::Router& router, node::Peers* peers, FindExecutor find
   if (peers == nullptr) return;
   peers->OnCall(node::Method::kRedisCommand,
                 [this](NodeId from, std::string body, Instant deadline) {
-                  return Serve(from, std::move(body), deadline);
+                  auto serve = Serve(from, std::move(body), deadline);
+                  if (from == router_.directory().self()) return serve;
+                  return FitsMessage(std::move(serve));
                 });
 }
 

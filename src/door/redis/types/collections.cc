@@ -1,6 +1,7 @@
 // Hashes and sets, and what sorted sets have in common with them.
 #include "door/redis/types/commands.h"
 #include "door/redis/types/sampling.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::types {
@@ -45,7 +46,7 @@ void ReplyDrawn(const KeyCall& call, ObjectType type) {
       if (values && hash) call.reply.Bulk(element.value);
       if (values && !hash) call.reply.Double(element.score);
       n += values && !pairs ? 2 : 1;
-      return true;
+      return !ExceedsReplyLimit(call.reply.out());
     });
     return n;
   };
@@ -74,7 +75,7 @@ void All(const KeyCall& call) {
       if (names) call.reply.Bulk(element.name);
       if (values) call.reply.Bulk(element.value);
       ++n;
-      return true;
+      return !ExceedsReplyLimit(call.reply.out());
     };
     call.keys.Visit(call[1], type, std::ref(write));
     return n;
@@ -99,6 +100,7 @@ void HGet(const KeyCall& call) {
   if (!call.Expect(call[1], ObjectType::kHash)) return;
   if (call.command.id == CommandId::kHmget) call.reply.Array(call.size() - 2);
   for (const std::string_view field : call.words.subspan(2)) {
+    if (ExceedsReplyLimit(call.reply.out())) return;
     const auto value = call.keys.FieldOf(call[1], field);
     if (value) {
       call.reply.Bulk(*value);

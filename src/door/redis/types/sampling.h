@@ -30,4 +30,16 @@ std::vector<T> Sample(std::vector<T> from, std::int64_t count, Random& random) {
   return from;
 }
 
+/// Calls `visit` with a Sample of `from` until it returns false. Copies no element: one that is
+/// drawn a million times may be large.
+template <class T, class Visit>
+void VisitSample(const std::vector<T>& from, std::int64_t count, Random& random, Visit visit) {
+  std::vector<const T*> all;
+  all.reserve(from.size());
+  for (const T& one : from) all.push_back(&one);
+  for (const T* drawn : Sample(std::move(all), count, random)) {
+    if (!visit(*drawn)) return;
+  }
+}
+
 }  // namespace coterie::door::redis

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "door/redis/types/commands.h"
+#include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::types {
@@ -162,7 +163,10 @@ void MGet(const KeyCall& call) {
     if (!call.keys.IsSingle(key)) return;
   }
   call.reply.Array(call.size() - 1);
-  for (const std::string_view key : call.words.subspan(1)) ReplyString(call, key);
+  for (const std::string_view key : call.words.subspan(1)) {
+    if (ExceedsReplyLimit(call.reply.out())) return;
+    ReplyString(call, key);
+  }
 }
 
 void MSet(const KeyCall& call) {

@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "base/more_errors.h"
+#include "door/redis/wire/reply_limits.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -70,6 +71,7 @@ void Reply::Error(const coterie::Error& error) {
 void Reply::Integer(std::int64_t value) { Header(out_, ':', value); }
 
 void Reply::Bulk(std::string_view bytes) {
+  if (ExceedsReplyLimit(out_)) return;
   Header(out_, '$', static_cast<std::int64_t>(bytes.size()));
   out_.append(bytes);
   out_.append("\r\n");
@@ -106,11 +108,33 @@ void Reply::Push(std::size_t n) {
 }
 
 void Reply::Verbatim(std::string_view text) {
-  if (protocol_ < 3) return Bulk(text);
+  if (protocol_ < 3 || ExceedsReplyLimit(out_)) return Bulk(text);
   Header(out_, '=', static_cast<std::int64_t>(text.size() + 4));
   out_.append("txt:");
   out_.append(text);
   out_.append("\r\n");
+}
+
+Error ReplyTooLarge(Outcome outcome) {
+  return {ErrorCode::kTooLarge, outcome,
+          fmt::format("the reply is larger than {} bytes", kReplyBytesMax)};
+}
+
+Error PipelineTooLarge(Outcome outcome) {
+  return {
+      ErrorCode::kTooLarge, outcome,
+      fmt::format("the replies to the pipeline are larger than {} bytes", kPipelineReplyBytesMax)};
+}
+
+Error WorkingSetTooLarge() {
+  return {ErrorCode::kTooLarge, Outcome::kNotApplied,
+          fmt::format("the command reads or computes more than {} bytes", kWorkingBytesMax)};
+}
+
+bool PipelineReplies::RefuseIfFull() {
+  if (bytes_ <= kPipelineReplyBytesMax) return false;
+  Reply(replies_.emplace_back()).Error(PipelineTooLarge());
+  return true;
 }
 
 std::string FormatDouble(double value) {
