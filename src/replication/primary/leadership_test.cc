@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "keyspace/explain.h"
+#include "replication/primary/succession.h"
 
 namespace coterie::primary {
 namespace {
@@ -151,6 +152,21 @@ TEST(Leadership, SparesThoseWhomNobodyHasLedForLong) {
     EXPECT_EQ(leadership.primary, kA);
   }
   EXPECT_EQ(DivergesAfter(leadership.beginnings, one), std::nullopt);
+}
+
+// A node that came back too late for one shard goes on renewing its lease for the others it leads.
+TEST(Leadership, IsAppointedWhileTheFormerPrimaryLeadsOtherShards) {
+  const Promise promise = Of(Ack::kSync);
+  Leadership leadership = Vacant(promise);
+  for (const NodeId node : {kA, kB, kC}) EXPECT_TRUE(ReportIs(leadership, promise, node, 7));
+  const Instant vacated = Instant() + 10s;
+  Leases leases(1s, Instant());
+  std::uint64_t seen = leases.Give(kA, 0, vacated);
+  for (Instant now = vacated; now < vacated + 3s; now += 200ms) {
+    seen = leases.Give(kA, seen, now);
+    const auto change = Rule(leadership, promise, {}, leases, vacated, 250ms, now);
+    EXPECT_EQ(change.has_value(), now >= vacated + 1250ms) << (now - vacated) / 1ms;
+  }
 }
 
 }  // namespace

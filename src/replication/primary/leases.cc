@@ -21,10 +21,11 @@ bool Leases::HasLapsed(NodeId node, Instant since, Instant now) const {
   return now >= from + length_;
 }
 
-bool Leases::IsOver(NodeId node, Instant now) const {
+bool Leases::IsOver(NodeId node, Instant until, Instant now) const {
   if (COT_PRIMARY_MUTANT(kEarlySuccessor)) return true;
   const auto given = given_.find(node);
-  const Instant last = given == given_.end() ? since_ : std::max(since_, given->second.at);
+  const Instant last =
+      given == given_.end() ? since_ : std::max(since_, std::min(given->second.at, until));
   return now >= last + length_ * 5 / 4;
 }
 

@@ -21,8 +21,8 @@ class Leases {
   std::uint64_t Give(NodeId node, std::uint64_t seen, Instant now);
   /// No answer has reached it for a lease's length, counted from `since` at the earliest.
   bool HasLapsed(NodeId node, Instant since, Instant now) const;
-  /// Whatever was given to it, by anybody, is over.
-  bool IsOver(NodeId node, Instant now) const;
+  /// Whatever was given to it until `until`, by anybody, is over.
+  bool IsOver(NodeId node, Instant until, Instant now) const;
 
  private:
   struct Given {

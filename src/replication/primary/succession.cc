@@ -42,7 +42,9 @@ std::optional<Change> Rule(const Leadership& leadership, const keyspace::Promise
     if (!removed && !leases.HasLapsed(leadership.primary, since, now)) return std::nullopt;
     return Vacate{leadership.epoch};
   }
-  const bool over = leadership.released || leases.IsOver(leadership.former, now);
+  // The former primary may go on renewing its lease for other shards. Those answers do not name
+  // this one, so only what it was given before the vacancy counts.
+  const bool over = leadership.released || leases.IsOver(leadership.former, since, now);
   if (!over || !SuccessorOf(leadership, promise, gone)) return std::nullopt;
   if (!AllReported(leadership, gone) && now < since + patience) return std::nullopt;
   return Appoint{leadership.epoch};
