@@ -160,6 +160,26 @@ def sites_go_on_alone_and_become_equal():
         claim(not lost, "nothing that was acknowledged is lost", lost[:5])
 
 
+def a_token_covers_what_was_read_from_other_sites():
+    with DemoCluster() as demo:  # each node is a site
+        database = wait_for("the keyspace is made", lambda: create(demo, "shop"))
+        clients = {name: connect(demo, name, database).client() for name in demo.nodes}
+        for client in clients.values():
+            client.execute_command("COTERIE", "READ", "session")
+            client.set("ready", "yes")
+        claim(demo.coterie("fault", "delay", "n2", "n1", "300ms").code == 0, "n1 hears of n2's writes late")
+        for value in "123":
+            clients["n2"].set("key", value)
+            while clients["n3"].get("key") != value:
+                pass
+            try:
+                clients["n1"].execute_command("COTERIE", "TOKEN", clients["n3"].execute_command("COTERIE", "TOKEN"))
+            except redis.ResponseError as error:
+                claim("COT-1031" in str(error), "a node that is behind the token refuses it", error)
+            else:
+                claim(clients["n1"].get("key") == value, "a node that takes the token shows what it has seen")
+
+
 def it_is_explained_and_contradictions_are_refused():
     with DemoCluster(nodes=2) as demo:
         said = demo.coterie("keyspace", "explain", "cart2", "--replication", "multi-leader")
@@ -180,4 +200,4 @@ def it_is_explained_and_contradictions_are_refused():
 
 
 if __name__ == "__main__":
-    main(sites_go_on_alone_and_become_equal, it_is_explained_and_contradictions_are_refused)
+    main(sites_go_on_alone_and_become_equal, a_token_covers_what_was_read_from_other_sites, it_is_explained_and_contradictions_are_refused)

@@ -126,7 +126,10 @@ void LeaderlessReplicas::State::NoteSafe(Slot& slot) {
 
 clock::VersionVector LeaderlessReplicas::Shown(ShardId shard) {
   Slot* const slot = state_->Find(shard);
-  if (slot == nullptr || !slot->site) return state_->store.Applied(shard);
+  // A site's only copy shows what other sites wrote as soon as it has it (Vouch).
+  if (slot == nullptr || !slot->site || slot->acks.domains() <= 1) {
+    return state_->store.Applied(shard);
+  }
   state_->NoteSafe(*slot);
   return slot->site->safe;
 }
