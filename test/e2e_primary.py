@@ -71,6 +71,32 @@ def what_a_cut_off_async_primary_took_is_listed():
                   f"{name} has what its successor has")
 
 
+def lost_writes_are_readable_and_outlive_a_drain():
+    with DemoCluster(nodes=4) as demo:
+        made = wait_for("clicks is made", lambda: create(demo, "clicks", KEYSPACES["clicks"]))
+        wait_for("all are in sync", lambda: len(leadership(demo, "clicks")["in_sync"]) == 3)
+        old = leadership(demo, "clicks")["primary"]
+        client = redis.Redis(host=demo.nodes[old]["address"], port=6379, db=made["redis_database"], socket_timeout=60)
+        client.set("before", "1")
+        shard = next(one for one in demo.coterie("keyspace", "list", "--output", "json").json() if one["name"] == "clicks")["shards"][0]
+        copies = ",".join(replica["name"] for replica in shard["replicas"] if replica["name"] != old)
+        # Nothing reaches the copies any more. The writes follow at once, while the primary's lease lasts.
+        claim(demo.coterie("fault", "delay", old, copies, "5s").code == 0, "the log is held back")
+        client.pipeline().hset("user", "name", "Ann").sadd("tags", "red").zadd("rank", {"ann": 2.5}).rpush("jobs", "first").execute()
+        claim(demo.coterie("fault", "kill", old).code == 0, f"{old} dies")
+        wait_for("another leads", lambda: leadership(demo, "clicks").get("primary") not in (None, old))
+        claim(demo.coterie("fault", "restart", old).code == 0, f"{old} comes back")
+        expected = {"user": "field name = Ann", "tags": "member red", "rank": "member ann with score 2.5", "jobs": "list element first"}
+
+        def listed():
+            rows = [line.split() for line in demo.coterie("keyspace", "lost", "clicks").out.partition("lost value\n")[2].splitlines()]
+            return {row[0]: " ".join(row[2:]) for row in rows}
+        wait_for("the lost changes are listed by their Redis keys", lambda: listed() == expected, evidence=listed)
+        drained = demo.coterie("node", "drain", old, "--wait", timeout=300)
+        claim(drained.code == 0, f"{old} is drained", drained)
+        claim(listed() == expected, "the nodes that stay list them", listed())
+
+
 def copies_elsewhere_have_the_log_from_each_other():
     with DemoCluster(nodes=4, options=("--sites", 2)) as demo:  # n1 and n2, n3 and n4
         made = wait_for("stock is made", lambda: create(demo, "stock", ("semi-sync", "--copies", "1", "--replicas", "4")))
@@ -146,5 +172,6 @@ def what_it_promises_is_explained_and_contradictions_are_refused():
 
 
 if __name__ == "__main__":
-    main(what_a_cut_off_async_primary_took_is_listed, copies_elsewhere_have_the_log_from_each_other, a_write_with_fewer_copies_is_told_so,
+    main(what_a_cut_off_async_primary_took_is_listed, lost_writes_are_readable_and_outlive_a_drain,
+         copies_elsewhere_have_the_log_from_each_other, a_write_with_fewer_copies_is_told_so,
          what_it_promises_changes_while_it_serves, what_it_promises_is_explained_and_contradictions_are_refused)

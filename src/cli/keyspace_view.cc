@@ -313,10 +313,13 @@ LostReport CollectLost(const std::string& keyspace,
   std::size_t shown = 0;
   for (auto one = all.rbegin(); one != all.rend(); ++one) {
     const Json& write = one->second;
-    if (++shown <= kShownMax) {
-      report.text += fmt::format("{:<24} {:<10} {}\n", write["key"].Text(),
+    const bool record = !write["redis_key"].IsNull();
+    const bool implied = record && write["change"].Text().empty();
+    if (!implied && ++shown <= kShownMax) {
+      const Json& value = write[record ? "change" : "value"];
+      report.text += fmt::format("{:<24} {:<10} {}\n", write[record ? "redis_key" : "key"].Text(),
                                  write["restored"].Bool() ? "the same" : "another",
-                                 write["value"].IsNull() ? "(removed)" : write["value"].Text());
+                                 value.IsNull() ? "(removed)" : value.Text());
     }
     list.Push(write);
   }

@@ -8,6 +8,7 @@
 #include "clock/dot.h"
 #include "clock/hybrid.h"
 #include "door/admin/json_text.h"
+#include "door/admin/lost_records.h"
 #include "keyspace/explain.h"
 #include "placement/drain.h"
 
@@ -212,11 +213,17 @@ std::string ConflictsJson(std::string_view node, const Keyspace& keyspace,
 std::string LostJson(std::string_view node, std::string_view keyspace,
                      const node::LostWrites& lost) {
   std::string list;
-  for (const node::LostWrite& one : lost.newest) {
-    Append(list,
-           fmt::format(R"({{"shard":{},"epoch":{},"index":{},"key":{},"value":{},"restored":{}}})",
-                       one.shard.value, one.epoch.value, one.index.value, Quote(one.key),
-                       one.removed ? "null" : Quote(one.value), one.restored));
+  const auto changes = RedisChangesOf(lost.newest);
+  for (std::size_t n = 0; n < changes.size(); ++n) {
+    const node::LostWrite& one = lost.newest[n];
+    const std::string redis = !changes[n]
+                                  ? ""
+                                  : fmt::format(R"(,"redis_key":{},"change":{})",
+                                                Quote(changes[n]->key), Quote(changes[n]->text));
+    Append(list, fmt::format(
+                     R"({{"shard":{},"epoch":{},"index":{},"key":{},"value":{},"restored":{}{}}})",
+                     one.shard.value, one.epoch.value, one.index.value, Quote(one.key),
+                     one.removed ? "null" : Quote(one.value), one.restored, redis));
   }
   return fmt::format("{{\"keyspace\":{},\"node\":{},\"count\":{},\"newest\":[{}]}}\n",
                      Quote(keyspace), Quote(node), lost.count, list);

@@ -15,6 +15,7 @@ namespace coterie::node {
 namespace {
 
 constexpr std::size_t kTailBytesMax = 1u << 30;
+constexpr std::size_t kPieceBytes = 4u << 20;
 
 void AddPut(const etcdserverpb::PutRequest& put, LostWrite at, std::vector<LostWrite>& out) {
   if (put.key().empty()) return;  // a lease's renewal
@@ -135,6 +136,7 @@ runtime::Task<Status> LostTails::Keep(ShardId shard, LogIndex after,
       fmt::format("{}/{}-{}-{}-{}", dir_, shard.value, place.epoch.value, after.value, changes);
   COT_CO_TRY(co_await runtime::ReplaceFile(world_.disk(), path, Encode(tail)));
   tails_[place] = changes;
+  ++kept_;
   world_.log().Warn("primary",
                     "shard {}: {} changes after {} were followed by nobody: they are lost",
                     shard.value, changes, after.value);
@@ -170,6 +172,40 @@ runtime::Task<Result<LostWrites>> LostTails::List(ShardId shard) const {
     }
   }
   co_return lost;
+}
+
+runtime::Task<Result<std::vector<std::string>>> LostTails::Export() const {
+  std::vector<std::string> pieces;
+  const std::map<Tail, std::uint64_t> tails = tails_;
+  for (const auto& [tail, changes] : tails) {
+    if (!tails_.contains(tail)) continue;
+    COT_CO_ASSIGN(const std::string bytes,
+                  co_await runtime::ReadFile(world_.disk(), PathOf(tail), kTailBytesMax));
+    COT_CO_ASSIGN(auto entries, Decode(bytes));
+    LogIndex after = tail.after;
+    for (auto next = entries.begin(); next != entries.end();) {
+      std::vector<AppointedReplica::Dropped> some;
+      for (std::size_t size = 0; next != entries.end() && size < kPieceBytes; ++next) {
+        size += next->command.size();
+        some.push_back(std::move(*next));
+      }
+      std::string& piece = pieces.emplace_back();
+      PutVarint(piece, tail.shard.value);
+      PutVarint(piece, std::exchange(after, some.back().index).value);
+      piece += Encode(some);
+    }
+  }
+  co_return pieces;
+}
+
+runtime::Task<Status> LostTails::Import(std::string piece) {
+  std::string_view rest = piece;
+  const auto shard = GetVarint(rest);
+  const auto after = GetVarint(rest);
+  auto entries = Decode(rest);
+  if (!shard || !after || !entries) co_return Fail(ErrorCode::kMalformed, "lost writes");
+  auto kept = co_await Keep(ShardId(*shard), LogIndex(*after), std::move(*entries));
+  co_return kept;
 }
 
 runtime::Task<Status> LostTails::Remove(ShardId shard) {

@@ -30,6 +30,12 @@ class LostTails {
   /// All changes in them, the newest kLostShownMax with keys and values. Errors: kIo,
   /// kCorruptState.
   runtime::Task<Result<LostWrites>> List(ShardId shard) const;
+  /// All tails, in pieces of a few MiB for Import on another node. Errors: as List.
+  runtime::Task<Result<std::vector<std::string>>> Export() const;
+  /// Errors: kMalformed, and as Keep.
+  runtime::Task<Status> Import(std::string piece);
+  /// Grows with every tail that is kept.
+  std::uint64_t kept() const { return kept_; }
   /// Of shards that are gone.
   runtime::Task<Status> Remove(ShardId shard);
   std::vector<ShardId> shards() const;
@@ -47,6 +53,7 @@ class LostTails {
   runtime::World& world_;
   const std::string dir_;
   std::map<Tail, std::uint64_t> tails_;  // and how many changes are in each
+  std::uint64_t kept_ = 0;
 };
 
 /// The changes that `entry` would have made, if its conditions held. Pure.

@@ -27,6 +27,9 @@ constexpr std::uint64_t kLevelEntries = 256;
 constexpr std::uint64_t kLateEntries = 16384;
 // Older programs do not know what to pass on.
 constexpr std::uint32_t kRelaysSince = 8;
+/// Carries a piece of LostTails::Export.
+constexpr Method kLostWritesCall{29};
+constexpr std::uint32_t kLostWritesCallSince = 10;
 
 /// Whether the key is as the lost change would have left it.
 bool IsRestored(kv::Store& store, const LostWrite& write) {
@@ -51,6 +54,9 @@ runtime::Task<Result<std::unique_ptr<PrimaryKeyspaces>>> PrimaryKeyspaces::Open(
                                [self](NodeId from, std::string body, Instant deadline) {
                                  return self->rulings_.Confirm(from, std::move(body), deadline);
                                });
+  self->host_.transport.OnCall(kLostWritesCall, [self](NodeId, std::string body, Instant) {
+    return self->OnLostWrites(std::move(body));
+  });
   self->rulings_.Start();
   self->scope_.Spawn(self->FollowLoop());
   self->scope_.Spawn(self->LeaseLoop());
@@ -65,6 +71,7 @@ runtime::Task<void> PrimaryKeyspaces::FollowLoop() {
       const Status removed = co_await lost_->Remove(shard);
       if (!removed) host_.world.log().Warn("primary", "{}", Describe(removed.error()));
     }
+    MindDrain(*map);
     const Instant next = host_.world.Now() + FollowMap();
     co_await host_.control.changed().WaitUntil(next);
   }
@@ -221,6 +228,44 @@ runtime::Task<void> PrimaryKeyspaces::Rewind(ShardId shard, LogIndex after) {
     co_await runtime::Sleep(host_.world.executor(), kIdle);
   }
   here_[shard].rewinding = false;
+}
+
+void PrimaryKeyspaces::MindDrain(const placement::ClusterMap& map) {
+  const auto self = map.nodes.find(host_.self);
+  const bool drained = self != map.nodes.end() && self->second.draining;
+  if (!drained || map.active_version < kLostWritesCallSince || lost_->shards().empty()) return;
+  for (const auto& [id, node] : map.nodes) {
+    if (node.draining || !host_.transport.connected(id)) continue;
+    const auto [handed, fresh] = handed_.try_emplace(id, lost_->kept());
+    if (fresh || std::exchange(handed->second, lost_->kept()) != lost_->kept()) {
+      scope_.Spawn(HandOverLost(id));
+    }
+  }
+}
+
+runtime::Task<void> PrimaryKeyspaces::HandOverLost(NodeId to) {
+  auto pieces = co_await lost_->Export();
+  if (!pieces) {
+    host_.world.log().Error("primary", "lost writes are not handed over: {}",
+                            Describe(pieces.error()));
+    co_return;
+  }
+  for (std::string& piece : *pieces) {
+    const Instant deadline = host_.world.Now() + kPatience;
+    const auto sent =
+        co_await host_.transport.Call(to, kLostWritesCall, std::move(piece), deadline);
+    if (sent) continue;
+    host_.world.log().Warn("primary", "handing lost writes to node {}: {}", to.value,
+                           Describe(sent.error()));
+    co_await runtime::Sleep(host_.world.executor(), kIdle);
+    handed_.erase(to);  // the next look retries
+    co_return;
+  }
+}
+
+runtime::Task<Result<std::string>> PrimaryKeyspaces::OnLostWrites(std::string piece) {
+  COT_CO_TRY(co_await lost_->Import(std::move(piece)));
+  co_return std::string();
 }
 
 bool PrimaryKeyspaces::Leads() const {

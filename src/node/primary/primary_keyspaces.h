@@ -70,6 +70,11 @@ class PrimaryKeyspaces final : public Kind {
                                 std::uint64_t revision);
   runtime::Task<void> Rewind(ShardId shard, LogIndex after);
 
+  /// A node that is being drained gives its lost writes to the nodes that stay.
+  void MindDrain(const placement::ClusterMap& map);
+  runtime::Task<void> HandOverLost(NodeId to);
+  runtime::Task<Result<std::string>> OnLostWrites(std::string piece);
+
   bool Leads() const;
   runtime::Task<void> LeaseLoop();
   runtime::Task<Status> Renew();
@@ -78,7 +83,8 @@ class PrimaryKeyspaces final : public Kind {
   Rulings rulings_;
   std::unique_ptr<LostTails> lost_;
   std::map<ShardId, Here> here_;
-  std::uint64_t seen_ = 0;  // the number of the last answer about leases
+  std::map<NodeId, std::uint64_t> handed_;  // who has, or is being sent, all of LostTails::kept
+  std::uint64_t seen_ = 0;                  // the number of the last answer about leases
   runtime::Scope scope_;
 };
 
