@@ -17,10 +17,7 @@ constexpr int kReadMax = 16;  // spans that the leader of a final write looks at
 void Transaction::Commit(clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen);
   if (placed_) return Record();  // it was announced
-  if (writes_.empty()) {
-    const bool sees_one_moment = options_.isolation != Isolation::kReadCommitted;
-    return locked_.empty() || !sees_one_moment ? End(Fate::kCommitted) : Check();
-  }
+  if (writes_.empty()) return locked_.empty() ? End(Fate::kCommitted) : Check();
   owner_.set_anchor(writes_.all().begin()->first);
   owner_.set_alive(now.value);
   const ShardId first = routes_.ShardOf(owner_.anchor());
@@ -50,6 +47,12 @@ Mutation Transaction::MutationOf(const Writes::Map::value_type& write) const {
   return mutation;
 }
 
+void Transaction::AddMutation(const Writes::Map::value_type& one, Write& write) const {
+  *write.add_mutations() = MutationOf(one);
+  const auto locked = locked_.find(one.first);
+  if (locked != locked_.end()) *write.add_locked() = ItemOf(one.first, locked->second);
+}
+
 /// What it read may be anywhere. If that is in the shard of the write, its leader can tell whether
 /// it is still so at the time of the write; otherwise it is looked at again. False: what it has
 /// locked, and does not write, is elsewhere.
@@ -58,10 +61,11 @@ bool Transaction::AddRead(Write& write) const {
   const std::string end = routes_.EndOf(first);
   const std::string& begin = routes_.BeginBefore(first + '\0');
   if (locked_.size() > writes_.all().size() + kReadMax) return false;
+  const int most = write.locked_size() + kReadMax;
   for (const auto& [key, found] : locked_) {
     if (writes_.all().contains(key)) continue;
     const bool here = key >= begin && (end.empty() || key < end);
-    if (!here || write.locked_size() == kReadMax) return false;
+    if (!here || write.locked_size() == most) return false;
     *write.add_locked() = ItemOf(key, found);
   }
   if (write.may_move() || options_.coordinator == 0 || read_.size() > kReadMax) return true;
@@ -81,7 +85,7 @@ void Transaction::SendFinal() {
   Write& write = *job.request.mutable_write();
   *write.mutable_owner()->mutable_id() = id_;
   write.mutable_owner()->set_coordinator(options_.coordinator);
-  for (const auto& one : writes_.all()) *write.add_mutations() = MutationOf(one);
+  for (const auto& one : writes_.all()) AddMutation(one, write);
   write.set_at(looked ? looked_at_ : std::max(at_, floor_));
   write.set_may_move(looked ? COT_TXN_MUTANT(kWriteLater)
                             : MayMove() || COT_TXN_MUTANT(kNoRefresh));
@@ -146,7 +150,7 @@ void Transaction::PlaceSome() {
     for (; at != all.end() && (end.empty() || at->first < end); ++at) {
       if (keys++ == options_.sizes.piece_keys || bytes >= options_.sizes.piece_bytes) break;
       bytes += at->first.size() + at->second.bytes.size();
-      *write.add_mutations() = MutationOf(*at);
+      AddMutation(*at, write);
     }
     placed_all_ = at == all.end();
     if (!placed_all_) place_from_ = at->first;
@@ -168,7 +172,9 @@ void Transaction::OnWritten(Job job, const Reply& reply) {
     }
     if (reply.result() == Reply::LATER) return MoveTo(reply.at(), Stage::kFinal);
     at_ = reply.at();
-    lock_shards_.erase(job.shard);  // its leader has unlocked what was locked there
+    // Its leader has unlocked what was locked there. Locks that the write did not name may have
+    // moved on with a split.
+    if (looked_at_ == 0) lock_shards_.erase(job.shard);
     return End(Fate::kCommitted);
   }
   if (reply.result() == Reply::CHANGED) return End(Fate::kRestart);

@@ -70,8 +70,10 @@ void Transaction::OnLocked(const Reply& reply) {
     stage_ = Stage::kOpen;
     return;
   }
-  for (const Item& item : reply.items()) {
-    if (!Note(item, reply.at())) return End(Fate::kRestart);
+  for (int n = 0; n < reply.items_size(); ++n) {
+    const Item& item = reply.items(n);
+    std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
+    if (!Note(item, std::move(grant), reply.at())) return End(Fate::kRestart);
     LockedKey& taken = locking_.taken.emplace_back();
     taken.key = item.key();
     const auto own = writes_.all().find(item.key());
@@ -86,11 +88,16 @@ void Transaction::OnLocked(const Reply& reply) {
   MoveTo(reply.at(), Stage::kLocking);
 }
 
-/// False: it had the lock before, and lost it, and others have been faster.
-bool Transaction::Note(const Item& item, std::uint64_t at) {
-  const Found found{.since = item.since(), .held = !item.absent(), .mode = locking_.mode, .at = at};
+/// False: it had the lock before and lost it, so others may have held it in between.
+bool Transaction::Note(const Item& item, std::string grant, std::uint64_t at) {
+  const Found found{.since = item.since(),
+                    .held = !item.absent(),
+                    .mode = locking_.mode,
+                    .at = at,
+                    .grant = std::move(grant)};
   const auto [place, fresh] = locked_.try_emplace(item.key(), found);
   Found& known = place->second;
+  if (known.grant != found.grant && !COT_TXN_MUTANT(kForgiveLostLocks)) return false;
   if (!known.IsAs(found) && (known.mode != LockMode::kKeyShare || !found.held)) return false;
   if (!fresh && known.mode >= found.mode) {
     known.at = at;
@@ -236,13 +243,14 @@ Reply Transaction::OnWaits(const Waits& ask) {
 Item Transaction::ItemOf(const std::string& key, const Found& found) {
   Item item;
   item.set_key(key);
+  item.set_value(found.grant);
   item.set_since(found.since);
   item.set_absent(!found.held);
   item.set_stays(found.mode == LockMode::kKeyShare);
   return item;
 }
 
-/// Locks do not outlast leaders: before it decides, each of them says that nobody was faster. So
+/// Locks can be lost: before it decides, each leader confirms that it still holds them. So
 /// they do before it sees anything of a later time (MoveTo): that must go with what it has locked.
 void Transaction::Check() {
   stage_ = Stage::kChecking;

@@ -35,6 +35,7 @@ enum class Mutant {
   kTrustPromises,      ///< nobody looks whether what a record has promised is there
   kUnlockOneSide,      ///< what was locked beyond a new border stays locked
   kRefuteLoosely,      ///< what was missed when a record was refuted may still come
+  kForgiveLostLocks,   ///< a lock that was lost counts as held if its key is unchanged
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
 };
 extern Mutant active_mutant;

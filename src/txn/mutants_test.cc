@@ -57,6 +57,17 @@ INSTANTIATE_TEST_SUITE_P(
         Case{"TrustPromises", Mutant::kTrustPromises}, Case{"PassBlindly", Mutant::kPassBlindly}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 
+TEST(LockMutant, ForgiveLostLocksIsKilled) {
+  active_mutant = Mutant::kForgiveLostLocks;
+  std::string failure;
+  for (std::uint64_t seed = 1; seed <= 100 && failure.empty(); ++seed) {
+    failure =
+        testing::SimulatedRanges(seed, testing::SimulatedRanges::Workload::kLocking).Run(1000);
+  }
+  active_mutant = Mutant::kNone;
+  EXPECT_TRUE(failure.starts_with("two transactions held conflicting locks")) << failure;
+}
+
 // The randomized test meets these two too rarely.
 
 TEST(RareMutant, UnlockOneSide) {

@@ -163,4 +163,16 @@ void GoOnAfter(const Request& part, const Request& whole, Reply& reply) {
   reply.clear_seen();
 }
 
+Reply Combine(const Request& whole, Reply earlier, Reply reply) {
+  reply.set_at(std::max(earlier.at(), reply.at()));
+  if (whole.has_lock()) {
+    while (reply.keys_size() < reply.items_size()) reply.add_keys();  // older leaders name no grant
+    earlier.mutable_keys()->MergeFrom(reply.keys());
+    reply.mutable_keys()->Swap(earlier.mutable_keys());
+  }
+  earlier.mutable_items()->MergeFrom(reply.items());
+  reply.mutable_items()->Swap(earlier.mutable_items());
+  return reply;
+}
+
 }  // namespace coterie::txn

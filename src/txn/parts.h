@@ -28,5 +28,8 @@ std::vector<Part> Divide(const Request& request, const Routes& routes);
 std::vector<Part> ForAllOf(const Span& span, const Request& request, const Routes& routes);
 /// `reply` answers `part` of `whole`: if that is a span, it is to be gone on with behind that part.
 void GoOnAfter(const Request& part, const Request& whole, Reply& reply);
+/// Adds `reply`, which is DONE, to the replies to the earlier parts of `whole`, and returns the
+/// sum.
+Reply Combine(const Request& whole, Reply earlier, Reply reply);
 
 }  // namespace coterie::txn

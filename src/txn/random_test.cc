@@ -33,5 +33,16 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
   EXPECT_EQ(levels.size(), 3u);
 }
 
+// Claim: two transactions that held conflicting locks at the same time never both commit.
+TEST(TransactionRandom, LocksExcludeEachOther) {
+  std::size_t committed = 0;
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    testing::SimulatedRanges ranges(seed, testing::SimulatedRanges::Workload::kLocking);
+    ASSERT_EQ(ranges.Run(1000), "") << "seed " << seed;
+    committed += ranges.committed();
+  }
+  EXPECT_GT(committed, 2'000u);
+}
+
 }  // namespace
 }  // namespace coterie::txn

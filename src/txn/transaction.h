@@ -241,7 +241,8 @@ class Transaction {
     std::uint64_t since;
     bool held;
     LockMode mode;
-    std::uint64_t at;  ///< it was so then
+    std::uint64_t at;   ///< it was so then
+    std::string grant;  ///< differs if the lock was lost and granted again
     bool IsAs(const Found& other) const { return since == other.since && held == other.held; }
   };
 
@@ -273,7 +274,7 @@ class Transaction {
   void OnTold(Job job, const Reply& reply);
   void BreakCircle(Job job, std::size_t last);
   std::vector<Owner> WaitsFor() const;
-  bool Note(const Item& item, std::uint64_t at);
+  bool Note(const Item& item, std::string grant, std::uint64_t at);
   /// Others may be in its way for as long as somebody thinks. It had better begin anew, and lock:
   /// who does that says how long to wait, and may give up.
   bool LocksNothing() const {
@@ -306,6 +307,8 @@ class Transaction {
   void PlaceSome();
   void OnWritten(Job job, const Reply& reply);
   Mutation MutationOf(const Writes::Map::value_type& write) const;
+  /// Adds the mutation, and the lock on its key for the leader to check.
+  void AddMutation(const Writes::Map::value_type& one, Write& write) const;
   void Record();
   Job CommitJob(bool proven) const;
   void OnRecorded(const Job& job, const Reply& reply);

@@ -48,6 +48,7 @@ Result<Reply> Applier::Run(const txn::Request& command) {
   meta_.set_now(std::max(meta_.now(), command.clock()));
   if (command.has_freeze()) return Run(command.freeze());
   if (command.has_absorb()) return Run(command.absorb());
+  if (command.has_many()) return Done();  // a handover of locks, which are not stored
   if (command.has_keep()) return Run(command.keep());
   if (meta_.frozen() || !txn::IsWithin(command, meta_.begin(), meta_.end())) {
     return MovedSince(meta_.map());

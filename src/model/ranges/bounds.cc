@@ -27,6 +27,14 @@ Result<bool> Store::PrepareSplit(const txn::Split& split) {
   return right_->CopySome(records_max_);
 }
 
+std::optional<txn::Request> Store::TakeHandoverOf(const txn::Request& command) {
+  std::optional<Handover> last = std::exchange(handover_, std::nullopt);
+  if (!last || last->command.passed() || last->command.clock() != command.clock()) {
+    return std::nullopt;
+  }
+  return std::move(last->command);
+}
+
 // The right side is whole before this shard ends earlier: after a crash either both are so, or the
 // split is applied once more.
 Result<Store::Answers> Store::ApplySplit(const Command& command, const txn::Request& request) {

@@ -1,9 +1,11 @@
 #include "model/ranges/gate.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coding.h"
 #include "model/ranges/applier.h"
 #include "txn/mutants.h"
 #include "txn/parts.h"
@@ -20,6 +22,7 @@ void Gate::Lead(HybridTime now) {
   in_flight_.clear();
   writes_.clear();
   removals_.clear();
+  finals_.clear();
   closing_ = 0;
 }
 
@@ -41,10 +44,11 @@ txn::Span SpanOf(const std::string& key) {
   return span;
 }
 
-txn::LockMode ModeOf(const txn::Lock& lock) {
-  using enum txn::LockMode;
-  if (lock.shared()) return lock.lenient() ? kKeyShare : kShared;
-  return lock.lenient() ? kNoKeyUpdate : kExclusive;
+/// Names one grant of a lock to its holder.
+std::string GrantOf(HybridTime granted) {
+  std::string grant;
+  PutBigEndian64(grant, granted.value);
+  return grant;
 }
 
 Gate::Decision Refused(txn::Reply::Result result) {
@@ -56,7 +60,7 @@ Gate::Decision Refused(txn::Reply::Result result) {
 }  // namespace
 
 Gate::Decision Gate::Close(txn::Request command, HybridTime now) {
-  COT_ASSERT(!closed() && (command.has_split() || command.has_freeze()));
+  COT_ASSERT(!closed() && (command.has_split() || command.has_freeze() || command.has_lead()));
   Decision decision{.what = Do::kPropose, .command = std::move(command), .write = next_write_++};
   decision.command.set_clock(now.value);
   closing_ = decision.write;
@@ -64,11 +68,23 @@ Gate::Decision Gate::Close(txn::Request command, HybridTime now) {
   return decision;
 }
 
+std::optional<txn::Request> Gate::HandOver(const txn::Request& closing) const {
+  // Their final writes release their locks, and only here.
+  std::set<std::uint64_t> ending;
+  for (const auto& [write, number] : finals_) ending.insert(number);
+  txn::Request handover;
+  *handover.mutable_many() = locks_.Export(closed_from_, ending);
+  if (handover.many().requests().empty()) return std::nullopt;
+  handover.set_clock(closing.clock());
+  handover.set_passed(closing.has_lead());
+  return handover;
+}
+
 Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now) {
   if (store_.frozen() || !txn::IsWithin(request, store_.begin(), store_.end())) {
     return Decision{.what = Do::kAnswer, .reply = MovedSince(store_.map())};
   }
-  const bool stays = !closed() || (closed_from_ > store_.begin() &&
+  const bool stays = !closed() || (closed_from_ > store_.begin() && !request.has_unlock() &&
                                    txn::IsWithin(request, store_.begin(), closed_from_));
   if (!stays && !COT_TXN_MUTANT(kReadWhileSplit)) return Decision{.what = Do::kWait};
   switch (request.ask_case()) {
@@ -86,8 +102,11 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
       return Decide(request.prove());
     case txn::Request::kClose:
       return Decide(request.close());
-    case txn::Request::kUnlock:
-      return Decision{.what = Do::kAnswer, .released = Unlock(request.unlock())};
+    case txn::Request::kUnlock: {
+      Decision decision{.what = Do::kAnswer, .released = Unlock(request.unlock())};
+      decision.reply.set_next(store_.end());
+      return decision;
+    }
     case txn::Request::kWaits:
     case txn::Request::kMany:
     case txn::Request::ASK_NOT_SET:
@@ -181,6 +200,7 @@ Result<Gate::Decision> Gate::Decide(txn::Write write, HybridTime now) {
   for (const txn::Mutation& mutation : write.mutations()) {
     writes_[decision.write].push_back(in_flight_.emplace(mutation.key(), HybridTime(at)));
   }
+  if (write.final()) finals_[decision.write] = write.owner().id().number();
   write.set_at(at);
   // Its record would promise what is not so.
   if (at > write.staged_at()) {
@@ -235,7 +255,11 @@ Result<std::optional<Gate::Decision>> Gate::LookAgain(const txn::Write& write, s
     later.reply.set_at(at);
     return later;
   }
-  for (const txn::Item& item : write.locked()) read_.Add(SpanOf(item.key()), HybridTime(at), id);
+  for (const txn::Item& item : write.locked()) {
+    const bool written =
+        std::ranges::binary_search(write.mutations(), item.key(), {}, &txn::Mutation::key);
+    if (!written) read_.Add(SpanOf(item.key()), HybridTime(at), id);
+  }
   if (!moves) return std::nullopt;
   for (const txn::Span& span : write.read()) read_.Add(span, HybridTime(at), id);
   return std::nullopt;
@@ -269,7 +293,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     }
     if (in_the_way == nullptr) {
       free.push_back(&key);
-      if (waits) locks_.Take(key, lock.owner(), mode);
+      if (waits) locks_.Take(key, lock.owner(), mode, now);
       continue;
     }
     if (lock.if_locked() == txn::Lock::FAIL) return Refused(txn::Reply::LOCKED);
@@ -282,7 +306,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   txn::Reply& reply = decision.reply;
   reply.set_at(lock.at() == 0 ? now.value : lock.at());
   for (const std::string* key : free) {
-    locks_.Take(*key, lock.owner(), mode);
+    reply.add_keys(GrantOf(locks_.Take(*key, lock.owner(), mode, now)));
     txn::Item& item = *reply.add_items();
     COT_ASSIGN(item, store_.Newest(*key));
     reply.set_at(std::max(reply.at(), item.since() + 1));
@@ -297,6 +321,14 @@ Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {
   COT_ASSIGN(const auto intent, store_.IntentOn(item.key()));
   const bool others = intent && !txn::IsSame(intent->owner().id(), id);
   if (others && (!item.stays() || intent->removed())) return false;
+  // An unchanged key is not enough: another holder may have committed without writing it. The
+  // transaction's own intent has kept the others out since its lock was checked.
+  if ((!intent || others) && !COT_TXN_MUTANT(kForgiveLostLocks)) {
+    const std::optional<HybridTime> granted = locks_.GrantedAt(item.key(), id);
+    const bool named = !item.value().empty();  // older coordinators name no grant
+    if (!granted || (named && item.value() != GrantOf(*granted))) return false;
+  }
+  if (item.stays() && item.absent()) return true;
   if (item.stays()) return store_.HasStayed(item.key(), HybridTime(item.since()));
   COT_ASSIGN(const txn::Item now, store_.Newest(item.key()));
   return item.absent() ? now.since() <= item.since() : now.since() == item.since();
@@ -372,6 +404,7 @@ Result<Gate::Decision> Gate::DecideRemoval(txn::Write write, const txn::Span& sp
 
 void Gate::Settle(std::uint64_t write) {
   removals_.erase(write);
+  finals_.erase(write);
   if (write == closing_) closing_ = 0;
   const auto found = writes_.extract(write);
   if (found.empty()) return;  // of an earlier leadership

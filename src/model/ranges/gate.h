@@ -51,10 +51,15 @@ class Gate {
   std::vector<std::string> Unlock(const txn::Unlock& unlock);
 
   /// Decides to propose a Split or a Freeze. Until that is settled, requests for the keys that it
-  /// takes away wait: others may have them already, while it is not applied here. Requires: none is
-  /// on its way.
+  /// takes away wait: others may have them already, while it is not applied here. A Lead closes all
+  /// keys in the same way, and is settled without being proposed. Requires: none is on its way.
   Decision Close(txn::Request command, HybridTime now);
   bool closed() const { return closing_ != 0; }
+  /// The command that hands over the locks on the keys that `closing` takes away; nullopt: there
+  /// are none. Requires: `closing` is the command that Close has just decided.
+  std::optional<txn::Request> HandOver(const txn::Request& closing) const;
+  /// Takes over those locks. Requires: no leader has served the keys since they were handed over.
+  void Inherit(const txn::Request& handover) { locks_.Inherit(handover.many()); }
   /// Keys that were another shard's are this one's now; all reads there were earlier than `now`.
   void Widen(const txn::Span& span, HybridTime now) { read_.Add(span, now, {}); }
 
@@ -74,7 +79,7 @@ class Gate {
   Decision Decide(const txn::Close& close);
   /// All keys of a span go at once.
   Result<Decision> DecideRemoval(txn::Write write, const txn::Span& span, HybridTime now);
-  /// What a key was locked with is still there.
+  /// The lock has been held without a break, and its key is as it was.
   Result<bool> Holds(const txn::Item& item, const txn::Id& id) const;
   /// Whether a write that may come to be in the span's past at `at` is on its way.
   bool IsUnsettled(const txn::Span& span, std::uint64_t at) const;
@@ -88,6 +93,7 @@ class Gate {
   Flights in_flight_;  // by key: when it will have been written
   std::map<std::uint64_t, std::vector<Flights::iterator>> writes_;
   std::map<std::uint64_t, std::pair<txn::Span, HybridTime>> removals_;  // on their way, too
+  std::map<std::uint64_t, std::uint64_t> finals_;  // of those writes: the transactions they end
   std::uint64_t next_write_ = 1;
   std::uint64_t closing_ = 0;  // the write that takes the keys from closed_from_ on away; 0: none
   std::string closed_from_;

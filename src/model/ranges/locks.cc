@@ -11,7 +11,14 @@ namespace coterie::ranges {
 namespace {
 /// Who has not asked for so long does not stand in line any more.
 constexpr std::uint64_t kInLineMs = 2000;
+constexpr std::size_t kExportBytesMax = 1u << 20;
 }  // namespace
+
+txn::LockMode ModeOf(const txn::Lock& lock) {
+  using enum txn::LockMode;
+  if (lock.shared()) return lock.lenient() ? kKeyShare : kShared;
+  return lock.lenient() ? kNoKeyUpdate : kExclusive;
+}
 
 Locks::Places::iterator Locks::Find(Places& places, const txn::Id& who) {
   return std::ranges::find_if(places,
@@ -49,6 +56,52 @@ const txn::Owner* Locks::HolderBut(std::string_view key, const txn::Id& who,
   return nullptr;
 }
 
+std::optional<clock::HybridTime> Locks::GrantedAt(std::string_view key, const txn::Id& who) const {
+  const auto found = keys_.find(key);
+  if (found == keys_.end()) return std::nullopt;
+  for (const Place& holder : found->second.holders) {
+    if (txn::IsSame(holder.who.id(), who)) return holder.asked;
+  }
+  return std::nullopt;
+}
+
+txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& ending) const {
+  using Grant = std::pair<HybridTime, txn::LockMode>;
+  std::map<std::uint64_t, std::map<Grant, txn::Lock>> by_holder;
+  for (auto key = keys_.lower_bound(from); key != keys_.end(); ++key) {
+    for (const Place& holder : key->second.holders) {
+      if (ending.contains(holder.who.id().number())) continue;
+      txn::Lock& lock = by_holder[holder.who.id().number()][{holder.asked, holder.mode}];
+      lock.add_keys(key->first);
+      if (lock.has_owner()) continue;
+      using enum txn::LockMode;
+      *lock.mutable_owner() = holder.who;
+      lock.set_at(holder.asked.value);
+      lock.set_shared(holder.mode <= kShared);
+      lock.set_lenient(holder.mode == kKeyShare || holder.mode == kNoKeyUpdate);
+    }
+  }
+  txn::Many all;
+  std::size_t bytes = 0;
+  for (auto& [number, locks] : by_holder) {
+    std::size_t more = 0;
+    for (const auto& [grant, lock] : locks) more += lock.ByteSizeLong();
+    if (bytes + more > kExportBytesMax) continue;
+    bytes += more;
+    for (auto& [grant, lock] : locks) *all.add_requests()->mutable_lock() = std::move(lock);
+  }
+  return all;
+}
+
+void Locks::Inherit(const txn::Many& locks) {
+  for (const txn::Request& one : locks.requests()) {
+    const txn::Lock& lock = one.lock();
+    for (const std::string& key : lock.keys()) {
+      Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
+    }
+  }
+}
+
 Locks::Key& Locks::Note(const std::string& key, const txn::Id& who) {
   if (keys_.size() >= keys_max_ && !keys_.contains(key)) keys_.erase(keys_.begin());
   Key& noted = keys_[key];
@@ -56,16 +109,15 @@ Locks::Key& Locks::Note(const std::string& key, const txn::Id& who) {
   return noted;
 }
 
-void Locks::Take(const std::string& key, const txn::Owner& who, txn::LockMode mode) {
+clock::HybridTime Locks::Take(const std::string& key, const txn::Owner& who, txn::LockMode mode,
+                              HybridTime now) {
   Key& noted = Note(key, who.id());
-  const auto held = Find(noted.holders, who.id());
-  if (held != noted.holders.end()) {
-    held->mode = std::max(held->mode, mode);
-  } else {
-    noted.holders.push_back({who, mode, {}});
-  }
   const auto waited = Find(noted.line, who.id());
   if (waited != noted.line.end()) noted.line.erase(waited);
+  const auto held = Find(noted.holders, who.id());
+  if (held == noted.holders.end()) return noted.holders.emplace_back(who, mode, now).asked;
+  held->mode = std::max(held->mode, mode);
+  return held->asked;
 }
 
 void Locks::StandInLine(const std::string& key, const txn::Owner& who, txn::LockMode mode,

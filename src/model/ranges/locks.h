@@ -15,9 +15,9 @@
 
 namespace coterie::ranges {
 
-/// Who has locked which keys, and who stands in line for them. Only a leader knows that: nothing of
-/// it is in the log, and its transactions look at their keys again when they commit. So locks may
-/// be taken away at any time, and are, the first keys' first, where there are too many. Pure.
+/// Who has locked which keys, and who stands in line for them. Only a leader knows that, and a
+/// transaction that has lost a lock cannot commit. So locks may be taken away at any time, and are,
+/// the first keys' first, where there are too many. Pure.
 class Locks {
  public:
   using HybridTime = clock::HybridTime;
@@ -31,7 +31,16 @@ class Locks {
   /// Who keeps it from doing what needs the key in that mode. Nobody's place in line counts.
   const txn::Owner* HolderBut(std::string_view key, const txn::Id& who, txn::LockMode mode) const;
 
-  void Take(const std::string& key, const txn::Owner& who, txn::LockMode mode);
+  /// When `who` was granted the lock that it has held since; nullopt: it holds none on the key.
+  std::optional<HybridTime> GrantedAt(std::string_view key, const txn::Id& who) const;
+  /// The locks on the keys from `from` on, for another leader to Inherit. Transactions in `ending`
+  /// are left out, and so are those whose locks do not fit into one log entry.
+  txn::Many Export(std::string_view from, const std::set<std::uint64_t>& ending) const;
+  void Inherit(const txn::Many& locks);
+
+  /// Returns when it was granted, which is earlier than `now` if `who` holds it already.
+  HybridTime Take(const std::string& key, const txn::Owner& who, txn::LockMode mode,
+                  HybridTime now);
   /// It keeps its place if it has one.
   void StandInLine(const std::string& key, const txn::Owner& who, txn::LockMode mode,
                    HybridTime now);
@@ -45,7 +54,7 @@ class Locks {
   struct Place {
     txn::Owner who;
     txn::LockMode mode;
-    HybridTime asked;
+    HybridTime asked;  // in line: the last time; of a holder: when it was granted
   };
   using Places = std::vector<Place>;
   struct Key {
@@ -59,5 +68,7 @@ class Locks {
   std::map<std::string, Key, std::less<>> keys_;
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
 };
+
+txn::LockMode ModeOf(const txn::Lock& lock);
 
 }  // namespace coterie::ranges

@@ -20,6 +20,7 @@ constexpr std::size_t kSearchedMax = 10'000;
 Status Store::Load(storage::Engine& engine) {
   engine_ = &engine;
   right_.reset();  // it was a copy of another engine
+  handover_.reset();
   meta_.Clear();
   COT_ASSIGN(const auto bytes, engine.Get(std::string(1, layout::kMeta)));
   if (bytes && !meta_.ParseFromString(*bytes)) {
@@ -102,6 +103,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     COT_ASSIGN(txn::Reply reply, applier.Run(request));
     answers.push_back(command.answer_wanted ? std::make_unique<ranges::Answer>(std::move(reply))
                                             : nullptr);
+    if (request.has_many()) handover_ = Handover{command.index, request};
     // What it has taken in is in the engine only after this batch.
     const bool alone = request.has_absorb() || request.has_freeze() || removes_span;
     if (applier.work() >= records_max_ || alone) break;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -80,6 +81,8 @@ class Store final : public model::StateMachine {
 
   /// The latest time at which anything was written here.
   HybridTime newest() const { return HybridTime(meta_.newest()); }
+  /// The latest time that the log knows of: of a write, or of a leader's clock.
+  HybridTime latest() const { return HybridTime(std::max(meta_.newest(), meta_.now())); }
   /// What is before it can be read no more.
   HybridTime history_begin() const;
   /// How long what is replaced is kept, as Keep said.
@@ -114,6 +117,15 @@ class Store final : public model::StateMachine {
     std::function<void(const txn::Request& command)> moved;
   };
   void SetNeighbours(Neighbours neighbours) { neighbours_ = std::move(neighbours); }
+  /// The last handover of locks that was applied since Load (Gate::HandOver). Only in memory: a
+  /// replica that has missed it knows of no locks, which is safe.
+  struct Handover {
+    LogIndex index;
+    txn::Request command;
+  };
+  const std::optional<Handover>& handover() const { return handover_; }
+  /// The handover that belongs to the split `command`, which has just been applied.
+  std::optional<txn::Request> TakeHandoverOf(const txn::Request& command);
   /// Copies what `split` will cut off, for one turn. True: the split will have nothing to copy.
   Result<bool> PrepareSplit(const txn::Split& split);
   /// What a frozen store has behind the record `after`; nullopt: it is not frozen, or not yet here.
@@ -178,6 +190,7 @@ class Store final : public model::StateMachine {
   std::unordered_set<std::size_t> searched_;
   txn::ShardMeta meta_;
   std::unique_ptr<RightSide> right_;  // null: no split is being prepared
+  std::optional<Handover> handover_;
   Neighbours neighbours_;
   std::function<void(const std::string&)> released_;
   Follower* follower_ = nullptr;

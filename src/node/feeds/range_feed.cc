@@ -6,6 +6,7 @@
 
 #include "base/feed_errors.h"
 #include "base/more_errors.h"
+#include "clock/hybrid_source.h"
 #include "clock/wall_interval.h"
 #include "node/feeds/mutants.h"
 #include "node/host/whom_to_ask.h"
@@ -31,6 +32,18 @@ constexpr Duration kSettleWithin = 1s;
 bool IsOwn(std::string_view key) { return key.starts_with('\0'); }
 
 std::uint64_t TimeOf(std::uint64_t ms) { return clock::MakeHybridTime(ms, 0).value; }
+
+/// The time that a feed at `position_ms` may follow changes up to: `date_ms`, unless the position
+/// shows that the keyspace's timestamps run ahead of the date (clock/hybrid_source.h). Then a
+/// leader is asked what time it is there.
+Task<std::uint64_t> PresentMs(runtime::World* world, Ranges* ranges, std::string keyspace,
+                              std::uint64_t position_ms, std::uint64_t date_ms) {
+  if (position_ms <= date_ms + clock::kHybridLeadMaxMs) co_return date_ms;
+  const auto reader = ranges->Begin(keyspace, {}, world->Now() + kSettleWithin);
+  if (!reader) co_return date_ms;
+  const auto read = co_await (*reader)->Get(std::string(1, '\0'));
+  co_return read ? clock::PhysicalMs((*reader)->at()) : date_ms;
+}
 
 }  // namespace
 
@@ -107,6 +120,7 @@ bool RangeFeed::Number(feed::Change& change) {
 // looked for. What is later than all that was written before is a change.
 Task<Status> RangeFeed::Begin() {
   std::uint64_t begin_ms = clock::MiddleMs(world_.DateNow());
+  std::uint64_t latest_ms = 0;
   COT_CO_ASSIGN(const auto routes, RoutesNow());
   for (const txn::Routes::Part& part : routes->parts) {
     const NodeId node = NodeToAsk(part.shard, 0);
@@ -118,8 +132,9 @@ Task<Status> RangeFeed::Begin() {
     asked_[part.shard] = node;
     const std::uint64_t known_ms = clock::PhysicalMs(clock::HybridTime(found.at())) + 1;
     if (known_ms < begin_ms + kLagMs) begin_ms = std::max(begin_ms, known_ms);
+    latest_ms = std::max(latest_ms, known_ms);
   }
-  position_.at = begin_ms;
+  position_.at = co_await PresentMs(&world_, directory_.ranges(), keyspace_, latest_ms, begin_ms);
   co_return Ok();
 }
 
@@ -127,7 +142,11 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
   Ranges* const ranges = directory_.ranges();
   const clock::HybridTime at(TimeOf(position_.at) - 1);
   COT_CO_ASSIGN(const auto routes, RoutesNow());
-  while (clock::MiddleMs(world_.WallNow()) <= position_.at) {
+  for (;;) {
+    const WallInterval wall = clock::TrustedWall(world_.WallNow(), world_.DateNow());
+    const std::uint64_t now_ms =
+        co_await PresentMs(&world_, ranges, keyspace_, position_.at, clock::MiddleMs(wall));
+    if (now_ms > position_.at) break;
     co_await runtime::Sleep(world_.executor(), kAskAgain);
   }
   COT_CO_ASSIGN(const auto reader,
@@ -160,7 +179,9 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
 
 Task<Result<bool>> RangeFeed::BeginWindow(Instant until) {
   for (;;) {
-    const std::uint64_t over_ms = clock::MiddleMs(world_.DateNow()) - kLagMs;
+    const std::uint64_t now_ms = co_await PresentMs(
+        &world_, directory_.ranges(), keyspace_, position_.at, clock::MiddleMs(world_.DateNow()));
+    const std::uint64_t over_ms = now_ms - kLagMs;
     if (over_ms >= position_.at + kWindowMs) {
       COT_CO_ASSIGN(const auto routes, RoutesNow());
       merge_.Begin(*routes, TimeOf(position_.at), TimeOf(over_ms));

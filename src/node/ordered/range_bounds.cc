@@ -1,5 +1,7 @@
 // How a range shard's leader splits it, gives it up to the one before, and hands over.
 
+#include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 
@@ -10,6 +12,10 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kWalkPause = 2ms;  // clients come first
+/// Older releases do not know the log command that hands locks over.
+constexpr std::uint32_t kLockHandoverSince = 10;
+constexpr Duration kTransferWithin = 2s;  // requests wait meanwhile
+constexpr Duration kRetractAgain = 20ms;
 }  // namespace
 
 Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
@@ -22,7 +28,12 @@ Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
 runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term term,
                                                      Instant deadline) {
   if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
-  if (request.has_lead()) {
+  const bool hands_over = among_.active_version() >= kLockHandoverSince;
+  if (hands_over && (request.has_lead() || request.has_split()) && caught_up_ != term) {
+    COT_CO_TRY(co_await CatchUp(term, deadline));
+    if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
+  }
+  if (request.has_lead() && !hands_over) {
     COT_CO_TRY(co_await replica().TransferLeadership(NodeId(request.lead().node()), deadline));
     co_return txn::Reply();
   }
@@ -39,6 +50,14 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
   }
   if (request.has_freeze() && store_.frozen()) co_return txn::Reply();
   if (gate_.closed()) co_return Fail(ErrorCode::kOverloaded, "its bounds are being changed");
+  if (request.has_lead()) {
+    const auto done = std::make_shared<runtime::Slot<Status>>(world_.executor());
+    scope_.Spawn(TransferWithLocks(gate_.Close(std::move(request), Tick()), term, deadline, done));
+    const std::optional<Status> moved = co_await done->WaitUntil(deadline);
+    if (!moved) co_return FailUnknown(ErrorCode::kTimedOut, "transfer");
+    if (!*moved) co_return std::unexpected(moved->error());
+    co_return txn::Reply();
+  }
   if (request.has_split()) {
     // The replicas that will have the right side's first state are its first voters.
     if (!replica().ConfigurationSettled()) co_return Fail(ErrorCode::kOverloaded, "members change");
@@ -47,8 +66,61 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
       request.mutable_split()->add_voters(voter.value);
     }
   }
-  auto reply = co_await Propose(gate_.Close(std::move(request), Tick()), term, deadline);
+  Decision closing = gate_.Close(std::move(request), Tick());
+  if (hands_over && closing.command.has_split()) {
+    if (const auto handover = gate_.HandOver(closing.command)) {
+      scope_.Spawn(Settle(handover->SerializeAsString(), term, /*write=*/0,
+                          std::make_shared<Proposal>(world_.executor())));
+    }
+  }
+  auto reply = co_await Propose(std::move(closing), term, deadline);
   co_return reply;
+}
+
+// A task of the group, not of the request: the gate must open again even if the caller is gone.
+runtime::Task<void> RangeGroup::TransferWithLocks(Decision closing, Term term, Instant deadline,
+                                                  std::shared_ptr<runtime::Slot<Status>> done) {
+  deadline = std::min(deadline, world_.Now() + kTransferWithin);
+  const std::optional<txn::Request> handover = gate_.HandOver(closing.command);
+  Status moved = Ok();
+  if (handover) {
+    const auto logged = co_await Propose({.command = *handover}, term, deadline);
+    if (!logged) moved = std::unexpected(logged.error());
+  }
+  if (moved) {
+    const NodeId to(closing.command.lead().node());
+    moved = co_await replica().TransferLeadership(to, deadline);
+  }
+  done->Set(std::move(moved));
+  // It serves on only when the handover is not the last entry of its term any more.
+  txn::Request retraction;
+  retraction.mutable_many();
+  while (handover && Leads(term)) {
+    const auto logged =
+        co_await Propose({.command = retraction}, term, world_.Now() + kTransferWithin);
+    if (logged) break;
+    co_await runtime::Sleep(world_.executor(), kRetractAgain);
+  }
+  gate_.Settle(closing.write);
+  settled_.NotifyAll();
+}
+
+// A leader serves locks only after it has committed an entry of its own. So if this term's first
+// entry directly follows the handover, nobody has granted or removed a lock in between.
+void RangeGroup::InheritLocks(Term term) {
+  const auto& log = replica().core();
+  const auto follows = [&](LogIndex index) {
+    return log.TermAt(index).value_or(term) < term && log.TermAt(index + 1) == term;
+  };
+  const std::optional<txn::Request> first = std::exchange(among_.first_locks, std::nullopt);
+  if (first && follows(ranges::kSplitIndex)) gate_.Inherit(*first);
+  const auto& last = store_.handover();
+  if (last && last->command.passed() && follows(last->index)) gate_.Inherit(last->command);
+}
+
+std::optional<txn::Request> RangeGroup::TakeLocksFor(ShardId right) {
+  if (right != split_off_) return std::nullopt;
+  return std::exchange(split_off_locks_, std::nullopt);
 }
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Halve() {
@@ -87,6 +159,10 @@ void RangeGroup::CompleteRightSide(const txn::Split& split, storage::Batch& batc
 /// In the middle of an application: nobody has asked for the keys where they are now.
 void RangeGroup::OnMoved(const txn::Request& command) {
   locks_.ReleaseAll();
+  if (command.has_split()) {
+    split_off_ = ShardId(command.split().shard());
+    split_off_locks_ = store_.TakeHandoverOf(command);
+  }
   if (command.has_absorb()) {
     txn::Span taken;
     taken.set_begin(command.absorb().last().begin());

@@ -54,10 +54,14 @@ runtime::Task<Result<std::string>> RangeGroup::OnChanges(std::string body, Insta
   const std::shared_ptr<ranges::Changes> changes = FollowChanges();
   if (wanted.before() == 0) {
     feed::Found found;
-    found.set_at(changes->known_from().value);
+    // A feed that began at the date would lag by as much as the hybrid clock leads.
+    const clock::HybridTime now = Tick();
+    const bool leads =
+        clock::PhysicalMs(now) > clock::MiddleMs(world_.DateNow()) + clock::kHybridLeadMaxMs;
+    found.set_at((leads ? now : changes->known_from()).value);
     co_return found.SerializeAsString();
   }
-  if (clock::PhysicalMs(last) > clock::MiddleMs(world_.WallNow()) + kAheadMaxMs) {
+  if (clock::PhysicalMs(last) > clock::PhysicalMs(Tick()) + kAheadMaxMs) {
     co_return Fail(ErrorCode::kClockTooFarAhead, "who follows changes");
   }
   if (last > closed_) COT_CO_TRY(co_await CloseUpTo(last, deadline));

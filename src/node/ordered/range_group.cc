@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "clock/wall_interval.h"
 #include "node/kind/feeds.h"
 #include "txn/parts.h"
 
@@ -19,8 +18,6 @@ namespace {
 constexpr Duration kPatience = 50ms;
 // A lock may be held for as long as somebody thinks; who waits asks now and then for whom.
 constexpr Duration kLockPatience = 200ms;
-// How far ahead of this machine's clock a request may be.
-constexpr std::uint64_t kAheadMaxMs = 10'000;
 // Longer than a leader that cannot commit stays one.
 constexpr Duration kSettledAfter = std::chrono::hours(24);
 constexpr std::size_t kPurgeRecords = 256;
@@ -38,8 +35,11 @@ bool Reads(const txn::Request& request) {
          request.has_prove() || request.has_close();
 }
 
-/// Whether its leader looks at what its transaction has read or locked.
-bool LooksAgain(const txn::Write& write) { return write.read_at() != 0 || write.locked_size() > 0; }
+/// Whether it needs the state and the locks that earlier leaders have left.
+bool NeedsCatchUp(const txn::Request& request) {
+  return request.write().read_at() != 0 || request.write().locked_size() > 0 ||
+         request.has_unlock();
+}
 
 /// When what it reads was, or is to stay, so.
 clock::HybridTime TimeOf(const txn::Request& request) {
@@ -55,12 +55,6 @@ Result<txn::Reply> Parsed(const Result<std::string>& answer) {
   return reply;
 }
 }  // namespace
-
-/// What a request waits for; the log may go on with it after the request was given up.
-struct RangeGroup::Proposal {
-  explicit Proposal(runtime::Executor& executor) : reply(executor) {}
-  runtime::Slot<Result<txn::Reply>> reply;
-};
 
 RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
     : host_(host),
@@ -117,11 +111,8 @@ runtime::Task<Result<std::string>> RangeGroup::OnAsk(std::string body, Instant d
 }
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Ask(txn::Request request, Instant deadline) {
-  const clock::HybridTime theirs(request.clock());
-  if (clock::PhysicalMs(theirs) > clock::MiddleMs(world_.WallNow()) + kAheadMaxMs) {
-    co_return Fail(ErrorCode::kClockTooFarAhead, "a transaction's coordinator");
-  }
-  COT_CO_TRY(clock_.Observe(theirs, world_.WallNow()));
+  // However far ahead: the coordinator may have that time from what another shard has stored.
+  COT_CO_TRY(clock_.Observe(clock::HybridTime(request.clock()), world_.WallNow()));
   const ReplicaStatus status = replica().status();
   if (!status.leading || IsPast(request)) {
     auto answer = IsPast(request) ? ReadPast(std::move(request), deadline)
@@ -155,8 +146,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::PassOn(txn::Request request, Insta
 
 clock::HybridTime RangeGroup::Tick() {
   const WallInterval wall = world_.WallNow();
-  (void)clock_.Observe(store_.newest(), wall);  // its drift has no bound
-  return clock_.Next(wall);
+  (void)clock_.Observe(store_.latest(), wall);  // its drift has no bound
+  return clock_.Next(source_.Read(world_.BootNow(), wall, world_.DateNow(), clock_.last()));
 }
 
 // Whoever elected it had heard of every time at which a leader before was confirmed, and read; so
@@ -172,6 +163,12 @@ bool RangeGroup::Leads(Term term) {
   return true;
 }
 
+runtime::Task<Status> RangeGroup::CatchUp(Term term, Instant deadline) {
+  COT_CO_TRY(co_await replica().ReadBarrier(deadline));
+  if (Leads(term) && std::exchange(caught_up_, term) != term) InheritLocks(term);
+  co_return Ok();
+}
+
 runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term term,
                                                    Instant deadline) {
   const Instant came = world_.Now();
@@ -179,9 +176,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
   // The barrier tells a quorum that this time is over, before anything is read at it.
   (void)clock_.Observe(TimeOf(request), world_.WallNow());
-  if (Reads(request) || (LooksAgain(request.write()) && caught_up_ != term)) {
-    COT_CO_TRY(co_await replica().ReadBarrier(deadline));
-    if (Leads(term)) caught_up_ = term;
+  if (Reads(request) || (NeedsCatchUp(request) && caught_up_ != term)) {
+    COT_CO_TRY(co_await CatchUp(term, deadline));
   }
   auto answer = Answer(std::move(request), term, came, deadline);
   auto reply = co_await std::move(answer);
@@ -211,7 +207,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
     if (one.has_read() && one.read().at() == 0) one.mutable_read()->set_at(now);
     (void)clock_.Observe(TimeOf(one), world_.WallNow());
   }
-  COT_CO_TRY(co_await replica().ReadBarrier(deadline));
+  COT_CO_TRY(co_await CatchUp(term, deadline));
   txn::Reply all;
   std::size_t bytes = 0;
   for (txn::Request& one : *together.mutable_many()->mutable_requests()) {

@@ -2,9 +2,11 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "clock/hybrid.h"
+#include "clock/hybrid_source.h"
 #include "model/ranges/gate.h"
 #include "model/ranges/load.h"
 #include "model/ranges/lock_table.h"
@@ -32,6 +34,9 @@ struct RangeStart {
   clock::HybridClock* clock = nullptr;
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
+  std::function<std::uint32_t()> active_version;
+  /// The locks that the split which created the shard has handed over, if this node saw it.
+  std::optional<txn::Request> first_locks{};
 };
 
 /// This node's replica of a shard of a keyspace that is partitioned by range: a range store on one
@@ -61,10 +66,16 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   void SetHistory(std::uint64_t history_ms, std::uint64_t held_until_ms);
   /// As Store::PrepareSplit. Error kStaleEpoch: the key is not its own any more.
   Result<bool> PrepareSplit(const txn::Split& split);
+  /// The locks that its last split has handed over, if that split created `right`.
+  std::optional<txn::Request> TakeLocksFor(ShardId right);
 
  private:
   using Decision = ranges::Gate::Decision;
-  struct Proposal;
+  /// What a request waits for; the log may go on with it after the request was given up.
+  struct Proposal {
+    explicit Proposal(runtime::Executor& executor) : reply(executor) {}
+    runtime::Slot<Result<txn::Reply>> reply;
+  };
   static constexpr int kManyAtOnce = 64;  // requests that are answered in one turn
 
   RangeGroup(const GroupHost& host, ShardId shard, RangeStart among);
@@ -97,6 +108,13 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<void> Hurry(txn::Owner owner);
   /// What is not about keys: its bounds, and who leads it (range_bounds.cc).
   runtime::Task<Result<txn::Reply>> Govern(txn::Request request, Term term, Instant deadline);
+  /// Transfers leadership together with the locks, and reopens the gate if that fails.
+  runtime::Task<void> TransferWithLocks(Decision closing, Term term, Instant deadline,
+                                        std::shared_ptr<runtime::Slot<Status>> done);
+  /// Waits until all that earlier leaders committed is applied. The first time in a term it then
+  /// takes over the locks that were handed to this leader.
+  runtime::Task<Status> CatchUp(Term term, Instant deadline);
+  void InheritLocks(Term term);
   /// The key in the middle of what it holds.
   runtime::Task<Result<txn::Reply>> Halve();
   void OnMoved(const txn::Request& command);
@@ -114,14 +132,17 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   const GroupHost& host_;
   runtime::World& world_;
   const ShardId shard_;
-  const RangeStart among_;
+  RangeStart among_;
   clock::HybridClock& clock_;
+  clock::HybridSource source_;
   ranges::Store store_;
   ranges::Gate gate_;
   ranges::LockTable locks_;
   ranges::Load load_;
-  Term gate_term_;  // that the gate decides in
-  Term caught_up_;  // leading in it, and everything of earlier terms is applied
+  Term gate_term_;     // that the gate decides in
+  Term caught_up_;     // leading in it, and everything of earlier terms is applied
+  ShardId split_off_;  // by its last split
+  std::optional<txn::Request> split_off_locks_;
   runtime::Notification settled_;
   Instant waited_ = Instant::min();  // somebody, for another's intent
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here

@@ -34,7 +34,7 @@ bool RangeGroup::IsPast(const txn::Request& request) {
 
 runtime::Task<Result<txn::Reply>> RangeGroup::ReadPast(txn::Request request, Instant deadline) {
   const clock::HybridTime at = TimeOf(request);
-  const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
+  const std::uint64_t now_ms = clock::PhysicalMs(Tick());
   const clock::HybridTime old = clock::MakeHybridTime(now_ms - kClosedAfterMs, 0);
   if (at <= old && at > closed_) COT_CO_TRY(co_await CloseUpTo(old, deadline));
   if (request.has_many() && at <= closed_) {
@@ -93,7 +93,7 @@ void RangeGroup::SetHistory(std::uint64_t history_ms, std::uint64_t held_until_m
 runtime::Task<void> RangeGroup::KeepLoop() {
   for (;;) {
     const ReplicaStatus status = replica().status();
-    const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
+    const std::uint64_t now_ms = clock::MiddleMs(world_.DateNow());
     const bool held = now_ms < held_until_ms_;
     const std::uint64_t wanted_ms = held ? std::max(history_ms_, kHeldHistoryMs) : history_ms_;
     if (!status.leading || store_.history_ms() == wanted_ms || store_.frozen()) {

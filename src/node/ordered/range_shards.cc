@@ -90,7 +90,12 @@ runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
                    .end = control_state_.FoundersOf(shard).end,
                    .clock = &clock_,
                    .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
-                   .moved = [this] { control_state_.changed().NotifyAll(); }};
+                   .moved = [this] { control_state_.changed().NotifyAll(); },
+                   .active_version = [this] { return control_state_.map()->active_version; }};
+  for (const auto& [id, group] : groups_) {
+    RangeGroup* const left = group->range();
+    if (left != nullptr && !among.first_locks) among.first_locks = left->TakeLocksFor(shard);
+  }
   COT_CO_ASSIGN(auto home, co_await HomeOf(shard));
   if (const auto engine = space_->Find(shard.value)) {
     COT_CO_ASSIGN(const bool made, HasState(shard));

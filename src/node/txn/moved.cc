@@ -1,7 +1,6 @@
 // Requests whose keys are not where they were when their transaction began: shards split, and
 // neighbours take them in.
 
-#include <algorithm>
 #include <utility>
 
 #include "node/txn/transactions.h"
@@ -35,20 +34,15 @@ runtime::Task<Result<txn::Reply>> Transactions::AskElsewhere(const std::string* 
     all.set_result(txn::Reply::MOVED);  // not in one write any more
     co_return all;
   }
-  std::uint64_t at = 0;
-  google::protobuf::RepeatedPtrField<txn::Item> items;
   for (const txn::Part& part : parts) {
-    COT_CO_ASSIGN(all, co_await AskLeader(part.shard, part.request, deadline));
-    if (all.result() == txn::Reply::MOVED) {
+    COT_CO_ASSIGN(txn::Reply one, co_await AskLeader(part.shard, part.request, deadline));
+    if (one.result() == txn::Reply::MOVED) {
       co_return Fail(ErrorCode::kNotLeader, "the keys are on their way to another shard");
     }
-    txn::GoOnAfter(part.request, request, all);
-    if (all.result() != txn::Reply::DONE) co_return all;
-    at = std::max(at, all.at());
-    items.MergeFrom(all.items());
+    txn::GoOnAfter(part.request, request, one);
+    if (one.result() != txn::Reply::DONE) co_return one;
+    all = txn::Combine(request, std::move(all), std::move(one));
   }
-  all.set_at(at);
-  all.mutable_items()->Swap(&items);
   co_return all;
 }
 
@@ -58,6 +52,10 @@ runtime::Task<Result<txn::Reply>> Transactions::Unlock(const std::string* keyspa
   txn::Reply reply;
   for (const txn::Part& part : txn::ForAllOf(span, request, *routes)) {
     COT_CO_ASSIGN(reply, co_await AskLeader(part.shard, part.request, deadline));
+    const std::string end = routes->SpanOf(part.shard).end();
+    if (txn::FirstEnd(reply.next(), end) != end) {
+      co_return Fail(ErrorCode::kNotLeader, "a split has moved the locks to another shard");
+    }
   }
   co_return reply;
 }

@@ -379,5 +379,62 @@ TEST_F(StrictSim, TransactionsThatShareNoKeyAreOrderedAsInTime) {
   EXPECT_EQ(Reversed(), 0);
 }
 
+// -- wrong clocks --------------------------------------------------------------------------------
+
+class WrongClockSim : public RangesSim {
+ protected:
+  void SetClock(std::uint64_t id, Duration ahead) {
+    cluster_.sim().SetClock(cluster_.nodes().handle(NodeId(id)), {.offset_ns = ahead.count()});
+  }
+  /// Writes to all shards at a node. Returns by how much the commit's time leads that node's date.
+  Duration WriteAt(std::uint64_t id) {
+    Duration lead{};
+    const Status done = Do(NodeId(id), [&](Node& node, Transactions& transactions) {
+      return WriteAll(&node, &transactions, &lead);
+    });
+    EXPECT_TRUE(done.has_value()) << "node " << id << ": " << Describe(done.error());
+    return lead;
+  }
+  static Task<Status> WriteAll(Node* node, Transactions* transactions, Duration* lead) {
+    const auto write = [](RangeTransaction& transaction) {
+      return WriteShards(&transaction, 3, 0);
+    };
+    COT_CO_ASSIGN(const clock::HybridTime at,
+                  co_await transactions->Run("bank", write, node->world().Now() + 10s));
+    *lead = std::chrono::milliseconds(clock::PhysicalMs(at)) -
+            Duration(node->world().DateNow().latest_ns);
+    co_return Ok();
+  }
+};
+
+TEST_F(WrongClockSim, OneClockThatJumpsAheadReachesNoTimestamp) {
+  cluster_.sim().RunFor(5s);
+  for (std::uint64_t wrong = 1; wrong <= RangeCluster::kNodes; ++wrong) {
+    SetClock(wrong, 3600s);
+    for (std::uint64_t id = 1; id <= RangeCluster::kNodes; ++id) EXPECT_LT(WriteAt(id), 1s);
+    SetClock(wrong, 0s);
+    cluster_.sim().RunFor(2s);
+  }
+}
+
+// Timestamps that stood still would keep the intents of a dead coordinator alive.
+TEST_F(WrongClockSim, StoredTimesFromTheFutureStopNothing) {
+  for (std::uint64_t id = 1; id <= RangeCluster::kNodes; ++id) SetClock(id, 7200s);
+  cluster_.sim().RunFor(5s);
+  WriteAt(1);
+  for (std::uint64_t id = 1; id <= RangeCluster::kNodes; ++id) {
+    SetClock(id, 0s);
+    cluster_.nodes().Kill(NodeId(id), runtime::Death::kProcess);
+  }
+  cluster_.nodes().StartAll();
+  cluster_.sim().RunFor(5s);
+  for (std::uint64_t id = 1; id <= RangeCluster::kNodes; ++id) EXPECT_GT(WriteAt(id), 3600s);
+  const Duration before = WriteAt(2);
+  cluster_.sim().RunFor(20s);
+  const Duration gained = before - WriteAt(2);
+  EXPECT_GT(gained, 9s);
+  EXPECT_LT(gained, 12s);
+}
+
 }  // namespace
 }  // namespace coterie::node

@@ -4,8 +4,10 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 
+#include "base/more_errors.h"
 #include "node/txn/testing/ranges_sim.h"
 #include "runtime/at_once.h"
 
@@ -47,6 +49,75 @@ TEST_F(ShardsSim, WhatWasLockedBeyondANewBorderIsFreeAgain) {
   };
   const Status done = Do(NodeId(1), lock_twice);
   EXPECT_TRUE(done.has_value()) << Describe(done.error());
+}
+
+/// Locks "f" on one transaction, runs `meanwhile`, and tries the same lock on a second one. Then
+/// both commit, the second first, without writing "f". Reports how far each got.
+Task<Status> LockTwice(Node* node, Transactions* transactions,
+                       std::function<Task<Status>()> meanwhile, std::string* story) {
+  const Instant deadline = node->world().Now() + 30s;
+  const TransactionOptions options{.isolation = txn::Isolation::kReadCommitted};
+  COT_CO_ASSIGN(const auto first, transactions->Begin("bank", options, deadline));
+  COT_CO_TRY(co_await LockOne(first.get(), "f"));
+  COT_CO_TRY(first->Put("a", "first"));
+  COT_CO_TRY(co_await meanwhile());
+  COT_CO_ASSIGN(const auto second, transactions->Begin("bank", options, deadline));
+  std::vector<std::string> keys(1, "f");
+  const auto locked =
+      co_await second->Lock(std::move(keys), txn::LockMode::kShared, txn::IfLocked::kFail);
+  if (locked) COT_CO_TRY(co_await second->Commit());
+  if (!locked && locked.error().code != errors::kLocked) co_return std::unexpected(locked.error());
+  const Status committed = co_await first->Commit();
+  if (!committed && committed.error().code != ErrorCode::kContended) co_return committed;
+  *story = fmt::format("second {}, first {}", locked ? "commits" : "is refused",
+                       committed ? "commits" : "restarts");
+  co_return Ok();
+}
+
+class LocksAndShardsSim : public ShardsSim {
+ protected:
+  std::string Story(const Work& meanwhile) {
+    std::string story;
+    const Status done = Do(NodeId(1), [&](Node& node, Transactions& transactions) {
+      const auto bound = [&] { return meanwhile(node, transactions); };
+      return LockTwice(&node, &transactions, bound, &story);
+    });
+    return done ? story : Describe(done.error());
+  }
+  /// Asks the shard of "f" to be led by another replica, or by a node that does not exist.
+  static Task<Status> MoveLeader(Node* node, Transactions* transactions, bool exists) {
+    const Instant deadline = node->world().Now() + 5s;
+    COT_CO_ASSIGN(auto heat, co_await transactions->HeatOf("bank", deadline));
+    const placement::Shard shard = node->control().map()->Find("bank")->shards[1];
+    const NodeId leader(heat.loads[shard.id].leader());
+    const NodeId other = shard.replicas[shard.replicas[0].node == leader ? 1 : 0].node;
+    txn::Request request;
+    request.mutable_lead()->set_node(exists ? other.value : 99);
+    const auto moved = co_await node->transport().Call(
+        leader, Method::kRange, request.SerializeAsString(), deadline, shard.id);
+    co_return moved.has_value() == exists ? Ok() : Fail(ErrorCode::kCorruptState, "the transfer");
+  }
+};
+
+TEST_F(LocksAndShardsSim, ASplitKeepsLocks) {
+  const auto split = [](Node& node, Transactions& all) { return Split(&node, &all, "f"); };
+  EXPECT_EQ(Story(split), "second is refused, first commits");
+}
+
+TEST_F(LocksAndShardsSim, ALeadershipTransferKeepsLocksWhetherOrNotItSucceeds) {
+  for (const bool exists : {true, false, true}) {
+    const auto move = [=](Node& node, Transactions& all) {
+      return MoveLeader(&node, &all, exists);
+    };
+    EXPECT_EQ(Story(move), "second is refused, first commits") << exists;
+  }
+}
+
+TEST_F(LocksAndShardsSim, ATransactionThatLostALockDoesNotCommit) {
+  const auto merge = [](Node& node, Transactions& all) {
+    return all.ChangeBorder("bank", "e", /*merge=*/true, node.world().Now() + 10s);
+  };
+  EXPECT_EQ(Story(merge), "second commits, first restarts");
 }
 
 TEST_F(ShardsSim, AllLeadersSpreadAtOnce) {

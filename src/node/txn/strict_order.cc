@@ -12,6 +12,18 @@ namespace {
 constexpr std::int64_t kNsPerMs = 1'000'000;
 /// Who waits for longer had better be told why.
 constexpr std::int64_t kWidthMaxNs = 500 * kNsPerMs;
+constexpr std::uint64_t kApartMaxMs = 10'000;
+
+/// Whether half of the known clocks or more are far behind `ns`, the time on this machine.
+bool LeadsOtherClocks(runtime::World& world, const placement::ClusterMap& map, std::int64_t ns) {
+  int clocks = 1, behind = 0;
+  for (const auto& [id, node] : map.nodes) {
+    const auto lead = world.date().AheadOfWall(id, ns, world.BootNow());
+    clocks += lead ? 1 : 0;
+    behind += lead && *lead > std::chrono::milliseconds(kApartMaxMs) ? 1 : 0;
+  }
+  return 2 * behind >= clocks;
+}
 }  // namespace
 
 WallInterval Transactions::WallOfAll() const {
@@ -33,7 +45,16 @@ Result<clock::HybridTime> Transactions::NotBefore(const std::string& keyspace) {
     return Fail(errors::kClockUnsure, "It may be wrong by more than 250 ms.");
   }
   const auto latest_ms = static_cast<std::uint64_t>(wall.latest_ns / kNsPerMs);
-  return std::max(Tick(), clock::MakeHybridTime(latest_ms, 0));
+  // Its time would become every node's.
+  if (LeadsOtherClocks(host_.world, *host_.control.map(), wall.latest_ns)) {
+    return Fail(errors::kClockUnsure, "It is over 10 s ahead of the other nodes' clocks.");
+  }
+  const clock::HybridTime now = Tick();
+  // The commit would have to wait until this clock gets there.
+  if (clock::PhysicalMs(now) > latest_ms + kApartMaxMs) {
+    return Fail(errors::kClockUnsure, "It is over 10 s behind the times of earlier transactions.");
+  }
+  return std::max(now, clock::MakeHybridTime(latest_ms, 0));
 }
 
 runtime::Task<void> Transactions::WaitOut(clock::HybridTime at) {

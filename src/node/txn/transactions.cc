@@ -16,6 +16,12 @@ namespace {
 constexpr std::int64_t kPauseMaxMs = 64;
 }  // namespace
 
+clock::HybridTime Transactions::Tick() {
+  runtime::World& world = host_.world;
+  return clock_.Next(
+      source_.Read(world.BootNow(), world.WallNow(), world.DateNow(), clock_.last()));
+}
+
 Result<Transactions::RoutesPtr> Transactions::RoutesOf(const std::string& name) {
   placement::ClusterMapPtr map = host_.control.map();
   if (map != map_) {

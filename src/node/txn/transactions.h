@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "clock/hybrid.h"
+#include "clock/hybrid_source.h"
 #include "node/control/control.h"
 #include "node/host/transport.h"
 #include "node/kind/kind.h"
@@ -104,7 +105,7 @@ class Transactions final : public Ranges, public RangeSpread, public RangeRemova
   NodeId NodeToAsk(ShardId shard, bool past);
   /// As the newest map has them.
   Result<RoutesPtr> RoutesOf(const std::string& keyspace);
-  clock::HybridTime Tick() { return clock_.Next(host_.world.WallNow()); }
+  clock::HybridTime Tick();
   // strict_order.cc
   /// In a strict keyspace, a time later than all that have been answered by now, on any machine;
   /// 0: it is not strict. Error errors::kClockUnsure: nobody here can tell.
@@ -118,7 +119,8 @@ class Transactions final : public Ranges, public RangeSpread, public RangeRemova
   runtime::Task<void> CleanUp(std::shared_ptr<Session> session);
 
   const Host host_;
-  clock::HybridClock clock_{std::chrono::hours(24 * 365)};
+  clock::HybridClock clock_{std::chrono::years(100)};
+  clock::HybridSource source_;
   std::map<ShardId, NodeId> leaders_;  // as they last answered
   placement::ClusterMapPtr map_;       // that routes_ are made of, by keyspace
   std::map<std::string, RoutesPtr> routes_;

@@ -353,7 +353,8 @@ Task<SqlStatus> Work::Commit() {
     if (!noted_.contains(storage))
       COT_CO_TRY(Put(GarbageKey(storage), EncodeGarbage({.noted_ns = now_ns})));
   }
-  if (transaction_ != nullptr && has_written_) {
+  // Without writes, too: a transaction that has lost a row lock must be told.
+  if (transaction_ != nullptr && (has_written_ || has_locked())) {
     COT_CO_TRY(Open());
     // Who may have committed must not have its storages swept, also if nobody awaits the answer.
     committed_ = true;

@@ -30,8 +30,7 @@ struct SimulatedRanges::Asking {
   std::int64_t until;
   Answer answer;
   std::size_t next = 0;
-  std::uint64_t at = 0;
-  google::protobuf::RepeatedPtrField<Item> items{};
+  Reply all{};
 };
 
 void SimulatedRanges::SetNeighbours(ranges::Store& store,
@@ -57,10 +56,11 @@ void SimulatedRanges::OnMoved(Shard& shard, const Request& command) {
     std::erase_if(routes_.parts, [&](const auto& part) { return part.begin == last.begin(); });
     ++merges_;
   }
-  if (command.has_split()) BeginRight(command.split());
+  if (command.has_split()) BeginRight(shard.store, command);
 }
 
-void SimulatedRanges::BeginRight(const txn::Split& split) {
+void SimulatedRanges::BeginRight(ranges::Store& left, const Request& command) {
+  const txn::Split& split = command.split();
   Shard& right = *shards_[split.shard()];
   if (std::exchange(right.led, true)) return;
   SetNeighbours(right.store, [this, &right](const Request& command) { OnMoved(right, command); });
@@ -70,6 +70,7 @@ void SimulatedRanges::BeginRight(const txn::Split& split) {
   right.node = random_.Below(nodes_.size());
   Hear(right.node, right.store.newest());
   right.gate.Lead(Tick(right.node));
+  if (const auto handover = left.TakeHandoverOf(command)) right.gate.Inherit(*handover);
   const auto next = std::ranges::upper_bound(routes_.parts, split.at(), {}, &Routes::Part::begin);
   routes_.parts.insert(next, {split.at(), ShardId(split.shard())});
   ++splits_;
@@ -86,8 +87,8 @@ bool SimulatedRanges::SplitsElsewhere(Shard& shard) {
     kv::testing::MapEngine engine;
     engine.mutable_content() = shard.first;
     ranges::Store replica(8, shard.first_begin, shard.first_end);
-    SetNeighbours(replica, [this](const Request& command) {
-      if (command.has_split()) BeginRight(command.split());
+    SetNeighbours(replica, [this, &replica](const Request& command) {
+      if (command.has_split()) BeginRight(replica, command);
     });
     COT_ASSERT(replica.Load(engine).has_value());
     for (const std::string& command : shard.applied) ApplyTo(replica, command);
@@ -129,7 +130,11 @@ void SimulatedRanges::Split(Shard& shard, const Request& request) {
     return;
   }
   Hear(shard.node, shard.store.newest());
-  Govern(shard, shard.gate.Close(request, Tick(shard.node)), [this, &shard, request](bool) {
+  ranges::Gate::Decision closing = shard.gate.Close(request, Tick(shard.node));
+  if (auto handover = shard.gate.HandOver(closing.command); handover && hands_over_locks_) {
+    Govern(shard, {.command = std::move(*handover)}, [](bool) {});
+  }
+  Govern(shard, std::move(closing), [this, &shard, request](bool) {
     At(1000, [this, &shard, request] { Split(shard, request); });
   });
 }
@@ -224,15 +229,12 @@ void SimulatedRanges::AskPart(const std::shared_ptr<Asking>& asking) {
             return asking->answer(std::nullopt, Outcome::kNotApplied);
           }
           GoOnAfter(part.request, asking->whole, *reply);
-          asking->at = std::max(asking->at, reply->at());
-          asking->items.MergeFrom(reply->items());
-          const bool more = asking->next < asking->parts.size();
-          if (reply->result() == Reply::DONE && more) return AskPart(asking);
-          if (reply->result() == Reply::DONE) {
-            reply->set_at(asking->at);
-            reply->mutable_items()->Swap(&asking->items);
+          if (reply->result() != Reply::DONE) {
+            return asking->answer(std::move(reply), Outcome::kNotApplied);
           }
-          asking->answer(std::move(reply), Outcome::kNotApplied);
+          asking->all = Combine(asking->whole, std::move(asking->all), std::move(*reply));
+          if (asking->next < asking->parts.size()) return AskPart(asking);
+          asking->answer(std::move(asking->all), Outcome::kNotApplied);
         });
 }
 

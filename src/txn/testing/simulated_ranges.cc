@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -29,8 +30,12 @@ std::vector<std::int64_t> ListOf(std::string_view text) {
 
 }  // namespace
 
-SimulatedRanges::SimulatedRanges(std::uint64_t seed) : random_(seed), nodes_(3) {
-  calm_ = random_.Chance(0.2);
+SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
+    : random_(seed),
+      nodes_(3),
+      hands_over_locks_(seed % 2 == 0),
+      all_lock_(workload == Workload::kLocking) {
+  calm_ = random_.Chance(0.2) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
   options_.isolation = levels[random_.Below(levels.size())];
@@ -267,6 +272,7 @@ void SimulatedRanges::Tell(Running& running, check::Operation::Outcome outcome) 
   running.record.outcome = outcome;
   running.record.return_ns = outcome == kUnknown ? check::kNever : now_us_ * 1000;
   history_.push_back(running.record);
+  if (outcome == kOk) std::ranges::copy(running.locks, std::back_inserter(committed_locks_));
   if (outcome == kFailed && options_.isolation != Isolation::kReadCommitted) NoteShown(running);
   const std::size_t client = running.client;
   At(random_.Between(0, 10'000), [this, client] { Begin(client); });
@@ -283,6 +289,19 @@ void SimulatedRanges::NoteShown(const Running& running) {
   if (!reader.steps.empty()) history_.push_back(std::move(reader));
 }
 
+std::string SimulatedRanges::CheckLockExclusion() const {
+  for (const HeldLock& a : committed_locks_) {
+    for (const HeldLock& b : committed_locks_) {
+      const bool at_once = a.from_us < b.until_us && b.from_us < a.until_us;
+      if (at_once && a.holder != b.holder && a.key == b.key && Exclude(a.mode, b.mode)) {
+        return fmt::format("two transactions held conflicting locks on {} at {} us and committed",
+                           a.key, std::max(a.from_us, b.from_us));
+      }
+    }
+  }
+  return "";
+}
+
 void SimulatedRanges::DoNext(Running& running) {
   using Doing = Running::Doing;
   Transaction& transaction = running.transaction;
@@ -295,14 +314,17 @@ void SimulatedRanges::DoNext(Running& running) {
   if (!MustLock(step) && random_.Chance(0.7)) return ReadNext(running);
   running.doing = Doing::kLocking;
   const LockMode writes = random_.Chance(0.5) ? LockMode::kExclusive : LockMode::kNoKeyUpdate;
-  const LockMode mode = step.append ? writes : LockMode::kShared;
+  // Some lock a key exclusively and leave it as it is, like SELECT FOR UPDATE.
+  const LockMode mode =
+      step.append || (all_lock_ && random_.Chance(0.5)) ? writes : LockMode::kShared;
+  running.asked_mode = mode;
   const std::array all = {IfLocked::kWait, IfLocked::kWait, IfLocked::kFail, IfLocked::kSkip};
   COT_ASSERT(transaction.Lock({step.key}, mode, all[random_.Below(all.size())]).has_value());
 }
 
 /// So that nobody is faster.
 bool SimulatedRanges::MustLock(const check::ListTransaction::Step& step) const {
-  return calm_ && step.append && options_.isolation == Isolation::kReadCommitted;
+  return all_lock_ || (calm_ && step.append && options_.isolation == Isolation::kReadCommitted);
 }
 
 /// The next key, and sometimes those of the steps after it, as far as they are others.
@@ -321,7 +343,11 @@ void SimulatedRanges::ReadNext(Running& running) {
 
 void SimulatedRanges::TakeLocked(Running& running) {
   const auto locked = running.transaction.TakeLocked();
-  if (locked && !locked->empty()) return TakeList(running, locked->front().value.value_or(""));
+  if (locked && !locked->empty()) {
+    running.locks.push_back(
+        {running.transaction.id().number(), locked->front().key, running.asked_mode, now_us_});
+    return TakeList(running, locked->front().value.value_or(""));
+  }
   running.record.steps.erase(running.record.steps.begin() +
                              static_cast<std::ptrdiff_t>(running.step));
 }
@@ -377,6 +403,7 @@ void SimulatedRanges::Go(const RunningPtr& running) {
     if (done == Doing::kReading) TakePage(*running);
     if (done == Doing::kLocking) TakeLocked(*running);
     if (running->step == running->record.steps.size()) {
+      for (HeldLock& lock : running->locks) lock.until_us = now_us_;
       GoesInSteps(*running) ? PrepareFirst(running) : transaction.Commit(Tick(running->node));
     } else {
       DoNext(*running);
@@ -483,12 +510,12 @@ void SimulatedRanges::AskCoordinator(const Request& request, const Answer& answe
 
 std::string SimulatedRanges::Run(std::int64_t ms) {
   for (std::size_t client = 0; client < 6; ++client) Begin(client);
-  const bool leaders_change = !calm_ && random_.Chance(0.5);
+  const bool leaders_change = all_lock_ || (!calm_ && random_.Chance(0.5));
   for (std::int64_t at = 0; leaders_change && at < ms;) {
     at += random_.Between(1, 300);
     At(at * 1000, [this] { ChangeLeader(*shards_[random_.Below(shards_.size())]); });
   }
-  borders_change_ = random_.Chance(calm_ ? 0.5 : 0.7);
+  borders_change_ = random_.Chance(calm_ ? 0.5 : 0.7) || all_lock_;
   for (std::int64_t at = 0; borders_change_ && at < ms;) {
     at += random_.Between(1, 300);
     At(at * 1000, [this] { ChangeBorders(); });
@@ -512,6 +539,7 @@ std::string SimulatedRanges::Run(std::int64_t ms) {
   }
   if (!too_long_.empty()) return too_long_;
   if (running->record.outcome != check::Operation::Outcome::kOk) return "everything stands still";
+  if (std::string shared = CheckLockExclusion(); !shared.empty()) return shared;
   const std::array levels = {check::Level::kSerializable, check::Level::kSnapshot,
                              check::Level::kReadCommitted};
   const check::Verdict verdict = check::CheckSerializable(

@@ -26,7 +26,11 @@ class SimulatedRanges {
  public:
   static constexpr std::uint64_t kKeys = 6;
 
-  explicit SimulatedRanges(std::uint64_t seed);
+  enum class Workload : std::uint8_t {
+    kMixed,
+    kLocking,  ///< every step locks, and leaders and borders change, but nothing else goes wrong
+  };
+  explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
   /// "": nothing.
   std::string Run(std::int64_t ms);
@@ -71,6 +75,14 @@ class SimulatedRanges {
     std::shared_ptr<kv::testing::MapEngine> made;
     bool led = false;
   };
+  /// A lock as its client saw it: from the answer that granted it until the client said to commit.
+  struct HeldLock {
+    std::uint64_t holder;
+    std::string key;
+    LockMode mode;
+    std::int64_t from_us;
+    std::int64_t until_us = 0;
+  };
   struct Running {
     Transaction transaction;
     check::ListTransaction record;
@@ -78,9 +90,11 @@ class SimulatedRanges {
     std::map<std::string, std::string> scanned{};
     /// What keys held when they were first shown to it.
     std::map<std::string, std::vector<std::int64_t>> shown{};
+    std::vector<HeldLock> locks{};
     std::size_t client = 0;
     std::size_t node = 0;
     std::size_t step = 0;
+    LockMode asked_mode{};
     enum class Doing : std::uint8_t { kNothing, kReading, kLocking };
     Doing doing = Doing::kNothing;
     bool told = false;  // its client knows what became of it
@@ -113,7 +127,7 @@ class SimulatedRanges {
   void SetNeighbours(ranges::Store& store, std::function<void(const Request&)> moved);
   void ChangeBorders();
   void OnMoved(Shard& shard, const Request& command);
-  void BeginRight(const txn::Split& split);
+  void BeginRight(ranges::Store& left, const Request& command);
   /// Whether the log stands still here while a split is applied elsewhere.
   bool SplitsElsewhere(Shard& shard);
   void Split(Shard& shard, const Request& request);
@@ -158,6 +172,8 @@ class SimulatedRanges {
   void Deliver(const RunningPtr& running, Transaction::Call call);
   void Tell(Running& running, check::Operation::Outcome outcome);
   void NoteShown(const Running& running);
+  /// Which two committed transactions held conflicting locks at once; "": none.
+  std::string CheckLockExclusion() const;
   void Beat(const RunningPtr& running);
   std::string KeyAt(std::uint64_t n) const { return std::string(1, static_cast<char>('a' + n)); }
 
@@ -182,6 +198,9 @@ class SimulatedRanges {
   std::size_t happened_ = 0;
   std::string too_long_;  // what went wrong before the end; nothing happens any more
   std::vector<check::ListTransaction> history_;
+  std::vector<HeldLock> committed_locks_;
+  const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
+  const bool all_lock_;
   std::int64_t next_element_ = 1;
   std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0;
   std::vector<std::weak_ptr<Running>> parts_;
