@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "cli/keyspace_judge.h"
+#include "cli/listed.h"
 #include "cli/primary_judge.h"
 #include "cli/raft_judge.h"
 #include "keyspace/traits.h"
@@ -23,6 +25,59 @@ bool Hears(const NodeReport& from, std::uint64_t id) {
 bool CutsTo(const NodeReport& from, std::uint64_t id) {
   const auto peer = std::ranges::find(from.peers, id, &PeerReport::id);
   return peer != from.peers.end() && std::ranges::find(peer->faults, "cut") != peer->faults.end();
+}
+
+/// What the nodes say about the Raft groups of one keyspace.
+struct Logs {
+  std::int64_t unled = 0;   ///< shards that no node leads; 0 unless every member has said
+  bool leaderless = false;  ///< some replica has known no leader for longer than an election takes
+  std::set<std::string> behind{};  ///< nodes that are up and still catching up
+};
+
+Logs LogsOf(const std::string& keyspace, const std::vector<NodeView>& nodes) {
+  const Evidence evidence = EvidenceOf(nodes);
+  Logs logs;
+  std::int64_t shards = 0, led = 0;
+  for (const NodeReport* report : evidence.reports) {
+    for (const Json& log : report->raw["logs"].items()) {
+      if (log["keyspace"].Text() != keyspace) continue;
+      shards = std::max(shards, log["shards"].Int());
+      led += log["led"].Int();
+      logs.leaderless = logs.leaderless || log["leaderless"].Int() > 0;
+      for (const Json& id : log["behind"].items()) {
+        const auto peer =
+            std::ranges::find(report->peers, static_cast<std::uint64_t>(id.Int()), &PeerReport::id);
+        if (peer != report->peers.end() && Joined(*report, *peer, evidence)) {
+          logs.behind.insert(peer->name);
+        }
+      }
+    }
+  }
+  // A node that is silent here, or of an older release, may lead the others.
+  const bool all_said = std::ranges::all_of(nodes, [&](const NodeView& node) {
+    return evidence.down.contains(node.id) || (node.report && !node.report->raw["logs"].IsNull());
+  });
+  if (all_said) logs.unled = std::max<std::int64_t>(shards - led, 0);
+  return logs;
+}
+
+/// Replicas that reach each other are not enough: a shard needs a leader, and a replica that is
+/// behind cannot acknowledge a write in the place of another.
+void JudgeLogs(const Logs& logs, KeyspaceView& view) {
+  if (!view.served) return;
+  if (logs.unled > 0 && logs.leaderless) {
+    view.served = false;
+    view.can_lose = 0;
+    view.reads_at.clear();
+    view.writes_at.clear();
+    view.sentence =
+        fmt::format("{} ({}): no writes and no reads in {} {} without a leader", view.name,
+                    view.replication, logs.unled, logs.unled == 1 ? "shard" : "shards");
+  } else if (!logs.behind.empty()) {
+    view.sentence += fmt::format("; stop no other node until {} {} caught up",
+                                 Listed({logs.behind.begin(), logs.behind.end()}),
+                                 logs.behind.size() == 1 ? "has" : "have");
+  }
 }
 
 }  // namespace
@@ -47,8 +102,9 @@ bool ClusterView::IsHealthy() const {
   const auto ready = [](const NodeView& node) {
     return node.standing == Standing::kOutside || (node.report && node.report->ready);
   };
-  const auto whole = [](const KeyspaceView& keyspace) {
-    return keyspace.reachable >= keyspace.replicas;
+  const auto whole = [this](const KeyspaceView& keyspace) {
+    const Logs logs = LogsOf(keyspace.name, nodes);
+    return keyspace.reachable >= keyspace.replicas && logs.unled == 0 && logs.behind.empty();
   };
   return AllServed() && !AnyCritical() && std::ranges::all_of(nodes, ready) &&
          std::ranges::all_of(keyspaces, whole);
@@ -123,6 +179,7 @@ ClusterView Judge(std::vector<NodeView> nodes, const Json& keyspaces) {
            .sentence = fmt::format("{} ({}): where its replicas are is not known", name,
                                    keyspace.replication)});
     }
+    JudgeLogs(LogsOf(name, view.nodes), view.keyspaces.back());
   }
   return view;
 }

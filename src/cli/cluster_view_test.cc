@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include <set>
 
 namespace coterie::cli {
@@ -17,6 +18,7 @@ struct Cluster {
   std::vector<std::uint64_t> outgoing;                    // main moves away from these voters
   std::set<std::uint64_t> outside;                        // not in the cluster map
   std::vector<ConditionReport> conditions;                // of every node
+  std::map<std::uint64_t, std::string> logs;              // by node: main's entry in "logs"
   bool peers_know_the_silent = true;                      // connections to silent nodes are closed
 
   ClusterView Judged() const {
@@ -53,6 +55,9 @@ struct Cluster {
     }
     report.groups[0].outgoing = outgoing;
     report.conditions = conditions;
+    if (logs.contains(id)) {
+      report.raw = *Json::Parse(R"({"logs":[{"keyspace":"main","shards":2,)" + logs.at(id) + "}]}");
+    }
     for (std::uint64_t peer = 1; peer <= static_cast<std::uint64_t>(size); ++peer) {
       if (peer == id) continue;
       const bool lost = silent.contains(peer) && peers_know_the_silent;
@@ -259,6 +264,28 @@ TEST(NodeReportTest, ReadsPartialDocuments) {
   EXPECT_FALSE(report.ready);
   ASSERT_EQ(report.peers.size(), 1u);
   EXPECT_FALSE(report.peers[0].last_heard_ms);
+}
+
+// Claim: the next machine may go down only when the one that came back has caught up.
+TEST(ClusterViewTest, ANodeThatIsBehindIsNotHealthy) {
+  Cluster cluster{.logs = {{1, R"("led":2,"behind":[3])"}, {2, R"("led":0)"}, {3, R"("led":0)"}}};
+  const ClusterView behind = cluster.Judged();
+  EXPECT_TRUE(behind.AllServed());
+  EXPECT_FALSE(behind.IsHealthy());
+  EXPECT_TRUE(behind.keyspaces[0].sentence.ends_with("stop no other node until n3 has caught up"));
+  cluster.logs[1] = R"("led":2,"behind":[])";
+  EXPECT_TRUE(cluster.Judged().IsHealthy());
+}
+
+// Claim: a shard without a leader is not healthy, and not served once an election is overdue.
+TEST(ClusterViewTest, EveryShardNeedsALeader) {
+  Cluster cluster{.logs = {{1, R"("led":1)"}, {2, R"("led":0)"}, {3, R"("led":0)"}}};
+  EXPECT_TRUE(cluster.Judged().AllServed());
+  EXPECT_FALSE(cluster.Judged().IsHealthy());
+  cluster.logs[2] = R"("led":0,"leaderless":1)";
+  EXPECT_FALSE(cluster.Judged().AllServed());
+  cluster.logs.erase(3);  // an older release, which may lead the other shard
+  EXPECT_TRUE(cluster.Judged().AllServed());
 }
 
 }  // namespace

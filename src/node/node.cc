@@ -301,6 +301,15 @@ void Node::Parts::SetHandlers() {
   const std::string& here = config.peer_listen.host;
   if (here != "0.0.0.0" && here != "::") self.peer = config.peer_listen;
   transport->SetPeer(self);
+  // If all nodes have new addresses, one that joined knows only its seeds, and not whose they are.
+  // The transport keeps these as guesses when the map's addresses replace them.
+  const placement::ClusterMapPtr map = KnownMap();
+  for (const auto& [id, info] : map->nodes) {
+    for (const runtime::Address& seed : config.join) {
+      if (id == config.id || seed == self.peer || !MemberOf(info)) continue;
+      transport->SetPeer({.id = id, .name = info.name, .peer = seed});
+    }
+  }
   SyncPeers();
 }
 
@@ -369,6 +378,7 @@ runtime::Task<void> Node::Parts::WatchControl() {
 runtime::Task<void> Node::Parts::FollowLoop() {
   for (;;) {
     SyncPeers();
+    groups->SampleLogs();
     settings->Apply(groups->control_state().policy());
     const Status followed = co_await groups->Follow();
     const placement::ClusterMapPtr map = groups->control_state().map();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <set>
 
 #include "door/admin/admin_door.h"
 #include "door/admin/cluster_json.h"
@@ -14,6 +15,7 @@
 #include "node/host/transport.h"
 #include "node/kind/cells.h"
 #include "node/kind/kv_keyspace.h"
+#include "node/kind/log_health.h"
 #include "node/kind/relays.h"
 #include "node/kind/site_copies.h"
 #include "placement/sites.h"
@@ -100,6 +102,33 @@ std::string GroupsJson(node::Node& node, const AdminParts& parts,
     if (here == nullptr) continue;
     node::Replica& replica = here->replica();
     list += "," + GroupJson(name, replica, replica.status().leader != NodeId());
+  }
+  return list;
+}
+
+/// Per keyspace with Raft groups on this node: how many of its shards this node leads, how many it
+/// has long known no leader of, and which replicas lag in those that it leads.
+std::string LogsJson(node::Node& node, const placement::ClusterMap& map) {
+  std::map<ShardId, node::LogHealth> here;
+  for (node::LogHealth& log : node::LogHealthOf(node.ordered())) here[log.shard] = std::move(log);
+  std::string list;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    int replicas = 0, led = 0, leaderless = 0;
+    std::set<NodeId> behind;
+    // The control group is no keyspace. It is on the same nodes as main.
+    if (name == "main") behind.insert(here[ShardId()].behind.begin(), here[ShardId()].behind.end());
+    for (const placement::Shard& shard : keyspace.shards) {
+      const auto log = here.find(shard.id);
+      if (log == here.end()) continue;
+      ++replicas;
+      led += log->second.leads ? 1 : 0;
+      leaderless += log->second.leaderless ? 1 : 0;
+      behind.insert(log->second.behind.begin(), log->second.behind.end());
+    }
+    if (replicas == 0) continue;
+    list += fmt::format(R"({}{{"keyspace":{},"shards":{},"led":{},"leaderless":{},"behind":{}}})",
+                        list.empty() ? "" : ",", Quote(name), keyspace.shards.size(), led,
+                        leaderless, IdsJson({behind.begin(), behind.end()}));
   }
   return list;
 }
@@ -197,7 +226,7 @@ std::string StatusJson(node::Node& node, std::string_view version, const AdminPa
       R"("clock":{},{}"failure_domain":{},"map_version":{},)"
       R"("active_version":{},"peers":[{}],"health":{},)"
       R"("keyspaces":[{}],"groups":[{}],"sites":[{}],"lanes":{},"conditions":[{}],)"
-      R"("state_bytes":{}}})"
+      R"("logs":[{}],"state_bytes":{}}})"
       "\n",
       Quote(config.name), status.self.value, Quote(version), Quote(config.cluster),
       node.cluster_id(), group.role, status.leader.value, status.term.value, status.commit.value,
@@ -206,7 +235,7 @@ std::string StatusJson(node::Node& node, std::string_view version, const AdminPa
       DoorMembers(node::SelfInfo(config).addresses, "null"), Quote(config.failure_domain),
       map->version, map->active_version, peers, HealthJson(*map, health, node.world().Now()),
       SummariesJson(map.get(), group), GroupsJson(node, parts, *map), SitesJson(node, parts, *map),
-      lanes, ConditionsJson(node.world()), main.store().approximate_bytes());
+      lanes, ConditionsJson(node.world()), LogsJson(node, *map), main.store().approximate_bytes());
 }
 
 }  // namespace coterie::door::admin

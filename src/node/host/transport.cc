@@ -39,6 +39,23 @@ Transport::Transport(runtime::World& world, NodeId self, std::uint64_t cluster_i
       told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
   self_info_.id = self;
   for (const MemberConfig& member : members) SetPeer(member);
+  for (auto& [id, peer] : peers_) peer->configured = peer->member.peer;
+}
+
+// The map changes only with a majority. If a majority has moved, the nodes must find each other
+// by what they were started with, and by what they tell each other.
+std::vector<runtime::Address> Transport::Peer::Addresses(bool guess) const {
+  std::vector<runtime::Address> all = {member.peer};
+  const auto add = [&all](const runtime::Address& address) {
+    if (std::ranges::find(all, address) == all.end()) all.push_back(address);
+  };
+  if (told) {
+    add(*told);
+  } else if (configured) {
+    add(*configured);
+  }
+  if (guess) std::ranges::for_each(guesses, add);
+  return all;
 }
 
 void Transport::SetPeer(const MemberConfig& member) {
@@ -54,6 +71,7 @@ void Transport::SetPeer(const MemberConfig& member) {
     return;
   }
   const bool moved = peer->member.peer != member.peer;
+  if (moved && !started_) peer->guesses.push_back(peer->member.peer);
   peer->member = member;
   if (!moved || peer->stream == nullptr) return;
   peer->lost = true;
@@ -96,12 +114,15 @@ void Transport::Start(std::shared_ptr<runtime::Listener> listener) {
 
 runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
   Duration pause = kReconnectMin;
-  for (bool moved = false;; moved = !moved) {
-    // One that moved says where it is before the map does.
-    const runtime::Address to = moved && peer->told ? *peer->told : peer->member.peer;
+  const auto reached = [](const auto& one) { return one.second->reached; };
+  for (std::size_t turn = 0;;) {
+    const std::vector<runtime::Address> addresses =
+        peer->Addresses(pause == kReconnectMax && std::ranges::none_of(peers_, reached));
+    const runtime::Address to = addresses[turn % addresses.size()];
     auto connected =
         co_await security::Connect(&world_, to, kConnectTimeout, CredentialsFor(*peer));
     if (!connected) {
+      ++turn;
       NoteUnconnected(*peer, connected.error());
       co_await runtime::Sleep(world_.executor(), pause);
       pause = std::min(pause * 2, kReconnectMax);
@@ -143,6 +164,7 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     if (on_lost_) on_lost_(peer->member.id);
     // A proxy takes connections for a machine that is gone, too, and ends them at once.
     if (peer->spoke) pause = kReconnectMin;
+    if (!peer->spoke || peer->refused) ++turn;
     co_await runtime::Sleep(world_.executor(), peer->refused ? kRefusedPause : pause);
     pause = std::min(pause * 2, kReconnectMax);
   }
@@ -171,7 +193,7 @@ runtime::Task<void> Transport::ReadUntilClosed(Peer* peer) {
       peer->refused = true;  // it has said so before it heard anything
     }
     if (!read || *read == 0) break;
-    peer->answered = peer->spoke = true;
+    peer->answered = peer->spoke = peer->reached = true;
     peer->distrust.clear();
     decoder.Feed(std::string_view(bytes, *read));
     for (auto next = decoder.Next(); next && *next; next = decoder.Next()) {

@@ -22,17 +22,23 @@ std::string ErrorReply(std::uint64_t id, const Error& error);
 /// Another node, and our connection to it.
 struct Transport::Peer {
   Peer(runtime::Executor& executor, MemberConfig m) : member(std::move(m)), wake(executor) {}
+  /// Where to look for it, in turn. `guess`: no peer at all has been reached for a while.
+  std::vector<runtime::Address> Addresses(bool guess) const;
+
   MemberConfig member;
-  std::optional<runtime::Address> told;     // where it said to be
-  std::uint32_t version = 1;                // what it said to know
-  std::unique_ptr<runtime::Stream> stream;  // our connection to it, while it stands
-  std::string queue;                        // encoded frames not yet given to the stream
-  runtime::Notification wake;               // queue filled, or connection lost
+  std::optional<runtime::Address> told;        // where it said to be
+  std::optional<runtime::Address> configured;  // by this start's settings; the map may be older
+  std::vector<runtime::Address> guesses;       // other addresses that it was given before Start
+  std::uint32_t version = 1;                   // what it said to know
+  std::unique_ptr<runtime::Stream> stream;     // our connection to it, while it stands
+  std::string queue;                           // encoded frames not yet given to the stream
+  runtime::Notification wake;                  // queue filled, or connection lost
   bool lost = false;
   bool refused = false;
   bool takes_tls = false;        // it refused plain text; asked where TLS is optional only
   std::string distrust;          // why there was no secure connection the last time; "": there was
   bool answered = false;         // a sign of life since the last ping
+  bool reached = false;          // one since this node started
   bool spoke = false;            // one since it was connected
   Accepted* accepted = nullptr;  // its newest connection to us
   bool heard = false;

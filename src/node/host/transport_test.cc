@@ -33,6 +33,7 @@ class TransportTest : public ::testing::Test {
     int lost = 0;
     int answers_given = 0;
     runtime::Scope* scope = nullptr;
+    std::vector<MemberConfig> told_before_start;  // in order, as by the stored cluster map
   };
 
   TransportTest() {
@@ -85,6 +86,7 @@ class TransportTest : public ::testing::Test {
     });
     transport.OnCall(kNever, [world](NodeId, std::string, Instant) { return Never(world); });
     transport.OnCall(kRefuse, [](NodeId, std::string, Instant) { return Refuse(); });
+    for (const MemberConfig& member : machine->told_before_start) transport.SetPeer(member);
     transport.Start(std::move(*listener));
     runtime::Scope scope;
     machine->scope = &scope;
@@ -501,6 +503,14 @@ TEST_F(TransportTest, PausedProcessKeepsItsConnections) {
   EXPECT_TRUE(Connected(2, 1));
   EXPECT_EQ(machines_[1].lost, 0);
   EXPECT_EQ(machines_[2].lost, 1);
+}
+
+// Both were started with the new addresses; their cluster maps still have the old ones.
+TEST_F(TransportTest, PeersThatAllMovedMeetAtTheirConfiguredAddresses) {
+  machines_[1].told_before_start = {{NodeId(2), "n2", {"10.0.1.2", 7071}}};
+  machines_[2].told_before_start = {{NodeId(1), "n1", {"10.0.1.1", 7071}}};
+  StartBoth();
+  EXPECT_EQ(Await(Call(kEcho, "moved")), "echo moved");
 }
 
 }  // namespace

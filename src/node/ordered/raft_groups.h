@@ -11,6 +11,7 @@
 #include "node/control/state.h"
 #include "node/host/identity.h"
 #include "node/kind/kind.h"
+#include "node/kind/log_health.h"
 #include "node/ordered/kv_group.h"
 #include "node/ordered/membership.h"
 #include "node/ordered/model_group.h"
@@ -74,6 +75,11 @@ class RaftGroups final : public Kind {
   };
   std::vector<Move> FinishedMoves();
 
+  // log_health.cc
+  /// Notes how far each group has committed. To be called at least once a second.
+  void SampleLogs();
+  std::vector<LogHealth> log_health() const;
+
   /// Opens and closes groups until they are those of the map. Errors: as Open.
   runtime::Task<Status> Follow();
 
@@ -127,7 +133,7 @@ class RaftGroups final : public Kind {
   std::unique_ptr<storage::EngineSpace> streams_space_;  // null: no streams have been here
   std::unique_ptr<RaftGroup> control_;
   /// Of all range shards here, and heard of by the members of their groups.
-  clock::HybridClock clock_{std::chrono::hours(24 * 365)};
+  clock::HybridClock clock_{std::chrono::years(100)};
   std::map<ShardId, std::unique_ptr<ModelGroup>> groups_;   // but for control's
   std::map<ShardId, std::unique_ptr<ModelGroup>> retired_;  // still held by requests, perhaps
   std::map<ShardId, std::unique_ptr<Membership>> memberships_;
@@ -137,6 +143,13 @@ class RaftGroups final : public Kind {
   bool map_may_be_old_ = false;
   bool leftovers_removed_ = false;
   std::uint64_t followed_ = 0;  // the version of the newest map whose groups are here
+  struct LogSample {
+    LogIndex earlier_commit;  // of the sample before
+    LogIndex commit;
+    Instant led_at;  // when the group last had a leader, or was first seen
+  };
+  std::map<ShardId, LogSample> log_samples_;
+  Instant sample_logs_at_{};
   std::shared_ptr<const Metrics::Source> told_;
   runtime::Scope scope_;
 };
