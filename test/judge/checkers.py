@@ -250,6 +250,22 @@ def path_to(came, each):
     return path[::-1]
 
 
+# A lock of a transaction that committed: from the answer that granted it until COMMIT was sent.
+Hold = namedtuple("Hold", "start end key who")
+
+
+def exclusion(holds):
+    """No two holds of one key overlap."""
+    violations, latest = [], {}
+    for hold in sorted(holds):
+        before = latest.get(hold.key)
+        if before and hold.start < before.end:
+            violations.append(f"{before.who} and {hold.who} both held {hold.key} at {hold.start:.6f}, and both committed")
+        if not before or hold.end > before.end:
+            latest[hold.key] = hold
+    return violations
+
+
 def self_test():
     """Every checker finds a history that is wrong and passes one that is not."""
     def op(start, end, kind, argument=None, result=None):
@@ -277,6 +293,8 @@ def self_test():
     assert single_writer("k", [(1, 1), (2, 2)], [(3, 1, "r")])
     assert not single_writer("k", [(1, 1), (3, 3)], [(4, 2, "r"), (0, 2, "r")], {1: 1, 2: 2, 3: 3}, unknown={2})
     assert single_writer("k", [(1, 1), (9, 3)], [(10, 2, "r")], {1: 1, 2: 2, 3: 9}, unknown={2})
+    assert not exclusion([Hold(0, 1, "k", "x"), Hold(2, 3, "k", "y"), Hold(0, 3, "other", "z")])
+    assert len(exclusion([Hold(0, 9, "k", "x"), Hold(2, 3, "k", "y"), Hold(4, 5, "k", "z")])) == 2
     puts = {2: ("a", "1"), 3: ("a", "2")}
     assert not watches({"w": [(2, "a", "1"), (3, "a", "2")]}, puts)
     assert watches({"w": [(2, "a", "1")]}, puts) and watches({"w": [(3, "a", "2"), (2, "a", "1")]}, puts)

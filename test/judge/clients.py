@@ -124,22 +124,36 @@ class Redis:
 class Sql:
     """PostgreSQL's protocol at one node, by libpq. Not for several threads."""
 
-    def __init__(self, host):
-        self.host, self.connection = host, None
+    def __init__(self, host, database="postgres"):
+        self.host, self.database, self.connection = host, database, None
 
     def close(self):
         if self.connection:
             self.connection.close()
         self.connection = None
 
+    def execute(self, text, values=()):
+        """The rows of one statement of a transaction that the caller began. Any error ends that transaction."""
+        try:
+            cursor = self.cursor()
+            cursor.execute(text, values)
+            return cursor.fetchall() if cursor.description else None
+        except psycopg2.Error as error:
+            self.close()
+            certain = text != "COMMIT" or error.pgcode not in (None, "40003")
+            raise (NotApplied if certain else Unknown)(f"{error.pgcode} {error}") from error
+
+    def cursor(self):
+        if self.connection is None:
+            self.connection = psycopg2.connect(host=self.host, user="postgres", dbname=self.database, connect_timeout=TIMEOUT_SECONDS)
+            self.connection.autocommit = True
+        return self.connection.cursor()
+
     def transact(self, *statements):
         """The rows of each (text, values), None where there are none: one transaction, serializable. A single one stands alone."""
         committing = False
         try:
-            if self.connection is None:
-                self.connection = psycopg2.connect(host=self.host, user="postgres", dbname="postgres", connect_timeout=TIMEOUT_SECONDS)
-                self.connection.autocommit = True
-            cursor, answers = self.connection.cursor(), []
+            cursor, answers = self.cursor(), []
             if len(statements) > 1:
                 cursor.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
             for text, values in statements:

@@ -12,7 +12,8 @@ from pathlib import Path
 import damage
 from demo_cluster import wait_for
 
-KINDS = ("kill", "kill all", "pause", "partition", "cut", "delay", "clock", "full", "damage", "nothing")
+KINDS = ("kill", "kill all", "pause", "partition", "cut", "delay", "clock", "full", "damage", "nothing", "jump", "shards")
+BORDERS = ("\x01t", "\x01u")  # in SQL's keyspace, before all rows
 REFUSALS = ("COT-2004", "COT-2005", "COT-2001")  # what a node with damaged files ends with
 START_SECONDS = 90
 COPIES = 3  # of everything in `cart`
@@ -48,7 +49,7 @@ class Faults(threading.Thread):
     def __init__(self, demo, random, clocks, disks=(), kinds=KINDS):
         super().__init__(daemon=True)
         self.demo, self.random, self.clocks, self.disks = demo, random, clocks, disks or ()
-        self.kinds = [kind for kind in kinds if (kind != "clock" or clocks.works) and (kind != "full" or self.disks)]
+        self.kinds = [kind for kind in kinds if (kind not in ("clock", "jump") or clocks.works) and (kind != "full" or self.disks)]
         self.stopping, self.done, self.broken = threading.Event(), [], None
         self.harmed = []  # [(node, when it ended)]: what it alone had may be gone
         self.restarted = []  # [(node, when)]: until it knows what it holds, it passes commands on
@@ -120,16 +121,25 @@ class Faults(threading.Thread):
             self.fault(kind, victim, other, *(["80ms"] if kind == "delay" else []))
             self.last()
             self.fault("heal")
-        elif kind == "clock":
+        elif kind in ("clock", "jump"):
             pid = next(node["pid"] for node in self.demo.coterie_state()["nodes"] if node["name"] == victim)
-            self.clocks.set(pid, self.random.choice((-30, -3, -0.4, 0.4, 3, 30)))
+            self.clocks.set(pid, self.random.choice((-30, -3, -0.4, 0.4, 3, 30) if kind == "clock" else (-3600, 3600, 86400)))
             self.last()
             self.clocks.set(pid, 0)
+        elif kind == "shards":
+            self.change_shards()
         elif kind == "full":
             self.fill(victim)
         elif kind == "damage":
             self.damage(victim, [name for name in names if name != victim])
         self.say(f"{kind} {victim} is over")
+
+    def change_shards(self):
+        """SQL's rows move to a new shard, perhaps to another leader, and back. A step may be refused while a leader is missing."""
+        border = self.random.choice(BORDERS)
+        for words in (("split", "postgres", border), ("scatter", "postgres"), ("merge", "postgres", border)):
+            self.say(f"shard {words[0]}: exit code {self.demo.coterie('shard', *words).code}")
+            self.last(0.1, 0.6)
 
     def log_of(self, name):
         return (self.demo.directory / f"{name}.log").read_text(errors="replace")

@@ -17,6 +17,9 @@ one trouble after another comes and goes; then the cluster is healed, the last s
   sessions      cart, R=W=1: a connection reads its own writes, and never older ones, at any node
   expiry        every kind: SET PX at any node is there until then, and gone soon after, by the judge's clock
   transactions  SQL: lists that serializable transactions append to and read: one order of them explains all that was seen
+  row-locks     SQL, read committed: no two transactions that held a row FOR UPDATE at the same time both commit
+  foreign-keys  SQL, every isolation level: children are inserted while their parents are deleted; none is left an orphan
+  backups       SQL: a backup taken during transfers between accounts restores, and holds each transfer whole or not at all
 
 Prints a JSON line for each class and exits with 8 if any was violated. It tests its checkers first."""
 
@@ -38,53 +41,15 @@ from checkers import INFINITY, Op
 from clients import Etcd, NotApplied, Redis, Sql, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
+from sql_workloads import Backups, ForeignKeys, RowLocks
+from workload import Class, retry
 
 CART, MAIN, LOCK, LWW = 0, 1, 2, 5
 ROUND_SECONDS = 9
-STOP_SECONDS = 180  # for a client to end what it has begun: a round that stands still is not time that was judged
 DISK_MEBIBYTES = 1024  # of each of the first nodes, where disks are filled
-EPOCH_SECONDS = 0.6  # a register lives that long, so that histories stay short
 LEASE_TTL = 3
 ALONE_SECONDS = 2  # so long, at most, one node alone has what it acknowledged at W=1 while another one is up
 EXPIRY_SECONDS, EXPIRY_PART, EXPIRY_BOUND = 3.0, 0.1, 1.0  # what the README states: a tenth, and a second
-
-
-class Class:
-    """One class of objects: `work` runs in a thread a node until the round stops, `judge` after it is healed."""
-
-    def __init__(self, demo, number, seed):
-        self.demo, self.number, self.random = demo, number, random.Random(f"{seed} {type(self).__name__}")
-        self.stopping, self.lock = threading.Event(), threading.Lock()
-        self.started, self.operations, self.undecided = time.monotonic(), 0, 0
-        self.threads = [threading.Thread(target=self.guard, args=(name, node["address"]), daemon=True)
-                        for name, node in sorted(demo.nodes.items())]
-        self.crashed = []
-
-    def guard(self, name, host):
-        try:
-            self.work(name, host, random.Random(f"{self.random.random()} {name}"))
-        except Exception as error:  # the judge's own mistake must not look like a pass
-            self.crashed.append(f"{type(self).__name__} at {name}: {error!r}")
-
-    def start(self):
-        for thread in self.threads:
-            thread.start()
-
-    def stop(self):
-        self.stopping.set()
-        for thread in self.threads:
-            thread.join(STOP_SECONDS)
-            if thread.is_alive():
-                raise RuntimeError(f"a client of {type(self).__name__} has not ended after {STOP_SECONDS} s")
-        if self.crashed:
-            raise RuntimeError(self.crashed[0])
-
-    def harmed(self, name, ended, passes_on):
-        """The files of this node were damaged after it ended. `passes_on(node, time)`: see Faults."""
-
-    def key(self, kind, i=0):
-        epoch = int((time.monotonic() - self.started) / EPOCH_SECONDS)
-        return f"j/{kind}/{self.number}/{epoch}/{i}"
 
 
 class Registers(Class):
@@ -517,19 +482,10 @@ class Transactions(Class):
 
 CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
            "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
-           "sessions": Sessions, "expiry": Expiry, "transactions": Transactions}
+           "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
+           "row-locks": RowLocks, "foreign-keys": ForeignKeys, "backups": Backups}
 NEED_GRPC = {"watches", "leases"}
-
-
-def retry(attempt, seconds=90):
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            return attempt()
-        except (NotApplied, Unknown) as error:
-            if time.monotonic() > deadline:
-                raise demo_cluster.Failure(f"healed, and still refused after {seconds} s: {error}") from error
-            time.sleep(0.1)
+NEED_PSYCOPG = {"transactions", "row-locks", "foreign-keys", "backups"}
 
 
 def serves(demo):
@@ -605,7 +561,7 @@ def main():
         options.only = [name for name in options.only if name not in NEED_GRPC]
     if psycopg2 is None:
         demo_cluster.skip("transactions, since python3-psycopg2 is not installed")
-        options.only = [name for name in options.only if name != "transactions"]
+        options.only = [name for name in options.only if name not in NEED_PSYCOPG]
     totals = {name: {"class": name, "operations": 0, "undecided": 0, "violations": 0} for name in options.only}
     rounds = broken = 0
     with tempfile.TemporaryDirectory(prefix="coterie-judge-") as home:
