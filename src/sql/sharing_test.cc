@@ -169,7 +169,8 @@ TEST(Rights, AreTheClustersGrants) {
   db.Ask("CREATE TABLE hidden.t (id int, n int)");
   EXPECT_EQ(db.Line(reader, "SELECT count(*) FROM v"), "0");
   db.Ask(reader, "SET search_path = hidden, public");
-  EXPECT_EQ(db.Ask(reader, "SELECT count(*) FROM v").state, "42501");
+  db.Ask("INSERT INTO hidden.t VALUES (1, 1)");
+  EXPECT_EQ(db.Line(reader, "SELECT count(*) FROM v"), "0");
   db.Ask(reader, "RESET search_path");
   EXPECT_EQ(db.Line(reader,
                     "SELECT has_table_privilege('t', 'select'), "

@@ -30,8 +30,12 @@ runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::strin
   COT_ASSERT(!end.empty());
   txn::Span span;
   span.set_begin(std::move(begin));
+  COT_CO_ASSIGN(const RoutesPtr first, RoutesOf(keyspace));
   while (host_.world.Now() < deadline) {
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
+    // It was dropped, and another one has its name.
+    if (routes->parts.front().shard != first->parts.front().shard)
+      co_return Fail(ErrorCode::kNoKeyspace, keyspace);
     span.set_end(std::string(txn::FirstEnd(end, routes->EndOf(span.begin()))));
     txn::Request request;
     *request.mutable_write() = txn::RemovalOf(span);

@@ -15,6 +15,11 @@ runtime::Task<Result<txn::Reply>> Transactions::Ask(const std::string* keyspace,
                     host_.control.map()->FindShard(shard) == nullptr;
   const bool moved = reply && reply->result() == txn::Reply::MOVED;
   if (!gone && !moved) co_return reply;
+  if (gone && request.has_write()) {
+    // Ids only grow, so a shard below a keyspace's first belonged to an earlier one of its name.
+    COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(*keyspace));
+    if (shard < routes->parts.front().shard) co_return Fail(ErrorCode::kNoKeyspace, *keyspace);
+  }
   const std::uint64_t map = moved ? reply->map() : 0;
   reply = co_await AskElsewhere(keyspace, std::move(request), map, deadline);
   co_return reply;

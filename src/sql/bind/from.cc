@@ -9,6 +9,7 @@
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
+#include "sql/run/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -72,10 +73,15 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name) {
   }
   // A view was made of what everybody sees.
   const bool in_view = view_schema_ != 0;
-  if (TablePtr table = session_.FindTable(name.schemaname, name.relname, !in_view)) {
-    // Who reads it needs no rights to its tables; but along another search path they are others.
+  const CatalogNames& names = *context_->names;
+  const bool bound = names.bound() != nullptr;
+  if (TablePtr table = bound ? names.BoundTable(name.schemaname, name.relname)
+                             : session_.FindTable(name.schemaname, name.relname, !in_view)) {
+    names.NoteTable(name.schemaname, *table, name.location);
+    // Who reads it needs no rights to its tables; but those of a view that is not bound may be
+    // others along another search path.
     const bool of_view =
-        in_view && (*name.schemaname != '\0' || table->stored.schema() == view_schema_);
+        in_view && (bound || *name.schemaname != '\0' || table->stored.schema() == view_schema_);
     if (!of_view && !table->is_system() && table->oid() >= kFirstUserOid)
       uses_.try_emplace(table->oid());
     return table;
@@ -125,8 +131,9 @@ FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
   level_->width += source.places.count;
   for (int i = 0; i < source.places.count; ++i) {
     const catalog::Column& column = table->stored.columns(i);
-    if (column.dropped()) continue;
-    source.columns.push_back({.name = column.name(),
+    const std::string_view called = context_->names->ColumnName(*table, i);
+    if (called.empty()) continue;
+    source.columns.push_back({.name = std::string(called),
                               .value = Expr::Slot(source.places.first + i, column.type(),
                                                   column.modifier(), column.name())});
   }
@@ -143,6 +150,8 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
       return BindSharedScan(*shared, name);
   }
   COT_ASSIGN(const TablePtr table, FindTable(name));
+  if (table->kind() == 'S')
+    return Refuse("0A000", "reading a sequence as a table is not supported", name.location);
   if (table->stored.kind() == "v") {
     COT_ASSIGN(Query view, BindView(*table));
     return AddQuery(std::move(view), name.alias, name.relname);
@@ -162,6 +171,7 @@ void Binder::AddForms(Source* source) {
     const auto is_column = [](const catalog::IndexPart& part) { return part.column() != 0; };
     if (index.predicate().empty() && std::ranges::all_of(index.parts(), is_column)) continue;
     if (IsBuilding(index)) continue;
+    const BindingScope scope(session_, BindingsOf(index));
     const auto entry = EntryOf(*this, source->table, index);
     if (!entry) continue;
     IndexForm form;
@@ -189,6 +199,7 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   constexpr int kViewsMax = 32;
   if (depth_ >= kViewsMax) return Refuse("54001", "views are nested too deep");
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
+  const BindingScope scope(session_, BindingsOf(view.stored));
   Binder inner(session_, view.stored.query(), {});
   inner.depth_ = depth_ + 1;
   inner.view_schema_ = view.stored.schema();
@@ -199,9 +210,19 @@ SqlResult<Query> Binder::BindView(const Table& view) {
     return Refuse("42P16",
                   fmt::format("along this search_path, view \"{}\" lacks columns", view.name()));
   }
+  if (view.stored.schema() == kInformationSchema) return query;  // it has no stored columns
+  std::size_t shown = 0;
   for (int i = 0; i < view.stored.columns_size(); ++i) {
-    query.columns[static_cast<std::size_t>(i)].name = view.stored.columns(i).name();
+    const std::string_view called = context_->names->ColumnName(view, i);
+    if (!called.empty()) query.columns[shown++].name = called;
   }
+  if (shown == query.columns.size()) return query;
+  // The last ones were added later.
+  auto trim = std::make_shared<Trim>();
+  trim->inner = std::move(query.plan);
+  trim->columns = shown;
+  query.plan = std::move(trim);
+  query.columns.resize(shown);
   return query;
 }
 

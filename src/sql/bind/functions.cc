@@ -8,6 +8,7 @@
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
+#include "sql/run/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -17,14 +18,13 @@ using Kind = Expr::Kind;
 SqlResult<FunctionPtr> Binder::FindOwnFunction(Nodes name, std::span<const ExprPtr> arguments,
                                                int location) {
   if (session_.catalog->functions().empty()) return FunctionPtr();
-  std::vector<Oid> schemas = session_.SearchPath();
-  if (name.size() > 1) schemas = {session_.catalog->SchemaOf(WordOf(name[name.size() - 2]))};
+  std::vector<std::string> words;
+  for (const Node* node : name) words.emplace_back(WordOf(node));
   FunctionPtr best;
   int most = -1;  // arguments that need not be turned into others
   bool clear = true;
   for (const auto& [oid, function] : session_.catalog->functions()) {
-    if (function->name() != LastWord(name) ||
-        std::ranges::find(schemas, function->schema()) == schemas.end() ||
+    if (!context_->names->MayMean(words, *function) ||
         std::cmp_greater(arguments.size(), function->arguments_size())) {
       continue;
     }
@@ -45,6 +45,7 @@ SqlResult<FunctionPtr> Binder::FindOwnFunction(Nodes name, std::span<const ExprP
     most = exact;
     best = function;
   }
+  if (clear && best != nullptr) context_->names->NoteFunction(words, best->oid());
   if (clear) return best;
   return Refuse("42725", fmt::format("function {}() is not unique", LastWord(name)), location);
 }
@@ -98,6 +99,7 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   constexpr int kCallsMax = 32;
   if (depth_ >= kCallsMax)
     return Refuse("54001", "functions are nested too deep, or call themselves");
+  const BindingScope scope(session_, nullptr);  // a body is resolved at each call, as in PostgreSQL
   QueryLevel around{.arguments = true};
   Source source{.name = f.name()};
   auto given = std::make_shared<Extend>();

@@ -114,11 +114,13 @@ SqlResult<ExprPtr> Binder::FindColumn(QueryLevel& level, std::string_view table,
 
 /// Notes which columns of a table its rows are read for.
 void Binder::Use(QueryLevel& level, const Expr& column) {
-  ForEachPlace(column, [&level](Place place) {
+  ForEachPlace(column, [&](Place place) {
     if (place.depth != 0) return;
     for (Source& source : level.sources) {
       const int at = place.slot - source.places.first;
-      if (at >= 0 && at < source.places.count) source.used.insert(at);
+      if (at < 0 || at >= source.places.count) continue;
+      source.used.insert(at);
+      if (source.table != nullptr) context_->names->NoteColumn(*source.table, at);
     }
   });
 }

@@ -7,6 +7,7 @@
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/definitions.h"
 #include "sql/parse/parser.h"
+#include "sql/run/binding_scope.h"
 #include "sql/run/session_functions.h"
 #include "sql/types/type.h"
 
@@ -62,7 +63,7 @@ SqlResult<ExprPtr> Binder::BindDefault(const Node* expression, const catalog::Co
 
 SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
   const catalog::Column& stored = table.stored.columns(column);
-  if (stored.dropped()) return ExprPtr();
+  if (stored.dropped() || stored.generated()) return ExprPtr();
   // Whatever its name is, and along whichever search path.
   if ((stored.sequence() != 0 && !stored.identity().empty()) ||
       IsSerial(*session_.catalog, stored)) {
@@ -75,6 +76,7 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
   }
   if (stored.default_text().empty()) return ExprPtr();
   COT_ASSIGN(const Parsed parsed, ParseExpression(stored.default_text()));
+  const BindingScope scope(session_, BindingsOf(stored));
   Binder inner(session_, stored.default_text(), {});
   return inner.BindDefault(parsed.statement, stored);
 }
@@ -120,15 +122,19 @@ SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
   for (int i = 0; i < table->stored.columns_size(); ++i) {
     const catalog::Column& column = table->stored.columns(i);
     if (!column.generated() || column.dropped()) continue;
-    COT_ASSIGN(ExprPtr value, BindOver(table, column.default_text(), column.type()));
+    const BindingScope scope(session_, BindingsOf(column));
+    COT_ASSIGN(ExprPtr value,
+               BindOver(table, column.default_text(), column.type(), column.modifier()));
     out->generated.emplace_back(i, std::move(value));
   }
   for (const catalog::Check& check : table->stored.checks()) {
+    const BindingScope scope(session_, BindingsOf(check));
     COT_ASSIGN(ExprPtr holds, BindOver(table, check.expression(), type_oid::kBool));
     out->checks.push_back({.name = check.name(), .holds = {std::move(holds)}});
   }
   for (const catalog::Index& index : table->stored.indexes()) {
     if (index.primary()) continue;
+    const BindingScope scope(session_, BindingsOf(index));
     COT_ASSIGN(TableRules::Entry entry, EntryOf(*this, table, index));
     out->entries.push_back(std::move(entry));
   }

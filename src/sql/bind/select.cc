@@ -114,7 +114,8 @@ std::string NameFor(const Node* node) {
 SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer) {
   COT_TRY(CheckQueryFields(*statement));
   SqlResult<Query> out;
-  COT_TRY(Contain([&] {
+  const auto names = session_.scoped_names;
+  const SqlStatus contained = Contain([&] {
     switch (statement->node_case) {
       case COT_NODE(SELECT_STMT):
         out = BindSelect(*statement->select_stmt, outer);
@@ -131,7 +132,9 @@ SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer)
       default:
         out = Refuse("0A000", "this kind of statement is not supported here");
     }
-  }));
+  });
+  session_.scoped_names = names;  // a contained failure skips the ends of inner BindingScopes
+  COT_TRY(contained);
   return out;
 }
 

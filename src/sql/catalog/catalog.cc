@@ -4,9 +4,35 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
+
+namespace {
+
+/// Puts '?' for each byte that is no part of a character.
+void RepairText(std::string* text) {
+  if (IsText(*text)) return;
+  for (std::size_t at = 0; at < text->size();) {
+    std::size_t size = 1;
+    while (size <= 4 && !IsText(std::string_view(*text).substr(at, size))) ++size;
+    if (size > 4) (*text)[at] = '?';
+    at += size > 4 ? 1 : size;
+  }
+}
+
+/// Versions up to 9 cut generated names inside a character. No client could read or write such a
+/// name. A serial column's default has its sequence's name, and must stay equal to it.
+void RepairNames(catalog::Relation* relation) {
+  RepairText(relation->mutable_name());
+  for (auto& one : *relation->mutable_indexes()) RepairText(one.mutable_name());
+  for (auto& one : *relation->mutable_checks()) RepairText(one.mutable_name());
+  for (auto& one : *relation->mutable_foreign_keys()) RepairText(one.mutable_name());
+  for (auto& one : *relation->mutable_columns()) RepairText(one.mutable_default_text());
+}
+
+}  // namespace
 
 Table::Table(catalog::Relation relation) : stored(std::move(relation)) {
   const bool shared_sequence = stored.kind() == "S" && stored.storage() == 0;
@@ -54,6 +80,7 @@ SqlResult<std::shared_ptr<const Catalog>> Catalog::Read(std::string_view version
     catalog::Entry entry;
     sound = sound && entry.ParseFromString(item.value());
     if (entry.has_relation()) {
+      RepairNames(entry.mutable_relation());
       out->Enter(std::make_shared<Table>(std::move(*entry.mutable_relation())));
     } else if (entry.has_schema()) {
       const Oid oid = entry.schema().oid();

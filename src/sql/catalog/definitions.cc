@@ -74,8 +74,9 @@ std::string ConstraintOf(const Table& table, const catalog::Index& index) {
 }
 
 std::string ConstraintOf(const catalog::Check& check, bool pretty) {
-  return pretty ? fmt::format("CHECK ({})", check.expression())
-                : fmt::format("CHECK (({}))", check.expression());
+  const std::string out = pretty ? fmt::format("CHECK ({})", check.expression())
+                                 : fmt::format("CHECK (({}))", check.expression());
+  return check.not_valid() ? out + " NOT VALID" : out;
 }
 
 std::string ConstraintOf(const Catalog& catalog, const Table& table,
@@ -89,6 +90,10 @@ std::string ConstraintOf(const Catalog& catalog, const Table& table,
                                 name, NamesOf(*parent, key.references()));
   if (key.on_update() != "a") out += fmt::format(" ON UPDATE {}", ActionOf(key.on_update()));
   if (key.on_delete() != "a") out += fmt::format(" ON DELETE {}", ActionOf(key.on_delete()));
+  if (!key.delete_sets().empty()) out += fmt::format(" ({})", NamesOf(table, key.delete_sets()));
+  if (key.deferrable() || key.deferred()) out += " DEFERRABLE";
+  if (key.deferred()) out += " INITIALLY DEFERRED";
+  if (key.not_valid()) out += " NOT VALID";
   return out;
 }
 
@@ -101,9 +106,19 @@ std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence) {
 }
 
 bool IsSerial(const Catalog& catalog, const catalog::Column& column) {
-  if (column.sequence() == 0) return false;
+  if (column.sequence() == 0 || column.has_bindings()) return false;
   const TablePtr sequence = catalog.Find(column.sequence());
   return sequence != nullptr && column.default_text() == NextOf(catalog, sequence->stored);
+}
+
+std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column) {
+  std::vector<TablePtr> out;
+  for (const auto& [oid, one] : catalog.tables()) {
+    const catalog::Sequence& sequence = one->stored.sequence();
+    if (sequence.owner_table() == table && (column == 0 || sequence.owner_column() == column))
+      out.push_back(one);
+  }
+  return out;
 }
 
 }  // namespace coterie::sql

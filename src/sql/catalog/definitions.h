@@ -1,6 +1,8 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
+#include <vector>
 
 #include "sql/catalog/catalog.h"
 
@@ -21,5 +23,7 @@ std::string ConstraintOf(const Catalog& catalog, const Table& table,
 std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence);
 /// Whether a column has that of the sequence that is its own.
 bool IsSerial(const Catalog& catalog, const catalog::Column& column);
+/// The sequences that go with a table, or with one of its columns, from 1.
+std::vector<TablePtr> SequencesOf(const Catalog& catalog, Oid table, std::uint32_t column = 0);
 
 }  // namespace coterie::sql

@@ -49,8 +49,9 @@ COT_INFORMATION_VIEW(table_constraints,
   "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, "
   "k.conname AS constraint_name, current_database() AS table_catalog, n.nspname AS "
   "table_schema, c.relname AS table_name, CASE k.contype WHEN 'p' THEN 'PRIMARY KEY' WHEN "
-  "'u' THEN 'UNIQUE' WHEN 'f' THEN 'FOREIGN KEY' ELSE 'CHECK' END AS constraint_type, 'NO' "
-  "AS is_deferrable, 'NO' AS initially_deferred, 'YES' AS enforced FROM "
+  "'u' THEN 'UNIQUE' WHEN 'f' THEN 'FOREIGN KEY' ELSE 'CHECK' END AS constraint_type, "
+  "CASE WHEN k.condeferrable THEN 'YES' ELSE 'NO' END AS is_deferrable, CASE WHEN "
+  "k.condeferred THEN 'YES' ELSE 'NO' END AS initially_deferred, 'YES' AS enforced FROM "
   "pg_catalog.pg_constraint k JOIN pg_catalog.pg_class c ON c.oid = k.conrelid JOIN "
   "pg_catalog.pg_namespace n ON n.oid = c.relnamespace")
 COT_INFORMATION_VIEW(key_column_usage,

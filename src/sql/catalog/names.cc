@@ -47,6 +47,7 @@ SqlResult<std::vector<std::string>> SplitName(std::string_view text) {
   if (quoted || std::ranges::any_of(out, &std::string::empty)) {
     return Refuse("42602", "invalid name syntax");
   }
+  for (std::string& word : out) word.resize(Clipped(word, kNameMax).size());
   return out;
 }
 
@@ -71,7 +72,7 @@ bool CatalogNames::IsVisible(Oid relation) const {
   return false;
 }
 
-Oid CatalogNames::FindType(const std::vector<std::string>& name) const {
+Oid CatalogNames::LookUpType(const std::vector<std::string>& name) const {
   std::vector<Oid> schemas = path_;
   if (name.size() > 1) schemas = {catalog_->SchemaOf(name[name.size() - 2])};
   std::string_view word = name.back();
@@ -90,7 +91,7 @@ Oid CatalogNames::FindType(const std::vector<std::string>& name) const {
 
 bool CatalogNames::IsTypeVisible(Oid type) const {
   const EnumPtr own = catalog_->FindEnum(IsEnumArray(type) ? PartnerOf(type) : type);
-  return own == nullptr || FindType({own->name()}) == own->oid();
+  return own == nullptr || LookUpType({own->name()}) == own->oid();
 }
 
 std::string CatalogNames::WithNames(std::string text) const {
@@ -158,7 +159,7 @@ Oid CatalogNames::FindRelation(const std::vector<std::string>& name) const {
   return 0;
 }
 
-SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
+SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
   if (IsEnum(reg_type)) {
     const EnumPtr type = catalog_->FindEnum(reg_type);
     if (type != nullptr) return FindValue(*type, text);
@@ -178,7 +179,7 @@ SqlResult<Oid> CatalogNames::Find(Oid reg_type, std::string_view text) const {
   }
   if (reg_type == type_oid::kRegtype) {
     if (const Type* const type = sql::FindType(name.back())) return type->oid;
-    if (const Oid own = FindType(name)) return own;
+    if (const Oid own = LookUpType(name)) return own;
     return Refuse("42704", fmt::format("type \"{}\" does not exist", text));
   }
   if (reg_type != type_oid::kRegclass) {

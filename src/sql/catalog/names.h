@@ -24,6 +24,15 @@ class CatalogNames final : public ObjectNames {
   CatalogNames(CatalogPtr catalog, std::vector<Oid> path)
       : catalog_(std::move(catalog)), path_(std::move(path)) {}
 
+  /// The same, which also adds to `out` what each name that is looked up means. It outlives this.
+  static std::shared_ptr<CatalogNames> Recording(CatalogPtr catalog, std::vector<Oid> path,
+                                                 catalog::Bindings* out);
+  /// In which names mean what they did when `bound` was recorded. It outlives this.
+  static std::shared_ptr<CatalogNames> Replaying(CatalogPtr catalog,
+                                                 const catalog::Bindings& bound);
+  /// Null: it does not replay.
+  const catalog::Bindings* bound() const { return bound_; }
+
   std::string NameOf(Oid reg_type, Oid object) const override;
   SqlResult<Oid> Find(Oid reg_type, std::string_view text) const override;
 
@@ -41,15 +50,39 @@ class CatalogNames final : public ObjectNames {
   /// A text in which FormatType had to say such a type by its number.
   std::string WithNames(std::string text) const;
 
+  // For the binder (bindings.cc).
+
+  /// A relation in FROM; null: there is none. Requires: it replays.
+  TablePtr BoundTable(std::string_view schema, std::string_view name) const;
+  /// The text names the table at `offset`, with `schema` before it or with "".
+  void NoteTable(std::string_view schema, const Table& table, int offset) const;
+  /// The text reads a column, from 0, of a table that it has named.
+  void NoteColumn(const Table& table, int column) const;
+  /// What the text calls a column; "": it cannot see it.
+  std::string_view ColumnName(const Table& table, int column) const;
+  /// Whether a call by that name may be of the function, given fitting arguments.
+  bool MayMean(const std::vector<std::string>& name, const catalog::Function& function) const;
+  void NoteFunction(const std::vector<std::string>& name, Oid function) const;
+
  private:
   struct Name {
     Oid schema;
     std::string name;
   };
   Name Of(Oid relation) const;
+  /// Find and FindType along the path, whatever is recorded or replayed.
+  SqlResult<Oid> LookUp(Oid reg_type, std::string_view text) const;
+  Oid LookUpType(const std::vector<std::string>& name) const;
+  /// 0: nothing. `kind`: as catalog::Bindings::Name has it.
+  Oid BoundTo(std::string_view kind, const std::vector<std::string>& words) const;
+  /// Null: it does not record, or the object is built in.
+  catalog::Bindings::Name* Record(std::string_view kind, const std::vector<std::string>& words,
+                                  Oid oid) const;
 
   const CatalogPtr catalog_;
   const std::vector<Oid> path_;
+  const catalog::Bindings* bound_ = nullptr;
+  catalog::Bindings* recorded_ = nullptr;
 };
 
 }  // namespace coterie::sql

@@ -5,9 +5,12 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
+#include "sql/catalog/shown_text.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/inner.h"
 #include "sql/types/type.h"
@@ -35,23 +38,44 @@ bool IsOver(const catalog::Index& index, std::uint32_t number, const std::string
              index.parts(), [&](const auto& part) { return IsNamedIn(column, part.expression()); });
 }
 
-/// In all that the table says of its rows.
-void RenameColumn(catalog::Relation* table, int at, const std::string& to) {
-  const std::string from = table->columns(at).name();
-  const auto renamed = [&](const std::string& text) {
-    return text.empty() ? text : WithColumnRenamed(text, from, to);
-  };
-  for (catalog::Check& check : *table->mutable_checks())
-    check.set_expression(renamed(check.expression()));
-  for (catalog::Index& index : *table->mutable_indexes()) {
-    index.set_predicate(renamed(index.predicate()));
-    for (catalog::IndexPart& part : *index.mutable_parts())
-      part.set_expression(renamed(part.expression()));
-  }
-  for (catalog::Column& column : *table->mutable_columns()) {
-    if (column.generated()) column.set_default_text(renamed(column.default_text()));
-  }
-  table->mutable_columns(at)->set_name(to);
+struct AlterForm {
+  PgQuery__AlterTableType type;
+  std::string_view words;
+};
+constexpr AlterForm kRefusedForms[] = {
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_AlterConstraint, "ALTER CONSTRAINT"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_DropExpression, "ALTER COLUMN ... DROP EXPRESSION"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_SetIdentity, "ALTER COLUMN ... SET GENERATED or RESTART"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_SetStorage, "ALTER COLUMN ... SET STORAGE"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_EnableRowSecurity, "ENABLE ROW LEVEL SECURITY"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_DisableTrigAll, "DISABLE TRIGGER"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_EnableTrigAll, "ENABLE TRIGGER"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_ReplicaIdentity, "REPLICA IDENTITY"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_AttachPartition, "ATTACH PARTITION"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_AddInherit, "INHERIT"},
+    {PG_QUERY__ALTER_TABLE_TYPE__AT_SetTableSpace, "SET TABLESPACE"},
+};
+
+std::unexpected<SqlError> RefuseForm(PgQuery__AlterTableType type) {
+  const auto* const form = std::ranges::find(kRefusedForms, type, &AlterForm::type);
+  if (form == std::end(kRefusedForms))
+    return Refuse("0A000", "this form of ALTER TABLE is not supported");
+  return Refuse("0A000", fmt::format("ALTER TABLE ... {} is not supported", form->words));
+}
+
+std::unexpected<SqlError> RefuseComputed(const catalog::Column& column,
+                                         const catalog::Relation& table) {
+  return Refuse("42601",
+                fmt::format("column \"{}\" of relation \"{}\" is {} column", column.name(),
+                            table.name(), column.generated() ? "a generated" : "an identity"));
+}
+
+/// Whether it may be done to a relation that is no table.
+bool SuitsKind(PgQuery__AlterTableType type, char kind) {
+  return type == PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner ||
+         (kind == 'v' && (type == PG_QUERY__ALTER_TABLE_TYPE__AT_ColumnDefault ||
+                          type == PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions ||
+                          type == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions));
 }
 
 template <class All, class Which>
@@ -68,18 +92,19 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
          : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW   ? "ALTER VIEW"
          : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_INDEX  ? "ALTER INDEX"
                                                               : "ALTER TABLE";
-  auto found = Find(*s->relation, s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ? "r" : "rvS");
-  if (!found && found.error().state == "42P01" && s->missing_ok) {
-    session_.Notice("NOTICE", {.state = "42P01", .message = found.error().message + ", skipping"});
-    co_return SqlStatus();
-  }
+  const auto found =
+      Find(*s->relation, s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE ? "S"
+                         : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW   ? "v"
+                                                                              : "rvSm");
+  if (s->missing_ok && SkipsMissing(found)) co_return SqlStatus();
   COT_CO_TRY(found);
   const TablePtr old = *found;
   Relation table = old->stored;
   Todo todo;
   for (const Node* node : COT_NODES(s, cmds))
     COT_CO_TRY(Alter(*node->alter_table_cmd, old, &table, &todo));
-  if (!old->is_table()) co_return Save(std::move(table));
+  if (old->kind() != 'r') co_return Save(std::move(table));
+  if (!todo.values.empty()) COT_CO_TRY(CheckNewTypes(table, todo));
   // A new column may have the name of one that went, and inline views would go on with it.
   const bool drops = std::ranges::any_of(COT_NODES(s, cmds), [](const Node* node) {
     return node->alter_table_cmd->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn;
@@ -105,7 +130,7 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
   const bool cascade = std::ranges::any_of(COT_NODES(s, cmds), [](const Node* node) {
     return node->alter_table_cmd->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
   });
-  COT_CO_TRY(DropBroken(cascade));
+  COT_CO_TRY(co_await DropDependents(cascade));
   if (fill.empty()) co_return SqlStatus();
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
@@ -116,10 +141,12 @@ Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
 
 SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, Relation* table,
                          Todo* todo) {
+  if (old->kind() != 'r' && !SuitsKind(c.subtype, old->kind()))
+    return Refuse("42809", fmt::format("\"{}\" is not a table", old->name()));
   switch (c.subtype) {
     case PG_QUERY__ALTER_TABLE_TYPE__AT_AddColumn: {
       const PgQuery__ColumnDef& definition = *c.def->column_def;
-      if (c.missing_ok && old->ColumnOf(definition.colname) >= 0) {
+      if (c.missing_ok && NumberOf(definition.colname, *table) != 0) {
         session_.Notice("NOTICE", {.state = "42701",
                                    .message = fmt::format(
                                        "column \"{}\" of relation \"{}\" already exists, skipping",
@@ -127,6 +154,7 @@ SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, R
         return {};
       }
       COT_TRY(AddColumn(definition, table, todo));
+      COT_TRY(AddConstraints(table, todo));
       return KeepDefault(table->columns_size() - 1, table, todo);
     }
     case PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn:
@@ -145,27 +173,37 @@ SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, R
     // There is one role, and nothing to be tuned.
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner:
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics:
-    case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
       return {};
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
+      return CheckStorageOptions(COT_NODES(c.def->list, items), old->kind());
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ValidateConstraint:
-      for (const catalog::Check& check : table->checks()) {
-        if (check.name() != c.name) continue;
-        todo->checks.push_back(ViolationOf(check, *table, NameOf(*table)));
-        return {};
-      }
-      for (const catalog::ForeignKey& key : table->foreign_keys()) {
-        if (key.name() != c.name) continue;
-        const Relation& parent =
-            key.table() == table->oid() ? *table : catalog_->Find(key.table())->stored;
-        todo->checks.push_back(ViolationOf(key, *table, NameOf(*table), parent, NameOf(parent)));
-        return {};
-      }
-      return Refuse("42704", fmt::format("constraint \"{}\" of relation \"{}\" does not exist",
-                                         c.name, table->name()));
+      return Validate(c.name, table, todo);
     default:
-      return Refuse("0A000", "this form of ALTER TABLE is not supported");
+      return RefuseForm(c.subtype);
   }
+}
+
+SqlStatus Definer::Validate(std::string_view name, Relation* table, Todo* todo) {
+  for (catalog::Check& check : *table->mutable_checks()) {
+    if (check.name() != name) continue;
+    check.set_not_valid(false);
+    catalog::Check shown = check;
+    shown.set_expression(ShownText(check.expression(), check.bindings(), *catalog_,
+                                   CatalogNames(catalog_, session_.SearchPath())));
+    todo->checks.push_back(ViolationOf(shown, *table, NameOf(*table)));
+    return {};
+  }
+  for (catalog::ForeignKey& key : *table->mutable_foreign_keys()) {
+    if (key.name() != name) continue;
+    key.set_not_valid(false);
+    const Relation& parent =
+        key.table() == table->oid() ? *table : catalog_->Find(key.table())->stored;
+    todo->checks.push_back(ViolationOf(key, *table, NameOf(*table), parent, NameOf(parent)));
+    return {};
+  }
+  return Refuse("42704", fmt::format("constraint \"{}\" of relation \"{}\" does not exist", name,
+                                     table->name()));
 }
 
 /// What rows that are older than the column have in it.
@@ -195,23 +233,28 @@ SqlStatus Definer::KeepDefault(int at, Relation* table, Todo* todo) {
     return Refuse("22023", "the default has no value");
   std::string bytes;
   if (!out[0].is_null()) AppendValue(column.type(), out[0], bytes);
+  if (out[0].is_null() && column.not_null())
+    todo->checks.push_back(ViolationOf(column, *table, NameOf(*table)));
   column.set_missing(std::move(bytes));
   return {};
 }
 
 SqlStatus Definer::AlterColumn(const PgQuery__AlterTableCmd& c, const TablePtr& old,
                                Relation* table, Todo* todo) {
-  const int at = old->ColumnOf(c.name);
+  const int at = static_cast<int>(NumberOf(c.name, *table)) - 1;
   if (at < 0)
     return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name,
                                        old->name()));
   catalog::Column& column = *table->mutable_columns(at);
   switch (c.subtype) {
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ColumnDefault:
+      if (!column.identity().empty() || column.generated()) return RefuseComputed(column, *table);
       if (c.def != nullptr) return SetDefault(c.def, at, table);
       column.clear_default_text();
+      column.clear_bindings();
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_DropNotNull:
+      if (!column.identity().empty()) return RefuseComputed(column, *table);
       for (const catalog::Index& index : table->indexes()) {
         if (index.primary() && UsesColumn(index, static_cast<std::uint32_t>(at) + 1)) {
           return Refuse("42P16", fmt::format("column \"{}\" is in a primary key", c.name));
@@ -220,32 +263,61 @@ SqlStatus Definer::AlterColumn(const PgQuery__AlterTableCmd& c, const TablePtr& 
       column.set_not_null(false);
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetNotNull:
-      todo->checks.push_back(
-          {.query = fmt::format("SELECT 1 FROM {} WHERE {} IS NULL LIMIT 1", NameOf(*table),
-                                Quoted(column.name())),
-           .error = {.state = "23502",
-                     .message = fmt::format("column \"{}\" of relation \"{}\" contains null values",
-                                            column.name(), table->name())}});
+      todo->checks.push_back(ViolationOf(column, *table, NameOf(*table)));
       column.set_not_null(true);
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_AddIdentity:
-      return ConstrainColumn(*c.def->constraint, at, table, todo);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_DropIdentity:
-      column.clear_identity();
-      if (column.sequence() != 0) COT_TRY(Forget(column.sequence()));
-      column.clear_sequence();
-      return {};
+      return ChangeIdentity(c, at, table, todo);
     default:
       return ChangeType(c, at, old, table, todo);
   }
 }
 
+SqlStatus Definer::ChangeIdentity(const PgQuery__AlterTableCmd& c, int at, Relation* table,
+                                  Todo* todo) {
+  catalog::Column& column = *table->mutable_columns(at);
+  const std::string which =
+      fmt::format("column \"{}\" of relation \"{}\"", column.name(), table->name());
+  if (c.subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_AddIdentity) {
+    if (!column.not_null())
+      return Refuse("55000", which + " must be declared NOT NULL before identity can be added");
+    if (!column.identity().empty())
+      return Refuse("55000", which + " is already an identity column");
+    if (!column.default_text().empty())
+      return Refuse("55000", which + " already has a default value");
+    return ConstrainColumn(*c.def->constraint, at, table, todo);
+  }
+  if (column.identity().empty()) {
+    if (!c.missing_ok) return Refuse("55000", which + " is not an identity column");
+    session_.Notice("NOTICE",
+                    {.state = "00000", .message = which + " is not an identity column, skipping"});
+    return {};
+  }
+  if (const TablePtr sequence = catalog_->Find(column.sequence()))
+    COT_TRY(ForgetSequence(*sequence));
+  column.clear_identity();
+  column.clear_sequence();
+  return {};
+}
+
 SqlStatus Definer::ChangeType(const PgQuery__AlterTableCmd& c, int at, const TablePtr& old,
                               Relation* table, Todo* todo) {
   const PgQuery__ColumnDef& definition = *c.def->column_def;
+  if (at >= old->stored.columns_size()) {
+    return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name,
+                                       old->name()));
+  }
   Binder binder = NewBinder();
   COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*definition.type_name));
   catalog::Column& column = *table->mutable_columns(at);
+  COT_TRY(CheckFields(definition.base, "type_name coll_clause raw_default"));
+  COT_TRY(CheckColumnType(column.name(), type.type));
+  if (definition.coll_clause != nullptr)
+    COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), type.type));
+  COT_TRY(RefuseUsedColumn(*table, at));
+  if (column.type() != old->types[static_cast<std::size_t>(at)])
+    return Refuse("0A000", fmt::format("cannot alter type of column \"{}\" twice", column.name()));
   std::string source = Quoted(column.name());
   if (definition.raw_default != nullptr) {
     COT_ASSIGN(source, TextOfExpression(definition.raw_default));
@@ -265,14 +337,68 @@ SqlStatus Definer::ChangeType(const PgQuery__AlterTableCmd& c, int at, const Tab
   COT_ASSIGN(ExprPtr value, binder.BindOver(old, source, type.type, type.modifier));
   todo->values.emplace_back(at, std::move(value));
   todo->rebuild = true;
+  return FollowType(at, table, todo);
+}
+
+SqlStatus Definer::FollowType(int at, Relation* table, Todo* todo) {
+  const catalog::Column& column = table->columns(at);
+  const auto number = static_cast<std::uint32_t>(at) + 1;
+  for (const catalog::Column& other : table->columns()) {
+    if (other.generated() && IsNamedIn(column.name(), other.default_text()))
+      return Refuse("0A000", "cannot alter type of a column used by a generated column");
+  }
+  const auto sorts_by_it = [&](const catalog::Index& index) {
+    return std::ranges::count(index.parts(), number, &catalog::IndexPart::column) > 0;
+  };
+  if (!IsOrdered(column.type()) && std::ranges::any_of(table->indexes(), sorts_by_it)) {
+    return Refuse(
+        "42704",
+        fmt::format("data type {} has no default operator class for access method \"btree\"",
+                    NameOf(column.type())));
+  }
+  if (!column.identity().empty()) {
+    Relation sequence = catalog_->Find(column.sequence())->stored;
+    COT_TRY(SetSequenceType(column.type(), sequence.mutable_sequence()));
+    COT_TRY(Save(std::move(sequence)));
+  }
+  // USING may change the values on either side of a foreign key.
+  for (const auto& [oid, other] : catalog_->tables()) {
+    const bool own = oid == table->oid();
+    const Relation& child = own ? *table : other->stored;
+    for (const catalog::ForeignKey& key : child.foreign_keys()) {
+      const bool to_it = key.table() == table->oid();
+      const bool over_it = (own && std::ranges::count(key.columns(), number) > 0) ||
+                           (to_it && std::ranges::count(key.references(), number) > 0);
+      if (!over_it || key.not_valid()) continue;
+      const Relation& parent = to_it ? *table : catalog_->Find(key.table())->stored;
+      todo->checks.push_back(ViolationOf(key, child, NameOf(child), parent, NameOf(parent)));
+    }
+  }
+  return {};
+}
+
+SqlStatus Definer::CheckNewTypes(const Relation& table, const Todo& todo) {
+  const Table now(table);
+  for (const auto& [at, value] : todo.values) {
+    const catalog::Column& column = table.columns(at);
+    if (column.generated() || NewBinder().DefaultOf(now, at)) continue;
+    return Refuse("42804",
+                  fmt::format("default for column \"{}\" cannot be cast automatically to type {}",
+                              column.name(), NameOf(column.type())));
+  }
+  for (const auto& [oid, other] : catalog_->tables()) {
+    const Relation& child = oid == table.oid() ? table : other->stored;
+    for (const catalog::ForeignKey& key : child.foreign_keys()) {
+      if (oid != table.oid() && key.table() != table.oid()) continue;
+      COT_TRY(CheckComparable(
+          key, child, key.table() == table.oid() ? table : catalog_->Find(key.table())->stored));
+    }
+  }
   return {};
 }
 
 SqlStatus Definer::DropColumn(const PgQuery__AlterTableCmd& c, Relation* table, Todo* todo) {
-  int at = -1;
-  for (int i = 0; i < table->columns_size(); ++i) {
-    if (table->columns(i).name() == c.name && !table->columns(i).dropped()) at = i;
-  }
+  const int at = static_cast<int>(NumberOf(c.name, *table)) - 1;
   if (at < 0) {
     const std::string message =
         fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name, table->name());
@@ -280,32 +406,40 @@ SqlStatus Definer::DropColumn(const PgQuery__AlterTableCmd& c, Relation* table, 
     session_.Notice("NOTICE", {.state = "42703", .message = message + ", skipping"});
     return {};
   }
+  return RemoveColumn(at, c.behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE, table, todo);
+}
+
+SqlStatus Definer::RemoveColumn(int at, bool cascade, Relation* table, Todo* todo) {
   const auto number = static_cast<std::uint32_t>(at) + 1;
+  const std::string name = table->columns(at).name();
+  table->mutable_columns(at)->set_generated(false);
   for (int i = 0; i < table->columns_size(); ++i) {
     const catalog::Column& other = table->columns(i);
-    if (other.generated() && i != at && IsNamedIn(c.name, other.default_text())) {
-      return Refuse("2BP01", fmt::format("cannot drop column {} of table {} because column {} is "
-                                         "generated from it",
-                                         c.name, table->name(), other.name()));
+    if (!other.generated() || !IsNamedIn(name, other.default_text())) continue;
+    if (!cascade) {
+      return Depended(fmt::format("column {} of table {}", name, table->name()),
+                      fmt::format("column {} of table {}", other.name(), table->name()));
     }
+    COT_TRY(RemoveColumn(i, cascade, table, todo));
   }
   for (const catalog::Index& index : table->indexes()) {
-    if (!IsOver(index, number, c.name)) continue;
+    if (!IsOver(index, number, name)) continue;
     if (index.primary()) todo->rebuild = true;
     if (!index.primary() && index.storage() != 0) COT_TRY(work_.EndStorage(index.storage()));
   }
   Erase(table->mutable_indexes(),
-        [&](const catalog::Index& index) { return IsOver(index, number, c.name); });
+        [&](const catalog::Index& index) { return IsOver(index, number, name); });
   Erase(table->mutable_foreign_keys(), [&](const catalog::ForeignKey& key) {
     return std::ranges::find(key.columns(), number) != key.columns().end();
   });
   Erase(table->mutable_checks(),
-        [&](const catalog::Check& check) { return IsNamedIn(c.name, check.expression()); });
+        [&](const catalog::Check& check) { return IsNamedIn(name, check.expression()); });
   catalog::Column& column = *table->mutable_columns(at);
-  if (column.sequence() != 0) COT_TRY(Forget(column.sequence()));
+  for (const TablePtr& sequence : SequencesOf(*catalog_, table->oid(), number))
+    COT_TRY(ForgetSequence(*sequence));
   const Oid type = column.type();
   column.Clear();
-  column.set_name(c.name);
+  column.set_name(name);
   column.set_type(type);
   column.set_modifier(-1);
   column.set_dropped(true);
@@ -333,94 +467,6 @@ SqlStatus Definer::DropConstraint(const PgQuery__AlterTableCmd& c, Relation* tab
   if (!c.missing_ok) return Refuse("42704", message);
   session_.Notice("NOTICE", {.state = "42704", .message = message + ", skipping"});
   return {};
-}
-
-SqlStatus Definer::RenameSchema(Oid oid, std::string name) {
-  std::vector<std::pair<Oid, int>> serial;  // columns whose defaults name the schema
-  for (const auto& [number, table] : catalog_->tables()) {
-    if (table->stored.schema() != oid) continue;
-    for (int i = 0; i < table->stored.columns_size(); ++i) {
-      if (IsSerial(*catalog_, table->stored.columns(i))) serial.emplace_back(number, i);
-    }
-  }
-  catalog::Schema schema = catalog_->schemas().at(oid);
-  schema.set_name(std::move(name));
-  COT_TRY(Store(std::move(schema)));
-  for (const auto& [number, at] : serial) {
-    Relation table = catalog_->Find(number)->stored;
-    catalog::Column& column = *table.mutable_columns(at);
-    column.set_default_text(NextOf(*catalog_, catalog_->Find(column.sequence())->stored));
-    COT_TRY(Save(std::move(table)));
-  }
-  return {};
-}
-
-Task<SqlStatus> Definer::Rename(const PgQuery__RenameStmt* s) {
-  const std::string name = s->newname;
-  if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA) {
-    tag_ = "ALTER SCHEMA";
-    const Oid oid = catalog_->SchemaOf(s->subname);
-    if (oid < kFirstUserOid)
-      co_return Refuse("3F000", fmt::format("schema \"{}\" cannot be renamed", s->subname));
-    co_return RenameSchema(oid, name);
-  }
-  if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE) co_return RenameType(*s);
-  tag_ = "ALTER TABLE";
-  if (s->relation == nullptr)
-    co_return Refuse("0A000", "renaming this kind of object is not supported");
-  if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_INDEX) {
-    tag_ = "ALTER INDEX";
-    const CatalogNames names(session_.catalog, session_.SearchPath());
-    std::vector<std::string> path = {s->relation->relname};
-    if (*s->relation->schemaname != '\0') path.insert(path.begin(), s->relation->schemaname);
-    const Catalog::Index found = catalog_->FindIndex(names.FindRelation(path));
-    if (found.index == nullptr)
-      co_return Refuse("42P01", fmt::format("relation \"{}\" does not exist", path.back()));
-    Relation table = found.table->stored;
-    for (catalog::Index& index : *table.mutable_indexes()) {
-      if (index.oid() == found.index->oid()) index.set_name(name);
-    }
-    co_return Save(std::move(table));
-  }
-  COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rvSm"));
-  Relation table = old->stored;
-  if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN) {
-    const int at = old->ColumnOf(s->subname);
-    if (at < 0) co_return Refuse("42703", fmt::format("column \"{}\" does not exist", s->subname));
-    if (old->ColumnOf(name) >= 0) {
-      co_return Refuse("42701", fmt::format("column \"{}\" of relation \"{}\" already exists", name,
-                                            old->name()));
-    }
-    RenameColumn(&table, at, name);
-  } else if (s->rename_type == PG_QUERY__OBJECT_TYPE__OBJECT_TABCONSTRAINT) {
-    for (catalog::Index& index : *table.mutable_indexes()) {
-      if (index.name() == s->subname) index.set_name(name);
-    }
-    for (catalog::Check& check : *table.mutable_checks()) {
-      if (check.name() == s->subname) check.set_name(name);
-    }
-    for (catalog::ForeignKey& key : *table.mutable_foreign_keys()) {
-      if (key.name() == s->subname) key.set_name(name);
-    }
-  } else {
-    if (catalog_->IsTaken(table.schema(), name))
-      co_return Refuse("42P07", fmt::format("relation \"{}\" already exists", name));
-    table.set_name(name);
-  }
-  const TablePtr owner = catalog_->Find(table.sequence().owner_table());
-  const int owned = static_cast<int>(table.sequence().owner_column()) - 1;
-  const bool named = owner != nullptr && IsSerial(*catalog_, owner->stored.columns(owned));
-  COT_CO_TRY(Save(table));
-  if (named) {
-    Relation changed = owner->stored;
-    changed.mutable_columns(owned)->set_default_text(NextOf(*catalog_, table));
-    COT_CO_TRY(Save(std::move(changed)));
-  }
-  Show();
-  const std::optional<Broken> broken = FindBroken();
-  if (!broken) co_return SqlStatus();
-  // Their texts are not written anew.
-  co_return Refuse("0A000", fmt::format("renaming what {} names is not supported", broken->name));
 }
 
 }  // namespace coterie::sql

@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/parse/columns.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -22,20 +24,86 @@ Oid SerialType(std::string_view name) {
   return 0;
 }
 
+bool IsAttribute(PgQuery__ConstrType type) {
+  return type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRABLE ||
+         type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_NOT_DEFERRABLE ||
+         type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRED ||
+         type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_IMMEDIATE;
+}
+
+/// In a column's definition the grammar gives DEFERRABLE and INITIALLY as constraints of their own.
+/// Folds them into the constraint that they follow.
+SqlResult<std::vector<PgQuery__Constraint>> WithAttributes(Nodes constraints) {
+  std::vector<PgQuery__Constraint> out;
+  bool said_deferrable = false;
+  bool said_initially = false;
+  for (const Node* node : constraints) {
+    const PgQuery__ConstrType type = node->constraint->contype;
+    if (!IsAttribute(type)) {
+      out.push_back(*node->constraint);
+      said_deferrable = said_initially = false;
+      continue;
+    }
+    const bool initially = type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRED ||
+                           type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_IMMEDIATE;
+    const std::string_view clause = initially ? "INITIALLY" : "DEFERRABLE";
+    if (out.empty() || (out.back().contype != PG_QUERY__CONSTR_TYPE__CONSTR_FOREIGN &&
+                        out.back().contype != PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY &&
+                        out.back().contype != PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE)) {
+      return Refuse("42601", fmt::format("misplaced {} clause", clause));
+    }
+    if (std::exchange(initially ? said_initially : said_deferrable, true))
+      return Refuse("42601", fmt::format("multiple {} clauses not allowed", clause));
+    PgQuery__Constraint& last = out.back();
+    if (initially) {
+      last.initdeferred = type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRED ? 1 : 0;
+      if (!said_deferrable) last.deferrable = last.initdeferred;
+    } else {
+      last.deferrable = type == PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRABLE ? 1 : 0;
+    }
+    if (last.initdeferred != 0 && last.deferrable == 0)
+      return Refuse("42601", "constraint declared INITIALLY DEFERRED must be DEFERRABLE");
+  }
+  return out;
+}
+
+SqlStatus CheckConsistent(const std::vector<PgQuery__Constraint>& all, bool serial,
+                          std::string_view column) {
+  const auto count = [&all](PgQuery__ConstrType type) {
+    return std::ranges::count(all, type, &PgQuery__Constraint::contype);
+  };
+  const auto identities = count(PG_QUERY__CONSTR_TYPE__CONSTR_IDENTITY);
+  if (count(PG_QUERY__CONSTR_TYPE__CONSTR_NULL) > 0 &&
+      (serial || identities + count(PG_QUERY__CONSTR_TYPE__CONSTR_NOTNULL) > 0)) {
+    return Refuse("42601",
+                  fmt::format("conflicting NULL/NOT NULL declarations for column \"{}\"", column));
+  }
+  const auto sources = identities + count(PG_QUERY__CONSTR_TYPE__CONSTR_DEFAULT) +
+                       count(PG_QUERY__CONSTR_TYPE__CONSTR_GENERATED) + (serial ? 1 : 0);
+  if (sources <= 1) return {};
+  return Refuse("42601", fmt::format("more than one default, identity or generation expression "
+                                     "specified for column \"{}\"",
+                                     column));
+}
+
 }  // namespace
 
 SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* table, Todo* todo) {
+  COT_TRY(CheckFields(definition.base,
+                      "colname type_name is_local constraints coll_clause compression"));
   const std::string name = definition.colname;
-  const auto same = std::ranges::find_if(table->columns(), [&](const catalog::Column& other) {
-    return other.name() == name && !other.dropped();
-  });
-  if (same != table->columns().end()) {
-    return Refuse("42701", fmt::format("column \"{}\" specified more than once", name));
+  if (NumberOf(name, *table) != 0) {
+    return Refuse("42701", table->storage() == 0
+                               ? fmt::format("column \"{}\" specified more than once", name)
+                               : fmt::format("column \"{}\" of relation \"{}\" already exists",
+                                             name, table->name()));
   }
   if (static_cast<std::size_t>(table->columns_size()) >= kColumnsMax) {
     return Refuse("54011", "tables can have at most 1600 columns");
   }
   const Oid serial = SerialType(LastWord(COT_NODES(definition.type_name, names)));
+  if (serial != 0 && definition.type_name->n_array_bounds > 0)
+    return Refuse("0A000", "array of serial is not implemented");
   catalog::Column& column = *table->add_columns();
   column.set_name(name);
   column.set_modifier(-1);
@@ -43,47 +111,69 @@ SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* tab
   if (serial == 0) {
     Binder binder = NewBinder();
     COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(*definition.type_name));
-    if (CategoryOf(type.type) == 'P') {
-      return Refuse("42P16", fmt::format("column \"{}\" has pseudo-type {}", name,
-                                         FormatType(type.type, -1)));
-    }
+    COT_TRY(CheckColumnType(name, type.type));
     column.set_type(type.type);
     column.set_modifier(type.modifier);
   }
+  if (definition.coll_clause != nullptr)
+    COT_TRY(CheckCollation(COT_NODES(definition.coll_clause, collname), column.type()));
+  COT_ASSIGN(const auto constraints, WithAttributes(COT_NODES(&definition, constraints)));
+  COT_TRY(CheckConsistent(constraints, serial != 0, name));
   const int at = table->columns_size() - 1;
   if (serial != 0) {
     COT_TRY(OwnSequence({}, at, table));
     table->mutable_columns(at)->set_not_null(true);
   }
-  for (const Node* node : COT_NODES(&definition, constraints)) {
-    COT_TRY(ConstrainColumn(*node->constraint, at, table, todo));
-  }
+  for (const PgQuery__Constraint& constraint : constraints)
+    COT_TRY(ConstrainColumn(constraint, at, table, todo));
   return {};
 }
 
 /// A sequence that lives and dies with the column, and its default.
 SqlStatus Definer::OwnSequence(Nodes options, int column, Relation* table) {
   catalog::Column& owner = *table->mutable_columns(column);
-  const std::string name = FreeName(*table, table->name() + "_" + owner.name(), "seq");
-  COT_ASSIGN(const Oid oid, NewSequence(name, table->schema(), owner.type(), options));
-  Relation sequence = catalog_->Find(oid)->stored;
+  std::string name = FreeName(*table, owner.name(), "seq");
+  std::vector<Node*> others;
+  for (Node* const node : options) {
+    const std::string_view option = node->def_elem->defname;
+    if (option == "as" || option == "owned_by")
+      return Refuse("42601", "conflicting or redundant options");
+    if (option != "sequence_name") {
+      others.push_back(node);
+      continue;
+    }
+    const Nodes words = COT_NODES(node->def_elem->arg->list, items);
+    name = LastWord(words);
+    if (words.size() > 1 && catalog_->SchemaOf(WordOf(words[words.size() - 2])) != table->schema())
+      return Refuse("55000", "sequence must be in same schema as table it is linked to");
+    if (catalog_->IsTaken(table->schema(), name) || name == table->name())
+      return Refuse("42P07", fmt::format("relation \"{}\" already exists", name));
+  }
+  COT_ASSIGN(Relation sequence, NewSequence(name, table->schema(), owner.type(), others));
   sequence.mutable_sequence()->set_owner_table(table->oid());
   sequence.mutable_sequence()->set_owner_column(static_cast<std::uint32_t>(column) + 1);
-  COT_TRY(Save(std::move(sequence)));
-  owner.set_sequence(oid);
-  if (!owner.identity().empty()) return {};
-  owner.set_default_text(NextOf(*catalog_, catalog_->Find(oid)->stored));
-  return {};
+  owner.set_sequence(sequence.oid());
+  if (owner.identity().empty()) owner.set_default_text(NextOf(*catalog_, sequence));
+  return Save(std::move(sequence));
 }
 
-SqlStatus Definer::SetDefault(const Node* expression, int column, Relation* table) {
-  Binder binder = NewBinder();
-  COT_TRY(binder.BindDefault(expression, table->columns(column)));
+SqlStatus Definer::SetDefault(const Node* expression, int at, Relation* table) {
+  catalog::Column& column = *table->mutable_columns(at);
+  // Once as it was written, for the positions of errors.
+  COT_TRY(NewBinder().BindDefault(expression, column));
   COT_ASSIGN(std::string text, TextOfExpression(expression));
   const bool literal = expression->node_case == COT_NODE(A_CONST) &&
                        expression->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL;
-  if (literal) text += "::" + NameOf(table->columns(column).type());
-  table->mutable_columns(column)->set_default_text(std::move(text));
+  if (literal) text += "::" + NameOf(column.type());
+  COT_ASSIGN(std::optional<catalog::Bindings> bound,
+             Record(*table, text, [&](Binder& binder) -> SqlStatus {
+               COT_ASSIGN(const Parsed parsed, ParseExpression(text));
+               COT_TRY(binder.BindDefault(parsed.statement, column));
+               return {};
+             }));
+  column.set_default_text(std::move(text));
+  column.clear_bindings();
+  if (bound) *column.mutable_bindings() = std::move(*bound);
   return {};
 }
 
@@ -106,20 +196,12 @@ SqlStatus Definer::ConstrainColumn(const PgQuery__Constraint& c, int at, Relatio
       COT_ASSIGN(std::string text, TextOverTable(c.raw_expr));
       column.set_default_text(std::move(text));
       column.set_generated(true);
+      column.set_unicode_case(session_.database.host.knows_bindings());
       return {};
     }
-    // They say something of the constraint before them, which is looked at below.
-    case PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRABLE:
-    case PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_NOT_DEFERRABLE:
-    case PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_IMMEDIATE:
-      return {};
-    case PG_QUERY__CONSTR_TYPE__CONSTR_ATTR_DEFERRED:
-      if (!table->foreign_keys().empty()) {
-        table->mutable_foreign_keys(table->foreign_keys_size() - 1)->set_deferred(true);
-      }
-      return {};
     default:
-      return AddConstraint(c, column.name(), table, todo);
+      todo->constraints.push_back({.written = c, .column = column.name()});
+      return {};
   }
 }
 

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/inserter.h"
 #include "sql/run/rights.h"
@@ -19,8 +21,11 @@ SqlStatus Definer::CheckSupported(const PgQuery__CreateStmt& s) {
   if (s.partspec != nullptr || s.partbound != nullptr)
     return Refuse("0A000", "partitioned tables are not supported");
   if (s.of_typename != nullptr) return Refuse("0A000", "typed tables are not supported");
-  if (*s.tablespacename != '\0') return Refuse("0A000", "tablespaces are not supported");
-  return {};
+  COT_TRY(CheckFields(s.base,
+                      "relation table_elts options oncommit tablespacename access_method "
+                      "if_not_exists"));
+  COT_TRY(CheckPlacement(s.tablespacename, s.access_method));
+  return CheckStorageOptions(COT_NODES(&s, options), 'r');
 }
 
 void Definer::BeTemporary() {
@@ -32,16 +37,15 @@ void Definer::BeTemporary() {
   catalog_->Put(std::move(schema));
 }
 
-namespace {
-
-SessionState::Temporary::AtCommit AtCommitOf(PgQuery__OnCommitAction action) {
+SqlStatus Definer::SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name) {
   using AtCommit = SessionState::Temporary::AtCommit;
-  return action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP          ? AtCommit::kDrop
-         : action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DELETE_ROWS ? AtCommit::kEmpty
-                                                                      : AtCommit::kKeep;
+  if (action > PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_NOOP && !IsTemporary(name))
+    return Refuse("42P16", "ON COMMIT can only be used on temporary tables");
+  at_commit_ = action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DROP          ? AtCommit::kDrop
+               : action == PG_QUERY__ON_COMMIT_ACTION__ONCOMMIT_DELETE_ROWS ? AtCommit::kEmpty
+                                                                            : AtCommit::kKeep;
+  return {};
 }
-
-}  // namespace
 
 bool Definer::IsTemporary(const PgQuery__RangeVar& name) {
   return name.relpersistence[0] == 't' || std::string_view(name.schemaname) == "pg_temp";
@@ -58,6 +62,8 @@ SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
                                                   std::string_view kind) {
   Oid schema = kTemporary;
   if (IsTemporary(name)) {
+    if (*name.schemaname != '\0' && std::string_view(name.schemaname) != "pg_temp")
+      return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
     BeTemporary();
   } else {
     COT_ASSIGN(schema, session_.CreationSchema(name.schemaname));
@@ -66,13 +72,20 @@ SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
     return Refuse("42P07", fmt::format("relation \"{}\" already exists", name.relname));
   }
   COT_TRY(RefuseTakenType(schema, name.relname));
+  return EmptyRelation(name.relname, schema, kind);
+}
+
+catalog::Relation Definer::EmptyRelation(std::string_view name, Oid schema, std::string_view kind) {
   Relation out;
   out.set_oid(catalog_->NewOid());
-  out.set_name(name.relname);
+  out.set_name(std::string(name));
   out.set_schema(schema);
   out.set_kind(std::string(kind));
   out.set_owner(kPostgresRole);
   if (kind != "S") out.set_row_type(catalog_->NewOid());
+  Database& database = session_.database;
+  if (schema != kTemporary && database.host.knows_bindings())
+    out.set_identity(fmt::format("{:016x}", database.world().random().Next()));
   return out;
 }
 
@@ -84,11 +97,13 @@ bool Definer::SkipsExisting(const SqlResult<Relation>& fresh) {
 
 SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation) {
   if (names.size() > columns.size()) return Refuse("42601", "too many column names were specified");
+  if (columns.size() > kColumnsMax) return Refuse("54011", "tables can have at most 1600 columns");
   for (std::size_t i = 0; i < columns.size(); ++i) {
     const std::string name = i < names.size() ? std::string(WordOf(names[i])) : columns[i].name;
     if (std::ranges::count(relation->columns(), name, &catalog::Column::name) > 0) {
       return Refuse("42701", "column \"" + name + "\" specified more than once");
     }
+    COT_TRY(CheckColumnType(name, columns[i].type));
     catalog::Column& column = *relation->add_columns();
     column.set_name(name);
     column.set_type(columns[i].type);
@@ -100,7 +115,7 @@ SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, R
 Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
   tag_ = "CREATE TABLE";
   COT_CO_TRY(CheckSupported(*s));
-  at_commit_ = AtCommitOf(s->oncommit);
+  COT_CO_TRY(SetAtCommit(s->oncommit, *s->relation));
   auto fresh = NewRelation(*s->relation, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) co_return SqlStatus();
   COT_CO_TRY(fresh);
@@ -111,38 +126,26 @@ Task<SqlStatus> Definer::CreateTable(const PgQuery__CreateStmt* s) {
       co_return Refuse("0A000", "LIKE is not supported in CREATE TABLE");
     if (node->node_case == COT_NODE(COLUMN_DEF))
       COT_CO_TRY(AddColumn(*node->column_def, &table, &todo));
+    if (node->node_case == COT_NODE(CONSTRAINT))
+      todo.constraints.push_back({.written = *node->constraint});
   }
-  for (const Nodes& list : {COT_NODES(s, table_elts), COT_NODES(s, constraints)}) {
-    for (const Node* node : list) {
-      if (node->node_case == COT_NODE(CONSTRAINT))
-        COT_CO_TRY(AddConstraint(*node->constraint, "", &table, &todo));
-    }
-  }
-  for (const Node* node : COT_NODES(s, options)) {
-    const PgQuery__DefElem& option = *node->def_elem;
-    const std::string_view name = option.defname;
-    if (name == "partition" || name == "history" || name == "replicas" || name == "strict") {
-      SqlError error{.state = "0A000"};
-      error.message = fmt::format("\"{}\" is not a matter of one table", name);
-      error.hint = "Tables have what the keyspace of their database promises: coterie explain.";
-      co_return std::unexpected(std::move(error));
-    }
-    if (name != "fillfactor" && !name.starts_with("autovacuum_")) {
-      co_return Refuse("22023", fmt::format("unrecognized parameter \"{}\"", name));
-    }
-  }
+  COT_CO_TRY(AddConstraints(&table, &todo));
   COT_CO_TRY(co_await Place(&table));
-  const Oid oid = table.oid();
-  COT_CO_TRY(Save(std::move(table)));
+  // Its expressions may name it.
+  COT_CO_TRY(Save(table));
   Show();
-  COT_CO_TRY(NewBinder().RulesOf(catalog_->Find(oid)));  // whether its expressions mean something
-  co_return SqlStatus();
+  COT_CO_TRY(BindExpressions(nullptr, &table));
+  co_return Save(std::move(table));
 }
 
 Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   if (s->query->node_case != COT_NODE(SELECT_STMT))
     co_return Refuse("0A000", "CREATE TABLE AS EXECUTE is not supported");
-  at_commit_ = AtCommitOf(s->into->on_commit);
+  COT_CO_TRY(CheckFields(
+      s->into->base, "rel col_names access_method options on_commit table_space_name skip_data"));
+  COT_CO_TRY(CheckPlacement(s->into->table_space_name, s->into->access_method));
+  COT_CO_TRY(CheckStorageOptions(COT_NODES(s->into, options), 'r'));
+  COT_CO_TRY(SetAtCommit(s->into->on_commit, *s->into->rel));
   auto fresh = NewRelation(*s->into->rel, "r");
   if (s->if_not_exists && SkipsExisting(fresh)) {
     tag_ = "CREATE TABLE AS";
@@ -172,9 +175,26 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
     if (rows.empty()) break;
     COT_CO_TRY(co_await inserter.Add(std::move(rows), &unused));
   }
-  tag_ = fmt::format("SELECT {}", inserter.count());
+  tag_ = s->into->skip_data ? "CREATE TABLE AS" : fmt::format("SELECT {}", inserter.count());
   co_return SqlStatus();
 }
+
+namespace {
+
+SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
+  COT_TRY(CheckFields(s.base, "view aliases query replace options"));
+  if (s.view->relpersistence[0] == 'u')
+    return Refuse("42601", "views cannot be unlogged because they do not have storage");
+  if (const PgQuery__WithClause* const with = s.query->select_stmt->with_clause) {
+    for (const Node* node : COT_NODES(with, ctes)) {
+      if (node->common_table_expr->ctequery->node_case != COT_NODE(SELECT_STMT))
+        return Refuse("0A000", "views must not contain data-modifying statements in WITH");
+    }
+  }
+  return CheckStorageOptions(COT_NODES(&s, options), 'v');
+}
+
+}  // namespace
 
 Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
@@ -183,35 +203,40 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   if (s->with_check_option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
     co_return Refuse("0A000", "WITH CHECK OPTION is not supported");
   }
-  Binder binder = NewBinder();
-  COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
-  if (!session_.temporary.empty()) {
-    const CatalogPtr seen = std::exchange(session_.catalog, catalog_->With({}));
-    const bool lasts = NewBinder().BindStatement(s->query).has_value();
-    session_.catalog = seen;
-    if (!lasts) co_return Refuse("0A000", "views of temporary tables are not supported");
-  }
-  COT_CO_ASSIGN(std::string text, TextOfStatement(s->query));
+  COT_CO_TRY(CheckViewClauses(*s));
+  COT_CO_ASSIGN(const Query query, NewBinder().BindStatement(s->query));
+  COT_CO_ASSIGN(const std::string text, TextOfStatement(s->query));
   COT_CO_ASSIGN(const Oid schema, session_.CreationSchema(s->view->schemaname));
   const TablePtr old = catalog_->Find(schema, s->view->relname);
   Relation view;
-  if (old != nullptr && s->replace && old->stored.kind() == "v") {
+  if (old != nullptr && s->replace) {
+    if (old->kind() != 'v')
+      co_return Refuse("42809", fmt::format("\"{}\" is not a view", old->name()));
     view = old->stored;
     view.clear_columns();
   } else {
     COT_CO_ASSIGN(view, NewRelation(*s->view, "v"));
   }
-  view.set_query(std::move(text));
+  view.set_query(text);
+  // The stored text is what is bound, since the offsets are kept.
+  const auto bind = [&text](Binder& binder) -> SqlStatus {
+    COT_ASSIGN(const Parsed parsed, Parse(text));
+    COT_TRY(binder.BindStatement(parsed.statement));
+    return {};
+  };
+  COT_CO_ASSIGN(std::optional<catalog::Bindings> bound, Record(view, text, bind));
+  if (bound) *view.mutable_bindings() = std::move(*bound);
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
-      return is.name() == was.name() && is.type() == was.type();
+      return is.name() == was.name() && is.type() == was.type() && is.modifier() == was.modifier();
     };
     if (view.columns_size() < old->stored.columns_size() ||
         !std::equal(old->stored.columns().begin(), old->stored.columns().end(),
                     view.columns().begin(), same)) {
       co_return Refuse("42P16", "cannot change the columns of a view, only add some behind them");
     }
+    std::ranges::copy(old->stored.columns(), view.mutable_columns()->begin());  // with comments
   }
   co_return Save(std::move(view));
 }
@@ -222,6 +247,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
     co_return Refuse("0A000", "CREATE SCHEMA with elements is not supported");
   std::string name = s->schemaname;
   if (name.empty() && s->authrole != nullptr) name = s->authrole->rolename;
+  if (name.empty()) name = session_.start.user;  // AUTHORIZATION CURRENT_USER
   if (catalog_->SchemaOf(name) != 0) {
     const std::string message = fmt::format("schema \"{}\" already exists", name);
     if (!s->if_not_exists) co_return Refuse("42P06", message);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/prepared.h"
 #include "sql/run/rights.h"
@@ -60,6 +61,7 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
       break;
     case COT_NODE(REFRESH_MAT_VIEW_STMT):  // none is ever behind
       tag_ = "REFRESH MATERIALIZED VIEW";
+      COT_CO_TRY(CheckFields(statement->refresh_mat_view_stmt->base, "relation concurrent"));
       COT_CO_TRY(Find(*statement->refresh_mat_view_stmt->relation, "m"));
       break;
     case COT_NODE(VIEW_STMT):
@@ -75,7 +77,7 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
       done = AlterTable(statement->alter_table_stmt);
       break;
     case COT_NODE(RENAME_STMT):
-      done = Rename(statement->rename_stmt);
+      COT_CO_TRY(Rename(*statement->rename_stmt));
       break;
     case COT_NODE(DROP_STMT):
       done = Drop(statement->drop_stmt);
@@ -193,6 +195,18 @@ SqlResult<TablePtr> Definer::Find(const PgQuery__RangeVar& name, std::string_vie
                                                        : "sequence"));
 }
 
+Catalog::Index Definer::FindIndex(const PgQuery__RangeVar& name) const {
+  std::vector<std::string> words = {name.relname};
+  if (*name.schemaname != '\0') words.insert(words.begin(), name.schemaname);
+  return catalog_->FindIndex(CatalogNames(catalog_, session_.SearchPath()).FindRelation(words));
+}
+
+bool Definer::SkipsMissing(const SqlResult<TablePtr>& found) {
+  if (found || found.error().state != "42P01") return false;
+  session_.Notice("NOTICE", {.state = "00000", .message = found.error().message + ", skipping"});
+  return true;
+}
+
 Task<SqlStatus> Definer::Comment(const PgQuery__CommentStmt* statement) {
   tag_ = "COMMENT";
   const bool column = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
@@ -211,10 +225,16 @@ Task<SqlStatus> Definer::Comment(const PgQuery__CommentStmt* statement) {
     name.emplace_back(WordOf(node));
   const std::string last = column ? name.back() : "";
   if (column) name.pop_back();
+  if (name.empty()) co_return Refuse("42601", "column name must be qualified");
   const TablePtr table =
       session_.FindTable(name.size() > 1 ? name[name.size() - 2] : "", name.back());
   if (table == nullptr || table->is_system()) {
     co_return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
+  }
+  const bool view = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW;
+  if (whole && table->kind() != (view ? 'v' : 'r') && !table->is_inline_view()) {
+    co_return Refuse("42809",
+                     fmt::format("\"{}\" is not a {}", table->name(), view ? "view" : "table"));
   }
   Relation changed = table->stored;
   if (column) {

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -38,16 +39,35 @@ class Definer {
   /// It is there for all; if not `good`, for nobody any more. Instead of Run.
   runtime::Task<SqlStatus> EndBuilding(Oid index, bool good);
 
+  /// Something that needs an object which the statement has dropped.
+  struct Dependent {
+    enum class Kind : std::uint8_t { kObject, kDefault, kColumn, kCheck, kIndex, kForeignKey };
+    Kind kind = Kind::kObject;
+    Oid object = 0;     ///< a view or a function; of the other kinds: their table
+    int at = 0;         ///< among the table's columns, checks, indexes or foreign keys
+    std::string name;   ///< as errors describe it
+    std::string needs;  ///< the same
+  };
+  /// One that a foreign key to these columns, from 1, can rest on; null: there is none.
+  static const catalog::Index* UniqueIndexOver(const catalog::Relation& table,
+                                               const std::vector<std::uint32_t>& columns);
+
  private:
   using Done = runtime::Task<SqlStatus>;
   using Relation = catalog::Relation;
 
+  /// Of a table, or of one of its columns.
+  struct Constraint {
+    PgQuery__Constraint written;
+    std::string column{};
+  };
   /// What a change of a table leaves to do with its rows.
   struct Todo {
     bool rebuild = false;                           // their keys or their values change
     std::vector<std::pair<int, ExprPtr>> values{};  // that columns get, over the old rows
     std::set<Oid> indexes{};                        // that are new
     std::vector<Violation> checks{};                // that there must not be
+    std::vector<Constraint> constraints{};          // that wait until all columns are there
   };
 
   // create.cc
@@ -59,6 +79,11 @@ class Definer {
   SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
   /// IF NOT EXISTS: whether NewRelation has found the name taken; the client is told so.
   bool SkipsExisting(const SqlResult<Relation>& fresh);
+  /// IF EXISTS: the same of Find, which has not found it.
+  bool SkipsMissing(const SqlResult<TablePtr>& found);
+  /// With an oid of its own, and nothing looked up.
+  Relation EmptyRelation(std::string_view name, Oid schema, std::string_view kind);
+  SqlStatus SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name);
   /// Those of a query, the first of them by other `names`. Errors: 42601, 42701.
   static SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
   /// What is made from now on is the session's own (kTemporary).
@@ -82,19 +107,41 @@ class Definer {
                             Todo* todo);
   SqlStatus OwnSequence(Nodes options, int column, Relation* table);
 
+  // binding.cc
+  /// What the names in `text` mean when `bind` binds it, for a definition of `owner`. Nullopt: not
+  /// all nodes can keep that yet. Errors: those of `bind`; 0A000, it names a temporary relation.
+  SqlResult<std::optional<catalog::Bindings>> Record(const Relation& owner, std::string_view text,
+                                                     const std::function<SqlStatus(Binder&)>& bind);
+  /// The generated columns, checks and index expressions that `old`, which may be null, lacks.
+  SqlStatus BindExpressions(const Table* old, Relation* table);
+
   // constraints.cc
+  /// Those that `todo` has: keys first, foreign keys last, which may refer to them.
+  SqlStatus AddConstraints(Relation* table, Todo* todo);
   SqlStatus AddConstraint(const PgQuery__Constraint& constraint, const std::string& column,
                           Relation* table, Todo* todo);
   SqlStatus AddUnique(const PgQuery__Constraint& constraint, const std::string& column,
                       Relation* table, Todo* todo);
-  SqlStatus AddCheck(const PgQuery__Constraint& constraint, const std::string& column,
-                     Relation* table, Todo* todo);
+  SqlStatus AddCheck(const PgQuery__Constraint& constraint, Relation* table, Todo* todo);
   SqlStatus AddForeignKey(const PgQuery__Constraint& constraint, const std::string& column,
                           Relation* table, Todo* todo);
   SqlResult<std::vector<std::uint32_t>> FindReferences(const PgQuery__Constraint& constraint,
                                                        const Relation& parent);
+  /// What REFERENCES names: `table` itself, as it is by now, or another.
+  SqlResult<Relation> FindParent(const PgQuery__RangeVar& name, const Relation& table);
+  /// Error: 42804, its columns cannot be compared.
+  static SqlStatus CheckComparable(const catalog::ForeignKey& key, const Relation& table,
+                                   const Relation& parent);
+  /// From 1; 0: there is none of that name.
+  static std::uint32_t NumberOf(std::string_view column, const Relation& table);
   SqlResult<std::vector<std::uint32_t>> NumbersOf(Nodes names, const Relation& table);
-  std::string FreeName(const Relation& table, std::string base, std::string_view suffix) const;
+  /// "table_columns_label", with a number behind it if that is taken.
+  std::string FreeName(const Relation& table, std::string_view columns,
+                       std::string_view label) const;
+  /// By a relation or an index in the table's schema. Error: 42P07.
+  SqlStatus RefuseTakenName(const Relation& table, std::string_view name) const;
+  /// Error: 42710.
+  static SqlStatus RefuseTakenConstraint(const Relation& table, std::string_view name);
 
   // indexes.cc
   Done CreateIndex(const PgQuery__IndexStmt* statement);
@@ -110,9 +157,23 @@ class Definer {
   SqlStatus ChangeType(const PgQuery__AlterTableCmd& command, int column, const TablePtr& old,
                        Relation* table, Todo* todo);
   SqlStatus DropColumn(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
+  /// With its indexes, constraints and sequences.
+  SqlStatus RemoveColumn(int column, bool cascade, Relation* table, Todo* todo);
+  SqlStatus ChangeIdentity(const PgQuery__AlterTableCmd& command, int column, Relation* table,
+                           Todo* todo);
+  /// What rests on a column that has a new type.
+  SqlStatus FollowType(int column, Relation* table, Todo* todo);
+  /// Whether defaults and foreign keys fit the new types, once all commands are applied.
+  SqlStatus CheckNewTypes(const Relation& table, const Todo& todo);
+  SqlStatus Validate(std::string_view constraint, Relation* table, Todo* todo);
   SqlStatus DropConstraint(const PgQuery__AlterTableCmd& command, Relation* table, Todo* todo);
-  Done Rename(const PgQuery__RenameStmt* statement);
-  SqlStatus RenameSchema(Oid oid, std::string name);
+
+  // rename.cc
+  SqlStatus Rename(const PgQuery__RenameStmt& statement);
+  SqlStatus RenameSchema(const std::string& from, std::string name);
+  SqlStatus RenameRelation(const std::string& name, Relation* table);
+  SqlStatus RenameIndex(Oid oid, const std::string& name, Relation* table);
+  SqlStatus RenameConstraint(const std::string& from, const std::string& to, Relation* table);
 
   // types.cc
   SqlStatus CreateEnum(const PgQuery__CreateEnumStmt& statement);
@@ -134,24 +195,35 @@ class Definer {
   SqlStatus DropRelation(Oid oid, bool cascade);
   SqlStatus DropIndex(Oid oid);
   Done DropSchema(std::string name, bool cascade);
-  /// Something whose text names what there is no more.
-  struct Broken {
-    std::string name;  // as people are told of it
-    Oid relation;
-    int column = -1;  // whose default it is; -1: a view
-  };
-  std::optional<Broken> FindBroken();
-  bool IsSound(const Table& table, int column, CatalogPtr catalog);
-  SqlStatus DropBroken(bool cascade);
-  SqlStatus DropReferences(const TablePtr& table, bool cascade);
+  /// With where it is.
+  SqlStatus ForgetSequence(const Table& sequence);
   Done Truncate(const PgQuery__TruncateStmt* statement);
+
+  // dependencies.cc
+  /// Of all that the statement has dropped. Error: 2BP01, there are some and it is not to cascade.
+  Done DropDependents(bool cascade);
+  std::optional<Dependent> FindDependent();
+  /// A view or a default without bindings, whose text the statement has taken its meaning from.
+  std::optional<Dependent> FindUnboundDependent();
+  bool IsSound(const Table& table, int column, CatalogPtr catalog);
+  /// Error: 0A000, a view reads it.
+  SqlStatus RefuseUsedColumn(const Relation& table, int column) const;
+  static std::unexpected<SqlError> Depended(std::string_view what, std::string_view by);
 
   // sequences.cc
   SqlStatus CreateSequence(const PgQuery__CreateSeqStmt& statement);
   Done AlterSequence(const PgQuery__AlterSeqStmt* statement);
-  SqlResult<Oid> NewSequence(const std::string& name, Oid schema, Oid type, Nodes options);
-  SqlStatus ReadOptions(Nodes options, catalog::Sequence* sequence,
+  /// It is not saved yet.
+  SqlResult<Relation> NewSequence(const std::string& name, Oid schema, Oid type, Nodes options);
+  /// `fresh`: what is not said gets its default, instead of staying.
+  SqlStatus ReadOptions(Nodes options, bool fresh, Relation* sequence,
                         std::optional<std::int64_t>* restart);
+  /// OWNED BY.
+  SqlStatus SetOwner(Nodes column, Relation* sequence);
+  /// Its column keeps drawing from it, like from any other sequence.
+  SqlStatus Disown(const Relation& sequence);
+  /// Bounds that were those of its type follow. Error: 22023, it is no integer type.
+  static SqlStatus SetSequenceType(Oid type, catalog::Sequence* sequence);
 
   // filling.cc
   /// Gives the table and its indexes storages where they have none.
@@ -195,6 +267,8 @@ class Definer {
   /// Has the session see what was saved so far.
   void Show() { session_.catalog = std::make_shared<Catalog>(*catalog_); }
   SqlResult<TablePtr> Find(const PgQuery__RangeVar& name, std::string_view kinds);
+  /// Its `index` is null if the name means none.
+  Catalog::Index FindIndex(const PgQuery__RangeVar& name) const;
   std::string NameOf(const Relation& table) const;
   std::string NameOf(Oid type, std::int32_t modifier = -1) const {
     return CatalogNames(catalog_, session_.SearchPath()).TypeName(type, modifier);

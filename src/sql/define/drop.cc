@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
-#include "sql/parse/parser.h"
 
 namespace coterie::sql {
 
@@ -32,21 +32,13 @@ std::string_view WordFor(PgQuery__ObjectType type) {
   }
 }
 
-std::unexpected<SqlError> Depended(std::string what, std::string by) {
-  SqlError error{.state = "2BP01",
-                 .message = fmt::format("cannot drop {} because other objects depend on it", what)};
-  error.detail = fmt::format("{} depends on {}", by, what);
-  error.hint = "Use DROP ... CASCADE to drop the dependent objects too.";
-  return std::unexpected(std::move(error));
-}
-
 }  // namespace
 
 Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
   const std::string_view word = WordFor(s->remove_type);
   if (word.empty()) {
     COT_CO_TRY(DropOther(*s));
-    co_return DropBroken(s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE);
+    co_return co_await DropDependents(s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE);
   }
   tag_ = "DROP ";
   for (const char c : word) tag_ += c == ' ' ? c : static_cast<char>(c - 'a' + 'A');
@@ -82,7 +74,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       COT_CO_TRY(DropRelation(oid, cascade));
     }
   }
-  co_return DropBroken(cascade);
+  co_return co_await DropDependents(cascade);
 }
 
 SqlStatus Definer::DropOther(const PgQuery__DropStmt& s) {
@@ -122,105 +114,36 @@ SqlStatus Definer::DropRelation(Oid oid, bool cascade) {
       return Depended("table " + table->name(), "materialized view " + view->name());
     }
     COT_TRY(DropInlineViews(*table));
-    COT_TRY(DropReferences(table, cascade));
     COT_TRY(work_.EndStorage(table->stored.storage()));
     for (const catalog::Index& index : table->stored.indexes()) {
       if (!index.primary()) COT_TRY(work_.EndStorage(index.storage()));
     }
-    for (const catalog::Column& column : table->stored.columns()) {
-      if (column.sequence() == 0) continue;
-      COT_TRY(work_.Remove(catalog_->Find(column.sequence())->prefix));
-      COT_TRY(Forget(column.sequence()));
-    }
-  } else if (table->stored.kind() == "S") {
-    const TablePtr owner = catalog_->Find(table->stored.sequence().owner_table());
-    if (owner != nullptr) {
-      const int column = static_cast<int>(table->stored.sequence().owner_column()) - 1;
-      if (!cascade) {
-        return Depended("sequence " + table->name(),
-                        fmt::format("default value for column {} of table {}",
-                                    owner->stored.columns(column).name(), owner->name()));
-      }
-      Relation changed = owner->stored;
-      changed.mutable_columns(column)->clear_sequence();
-      changed.mutable_columns(column)->clear_default_text();
-      changed.mutable_columns(column)->clear_identity();
-      COT_TRY(Save(std::move(changed)));
-    }
-    COT_TRY(work_.Remove(table->prefix));
+    for (const TablePtr& sequence : SequencesOf(*catalog_, oid)) COT_TRY(ForgetSequence(*sequence));
   }
-  return Forget(oid);
-}
-
-/// Foreign keys of other tables that refer to this one.
-SqlStatus Definer::DropReferences(const TablePtr& table, bool cascade) {
-  const std::map<Oid, TablePtr> all = catalog_->tables();
-  for (const auto& [oid, other] : all) {
-    if (oid == table->oid()) continue;
-    Relation changed = other->stored;
-    auto& keys = *changed.mutable_foreign_keys();
-    const auto refers = [&](const catalog::ForeignKey& key) { return key.table() == table->oid(); };
-    const auto first = std::ranges::find_if(keys, refers);
-    if (first == keys.end()) continue;
-    if (!cascade) {
-      return Depended("table " + table->name(),
-                      fmt::format("constraint {} on table {}", first->name(), other->name()));
+  if (table->kind() != 'S') return Forget(oid);
+  const TablePtr owner = catalog_->Find(table->stored.sequence().owner_table());
+  const int at = static_cast<int>(table->stored.sequence().owner_column()) - 1;
+  if (owner != nullptr && owner->stored.columns(at).sequence() == oid) {
+    Relation changed = owner->stored;
+    catalog::Column& column = *changed.mutable_columns(at);
+    const std::string whose = fmt::format("column {} of table {}", column.name(), owner->name());
+    if (!column.identity().empty()) {
+      return Refuse("2BP01", fmt::format("cannot drop sequence {} because {} requires it",
+                                         table->name(), whose));
     }
-    keys.erase(std::remove_if(keys.begin(), keys.end(), refers), keys.end());
+    if (IsSerial(*catalog_, column)) {
+      if (!cascade) return Depended("sequence " + table->name(), "default value for " + whose);
+      column.clear_default_text();
+    }
+    column.clear_sequence();
     COT_TRY(Save(std::move(changed)));
   }
-  return {};
+  return ForgetSequence(*table);
 }
 
-/// Whether all is there in a catalog that a view names, or (column >= 0) a column's default.
-bool Definer::IsSound(const Table& table, int column, CatalogPtr catalog) {
-  const CatalogPtr seen = std::exchange(session_.catalog, std::move(catalog));
-  bool sound = false;
-  if (column >= 0) {
-    sound = NewBinder().DefaultOf(table, column).has_value();
-  } else if (const auto parsed = Parse(table.stored.query())) {
-    Binder binder(session_, table.stored.query(), {});
-    sound = binder.BindStatement(parsed->statement).has_value();
-  }
-  session_.catalog = seen;
-  return sound;
-}
-
-/// The first view or default whose text this statement has taken its meaning from, as the session
-/// sees the catalog. Those that have none along its search path had none before.
-std::optional<Definer::Broken> Definer::FindBroken() {
-  const auto is_broken = [this](const Table& table, int column) {
-    return !IsSound(table, column, session_.catalog) && IsSound(table, column, before_);
-  };
-  for (const auto& [oid, table] : catalog_->tables()) {
-    if (table->stored.kind() == "v" && is_broken(*table, -1))
-      return Broken{.name = "view " + table->name(), .relation = oid};
-    for (int i = 0; i < table->stored.columns_size(); ++i) {
-      const catalog::Column& column = table->stored.columns(i);
-      if (!column.default_text().contains("nextval(") || !is_broken(*table, i)) continue;
-      return Broken{
-          .name = fmt::format("the default of column {} of table {}", column.name(), table->name()),
-          .relation = oid,
-          .column = i};
-    }
-  }
-  return std::nullopt;
-}
-
-SqlStatus Definer::DropBroken(bool cascade) {
-  for (;;) {
-    Show();
-    const std::optional<Broken> broken = FindBroken();
-    if (!broken) return {};
-    if (!cascade) return Depended("it", broken->name);
-    if (broken->column < 0) {
-      COT_TRY(Forget(broken->relation));
-      continue;
-    }
-    Relation changed = catalog_->Find(broken->relation)->stored;
-    changed.mutable_columns(broken->column)->clear_default_text();
-    COT_TRY(Save(std::move(changed)));
-  }
+SqlStatus Definer::ForgetSequence(const Table& sequence) {
+  COT_TRY(work_.Remove(sequence.prefix));
+  return Forget(sequence.oid());
 }
 
 Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
@@ -231,6 +154,17 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
     if (table->stored.schema() != schema) continue;
     if (!cascade) co_return Depended("schema " + name, "table " + table->name());
     COT_CO_TRY(DropRelation(oid, true));
+  }
+  std::map<Oid, std::string> others;
+  for (const auto& [oid, type] : catalog_->enums()) {
+    if (type->schema() == schema) others[oid] = "type " + type->name();
+  }
+  for (const auto& [oid, function] : catalog_->functions()) {
+    if (function->schema() == schema) others[oid] = "function " + function->name();
+  }
+  for (const auto& [oid, what] : others) {
+    if (!cascade) co_return Depended("schema " + name, what);
+    COT_CO_TRY(Forget(oid));
   }
   co_return Forget(schema);
 }
@@ -263,9 +197,9 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
   for (const Oid oid : tables) {
     Relation table = catalog_->Find(oid)->stored;
     COT_CO_TRY(co_await PlaceAnew(&table));
-    for (const catalog::Column& column : table.columns()) {
-      if (!s->restart_seqs || column.sequence() == 0) continue;
-      const TablePtr sequence = catalog_->Find(column.sequence());
+    const std::vector<TablePtr> restarted =
+        s->restart_seqs ? SequencesOf(*catalog_, oid) : std::vector<TablePtr>();
+    for (const TablePtr& sequence : restarted) {
       COT_CO_TRY(work_.Remove(sequence->prefix));
       COT_CO_TRY(co_await Restart(sequence->stored, std::nullopt));
     }

@@ -70,6 +70,7 @@ SqlStatus Definer::CheckMayReadAll(const Relation& table) const {
 }
 
 Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
+  COT_CO_TRY(BindExpressions(old.get(), &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
   if (todo.rebuild) COT_CO_TRY(co_await PlaceAnew(&table));

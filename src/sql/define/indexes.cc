@@ -5,8 +5,10 @@
 
 #include "sql/bind/column_name.h"
 #include "sql/catalog/building.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/parse/columns.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/types/type.h"
 
@@ -14,6 +16,7 @@ namespace coterie::sql {
 
 SqlStatus Definer::AddPart(const PgQuery__IndexElem& element, const Table& table,
                            catalog::Index* index) {
+  COT_TRY(CheckFields(element.base, "name expr collation opclass ordering nulls_ordering"));
   catalog::IndexPart& part = *index->add_parts();
   part.set_descending(element.ordering == PG_QUERY__SORT_BY_DIR__SORTBY_DESC);
   const bool nulls_first = element.nulls_ordering == PG_QUERY__SORT_BY_NULLS__SORTBY_NULLS_FIRST;
@@ -21,14 +24,20 @@ SqlStatus Definer::AddPart(const PgQuery__IndexElem& element, const Table& table
       nulls_first != part.descending()) {
     return Refuse("0A000", "an index has NULLs last, or, if it is descending, first");
   }
-  if (element.expr != nullptr) {
+  const bool plain = element.expr == nullptr || element.expr->node_case == COT_NODE(COLUMN_REF);
+  if (!plain) {
+    COT_TRY(CheckCollation(COT_NODES(&element, collation), 0));
+    COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), 0));
     COT_ASSIGN(std::string text, TextOverTable(element.expr));
     part.set_expression(std::move(text));
     return {};
   }
-  const int column = table.ColumnOf(element.name);
-  if (column < 0) return Refuse("42703", fmt::format("column \"{}\" does not exist", element.name));
+  const std::string name = element.expr == nullptr ? element.name : NameFor(element.expr);
+  const int column = table.ColumnOf(name);
+  if (column < 0) return Refuse("42703", fmt::format("column \"{}\" does not exist", name));
   const Oid type = table.types[static_cast<std::size_t>(column)];
+  COT_TRY(CheckCollation(COT_NODES(&element, collation), type));
+  COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), type));
   if (!IsOrdered(type)) {
     return Refuse(
         "42704",
@@ -46,17 +55,24 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     co_return Refuse("0A000", fmt::format("access method \"{}\" is not supported", method));
   }
   if (s->nulls_not_distinct) co_return Refuse("0A000", "NULLS NOT DISTINCT is not supported");
+  COT_CO_TRY(CheckFields(s->base,
+                         "idxname relation access_method table_space index_params options "
+                         "index_including_params where_clause unique concurrent if_not_exists"));
+  COT_CO_TRY(CheckPlacement(s->table_space));
+  COT_CO_TRY(CheckStorageOptions(COT_NODES(s, options), 'i'));
   COT_CO_ASSIGN(const TablePtr old, Find(*s->relation, "rm"));
   Relation table = old->stored;
   catalog::Index index;
-  std::string base = table.name();
+  std::vector<std::string> columns;
   for (const Node* node : COT_NODES(s, index_params)) {
     COT_CO_TRY(AddPart(*node->index_elem, *old, &index));
     const Node* const expression = node->index_elem->expr;
     const std::string part = expression != nullptr ? NameFor(expression) : node->index_elem->name;
-    base += "_" + (part == "?column?" ? "expr" : part);
+    columns.push_back(part == "?column?" ? "expr" : part);
   }
   for (const Node* node : COT_NODES(s, index_including_params)) {
+    COT_CO_TRY(CheckFields(node->index_elem->base, "name"));
+    columns.emplace_back(node->index_elem->name);
     const int column = old->ColumnOf(node->index_elem->name);
     if (column < 0)
       co_return Refuse("42703",
@@ -74,9 +90,10 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     session_.Notice("NOTICE", {.state = "42P07", .message = message + ", skipping"});
     co_return SqlStatus();
   }
-  index.set_name(name.empty() ? FreeName(table, base, "idx") : name);
+  index.set_name(name.empty() ? FreeName(table, IndexColumnNames(columns), "idx") : name);
   index.set_oid(catalog_->NewOid());
   index.set_unique(s->unique);
+  index.set_unicode_case(session_.database.host.knows_bindings());
   Todo todo;
   if (online_ && !old->is_temporary()) {
     building_ = index.oid();

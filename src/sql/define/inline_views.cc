@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/define/definer.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/rights.h"
 
@@ -35,6 +36,7 @@ SqlStatus CheckInline(const PgQuery__IntoClause& into) {
 Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   tag_ = "CREATE MATERIALIZED VIEW";
   COT_CO_TRY(CheckInline(*s->into));
+  COT_CO_TRY(CheckFields(s->into->base, "rel col_names options"));
   if (!session_.database.host.knows_inline_views()) {
     co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
   }
@@ -53,6 +55,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   }
   COT_CO_TRY(CheckMayReadAll(from->stored));
   view.set_source(from->oid());
+  view.set_unicode_case(session_.database.host.knows_bindings());
   COT_CO_ASSIGN(const auto query, ViewQuery::Open(session_.database, *catalog_, view));
   COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));
   COT_CO_TRY(co_await Place(&view));

@@ -2,12 +2,15 @@
 
 #include <charconv>
 #include <limits>
+#include <map>
 #include <optional>
 #include <utility>
 
+#include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
 #include "sql/run/sequences.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -28,68 +31,147 @@ SqlResult<std::int64_t> NumberIn(const PgQuery__DefElem& option) {
   return Refuse("22023", fmt::format("invalid value for sequence option \"{}\"", option.defname));
 }
 
-}  // namespace
+/// 0: it is no integer type.
+std::int64_t GreatestOf(Oid type) {
+  return type == type_oid::kInt2   ? std::numeric_limits<std::int16_t>::max()
+         : type == type_oid::kInt4 ? std::numeric_limits<std::int32_t>::max()
+         : type == type_oid::kInt8 ? std::numeric_limits<std::int64_t>::max()
+                                   : 0;
+}
 
-SqlStatus Definer::ReadOptions(Nodes options, catalog::Sequence* out,
-                               std::optional<std::int64_t>* restart) {
-  std::optional<std::int64_t> min, max, start;
-  for (const Node* node : options) {
-    const PgQuery__DefElem& option = *node->def_elem;
-    const std::string_view name = option.defname;
-    if (name == "as") {
-      COT_ASSIGN(const Binder::TypeRef type, NewBinder().FindTypeOf(*option.arg->type_name));
-      out->set_type(type.type);
-    } else if (name == "cycle") {
-      out->set_cycle(option.arg == nullptr || option.arg->boolean->boolval);
-    } else if (name == "owned_by") {
-      continue;  // it then lives as long as whoever made it wants
-    } else if (name == "restart" && option.arg == nullptr) {
-      *restart = out->start();
-    } else if ((name == "minvalue" || name == "maxvalue") && option.arg == nullptr) {
-      continue;
-    } else {
-      COT_ASSIGN(const std::int64_t value, NumberIn(option));
-      if (name == "increment") out->set_increment(value);
-      if (name == "cache") out->set_cache(value);
-      if (name == "minvalue") min = value;
-      if (name == "maxvalue") max = value;
-      if (name == "start") start = value;
-      if (name == "restart") *restart = value;
-    }
+using SequenceOptions = std::map<std::string_view, const PgQuery__DefElem*>;
+
+SqlStatus ReadNumbers(const SequenceOptions& options, bool fresh, catalog::Sequence* out) {
+  // What was said; what was not stays as it is, but in a new sequence.
+  const auto number = [&](std::string_view name, std::int64_t now,
+                          std::int64_t by_default) -> SqlResult<std::int64_t> {
+    const auto option = options.find(name);
+    if (option == options.end()) return fresh ? by_default : now;
+    return option->second->arg == nullptr ? by_default : NumberIn(*option->second);
+  };
+  const std::int64_t most = GreatestOf(out->type());
+  COT_ASSIGN(const std::int64_t increment, number("increment", out->increment(), 1));
+  const bool up = increment > 0;
+  COT_ASSIGN(const std::int64_t min, number("minvalue", out->min(), up ? 1 : -most - 1));
+  COT_ASSIGN(const std::int64_t max, number("maxvalue", out->max(), up ? most : -1));
+  COT_ASSIGN(const std::int64_t start, number("start", out->start(), up ? min : max));
+  COT_ASSIGN(const std::int64_t cache, number("cache", out->cache(), 1));
+  if (increment == 0) return Refuse("22023", "INCREMENT must not be zero");
+  if (max > most || min < -most - 1) {
+    return Refuse("22023",
+                  fmt::format("{} is out of range for sequence data type {}",
+                              max > most ? "MAXVALUE" : "MINVALUE", FormatType(out->type(), -1)));
   }
-  if (out->increment() == 0) return Refuse("22023", "INCREMENT must not be zero");
-  const int bits = out->type() == type_oid::kInt2 ? 15 : out->type() == type_oid::kInt4 ? 31 : 63;
-  const std::int64_t most =
-      bits == 63 ? std::numeric_limits<std::int64_t>::max() : (std::int64_t{1} << bits) - 1;
-  const bool up = out->increment() > 0;
-  if (min) out->set_min(*min);
-  if (max) out->set_max(*max);
-  if (!min && out->min() == 0 && out->max() == 0) out->set_min(up ? 1 : -most - 1);
-  if (!max && out->max() == 0) out->set_max(up ? most : -1);
-  if (out->min() >= out->max()) return Refuse("22023", "MINVALUE must be less than MAXVALUE");
-  if (start) out->set_start(*start);
-  if (!start && out->start() == 0) out->set_start(up ? out->min() : out->max());
-  if (out->start() < out->min() || out->start() > out->max())
-    return Refuse("22023", "START value is out of bounds");
+  if (min >= max) return Refuse("22023", "MINVALUE must be less than MAXVALUE");
+  if (start < min || start > max) return Refuse("22023", "START value is out of bounds");
+  if (cache <= 0) return Refuse("22023", "CACHE must be greater than zero");
+  out->set_increment(increment);
+  out->set_min(min);
+  out->set_max(max);
+  out->set_start(start);
+  out->set_cache(cache);
   return {};
 }
 
-SqlResult<Oid> Definer::NewSequence(const std::string& name, Oid schema, Oid type, Nodes options) {
-  Relation relation;
-  relation.set_oid(catalog_->NewOid());
-  relation.set_name(name);
-  relation.set_schema(schema);
-  relation.set_kind("S");
-  relation.set_owner(kPostgresRole);
-  catalog::Sequence& sequence = *relation.mutable_sequence();
-  sequence.set_type(type);
-  sequence.set_increment(1);
-  sequence.set_cache(1);
+}  // namespace
+
+SqlStatus Definer::SetSequenceType(Oid type, catalog::Sequence* sequence) {
+  const std::int64_t was = GreatestOf(sequence->type());
+  const std::int64_t most = GreatestOf(type);
+  if (most == 0) return Refuse("22023", "sequence type must be smallint, integer, or bigint");
+  if (sequence->max() == was) sequence->set_max(most);
+  if (sequence->min() == -was - 1) sequence->set_min(-most - 1);
+  sequence->set_type(type);
+  return {};
+}
+
+SqlStatus Definer::ReadOptions(Nodes list, bool fresh, Relation* sequence,
+                               std::optional<std::int64_t>* restart) {
+  catalog::Sequence* const out = sequence->mutable_sequence();
+  SequenceOptions options;
+  for (const Node* node : list) {
+    const PgQuery__DefElem& option = *node->def_elem;
+    const std::string_view name = option.defname;
+    if (!options.emplace(name, &option).second)
+      return Refuse("42601", "conflicting or redundant options");
+    if (name == "sequence_name") return Refuse("42601", "invalid sequence option SEQUENCE NAME");
+    if (name == "cycle") out->set_cycle(option.arg == nullptr || option.arg->boolean->boolval);
+    if (name == "owned_by") COT_TRY(SetOwner(COT_NODES(option.arg->list, items), sequence));
+    if (name != "as") continue;
+    COT_ASSIGN(const Binder::TypeRef type, NewBinder().FindTypeOf(*option.arg->type_name));
+    COT_TRY(SetSequenceType(type.type, out));
+  }
+  COT_TRY(ReadNumbers(options, fresh, out));
+  const auto said = options.find("restart");
+  if (said == options.end()) return {};
+  COT_ASSIGN(*restart, said->second->arg == nullptr ? out->start() : NumberIn(*said->second));
+  if (*restart < out->min() || *restart > out->max())
+    return Refuse("22023", "RESTART value is out of bounds");
+  return {};
+}
+
+SqlStatus Definer::SetOwner(Nodes name, Relation* sequence) {
+  Oid table = 0;
+  std::uint32_t column = 0;
+  if (name.size() == 1 && WordOf(name[0]) != "none")
+    return Refuse("42601", "invalid OWNED BY option");
+  if (name.size() > 1) {
+    const std::string_view relation = WordOf(name[name.size() - 2]);
+    const TablePtr owner =
+        session_.FindTable(name.size() > 2 ? WordOf(name[name.size() - 3]) : "", relation);
+    if (owner == nullptr)
+      return Refuse("42P01", fmt::format("relation \"{}\" does not exist", relation));
+    if (owner->kind() != 'r')
+      return Refuse("42809", fmt::format("sequence cannot be owned by relation \"{}\"", relation));
+    if (owner->stored.schema() != sequence->schema())
+      return Refuse("55000", "sequence must be in same schema as table it is linked to");
+    table = owner->oid();
+    column = NumberOf(LastWord(name), owner->stored);
+    if (column == 0) {
+      return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist",
+                                         LastWord(name), relation));
+    }
+  }
+  catalog::Sequence& rules = *sequence->mutable_sequence();
+  if (rules.owner_table() != table || rules.owner_column() != column) COT_TRY(Disown(*sequence));
+  rules.set_owner_table(table);
+  rules.set_owner_column(column);
+  return {};
+}
+
+SqlStatus Definer::Disown(const Relation& sequence) {
+  const TablePtr owner = catalog_->Find(sequence.sequence().owner_table());
+  if (owner == nullptr) return {};
+  Relation changed = owner->stored;
+  catalog::Column& column =
+      *changed.mutable_columns(static_cast<int>(sequence.sequence().owner_column()) - 1);
+  if (column.sequence() != sequence.oid()) return {};
+  if (!column.identity().empty())
+    return Refuse("0A000", "cannot change ownership of identity sequence");
+  if (IsSerial(*catalog_, column)) {
+    const std::string name = NameOf(sequence);
+    column.set_default_text(fmt::format("nextval({}::regclass)", QuoteLiteral(name)));
+    if (session_.database.host.knows_bindings()) {
+      catalog::Bindings::Literal& literal = *column.mutable_bindings()->add_literals();
+      literal.set_type(type_oid::kRegclass);
+      literal.set_text(name);
+      literal.set_oid(sequence.oid());
+    }
+  }
+  column.clear_sequence();
+  return Save(std::move(changed));
+}
+
+SqlResult<catalog::Relation> Definer::NewSequence(const std::string& name, Oid schema, Oid type,
+                                                  Nodes options) {
+  Relation sequence = EmptyRelation(name, schema, "S");
+  COT_TRY(SetSequenceType(type, sequence.mutable_sequence()));
   std::optional<std::int64_t> restart;
-  COT_TRY(ReadOptions(options, &sequence, &restart));
-  const Oid oid = relation.oid();
-  COT_TRY(Save(std::move(relation)));
-  return oid;
+  COT_TRY(ReadOptions(options, /*fresh=*/true, &sequence, &restart));
+  if (restart) return Refuse("0A000", "RESTART is not supported in a new sequence: use START");
+  // A transaction that was rolled back may have had the oid.
+  session_.sequence_values.erase(sequence.oid());
+  return sequence;
 }
 
 SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
@@ -104,16 +186,19 @@ SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
     session_.Notice("NOTICE", {.state = "42P07", .message = message + ", skipping"});
     return {};
   }
-  COT_TRY(NewSequence(name, schema, type_oid::kInt8, COT_NODES(&s, options)));
-  return {};
+  COT_ASSIGN(Relation sequence, NewSequence(name, schema, type_oid::kInt8, COT_NODES(&s, options)));
+  return Save(std::move(sequence));
 }
 
 Task<SqlStatus> Definer::AlterSequence(const PgQuery__AlterSeqStmt* s) {
   tag_ = "ALTER SEQUENCE";
-  COT_CO_ASSIGN(const TablePtr old, Find(*s->sequence, "S"));
-  Relation changed = old->stored;
+  const SqlResult<TablePtr> old = Find(*s->sequence, "S");
+  if (s->missing_ok && SkipsMissing(old)) co_return SqlStatus();
+  COT_CO_TRY(old);
+  Relation changed = (*old)->stored;
   std::optional<std::int64_t> restart;
-  COT_CO_TRY(ReadOptions(COT_NODES(s, options), changed.mutable_sequence(), &restart));
+  COT_CO_TRY(ReadOptions(COT_NODES(s, options), /*fresh=*/false, &changed, &restart));
+  session_.drawn.erase(changed.oid());
   // Where it was stays: transactions that are under way draw on from there.
   if (restart) co_return co_await Restart(std::move(changed), restart);
   co_return Save(std::move(changed));

@@ -119,6 +119,9 @@ SqlStatus Definer::RenameType(const PgQuery__RenameStmt& s) {
   tag_ = "ALTER TYPE";
   COT_ASSIGN(const EnumPtr old, FindEnum(COT_NODES(s.object->list, items)));
   COT_TRY(RefuseTakenType(old->schema(), s.newname));
+  const TablePtr namesake = catalog_->Find(old->schema(), s.newname);
+  if (namesake != nullptr && namesake->stored.row_type() != 0)
+    return Refuse("42710", fmt::format("type \"{}\" already exists", s.newname));
   const std::string was = "::" + NameOf(old->oid());
   catalog::Enum type = *old;
   type.set_name(s.newname);
@@ -133,7 +136,7 @@ SqlStatus Definer::RenameType(const PgQuery__RenameStmt& s) {
       if (column.type() != oid && column.type() != PartnerOf(oid)) continue;
       has = true;
       std::string text = column.default_text();
-      if (!text.ends_with(was)) continue;
+      if (column.has_bindings() || !text.ends_with(was)) continue;
       text.replace(text.size() - was.size(), was.size(), is);
       column.set_default_text(std::move(text));
     }
@@ -156,30 +159,7 @@ SqlStatus Definer::DropType(Nodes name, bool missing_ok) {
     return {};
   }
   COT_TRY(found);
-  const Oid oid = (*found)->oid();
-  SqlError error{.state = "2BP01"};
-  const auto depends = [&](std::string what) {
-    error.message =
-        fmt::format("cannot drop type {} because other objects depend on it", NameOf(oid));
-    error.detail = fmt::format("{} depends on type {}", what, NameOf(oid));
-    error.hint = "Drop them first.";
-    return std::unexpected(error);
-  };
-  for (const auto& [number, table] : catalog_->tables()) {
-    for (const catalog::Column& column : table->stored.columns()) {
-      if (column.dropped() || (column.type() != oid && column.type() != PartnerOf(oid))) continue;
-      return depends(fmt::format("column {} of table {}", column.name(), table->name()));
-    }
-  }
-  for (const auto& [number, function] : catalog_->functions()) {
-    const auto uses = [&](Oid type) { return type == oid || type == PartnerOf(oid); };
-    if (uses(function->result()) ||
-        std::ranges::any_of(function->arguments(), uses, &catalog::Argument::type) ||
-        std::ranges::any_of(function->columns(), uses, &catalog::Argument::type)) {
-      return depends("function " + function->name());
-    }
-  }
-  return Forget(oid);
+  return Forget((*found)->oid());
 }
 
 }  // namespace coterie::sql

@@ -20,5 +20,8 @@ Violation ViolationOf(const catalog::Check& check, const catalog::Relation& tabl
 Violation ViolationOf(const catalog::ForeignKey& key, const catalog::Relation& table,
                       const std::string& name, const catalog::Relation& parent,
                       const std::string& parent_name);
+/// Of NOT NULL.
+Violation ViolationOf(const catalog::Column& column, const catalog::Relation& table,
+                      const std::string& name);
 
 }  // namespace coterie::sql

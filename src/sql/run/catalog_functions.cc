@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/session_state.h"
@@ -48,9 +49,10 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   if (found.index == nullptr) return Datum();
   const std::int64_t column = arguments.size() > 1 ? arguments[1].integer() : 0;
   const bool pretty = arguments.size() > 2 && arguments[2].boolean();
-  if (column == 0) return Datum::Text(DefinitionOf(catalog, *found.table, *found.index, pretty));
-  if (column > found.index->parts_size()) return Datum();
-  catalog::IndexPart part = found.index->parts(static_cast<int>(column) - 1);
+  const catalog::Index index = ShownIndex(*found.index, catalog, *x.context()->names);
+  if (column == 0) return Datum::Text(DefinitionOf(catalog, *found.table, index, pretty));
+  if (column < 0 || column > index.parts_size()) return Datum();
+  catalog::IndexPart part = index.parts(static_cast<int>(column) - 1);
   part.set_descending(false);
   return Datum::Text(PartOf(*found.table, part));
 }
@@ -64,8 +66,11 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
         return Datum::Text(ConstraintOf(*table, index));
     }
     for (const catalog::Check& check : table->stored.checks()) {
-      if (check.oid() == oid)
-        return Datum::Text(ConstraintOf(check, arguments.size() > 1 && arguments[1].boolean()));
+      if (check.oid() != oid) continue;
+      catalog::Check shown = check;
+      shown.set_expression(
+          ShownText(check.expression(), check.bindings(), catalog, *x.context()->names));
+      return Datum::Text(ConstraintOf(shown, arguments.size() > 1 && arguments[1].boolean()));
     }
     for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
       if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key));
@@ -77,7 +82,9 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
 SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
   const TablePtr view = x.session.catalog->Find(OidOf(arguments[0]));
   if (view == nullptr || view->stored.query().empty()) return Datum();
-  return Datum::Text(" " + view->stored.query() + ";");
+  const std::string query = ShownText(view->stored.query(), view->stored.bindings(),
+                                      *x.session.catalog, *x.context()->names);
+  return Datum::Text(" " + query + ";");
 }
 
 FunctionPtr OwnFunction(const Datum& oid, const Execution& x) {
@@ -167,8 +174,10 @@ SqlResult<Datum> SerialSequence(Arguments arguments, Execution& x) {
   const int column = table == nullptr ? -1 : table->ColumnOf(arguments[1].text());
   if (column < 0)
     return Refuse("42703", fmt::format("column \"{}\" does not exist", arguments[1].text()));
-  const TablePtr sequence = catalog.Find(table->stored.columns(column).sequence());
-  if (sequence == nullptr) return Datum();
+  const std::vector<TablePtr> owned =
+      SequencesOf(catalog, oid, static_cast<std::uint32_t>(column) + 1);
+  if (owned.empty()) return Datum();
+  const TablePtr& sequence = owned.back();
   return Datum::Text(Quoted(catalog.SchemaName(sequence->stored.schema())) + "." +
                      Quoted(sequence->name()));
 }

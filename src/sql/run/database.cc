@@ -102,6 +102,16 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
 
 Database::~Database() { scope_.Cancel(); }
 
+const std::string& Database::keyspace() const {
+  static const std::string kNone;
+  return host.dropped() ? kNone : keyspace_;
+}
+
+SqlStatus Database::CheckExists() const {
+  if (!host.dropped()) return {};
+  return Refuse("57P01", "terminating connection: database \"" + keyspace_ + "\" was dropped");
+}
+
 Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   if (!std::exchange(swept_, true)) scope_.Spawn(SweepLost());
   COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
@@ -129,7 +139,7 @@ Task<SqlResult<std::uint32_t>> Database::NewStorage() {
   if (storages_.empty()) {
     std::uint32_t first = 0;
     const auto done = co_await ranges_.Run(
-        keyspace_, [&first](RangeTransaction& t) { return Reserve(&t, &first); },
+        keyspace(), [&first](RangeTransaction& t) { return Reserve(&t, &first); },
         world_.Now() + kPatience);
     if (!done) co_return std::unexpected(ErrorOf(done.error()));
     for (std::uint32_t i = kStoragesAtOnce; i-- > 0;) storages_.push_back(first + i);
@@ -150,7 +160,7 @@ Task<void> Database::NoteKept() {
     const std::string note = EncodeGarbage({.noted_ns = world_.WallNow().earliest_ns});
     for (const std::uint32_t storage : std::set(kept_)) {
       (void)co_await ranges_.Run(
-          keyspace_, [=](RangeTransaction& t) { return PutNote(&t, GarbageKey(storage), note); },
+          keyspace(), [=](RangeTransaction& t) { return PutNote(&t, GarbageKey(storage), note); },
           world_.Now() + kPatience);
     }
   }
@@ -166,7 +176,7 @@ Task<void> Database::SweepLost() {
   std::vector<std::uint32_t> lost;
   const std::int64_t now_ns = world_.WallNow().earliest_ns;
   const auto done = co_await ranges_.Run(
-      keyspace_, [&lost, now_ns](RangeTransaction& t) { return ListLost(&t, now_ns, &lost); },
+      keyspace(), [&lost, now_ns](RangeTransaction& t) { return ListLost(&t, now_ns, &lost); },
       world_.Now() + kPatience);
   if (done) co_await SweepAll(std::move(lost));
 }
@@ -183,13 +193,13 @@ Task<Status> Database::SweepOne(std::uint32_t storage) {
   const std::string begin = StorageKey(storage);
   for (;;) {
     const Status done = co_await node::RemovalBy(ranges_).DeleteRange(
-        keyspace_, begin, PrefixEnd(begin), world_.Now() + kPatience);
+        keyspace(), begin, PrefixEnd(begin), world_.Now() + kPatience);
     if (done) break;
     if (done.error().code != ErrorCode::kUnimplemented) co_return done;
     co_await runtime::Sleep(world_.executor(), kUpgradeLook);
   }
   const auto removed = co_await ranges_.Run(
-      keyspace_, [storage](RangeTransaction& t) { return RemoveNote(&t, storage); },
+      keyspace(), [storage](RangeTransaction& t) { return RemoveNote(&t, storage); },
       world_.Now() + kPatience);
   if (!removed) co_return std::unexpected(removed.error());
   rows_.erase(storage);

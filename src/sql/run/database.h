@@ -37,7 +37,10 @@ class Database {
 
   runtime::World& world() const { return world_; }
   node::Ranges& ranges() const { return ranges_; }
-  const std::string& keyspace() const { return keyspace_; }
+  /// "" once it is dropped: nothing of this database may reach a later keyspace of the same name.
+  const std::string& keyspace() const;
+  /// Error: 57P01, its keyspace was dropped.
+  SqlStatus CheckExists() const;
   Channels& channels() { return channels_; }
   AdvisoryLocks& locks() { return *locks_; }
 
@@ -48,6 +51,10 @@ class Database {
     std::function<bool()> knows_types = [] { return true; };
     /// The same of inline views, from version 9 on.
     std::function<bool()> knows_inline_views = [] { return true; };
+    /// The same of bound definitions and of identities of relations, from version 10 on.
+    std::function<bool()> knows_bindings = [] { return true; };
+    /// Whether its keyspace is gone, whether or not another one has the name by now.
+    std::function<bool()> dropped = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
   };
   Host host;

@@ -6,6 +6,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
@@ -55,13 +56,36 @@ std::string Equations(const Columns& columns, const Table& table, std::string_vi
   return out;
 }
 
-/// What tells later whether a key still refers to nothing.
-std::vector<std::string> BrokenIf(const Table& child, const Table& parent,
-                                  const catalog::ForeignKey& key, const Catalog& catalog) {
-  return {fmt::format("SELECT 1 FROM {} WHERE {} LIMIT 1", NameOf(child, catalog),
-                      Equations(key.columns(), child, " AND ", 1)),
-          fmt::format("SELECT 1 WHERE NOT EXISTS (SELECT 1 FROM {} WHERE {})",
-                      NameOf(parent, catalog), Equations(key.references(), parent, " AND ", 1))};
+/// The rows of `child` that refer to the parameters.
+std::string Referring(const Table& child, const catalog::ForeignKey& key, const Catalog& catalog) {
+  return fmt::format("FROM {} WHERE {}", NameOf(child, catalog),
+                     Equations(key.columns(), child, " AND ", 1));
+}
+
+/// The row of `parent` that has the parameters for its key.
+std::string Referred(const Table& parent, const catalog::ForeignKey& key, const Catalog& catalog) {
+  return fmt::format("FROM {} WHERE {}", NameOf(parent, catalog),
+                     Equations(key.references(), parent, " AND ", 1));
+}
+
+/// At repeatable read, whether rows refer to the values that others have committed since the
+/// snapshot. Requires: the parent's key is locked, which keeps more of them out, and the rows that
+/// the transaction sees are dealt with. One that it has written is no concern: if another
+/// transaction has too, the commit fails.
+Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
+                                        const catalog::ForeignKey* key, std::vector<Oid> types,
+                                        Row values) {
+  if (x->work.isolation() != txn::Isolation::kSnapshot || child->is_temporary()) co_return false;
+  Work present(x->session.database, txn::Isolation::kReadCommitted);
+  COT_CO_TRY(present.BeginStatement());
+  present.PassPrepared(false);
+  Execution look({.world = x->world, .work = present, .session = x->session}, x->parameters,
+                 x->context());
+  const std::string text = "DELETE " + Referring(*child, *key, *x->session.catalog);
+  COT_CO_ASSIGN(const std::vector<std::string> rows,
+                co_await FindRowKeys(&look, text, std::move(types), std::move(values)));
+  co_return std::ranges::any_of(
+      rows, [&](const std::string& row) { return !x->work.HasWritten(child->prefix + row); });
 }
 
 /// Whether a value of the type `from` has the same key as an equal one of the type `to`.
@@ -78,9 +102,10 @@ bool HasSameKey(Oid from, Oid to) {
 struct ParentKey {
   std::string key{};
   bool row = false;
+  bool exact = true;  ///< no value was cast, so whoever has the key equals them
 };
 ParentKey KeyOfParent(const Table& parent, const catalog::ForeignKey& key,
-                      const std::vector<Oid>& types, const Row& values) {
+                      const std::vector<Oid>& types, const Row& values, const CallContext& call) {
   const auto& columns = key.references();
   for (const catalog::Index& index : parent.stored.indexes()) {
     if (!index.unique() || !index.predicate().empty() || index.parts_size() != columns.size())
@@ -94,12 +119,33 @@ ParentKey KeyOfParent(const Table& parent, const catalog::ForeignKey& key,
       if (!all) break;
       const auto i = static_cast<std::size_t>(at - columns.begin());
       const Oid type = parent.types[part.column() - 1];
-      if (!HasSameKey(types[i], type)) return {};
-      AppendKey(type, values[i], part.descending(), out.key);
+      const bool same = HasSameKey(types[i], type);
+      const SqlResult<Datum> value =
+          same ? values[i] : Cast(values[i], types[i], type, -1, CastContext::kExplicit, call);
+      if (!value) return {};  // it is out of range, so no row has it
+      out.exact = out.exact && same;
+      AppendKey(type, *value, part.descending(), out.key);
     }
     if (all) return out;
   }
   return {};
+}
+
+/// A parent's key in the types of the child's columns, so that the child's indexes serve. Nullopt:
+/// no value of those types equals it.
+std::optional<Row> AsChildKey(const Table& parent, const TableRules::Child& child, Row values,
+                              const CallContext& call) {
+  const std::vector<Oid> from = TypesOf(child.key->references(), parent);
+  const std::vector<Oid> to = TypesOf(child.key->columns(), *child.table);
+  for (std::size_t i = 0; i < values.size(); ++i) {
+    if (from[i] == to[i]) continue;
+    SqlResult<Datum> value = Cast(values[i], from[i], to[i], -1, CastContext::kExplicit, call);
+    if (!value) return std::nullopt;
+    const SqlResult<Datum> back = Cast(*value, to[i], from[i], -1, CastContext::kExplicit, call);
+    if (!back || Compare(from[i], *back, values[i]) != 0) return std::nullopt;
+    values[i] = std::move(*value);
+  }
+  return values;
 }
 
 bool IsAnyNull(const Row& values) { return std::ranges::any_of(values, &Datum::is_null); }
@@ -131,10 +177,10 @@ Task<SqlStatus> TableWriter::HoldParents() {
   for (auto& [id, need] : needs_) {
     const TablePtr parent = x_.session.catalog->Find(need.key->table());
     ParentKey found =
-        KeyOfParent(*parent, *need.key, TypesOf(need.key->columns(), table_), need.values);
+        KeyOfParent(*parent, *need.key, TypesOf(need.key->columns(), table_), need.values, x_.call);
     if (found.key.empty() || x_.work.IsOwn(found.key)) continue;
     keys.push_back(found.row ? ReferenceKey(found.key) : found.key);
-    need.parent = std::move(found.key);
+    if (found.exact) need.parent = std::move(found.key);
   }
   if (keys.empty() || COT_SQL_MUTANT(kOrphans)) co_return SqlStatus();
   COT_CO_TRY(co_await LockKeys(&x_, std::move(keys), txn::LockMode::kShared));
@@ -168,31 +214,43 @@ Task<SqlStatus> TableWriter::TellChildren(const Row* before, const Row* after) {
 Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row values,
                                        std::optional<Row> now) {
   const Table& table = *child->table;
-  const Columns& columns = child->key->columns();
+  const catalog::ForeignKey& key = *child->key;
+  const std::vector<Oid> own_types = TypesOf(key.references(), table_);
+  std::optional<Row> theirs = AsChildKey(table_, *child, values, x_.call);
+  if (!theirs) co_return SqlStatus();
+  if (x_.work.isolation() != txn::Isolation::kSerializable && !locks()) {
+    // Unhold has locked a primary key; nothing has locked the entry of another unique index.
+    ParentKey entry = KeyOfParent(table_, key, own_types, values, x_.call);
+    if (!entry.row && !entry.key.empty() && !x_.work.IsOwn(entry.key))
+      COT_CO_TRY(co_await LockKeys(&x_, {std::move(entry.key)}));
+  }
   // Rows that are prepared may refer to it, and hold no lock for that any more.
   x_.work.PassPrepared(false);
   COT_CO_TRY(x_.work.BeginStatement());
-  const std::string& action = now ? child->key->on_update() : child->key->on_delete();
-  if (action == "r") co_return co_await RefuseReferred(child, std::move(values));
+  const std::string& action = now ? key.on_update() : key.on_delete();
+  if (action == "r") co_return co_await RefuseReferred(child, std::move(values), false);
   if (action != "c" && action != "n" && action != "d") {
     doubts_.push_back({.child = child, .values = std::move(values)});
     co_return SqlStatus();
   }
+  // The default may be the very key that goes.
+  if (action == "d") doubts_.push_back({.child = child, .values = values, .may_defer = false});
   const std::string name = NameOf(table, *x_.session.catalog);
-  const std::string which = Equations(columns, table, " AND ", 1);
-  std::vector<Oid> types = TypesOf(columns, table);
+  const std::string which = Equations(key.columns(), table, " AND ", 1);
+  std::vector<Oid> types = TypesOf(key.columns(), table);
+  Row parameters = *theirs;
   std::string text;
   if (action == "c" && !now) {
     text = fmt::format("DELETE FROM {} WHERE {}", name, which);
   } else if (action == "c") {
     text = fmt::format("UPDATE {} SET {} WHERE {}", name,
-                       Equations(columns, table, ", ", values.size() + 1), which);
-    const std::vector<Oid> again = types;
-    types.insert(types.end(), again.begin(), again.end());
-    std::ranges::move(*now, std::back_inserter(values));
+                       Equations(key.columns(), table, ", ", values.size() + 1), which);
+    types.insert(types.end(), own_types.begin(), own_types.end());
+    std::ranges::move(*now, std::back_inserter(parameters));
   } else {
     std::string sets;
-    for (const std::uint32_t column : columns) {
+    const bool some = !now && !key.delete_sets().empty();
+    for (const std::uint32_t column : some ? key.delete_sets() : key.columns()) {
       sets += fmt::format("{}{} = {}", sets.empty() ? "" : ", ",
                           Quoted(table.stored.columns(static_cast<int>(column) - 1).name()),
                           action == "n" ? "NULL" : "DEFAULT");
@@ -201,26 +259,35 @@ Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row value
   }
   // It may come back to the rows that were just written.
   if (!COT_SQL_MUTANT(kViewsLast)) COT_CO_TRY(co_await KeepViews());
-  COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(values)));
+  COT_CO_TRY(co_await RunInner(&x_, std::move(text), std::move(types), std::move(parameters)));
+  COT_CO_ASSIGN(const bool unseen,
+                co_await HasUnseenChildren(&x_, &table, &key, TypesOf(key.columns(), table),
+                                           std::move(*theirs)));
+  if (unseen) co_return Refuse("40001", "could not serialize access due to concurrent update");
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row values) {
+Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row values,
+                                            bool may_defer) {
   const Table& table = *child->table;
+  const std::vector<Oid> types = TypesOf(child->key->columns(), table);
+  std::optional<Row> theirs = AsChildKey(table_, *child, values, x_.call);
+  if (!theirs) co_return SqlStatus();
+  const bool defers = may_defer && IsDeferred(*child->key, x_.session);
   // Who is about to let go of the row is waited for.
   const std::string text =
-      fmt::format("SELECT 1 FROM {} WHERE {} LIMIT 1{}", NameOf(table, *x_.session.catalog),
-                  Equations(child->key->columns(), table, " AND ", 1),
+      fmt::format("SELECT 1 {} LIMIT 1{}", Referring(table, *child->key, *x_.session.catalog),
                   x_.work.locks_writes() ? " FOR KEY SHARE" : "");
-  const Row known = values;
-  COT_CO_ASSIGN(
-      const bool referred,
-      co_await RunInner(&x_, text, TypesOf(child->key->columns(), table), std::move(values)));
-  if (!referred) co_return SqlStatus();
+  COT_CO_ASSIGN(const bool referred, co_await RunInner(&x_, text, types, *theirs));
+  if (!referred) {
+    COT_CO_ASSIGN(const bool unseen,
+                  co_await HasUnseenChildren(&x_, &table, child->key, types, *theirs));
+    if (!unseen) co_return SqlStatus();
+  }
   Row row(table_.types.size());
   const std::vector<int> columns = Offsets(child->key->references());
   for (std::size_t i = 0; i < columns.size(); ++i)
-    row[static_cast<std::size_t>(columns[i])] = known[i];
+    row[static_cast<std::size_t>(columns[i])] = values[i];
   SqlError error{.state = "23503", .table = table.name(), .constraint = child->key->name()};
   error.schema = x_.session.catalog->SchemaName(table.stored.schema());
   error.message = fmt::format(
@@ -228,15 +295,13 @@ Task<SqlStatus> TableWriter::RefuseReferred(const TableRules::Child* child, Row 
       table_.name(), child->key->name(), table.name());
   error.detail = fmt::format("{} is still referenced from table \"{}\".",
                              TextOfKey(table_, columns, row), table.name());
-  if (child->key->deferred()) {
-    x_.session.deferred.push_back(
-        {.queries = BrokenIf(table, table_, *child->key, *x_.session.catalog),
-         .types = TypesOf(child->key->columns(), table),
-         .values = known,
-         .error = std::move(error)});
-    co_return SqlStatus();
-  }
-  co_return std::unexpected(std::move(error));
+  if (!defers) co_return std::unexpected(std::move(error));
+  x_.session.deferred.push_back({.table = table.oid(),
+                                 .key = child->key->oid(),
+                                 .types = types,
+                                 .values = std::move(*theirs),
+                                 .error = std::move(error)});
+  co_return SqlStatus();
 }
 
 Task<SqlResult<bool>> TableWriter::IsThere(const Table* parent, const Need* need) {
@@ -245,8 +310,7 @@ Task<SqlResult<bool>> TableWriter::IsThere(const Table* parent, const Need* need
     co_return found.has_value();
   }
   const std::string text =
-      fmt::format("SELECT 1 FROM {} WHERE {} LIMIT 1", NameOf(*parent, *x_.session.catalog),
-                  Equations(need->key->references(), *parent, " AND ", 1));
+      fmt::format("SELECT 1 {} LIMIT 1", Referred(*parent, *need->key, *x_.session.catalog));
   co_return co_await RunInner(&x_, text, TypesOf(need->key->columns(), table_), need->values);
 }
 
@@ -254,13 +318,12 @@ Task<SqlStatus> TableWriter::Finish() {
   if (!doubts_.empty()) COT_CO_TRY(x_.work.BeginStatement());
   for (Doubt& doubt : doubts_) {
     // Another row may have the key by now.
-    const std::string text =
-        fmt::format("SELECT 1 FROM {} WHERE {} LIMIT 1", NameOf(table_, *x_.session.catalog),
-                    Equations(doubt.child->key->references(), table_, " AND ", 1));
+    const std::string text = fmt::format("SELECT 1 {} LIMIT 1",
+                                         Referred(table_, *doubt.child->key, *x_.session.catalog));
     COT_CO_ASSIGN(const bool there,
                   co_await RunInner(&x_, text, TypesOf(doubt.child->key->references(), table_),
                                     doubt.values));
-    if (!there) COT_CO_TRY(co_await RefuseReferred(doubt.child, doubt.values));
+    if (!there) COT_CO_TRY(co_await RefuseReferred(doubt.child, doubt.values, doubt.may_defer));
   }
   doubts_.clear();
   COT_CO_TRY(co_await HoldParents());
@@ -280,15 +343,42 @@ Task<SqlStatus> TableWriter::Finish() {
                     table_.name(), need.key->name());
     error.detail = fmt::format("{} is not present in table \"{}\".",
                                TextOfKey(table_, columns, row), parent->name());
-    if (!need.key->deferred()) co_return std::unexpected(std::move(error));
-    x_.session.deferred.push_back(
-        {.queries = BrokenIf(table_, *parent, *need.key, *x_.session.catalog),
-         .types = TypesOf(need.key->columns(), table_),
-         .values = need.values,
-         .error = std::move(error)});
+    if (!IsDeferred(*need.key, x_.session)) co_return std::unexpected(std::move(error));
+    x_.session.deferred.push_back({.table = table_.oid(),
+                                   .key = need.key->oid(),
+                                   .types = TypesOf(need.key->columns(), table_),
+                                   .values = need.values,
+                                   .error = std::move(error)});
   }
   needs_.clear();
   if (views_ != nullptr) COT_CO_TRY(co_await KeepViews());
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> CheckDeferredKeys(SessionState* session, Work* work, bool all) {
+  if (session->deferred.empty()) co_return SqlStatus();
+  COT_CO_TRY(work->BeginStatement());
+  const Row none;
+  const CatalogPtr catalog = session->catalog;
+  for (const SessionState::Deferred& check : session->deferred) {
+    const TablePtr table = catalog->Find(check.table);
+    if (table == nullptr) continue;
+    const auto& keys = table->stored.foreign_keys();
+    const auto key = std::ranges::find(keys, check.key, &catalog::ForeignKey::oid);
+    if (key == keys.end() || (!all && IsDeferred(*key, *session))) continue;
+    Execution x({.world = session->database.world(), .work = *work, .session = *session}, none,
+                session->MakeContext());
+    const std::string parent =
+        fmt::format("SELECT 1 {} LIMIT 1", Referred(*catalog->Find(key->table()), *key, *catalog));
+    COT_CO_ASSIGN(const bool there, co_await RunInner(&x, parent, check.types, check.values));
+    if (there) continue;
+    const std::string child = fmt::format("SELECT 1 {} LIMIT 1", Referring(*table, *key, *catalog));
+    COT_CO_ASSIGN(const bool refers, co_await RunInner(&x, child, check.types, check.values));
+    if (refers) co_return std::unexpected(check.error);
+    COT_CO_ASSIGN(const bool unseen,
+                  co_await HasUnseenChildren(&x, table.get(), &*key, check.types, check.values));
+    if (unseen) co_return std::unexpected(check.error);
+  }
   co_return SqlStatus();
 }
 

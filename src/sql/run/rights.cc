@@ -23,8 +23,14 @@ bool HasAll(const access::Rights& rights, const std::string& keyspace) {
   return rights.AllowsAll(access::kRead, keyspace) && rights.AllowsAll(access::kWrite, keyspace);
 }
 
-bool May(const access::Rights& rights, const std::string& keyspace, Oid table, bool writes) {
-  const std::string entry = EntryKey(table);
+std::string GrantKey(const Table& relation) {
+  return EntryKey(relation.oid()) + relation.stored.identity();
+}
+
+bool May(const access::Rights& rights, const SessionState& session, Oid oid, bool writes) {
+  const std::string& keyspace = session.database.keyspace();
+  const TablePtr relation = session.catalog->Find(oid);
+  const std::string entry = relation == nullptr ? EntryKey(oid) : GrantKey(*relation);
   return rights.AllowsKey(access::kRead, keyspace, entry) &&
          (!writes || rights.AllowsKey(access::kWrite, keyspace, entry));
 }
@@ -46,8 +52,8 @@ SqlStatus CheckMayChange(const SessionState& session) {
   return Refuse("57P03", current.error().message);
 }
 
-access::Grant GrantOn(const std::string& keyspace, Oid object, std::uint8_t access) {
-  return {.keyspace = keyspace, .keys = access::OneKey(EntryKey(object)), .access = access};
+access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access) {
+  return {.keyspace = keyspace, .keys = access::OneKey(GrantKey(relation)), .access = access};
 }
 
 SqlStatus CheckRights(const SessionState& session, const std::map<Oid, bool>& uses, bool locks) {
@@ -58,7 +64,7 @@ SqlStatus CheckRights(const SessionState& session, const std::map<Oid, bool>& us
   if (rights == nullptr || HasAll(*rights, keyspace)) return {};
   for (const auto& [oid, writes] : uses) {
     const TablePtr table = session.catalog->Find(oid);
-    if (table == nullptr || table->is_temporary() || May(*rights, keyspace, oid, writes || locks))
+    if (table == nullptr || table->is_temporary() || May(*rights, session, oid, writes || locks))
       continue;
     return Refuse("42501",
                   fmt::format("permission denied for {} {}",
@@ -73,8 +79,8 @@ SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence) {
   const std::string& keyspace = session.database.keyspace();
   const Oid owner = sequence.stored.sequence().owner_table();
   if (rights == nullptr || sequence.is_temporary() || HasAll(*rights, keyspace) ||
-      May(*rights, keyspace, sequence.oid(), true) ||
-      (owner != 0 && May(*rights, keyspace, owner, true))) {
+      May(*rights, session, sequence.oid(), true) ||
+      (owner != 0 && May(*rights, session, owner, true))) {
     return {};
   }
   return Refuse("42501", fmt::format("permission denied for sequence {}", sequence.name()));
@@ -102,7 +108,7 @@ bool HasPrivilege(const SessionState& session, std::string_view user, Oid table,
     const access::User* const known = users.Find(user);
     if (known != nullptr) rights = &other.emplace(users, *known);
   }
-  return rights == nullptr || May(*rights, session.database.keyspace(), table, writes);
+  return rights == nullptr || May(*rights, session, table, writes);
 }
 
 }  // namespace coterie::sql

@@ -9,14 +9,14 @@
 namespace coterie::sql {
 
 // What users may do with tables, in the cluster's own model of grants (src/access): the right to a
-// table is the right to its entry in the catalog, a key of the database's keyspace. Who may read
-// and write all of that has every table, and makes and drops them.
+// table is the right to a key of the database's keyspace, that of its entry in the catalog followed
+// by its identity. Who may read and write all of that has every table, and makes and drops them.
 
 /// Whether this node knows who may change what: one that has been cut off for too long serves who
 /// only looks. Error: 57P03.
 SqlStatus CheckMayChange(const SessionState& session);
 
-access::Grant GrantOn(const std::string& keyspace, Oid object, std::uint8_t access);
+access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access);
 
 /// `uses`: Binder::uses. Who changes rows, or locks them, needs to read them, too. Errors: 42501,
 /// and as CheckMayChange.

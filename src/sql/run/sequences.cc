@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "sql/run/execution.h"
@@ -19,6 +20,9 @@ namespace {
 constexpr Duration kPatience = 30s;
 constexpr std::int64_t kDrawMax = 1024;
 
+/// Bounds and steps span all of int64, so their differences do not fit it.
+__extension__ using Wide = __int128;
+
 struct Draw {
   catalog::Sequence rules;
   std::string key;
@@ -36,19 +40,19 @@ Task<Status> Take(RangeTransaction* transaction, Draw* draw) {
     co_return Fail(ErrorCode::kMalformed, "a sequence");
   }
   const catalog::Sequence& rules = draw->rules;
-  const std::int64_t by = rules.increment();
-  std::int64_t next = state.last();
+  const Wide by = rules.increment();
+  Wide next = state.last();
   if (state.called()) {
-    const bool over = by > 0 ? next > rules.max() - by : next < rules.min() - by;
+    next += by;
+    const bool over = by > 0 ? next > rules.max() : next < rules.min();
     draw->exhausted = over && !rules.cycle();
     if (draw->exhausted) co_return Ok();
-    next = over ? (by > 0 ? rules.min() : rules.max()) : next + by;
+    if (over) next = by > 0 ? rules.min() : rules.max();
   }
-  const std::int64_t room =
-      (by > 0 ? rules.max() - next : next - rules.min()) / (by > 0 ? by : -by);
-  draw->first = next;
-  draw->count = 1 + std::min(room, draw->count - 1);
-  state.set_last(next + (draw->count - 1) * by);
+  const Wide room = ((by > 0 ? rules.max() : rules.min()) - next) / by;
+  draw->first = static_cast<std::int64_t>(next);
+  draw->count = 1 + static_cast<std::int64_t>(std::clamp<Wide>(room, 0, draw->count - 1));
+  state.set_last(static_cast<std::int64_t>(next + (draw->count - 1) * by));
   state.set_called(true);
   co_return transaction->Put(draw->key, state.SerializeAsString());
 }
@@ -64,20 +68,29 @@ SqlResult<TablePtr> FindSequence(const Datum& oid, const Execution& x) {
                 fmt::format("\"{}\" is not a sequence", found == nullptr ? "" : found->name()));
 }
 
+SqlStatus CheckMayAdvance(const SessionState& session, const Table& sequence,
+                          std::string_view function) {
+  COT_TRY(CheckMayDraw(session, sequence));
+  const bool read_only = session.settings.IsOn("transaction_read_only") ||
+                         !session.settings.Get("coterie.as_of").empty();
+  if (!read_only || sequence.is_temporary()) return {};
+  return Refuse("25006", fmt::format("cannot execute {}() in a read-only transaction", function));
+}
+
 /// Undoes the end of a draw, unless somebody has drawn since.
 Task<Status> PutBack(RangeTransaction* transaction, Draw* draw) {
   COT_CO_ASSIGN(const auto found, co_await transaction->Scan(draw->key, draw->key + '\0', 1));
   catalog::SequenceState state;
   if (found.empty() || !state.ParseFromString(found.front().value())) co_return Ok();
-  const std::int64_t by = draw->rules.increment();
+  const Wide by = draw->rules.increment();
   if (!state.called() || state.last() != draw->first + (draw->count - 1) * by) co_return Ok();
-  state.set_last(draw->first - by);
+  state.set_last(static_cast<std::int64_t>(draw->first - by));
   co_return transaction->Put(draw->key, state.SerializeAsString());
 }
 
 Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
-  COT_CO_TRY(CheckMayDraw(x->session, *sequence));
+  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "nextval"));
   SessionState& session = x->session;
   const Oid oid = sequence->oid();
   SessionState::Drawn& ours = session.drawn[oid];
@@ -103,8 +116,7 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
     ours.left = draw.count;
   }
   const std::int64_t value = ours.next;
-  ours.next += sequence->stored.sequence().increment();
-  --ours.left;
+  if (--ours.left > 0) ours.next += sequence->stored.sequence().increment();
   ++ours.given;
   session.sequence_values[oid] = value;
   session.last_sequence = oid;
@@ -113,7 +125,7 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
 
 Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
-  COT_CO_TRY(CheckMayDraw(x->session, *sequence));
+  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval"));
   const std::int64_t value = arguments[1].integer();
   const catalog::Sequence& rules = sequence->stored.sequence();
   if (value < rules.min() || value > rules.max()) {
@@ -141,7 +153,8 @@ SqlResult<Datum> CurrentValue(std::span<const Datum> arguments, Execution& x) {
 }
 
 SqlResult<Datum> LastValue(std::span<const Datum>, Execution& x) {
-  if (x.session.last_sequence == 0)
+  if (!x.session.sequence_values.contains(x.session.last_sequence) ||
+      x.session.catalog->Find(x.session.last_sequence) == nullptr)
     return Refuse("55000", "lastval is not yet defined in this session");
   return Datum(x.session.sequence_values[x.session.last_sequence]);
 }

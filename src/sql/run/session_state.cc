@@ -25,7 +25,14 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   out->time_zone = settings.Get("TimeZone");
   out->date_style = settings.Get("DateStyle");
   out->interval_style = settings.Get("IntervalStyle");
-  out->names = PathNow().names;
+  out->names = scoped_names != nullptr ? scoped_names : PathNow().names;
+  const catalog::Bindings* const bound = out->names->bound();
+  const bool frozen = bound != nullptr && !bound->time_zone().empty();
+  if (frozen) {
+    out->time_zone = bound->time_zone();
+    out->date_style = bound->date_style();
+    out->interval_style = bound->interval_style();
+  }
   runtime::World& world = database.world();
   TextStyle& style = out->call.style;
   style.time_zone = out->time_zone;
@@ -33,7 +40,7 @@ std::shared_ptr<const Context> SessionState::MakeContext() const {
   style.interval_style = out->interval_style;
   style.extra_float_digits = std::atoi(settings.Get("extra_float_digits").c_str());
   style.bytea_escape = settings.Get("bytea_output") == "escape";
-  style.now = transaction_time;
+  style.now = frozen ? bound->now() : transaction_time;
   style.names = out->names.get();
   out->call.statement_time = TimestampNow(world);
   out->call.clock = [&world] { return TimestampNow(world); };
@@ -85,7 +92,7 @@ const SessionState::Path& SessionState::PathNow() const {
     if (const Oid schema = catalog->SchemaOf(name)) out.push_back(schema);
   }
   if (std::ranges::find(out, kPgCatalog) == out.end()) out.insert(out.begin(), kPgCatalog);
-  if (own) out.insert(out.begin(), kTemporary);
+  if (own && std::ranges::count(out, kTemporary) == 0) out.insert(out.begin(), kTemporary);
   path_ = {.catalog = catalog,
            .text = text,
            .temporary = own,

@@ -87,14 +87,25 @@ struct SessionState {
   std::map<std::string, Cursor, std::less<>> cursors;
 
   /// A foreign key that did not hold when its statement ended, and need not before the transaction
-  /// does. It is broken if every query gives a row then.
+  /// does (deferred_keys.h).
   struct Deferred {
-    std::vector<std::string> queries;
+    Oid table = 0;  ///< that has the key
+    Oid key = 0;
     std::vector<Oid> types;
     Row values;
     SqlError error;
   };
   std::vector<Deferred> deferred;
+  /// What SET CONSTRAINTS has said in the transaction; true: DEFERRED.
+  struct ConstraintModes {
+    std::optional<bool> all{};
+    std::map<Oid, bool> named{};
+  };
+  ConstraintModes constraint_modes;
+
+  /// While a stored definition is bound, how its names are resolved (binding_scope.h). Null: along
+  /// search_path.
+  std::shared_ptr<const CatalogNames> scoped_names;
 
   /// Plans of statements of our own (inner.h), as long as the catalog is the one they are of.
   std::map<std::string, std::shared_ptr<const Plan>> inner_plans;

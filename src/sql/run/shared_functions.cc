@@ -8,6 +8,7 @@
 #include "sql/run/rights.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/session_state.h"
+#include "sql/run/work.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 

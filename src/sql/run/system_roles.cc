@@ -80,7 +80,7 @@ void FillMembers(const Catalog&, Execution& x, Rows& rows) {
 Datum AclOf(const Table& table, const Execution& x) {
   const access::Users* const users = UsersOf(x);
   if (users == nullptr || table.is_system()) return Datum();
-  const access::Grant wanted = GrantOn(x.session.database.keyspace(), table.oid(), 0);
+  const access::Grant wanted = GrantOn(x.session.database.keyspace(), table, 0);
   const bool sequence = table.stored.kind() == "S";
   Array out{.element = type_oid::kText};
   const auto add = [&](const std::string& name, const std::vector<access::Grant>& grants) {

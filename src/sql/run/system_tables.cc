@@ -10,6 +10,7 @@
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/shown_text.h"
 #include "sql/parse/columns.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_state.h"
@@ -225,7 +226,7 @@ void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
                 {"conname", Text(check.name())},
                 {"connamespace", schema},
                 {"contype", Letter('c')},
-                {"convalidated", Datum(true)},
+                {"convalidated", Datum(!check.not_valid())},
                 {"conrelid", Number(oid)},
                 {"conislocal", Datum(true)},
                 {"conkey", over.empty() ? Datum() : FromOne(type_oid::kInt2, over)},
@@ -236,7 +237,9 @@ void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
                 {"conname", Text(key.name())},
                 {"connamespace", schema},
                 {"contype", Letter('f')},
-                {"convalidated", Datum(true)},
+                {"condeferrable", Datum(key.deferrable() || key.deferred())},
+                {"condeferred", Datum(key.deferred())},
+                {"convalidated", Datum(!key.not_valid())},
                 {"conrelid", Number(oid)},
                 {"confrelid", Number(key.table())},
                 {"confupdtype", Letter(key.on_update()[0])},
@@ -329,7 +332,7 @@ void FillNamespace(const Catalog& catalog, Execution&, Rows& rows) {
   }
 }
 
-void FillAttrdef(const Catalog& catalog, Execution&, Rows& rows) {
+void FillAttrdef(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     for (int i = 0; i < table->stored.columns_size(); ++i) {
       const catalog::Column& column = table->stored.columns(i);
@@ -338,7 +341,8 @@ void FillAttrdef(const Catalog& catalog, Execution&, Rows& rows) {
       rows.Add({{"oid", Number(oid * 2000 + i)},
                 {"adrelid", Number(oid)},
                 {"adnum", Number(i + 1)},
-                {"adbin", Text(column.default_text())}});
+                {"adbin", Text(ShownText(column.default_text(), column.bindings(), catalog,
+                                         *x.context()->names))}});
     }
   }
 }
@@ -455,13 +459,15 @@ void FillTables(const Catalog& catalog, Execution&, Rows& rows) {
   }
 }
 
-void FillViews(const Catalog& catalog, Execution&, Rows& rows) {
+void FillViews(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     if (table->stored.kind() != "v") continue;
+    const std::string query =
+        ShownText(table->stored.query(), table->stored.bindings(), catalog, *x.context()->names);
     rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
               {"viewname", Text(table->name())},
               {"viewowner", Text("postgres")},
-              {"definition", Text(" " + table->stored.query() + ";")}});
+              {"definition", Text(" " + query + ";")}});
   }
 }
 
@@ -477,13 +483,14 @@ void FillMaterializedViews(const Catalog& catalog, Execution&, Rows& rows) {
   }
 }
 
-void FillIndexes(const Catalog& catalog, Execution&, Rows& rows) {
+void FillIndexes(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     for (const catalog::Index& index : table->stored.indexes()) {
       rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
                 {"tablename", Text(table->name())},
                 {"indexname", Text(index.name())},
-                {"indexdef", Text(DefinitionOf(catalog, *table, index))}});
+                {"indexdef", Text(DefinitionOf(catalog, *table,
+                                               ShownIndex(index, catalog, *x.context()->names)))}});
     }
   }
 }

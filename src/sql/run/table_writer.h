@@ -97,7 +97,8 @@ class TableWriter {
   runtime::Task<SqlStatus> TellChildren(const Row* before, const Row* after);
   runtime::Task<SqlStatus> TellChild(const TableRules::Child* child, Row keys,
                                      std::optional<Row> now);
-  runtime::Task<SqlStatus> RefuseReferred(const TableRules::Child* child, Row keys);
+  /// `may_defer`: it is NO ACTION, which the transaction may put off.
+  runtime::Task<SqlStatus> RefuseReferred(const TableRules::Child* child, Row keys, bool may_defer);
 
   const TableRules& rules_;
   Execution& x_;
@@ -115,6 +116,7 @@ class TableWriter {
   struct Doubt {
     const TableRules::Child* child;
     Row values;
+    bool may_defer = true;
   };
   std::vector<Doubt> doubts_;
 };

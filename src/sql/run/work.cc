@@ -42,6 +42,7 @@ bool Work::IsOwn(const std::string& key) const {
 
 SqlResult<node::OpenTransaction*> Work::Open() {
   if (over_) return Refuse("25P02", "current transaction is aborted");
+  COT_TRY(database_.CheckExists());
   const Instant deadline = database_.world().Now() + kPatience;
   if (transaction_ == nullptr) {
     const bool past = as_of_ != clock::HybridTime();
@@ -234,8 +235,11 @@ void Work::Abandon() {
 
 SqlResult<Work::Savepoint> Work::Mark() {
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  return Savepoint{
-      .mark = transaction->Mark(), .own = own_, .ended = ended_.size(), .written = written_};
+  return Savepoint{.mark = transaction->Mark(),
+                   .own = own_,
+                   .ended = ended_.size(),
+                   .written = written_,
+                   .wrote = wrote_.size()};
 }
 
 Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
@@ -251,6 +255,8 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
     if (writes > 0 && !savepoint.own.contains(storage)) ended_.push_back(storage);
   }
   written_ = std::move(savepoint.written);
+  if (wrote_.size() > savepoint.wrote)
+    std::erase_if(wrote_, [&](const auto& key) { return key.second >= savepoint.wrote; });
   const Status done = co_await transaction->RollBackTo(savepoint.mark);
   if (!done) co_return std::unexpected(ErrorOf(done.error()));
   co_return SqlStatus();
@@ -275,6 +281,7 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
     return {};
   }
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
+  if (isolation_ == txn::Isolation::kSnapshot) wrote_.try_emplace(key, wrote_.size());
   if (const auto known = known_.find(key); known != known_.end())
     Know(key, value, known->second.mode);
   const Status done = value ? transaction->Put(std::move(key), std::move(*value))

@@ -99,6 +99,9 @@ class Work {
   /// Whether the key is in a storage that this transaction began, and writes in portions.
   bool IsOwn(const std::string& key) const;
 
+  /// Whether it has written the key. Requires: it is at repeatable read.
+  bool HasWritten(const std::string& key) const { return wrote_.contains(key); }
+
   /// Rows of a table are about to be written as a catalog says.
   void NoteWriting(Oid table, const CatalogPtr& catalog) { written_.try_emplace(table, catalog); }
   const std::map<Oid, CatalogPtr>& written() const { return written_; }
@@ -108,6 +111,7 @@ class Work {
     std::map<std::uint32_t, std::uint64_t> own;
     std::size_t ended = 0;
     std::map<Oid, CatalogPtr> written;
+    std::size_t wrote = 0;
   };
   SqlResult<Savepoint> Mark();
   /// What was written after it has not been. Error: 0A000, some of that is in storages that the
@@ -181,6 +185,7 @@ class Work {
   std::map<std::string, Known> known_;  // of what is locked: nobody else changes it
   std::size_t known_bytes_ = 0;
   std::map<Oid, CatalogPtr> written_;
+  std::map<std::string, std::size_t> wrote_;  // at repeatable read: keys, numbered as first written
   CatalogPtr assumed_;                        // null: nothing is, or it was looked up
   std::map<Oid, CatalogPtr> written_before_;  // that was assumed
   bool has_catalog_ = false;

@@ -9,6 +9,7 @@
 #include "sql/define/definer.h"
 #include "sql/plan/explain.h"
 #include "sql/run/advisory_locks.h"
+#include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/rights.h"
 #include "sql/serve/cursors.h"
@@ -248,7 +249,10 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
     COT_CO_TRY(co_await session->Enter());  // which gives them back if it fails
     state.ChangeTemporary({});
   }
-  if (all || what == PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES) state.drawn.clear();
+  if (all || what == PG_QUERY__DISCARD_MODE__DISCARD_SEQUENCES) {
+    state.drawn.clear();
+    state.sequence_values.clear();
+  }
   co_return CommandAnswer{.tag = all         ? "DISCARD ALL"
                                  : temporary ? "DISCARD TEMP"
                                  : what == PG_QUERY__DISCARD_MODE__DISCARD_PLANS
@@ -307,12 +311,18 @@ std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
   }
 }
 
-Answer RunSetConstraints(SqlSession* session, bool deferred) {
+Answer RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt* s) {
+  SessionState& state = session->state();
+  if (session->is_alone()) {
+    state.Notice("WARNING", {.state = "25P01",
+                             .message = "SET CONSTRAINTS can only be used in transaction blocks"});
+  }
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
-  if (!deferred) {
-    COT_CO_TRY(co_await RunDeferred(&session->state(), work));
+  COT_CO_TRY(SetConstraints(*s, &state));
+  if (!s->deferred) {
+    COT_CO_TRY(co_await CheckDeferredKeys(&state, work, /*all=*/false));
     // What makes them hold may yet be taken back.
-    if (!session->has_savepoints()) session->state().deferred.clear();
+    if (!session->has_savepoints() && s->n_constraints == 0) state.deferred.clear();
   }
   co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
 }
@@ -405,7 +415,7 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
     case COT_NODE(VACUUM_STMT):
       co_return co_await RunVacuum(session, statement);
     case COT_NODE(CONSTRAINTS_SET_STMT):
-      co_return co_await RunSetConstraints(session, node->constraints_set_stmt->deferred);
+      co_return co_await RunSetConstraints(session, node->constraints_set_stmt);
     case COT_NODE(LISTEN_STMT):
       session->state().listening.changes.emplace_back(node->listen_stmt->conditionname, true);
       co_return CommandAnswer{.tag = "LISTEN"};

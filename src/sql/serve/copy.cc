@@ -1,10 +1,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/parse/fields.h"
 #include "sql/serve/commands.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -13,18 +16,32 @@ namespace {
 
 using Format = CopyOrder::Format;
 
-bool IsOn(const Node* argument) {
+SqlResult<bool> IsOn(const PgQuery__DefElem& option) {
+  const Node* const argument = option.arg;
   if (argument == nullptr) return true;
   if (argument->node_case == COT_NODE(BOOLEAN)) return argument->boolean->boolval != 0;
-  if (argument->node_case == COT_NODE(INTEGER)) return argument->integer->ival != 0;
-  const std::string_view word = WordOf(argument);
-  return word == "true" || word == "on" || word == "match";
+  const std::string word = argument->node_case == COT_NODE(INTEGER)
+                               ? std::to_string(argument->integer->ival)
+                               : ToLower(WordOf(argument));
+  if (word == "true" || word == "on" || word == "1") return true;
+  if (word == "false" || word == "off" || word == "0") return false;
+  return Refuse("42601", fmt::format("{} requires a Boolean value", option.defname));
+}
+
+SqlStatus CheckCopyEncoding(std::string_view name) {
+  std::string plain = ToLower(name);
+  std::erase_if(plain, [](char c) { return c == '-' || c == '_'; });
+  // PostgreSQL converts nothing from and to SQL_ASCII, either.
+  if (plain == "utf8" || plain == "unicode" || plain == "sqlascii") return {};
+  return Refuse(
+      "0A000",
+      fmt::format("COPY with ENCODING \"{}\" is not supported: convert the data to UTF8", name));
 }
 
 SqlResult<char> LetterIn(const PgQuery__DefElem& option) {
   const std::string_view text = WordOf(option.arg);
   if (text.size() == 1) return text[0];
-  return Refuse("22023",
+  return Refuse("0A000",
                 fmt::format("COPY {} must be a single one-byte character", option.defname));
 }
 
@@ -43,7 +60,7 @@ SqlResult<std::vector<bool>> ColumnsIn(const PgQuery__DefElem& option,
   return out;
 }
 
-SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order, bool* null_given) {
+SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order) {
   const std::string_view name = option.defname;
   if (name == "format") {
     const std::string_view format = WordOf(option.arg);
@@ -62,10 +79,9 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order, bool* nul
     COT_ASSIGN(order->escape, LetterIn(option));
   } else if (name == "null") {
     order->null = WordOf(option.arg);
-    *null_given = true;
   } else if (name == "header") {
-    order->header = IsOn(option.arg);
-    order->match_header = WordOf(option.arg) == "match";
+    order->match_header = ToLower(WordOf(option.arg)) == "match";
+    COT_ASSIGN(order->header, order->match_header ? true : IsOn(option));
   } else if (name == "force_quote") {
     COT_ASSIGN(order->force_quote, ColumnsIn(option, order->columns));
   } else if (name == "force_not_null") {
@@ -73,27 +89,62 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order, bool* nul
   } else if (name == "force_null") {
     COT_ASSIGN(order->force_null, ColumnsIn(option, order->columns));
   } else if (name == "encoding") {
-    return {};  // the client's, which can only be UTF8
+    return CheckCopyEncoding(WordOf(option.arg));
   } else if (name != "freeze") {
     return Refuse("42601", fmt::format("option \"{}\" not recognized", name));
   }
   return {};
 }
 
+/// Options that the format or the direction has no use for, and characters that could not be told
+/// apart [PG15 COPY].
+SqlStatus CheckCopyOptions(const CopyOrder& order, const std::set<std::string_view>& given) {
+  const bool csv = order.format == Format::kCsv;
+  if (order.format == Format::kBinary && (given.contains("delimiter") || given.contains("null")))
+    return Refuse("42601", "cannot specify DELIMITER or NULL in BINARY mode");
+  if (order.format == Format::kBinary && order.header)
+    return Refuse("0A000", "cannot specify HEADER in BINARY mode");
+  if (order.match_header && !order.from_client)
+    return Refuse("0A000", "cannot use \"match\" with HEADER in COPY TO");
+  for (const std::string_view name :
+       {"quote", "escape", "force_quote", "force_not_null", "force_null"}) {
+    if (!given.contains(name)) continue;
+    if (!csv) return Refuse("0A000", fmt::format("COPY {} available only in CSV mode", name));
+    if (name.starts_with("force_") && (name == "force_quote") == order.from_client) {
+      return Refuse("0A000", fmt::format("COPY {} only available using COPY {}", name,
+                                         order.from_client ? "TO" : "FROM"));
+    }
+  }
+  constexpr std::string_view kLineEnds = "\r\n";
+  constexpr std::string_view kInEscapes = "\\.abcdefghijklmnopqrstuvwxyz0123456789";
+  if (kLineEnds.contains(order.delimiter) ||
+      order.null.find_first_of(kLineEnds) != std::string::npos)
+    return Refuse("22023",
+                  "COPY delimiter and null representation cannot use newline or carriage return");
+  if (!csv && kInEscapes.contains(order.delimiter))
+    return Refuse("22023", fmt::format("COPY delimiter cannot be \"{}\"", order.delimiter));
+  if (csv && order.delimiter == order.quote)
+    return Refuse("22023", "COPY delimiter and quote must be different");
+  if (order.null.contains(order.delimiter) || (csv && order.null.contains(order.quote)))
+    return Refuse("0A000", "COPY delimiter and quote must not appear in the NULL specification");
+  return {};
+}
+
 SqlStatus ReadOptions(Nodes options, CopyOrder* order) {
-  bool null_given = false, escape_given = false;
+  std::set<std::string_view> given;
   // The format first: it decides what the others are by default.
   for (const bool format : {true, false}) {
     for (const Node* node : options) {
       const PgQuery__DefElem& option = *node->def_elem;
       if ((std::string_view(option.defname) == "format") != format) continue;
-      escape_given = escape_given || std::string_view(option.defname) == "escape";
-      COT_TRY(ReadOption(option, order, &null_given));
+      if (!given.insert(option.defname).second)
+        return Refuse("42601", "conflicting or redundant options");
+      COT_TRY(ReadOption(option, order));
     }
   }
-  if (order->format == Format::kCsv && !null_given) order->null.clear();
-  if (!escape_given) order->escape = order->quote;
-  return {};
+  if (order->format == Format::kCsv && !given.contains("null")) order->null.clear();
+  if (!given.contains("escape")) order->escape = order->quote;
+  return CheckCopyOptions(*order, given);
 }
 
 }  // namespace
@@ -104,11 +155,14 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     return Refuse("0A000", "COPY reads from and writes to clients only: use STDIN or STDOUT");
   }
   if (s.where_clause != nullptr) return Refuse("0A000", "COPY ... WHERE is not supported");
+  COT_TRY(CheckFields(s.base, "relation query attlist is_from options"));
   auto order = std::make_shared<CopyOrder>();
   order->from_client = s.is_from;
   Binder binder(session.state(), statement->text, {});
   if (s.query != nullptr) {
     COT_ASSIGN(Query query, binder.BindStatement(s.query));
+    if (query.columns.empty() && s.query->node_case != COT_NODE(SELECT_STMT))
+      return Refuse("0A000", "COPY query must have a RETURNING clause");
     statement->plan = std::move(query.plan);
     order->columns = std::move(query.columns);
   } else {
@@ -120,6 +174,8 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     }
     for (const int column : columns) {
       const catalog::Column& from = table->stored.columns(column);
+      if (from.generated())
+        return Refuse("42P10", fmt::format("column \"{}\" is a generated column", from.name()));
       order->columns.push_back({.name = from.name(),
                                 .type = from.type(),
                                 .modifier = from.modifier(),
@@ -135,7 +191,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   statement->uses = binder.uses();
   COT_TRY(ReadOptions(COT_NODES(&s, options), order.get()));
   statement->tag = "COPY";
-  statement->writes = s.is_from;
+  statement->writes = s.is_from || binder.writes();
   statement->copy = std::move(order);
   return {};
 }

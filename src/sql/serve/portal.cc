@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/run/inner.h"
 #include "sql/run/rights.h"
 #include "sql/run/sequences.h"
 #include "sql/serve/commands.h"
@@ -237,22 +236,6 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
     co_return Refuse("34000", "the portal's transaction has ended");
   Batch unused;
   co_return co_await inserter_->Add(std::move(rows), &unused);
-}
-
-Task<SqlStatus> RunDeferred(SessionState* session, Work* work) {
-  const Row none;
-  if (!session->deferred.empty()) COT_CO_TRY(work->BeginStatement());
-  for (const SessionState::Deferred& check : session->deferred) {
-    Execution x({.world = session->database.world(), .work = *work, .session = *session}, none,
-                session->MakeContext());
-    bool broken = true;
-    for (const std::string& query : check.queries) {
-      COT_CO_ASSIGN(const bool gives, co_await RunInner(&x, query, check.types, check.values));
-      broken = broken && gives;
-    }
-    if (broken) co_return std::unexpected(check.error);
-  }
-  co_return SqlStatus();
 }
 
 }  // namespace coterie::sql

@@ -59,7 +59,4 @@ class StatementPortal final : public Portal {
   std::string command_tag_;
 };
 
-/// Whether what was put off until the transaction ends holds: foreign keys. Errors: 23503.
-runtime::Task<SqlStatus> RunDeferred(SessionState* session, Work* work);
-
 }  // namespace coterie::sql

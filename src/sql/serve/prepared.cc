@@ -11,6 +11,7 @@
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/advisory_locks.h"
+#include "sql/run/deferred_keys.h"
 #include "sql/run/rights.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
@@ -65,7 +66,7 @@ Task<SqlStatus> SqlSession::PrepareWork(std::string gid) {
   std::unique_ptr<Work> work = std::move(work_);
   if (work->isolation() == txn::Isolation::kSerializable)  // it has only read
     work = std::make_unique<Work>(database, txn::Isolation::kReadCommitted);
-  COT_CO_TRY(co_await RunDeferred(&state_, work.get()));
+  COT_CO_TRY(co_await CheckDeferredKeys(&state_, work.get(), /*all=*/true));
   COT_CO_TRY(co_await CheckTables(work.get()));
   COT_CO_TRY(database.locks().Check(state_));
   Work reader(database, txn::Isolation::kReadCommitted);

@@ -261,7 +261,7 @@ SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session)
     COT_ASSIGN(const std::uint8_t access, AccessOf(privileges, table));
     COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(s, session));
     for (const Oid oid : objects)
-      grants.push_back(GrantOn(session.database.keyspace(), oid, access));
+      grants.push_back(GrantOn(session.database.keyspace(), *session.catalog->Find(oid), access));
   } else if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE && privileges.empty()) {
     // Who may do everything with a database may do so with what is in it.
     for (const Node* node : COT_NODES(&s, objects)) {

@@ -18,6 +18,7 @@ constexpr Duration kPatience = 10s;
 /// Nodes of older versions would misread what is of users' own types.
 constexpr std::uint32_t kTypesSince = 8;
 constexpr std::uint32_t kInlineViewsSince = 9;
+constexpr std::uint32_t kBindingsSince = 10;
 }  // namespace
 
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
@@ -33,6 +34,7 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
   };
   const auto deliver = [this](std::string_view database,
                               std::span<const Notifier::Notification> all) {
+    ForgetDropped();
     const auto found = databases_.find(database);
     if (found != databases_.end()) found->second->channels().Deliver(all);
   };
@@ -43,22 +45,40 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
       .world = world, .peers = *peers, .others = others, .deliver = deliver, .missed = missed});
 }
 
-Database& Server::DatabaseOf(const std::string& name, node::Ranges& ranges) {
-  std::unique_ptr<Database>& database = databases_[name];
-  if (database != nullptr) return *database;
-  database = std::make_unique<Database>(world_, ranges, name);
+void Server::ForgetDropped() {
+  std::erase_if(databases_, [](const auto& one) {
+    if (!one.second->host.dropped()) return false;
+    one.second->channels().Miss();
+    return true;
+  });
+}
+
+std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId identity,
+                                             node::Ranges& ranges) {
+  ForgetDropped();
+  std::shared_ptr<Database>& database = databases_[name];
+  if (database != nullptr) return database;
+  database = std::make_shared<Database>(world_, ranges, name);
   database->host = {.access = access_, .knows_types = [this] {
                       return directory_.map()->active_version >= kTypesSince;
                     }};
   database->host.knows_inline_views = [this] {
     return directory_.map()->active_version >= kInlineViewsSince;
   };
+  database->host.knows_bindings = [this] {
+    return directory_.map()->active_version >= kBindingsSince;
+  };
+  database->host.dropped = [this, name, identity] {
+    const placement::ClusterMapPtr map = directory_.map();
+    const placement::Keyspace* const now = map->Find(name);
+    return now == nullptr || now->shards.front().id != identity;
+  };
   database->host.key_commands = key_commands_;
   if (notifier_) {
     database->channels().OnNotify(
         [this, name](std::span<const Notifier::Notification> all) { notifier_->Tell(name, all); });
   }
-  return *database;
+  return database;
 }
 
 Task<SqlStatus> Server::MakeKeyspace(std::string name) {
@@ -84,7 +104,8 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
     error.hint = "A database is a keyspace that is partitioned by range.";
     co_return std::unexpected(std::move(error));
   }
-  auto session = std::make_unique<SqlSession>(DatabaseOf(name, *ranges), std::move(start));
+  auto session = std::make_unique<SqlSession>(
+      DatabaseOf(name, keyspace->shards.front().id, *ranges), std::move(start));
   SessionState& state = session->state();
   for (const auto& [setting, value] : state.start.settings)
     COT_CO_TRY(state.settings.Set(setting, value));

@@ -32,14 +32,18 @@ class Server {
 
  private:
   runtime::Task<SqlStatus> MakeKeyspace(std::string name);
-  Database& DatabaseOf(const std::string& name, node::Ranges& ranges);
+  /// `identity`: the keyspace's first shard, which no other keyspace ever has.
+  std::shared_ptr<Database> DatabaseOf(const std::string& name, ShardId identity,
+                                       node::Ranges& ranges);
+  /// Their sessions keep them until they end, at their next statement.
+  void ForgetDropped();
 
   runtime::World& world_;
   const node::Directory& directory_;
   node::Control& control_;
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
-  std::map<std::string, std::unique_ptr<Database>, std::less<>> databases_;
+  std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::optional<Notifier> notifier_;  // last: it tells the databases
 };
 

@@ -13,6 +13,7 @@
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
 #include "sql/run/advisory_locks.h"
+#include "sql/run/deferred_keys.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
@@ -33,7 +34,9 @@ SqlResult<std::vector<std::string>> SqlSession::Split(std::string_view text) {
   return SplitStatements(text);
 }
 
-SqlStatus SqlSession::CheckFailed(const Node* statement) const {
+SqlStatus SqlSession::CheckFailed(const Node* statement) {
+  if (SqlStatus exists = state_.database.CheckExists(); !exists)
+    state_.End(std::move(exists.error()));
   if (state_.told.end) return std::unexpected(*state_.told.end);
   if (transaction_ != Transaction::kFailed || (statement != nullptr && EndsTransaction(statement)))
     return {};
@@ -421,6 +424,7 @@ void SqlSession::Close(bool committed) {
   turn_.reset();
   savepoints_.clear();
   state_.deferred.clear();
+  state_.constraint_modes = {};
   state_.settings.EndTransaction(committed);
   if (committed) {
     state_.database.channels().Obey(&state_);
@@ -443,7 +447,7 @@ Task<SqlStatus> SqlSession::Commit() {
   CloseCursors();
   SqlStatus done;
   if (const std::unique_ptr<Work> work = std::move(work_)) {
-    done = co_await RunDeferred(&state_, work.get());
+    done = co_await CheckDeferredKeys(&state_, work.get(), /*all=*/true);
     if (done && !state_.temporary.empty()) done = co_await SettleTemporary(work.get());
     if (done) done = co_await CheckTables(work.get());
     if (done) done = state_.database.locks().Check(state_);

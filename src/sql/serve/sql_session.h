@@ -34,6 +34,11 @@ class SqlSession final : public Session {
   SqlSession(Database& database, SessionStart start) : state_(database, std::move(start)) {
     state_.catalog = database.catalog();
   }
+  /// It keeps the database for as long as it lives.
+  SqlSession(std::shared_ptr<Database> database, SessionStart start)
+      : SqlSession(*database, std::move(start)) {
+    kept_database_ = std::move(database);
+  }
   ~SqlSession() override;
 
   // Session
@@ -116,7 +121,7 @@ class SqlSession final : public Session {
   void CloseCursors() {
     std::erase_if(state_.cursors, [](const auto& cursor) { return !cursor.second.held; });
   }
-  SqlStatus CheckFailed(const Node* statement) const;
+  SqlStatus CheckFailed(const Node* statement);
   bool IsCurrent(const Statement& statement) const;
   /// The same as it was planned since, if that is current and gives the same columns.
   StatementPtr Latest(StatementPtr statement);
@@ -145,8 +150,10 @@ class SqlSession final : public Session {
     std::size_t notifications;
     std::size_t role_changes;
     std::size_t deferred;
+    SessionState::ConstraintModes constraint_modes;
     Settings settings;
   };
+  std::shared_ptr<Database> kept_database_;  // before all that uses it
   std::vector<Savepoint> savepoints_;
   SessionState::Temporaries temporary_before_;  // the transaction
   std::set<std::uint32_t> storages_;            // of its own tables, as they were committed

@@ -65,6 +65,7 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
                            .notifications = state_.listening.notifications.size(),
                            .role_changes = role_changes.size(),
                            .deferred = state_.deferred.size(),
+                           .constraint_modes = state_.constraint_modes,
                            .settings = state_.settings});
     co_return "SAVEPOINT";
   }
@@ -85,6 +86,7 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
   Unsay(&state_, savepoints_[at].changes, savepoints_[at].notifications);
   role_changes.resize(savepoints_[at].role_changes);
   state_.deferred.resize(savepoints_[at].deferred);
+  state_.constraint_modes = savepoints_[at].constraint_modes;
   state_.settings.GoBackTo(savepoints_[at].settings);
   state_.catalog = savepoints_[at].catalog;
   state_.catalog_changed = savepoints_[at].catalog_changed;

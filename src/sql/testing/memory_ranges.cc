@@ -50,7 +50,7 @@ class MemoryRanges::Open final : public node::OpenTransaction, public node::Rang
       last = key + '\0';
       break;
     }
-    if (isolation_ != txn::Isolation::kReadCommitted)
+    if (isolation_ == txn::Isolation::kSerializable)
       reads_.emplace_back(std::move(begin), std::move(last));
     co_return out;
   }
@@ -240,7 +240,7 @@ class MemoryRanges::Open final : public node::OpenTransaction, public node::Rang
     return behind == versions.begin() ? std::nullopt : std::prev(behind)->second;
   }
   Status Write(std::string key, std::optional<std::string> value) {
-    if (isolation_ == txn::Isolation::kReadCommitted && !since_.contains(key)) {
+    if (isolation_ != txn::Isolation::kSerializable && !since_.contains(key)) {
       const auto locked = locked_.find(key);
       since_[key] = locked == locked_.end() ? at_ : locked->second;
     }

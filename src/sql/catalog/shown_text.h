@@ -1,0 +1,17 @@
+#pragma once
+
+#include <string>
+
+#include "sql/catalog/names.h"
+
+namespace coterie::sql {
+
+/// The stored text of a view, a default, a check or an index expression, as pg_get_viewdef and its
+/// like show it: with the names by which `names` finds now what it was bound to.
+std::string ShownText(const std::string& text, const catalog::Bindings& bound,
+                      const Catalog& catalog, const CatalogNames& names);
+
+/// The same of all texts of an index.
+catalog::Index ShownIndex(catalog::Index index, const Catalog& catalog, const CatalogNames& names);
+
+}  // namespace coterie::sql

@@ -1,0 +1,129 @@
+// Binds new definitions once, when they are created, and checks what they may contain.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "sql/bind/index_entry.h"
+#include "sql/define/definer.h"
+#include "sql/parse/columns.h"
+#include "sql/run/binding_scope.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// Whether it gives the same for the same row, whenever and by whichever session it is computed.
+bool IsImmutable(const Expr& e) {
+  if (e.kind == Expr::Kind::kSession) return false;
+  if (e.kind == Expr::Kind::kCast && e.type != e.compared &&
+      (e.type == type_oid::kTimestamptz || e.compared == type_oid::kTimestamptz)) {
+    return false;
+  }
+  if (e.kind == Expr::Kind::kCall && e.call.function->volatility != 'i') {
+    // PostgreSQL inlines text || value, and then finds only the value's cast to text.
+    const std::string_view name = e.call.function->name;
+    if (name != "textanycat" && name != "anytextcat") return false;
+  }
+  return std::ranges::all_of(e.arguments, [](const ExprPtr& one) { return IsImmutable(*one); });
+}
+
+SqlStatus CheckIndexEntry(const TableRules::Entry& entry) {
+  for (const ExprPtr& part : entry.parts) {
+    if (!IsImmutable(*part))
+      return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
+    if (!IsOrdered(part->type)) {
+      return Refuse("42704", fmt::format("data type {} has no default operator class for access "
+                                         "method \"btree\"",
+                                         FormatType(part->type, -1)));
+    }
+  }
+  if (!entry.predicate.empty() && !IsImmutable(*entry.predicate[0]))
+    return Refuse("42P17", "functions in index predicate must be marked IMMUTABLE");
+  return {};
+}
+
+SqlStatus CheckGenerated(const Table& table, const catalog::Column& column, const Expr& value) {
+  for (const std::string& name : ColumnsIn(column.default_text())) {
+    const int at = table.ColumnOf(name);
+    if (at < 0)
+      return Refuse("42P17", "cannot use whole-row variable in column generation expression");
+    if (table.stored.columns(at).generated()) {
+      return Refuse("42P17", fmt::format("cannot use generated column \"{}\" in column generation "
+                                         "expression",
+                                         name));
+    }
+  }
+  if (!IsImmutable(value)) return Refuse("42P17", "generation expression is not immutable");
+  return {};
+}
+
+}  // namespace
+
+SqlResult<std::optional<catalog::Bindings>> Definer::Record(
+    const Relation& owner, std::string_view text, const std::function<SqlStatus(Binder&)>& bind) {
+  catalog::Bindings out;
+  {
+    const BindingScope scope = BindingScope::Recording(session_, &out);
+    Binder binder(session_, text, {});
+    COT_TRY(bind(binder));
+  }
+  const auto is_temporary = [](const auto& one) { return one.oid() >= kFirstTemporaryOid; };
+  if (owner.schema() != kTemporary && (std::ranges::any_of(out.names(), is_temporary) ||
+                                       std::ranges::any_of(out.literals(), is_temporary))) {
+    return Refuse("0A000", owner.kind() == "v"
+                               ? "views of temporary tables are not supported"
+                               : "a permanent table cannot depend on a temporary relation");
+  }
+  // A node of version 9 would change the text and keep these.
+  if (!session_.database.host.knows_bindings()) return std::nullopt;
+  if (text.contains('\'')) {
+    out.set_time_zone(session_.settings.Get("TimeZone"));
+    out.set_date_style(session_.settings.Get("DateStyle"));
+    out.set_interval_style(session_.settings.Get("IntervalStyle"));
+    out.set_now(session_.transaction_time);
+  }
+  return out;
+}
+
+SqlStatus Definer::BindExpressions(const Table* old, Relation* table) {
+  const auto now = std::make_shared<const Table>(*table);
+  const auto keep = [&](auto* definition, std::string_view text,
+                        const std::function<SqlStatus(Binder&)>& bind) -> SqlStatus {
+    COT_ASSIGN(std::optional<catalog::Bindings> bound, Record(*table, text, bind));
+    if (bound) *definition->mutable_bindings() = std::move(*bound);
+    return {};
+  };
+  for (int i = old == nullptr ? 0 : old->stored.columns_size(); i < table->columns_size(); ++i) {
+    catalog::Column& column = *table->mutable_columns(i);
+    if (!column.generated()) continue;
+    COT_TRY(keep(&column, column.default_text(), [&](Binder& binder) -> SqlStatus {
+      COT_ASSIGN(const ExprPtr value, binder.BindOver(now, column.default_text(), 0));
+      COT_TRY(CheckGenerated(*now, column, *value));
+      COT_TRY(binder.BindOver(now, column.default_text(), column.type()));
+      return {};
+    }));
+  }
+  for (catalog::Check& check : *table->mutable_checks()) {
+    if (old != nullptr &&
+        std::ranges::count(old->stored.checks(), check.oid(), &catalog::Check::oid) > 0)
+      continue;
+    COT_TRY(keep(&check, check.expression(), [&](Binder& binder) -> SqlStatus {
+      COT_TRY(binder.BindOver(now, check.expression(), type_oid::kBool));
+      return {};
+    }));
+  }
+  for (catalog::Index& index : *table->mutable_indexes()) {
+    std::string texts = index.predicate();
+    for (const catalog::IndexPart& part : index.parts()) texts += part.expression();
+    if (texts.empty() || before_->FindIndex(index.oid()).index != nullptr) continue;
+    COT_TRY(keep(&index, texts, [&](Binder& binder) -> SqlStatus {
+      COT_ASSIGN(const TableRules::Entry entry, EntryOf(binder, now, index));
+      return CheckIndexEntry(entry);
+    }));
+  }
+  return {};
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,277 @@
+// What test/sql/definitions.test cannot show: several sessions, several nodes, and stored catalogs.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "access/rights.h"
+#include "base/random.h"
+#include "door/common/testing/fake_access.h"
+#include "sql/catalog/layout.h"
+#include "sql/serve/sql_session.h"
+#include "sql/testing/bed.h"
+#include "sql/types/texts.h"
+
+namespace coterie::sql {
+namespace {
+
+using testing::Bed;
+using testing::Seen;
+
+/// Changes a stored relation behind the nodes' backs, as another release would have written it.
+void RewriteRelation(Bed& db, std::string_view name,
+                     const std::function<void(catalog::Relation&)>& change) {
+  Catalog catalog = *db.database().catalog();
+  catalog::Relation relation = catalog.Find(kPublic, name)->stored;
+  change(relation);
+  catalog.NextVersion();
+  Work work(db.database());
+  ASSERT_TRUE(work.Put(EntryKey(relation.oid()), catalog.Put(relation)));
+  ASSERT_TRUE(work.Put(VersionKey(), catalog.VersionRecord()));
+  ASSERT_TRUE(db.sim().BlockOn(work.Commit()));
+  db.Ask("SELECT 1");
+}
+
+// Claim: at repeatable read a parent cannot go, nor change its key, once a child that the snapshot
+// lacks refers to it. The states are PostgreSQL's.
+TEST(ForeignKeys, SeeChildrenThatAreNewerThanTheSnapshot) {
+  const struct {
+    std::string_view reference, change, state;
+  } cases[] = {{"p", "DELETE FROM p", "23503"},
+               {"p (code)", "UPDATE p SET code = 2", "23503"},
+               {"p ON DELETE RESTRICT", "DELETE FROM p", "23503"},
+               {"p INITIALLY DEFERRED", "DELETE FROM p; COMMIT", "23503"},
+               {"p ON DELETE CASCADE", "DELETE FROM p", "40001"},
+               {"p (code) ON UPDATE SET NULL", "UPDATE p SET code = 2", "40001"},
+               {"p INITIALLY DEFERRED", "DELETE FROM p; INSERT INTO p VALUES (1, 1); COMMIT", ""}};
+  for (const auto& one : cases) {
+    Bed db;
+    db.Ask("CREATE TABLE p (id int PRIMARY KEY, code int UNIQUE); INSERT INTO p VALUES (1, 1)");
+    db.Ask(fmt::format("CREATE TABLE c (p bigint REFERENCES {})", one.reference));
+    const auto other = db.ConnectElsewhere();
+    db.Ask(*other, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM p");
+    ASSERT_EQ(db.Ask("INSERT INTO c VALUES (1)").state, "");
+    EXPECT_EQ(db.Ask(*other, one.change).state, one.state) << one.reference << ": " << one.change;
+  }
+}
+
+std::string DrawStatement(Random& random) {
+  constexpr std::string_view kStatements[] = {"INSERT INTO p VALUES ({0}, {0})",
+                                              "INSERT INTO c VALUES ({0})",
+                                              "INSERT INTO c VALUES ({0})",
+                                              "DELETE FROM p WHERE id = {0}",
+                                              "DELETE FROM c WHERE p = {0}",
+                                              "UPDATE p SET id = {1}, code = {1} WHERE id = {0}",
+                                              "UPDATE c SET p = {1} WHERE p = {0}",
+                                              "COMMIT",
+                                              "COMMIT",
+                                              "COMMIT"};
+  const std::string_view text = kStatements[random.Below(std::size(kStatements))];
+  const std::uint64_t first = random.Below(3);
+  return fmt::format(fmt::runtime(text), first, random.Below(3));
+}
+
+/// Three clients take turns at random. Returns how many transactions were committed.
+int RunClients(Bed& db, Random& random, std::string_view level) {
+  struct Client {
+    std::unique_ptr<Session> session;
+    std::shared_ptr<std::optional<Seen>> pending{};
+  };
+  constexpr std::string_view kLevels[] = {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"};
+  std::vector<Client> clients;
+  for (int i = 0; i < 3; ++i) clients.push_back({i == 0 ? db.ConnectElsewhere() : db.Connect()});
+  int committed = 0;
+  for (int step = 0; step < 150; ++step) {
+    Client& client = clients[random.Below(clients.size())];
+    if (client.pending != nullptr && !client.pending->has_value()) {
+      db.sim().RunFor(200ms);
+      continue;
+    }
+    if (client.pending != nullptr && (*client.pending)->tag == "COMMIT") ++committed;
+    std::string text = DrawStatement(random);
+    if (client.session->transaction() == Session::Transaction::kFailed) text = "ROLLBACK";
+    if (client.session->transaction() == Session::Transaction::kIdle) {
+      text = fmt::format("BEGIN ISOLATION LEVEL {}; SELECT FROM p",
+                         level.empty() ? kLevels[random.Below(3)] : level);
+    }
+    client.pending = db.Start(*client.session, text);
+    const std::string orphans = db.Line("SELECT p FROM c WHERE p NOT IN (SELECT id FROM p)");
+    EXPECT_EQ(orphans, "") << "step " << step << ": " << text;
+    if (!orphans.empty()) break;
+  }
+  db.sim().RunFor(5s);  // whoever waits gives up
+  return committed;
+}
+
+// Claim: whatever concurrent transactions do, at each level and at mixed ones, no committed row
+// ever refers to one that is not there.
+TEST(ForeignKeys, HoldAtEveryLevel) {
+  constexpr std::string_view kKeys[] = {
+      "int REFERENCES p", "bigint REFERENCES p (code)", "int REFERENCES p INITIALLY DEFERRED",
+      "int REFERENCES p (code) ON DELETE CASCADE ON UPDATE CASCADE",
+      "int DEFAULT 0 REFERENCES p ON DELETE SET DEFAULT ON UPDATE SET NULL"};
+  std::uint64_t seed = 0;
+  int committed = 0;
+  for (const std::string_view level : {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE", ""}) {
+    for (const std::string_view key : kKeys) {
+      SCOPED_TRACE(fmt::format("{} at '{}', seed {}", key, level, ++seed));
+      Bed db;
+      Random random(seed);
+      db.Ask("CREATE TABLE p (id int PRIMARY KEY, code int UNIQUE)");
+      db.Ask("INSERT INTO p VALUES (0, 0), (1, 1), (2, 2)");
+      ASSERT_EQ(db.Ask(fmt::format("CREATE TABLE c (p {})", key)).state, "");
+      committed += RunClients(db, random, level);
+    }
+  }
+  EXPECT_GT(committed, 100);
+}
+
+std::string DrawName(Random& random) {
+  constexpr std::string_view kCharacters[] = {"a", "я", "é", "語", "😀"};
+  std::string name;
+  for (std::uint64_t n = 1 + random.Below(40); n > 0; --n)
+    name += kCharacters[random.Below(std::size(kCharacters))];
+  return name;
+}
+
+// Claim: whatever a table and its columns are called, all names that come of them are valid UTF-8
+// of at most 63 bytes, and a node that starts afterwards finds and drops each by that name.
+TEST(Names, AreCutBetweenCharacters) {
+  Random random(7);
+  for (int round = 0; round < 25; ++round) {
+    Bed db;
+    const std::string table = DrawName(random);
+    const std::string column = DrawName(random);
+    ASSERT_EQ(db.Line(fmt::format("CREATE TABLE {0} ({1} serial UNIQUE CHECK ({1} > 0), k int "
+                                  "PRIMARY KEY, FOREIGN KEY ({1}) REFERENCES {0}); CREATE INDEX ON "
+                                  "{0} ({1}); CREATE INDEX ON {0} ({1})",
+                                  table, column)),
+              "");
+    const auto fresh = db.ConnectElsewhere();
+    EXPECT_EQ(db.Line(*fresh, fmt::format("SELECT '{}'::regclass > 0", table)), "t");
+    const Seen names = db.Ask(*fresh,
+                              "SELECT contype::text, conname FROM pg_constraint UNION ALL SELECT "
+                              "relkind::text, relname FROM pg_class WHERE relname LIKE '%\\_idx%' "
+                              "OR relkind = 'S' ORDER BY 1");
+    ASSERT_EQ(names.rows.size(), 7U);
+    for (const std::vector<std::string>& row : names.rows) {
+      EXPECT_TRUE(IsText(row[1]) && row[1].size() <= kNameMax && !row[1].contains('?')) << row[1];
+      const std::string drop = row[0] == "i"   ? "DROP INDEX"
+                               : row[0] == "S" ? "DROP SEQUENCE"
+                                               : "ALTER TABLE " + table + " DROP CONSTRAINT";
+      EXPECT_EQ(db.Line(*fresh, fmt::format("{} \"{}\" CASCADE", drop, row[1])), "");
+    }
+  }
+}
+
+// Claim: a name that version 9 cut inside a character can be read, used and dropped.
+TEST(Names, ThatWereDamagedAreRepaired) {
+  Bed db;
+  db.Ask("CREATE TABLE t (id serial, n int UNIQUE)");
+  RewriteRelation(db, "t_id_seq", [](catalog::Relation& it) { it.set_name("t_\xE8\xAA_seq"); });
+  RewriteRelation(db, "t", [](catalog::Relation& it) {
+    it.mutable_indexes(0)->set_name("t_я\xD0_key");
+    it.mutable_columns(0)->set_default_text("nextval('\"t_\xE8\xAA_seq\"'::regclass)");
+  });
+  const auto fresh = db.ConnectElsewhere();
+  EXPECT_EQ(db.Line(*fresh, "SELECT conname FROM pg_constraint"), "t_я?_key");
+  EXPECT_EQ(db.Line(*fresh, "INSERT INTO t DEFAULT VALUES RETURNING id"), "1");
+  EXPECT_EQ(db.Line(*fresh, "ALTER TABLE t DROP CONSTRAINT \"t_я?_key\""), "");
+  EXPECT_EQ(db.Line(*fresh, "DROP TABLE t"), "");
+}
+
+// Claim: until all nodes are upgraded definitions are stored as version 9 stored them, and such
+// definitions go on working afterwards, with their dependencies.
+TEST(Definitions, OfVersionNineGoOnWorking) {
+  Bed db;
+  db.database().host.knows_bindings = [] { return false; };
+  ASSERT_EQ(
+      db.Line("CREATE SEQUENCE s; CREATE TABLE t (id int DEFAULT nextval('s') CHECK (id > 0));"
+              "CREATE VIEW v AS SELECT * FROM t"),
+      "");
+  for (const auto& [oid, table] : db.database().catalog()->tables()) {
+    EXPECT_FALSE(table->stored.has_bindings());
+    EXPECT_EQ(table->stored.identity(), "");
+  }
+  db.database().host.knows_bindings = [] { return true; };
+  EXPECT_EQ(db.Line("CREATE VIEW w AS TABLE v; ALTER TABLE t ADD secret text DEFAULT 'x'"), "");
+  EXPECT_EQ(db.Line("INSERT INTO t DEFAULT VALUES; SELECT * FROM v, w"), "1,1");
+  EXPECT_EQ(db.Ask("DROP SEQUENCE s").state, "2BP01");
+  EXPECT_EQ(db.Ask("DROP TABLE t").state, "2BP01");
+  EXPECT_EQ(db.Ask("ALTER TABLE t RENAME TO u").state, "0A000");
+  EXPECT_EQ(db.Line("CREATE OR REPLACE VIEW v AS SELECT id FROM t; ALTER TABLE t RENAME TO u"), "");
+  EXPECT_EQ(db.Line("DROP TABLE u CASCADE; SELECT count(*) FROM pg_views WHERE viewname < 'x' AND "
+                    "schemaname = 'public'"),
+            "0");
+}
+
+// Claim: the text that pg_get_viewdef shows defines the same view, after whatever was renamed.
+TEST(Definitions, AreShownAsTheyMeanNow) {
+  Bed db;
+  db.Ask("CREATE TABLE t (a int, \"B c\" text); INSERT INTO t VALUES (1, 't.a')");
+  db.Ask(
+      "CREATE VIEW v AS WITH x AS (SELECT * FROM t) SELECT x.*, t.a + y.a AS n, 't''s' AS s FROM "
+      "x, t, public.t y");
+  for (const std::string_view change :
+       {"ALTER TABLE t RENAME TO \"U\"", "ALTER TABLE \"U\" ADD more int",
+        "ALTER TABLE \"U\" RENAME a TO z", "CREATE TABLE t (a int)"}) {
+    ASSERT_EQ(db.Line(change), "");
+    const std::string shown = db.Line("SELECT pg_get_viewdef('v'::regclass)");
+    EXPECT_EQ(db.Line(shown), "1,t.a,2,t's") << shown;
+    EXPECT_EQ(db.Line("TABLE v"), "1,t.a,2,t's");
+  }
+}
+
+// Claim: a clause that is not implemented is refused, not ignored.
+TEST(Definitions, RefuseWhatTheyWouldIgnore) {
+  Bed db;
+  db.Ask("CREATE TABLE t (a text); CREATE SEQUENCE s");
+  for (const std::string_view text :
+       {"CREATE TABLE u (a text COLLATE \"en-x-icu\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
+        "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"",
+        "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
+        "CREATE TABLE u (a int PRIMARY KEY INITIALLY DEFERRED)",
+        "CREATE INDEX ON t (a) TABLESPACE x", "CREATE VIEW v WITH (security_invoker) AS TABLE t",
+        "ALTER TRIGGER x ON t RENAME TO y", "SELECT * FROM s",
+        "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
+    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
+  }
+  EXPECT_EQ(db.Ask("COPY t TO STDOUT (FORMAT csv, FORMAT csv)").state, "42601");
+  EXPECT_EQ(db.Ask("COPY t TO STDOUT (ENCODING 'utf-8', FORMAT csv, HEADER 1)").state, "");
+}
+
+// Claim: a grant is on one table, not on whichever has its oid in a database of the same name.
+TEST(DroppedDatabase, LeavesNoGrantToItsSuccessor) {
+  Bed before;
+  Bed after;
+  door::FakeAccess users(before.database().world());
+  before.database().host.access = &users.access;
+  // Both simulations have one seed.
+  for (int i = 0; i < 1000; ++i) after.database().world().random().Next();
+  before.Ask("CREATE TABLE t (n int); CREATE USER reader PASSWORD 'x'");
+  before.Ask("GRANT SELECT ON t TO reader");
+  after.Ask("CREATE TABLE t (n int)");
+  ASSERT_EQ(before.Line("SELECT 't'::regclass::int"), after.Line("SELECT 't'::regclass::int"));
+  after.database().host.access = &users.access;
+  constexpr std::string_view kMay = "SELECT has_table_privilege('reader', 't', 'select')";
+  EXPECT_EQ(before.Line(kMay), "t");
+  EXPECT_EQ(after.Line(kMay), "f");
+  after.database().host.access = nullptr;
+}
+
+// Claim: once its keyspace is dropped a session commits nothing more, and ends.
+TEST(DroppedDatabase, EndsItsSessions) {
+  Bed db;
+  db.Ask("CREATE TABLE t (n int)");
+  db.Ask("BEGIN; INSERT INTO t VALUES (1)");
+  db.database().host.dropped = [] { return true; };
+  EXPECT_EQ(db.Ask("COMMIT").state, "57P01");
+  EXPECT_TRUE(db.session().TakeTold().end.has_value());
+  EXPECT_EQ(db.Line(*db.ConnectElsewhere(), "SELECT count(*) FROM t"), "0");
+}
+
+}  // namespace
+}  // namespace coterie::sql
