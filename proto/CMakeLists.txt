@@ -6,6 +6,7 @@ function(coterie_proto name)
                     PROTOC_OUT_DIR ${CMAKE_CURRENT_BINARY_DIR})
   target_include_directories(${name} SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR})
   target_compile_options(${name} PRIVATE -w)
+  coterie_use_precompiled(${name} common)
 endfunction()
 
 coterie_proto(coterie_proto_etcd etcd/kv.proto etcd/rpc.proto etcd/auth.proto etcd/lock.proto
