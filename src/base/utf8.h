@@ -31,6 +31,15 @@ inline bool IsValid(std::string_view text) {
   return text.empty();
 }
 
+/// The longest prefix of `text` that has at most `bytes_max` bytes and does not end inside a
+/// character. Text that is not UTF-8 loses at most three more bytes.
+constexpr std::string_view Prefix(std::string_view text, std::size_t bytes_max) {
+  if (text.size() <= bytes_max) return text;
+  std::size_t size = bytes_max;
+  while (size > 0 && bytes_max - size < 3 && (text[size] & 0xc0) == 0x80) --size;
+  return text.substr(0, size);
+}
+
 /// `text` for a field that must hold UTF-8: each byte that is part of no character becomes U+FFFD,
 /// and it is cut between two characters to at most `bytes_max`.
 inline std::string Repaired(std::string_view text, std::size_t bytes_max = std::string::npos) {

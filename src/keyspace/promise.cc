@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
@@ -76,7 +76,7 @@ Status CheckName(std::string_view name) {
   }
   return Contradiction(fmt::format(
       "The name '{}' against the rule for names: 1 to {} characters of a-z, 0-9, '_' and '-'.",
-      Utf8Prefix(name, kNameBytesMax), kNameBytesMax));
+      utf8::Prefix(name, kNameBytesMax), kNameBytesMax));
 }
 
 /// A promise can come from an older or newer version's bytes.

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/more_errors.h"
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
@@ -175,7 +175,7 @@ Result<ReadConsistency> ParseReadConsistency(std::string_view text) {
       ErrorCode::kInvalidArgument,
       fmt::format("read level '{}' is none of linearizable, sequential, causal, session, "
                   "bounded(<milliseconds up to a day>), bounded(<number>versions), eventual.",
-                  Utf8Prefix(text, 64)));
+                  utf8::Prefix(text, 64)));
 }
 
 std::vector<ReadOffer> ReadOffersOf(const Promise& promise) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/json_quote.h"
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "clock/wall_interval.h"
 
 namespace coterie::security {
@@ -19,7 +19,7 @@ constexpr Duration kRetryPause = 5s;
 constexpr std::size_t kTextMax = 512;
 constexpr std::size_t kReadBytesMax = 1u << 20;
 
-std::string Quoted(std::string_view text) { return Quote(Utf8Prefix(text, kTextMax)); }
+std::string Quoted(std::string_view text) { return Quote(utf8::Prefix(text, kTextMax)); }
 }  // namespace
 
 AuditLog::AuditLog(runtime::World& world, std::string directory)

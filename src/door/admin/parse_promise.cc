@@ -6,7 +6,7 @@
 #include <limits>
 #include <utility>
 
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
 
@@ -81,7 +81,7 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
     }
     return Ok();
   }
-  return Bad(fmt::format("A keyspace has no '{}'.", Utf8Prefix(name, 64)));
+  return Bad(fmt::format("A keyspace has no '{}'.", utf8::Prefix(name, 64)));
 }
 
 }  // namespace

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/masked_json.h"
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
 #include "door/admin/reply.h"
@@ -266,7 +266,7 @@ Task<net::HttpResponse> Settle(SagasHost host, std::shared_ptr<SagaCoordinator> 
                               : verb == "refuse" ? What::kRefused
                                                  : What::kNotDone,
                       .output = JsonOr(body->Value("output")),
-                      .trouble = std::string(Utf8Prefix(body->Text("reason"), 300))};
+                      .trouble = std::string(utf8::Prefix(body->Text("reason"), 300))};
   const Status settled =
       co_await sagas->SettleTask(body->Text("receipt"), std::move(answer), deadline);
   co_return settled ? JsonReply("{}\n") : Refuse(settled.error());

@@ -8,7 +8,7 @@
 
 #include "base/json_quote.h"
 #include "base/masked_json.h"
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "net/http_call.h"
 #include "net/http_url.h"
 
@@ -45,7 +45,7 @@ Result<Report> ParseReport(std::string_view body) {
   const auto bad = [&] {
     return FailUnknown(ErrorCode::kMalformed,
                        fmt::format("An answer without a 'state' that there is: {}",
-                                   Utf8Prefix(body, kQuotedBytesMax)));
+                                   utf8::Prefix(body, kQuotedBytesMax)));
   };
   if (parser.parse(MaskedJson(body).text()).get(members) != simdjson::SUCCESS) return bad();
   if (members["state"].get(state) != simdjson::SUCCESS) return bad();
@@ -77,7 +77,7 @@ runtime::Task<Result<Report>> AskParticipant(runtime::World* world, std::string 
   if (answer.status != 200) {
     co_return FailUnknown(
         ErrorCode::kMalformed,
-        fmt::format("HTTP {}: {}", answer.status, Utf8Prefix(answer.body, kQuotedBytesMax)));
+        fmt::format("HTTP {}: {}", answer.status, utf8::Prefix(answer.body, kQuotedBytesMax)));
   }
   co_return ParseReport(answer.body);
 }

@@ -7,7 +7,7 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
 #include "node/saga/grpc_method.h"
@@ -94,7 +94,7 @@ void Judge(const net::HttpAnswer& http, bool probe, Answer& answer) {
   }
   // What is not there has been undone.
   if (answer.attempt.undo && none) return;
-  answer.trouble = fmt::format("HTTP {} {}", status, Utf8Prefix(http.body, kTroubleBytesMax));
+  answer.trouble = fmt::format("HTTP {} {}", status, utf8::Prefix(http.body, kTroubleBytesMax));
   if (status == 425 || status == 429) {
     answer.what = What::kNotDone;
   } else if (status == 408 || status >= 500 || (probe && !none)) {
@@ -105,7 +105,7 @@ void Judge(const net::HttpAnswer& http, bool probe, Answer& answer) {
 }
 
 void Judge(const Error& error, Answer& answer) {
-  answer.trouble = Utf8Prefix(Describe(error), kTroubleBytesMax);
+  answer.trouble = utf8::Prefix(Describe(error), kTroubleBytesMax);
   answer.what = error.outcome == Outcome::kUnknown ? What::kUnknown : What::kNotDone;
 }
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "base/utf8_prefix.h"
+#include "base/utf8.h"
 #include "door/redis/scripts/machine.h"
 
 namespace coterie::door::redis::scripts {
@@ -100,7 +100,7 @@ int Log(lua_State* lua) {
   for (int i = 2; i <= size && text.size() < kLogBytesMax; ++i) {
     if (lua_isstring(lua, i) == 0) continue;
     if (i != 2) text += ' ';
-    text += Utf8Prefix(TextAt(lua, i), kLogBytesMax - text.size());
+    text += utf8::Prefix(TextAt(lua, i), kLogBytesMax - text.size());
   }
   Take(lua, kStepsOfCall);
   const Machine& machine = MachineOf(lua);
