@@ -208,6 +208,29 @@ TEST(Definitions, OfVersionNineGoOnWorking) {
             "0");
 }
 
+// Claim: a definition from version 9 keeps ASCII letter case, so its stored keys and values stay
+// valid, while queries that read through it mean Unicode.
+TEST(Definitions, OfVersionNineKeepAsciiLetterCase) {
+  Bed db;
+  db.database().host.knows_bindings = [] { return false; };
+  ASSERT_EQ(db.Line("CREATE TABLE old (n text CHECK (upper(n) <> 'Ö'), g text GENERATED ALWAYS AS "
+                    "(lower(n)) STORED); CREATE UNIQUE INDEX ON old (lower(n));"
+                    "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT lower(n) l, count(*) c "
+                    "FROM old GROUP BY 1"),
+            "");
+  db.database().host.knows_bindings = [] { return true; };
+  ASSERT_EQ(db.Line("INSERT INTO old VALUES ('AÉ'), ('aé'), ('ö'), ('b')"), "");
+  EXPECT_EQ(db.Ask("INSERT INTO old VALUES ('aÉ')").state, "23505");
+  EXPECT_EQ(db.Line("INSERT INTO old VALUES ('B') ON CONFLICT (lower(n)) DO NOTHING"), "");
+  EXPECT_EQ(db.Line("SELECT g FROM old WHERE n = 'AÉ'"), "aÉ");
+  EXPECT_EQ(db.Line("SELECT count(*), max(c) FROM v"), "4,1");
+  EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) = 'aé'"), "2");
+  EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) IN ('aé', 'b', 'aÉ')"), "3");
+
+  ASSERT_EQ(db.Line("CREATE TABLE new (n text); CREATE UNIQUE INDEX ON new (lower(n))"), "");
+  EXPECT_EQ(db.Ask("INSERT INTO new VALUES ('AÉ'), ('aé')").state, "23505");
+}
+
 // Claim: the text that pg_get_viewdef shows defines the same view, after whatever was renamed.
 TEST(Definitions, AreShownAsTheyMeanNow) {
   Bed db;

@@ -8,6 +8,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/plan/access.h"
+#include "sql/plan/ascii_case.h"
 #include "sql/plan/planner.h"
 
 namespace coterie::sql {
@@ -23,24 +24,28 @@ SqlResult<const catalog::Index*> Binder::FindArbiter(const PgQuery__InferClause&
                                        table.name()));
   }
   using Parts = std::set<std::pair<std::uint32_t, std::string>>;  // columns from 1; 0: expressions
-  Parts wanted;
+  Parts wanted, wanted_in_ascii;  // the latter for indexes from before format version 10
   for (const Node* node : COT_NODES(&infer, index_elems)) {
     if (node->index_elem->expr != nullptr) {
       COT_ASSIGN(ExprPtr value, Bind(node->index_elem->expr));
       COT_ASSIGN(value, Settle(std::move(value)));
       wanted.emplace(0, TextOf(*value));
+      wanted_in_ascii.emplace(0, TextOf(*WithAsciiCase(value)));
       continue;
     }
     const int column = table.ColumnOf(node->index_elem->name);
     if (column < 0)
       return Refuse("42703", fmt::format("column \"{}\" does not exist", node->index_elem->name));
     wanted.emplace(static_cast<std::uint32_t>(column) + 1, "");
+    wanted_in_ascii.emplace(static_cast<std::uint32_t>(column) + 1, "");
   }
   Exprs rows;
   if (infer.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr which, BindBool(infer.where_clause, "WHERE"));
     rows = Conjuncts({std::move(which)});
   }
+  Exprs rows_in_ascii = rows;
+  UseAsciiCase(rows_in_ascii);
   const std::map<Oid, IndexForm>& forms = level_->sources[0].forms;
   for (const catalog::Index& index : table.stored.indexes()) {
     const auto form = forms.find(index.oid());
@@ -56,9 +61,10 @@ SqlResult<const catalog::Index*> Binder::FindArbiter(const PgQuery__InferClause&
     const bool all = index.predicate().empty() ||
                      (form != forms.end() &&
                       std::ranges::all_of(form->second.predicate, [&](const ExprPtr& one) {
-                        return IsImplied(*one, rows);
+                        return IsImplied(*one, index.unicode_case() ? rows : rows_in_ascii);
                       }));
-    if (index.unique() && has == wanted && all) return &index;
+    if (index.unique() && has == (index.unicode_case() ? wanted : wanted_in_ascii) && all)
+      return &index;
   }
   return Refuse(
       "42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification");

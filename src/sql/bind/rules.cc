@@ -7,6 +7,7 @@
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/definitions.h"
 #include "sql/parse/parser.h"
+#include "sql/plan/ascii_case.h"
 #include "sql/run/binding_scope.h"
 #include "sql/run/session_functions.h"
 #include "sql/types/type.h"
@@ -113,6 +114,10 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
     COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool));
     entry.predicate.push_back(std::move(predicate));
   }
+  if (!index.unicode_case()) {
+    UseAsciiCase(entry.parts);
+    UseAsciiCase(entry.predicate);
+  }
   return entry;
 }
 
@@ -125,11 +130,13 @@ SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
     const BindingScope scope(session_, BindingsOf(column));
     COT_ASSIGN(ExprPtr value,
                BindOver(table, column.default_text(), column.type(), column.modifier()));
+    if (!column.unicode_case()) value = WithAsciiCase(value);
     out->generated.emplace_back(i, std::move(value));
   }
   for (const catalog::Check& check : table->stored.checks()) {
     const BindingScope scope(session_, BindingsOf(check));
     COT_ASSIGN(ExprPtr holds, BindOver(table, check.expression(), type_oid::kBool));
+    if (!check.unicode_case()) holds = WithAsciiCase(holds);
     out->checks.push_back({.name = check.name(), .holds = {std::move(holds)}});
   }
   for (const catalog::Index& index : table->stored.indexes()) {

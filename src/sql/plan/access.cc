@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "sql/types/letter_case.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -46,6 +47,7 @@ struct Restriction {
   Comparison comparison;
   bool any = false;  // with one of an array's elements
   ExprPtr value;
+  const Expr* subject;  // the column or expression
 };
 
 std::vector<Restriction> RestrictionsOf(const Source& source,
@@ -66,7 +68,8 @@ std::vector<Restriction> RestrictionsOf(const Source& source,
                      .text = column >= 0 ? "" : TextOf(*e.arguments[side]),
                      .comparison = side == 0 ? e.comparison : Turned(e.comparison),
                      .any = any,
-                     .value = value});
+                     .value = value,
+                     .subject = e.arguments[side].get()});
     }
   }
   return out;
@@ -118,6 +121,24 @@ void AddRange(const std::vector<Restriction>& all, const Part& column, Access* o
     out->bounds.high_open = comparison == Comparison::kLess;
     out->used.insert(high->condition);
   }
+}
+
+/// Where an index from before format version 10 has lower(x) or upper(x) of ASCII letters only, and
+/// the statement compares the Unicode function with a value: the ranges of keys to look in, whose
+/// rows must still be tested. Null: there is no such condition.
+ExprPtr AsciiRangesFor(const std::vector<Restriction>& all, const Part& part) {
+  for (const Restriction& one : all) {
+    if (one.comparison != Comparison::kEqual || one.subject->kind != Kind::kCall) continue;
+    const Function* const ranges = AsciiKeyRanges(*one.subject->call.function);
+    if (ranges == nullptr) continue;
+    Expr stored = *one.subject;
+    stored.call.function = AsciiVariant(stored.call.function);
+    if (TextOf(stored) != part.text) continue;
+    ExprPtr call = Expr::Make(Kind::kCall, ranges->result, {one.value});
+    call->call = {.function = ranges, .arguments = {one.value->type}, .result = ranges->result};
+    return call;
+  }
+  return nullptr;
 }
 
 bool IsInteger(Oid type) {
@@ -194,6 +215,9 @@ Access Through(const catalog::Index& index, const Source& source,
       out.used.insert(any->condition);
       out.rows *= 0.1;
       out.unique = index.unique() && part + 1 == parts.size();
+    } else if (ExprPtr ranges = AsciiRangesFor(all, parts[part])) {
+      out.bounds.any = std::move(ranges);
+      out.rows *= 0.02;
     } else {
       AddRange(all, parts[part], &out);
       const Oid type = parts[part].type;

@@ -7,6 +7,7 @@
 #include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/locking.h"
+#include "sql/types/letter_case.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -61,6 +62,32 @@ std::vector<KeySpan> SpansOfAny(const TableScan& plan, const std::string& prefix
   return spans;
 }
 
+/// `ranges`: as AsciiKeyRanges gives them. Those of several values may overlap.
+std::vector<KeySpan> SpansOfRanges(const TableScan& plan, const std::string& prefix,
+                                   std::size_t column, const Datum& ranges) {
+  std::vector<KeySpan> spans, merged;
+  if (ranges.is_null()) return spans;
+  const Row& bounds = ranges.array().elements;
+  for (std::size_t i = 0; i + 1 < bounds.size(); i += 2) {
+    KeySpan span{.begin = prefix, .end = prefix};
+    AppendPart(plan, column, bounds[i], span.begin);
+    AppendPart(plan, column, bounds[i + 1], span.end);
+    if (span.end < span.begin) {  // a descending index
+      span = {.begin = PrefixEnd(span.end), .end = PrefixEnd(span.begin)};
+    }
+    spans.push_back(std::move(span));
+  }
+  std::ranges::sort(spans, {}, &KeySpan::begin);
+  for (KeySpan& span : spans) {
+    if (merged.empty() || merged.back().end < span.begin) {
+      merged.push_back(std::move(span));
+    } else if (merged.back().end < span.end) {
+      merged.back().end = std::move(span.end);
+    }
+  }
+  return merged;
+}
+
 std::vector<KeySpan> SpanBetween(const TableScan& plan, const std::string& prefix,
                                  std::size_t column, const Datum* low, const Datum* high) {
   if ((low != nullptr && low->is_null()) || (high != nullptr && high->is_null())) return {};
@@ -107,6 +134,9 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
   if (!AppendEqual(*plan, values, prefix)) co_return std::vector<KeySpan>();
   const std::size_t column = bounds.equal.size();
   std::size_t next = column;
+  if (bounds.any != nullptr && IsAsciiKeyRanges(bounds.any->call.function)) {
+    co_return SpansOfRanges(*plan, prefix, column, values[next]);
+  }
   if (bounds.any != nullptr) co_return SpansOfAny(*plan, prefix, column, values[next]);
   const Datum* const low = bounds.low != nullptr ? &values[next++] : nullptr;
   const Datum* const high = bounds.high != nullptr ? &values[next++] : nullptr;

@@ -130,12 +130,14 @@ std::string UnicodeUpper(std::string_view text) { return InCase(text, true); }
 
 namespace functions {
 
-COT_SQL(Lower, "lower") { return Datum(ToLower(a[0].text())); }
-COT_SQL(Upper, "upper") { return Datum(ToUpper(a[0].text())); }
-COT_SQL(Capitals, "initcap") { return Datum(Capitalized(a[0].text(), true)); }
-COT_SQL(LikeIgnoringCase, "texticlike nameiclike") { return LikeInLowerCase(a, ToLower, true); }
+COT_SQL(Lower, "lower") { return Datum(UnicodeLower(a[0].text())); }
+COT_SQL(Upper, "upper") { return Datum(UnicodeUpper(a[0].text())); }
+COT_SQL(Capitals, "initcap") { return Datum(Capitalized(a[0].text(), false)); }
+COT_SQL(LikeIgnoringCase, "texticlike nameiclike") {
+  return LikeInLowerCase(a, UnicodeLower, true);
+}
 COT_SQL(NotLikeIgnoringCase, "texticnlike nameicnlike") {
-  return LikeInLowerCase(a, ToLower, false);
+  return LikeInLowerCase(a, UnicodeLower, false);
 }
 
 }  // namespace functions

@@ -11,6 +11,7 @@
 #include "keyspace/traits.h"
 #include "node/views/building.h"
 #include "sql/catalog/layout.h"
+#include "sql/types/letter_case.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 #include "sql/views/outbox.h"
@@ -139,6 +140,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_name(std::move(name));
   out.set_select(std::move(select));
   out.set_mode(mode);
+  out.set_unicode_case(map->active_version >= kUnicodeCaseSince);
   out.set_schema(table->schema);
   out.set_table(table->name);
   for (std::size_t i = 0; i < from.size(); ++i) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/catalog/names.h"
+#include "sql/plan/ascii_case.h"
 
 namespace coterie::sql {
 
@@ -41,6 +42,17 @@ CatalogPtr CatalogWith(const view::Definition& definition) {
   return out;
 }
 
+/// The stored rows of a view from before format version 10 were computed with ASCII letter case.
+void KeepAsciiCase(ViewSelect& select) {
+  for (auto* const expressions : {&select.condition, &select.targets, &select.keys, &select.having})
+    UseAsciiCase(*expressions);
+  if (select.join) UseAsciiCase(select.join->refers);
+  for (KeptAggregate& aggregate : select.aggregates) {
+    UseAsciiCase(aggregate.call.arguments);
+    UseAsciiCase(aggregate.call.filter);
+  }
+}
+
 }  // namespace
 
 ViewQuery::ViewQuery(runtime::World& world, node::Ranges& ranges, const std::string& name,
@@ -60,6 +72,7 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(world, ranges, definition.name(), CatalogWith(definition)));
   COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select()));
+  if (!definition.unicode_case()) KeepAsciiCase(out->select_);
   if (!out->select_.join) return out;
   const std::vector<std::size_t>& compared = out->select_.join->key;
   const auto& key = definition.joined().key();
@@ -84,6 +97,7 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
       new ViewQuery(database.world(), database.ranges(), database.keyspace(), seen));
   COT_TRY(out->session_.settings.Set("search_path", path));
   COT_ASSIGN(out->select_, TakeApart(out->session_, view.query()));
+  if (!view.unicode_case()) KeepAsciiCase(out->select_);
   return out;
 }
 

@@ -15,7 +15,7 @@ cleanup() {
 }
 trap cleanup EXIT
 cd "$home"
-$as "$bin/initdb" -D "$home/data" -U postgres -A trust --locale=C --encoding=UTF8 --no-sync >/dev/null
+$as "$bin/initdb" -D "$home/data" -U postgres -A trust --locale=C --lc-ctype=C.UTF-8 --encoding=UTF8 --no-sync >/dev/null
 $as "$bin/pg_ctl" -D "$home/data" -w -t 300 -l "$home/log" \
     -o "-k $home -c listen_addresses= -c fsync=off -c timezone=UTC" start >/dev/null
 psql -XqAt -v ON_ERROR_STOP=1 -h "$home" -U postgres
