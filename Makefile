@@ -9,7 +9,7 @@ SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'sr
           'bench/*.cc' 'fuzz/*.cc' 'test/*.cc'
 
 .DEFAULT_GOAL := help
-.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize sim judge \
+.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize drawn sim judge \
         redis-peer upgrade bench fuzz lint tidy format docs clean
 
 help: ## list the targets
@@ -56,6 +56,12 @@ test-long: test-configure ## soak tests and the search for rare mutants (an hour
 
 sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan (an hour or more)
 	@tools/run_tests.py --jobs $(JOBS) sanitize --seeds $(or $(SEEDS),100)
+
+drawn: test-packages ## drawn SQL and Redis requests under ASan and UBSan, in 3 GiB: SECONDS=1800 SEED=1
+	@$(CONFIGURE) asan-ubsan >/dev/null
+	@ninja -C build/asan-ubsan -j $(JOBS) --quiet coterie
+	ASAN_OPTIONS=hard_rss_limit_mb=3072:quarantine_size_mb=64 DRAWN_SECONDS=$(or $(SECONDS),1800) DRAWN_SEED=$(or $(SEED),1) \
+	  /usr/bin/python3 test/e2e_drawn.py build/asan-ubsan/coterie
 
 sim: configure ## simulate whole clusters: SEED=42 replays one run, SEEDS=1000 runs as many, five times that of transactions over ranges, and a tenth of it with a replica that lies
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie

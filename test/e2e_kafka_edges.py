@@ -9,6 +9,7 @@ import urllib.error
 import urllib.request
 
 import grpc
+
 from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
 
 sys.path.insert(0, str(BINARY.parent / "kafka_clients/python/lib"))
@@ -31,7 +32,8 @@ def does(demo, *words):
 
 
 def create(demo, stream, *words):
-    wait_for(f"{stream} is created", lambda: demo.coterie("stream", "create", stream, *words).code == 0 or stream in does(demo, "stream", "ls"))
+    wait_for(f"{stream} is created",
+             lambda: demo.coterie("stream", "create", stream, *words).code == 0 or stream in does(demo, "stream", "ls"))
 
 
 def restart(demo):
@@ -44,7 +46,8 @@ def restart(demo):
 def http(demo, path, body=None, headers=None):
     """The status and the JSON body, which must be UTF-8."""
     try:
-        with urllib.request.urlopen(urllib.request.Request(f"http://{host(demo)}:7072{path}", body, headers or {}), timeout=120) as response:
+        request = urllib.request.Request(f"http://{host(demo)}:7072{path}", body, headers or {})
+        with urllib.request.urlopen(request, timeout=120) as response:
             return response.status, json.loads(response.read().decode())
     except urllib.error.HTTPError as error:
         return error.code, json.loads(error.read().decode())
@@ -97,7 +100,8 @@ def odd_texts_stay_readable_across_a_restart(demo):
     claim(message["MessageAttributes"] == {LONG: {"DataType": "String", "StringValue": LONG},
                                            "raw": {"DataType": "Binary", "BinaryValue": "YmFk/8M="}}, "headers arrive exactly", message)
     client = admin.AdminClient({"bootstrap.servers": host(demo)})
-    wait_for("the group is listed", lambda: LONG in [one.group_id for one in client.list_consumer_groups(request_timeout=120).result().valid])
+    wait_for("the group is listed",
+             lambda: LONG in [one.group_id for one in client.list_consumer_groups(request_timeout=120).result().valid])
     consumer = confluent_kafka.Consumer({"bootstrap.servers": host(demo), "group.id": LONG})
     position = consumer.committed([confluent_kafka.TopicPartition("texts", 0)], timeout=300)[0]
     consumer.close()

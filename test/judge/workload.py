@@ -4,9 +4,8 @@ import random
 import threading
 import time
 
-from clients import NotApplied, Unknown
-
 import demo_cluster
+from clients import NotApplied, Unknown
 
 STOP_SECONDS = 180  # for a client to end what it has begun: a round that stands still is not time that was judged
 EPOCH_SECONDS = 0.6  # a register lives that long, so that histories stay short
