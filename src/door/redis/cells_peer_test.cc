@@ -213,6 +213,7 @@ const char* const kTemplates[] = {
     "XRANGE stream - + COUNT x",
     "XREAD STREAMS stream",
     "XREAD COUNT 1",
+    "XREAD COUNT 1 GROUP",
     "XREAD STREAMS stream x",
     "XDEL stream x",
     "SCAN x",

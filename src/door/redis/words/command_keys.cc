@@ -26,8 +26,11 @@ std::optional<std::vector<std::size_t>> Counted(std::size_t at, Words words) {
 std::optional<std::vector<std::size_t>> AfterStreams(Words words) {
   for (std::size_t i = 1; i < words.size(); ++i) {
     if (!IsWord(words[i], "streams")) {
-      if (IsWord(words[i], "group")) i += 2;
-      if (IsWord(words[i], "count") || IsWord(words[i], "block")) ++i;
+      if (IsWord(words[i], "group")) {
+        i += 2;
+      } else if (IsWord(words[i], "count") || IsWord(words[i], "block")) {
+        ++i;
+      }
       continue;
     }
     const std::size_t rest = words.size() - i - 1;
