@@ -15,6 +15,7 @@ import re
 import sys
 from pathlib import Path
 
+SRC = Path(__file__).resolve().parent.parent / "src"
 SOURCES_MAX = 16
 HEADERS_OF = collections.defaultdict(set)  # by a name that they declare
 

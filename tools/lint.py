@@ -13,9 +13,12 @@ import re
 import shlex
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+import batches
 
 ROOT = Path(__file__).resolve().parent.parent
 LAST_UNCHECKED_COMMIT = "bd0cf7d7"
@@ -74,26 +77,43 @@ def compiler_flags(build: Path) -> dict[Path, list[str]]:
     return flags
 
 
-def clang_tidy(path: Path, headers: Sequence[Path], build: Path) -> str:
-    """Checks one file and the new headers that it includes. A file that the build does not list gets its closest neighbour's flags."""
-    known = compiler_flags(build)
-    neighbour = max(known, key=lambda other: (other == path, len(Path(os.path.commonpath([other, path])).parts), "_test" in other.name))
-    flags = [*known[neighbour], "-xc++", "-Wno-pragma-once-outside-header", "-Wno-unused-const-variable", "-Wno-unused-function"]
-    included = subprocess.run(["clang++-19", *flags, "-M", path], capture_output=True, text=True).stdout.replace("\\\n", "").split()[1:]
-    inputs = [Path(name) for name in included]
-    checked = [header for header in headers if header in inputs]
-    digest = hashlib.sha256(repr([flags, checked]).replace(str(ROOT), "").encode())
-    for file in [ROOT / ".clang-tidy", path, *inputs]:
-        digest.update(file.read_bytes())
-    if (PASSED / digest.hexdigest()).exists():
-        return ""
-    header_filter = "|".join(re.escape(str(header)) for header in checked) or "^$"
-    found = findings("clang-tidy-19", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--header-filter={header_filter}", path,
-                     "--", *flags)
-    if not found:
-        PASSED.mkdir(parents=True, exist_ok=True)
-        (PASSED / digest.hexdigest()).touch()
-    return found
+class CppFile:
+    """A new file with its compiler flags. A file that the build does not list gets those of its closest neighbour."""
+
+    def __init__(self, path: Path, headers: Sequence[Path], build: Path) -> None:
+        known = compiler_flags(build)
+        neighbour = max(known, key=lambda other: (other == path, len(Path(os.path.commonpath([other, path])).parts), "_test" in other.name))
+        self.path = path
+        self.flags = [*known[neighbour], "-xc++", "-Wno-pragma-once-outside-header", "-Wno-unused-const-variable", "-Wno-unused-function"]
+        rule = subprocess.run(["clang++-19", *self.flags, "-M", path], capture_output=True, text=True).stdout
+        inputs = [Path(name) for name in rule.replace("\\\n", "").split()[1:]]
+        self.checked = [path, *(header for header in headers if header in inputs)]
+        digest = hashlib.sha256(repr([self.flags, self.checked]).replace(str(ROOT), "").encode())
+        for file in [ROOT / ".clang-tidy", path, *inputs]:
+            digest.update(file.read_bytes())
+        self.passed = PASSED / digest.hexdigest()
+
+
+def clang_tidy(files: Sequence[CppFile]) -> str:
+    """Checks files, and the new headers that they include, as one translation unit: nearly all of the time goes to library headers.
+
+    Files with findings are checked again by themselves, so a conflict between two of them is never reported."""
+    flags = dict.fromkeys(flag for file in files for flag in file.flags)
+    checked = "|".join(sorted({re.escape(str(path)) for file in files for path in file.checked}))
+    with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
+        print(*(f'#include "{file.path}"  // NOLINT(bugprone-suspicious-include)' for file in files), sep="\n", file=unit, flush=True)
+        found = findings("clang-tidy-19", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--header-filter={checked}",
+                         unit.name if len(files) > 1 else files[0].path, "--", *flags)
+    if found and len(files) > 1:
+        suspects = [file for file in files if any(f"{path}:" in found for path in file.checked)] or files
+        others = [file for file in files if file not in suspects]
+        return "".join(clang_tidy(group) for group in [*([file] for file in suspects), others] if group)
+    if found:
+        return found
+    PASSED.mkdir(parents=True, exist_ok=True)
+    for file in files:
+        file.passed.touch()
+    return ""
 
 
 def cpp_checks(files: Sequence[Path], build: Path) -> Iterator[Check]:
@@ -102,8 +122,12 @@ def cpp_checks(files: Sequence[Path], build: Path) -> Iterator[Check]:
         yield functools.partial(findings, "clang-format-19", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror",
                                 *sources, *headers)
     included = {ROOT / "src" / name for source in sources for name in re.findall(r'#include "(.*)"', source.read_text())}
-    for path in sources + [header for header in headers if header not in included]:
-        yield functools.partial(clang_tidy, path, headers, build)
+    lone_headers = [header for header in headers if header not in included]
+    due = {path: file for path in sources + lone_headers if not (file := CppFile(path, headers, build)).passed.exists()}
+    groups = [[source.path for source in batch] for batch in batches.batches_of(batches.Source(path) for path in sources if path in due)]
+    for group in [*groups, [header for header in lone_headers if header in due]]:
+        if group:
+            yield functools.partial(clang_tidy, [due[path] for path in group])
 
 
 def python_checks(files: Sequence[Path], root: Path, build: Path) -> Iterator[Check]:

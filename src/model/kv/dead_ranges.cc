@@ -115,8 +115,8 @@ std::string DeadRangeScan::Skip(std::string_view position) {
 
 void DeadRangeScan::PassLive(std::string_view prefix) {
   EndRun(prefix);
-  static const std::string kSuffix = layout::AfterVersions({});
-  run_begin_.assign(prefix).append(kSuffix);  // without an allocation for each key
+  static const std::string suffix = layout::AfterVersions({});
+  run_begin_.assign(prefix).append(suffix);  // without an allocation for each key
 }
 
 void DeadRangeScan::EndRun(std::string_view position) {
