@@ -82,6 +82,7 @@ int RunClients(Bed& db, Random& random, std::string_view level) {
   };
   constexpr std::string_view kLevels[] = {"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"};
   std::vector<Client> clients;
+  clients.reserve(3);
   for (int i = 0; i < 3; ++i) clients.push_back({i == 0 ? db.ConnectElsewhere() : db.Connect()});
   int committed = 0;
   for (int step = 0; step < 150; ++step) {

@@ -67,7 +67,7 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
   {
     const BindingScope scope = BindingScope::Recording(session_, &out);
     Binder binder(session_, text, {});
-    COT_TRY(bind(binder));
+    COT_TRY(std::invoke(bind, binder));
   }
   const auto is_temporary = [](const auto& one) { return one.oid() >= kFirstTemporaryOid; };
   if (owner.schema() != kTemporary && (std::ranges::any_of(out.names(), is_temporary) ||

@@ -6,6 +6,7 @@
 #include <array>
 #include <set>
 
+#include "base/status.h"
 #include "sql/parse/fields.h"
 #include "sql/types/function.h"
 #include "sql/types/names.h"
