@@ -80,9 +80,9 @@ SqlStatus Binder::BindAggregateOrder(const PgQuery__FuncCall& call, AggregateCal
     COT_ASSIGN(ExprPtr value, Bind(node->sort_by->node));
     COT_ASSIGN(value, Settle(std::move(value)));
     const auto is_same = [&](const ExprPtr& argument) {
-      const bool converted = argument->kind == Expr::Kind::kCast;
-      return TextOf(*argument) == TextOf(*value) ||
-             (converted && TextOf(*argument->arguments[0]) == TextOf(*value));
+      const bool converted =
+          argument->kind == Expr::Kind::kCast && argument->context == CastContext::kImplicit;
+      return TextOf(converted ? *argument->arguments[0] : *argument) == TextOf(*value);
     };
     if (out->distinct && std::ranges::none_of(out->arguments, is_same)) {
       return Refuse("42P10",
@@ -122,7 +122,10 @@ SqlResult<ExprPtr> Binder::AddAggregate(const PgQuery__FuncCall& call, Aggregate
   }
   const Oid type = aggregate.call.result;
   std::string text = AggregateText(aggregate);
-  const auto known = std::ranges::find(level_->aggregate_texts, text);
+  const auto varies = [](const ExprPtr& e) { return IsVolatile(*e); };
+  const auto known = std::ranges::any_of(aggregate.arguments, varies)
+                         ? level_->aggregate_texts.end()
+                         : std::ranges::find(level_->aggregate_texts, text);
   const auto at = static_cast<std::size_t>(known - level_->aggregate_texts.begin());
   if (known == level_->aggregate_texts.end()) {
     aggregate.place = level_->NewPlace(Computed::kAggregate);

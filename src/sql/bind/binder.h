@@ -95,6 +95,8 @@ class Binder {
 
   // subqueries.cc
   SqlResult<ExprPtr> BindSubquery(const PgQuery__SubLink& link);
+  /// Binds the query into `*query`, and returns a kSubquery of it whose type is still to be set.
+  SqlResult<ExprPtr> BindInnerQuery(const PgQuery__SubLink& link, Query* query);
   /// (a, b) IN (SELECT ...): what `subquery` gives is compared field by field.
   SqlResult<ExprPtr> CompareWithRows(const PgQuery__SubLink& link, ExprPtr row, ExprPtr subquery,
                                      Query query);
@@ -133,6 +135,8 @@ class Binder {
 
   // windows.cc
   SqlStatus NameWindows(Nodes definitions);
+  /// Reports the errors of named windows, even of those that no function uses.
+  SqlStatus CheckWindows(Nodes definitions);
   /// The named window that a definition builds on; null: none. Errors: 42704, 42P20.
   SqlResult<const PgQuery__WindowDef*> BaseOf(const PgQuery__WindowDef& definition) const;
   /// Coerces the arguments of a window function that is no aggregate, and returns its type.
@@ -146,6 +150,10 @@ class Binder {
   /// RANGE with offsets: what rows are compared by, and how far from that the frame reaches.
   SqlStatus BindRange(const PgQuery__WindowDef& definition, const QueryLevel::WindowSet& set,
                       WindowFrame* out);
+  /// The value at which a RANGE frame begins or ends: `key` minus or plus the offset. `lowest`: it
+  /// is the frame's lower limit, whichever way the rows are sorted.
+  SqlResult<ExprPtr> BindRangeLimit(const Node* offset, const ExprPtr& key, bool subtract,
+                                    bool lowest, int location);
   PlanPtr PlanWindows(PlanPtr plan);
   SqlResult<ExprPtr> BindGrouping(const PgQuery__GroupingFunc& grouping);
 
@@ -157,6 +165,7 @@ class Binder {
   void AddNeeds(const Binder& other);
   /// A call as the query that it stands for, opened with the row around it.
   SqlResult<Query> BindOwnQuery(const catalog::Function& function, Exprs arguments);
+  /// For a SETOF function, a call of a built-in set-returning function that gives its rows.
   SqlResult<ExprPtr> BindOwnCall(const catalog::Function& function, Exprs arguments, int location);
   /// Null: the item of FROM is no such call.
   SqlResult<FromItemPtr> BindOwnRows(const PgQuery__RangeFunction& range);
@@ -189,7 +198,7 @@ class Binder {
   SqlResult<FromItemPtr> BindSharedScan(const SharedName& shared, const PgQuery__RangeVar& name);
   SqlResult<FromItemPtr> BindJoin(const PgQuery__JoinExpr& join);
   SqlStatus BindUsing(std::vector<std::string> names, std::size_t left, std::size_t right,
-                      FromItem* item);
+                      bool right_join, FromItem* item);
   SqlResult<FromItemPtr> BindRangeQuery(const PgQuery__RangeSubselect& range);
   SqlResult<FromItemPtr> BindRangeFunction(
       const PgQuery__RangeFunction& range);  // function_rows.cc
@@ -214,7 +223,7 @@ class Binder {
   SqlStatus Heighten(std::size_t steps);
   /// Error: 42P19, the query uses its working table in a way that recursion does not allow.
   SqlStatus CheckRecursion() const;
-  /// All between FROM and the select list: groups, windows and set-returning functions.
+  /// Groups and windows, with the set-returning functions that their keys use.
   SqlResult<PlanPtr> PlanComputed(PlanPtr plan, Groups groups, ExprPtr having,
                                   std::vector<Target>* targets);
   SqlResult<std::vector<Target>> BindTargets(Nodes list);
@@ -229,14 +238,14 @@ class Binder {
                                                    FromItem* from, const Exprs& conditions);
   SqlStatus AddLocked(const PgQuery__LockingClause& clause, FromItem& item, bool nullable,
                       std::set<std::string_view>* found, LockRows* out);
-  /// Sorts wide rows: they are locked in the order in which they are wanted.
-  PlanPtr SortWide(PlanPtr plan, const std::vector<Target>& targets, Ordering* order);
 
   // order.cc
   struct Ordering {
-    std::vector<SortKey> keys;
-    std::vector<SortKey> distinct;  // DISTINCT, or DISTINCT ON
+    std::vector<SortKey> keys{};
+    std::vector<SortKey> distinct{};  // DISTINCT, or DISTINCT ON
     bool on = false;
+    ExprPtr count{};  // of LIMIT and OFFSET; null: there is none
+    ExprPtr offset{};
   };
   SqlResult<Ordering> BindOrder(const PgQuery__SelectStmt& select, std::vector<Target>* targets);
   SqlResult<int> BindSortTarget(const Node* node, std::vector<Target>* targets, std::size_t shown);
@@ -245,11 +254,21 @@ class Binder {
   /// Has a table's rows come as they are wanted, if an index has them so: then `order` is none.
   PlanPtr ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
                       const std::vector<Target>& targets, Ordering* order) const;
-  /// Sorts, and leaves what LIMIT and OFFSET do.
+  /// Binds LIMIT and OFFSET into `order`.
   /// `captures`: not null if the plan is opened with the row of the query around it, which is then
   /// the current one; gets what LIMIT and OFFSET look at.
-  SqlResult<PlanPtr> OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& select,
-                                 const Ordering& order, std::set<Place>* captures = nullptr);
+  SqlStatus BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
+                      std::set<Place>* captures = nullptr);
+  /// ORDER BY and DISTINCT. `top`: no row beyond LIMIT will be read.
+  static PlanPtr PlanSort(PlanPtr plan, const Ordering& order, bool top);
+  static PlanPtr PlanLimit(PlanPtr plan, const Ordering& order);
+  /// The same as PlanSort for wide rows, before the select list is computed. Clears the keys of
+  /// `order`. A volatile target that is a key is replaced by the value that was sorted.
+  PlanPtr SortWide(PlanPtr plan, std::vector<Target>* targets, Ordering* order, bool top);
+  /// The select list with its set-returning functions, ORDER BY, DISTINCT and LIMIT. The targets
+  /// behind the first `shown` are only sort keys.
+  SqlResult<PlanPtr> PlanOutput(PlanPtr plan, std::vector<Target> targets, std::size_t shown,
+                                Ordering order);
   SqlResult<ExprPtr> BindCount(const Node* node, std::string_view clause,
                                std::set<Place>* captures);
   /// ORDER BY and LIMIT over a query whose columns are all that can be named.
@@ -330,13 +349,15 @@ class Binder {
   const SharedScope* shared_ = nullptr;
   std::map<Oid, int> reads_;  // how often the statement names each table
   std::map<Oid, bool> uses_;
-  Oid view_schema_ = 0;       // of the view whose query it binds; 0: of none
-  bool in_function_ = false;  // parameters are its arguments
-  bool takes_sets_ = false;   // a function that gives rows may be called here
-  bool in_step_ = false;      // of a recursive query
-  int sublinks_ = 0;          // subqueries in expressions that are being bound
-  std::size_t height_ = 0;    // of the tallest plan bound so far within the current query
-  std::size_t queries_ = 0;   // bound so far, with those of views and functions
+  Oid view_schema_ = 0;        // of the view whose query it binds; 0: of none
+  bool in_function_ = false;   // parameters are its arguments
+  bool takes_sets_ = false;    // a function that gives rows may be called here
+  bool in_step_ = false;       // of a recursive query
+  int sublinks_ = 0;           // subqueries in expressions that are being bound
+  std::size_t height_ = 0;     // of the tallest plan bound so far within the current query
+  std::size_t queries_ = 0;    // bound so far, with those of views and functions
+  std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
+  int call_depth_ = 0;         // see Expr::call_depth
   bool writes_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;

@@ -28,6 +28,19 @@ bool Takes(const SessionFunction& function, std::span<const Oid> types) {
   return true;
 }
 
+/// Whether a user's function has exactly these argument types while the built-in one needs casts.
+bool IsOverloadedByUser(const FunctionCall& built_in, std::span<const Oid> types, Nodes name,
+                        const Catalog& all, const CatalogNames& names) {
+  if (built_in.function == nullptr || std::ranges::equal(built_in.function->arguments, types))
+    return false;
+  return std::ranges::any_of(all.functions(), [&](const auto& one) {
+    const catalog::Function& own = *one.second;
+    return name.size() == 1 && own.name() == LastWord(name) &&
+           std::ranges::equal(own.arguments(), types, {}, &catalog::Argument::type) &&
+           names.MayMean({own.name()}, own);
+  });
+}
+
 constexpr std::array<std::string_view, 11> kWindowFunctions = {
     "row_number", "rank", "dense_rank",  "percent_rank", "cume_dist", "ntile",
     "lag",        "lead", "first_value", "last_value",   "nth_value"};
@@ -63,6 +76,7 @@ SqlResult<ExprPtr> Binder::BindSessionFunction(std::string_view name, Exprs* arg
   ExprPtr out = Expr::Make(Kind::kSession, found->result, std::move(*arguments));
   out->session = found;
   calls_redis_ = calls_redis_ || found->on_keys;
+  if (IsVolatile(*out)) ++volatiles_;
   return out;
 }
 
@@ -73,7 +87,10 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
   auto call = ResolveFunction(name, types);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
+  if (call->cast && types[0] == type_oid::kRecord)
+    return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
   if (call->cast) return Coerce(std::move(arguments[0]), call->result, -1, CastContext::kExplicit);
+  if (call->function != nullptr && call->function->volatility == 'v') ++volatiles_;
   for (std::size_t i = 0; i < arguments.size() && i < call->arguments.size(); ++i) {
     COT_ASSIGN(arguments[i],
                Coerce(std::move(arguments[i]), call->arguments[i], -1, CastContext::kImplicit));
@@ -115,20 +132,22 @@ SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
   const auto found = ResolveFunction(name, types);
-  if (qualified || !found) {
-    COT_ASSIGN(const FunctionPtr own, FindOwnFunction(names, arguments, call.location));
-    if (own != nullptr) return BindOwnCall(*own, std::move(arguments), call.location);
-    if (qualified) {
+  FunctionPtr own;
+  if (qualified || !found ||
+      IsOverloadedByUser(*found, types, names, *session_.catalog, *context_->names)) {
+    COT_ASSIGN(own, FindOwnFunction(names, arguments, call.location));
+    if (own == nullptr && qualified) {
       return Refuse("42883", fmt::format("function {}.{} does not exist", WordOf(names[0]), name),
                     call.location);
     }
   }
-  if (found && found->aggregate != nullptr)
+  if (own == nullptr && found && found->aggregate != nullptr)
     return BindAggregate(call, *found, std::move(arguments), std::move(captures));
   if (call.agg_star || call.agg_distinct || call.agg_filter != nullptr || call.n_agg_order > 0) {
     return Refuse("42809", fmt::format("{} is not an aggregate function", name), call.location);
   }
-  COT_ASSIGN(ExprPtr out, BindFunction(name, std::move(arguments), call.location));
+  COT_ASSIGN(ExprPtr out, own != nullptr ? BindOwnCall(*own, std::move(arguments), call.location)
+                                         : BindFunction(name, std::move(arguments), call.location));
   if (out->kind != Kind::kCall || !out->call.function->set || takes_sets) return out;
   return AddSetCall(std::move(out));
 }

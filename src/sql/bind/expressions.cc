@@ -19,6 +19,7 @@ using Kind = Expr::Kind;
 namespace {
 
 constexpr std::size_t kRowFieldsMax = 1664;
+constexpr std::size_t kSubscriptsMax = 6;
 
 SqlStatus CheckCollatable(Oid type) {
   const Oid scalar = CategoryOf(type) == 'A' ? ElementOf(type) : type;
@@ -296,7 +297,12 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
   for (const Node* node : COT_NODES(&array, elements)) {
     const bool nested = node->node_case == COT_NODE(A_ARRAY_EXPR);
     COT_ASSIGN(ExprPtr one, nested ? BindArray(*node->a_array_expr, element) : Bind(node));
-    joined = joined || CategoryOf(TypeOf(*one)) == 'A';
+    const Oid own = TypeOf(*one);
+    if (CategoryOf(own) == 'A' && ArrayTypeOf(own) != 0) {  // int2vector and oidvector
+      return Refuse("0A000", fmt::format("arrays of {} are not supported", FormatType(own, -1)),
+                    array.location);
+    }
+    joined = joined || CategoryOf(own) == 'A';
     elements.push_back(std::move(one));
   }
   if (elements.empty() && element == 0) {
@@ -360,6 +366,8 @@ SqlResult<ExprPtr> Binder::BindIndirection(const PgQuery__AIndirection& indirect
     COT_ASSIGN(array, FieldOf(*array, WordOf(steps.front()), array->location));
   }
   if (steps.empty()) return array;
+  if (steps.size() > kSubscriptsMax)
+    return Refuse("54000", "number of array dimensions exceeds the maximum (6)");
   const Oid element = CategoryOf(array->type) == 'A' ? ElementOf(array->type) : 0;
   Exprs arguments = {array};
   for (const Node* node : steps) {

@@ -202,6 +202,7 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   const BindingScope scope(session_, BindingsOf(view.stored));
   Binder inner(session_, view.stored.query(), {});
   inner.depth_ = depth_ + 1;
+  inner.call_depth_ = call_depth_;
   inner.view_schema_ = view.stored.schema();
   // A view means what it meant when it was made, whatever stands around it.
   COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));
@@ -303,7 +304,8 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
       }
     }
   }
-  if (!names.empty()) COT_TRY(BindUsing(std::move(names), begin, middle, item.get()));
+  const bool right_join = join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT;
+  if (!names.empty()) COT_TRY(BindUsing(std::move(names), begin, middle, right_join, item.get()));
   if (join.quals != nullptr) {
     level_->first_source = first_source;
     level_->first_visible = begin;
@@ -311,7 +313,7 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
     level_->first_source = level_->first_visible = 0;
     item->conditions.push_back(std::move(condition));
   }
-  if (join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT) std::swap(item->left, item->right);
+  if (right_join) std::swap(item->left, item->right);
   if (join.alias == nullptr) return item;
   Source source;
   source.columns.assign(level_->visible.begin() + static_cast<std::ptrdiff_t>(begin),
@@ -326,7 +328,7 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
 
 /// [PG15 §7.2.1.1]: the columns that are joined by come once, and first.
 SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, std::size_t right,
-                            FromItem* item) {
+                            bool right_join, FromItem* item) {
   std::vector<VisibleColumn>& visible = level_->visible;
   std::vector<VisibleColumn> merged;
   const auto find = [&](std::size_t begin, std::size_t end,
@@ -356,14 +358,14 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
     COT_ASSIGN(ExprPtr equal,
                Operate("=", std::make_shared<Expr>(*a), std::make_shared<Expr>(*b), -1));
     item->conditions.push_back(std::move(equal));
-    ExprPtr value = a;
-    if (item->join != HashJoin::Kind::kInner || a->type != b->type) {
+    ExprPtr value = right_join ? b : a;
+    if (item->join == HashJoin::Kind::kFull || a->type != b->type) {
       COT_ASSIGN(const Oid type, Common(std::vector<ExprPtr>{a, b}, "JOIN/USING"));
       COT_ASSIGN(ExprPtr x, Coerce(std::make_shared<Expr>(*a), type, -1, CastContext::kImplicit));
       COT_ASSIGN(ExprPtr y, Coerce(std::make_shared<Expr>(*b), type, -1, CastContext::kImplicit));
-      value = item->join == HashJoin::Kind::kInner
-                  ? x
-                  : Expr::Make(Expr::Kind::kCoalesce, type, {x, std::move(y)});
+      value = right_join ? y : x;
+      if (item->join == HashJoin::Kind::kFull)
+        value = Expr::Make(Expr::Kind::kCoalesce, type, {std::move(x), std::move(y)});
     }
     merged.push_back({.name = name, .value = std::move(value)});
   }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/column_name.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -76,9 +77,7 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
     if (value->type == type_oid::kRecord && !pairs) {
       return Refuse("0A000", "a record is not supported in FROM: write its fields");
     }
-    const std::string name(call->node_case == COT_NODE(FUNC_CALL)
-                               ? LastWord(COT_NODES(call->func_call, funcname))
-                               : "value");
+    const std::string name = NameFor(call);
     if (source.name.empty()) source.name = name;
     if (pairs) {
       std::ranges::move(PairOf(*value, *level_), std::back_inserter(source.columns));

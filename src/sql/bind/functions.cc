@@ -9,6 +9,8 @@
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/binding_scope.h"
+#include "sql/types/arrays.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -52,9 +54,21 @@ SqlResult<FunctionPtr> Binder::FindOwnFunction(Nodes name, std::span<const ExprP
 
 namespace {
 
+/// The body of a void function runs to its end, and its rows are discarded. The result is NULL, or
+/// an empty set.
+PlanPtr Drained(const catalog::Function& f, PlanPtr rows) {
+  auto all = std::make_shared<Group>();
+  all->inner = std::move(rows);
+  all->sets.emplace_back();
+  if (!f.set()) return all;
+  auto none = std::make_shared<Filter>();
+  none->inner = std::move(all);
+  none->condition = {Expr::Constant(type_oid::kBool, Datum(false))};
+  return none;
+}
+
 /// What a function gives: the rows of its body for each row of arguments, which is `width` wide.
-Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query body,
-             std::set<Place> captures) {
+Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query body, int call_depth) {
   auto scan = std::make_shared<QueryScan>();
   scan->query = std::move(body.plan);
   scan->places = {.first = width, .count = static_cast<int>(body.columns.size())};
@@ -64,23 +78,45 @@ Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query bod
   join->right = std::move(scan);
   auto project = std::make_shared<Project>();
   project->inner = std::move(join);
-  Query out{.captures = std::move(captures)};
+  Query out;
   if (f.result() == type_oid::kVoid) {
-    project->targets.push_back(Expr::Constant(type_oid::kVoid, Datum::Text("")));
+    project->inner = Drained(f, std::move(project->inner));
+    project->targets.push_back(Expr::Constant(type_oid::kVoid, Datum()));
     out.columns.push_back({.name = f.name(), .type = type_oid::kVoid});
   } else {
     for (int i = 0; i < static_cast<int>(body.columns.size()); ++i) {
       const Oid type = body.columns[static_cast<std::size_t>(i)].type;
       project->targets.push_back(Expr::Slot(width + i, type));
-      out.columns.push_back(
-          {.name = f.columns().empty() ? f.name() : f.columns(i).name(), .type = type});
+      std::string name = f.columns().empty() ? "" : f.columns(i).name();
+      if (name.empty()) name = f.columns_size() > 1 ? fmt::format("column{}", i + 1) : f.name();
+      out.columns.push_back({.name = std::move(name), .type = type});
     }
   }
   auto whole = std::make_shared<Level>();
   whole->inner = std::move(project);
   whole->width = width + static_cast<int>(body.columns.size());
+  whole->call_depth = call_depth;
   out.plan = std::move(whole);
   return out;
+}
+
+PlanPtr FirstRowOf(PlanPtr rows) {
+  auto first = std::make_shared<Limit>();
+  first->inner = std::move(rows);
+  first->count = Expr::Constant(type_oid::kInt8, Datum(std::int64_t{1}));
+  return first;
+}
+
+/// In FROM, a function without SETOF has exactly one row: the first of its body, or NULLs.
+PlanPtr OneRowOf(const Query& query) {
+  auto nulls = std::make_shared<Values>();
+  std::vector<ExprPtr>& row = nulls->rows.emplace_back();
+  for (const Column& column : query.columns) row.push_back(Expr::Constant(column.type, Datum()));
+  auto both = std::make_shared<SetOperation>();
+  both->all = true;
+  both->left = query.plan;
+  both->right = std::move(nulls);
+  return FirstRowOf(std::move(both));
 }
 
 }  // namespace
@@ -90,6 +126,7 @@ void Binder::AddNeeds(const Binder& other) {
   locks_ = locks_ || other.locks_;
   height_ = std::max(height_, other.height_);
   queries_ += other.queries_;
+  volatiles_ += other.volatiles_;
   calls_redis_ = calls_redis_ || other.calls_redis_;
   for (const auto& [table, writes] : other.uses_) uses_[table] = uses_[table] || writes;
   for (const auto& [table, times] : other.reads_) reads_[table] += times;
@@ -104,7 +141,6 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   Source source{.name = f.name()};
   auto given = std::make_shared<Extend>();
   given->inner = PlanFrom(around, nullptr, {}, session_.database);
-  auto strict = std::make_shared<Filter>();
   Exprs there;
   std::set<Place> captures;
   for (int i = 0; i < f.arguments_size(); ++i) {
@@ -131,6 +167,8 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   COT_ASSIGN(const Parsed parsed, Parse(f.body()));
   Binder inner(session_, f.body(), {});
   inner.depth_ = depth_ + 1;
+  const int call_depth = f.volatility() == "v" ? inner.depth_ : 0;
+  inner.call_depth_ = std::max(call_depth, call_depth_);
   inner.in_function_ = true;
   inner.counts_ = false;
   inner.level_ = &around;
@@ -150,12 +188,16 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
     COT_ASSIGN(body, CoerceQuery(std::move(body), types, CastContext::kAssignment));
   }
 
+  PlanPtr row = std::move(given);
   if (f.strict()) {
-    strict->inner = std::move(given);
+    auto strict = std::make_shared<Filter>();
+    strict->inner = std::move(row);
     strict->condition = Joined(std::move(there));
-    return RowsOf(f, around.width, std::move(strict), std::move(body), std::move(captures));
+    row = std::move(strict);
   }
-  return RowsOf(f, around.width, std::move(given), std::move(body), std::move(captures));
+  Query out = RowsOf(f, around.width, std::move(row), std::move(body), call_depth);
+  out.captures = std::move(captures);
+  return out;
 }
 
 SqlStatus Binder::CheckFunction(const catalog::Function& function) {
@@ -172,24 +214,43 @@ SqlStatus Binder::CheckFunction(const catalog::Function& function) {
 
 SqlResult<ExprPtr> Binder::BindOwnCall(const catalog::Function& function, Exprs arguments,
                                        int location) {
-  if (function.set()) {
-    return Refuse(
-        "0A000",
-        fmt::format("functions that give rows are supported in FROM only: {}", function.name()),
-        location);
-  }
+  const std::size_t volatiles = volatiles_;
+  const bool varies =
+      std::ranges::any_of(arguments, [](const ExprPtr& e) { return IsVolatile(*e); });
+  std::string text;
+  for (const ExprPtr& argument : arguments) text += (text.empty() ? "" : ", ") + TextOf(*argument);
   COT_ASSIGN(Query query, BindOwnQuery(function, std::move(arguments)));
-  auto first = std::make_shared<Limit>();
-  first->inner = std::move(query.plan);
-  first->count = Expr::Constant(type_oid::kInt8, Datum(std::int64_t{1}));
-  ExprPtr out = Expr::Make(
-      Kind::kSubquery, query.columns.size() == 1 ? query.columns[0].type : Oid{type_oid::kRecord});
+  const Oid type = query.columns.size() == 1 ? query.columns[0].type : Oid{type_oid::kRecord};
+  ExprPtr out = Expr::Make(Kind::kSubquery, type);
   out->location = location;
-  out->plan = std::move(first);
+  out->call_text = fmt::format("{}({})/*{}*/", function.name(), text, function.oid());
   out->captures.assign(query.captures.begin(), query.captures.end());
-  out->constant = query.captures.empty() && !in_step_ && function.volatility() != "v";
-  for (const Column& column : query.columns) out->call.arguments.push_back(column.type);
-  return out;
+  // VOLATILE is the default, so the body tells whether an index may be searched by the result.
+  out->is_volatile = varies || volatiles_ != volatiles;
+  out->constant =
+      query.captures.empty() && !in_step_ && function.volatility() != "v" && !out->is_volatile;
+  out->call_depth = call_depth_;
+  std::vector<std::string> names;
+  for (const Column& column : query.columns) {
+    out->call.arguments.push_back(column.type);
+    names.push_back(column.name);
+  }
+  out->names = std::make_shared<const std::vector<std::string>>(std::move(names));
+  if (!function.set()) {
+    out->plan = FirstRowOf(std::move(query.plan));
+    return out;
+  }
+  if (type != function.result() || ArrayTypeOf(type) == 0) {
+    return Refuse("0A000",
+                  fmt::format("a set of rows or arrays is supported only as an item of FROM: {}",
+                              function.name()),
+                  location);
+  }
+  out->plan = std::move(query.plan);
+  out->subquery = Expr::Subquery::kArray;
+  out->compared = type;
+  out->type = ArrayTypeOf(type);
+  return BindFunction("unnest", {std::move(out)}, location);
 }
 
 SqlResult<FromItemPtr> Binder::BindOwnRows(const PgQuery__RangeFunction& range) {
@@ -206,10 +267,15 @@ SqlResult<FromItemPtr> Binder::BindOwnRows(const PgQuery__RangeFunction& range) 
   COT_ASSIGN(const FunctionPtr own, FindOwnFunction(name, arguments, call.location));
   if (own == nullptr) return FromItemPtr();
   COT_ASSIGN(Query query, BindOwnQuery(*own, std::move(arguments)));
-  // A function of one column has it under the alias.
-  if (range.alias != nullptr && query.columns.size() == 1 && own->columns().empty())
+  if (!own->set()) query.plan = OneRowOf(query);
+  // A function of one column has it under the alias, unless an OUT parameter names it.
+  const bool unnamed = own->columns().empty() || own->columns(0).name().empty();
+  if (range.alias != nullptr && query.columns.size() == 1 && unnamed)
     query.columns[0].name = range.alias->aliasname;
-  return AddQuery(std::move(query), range.alias, own->name());
+  const bool scalar = query.columns.size() == 1 && query.columns[0].type == own->result();
+  COT_ASSIGN(FromItemPtr item, AddQuery(std::move(query), range.alias, own->name()));
+  level_->sources.back().scalar = scalar;
+  return item;
 }
 
 }  // namespace coterie::sql

@@ -70,10 +70,16 @@ SqlResult<std::size_t> Binder::BindGroupKey(const Node* node, std::vector<Target
   if (HasInSets(*level_, *key, QueryLevel::Computed::kWindow))
     return Refuse("42P20", "window functions are not allowed in GROUP BY");
   COT_TRY(EqualityOf(0, key->type));
+  // Two output columns are two keys even if their expressions are equal: a grouping set may have
+  // only one of them. An expression stands for the first output column that equals it.
   const std::string text = TextOf(*key);
-  for (std::size_t i = 0; i < keys->size(); ++i) {
-    if (TextOf(*(*keys)[i]) == text) return i;
-  }
+  const auto is_same = [&](const ExprPtr& other) { return TextOf(*other) == text; };
+  const auto first = std::ranges::find_if(targets, is_same, &Target::value);
+  const bool named = std::ranges::find(targets, key, &Target::value) != targets.end();
+  if (first != targets.end() && !named) key = first->value;
+  const auto known =
+      first != targets.end() ? std::ranges::find(*keys, key) : std::ranges::find_if(*keys, is_same);
+  if (known != keys->end()) return static_cast<std::size_t>(known - keys->begin());
   keys->push_back(std::move(key));
   return keys->size() - 1;
 }
@@ -143,6 +149,14 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
     }
     sets = std::move(product);
   }
+  if (sets.size() == 1) {  // every key counts, so equal ones need to be computed only once
+    std::set<std::string> texts;
+    std::erase_if(out.keys, [&](const ExprPtr& key) {
+      return !texts.insert(TextOf(*key)).second && !IsVolatile(*key);
+    });
+    out.sets.emplace_back(out.keys.size(), true);
+    return out;
+  }
   std::set<std::vector<bool>> seen;
   for (const std::vector<std::size_t>& set : sets) {
     std::vector<bool> has(out.keys.size());
@@ -153,7 +167,9 @@ SqlResult<Binder::Groups> Binder::BindGroups(const PgQuery__SelectStmt& select,
 }
 
 SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
+  const auto itself = std::ranges::find(groups.keys, e);
   for (std::size_t i = 0; i < groups.keys.size(); ++i) {
+    if (itself != groups.keys.end() && *itself != groups.keys[i]) continue;
     if (groups.keys[i]->kind != e->kind || TextOf(*e) != groups.texts[i]) continue;
     ExprPtr key =
         Expr::Slot(groups.first_place + static_cast<int>(i), e->type, e->modifier, e->name);
@@ -174,9 +190,19 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
                   e->location);
   }
   for (const Place place : e->captures) {
-    if (place.depth != 0 || groups.free.contains(place.slot) || groups.in_keys.contains(place.slot))
-      continue;
-    return Refuse("42803", "subquery uses an ungrouped column from the outer query", e->location);
+    if (place.depth != 0 || groups.free.contains(place.slot)) continue;
+    if (!groups.in_keys.contains(place.slot))
+      return Refuse("42803", "subquery uses an ungrouped column from the outer query", e->location);
+    // It sees the group's first row, where a set clears only the keys that are plain columns.
+    const auto is_it = [&](const ExprPtr& key) {
+      return key->kind == Kind::kSlot && key->place == place;
+    };
+    if (groups.sets.size() > 1 && std::ranges::none_of(groups.keys, is_it)) {
+      return Refuse(
+          "0A000",
+          "a subquery or SQL function over an expression of a grouping set is not supported",
+          e->location);
+    }
   }
   if (e->arguments.empty()) return {};
   COT_TRY(CheckStack());

@@ -145,19 +145,4 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
   return {};
 }
 
-PlanPtr Binder::SortWide(PlanPtr plan, const std::vector<Target>& targets, Ordering* order) {
-  if (order->keys.empty()) return plan;
-  auto extend = std::make_shared<Extend>();
-  extend->inner = std::move(plan);
-  extend->first_place = level_->width;
-  auto sort = std::make_shared<Sort>();
-  for (SortKey key : std::exchange(order->keys, {})) {
-    extend->values.push_back(targets[static_cast<std::size_t>(key.column)].value);
-    key.column = level_->NewPlace();
-    sort->keys.push_back(key);
-  }
-  sort->inner = std::move(extend);
-  return sort;
-}
-
 }  // namespace coterie::sql

@@ -21,11 +21,18 @@ bool QueryLevel::Has(const Expr& expression, Computed what) const {
 SqlResult<ExprPtr> Binder::FindVisible(std::string_view table, std::string_view name,
                                        int location) {
   int depth = 0;
+  bool shadowed = false;  // the innermost table of that name lacks the column
   for (QueryLevel* level = level_; level != nullptr; level = level->outer, ++depth) {
-    if (level->hidden) continue;
+    if (level->hidden || (shadowed && !level->arguments)) continue;
     auto found = FindColumn(*level, table, name);
     if (!found) return std::unexpected(At(std::move(found.error()), location));
-    if (*found == nullptr) continue;
+    if (*found == nullptr) {
+      shadowed = !table.empty() &&
+                 std::ranges::any_of(
+                     std::span(level->sources).subspan(level->first_source),
+                     [&](const Source& source) { return source.name == table && !source.hidden; });
+      continue;
+    }
     Use(*level, **found);
     Capture(depth, **found);
     auto out = std::make_shared<Expr>(*Deepened(*found, depth));

@@ -43,6 +43,12 @@ void SetOperator(std::string_view sign, const FunctionCall& call, Expr* out) {
   out->comparison = static_cast<Comparison>(comparison - kComparisons.begin());
 }
 
+/// Two row constructors are compared field by field, where NULL is unknown. The whole row of a
+/// table is a value, and in values NULL fields are equal [PG15 §9.24.6].
+bool AreRowConstructors(const Expr& a, const Expr& b) {
+  return a.kind == Kind::kRecord && b.kind == Kind::kRecord && !a.names && !b.names;
+}
+
 Nodes ItemsOf(const Node* node) {
   return node->node_case == COT_NODE(LIST) ? COT_NODES(node->list, items) : Nodes();
 }
@@ -107,7 +113,7 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
     default:
       break;
   }
-  const bool rows = left != nullptr && left->kind == Kind::kRecord && right->kind == Kind::kRecord;
+  const bool rows = left != nullptr && AreRowConstructors(*left, *right);
   if (rows) return CompareRows(sign, left->arguments, right->arguments, e.location);
   return Operate(sign, std::move(left), std::move(right), e.location);
 }
@@ -215,7 +221,7 @@ SqlResult<ExprPtr> Binder::CompareWithEach(const PgQuery__AExpr& e, ExprPtr left
     left = let.Share(std::move(left));
   }
   for (ExprPtr& one : list) {
-    const bool rows = left->kind == Kind::kRecord && one->kind == Kind::kRecord;
+    const bool rows = AreRowConstructors(*left, *one);
     COT_ASSIGN(one, rows ? CompareRows(sign, left->arguments, one->arguments, e.location)
                          : Operate(sign, left, one, e.location));
   }

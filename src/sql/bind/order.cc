@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "sql/bind/binder.h"
@@ -168,13 +169,17 @@ PlanPtr Binder::ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
   return out;
 }
 
-SqlResult<PlanPtr> Binder::OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& select,
-                                       const Ordering& order, std::set<Place>* captures) {
+SqlStatus Binder::BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
+                            std::set<Place>* captures) {
   if (select.limit_option == PG_QUERY__LIMIT_OPTION__LIMIT_OPTION_WITH_TIES) {
     return Refuse("0A000", "WITH TIES is not supported");
   }
-  COT_ASSIGN(const ExprPtr count, BindCount(select.limit_count, "LIMIT", captures));
-  COT_ASSIGN(const ExprPtr offset, BindCount(select.limit_offset, "OFFSET", captures));
+  COT_ASSIGN(order->count, BindCount(select.limit_count, "LIMIT", captures));
+  COT_ASSIGN(order->offset, BindCount(select.limit_offset, "OFFSET", captures));
+  return {};
+}
+
+PlanPtr Binder::PlanSort(PlanPtr plan, const Ordering& order, bool top) {
   const auto make_distinct = [&] {
     auto distinct = std::make_shared<Distinct>();
     distinct->inner = std::move(plan);
@@ -186,21 +191,93 @@ SqlResult<PlanPtr> Binder::OrderAndCut(PlanPtr plan, const PgQuery__SelectStmt& 
     auto sort = std::make_shared<Sort>();
     sort->inner = std::move(plan);
     sort->keys = order.keys;
-    if (!order.on) {
-      sort->limit = count;
-      sort->offset = offset;
+    // Sort and Limit each compute the counts, and must agree on them.
+    const auto varies = [](const ExprPtr& e) { return e != nullptr && IsVolatile(*e); };
+    if (top && !order.on && !varies(order.count) && !varies(order.offset)) {
+      sort->limit = order.count;
+      sort->offset = order.offset;
     }
     plan = std::move(sort);
   }
   if (order.on) make_distinct();
-  if (count != nullptr || offset != nullptr) {
-    auto limit = std::make_shared<Limit>();
-    limit->inner = std::move(plan);
-    limit->count = count;
-    limit->offset = offset;
-    plan = std::move(limit);
-  }
   return plan;
+}
+
+PlanPtr Binder::PlanLimit(PlanPtr plan, const Ordering& order) {
+  if (order.count == nullptr && order.offset == nullptr) return plan;
+  auto limit = std::make_shared<Limit>();
+  limit->inner = std::move(plan);
+  limit->count = order.count;
+  limit->offset = order.offset;
+  return limit;
+}
+
+PlanPtr Binder::SortWide(PlanPtr plan, std::vector<Target>* targets, Ordering* order, bool top) {
+  if (order->keys.empty()) return plan;
+  auto extend = std::make_shared<Extend>();
+  extend->inner = std::move(plan);
+  extend->first_place = level_->width;
+  std::map<int, int> places;  // by target
+  for (std::vector<SortKey>* const keys : {&order->keys, &order->distinct}) {
+    for (SortKey& key : *keys) {
+      if (places.try_emplace(key.column, level_->width).second) {
+        const int place = level_->NewPlace();
+        ExprPtr& value = (*targets)[static_cast<std::size_t>(key.column)].value;
+        extend->values.push_back(value);
+        if (IsVolatile(*value)) value = Expr::Slot(place, value->type, value->modifier);
+      }
+      key.column = places[key.column];
+    }
+  }
+  plan = PlanSort(std::move(extend), *order, top);
+  *order = {.count = order->count, .offset = order->offset};
+  return plan;
+}
+
+/// [PG15 SELECT, SELECT List]: output expressions that are no sort keys are computed after sorting,
+/// and only for the rows that LIMIT reads. Where that cannot be observed and saves nothing, the
+/// output rows are sorted instead, since they are narrower.
+SqlResult<PlanPtr> Binder::PlanOutput(PlanPtr plan, std::vector<Target> targets, std::size_t shown,
+                                      Ordering order) {
+  std::vector<bool> is_key(targets.size());
+  for (const std::vector<SortKey>* const keys : {&order.keys, &order.distinct}) {
+    for (const SortKey& key : *keys) is_key[static_cast<std::size_t>(key.column)] = true;
+  }
+  bool sets_first = order.keys.empty();
+  bool postpone = false;
+  for (std::size_t i = 0; i < targets.size(); ++i) {
+    const Expr& value = *targets[i].value;
+    if (is_key[i]) {
+      sets_first = sets_first || level_->Has(value, QueryLevel::Computed::kSet);
+    } else {
+      postpone = postpone || IsVolatile(value) || (order.count != nullptr && HasSubquery(value));
+    }
+  }
+  if (sets_first) {
+    COT_ASSIGN(plan, PlanSets(std::move(plan), nullptr));
+  }
+  const bool sets_later = std::ranges::any_of(
+      level_->sets, [](const QueryLevel::SetCall& set) { return set.call != nullptr; });
+  if (postpone || sets_later) {
+    // A set may be empty, so LIMIT does not tell how many sorted rows are needed.
+    plan = SortWide(std::move(plan), &targets, &order, !sets_later);
+    COT_ASSIGN(plan, PlanSets(std::move(plan), nullptr));
+  }
+  const bool streams = order.keys.empty() && order.distinct.empty();
+  if (streams) targets.resize(shown);
+  auto project = std::make_shared<Project>();
+  project->inner = std::move(plan);
+  project->lazy = streams && order.count != nullptr;
+  for (Target& target : targets) {
+    project->lazy = project->lazy || IsVolatile(*target.value);
+    project->targets.push_back(std::move(target.value));
+  }
+  plan = PlanLimit(PlanSort(std::move(project), order, true), order);
+  if (targets.size() == shown) return plan;
+  auto trim = std::make_shared<Trim>();
+  trim->inner = std::move(plan);
+  trim->columns = shown;
+  return trim;
 }
 
 SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& select,
@@ -227,7 +304,8 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
     order.keys.push_back(key);
   }
   if (outer != nullptr) level_ = outer;
-  COT_ASSIGN(query.plan, OrderAndCut(std::move(query.plan), select, order, &query.captures));
+  COT_TRY(BindLimit(select, &order, &query.captures));
+  query.plan = PlanLimit(PlanSort(std::move(query.plan), order, true), order);
   level_ = before;
   return query;
 }

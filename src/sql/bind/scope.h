@@ -128,7 +128,7 @@ struct Query {
 /// A query of WITH, and those around that can be seen, too.
 struct SharedName {
   std::string name;
-  std::shared_ptr<SharedQuery> query;
+  std::shared_ptr<SharedQuery> query;  ///< null: of WITH RECURSIVE, and not bound yet
   std::vector<Column> columns{};
   bool in_step = false;               ///< bound now is the part of it that refers to itself
   Oid changes = 0;                    ///< the table that it changes; 0: none

@@ -7,6 +7,7 @@
 #include "sql/bind/column_name.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
+#include "sql/plan/access.h"
 #include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
@@ -42,11 +43,38 @@ std::string NameForQuery(const PgQuery__SubLink& link) {
   const PgQuery__SelectStmt* leftmost = link.subselect->select_stmt;
   while (leftmost->larg != nullptr) leftmost = leftmost->larg;
   const PgQuery__SelectStmt& select = *leftmost;
-  if (link.sub_link_type != PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK || select.n_target_list == 0) {
-    return "?column?";
-  }
+  if (link.sub_link_type != PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK) return "?column?";
+  if (select.n_target_list == 0) return "column1";  // VALUES
   const PgQuery__ResTarget& first = *select.target_list[0]->res_target;
   return *first.name != '\0' ? first.name : NameFor(first.val);
+}
+
+/// Takes the volatile conditions out of WHERE that must be tested for each row of the whole FROM
+/// clause. In a join, those that use columns are tested where the columns are read.
+std::vector<ExprPtr> TakeVolatile(const QueryLevel& level, std::vector<ExprPtr>* conditions) {
+  std::vector<ExprPtr> taken;
+  for (ExprPtr& one : Conjuncts(std::exchange(*conditions, {}))) {
+    const bool last = IsVolatile(*one) && (level.sources.size() == 1 || RestsOn(*one, {}));
+    (last ? taken : *conditions).push_back(std::move(one));
+  }
+  return taken;
+}
+
+/// Reads all rows first, so that a scan does not meet what a function writes for its earlier rows.
+PlanPtr ReadAhead(PlanPtr plan) {
+  auto unsorted = std::make_shared<Sort>();
+  unsorted->inner = std::move(plan);
+  return unsorted;
+}
+
+/// So `WHERE pg_try_advisory_lock(id) LIMIT 1` takes one lock, not one for each row of a batch.
+PlanPtr FilteredLazily(PlanPtr plan, std::vector<ExprPtr> conditions) {
+  if (conditions.empty()) return plan;
+  auto filter = std::make_shared<Filter>();
+  filter->inner = std::move(plan);
+  filter->condition = Joined(std::move(conditions));
+  filter->lazy = true;
+  return filter;
 }
 
 }  // namespace
@@ -173,6 +201,7 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   QueryLevel level{.outer = outer, .shared = shared_};
   QueryLevel* const before = std::exchange(level_, &level);
   COT_ASSIGN(FromItemPtr from, BindFrom(COT_NODES(&select, from_clause)));
+  const bool wrote = std::exchange(writes_, false);
   Exprs conditions;
   if (select.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr condition, BindBool(select.where_clause, "WHERE"));
@@ -194,29 +223,27 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
       return Refuse("42P20", "window functions are not allowed in HAVING");
   }
   COT_ASSIGN(Groups groups, BindGroups(select, targets, having != nullptr));
+  COT_TRY(CheckWindows(COT_NODES(&select, window_clause)));
   level.takes_sets = false;
   COT_TRY(CheckRecursion());
-  COT_TRY(Heighten(4 + 2 * level.sources.size() + 3 * level.windows.size() + level.sets.size()));
+  COT_TRY(Heighten(6 + 2 * level.sources.size() + 3 * level.windows.size() + level.sets.size()));
   COT_ASSIGN(const std::shared_ptr<LockRows> lock, BindLocking(select, from.get(), conditions));
+  Exprs volatiles = TakeVolatile(level, &conditions);
   PlanPtr plan = PlanFrom(level, std::move(from), std::move(conditions), session_.database);
   if (groups.sets.empty() && level.computed.empty())
     plan = ReadInOrder(std::move(plan), select, targets, &order);
+  const auto is_read_too = [&](const auto& use) { return use.second && reads_[use.first] > 1; };
+  if (writes_ && std::ranges::any_of(uses_, is_read_too)) plan = ReadAhead(std::move(plan));
+  writes_ = writes_ || wrote;
+  plan = FilteredLazily(std::move(plan), std::move(volatiles));
   if (lock != nullptr) {
-    lock->inner = SortWide(std::move(plan), targets, &order);
+    // Rows are locked in the order in which they are wanted, and locking may drop some.
+    lock->inner = SortWide(std::move(plan), &targets, &order, false);
     plan = lock;
   }
-  auto project = std::make_shared<Project>();
-  COT_ASSIGN(project->inner,
-             PlanComputed(std::move(plan), std::move(groups), std::move(having), &targets));
-  for (Target& target : targets) project->targets.push_back(std::move(target.value));
-  project->lazy = select.limit_count != nullptr && order.keys.empty() && order.distinct.empty();
-  COT_ASSIGN(plan, OrderAndCut(std::move(project), select, order));
-  if (targets.size() > shown) {
-    auto trim = std::make_shared<Trim>();
-    trim->inner = std::move(plan);
-    trim->columns = shown;
-    plan = std::move(trim);
-  }
+  COT_ASSIGN(plan, PlanComputed(std::move(plan), std::move(groups), std::move(having), &targets));
+  COT_TRY(BindLimit(select, &order));
+  COT_ASSIGN(plan, PlanOutput(std::move(plan), std::move(targets), shown, std::move(order)));
   auto whole = std::make_shared<Level>();
   whole->inner = std::move(plan);
   whole->width = level.width;
@@ -234,7 +261,7 @@ SqlResult<PlanPtr> Binder::PlanComputed(PlanPtr plan, Groups groups, ExprPtr hav
   for (const QueryLevel::WindowSet& set : level_->windows)
     keys.insert(keys.end(), set.keys.begin(), set.keys.end());
   COT_ASSIGN(plan, PlanSets(std::move(plan), &keys));
-  return PlanSets(PlanWindows(std::move(plan)), nullptr);
+  return PlanWindows(std::move(plan));
 }
 
 SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
@@ -259,8 +286,13 @@ SqlResult<std::vector<Binder::Target>> Binder::BindTargets(Nodes list) {
 
 SqlResult<Binder::Target> Binder::BindTarget(const PgQuery__ResTarget& target) {
   COT_ASSIGN(ExprPtr value, Bind(target.val));
-  return Target{.name = *target.name != '\0' ? target.name : NameFor(target.val),
-                .value = std::move(value)};
+  std::string name = *target.name != '\0' ? target.name : NameFor(target.val);
+  // The syntax does not tell what the column of (SELECT * FROM t) is called.
+  for (const Expr* e = value.get(); name.empty(); e = e->arguments[0].get()) {
+    if (e->kind == Kind::kSubquery) name = e->name;
+    if (e->kind != Kind::kCast) break;
+  }
+  return Target{.name = std::move(name), .value = std::move(value)};
 }
 
 SqlStatus Binder::SettleTargets(std::vector<Target>* targets, std::span<const Oid> wanted) {

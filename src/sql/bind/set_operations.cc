@@ -9,6 +9,19 @@
 
 namespace coterie::sql {
 
+namespace {
+
+/// How often the recursive queries that are being bound have referred to themselves so far.
+int CountRecursiveReferences(const SharedScope* scope) {
+  int count = 0;
+  for (; scope != nullptr; scope = scope->outer) {
+    if (scope->names.size() == 1) count += scope->names[0].references;
+  }
+  return count;
+}
+
+}  // namespace
+
 SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
                                     std::span<const Oid> wanted) {
   keeps_unknown_ = false;
@@ -62,13 +75,23 @@ SqlResult<Query> Binder::BindSetOperation(const PgQuery__SelectStmt& select, Que
   };
   std::vector<const PgQuery__SelectStmt*> chain = {&select};
   while (is_bare(*chain.back()->larg)) chain.push_back(chain.back()->larg);
+  const int references = CountRecursiveReferences(shared_);
   keeps_unknown_ = true;
   COT_ASSIGN(Query out, BindSelect(*chain.back()->larg, outer));
   for (; !chain.empty(); chain.pop_back()) {
+    const PgQuery__SelectStmt& one = *chain.back();
+    const int on_left = CountRecursiveReferences(shared_);
     keeps_unknown_ = true;
-    COT_ASSIGN(Query right, BindSelect(*chain.back()->rarg, outer));
+    COT_ASSIGN(Query right, BindSelect(*one.rarg, outer));
     keeps_unknown_ = false;
-    COT_ASSIGN(out, Combine(*chain.back(), std::move(out), std::move(right)));
+    // A step sees only the newest rows, so it can neither count rows nor tell that one is absent.
+    const int on_both = CountRecursiveReferences(shared_);
+    if ((one.op != PG_QUERY__SET_OPERATION__SETOP_UNION && one.all && on_both > references) ||
+        (one.op == PG_QUERY__SET_OPERATION__SETOP_EXCEPT && on_both > on_left)) {
+      return Refuse("42P19",
+                    "a recursive reference must not appear within EXCEPT or INTERSECT ALL");
+    }
+    COT_ASSIGN(out, Combine(one, std::move(out), std::move(right)));
     COT_TRY(Heighten(1));
   }
   return OrderOutput(std::move(out), select, outer);

@@ -13,20 +13,29 @@ namespace coterie::sql {
 
 using Kind = Expr::Kind;
 
+SqlResult<ExprPtr> Binder::BindInnerQuery(const PgQuery__SubLink& link, Query* query) {
+  const std::size_t volatiles = volatiles_;
+  ++sublinks_;
+  COT_ASSIGN(*query, BindSelect(*link.subselect->select_stmt, level_));
+  --sublinks_;
+  ExprPtr out = Expr::Make(Kind::kSubquery, type_oid::kBool);
+  out->location = link.location;
+  out->plan = query->plan;
+  out->captures.assign(query->captures.begin(), query->captures.end());
+  out->constant = query->captures.empty() && !in_step_;
+  out->is_volatile = volatiles_ != volatiles;
+  out->call_depth = call_depth_;
+  for (const Column& column : query->columns) out->call.arguments.push_back(column.type);
+  return out;
+}
+
 SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   ExprPtr left;
   if (link.testexpr != nullptr) {
     COT_ASSIGN(left, Bind(link.testexpr));
   }
-  ++sublinks_;
-  COT_ASSIGN(Query query, BindSelect(*link.subselect->select_stmt, level_));
-  --sublinks_;
-  ExprPtr out = Expr::Make(Kind::kSubquery, type_oid::kBool);
-  out->location = link.location;
-  out->plan = query.plan;
-  out->captures.assign(query.captures.begin(), query.captures.end());
-  out->constant = query.captures.empty() && !in_step_;
-  for (const Column& column : query.columns) out->call.arguments.push_back(column.type);
+  Query query;
+  COT_ASSIGN(ExprPtr out, BindInnerQuery(link, &query));
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXISTS_SUBLINK) {
     out->subquery = Expr::Subquery::kExists;
     return out;
@@ -40,6 +49,7 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXPR_SUBLINK) {
     out->type = type;
     out->modifier = query.columns[0].modifier;
+    out->name = query.columns[0].name;
     return out;
   }
   const Oid whole = ArrayTypeOf(type);
@@ -94,15 +104,11 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
 }
 
 SqlResult<ExprPtr> Binder::BindAssignedRow(const PgQuery__SubLink& link, std::size_t count) {
-  COT_ASSIGN(Query query, BindSelect(*link.subselect->select_stmt, level_));
+  Query query;
+  COT_ASSIGN(ExprPtr out, BindInnerQuery(link, &query));
   if (query.columns.size() != count)
     return Refuse("42601", "number of columns does not match number of values", link.location);
-  ExprPtr out = Expr::Make(Kind::kSubquery, type_oid::kRecord);
-  out->location = link.location;
-  out->plan = std::move(query.plan);
-  out->captures.assign(query.captures.begin(), query.captures.end());
-  out->constant = query.captures.empty();
-  for (const Column& column : query.columns) out->call.arguments.push_back(column.type);
+  out->type = type_oid::kRecord;
   return out;
 }
 

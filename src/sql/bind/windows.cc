@@ -34,6 +34,28 @@ bool IsOneOf(std::string_view name, const std::array<std::string_view, kSize>& n
   return std::ranges::find(names, name) != names.end();
 }
 
+/// The type of a RANGE offset for a sort key; 0: the two do not go together.
+Oid RangeOffsetType(Oid key, Oid offset) {
+  using namespace type_oid;
+  const auto is_integer = [](Oid type) { return type == kInt2 || type == kInt4 || type == kInt8; };
+  if (is_integer(key)) return offset == kUnknown ? key : is_integer(offset) ? offset : 0;
+  Oid type = 0;
+  if (key == kNumeric) type = kNumeric;
+  if (key == kFloat4 || key == kFloat8) type = kFloat8;
+  if (key == kInterval || (CategoryOf(key) == 'D' && key != kTimetz)) type = kInterval;
+  if (type == 0 || offset == type || offset == kUnknown) return type;
+  return CanCast(offset, type, CastContext::kImplicit) ? type : 0;
+}
+
+/// The ends of a frame may lie beyond the key's type, and a time must not wrap around at midnight.
+Oid WidenedForRange(Oid key, Oid offset) {
+  using namespace type_oid;
+  if (key == kTime) return kInterval;
+  if (key == kFloat4) return kFloat8;
+  if (key == kInt8 || offset == kInt8) return kNumeric;
+  return key == kInt2 || key == kInt4 ? Oid{kInt8} : key;
+}
+
 }  // namespace
 
 SqlStatus Binder::NameWindows(Nodes definitions) {
@@ -43,6 +65,20 @@ SqlStatus Binder::NameWindows(Nodes definitions) {
     if (level_->window_names.emplace(definition.name, &definition).second) continue;
     return Refuse("42P20", fmt::format("window \"{}\" is already defined", definition.name),
                   definition.location);
+  }
+  return {};
+}
+
+SqlStatus Binder::CheckWindows(Nodes definitions) {
+  for (const Node* node : definitions) {
+    QueryLevel::WindowSet set;
+    COT_TRY(BindWindowKeys(*node->window_def, &set));
+    for (const ExprPtr& key : set.keys) {
+      if (!level_->Has(*key, QueryLevel::Computed::kWindow)) continue;
+      return Refuse("42P20", "window functions are not allowed in window definitions",
+                    node->window_def->location);
+    }
+    COT_TRY(BindFrame(*node->window_def, set));
   }
   return {};
 }
@@ -208,6 +244,46 @@ SqlResult<ExprPtr> Binder::BindOffset(const Node* offset, std::string_view unit)
   return Refuse("42P10", fmt::format("argument of {} must not contain variables", unit));
 }
 
+SqlResult<ExprPtr> Binder::BindRangeLimit(const Node* offset, const ExprPtr& key, bool subtract,
+                                          bool lowest, int location) {
+  if (offset == nullptr) return ExprPtr();
+  COT_ASSIGN(ExprPtr by, BindOffset(offset, "RANGE"));
+  const Oid type = RangeOffsetType(key->type, TypeOf(*by));
+  if (type == 0) {
+    return Refuse("0A000",
+                  fmt::format("RANGE with offset PRECEDING/FOLLOWING is not supported for column "
+                              "type {} and offset type {}",
+                              FormatType(key->type, -1), FormatType(TypeOf(*by), -1)),
+                  location);
+  }
+  COT_ASSIGN(by, Coerce(std::move(by), type, -1, CastContext::kImplicit));
+  COT_ASSIGN(ExprPtr from, Coerce(std::make_shared<Expr>(*key), WidenedForRange(key->type, type),
+                                  -1, CastContext::kImplicit));
+  Let let;
+  by = let.Share(std::move(by));
+  from = let.Share(std::move(from));
+  const auto literal = [](std::string_view text) {
+    return Expr::Constant(type_oid::kUnknown, Datum::Text(text));
+  };
+  COT_ASSIGN(ExprPtr limit, Operate(subtract ? "-" : "+", from, by, location));
+  const Oid result = limit->type;
+  Exprs valid;
+  COT_ASSIGN(valid.emplace_back(), Operate(">=", by, literal("0"), location));
+  if (type == type_oid::kFloat8 || type == type_oid::kNumeric) {
+    COT_ASSIGN(valid.emplace_back(), Operate("<>", by, literal("NaN"), location));
+    // Infinity minus infinity is NaN, but as a limit it admits every number.
+    Exprs cancel(2);
+    COT_ASSIGN(cancel[0], Operate("=", by, literal("inf"), location));
+    COT_ASSIGN(cancel[1], Operate("=", from, literal(subtract ? "inf" : "-inf"), location));
+    COT_ASSIGN(ExprPtr open,
+               Coerce(literal(lowest ? "-inf" : "inf"), result, -1, CastContext::kImplicit));
+    limit = Expr::Make(Kind::kCase, result,
+                       {Expr::Make(Kind::kAnd, type_oid::kBool, std::move(cancel)), open, limit});
+  }
+  ExprPtr condition = Expr::Make(Kind::kAnd, type_oid::kBool, std::move(valid));
+  return std::move(let).In(Expr::Make(Kind::kCase, result, {condition, limit}));
+}
+
 SqlStatus Binder::BindRange(const PgQuery__WindowDef& definition, const QueryLevel::WindowSet& set,
                             WindowFrame* out) {
   if (set.order.size() != 1) {
@@ -217,33 +293,13 @@ SqlStatus Binder::BindRange(const PgQuery__WindowDef& definition, const QueryLev
   }
   const SortKey& order = set.order[0];
   const ExprPtr& key = set.keys[static_cast<std::size_t>(order.column)];
-  // The ends of a frame may lie beyond the key's type, and a time must not wrap around at midnight.
-  const auto widened = [&](Oid offset) -> Oid {
-    if (key->type == type_oid::kTime) return type_oid::kInterval;
-    if (key->type == type_oid::kFloat4) return type_oid::kFloat8;
-    const bool small = key->type == type_oid::kInt2 || key->type == type_oid::kInt4;
-    if (key->type == type_oid::kInt8 || (small && offset == type_oid::kInt8))
-      return type_oid::kNumeric;
-    return small ? Oid{type_oid::kInt8} : key->type;
+  const auto subtracts = [&](WindowFrame::Bound bound) {
+    return (bound == WindowFrame::Bound::kPreceding) != order.descending;
   };
-  if (key->type == type_oid::kTimetz) {
-    return Refuse("0A000", "RANGE with an offset is not supported for time with time zone",
-                  definition.location);
-  }
-  const auto reach = [&](const Node* offset, WindowFrame::Bound bound) -> SqlResult<ExprPtr> {
-    if (offset == nullptr) return ExprPtr();
-    const bool before = (bound == WindowFrame::Bound::kPreceding) != order.descending;
-    COT_ASSIGN(ExprPtr by, BindOffset(offset, "RANGE"));
-    if (TypeOf(*by) == type_oid::kUnknown) {  // '1 day' is no date
-      const Oid type = CategoryOf(key->type) == 'D' ? Oid{type_oid::kInterval} : key->type;
-      COT_ASSIGN(by, Coerce(std::move(by), type, -1, CastContext::kImplicit));
-    }
-    COT_ASSIGN(ExprPtr from, Coerce(std::make_shared<Expr>(*key), widened(TypeOf(*by)), -1,
-                                    CastContext::kImplicit));
-    return Operate(before ? "-" : "+", std::move(from), std::move(by), definition.location);
-  };
-  COT_ASSIGN(out->begin_offset, reach(definition.start_offset, out->begin));
-  COT_ASSIGN(out->end_offset, reach(definition.end_offset, out->end));
+  COT_ASSIGN(out->begin_offset, BindRangeLimit(definition.start_offset, key, subtracts(out->begin),
+                                               !order.descending, definition.location));
+  COT_ASSIGN(out->end_offset, BindRangeLimit(definition.end_offset, key, subtracts(out->end),
+                                             order.descending, definition.location));
   Exprs ends;
   for (const ExprPtr& end : {out->begin_offset, out->end_offset}) {
     if (end != nullptr) ends.push_back(end);

@@ -1,9 +1,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/guard.h"
+#include "sql/parse/fields.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -21,6 +24,22 @@ SqlStatus NameColumns(const PgQuery__CommonTableExpr& query, std::vector<Column>
   return {};
 }
 
+using QueriesByName = std::map<std::string_view, const PgQuery__CommonTableExpr*>;
+
+/// Under RECURSIVE a query may read later ones. Moves it from `left` to `out`, after those.
+SqlStatus AddAfterItsInputs(std::string_view name, QueriesByName* left,
+                            std::vector<const PgQuery__CommonTableExpr*>* out) {
+  const auto found = left->extract(name);
+  if (found.empty()) return {};
+  COT_TRY(CheckStack());
+  if (!left->empty()) {
+    for (const std::string_view input : NamesReadBy(*found.mapped()->ctequery))
+      COT_TRY(AddAfterItsInputs(input, left, out));
+  }
+  out->push_back(found.mapped());
+  return {};
+}
+
 }  // namespace
 
 SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* outer,
@@ -31,17 +50,26 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   const SharedScope* const before = std::exchange(shared_, &scope);
   auto plan = std::make_shared<With>();
   std::set<Place> captures;
+  QueriesByName by_name;
+  std::vector<const PgQuery__CommonTableExpr*> ordered;
   for (const Node* node : COT_NODES(with, ctes)) {
     const PgQuery__CommonTableExpr& query = *node->common_table_expr;
-    if (std::ranges::find(scope.names, query.ctename, &SharedName::name) != scope.names.end()) {
+    if (!by_name.emplace(query.ctename, &query).second) {
       return Refuse("42712",
                     fmt::format("WITH query name \"{}\" specified more than once", query.ctename),
                     query.location);
     }
+    // Under RECURSIVE the name hides a table even before its query is bound.
+    if (with->recursive) scope.names.push_back({.name = query.ctename, .query = nullptr});
+    if (!with->recursive) ordered.push_back(&query);
+  }
+  for (const SharedName& unbound : scope.names)
+    COT_TRY(AddAfterItsInputs(unbound.name, &by_name, &ordered));
+  for (const PgQuery__CommonTableExpr* const query : ordered) {
     std::set<Place> own;
     const std::size_t height = std::exchange(height_, 0);
-    COT_ASSIGN(SharedName shared, with->recursive ? BindRecursive(query, outer, &own)
-                                                  : BindShared(query, outer, &own));
+    COT_ASSIGN(SharedName shared, with->recursive ? BindRecursive(*query, outer, &own)
+                                                  : BindShared(*query, outer, &own));
     shared.outer = outer;
     shared.height = height_;
     height_ = std::max(height_, height);
@@ -68,6 +96,13 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
 
 SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
                                               const PgQuery__RangeVar& name) {
+  if (shared.query == nullptr) {
+    return Refuse("42P19",
+                  fmt::format("recursive query \"{}\" does not have the form non-recursive-term "
+                              "UNION [ALL] recursive-term",
+                              shared.name),
+                  name.location);
+  }
   if (shared.changes != 0 && shared.columns.empty()) {
     return Refuse("0A000",
                   fmt::format("WITH query \"{}\" does not have a RETURNING clause", shared.name),
@@ -148,10 +183,14 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
                                             QueryLevel* outer, std::set<Place>* captures) {
   const Node* const body = query.ctequery;
   const bool can = body->node_case == COT_NODE(SELECT_STMT) &&
-                   body->select_stmt->op == PG_QUERY__SET_OPERATION__SETOP_UNION &&
-                   body->select_stmt->with_clause == nullptr;
+                   body->select_stmt->op == PG_QUERY__SET_OPERATION__SETOP_UNION;
   if (!can) return BindShared(query, outer, captures);
   const PgQuery__SelectStmt& select = *body->select_stmt;
+  if (select.with_clause != nullptr) {
+    if (!NamesReadBy(*body).contains(query.ctename)) return BindShared(query, outer, captures);
+    return Refuse("0A000", "WITH before the UNION of a recursive query is not supported",
+                  query.location);
+  }
   SharedName out{.name = query.ctename, .query = std::make_shared<SharedQuery>()};
   COT_ASSIGN(Query base, BindSelect(*select.larg, outer));
   out.columns = std::move(base.columns);
@@ -181,6 +220,9 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
   COT_ASSIGN(next, CoerceQuery(std::move(next), out.query->types, CastContext::kImplicit));
+  for (std::size_t i = 0; i < out.columns.size(); ++i) {
+    if (out.columns[i].modifier != next.columns[i].modifier) out.columns[i].modifier = -1;
+  }
   out.query->name = out.name;
   out.query->query = std::move(base.plan);
   out.query->step = std::move(next.plan);

@@ -29,6 +29,7 @@ SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name) {
     return Refuse("42501", fmt::format("permission denied for table {}", table->name()),
                   name.location);
   writes_ = uses_[table->oid()] = true;
+  ++volatiles_;
   if (table->is_inline_view()) {
     return Refuse("42809", fmt::format("cannot change materialized view \"{}\"", table->name()),
                   name.location);

@@ -209,6 +209,26 @@ SqlStatus CheckQueryFields(const Node& root) {
   return {};
 }
 
+std::set<std::string_view> NamesReadBy(const Node& root) {
+  std::set<std::string_view> read, defined;
+  std::vector<const ProtobufCMessage*> pending = {&root.base};
+  while (!pending.empty()) {
+    const ProtobufCMessage* const message = pending.back();
+    pending.pop_back();
+    if (message->descriptor == &pg_query__node__descriptor) {
+      const auto& node = *reinterpret_cast<const Node*>(message);
+      if (node.node_case == COT_NODE(LOCKING_CLAUSE)) continue;  // it names aliases
+      if (node.node_case == COT_NODE(RANGE_VAR) && *node.range_var->schemaname == '\0')
+        read.insert(node.range_var->relname);
+      if (node.node_case == COT_NODE(COMMON_TABLE_EXPR))
+        defined.insert(node.common_table_expr->ctename);
+    }
+    if (const ProtobufCMessage* const inner = Unwrapped(message)) PushChildren(*inner, &pending);
+  }
+  for (const std::string_view name : defined) read.erase(name);
+  return read;
+}
+
 SqlStatus CheckCollation(Nodes name) {
   const std::string_view word = LastWord(name);
   if (name.empty() || word == "C" || word == "POSIX" || word == "default" || word == "ucs_basic") {

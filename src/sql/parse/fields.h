@@ -1,5 +1,6 @@
 #pragma once
 
+#include <set>
 #include <string_view>
 
 #include "sql/error.h"
@@ -20,6 +21,10 @@ SqlStatus CheckFields(const ProtobufCMessage& node, std::string_view consumed);
 /// The same for every node of a query, an INSERT, UPDATE or DELETE, or an expression, by the table
 /// of what the binder consumes.
 SqlStatus CheckQueryFields(const Node& root);
+
+/// The unqualified names that the FROM clauses below `root` read, but for those that a WITH below
+/// it defines.
+std::set<std::string_view> NamesReadBy(const Node& root);
 
 /// Accepts an absent COLLATE clause and the collations that sort by bytes. Error: 0A000.
 SqlStatus CheckCollation(Nodes name);

@@ -57,7 +57,7 @@ std::vector<Restriction> RestrictionsOf(const Source& source,
   for (std::size_t i = 0; i < conditions.size(); ++i) {
     const Expr& e = *conditions[i];
     const bool any = e.kind == Kind::kAny && e.compared != 0 && e.comparison == Comparison::kEqual;
-    if (e.kind != Kind::kCompare && !any) continue;
+    if ((e.kind != Kind::kCompare && !any) || IsVolatile(e)) continue;
     for (const std::size_t side : {0, 1}) {
       const int column = ColumnIn(*e.arguments[side], source);
       const ExprPtr& value = e.arguments[1 - side];

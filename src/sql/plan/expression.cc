@@ -176,8 +176,9 @@ std::string TextOf(const Expr& e) {
         names += (*e.names)[i] + " ";
       return fmt::format("ROW({}{})", names, List(e.arguments, ", "));
     }
-    // Two subqueries are never taken for the same.
+    // Two subqueries are never taken for the same, but two calls of a user's function may be.
     case Kind::kSubquery:
+      if (!e.call_text.empty()) return e.call_text;
       return fmt::format("(SubPlan {})", static_cast<const void*>(e.plan.get()));
     default:
       break;
@@ -203,6 +204,16 @@ bool IsFixed(const Expr& e) {
 bool HasSubquery(const Expr& e) {
   return e.kind == Kind::kSubquery ||
          std::ranges::any_of(e.arguments, [](const ExprPtr& a) { return HasSubquery(*a); });
+}
+
+bool IsVolatile(const Expr& e) {
+  if (e.kind == Kind::kSubquery) return e.is_volatile && !e.constant;
+  if (e.kind == Kind::kCall && e.call.function->volatility == 'v') return true;
+  if (e.kind == Kind::kSession && (e.session->ask != nullptr || e.session->name == "set_config" ||
+                                   e.session->name == "pg_notify")) {
+    return true;
+  }
+  return std::ranges::any_of(e.arguments, [](const ExprPtr& a) { return IsVolatile(*a); });
 }
 
 ExprPtr Deepened(const ExprPtr& expression, int depth) {

@@ -112,6 +112,11 @@ struct Expr {
   Subquery subquery{};
   std::vector<Place> captures{};  ///< what it looks at of the rows around it
   bool constant = false;          ///< it has one answer for the whole statement
+  bool is_volatile = false;       ///< it calls a volatile function, or writes
+  /// Of a constant one in the body of a volatile function: its answer holds for one call only. See
+  /// Level::call_depth.
+  int call_depth = 0;
+  std::string call_text{};  ///< if it is a call of a user's function: that, as TextOf gives it
 
   std::shared_ptr<const std::vector<std::string>> names{};  ///< of a record's fields; null: none
   std::string name{};                                       ///< of a column, for people
@@ -143,6 +148,9 @@ void ForEachPlace(const Expr& expression, const std::function<void(Place)>& visi
 /// Whether its value is the same for all rows of a statement: no column, nothing volatile.
 bool IsFixed(const Expr& expression);
 bool HasSubquery(const Expr& expression);
+/// Whether it has side effects or may give another value each time, so that it matters for which
+/// rows it is evaluated, and how often.
+bool IsVolatile(const Expr& expression);
 /// The same, seen from `depth` queries further in.
 ExprPtr Deepened(const ExprPtr& expression, int depth);
 

@@ -116,6 +116,7 @@ struct HashJoin final : Plan {
 struct Filter final : Plan {
   PlanPtr inner;
   Condition condition{};
+  bool lazy = false;  ///< tests no more rows than it takes to find those that are wanted
   COT_PLAN_STEP;
 };
 
@@ -171,7 +172,7 @@ struct WindowFrame {
   ExprPtr begin_offset{};
   ExprPtr end_offset{};
   /// RANGE with offsets: what the order's only key is, as the frame's ends are told. `begin_offset`
-  /// and `end_offset` are then where it begins and ends.
+  /// and `end_offset` are then where it begins and ends, or NULL for an invalid offset.
   ExprPtr value{};
 };
 struct WindowCall {
@@ -205,6 +206,9 @@ struct Extend final : Plan {
 struct Level final : Plan {
   PlanPtr inner;
   int width = 0;
+  /// Not 0: it is a call of a volatile function, nested in so many functions and views. Opening it
+  /// discards the answers that subqueries gave in earlier calls.
+  int call_depth = 0;
   COT_PLAN_STEP;
 };
 
@@ -213,7 +217,7 @@ struct Level final : Plan {
 struct Project final : Plan {
   PlanPtr inner;
   std::vector<ExprPtr> targets{};
-  bool lazy = false;  ///< under a LIMIT: computes no more rows than are wanted
+  bool lazy = false;  ///< computes no more rows than are wanted
   COT_PLAN_STEP;
 };
 

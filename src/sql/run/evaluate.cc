@@ -275,6 +275,16 @@ Datum CompareFields(Comparison comparison, const Array& a, const Array& b) {
   return unknown ? Datum() : Datum(comparison == Comparison::kEqual);
 }
 
+/// x LIKE ANY (array) may read a long x for each of many elements, so it yields between them. It
+/// resumes with the elements that are left, and a NULL if an answer so far was unknown.
+void PauseQuantified(const Expr& e, const Datum& left, std::span<const Datum> rest, bool unknown,
+                     Execution& x) {
+  Array array;
+  array.elements.assign(rest.begin(), rest.end());
+  if (unknown) array.elements.emplace_back();
+  x.Pause(e, {left, Datum(std::move(array))});
+}
+
 /// x = ANY (array), x <> ALL (array) [PG15 §9.24].
 Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   constexpr std::size_t kFew = 16;  // are looked at one by one
@@ -283,14 +293,23 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   if (const auto known = x.lists.find(&e); known != x.lists.end())
     return LookUp(e, left, known->second);
   Datum scratch;
-  const Datum& right = Look(*e.arguments[1], frame, x, scratch);
+  const Datum* const rest = x.is_resumed() ? x.Resumed(*e.arguments[1]) : nullptr;
+  const Datum& right = rest != nullptr ? *rest : Look(*e.arguments[1], frame, x, scratch);
   if (x.stopped() || right.is_null()) return {};
   if (right.array().elements.size() > kFew && IsLookup(e))
     return LookUp(e, left, KeepValues(e, right.array(), x));
-  x.Spend(right.array().elements.size() * Execution::kStepWork);
+  const bool calls = e.call.function != nullptr;
+  const std::size_t work = Execution::kStepWork + (calls ? BytesOf(left) : 0);
   const bool decides = e.kind == Kind::kAny;
   bool unknown = false;
-  for (const Datum& element : right.array().elements) {
+  const std::span<const Datum> elements = right.array().elements;
+  for (std::size_t i = 0; i < elements.size(); ++i) {
+    if (calls && i > 0 && x.should_pause()) {
+      PauseQuantified(e, left, elements.subspan(i), unknown, x);
+      return {};
+    }
+    x.Spend(work);
+    const Datum& element = elements[i];
     if (left.is_null() || element.is_null()) {
       unknown = true;
       continue;
@@ -298,7 +317,7 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
     Datum holds;
     if (e.compared == type_oid::kRecord) {
       holds = CompareFields(e.comparison, left.array(), element.array());
-    } else if (e.call.function == nullptr) {
+    } else if (!calls) {
       holds = Datum(Holds(e.comparison, Compare(e.compared, left, element)));
     } else {
       std::array<Datum, 2> pair{left, element};

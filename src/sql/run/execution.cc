@@ -111,7 +111,6 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
 }
 
 void Execution::Account(const Expr& e, const Datum& value, std::size_t input_bytes) {
-  constexpr std::size_t kPauseWork = 16 * kTurnWork;  // less is left to the yields between rows
   constexpr std::size_t kCostlyBytes = 64u << 10;
   // An answer was charged when it came, and an array that is only passed on is not walked.
   if (stopped() || e.kind == Expr::Kind::kSubquery) return;
@@ -130,8 +129,14 @@ void Execution::Account(const Expr& e, const Datum& value, std::size_t input_byt
   bool remember = false;
   for (std::size_t i = 0; is_resumed() && i < e.arguments.size(); ++i)
     remember = resumed_.erase(e.arguments[i].get()) > 0 || remember;
-  paused_ = may_pause_ && spent_ >= kPauseWork && input_bytes + size.bytes >= kCostlyBytes;
+  paused_ = should_pause() && input_bytes + size.bytes >= kCostlyBytes;
   if (remember || paused_) resumed_[&e] = value;
+}
+
+void Execution::Pause(const Expr& e, Row operands) {
+  for (std::size_t i = 0; i < operands.size(); ++i)
+    resumed_[e.arguments[i].get()] = std::move(operands[i]);
+  paused_ = true;
 }
 
 const Datum* Execution::Resumed(const Expr& expression) const {
@@ -163,6 +168,16 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
   }
   rows->resize(kept);
   co_return SqlStatus();
+}
+
+void Execution::BeginCall(int depth) {
+  std::erase_if(lists,
+                [&](const auto& list) { return list.first->arguments[1]->call_depth >= depth; });
+  std::erase_if(kept_, [&](const auto& answer) {
+    if (answer.first->call_depth < depth) return false;
+    memory_ -= BytesOf(answer.second);
+    return true;
+  });
 }
 
 Task<SqlStatus> Execution::Rest() {
@@ -214,7 +229,8 @@ Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row argume
     COT_CO_ASSIGN(const Batch more, co_await cursor->Next(1));
     if (more.empty()) {
       if (rows[0].size() == 1) co_return std::move(rows[0][0]);
-      co_return Datum(Array{.elements = std::move(rows[0]), .fields = e->call.arguments});
+      co_return Datum(
+          Array{.elements = std::move(rows[0]), .fields = e->call.arguments, .names = e->names});
     }
   } else if (rows.empty()) {
     co_return Datum();

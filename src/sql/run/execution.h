@@ -84,6 +84,8 @@ class Execution {
   SqlStatus Keep(const Row& row);
   /// Says that so many rows have been worked on; true: it is time to Rest.
   bool Count(std::size_t rows) { return (worked_ += rows) >= 2000 || is_tired(); }
+  /// Discards the answers of constant subqueries whose Expr::call_depth is at least `depth`.
+  void BeginCall(int depth);
   /// Lets others have the reactor. Errors: 57014.
   runtime::Task<SqlStatus> Rest();
 
@@ -102,6 +104,10 @@ class Execution {
   /// much work it remembers the value and stops the evaluation, so that Compute can yield and
   /// resume in the middle of an expression.
   void Account(const Expr& expression, const Datum& value, std::size_t input_bytes);
+  bool should_pause() const { return may_pause_ && spent_ >= kPauseWork; }
+  /// Stops the evaluation so that Compute can yield. It resumes with these as the values of the
+  /// expression's arguments. Requires: should_pause().
+  void Pause(const Expr& expression, Row operands);
   bool is_resumed() const { return !resumed_.empty(); }
   /// What the expression gave before the evaluation yielded; null: it is still to be computed.
   const Datum* Resumed(const Expr& expression) const;
@@ -125,6 +131,8 @@ class Execution {
   friend class Memory;
   /// Work between two yields: some milliseconds.
   static constexpr std::size_t kTurnWork = 4u << 20;
+  /// Work within one row before it yields. Less is left to the yields between rows.
+  static constexpr std::size_t kPauseWork = 16 * kTurnWork;
   bool is_tired() const { return yields && spent_ >= kTurnWork; }
   /// Evaluates the expressions from `*next` on into `out`, until one stops. `*bytes`: of those
   /// before it.

@@ -112,6 +112,41 @@ class FilterCursor final : public Cursor {
   const std::unique_ptr<Cursor> inner_;
 };
 
+/// Tests rows one by one, and only until it has as many as are wanted.
+class LazyFilterCursor final : public Cursor {
+ public:
+  LazyFilterCursor(const Filter& plan, Execution& x, const Frame& frame)
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)) {}
+
+  Task<SqlResult<Batch>> Next(std::size_t want) override {
+    Batch out;
+    Row holds;
+    while (out.empty()) {
+      if (at_ == rows_.size()) {
+        at_ = 0;
+        rows_.clear();
+        COT_CO_ASSIGN(rows_, co_await inner_->Next(kBatchRows));
+        if (rows_.empty()) break;
+        if (x_.Count(rows_.size())) COT_CO_TRY(co_await x_.Rest());
+      }
+      for (; at_ < rows_.size() && out.size() < want; ++at_) {
+        const Frame frame{.row = &rows_[at_], .outer = outer_};
+        COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame, &holds));
+        if (!holds[0].is_null() && holds[0].boolean()) out.push_back(std::move(rows_[at_]));
+      }
+    }
+    co_return out;
+  }
+
+ private:
+  const Filter& plan_;
+  Execution& x_;
+  const Frame* const outer_;
+  const std::unique_ptr<Cursor> inner_;
+  Batch rows_;
+  std::size_t at_ = 0;
+};
+
 class LevelCursor final : public Cursor {
  public:
   LevelCursor(const Level& plan, Execution& x, const Frame& frame)
@@ -269,9 +304,11 @@ std::unique_ptr<Cursor> QueryScan::Open(Execution& x, const Frame& frame) const 
   return std::make_unique<QueryCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Filter::Open(Execution& x, const Frame& frame) const {
+  if (lazy) return std::make_unique<LazyFilterCursor>(*this, x, frame);
   return std::make_unique<FilterCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Level::Open(Execution& x, const Frame& frame) const {
+  if (call_depth != 0) x.BeginCall(call_depth);
   return std::make_unique<LevelCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Project::Open(Execution& x, const Frame& frame) const {

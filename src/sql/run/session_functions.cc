@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
+#include "sql/catalog/names.h"
 #include "sql/run/execution.h"
 #include "sql/run/rights.h"
 #include "sql/run/session_state.h"
@@ -47,9 +49,19 @@ SqlResult<Datum> HasOnTable(Arguments arguments, Execution& x) {
   return Datum(HasPrivilege(x.session, user, table, arguments.back().text()));
 }
 
+/// Whether the schema is searched although search_path does not name it.
+bool IsSearchedImplicitly(Oid schema, const SessionState& session) {
+  if (schema != kPgCatalog) return schema == kTemporary;
+  const std::string& path = session.settings.Get("search_path");
+  return std::ranges::none_of(std::views::split(path, ','), [](const auto& part) {
+    const auto name = SplitName(std::string_view(part));
+    return name && name->back() == "pg_catalog";
+  });
+}
+
 SqlResult<Datum> CurrentSchema(Arguments, Execution& x) {
   for (const Oid schema : x.session.SearchPath()) {
-    if (schema != kPgCatalog && schema != kTemporary)
+    if (!IsSearchedImplicitly(schema, x.session))
       return Datum::Text(x.session.catalog->SchemaName(schema));
   }
   return Datum();
@@ -58,10 +70,11 @@ SqlResult<Datum> CurrentSchema(Arguments, Execution& x) {
 SqlResult<Datum> CurrentSchemas(Arguments arguments, Execution& x) {
   Array out{.element = type_oid::kName};
   for (const Oid schema : x.session.SearchPath()) {
-    if ((schema == kPgCatalog || schema == kTemporary) && !arguments[0].boolean()) continue;
+    if (!arguments[0].boolean() && IsSearchedImplicitly(schema, x.session)) continue;
     out.elements.push_back(Datum::Text(x.session.catalog->SchemaName(schema)));
   }
-  out.dimensions.push_back({.length = static_cast<std::int32_t>(out.elements.size())});
+  if (!out.elements.empty())
+    out.dimensions.push_back({.length = static_cast<std::int32_t>(out.elements.size())});
   return Datum(std::move(out));
 }
 

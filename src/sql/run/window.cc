@@ -132,11 +132,8 @@ class WindowCursor final : public Cursor {
     COT_CO_TRY(co_await x_.Compute(&both, Frame{.row = &now_.rows[at], .outer = outer_}, &ends));
     for (const bool end : {false, true}) {
       if ((end ? f->end_offset : f->begin_offset) == nullptr) continue;
-      const Bound bound = end ? f->end : f->begin;
       const Datum& to = ends[end ? 1 : 0];
-      const int order =
-          to.is_null() ? 0 : Compare(f->value->type, to, values_[at]) * (descending ? -1 : 1);
-      if (to.is_null() || (bound == Bound::kPreceding ? order > 0 : order < 0))
+      if (to.is_null())
         co_return Refuse("22013", "invalid preceding or following size in window function");
       (end ? out.end : out.begin) = find(to, end);
     }
@@ -199,8 +196,9 @@ class WindowCursor final : public Cursor {
       return Datum(static_cast<double>(now_.peers_end(i)) / static_cast<double>(n));
     }
     if (call.name == "ntile") {
-      if (arguments[i][0].is_null()) return Datum();
-      const std::int64_t parts = arguments[i][0].integer();
+      const Datum& first = arguments[0][0];  // it decides for the whole partition
+      if (first.is_null()) return Datum();
+      const std::int64_t parts = first.integer();
       if (parts <= 0) return Refuse("22014", "argument of ntile must be greater than zero");
       const std::int64_t least = n / parts, larger = n % parts;
       const auto at = static_cast<std::int64_t>(i);
