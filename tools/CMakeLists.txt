@@ -8,18 +8,23 @@ add_test(NAME lint_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint_t
 set_tests_properties(tidy tidy_self_test batches lint_self_test PROPERTIES LABELS tidy TIMEOUT 600)
 set_tests_properties(lint PROPERTIES LABELS tidy TIMEOUT 3600 COST 1000)  # the longest, so it starts first
 
-# Only in a build directory: the documents say build/release/coterie, which stands for this build's.
-add_test(NAME docs_readme
-         COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/doctest.py --binary $<TARGET_FILE:coterie>
-                 README.md
-         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-add_test(NAME docs_operating
-         COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/doctest.py --binary $<TARGET_FILE:coterie>
-                 docs/operating.md
-         WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-set_tests_properties(docs_readme docs_operating PROPERTIES LABELS e2e TIMEOUT 1200
-                     RESOURCE_LOCK default_addresses)
-add_test(NAME docs_tables COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/doc_tables.py)
-set_tests_properties(docs_tables PROPERTIES LABELS tidy TIMEOUT 600)
-add_test(NAME docs_explain COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/doc_explain.py --binary $<TARGET_FILE:coterie>)
-set_tests_properties(docs_explain PROPERTIES LABELS tidy TIMEOUT 600)
+# Every page with a tested fence is a test. Their commands use the default addresses, so they run one at a time.
+file(GLOB_RECURSE pages RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/*.md)
+foreach(page README.md ${pages})
+  file(STRINGS ${CMAKE_SOURCE_DIR}/${page} fences REGEX "^```sh test$")
+  if(fences)
+    string(REGEX REPLACE "^docs/|\\.md$" "" name ${page})
+    string(MAKE_C_IDENTIFIER docs_${name} name)
+    string(TOLOWER ${name} name)
+    add_test(NAME ${name} COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/doctest.py --binary $<TARGET_FILE:coterie> ${page})
+    set_tests_properties(${name} PROPERTIES LABELS e2e TIMEOUT 1200 RESOURCE_LOCK default_addresses)
+  endif()
+endforeach()
+
+# Every tools/doc_*.py compares pages with the code, or checks them.
+file(GLOB checks RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS doc_*.py)
+foreach(check ${checks})
+  string(REGEX REPLACE "^doc_(.*)\\.py$" "docs_\\1" name ${check})
+  add_test(NAME ${name} COMMAND ${PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${check} --binary $<TARGET_FILE:coterie>)
+  set_tests_properties(${name} PROPERTIES LABELS tidy TIMEOUT 600 ENVIRONMENT PYTHONDONTWRITEBYTECODE=1)
+endforeach()

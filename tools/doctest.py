@@ -1,15 +1,21 @@
 #!/usr/bin/env python3
-"""Runs the commands that a document shows, so that it cannot lie.
+"""Runs the commands that pages show.
 
-usage: tools/doctest.py [--binary PATH] FILE.md
+usage: tools/doctest.py [--binary PATH] [PAGE.md...]
 
-Every fence opened with ```sh test is run, top to bottom, in one shell at the repository's root. A comment
-line `# -> text` after a command says that its output contains text; `# fails N` that its exit code is N
-(otherwise 0). `build/release/coterie` in the document stands for --binary. A demo that is left running
-at the end is stopped.
+All ```sh test fences of a page run top to bottom in one shell, in an empty temporary directory, with the binary on
+PATH as `coterie`. $COTERIE_* variables, demos and contexts of the person who runs the test are out of reach.
+A command may span lines, as a loop or a here-document does. Two comments after a command say what to expect:
+
+  # -> text     its output contains text
+  # fails N     its exit code is N, not 0
+
+Demos and background processes that a page leaves running are stopped. Without a page, all pages are run.
 """
 
 import argparse
+import contextlib
+import json
 import os
 import re
 import shlex
@@ -17,80 +23,112 @@ import signal
 import subprocess
 import sys
 import tempfile
+from dataclasses import dataclass, field
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 BINARY = "build/release/coterie"
+FENCE = "```sh test"
 WAIT_SECONDS = 1000  # ends a hang
 
 
-def marked_commands(text):
-    """(line, command, expected texts, exit code) of each command in the marked fences."""
-    commands = []
-    inside, pending, first = False, "", 0
-    for number, line in enumerate(text.split("\n"), 1):
+@dataclass
+class Command:
+    line: int
+    text: str
+    expected: list[str] = field(default_factory=list)
+    code: int = 0
+
+
+def is_complete(text: str) -> bool:
+    """Whether the shell would run `text` without reading another line."""
+    # An open here-document is only a warning, so the exit code does not tell.
+    return not text.endswith("\\") and not subprocess.run(["bash", "-n"], input=text, text=True, capture_output=True).stderr
+
+
+def marked_commands(page: Path) -> list[Command]:
+    commands: list[Command] = []
+    inside = False
+    pending: list[str] = []
+    for number, line in enumerate(page.read_text().split("\n"), 1):
         if line.startswith("```"):
-            inside = not inside and line.split() == ["```sh", "test"]
+            if pending:
+                sys.exit(f"doctest: {page}:{number - len(pending)}: the command is incomplete or has a syntax error")
+            inside = line == FENCE
+        elif not inside:
             continue
-        if not inside or not line.strip():
-            continue
-        if match := re.fullmatch(r"\s*# -> (.*)", line):
-            commands[-1][2].append(match.group(1))
+        elif pending or (line.strip() and not line.lstrip().startswith("#")):
+            pending.append(line)
+            if is_complete(text := "\n".join(pending)):
+                commands.append(Command(number + 1 - len(pending), text))
+                pending = []
+        elif match := re.fullmatch(r"\s*# -> (.*)", line):
+            commands[-1].expected.append(match[1])
         elif match := re.fullmatch(r"\s*# fails (\d+)", line):
-            commands[-1][3] = int(match.group(1))
-        elif not line.lstrip().startswith("#"):
-            first = first if pending else number
-            pending += line
-            if line.endswith("\\"):
-                pending = pending[:-1]
-            else:
-                commands.append([first, pending.strip(), [], 0])
-                pending = ""
+            commands[-1].code = int(match[1])
     return commands
 
 
-def script(commands, binary, output):
-    """A shell script that runs the commands and stops at the first one that does not do as shown."""
+def script(commands: list[Command], outputs: Path) -> str:
+    """A shell script that stops at the first command that does not behave as shown."""
     lines = ["set -uo pipefail"]
-    for line, command, texts, code in commands:
-        command = command.replace(BINARY, shlex.quote(str(binary)))
-        lines.append(f"echo {shlex.quote(f'{line}: {command}')}")
-        lines.append(f"{{ {command}\n}} >{output} 2>&1 </dev/null; code=$?")
-        lines.append(f"if (( code != {code} )); then cat {output}; "
-                     f"echo 'doctest: line {line}: exit code' $code 'instead of {code}'; exit 1; fi")
-        for text in texts:
-            missing = shlex.quote(f"doctest: line {line}: the output lacks: {text}")
-            lines.append(f"grep -qF -- {shlex.quote(text)} {output} || "
-                         f"{{ cat {output}; echo {missing}; exit 1; }}")
+    for command in commands:
+        # One file for each command, since a background process goes on writing to its own.
+        output = shlex.quote(str(outputs / str(command.line)))
+        where = f"doctest: line {command.line}:"
+        lines.append(f"echo {shlex.quote(f'{command.line}: {command.text}')}")
+        lines.append(f"{{ {command.text.replace(BINARY, 'coterie')}\n}} >{output} 2>&1 </dev/null; doctest_code=$?")
+        lines.append(f"if (( doctest_code != {command.code} )); then cat {output}; "
+                     f"echo '{where} exit code' $doctest_code 'instead of {command.code}'; exit 1; fi")
+        for text in command.expected:
+            missing = shlex.quote(f"{where} the output lacks: {text}")
+            lines.append(f"grep -qF -- {shlex.quote(text)} {output} || {{ cat {output}; echo {missing}; exit 1; }}")
     return "\n".join(lines)
 
 
-def main():
+def stop_demos(binary: Path, environment: dict[str, str]) -> None:
+    listed = subprocess.run([binary, "demo", "--list", "--output", "json"], env=environment, capture_output=True, text=True)
+    for demo in json.loads(listed.stdout or "[]"):
+        subprocess.run([binary, "demo", "--stop", "--dir", demo["dir"]], env=environment, capture_output=True)
+
+
+def run_page(page: str, binary: Path) -> bool:
+    commands = marked_commands(ROOT / page)
+    if not commands:
+        sys.exit(f"doctest: {page} has no {FENCE} fence")
+    with tempfile.TemporaryDirectory(prefix="coterie-doctest-", ignore_cleanup_errors=True) as directory:
+        home = Path(directory)
+        for name in ("bin", "work", "outputs"):
+            (home / name).mkdir()
+        (home / "bin" / "coterie").symlink_to(binary)
+        environment = {name: value for name, value in os.environ.items() if not name.startswith("COTERIE_")}
+        environment.update(XDG_RUNTIME_DIR=directory, XDG_CONFIG_HOME=directory, PATH=f"{home / 'bin'}:{os.environ['PATH']}")
+        (home / "script").write_text(script(commands, home / "outputs"))
+        shell = subprocess.Popen(["bash", home / "script"], cwd=home / "work", env=environment, start_new_session=True)
+        try:
+            passed = shell.wait(WAIT_SECONDS) == 0
+        except subprocess.TimeoutExpired:
+            last = max((home / "outputs").iterdir(), key=lambda output: int(output.name))
+            print(f"{last.read_text(errors='replace')}\ndoctest: line {last.name}: the command did not end", flush=True)
+            passed = False
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+            shell.wait()
+            stop_demos(binary, environment)
+    print(f"doctest: {page}: {len(commands)} commands {'ok' if passed else 'FAILED'}", flush=True)
+    return passed
+
+
+def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--binary", default=BINARY)
-    parser.add_argument("file")
+    parser.add_argument("pages", nargs="*")
     options = parser.parse_args()
-    binary = (Path.cwd() / options.binary).resolve()
-    commands = marked_commands((ROOT / options.file).read_text())
-    if not commands:
-        print(f"doctest: {options.file} shows no marked commands", file=sys.stderr)
-        return 1
-    with tempfile.TemporaryDirectory(prefix="coterie-doctest-") as directory:
-        # A runtime directory of its own: a demo that a person runs is not found, hence not stopped.
-        environment = dict(os.environ, XDG_RUNTIME_DIR=directory)
-        running = subprocess.Popen(["bash", "-c", script(commands, binary, f"{directory}/output")],
-                                   cwd=ROOT, env=environment, start_new_session=True)
-        try:
-            code = running.wait(WAIT_SECONDS)
-        except subprocess.TimeoutExpired:
-            os.killpg(running.pid, signal.SIGKILL)
-            running.wait()
-            said = Path(directory, "output").read_text(errors="replace")
-            print(f"{said}\ndoctest: the last command did not end", flush=True)
-            code = 1
-        subprocess.run([binary, "demo", "--stop"], env=environment, capture_output=True)
-    print(f"doctest: {options.file}: {len(commands)} commands {'ok' if code == 0 else 'FAILED'}")
-    return code
+    everything = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+    pages = options.pages or [str(page.relative_to(ROOT)) for page in everything if FENCE in page.read_text().split("\n")]
+    results = [run_page(page, Path(options.binary).resolve()) for page in pages]
+    return 0 if all(results) else 1
 
 
 if __name__ == "__main__":
