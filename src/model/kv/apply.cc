@@ -54,6 +54,13 @@ bool IsBroken(ErrorCode code) {
   }
 }
 
+/// How many keys one turn may delete. Each is looked at, has two records written, and changes what
+/// is known of it.
+std::size_t KeysOfTurn(const StoreOptions& options) {
+  if (options.apply_records_max == 0) return std::numeric_limits<std::size_t>::max();
+  return std::max(options.apply_records_max / 4, History::Stop::kRecordsMin);
+}
+
 /// Replaces the answer of a command that was applied, but whose answer exceeded its budget.
 Error AnswerDropped(const Answer::Response& response, Revision revision) {
   std::string detail = "; the request was applied at revision " + std::to_string(revision);
@@ -206,10 +213,8 @@ Result<DeleteRangeResponse> Applier::DeleteRange(const DeleteRangeRequest& reque
     resumed_.reset();
   }
   const bool one_key = request.range_end().empty();
-  const std::size_t records_max = writer_.state().options.apply_records_max;
-  if (txn_.may_pause && records_max > 0 && !one_key) {
-    // Each is looked at, has two records written, and changes what is known of its key.
-    stop.records_max = std::max(records_max / 4, History::Stop::kRecordsMin);
+  if (txn_.may_pause && !one_key) {
+    stop.records_max = KeysOfTurn(writer_.state().options);
     if (writer_.history().scanned() - scanned_before_ >= stop.records_max) {
       Pause(std::move(response), std::move(stop.next));
       return DeleteRangeResponse();
@@ -359,20 +364,34 @@ Result<Applier::Response> Applier::Apply(const etcdserverpb::LeaseGrantRequest& 
   return response;
 }
 
+// A revocation of several turns keeps the attachments until its last one: a replica that crashes in
+// between must find the same keys again.
 Result<Applier::Response> Applier::Apply(const etcdserverpb::LeaseRevokeRequest& request) {
   if (request.id() == 0 || writer_.state().leases.Find(request.id()) == nullptr) {
     return Fail(ErrorCode::kLeaseNotFound, "requested lease not found");
   }
+  const std::size_t keys_max = KeysOfTurn(writer_.state().options);
   std::vector<std::string> keys;
-  COT_TRY(writer_.history().ScanAttachments(request.id(),
-                                            [&](std::string_view key) { keys.emplace_back(key); }));
+  std::string next;
+  const auto visit = [&](std::string_view key) {
+    (keys.size() < keys_max ? keys.emplace_back() : next) = key;
+    return next.empty();
+  };
+  COT_TRY(writer_.history().ScanAttachments(request.id(), resumed_ ? resumed_->next : "", visit));
+  const bool in_turns = resumed_ || !next.empty();
   for (const auto& key : keys) {
-    COT_ASSIGN(const Head old, Old(key));
+    COT_ASSIGN(Head old, Old(key));
     if (!old.live() || old.lease != request.id()) {
       return Fail(ErrorCode::kCorruptState, "kv: attachment without its key");
     }
+    if (in_turns) old.lease = 0;
     writer_.Delete(key, old);
   }
+  if (!next.empty()) {
+    Pause({}, std::move(next));
+    return etcdserverpb::LeaseRevokeResponse();
+  }
+  if (in_turns) writer_.DetachAll(request.id());
   writer_.RevokeLease(request.id());
   etcdserverpb::LeaseRevokeResponse response;
   response.mutable_header()->set_revision(writer_.current());

@@ -202,16 +202,18 @@ Status History::ScanSome(const std::string& begin, const std::string& end, Revis
   return ScanRecords(cursor, begin, end, revision, visit, &stop);
 }
 
-Status History::ScanAttachments(std::int64_t lease,
-                                const std::function<void(std::string_view)>& visit) {
-  const std::string prefix = layout::AttachmentPrefix(lease);
+std::string AttachmentsEnd(std::int64_t lease) {
   // -1 is the id with the greatest bit pattern.
-  const std::string end = lease == -1 ? layout::SpaceEnd(layout::kAttachments)
-                                      : layout::AttachmentPrefix(static_cast<std::int64_t>(
-                                            static_cast<std::uint64_t>(lease) + 1));
-  Cursor cursor(engine_, pending_, prefix, end);
-  for (cursor.Seek(prefix); cursor.Valid(); cursor.Next()) {
-    visit(cursor.key().substr(prefix.size()));
+  if (lease == -1) return layout::SpaceEnd(layout::kAttachments);
+  return layout::AttachmentPrefix(static_cast<std::int64_t>(static_cast<std::uint64_t>(lease) + 1));
+}
+
+Status History::ScanAttachments(std::int64_t lease, std::string_view from,
+                                const std::function<bool(std::string_view)>& visit) {
+  const std::string prefix = layout::AttachmentPrefix(lease);
+  Cursor cursor(engine_, pending_, prefix, AttachmentsEnd(lease));
+  for (cursor.Seek(layout::AttachmentRecord(lease, from)); cursor.Valid(); cursor.Next()) {
+    if (!visit(cursor.key().substr(prefix.size()))) break;
   }
   return cursor.status();
 }

@@ -21,6 +21,9 @@ struct VersionView {
   std::string_view value;
 };
 
+/// The first record after all attachments of a lease.
+std::string AttachmentsEnd(std::int64_t lease);
+
 /// Reading versions: of the Engine alone, or with an Apply call's pending batch laid over it. Lives
 /// for one read or one Apply call. All reads may answer kCorruptState and the Engine's errors.
 class History {
@@ -64,9 +67,9 @@ class History {
                   const Visit& visit, Stop& stop);
   /// Records that scans have looked at so far.
   std::uint64_t scanned() const { return scanned_; }
-  /// Visits the keys attached to a lease, in order.
-  Status ScanAttachments(std::int64_t lease,
-                         const std::function<void(std::string_view key)>& visit);
+  /// Visits the keys attached to a lease in order, starting at `from`, until `visit` returns false.
+  Status ScanAttachments(std::int64_t lease, std::string_view from,
+                         const std::function<bool(std::string_view key)>& visit);
 
  private:
   Result<Head> Newest(std::string_view key);

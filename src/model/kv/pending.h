@@ -22,6 +22,10 @@ class Pending {
 
   void Put(std::string key, std::string value) { batch_.Put(std::move(key), std::move(value)); }
   void Delete(std::string key) { batch_.Delete(std::move(key)); }
+  /// Nothing may read through this batch afterwards.
+  void DeleteRange(std::string begin, std::string end) {
+    batch_.DeleteRange(std::move(begin), std::move(end));
+  }
   bool empty() const { return batch_.empty(); }
   /// The whole batch; this is empty afterwards.
   storage::Batch Take();

@@ -35,7 +35,8 @@ struct Unfinished {
   TxnProgress txn;
   AnswerBudget budget;
   etcdserverpb::DeleteRangeResponse response;
-  std::string next;  ///< the key record that the deletion goes on at; "": its first
+  /// The key record that a deletion goes on at, or the key for a lease; "": its first.
+  std::string next;
   std::uint32_t changes = 0;
 };
 

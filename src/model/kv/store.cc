@@ -166,7 +166,10 @@ std::optional<LeaseInfo> Store::FindLease(std::int64_t id, bool with_keys) const
   if (!with_keys) return info;
   History history(*state_->engine, state_->cache, state_->dead, nullptr);
   // Damage shows as fewer keys here; whatever reads or revokes the lease's keys reports it.
-  (void)history.ScanAttachments(id, [&](std::string_view key) { info.keys.emplace_back(key); });
+  (void)history.ScanAttachments(id, "", [&](std::string_view key) {
+    info.keys.emplace_back(key);
+    return true;
+  });
   return info;
 }
 

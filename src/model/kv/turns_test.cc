@@ -148,6 +148,35 @@ TEST(Store, LongDeletionsOutliveCrashes) {
   }
 }
 
+// Revoking a lease with many keys takes several turns, of which readers and watchers see nothing.
+// The state is that of one turn, also after a crash in the middle.
+TEST(Store, LongRevocationsTakeSeveralTurns) {
+  const std::vector<std::string> payloads = {EncodeLeaseRevoke(7), PutOf("k000", "new")};
+  for (const bool crashes : {false, true}) {
+    Kv whole, steps({.apply_records_max = 64});
+    for (Kv* kv : {&whole, &steps}) {
+      Fill(*kv);
+      for (int i = 0; i < 100; ++i) kv->Put("l" + std::to_string(i), "v", 7);
+      kv->Grant(8, 100);
+      kv->Put("m", "v", 8);
+    }
+    const auto expected = whole.Watch("a", "z");
+    whole.ApplyAll(payloads);
+    const auto watcher = steps.Watch("a", "z");
+    int turns = 0;
+    for (; steps.ApplyAll(payloads).empty(); ++turns) {
+      ASSERT_EQ(steps.Range("a", "z")->count(), 402);
+      ASSERT_EQ(steps.Get("k000").lease(), 7);
+      ASSERT_EQ(Drain(*watcher), "");
+      if (crashes && turns == 1) steps.Reload();
+    }
+    EXPECT_EQ(turns, crashes ? 5 : 3);
+    steps.ApplyAll({payloads.back()});
+    EXPECT_EQ(steps.engine.content(), whole.engine.content());
+    EXPECT_EQ(Drain(*watcher), Drain(*expected));
+  }
+}
+
 // A visit in steps is of one revision, however much history lies between its keys.
 TEST(Store, VisitsInSteps) {
   Kv kv;

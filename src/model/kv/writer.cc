@@ -71,6 +71,11 @@ void Writer::RevokeLease(std::int64_t id) {
   state_.leases.Revoke(id);
 }
 
+void Writer::DetachAll(std::int64_t id) {
+  pending_.DeleteRange(layout::AttachmentPrefix(id), AttachmentsEnd(id));
+  ends_batch_ = true;
+}
+
 void Writer::Import(std::string_view key, const Head& head, std::string_view value) {
   COT_ASSERT(head.live() && head.mod > state_.meta.revision);
   state_.dead.Revive(key);

@@ -41,6 +41,9 @@ class Writer {
   void Delete(std::string_view key, const Head& old);
   void GrantLease(std::int64_t id, std::int64_t ttl_seconds, LogIndex index);
   void RevokeLease(std::int64_t id);
+  /// Removes all attachments of a lease in constant time. It ends the batch, and the command may
+  /// read nothing afterwards.
+  void DetachAll(std::int64_t id);
   /// A version as it was, in a keyspace that is being restored: of a revision beyond the store's.
   void Import(std::string_view key, const Head& head, std::string_view value);
   /// What was imported is visible from now on, as of `revision`, and leases count anew.
