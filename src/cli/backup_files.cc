@@ -7,6 +7,7 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
+#include "base/utf8.h"
 #include "security/authority.h"
 
 namespace coterie::cli {
@@ -29,7 +30,7 @@ bool IsDamage(const Error& error) {
 
 /// A key as people read it: at most 60 bytes of it.
 std::string KeyText(std::string_view key) {
-  return key.size() <= 60 ? Quote(key) : Quote(key.substr(0, 60)) + "...";
+  return key.size() <= 60 ? Quote(key) : Quote(utf8::Prefix(key, 60)) + "...";
 }
 
 /// They differ at most in where they are in their files.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/utf8.h"
+
 namespace coterie::net {
 
 namespace {
@@ -23,11 +25,11 @@ std::string WithTrailers(const Headers& trailers, std::string_view message) {
 }
 
 ToldStatus SplitTrailers(std::string_view message) {
-  ToldStatus told{.trailers = {}, .message = message.substr(0, kMessageBytesMax)};
+  ToldStatus told{.trailers = {}, .message = utf8::Prefix(message, kMessageBytesMax)};
   if (!message.starts_with(kMark)) return told;
   const std::size_t end = message.find(kMark, 1);
   if (end == std::string_view::npos) return told;
-  told.message = message.substr(end + 1, kMessageBytesMax);
+  told.message = utf8::Prefix(message.substr(end + 1), kMessageBytesMax);
   std::string_view rest = message.substr(1, end - 1);
   const auto next = [&rest] {
     const std::size_t size = std::min(rest.find(kSeparator), rest.size());

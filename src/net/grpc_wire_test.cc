@@ -1,4 +1,5 @@
 #include "net/grpc_wire.h"
+#include "net/grpc_trailers.h"
 
 #include <gtest/gtest.h>
 
@@ -13,6 +14,13 @@ std::string Prefixed(std::string_view body) {
   char prefix[kGrpcPrefixBytes];
   StoreGrpcPrefix(prefix, static_cast<std::uint32_t>(body.size()));
   return std::string(prefix, kGrpcPrefixBytes).append(body);
+}
+
+TEST(GrpcTrailers, LongMessagesAreCutBetweenCharacters) {
+  const std::string whole(4095, 'a');
+  const std::string message = whole + "€";
+  EXPECT_EQ(SplitTrailers(message).message, whole);
+  EXPECT_EQ(SplitTrailers(WithTrailers({{"exception", "any"}}, message)).message, whole);
 }
 
 TEST(GrpcTimeout, ReadsEveryUnitAndRefusesTheRest) {

@@ -6,6 +6,7 @@
 #include <iterator>
 
 #include "base/json_quote.h"
+#include "base/utf8.h"
 #include "security/authority.h"
 #include "security/openssl_internal.h"
 
@@ -16,7 +17,7 @@ constexpr std::size_t kNameBytesMax = 64;
 
 /// A stranger's words, made harmless.
 std::string Shown(const X509_NAME* name) {
-  return Quote(CommonNameOf(name).substr(0, kNameBytesMax));
+  return Quote(utf8::Prefix(CommonNameOf(name), kNameBytesMax));
 }
 
 struct Reason {

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "base/utf8.h"
+
 namespace coterie::door::kafka {
 
 using runtime::Task;
@@ -228,7 +230,7 @@ Task<void> Coordinator::StoreConsumers(LedPtr led) {
 
 std::string Coordinator::NewMemberId(std::string_view client_id) {
   constexpr std::size_t kShown = 64;
-  return fmt::format("{}-{:016x}{:016x}", client_id.substr(0, kShown), world_.random().Next(),
+  return fmt::format("{}-{:016x}{:016x}", utf8::Repaired(client_id, kShown), world_.random().Next(),
                      world_.random().Next());
 }
 

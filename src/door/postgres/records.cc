@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/utf8.h"
 #include "sql/types/texts.h"
 
 namespace coterie::door::postgres {
@@ -15,7 +16,7 @@ namespace {
 /// What operators may see of a statement: CREATE USER and its like end before the password.
 std::string_view Shown(std::string_view text) {
   constexpr std::string_view kPassword = "password";
-  text = text.substr(0, kTextBytesMax);
+  text = utf8::Prefix(text, kTextBytesMax);
   const std::string lower = sql::ToLower(text);
   const std::size_t at = lower.find(kPassword);
   const bool sets = lower.contains("create") || lower.contains("alter");

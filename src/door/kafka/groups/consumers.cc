@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/utf8.h"
 #include "door/kafka/groups/mutants.h"
 
 namespace coterie::door::kafka {
@@ -87,7 +88,7 @@ std::expected<Consumers::Members::iterator, KafkaError> Consumers::Join(const Be
   Release(member.share);
   Release(member.leaving);
   member.away = false;
-  member.client_id = beat.client_id.substr(0, kNameMax);
+  member.client_id = utf8::Prefix(beat.client_id, kNameMax);
   member.client_host = beat.client_host;
   member.rebalance_timeout = kRebalanceTimeout;
   ++changes_;

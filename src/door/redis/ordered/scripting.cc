@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/objects.h"
@@ -171,7 +172,7 @@ bool Caller::RunLocal(const Command& row, Words words, Reply& reply) {
 void Note(Logger& log, int level, std::string_view text) {
   constexpr int kNotice = 2;
   constexpr std::size_t kTextMax = 1024;
-  text = text.substr(0, kTextMax);
+  text = utf8::Prefix(text, kTextMax);
   if (level > kNotice) {
     log.Warn("redis", "script: {}", text);
   } else if (level == kNotice) {
