@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Commands report what really happened: a backup to a store that fails as S3 does, a restore's Redis database numbers, a wrong password."""
+"""Commands report what really happened: a backup to a store that fails as S3 does, a restore's Redis database numbers, arguments in
+brackets, a wrong password."""
 
 import http.server
 import os
@@ -120,6 +121,19 @@ def a_restore_keeps_database_numbers(demo):
     claim(restored.err.count("Warning") == 1 and "'a' was Redis database 20" in restored.err, "and it is reported", restored)
 
 
+def arguments_are_stored_as_given(demo):
+    values = ["[1.10]", "[1,2]", "[]", "[[a],b]", "++"]
+    succeeds(demo, "keyspace", "create", "orders", "--model", "events", "--replicas", 1)
+    wait_for("the keyspace is served", lambda: demo.coterie("events", "read", "orders").code == 0)
+    succeeds(demo, "events", "append", "orders", "[order]", "Placed", *values)
+    read = [line.split("\t")[3] for line in succeeds(demo, "events", "read", "orders", "[order]").out.splitlines()]
+    claim(read == values, "events have their data", read)
+    wait_for("a stream is created", lambda: demo.coterie("stream", "create", "clicks", "--partitions", 1).code == 0)
+    succeeds(demo, "stream", "produce", "clicks", "--key=[k]", *values)
+    records = [line.split("\t")[-2:] for line in succeeds(demo, "stream", "consume", "clicks").out.splitlines()]
+    claim(records == [["[k]", value] for value in values], "records have their keys and values", records)
+
+
 def status_reports_a_wrong_password(demo):
     wait_for("a user is added", lambda: demo.coterie("user", "add", "root", "--new-password-file", "-", stdin="secret\n").code == 0)
     succeeds(demo, "auth", "enable")
@@ -134,4 +148,5 @@ def status_reports_a_wrong_password(demo):
 
 
 if __name__ == "__main__":
-    main(transient_s3_failures_are_retried, a_restore_keeps_database_numbers, status_reports_a_wrong_password, cluster=DemoCluster(nodes=1))
+    main(transient_s3_failures_are_retried, a_restore_keeps_database_numbers, arguments_are_stored_as_given,
+         status_reports_a_wrong_password, cluster=DemoCluster(nodes=1))

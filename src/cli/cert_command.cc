@@ -70,6 +70,9 @@ int IssueOne(const CertOptions& options) {
   Certificate wanted{.name = options.name,
                      .role = options.client ? Role::kClient : Role::kNode,
                      .hosts = options.hosts};
+  for (std::string& host : wanted.hosts) {  // an IPv6 address as URLs have it
+    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  }
   // Clients of the same machine find it, too.
   if (!options.client && !wanted.hosts.empty()) {
     for (const char* here : {"localhost", "127.0.0.1", "::1"}) {

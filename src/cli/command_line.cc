@@ -3,6 +3,22 @@
 #include <CLI/CLI.hpp>
 
 namespace coterie::cli {
+namespace {
+
+// CLI11 reads "[a,b]" as a list of two values and "++" as the end of a subcommand, and has no
+// switch for either. Such an argument gets a final zero byte, which no real argument has.
+
+std::string MarkArgument(std::string argument) {
+  if (argument.ends_with(']') || argument == "++") argument += '\0';
+  return argument;
+}
+
+std::string UnmarkArgument(std::string value) {
+  if (value.ends_with('\0')) value.pop_back();
+  return value;
+}
+
+}  // namespace
 
 Option* Option::Required() {
   option_->required();
@@ -119,7 +135,11 @@ void Command::OnChosen(std::function<void()> chosen) { app_->callback(std::move(
 
 void Command::KeepUnparsed() { app_->prefix_command(); }
 
-std::vector<std::string> Command::Unparsed() const { return app_->remaining(); }
+std::vector<std::string> Command::Unparsed() const {
+  std::vector<std::string> rest = app_->remaining();
+  for (std::string& argument : rest) argument = UnmarkArgument(std::move(argument));
+  return rest;
+}
 
 Option* Command::AddFlag(const std::string& name, bool& variable, const std::string& help) {
   return Keep(app_->add_flag(name, variable, help));
@@ -128,12 +148,12 @@ Option* Command::AddFlag(const std::string& name, bool& variable, const std::str
 Option* Command::AddOptionFunction(const std::string& name,
                                    const std::function<void(const std::string&)>& take,
                                    const std::string& help) {
-  return Keep(app_->add_option_function<std::string>(name, take, help));
+  return Keep(app_->add_option_function<std::string>(name, take, help)->transform(UnmarkArgument));
 }
 
 Option* Command::Bind(const std::string& name, Variable variable, const std::string& help) {
-  return Keep(
-      std::visit([&](auto* bound) { return app_->add_option(name, *bound, help); }, variable));
+  const auto add = [&](auto* bound) { return app_->add_option(name, *bound, help); };
+  return Keep(std::visit(add, variable)->transform(UnmarkArgument));
 }
 
 Option* Command::BindChoice(const std::string& name, const std::function<void(const int&)>& take,
@@ -150,8 +170,11 @@ Option* Command::Keep(CLI::Option* option) {
 }
 
 Command::Parsed Command::Parse(std::span<char*> arguments) {
+  std::vector<std::string> reversed;  // as CLI11 takes them: without the program's name
+  for (std::size_t i = arguments.size(); i > 1; --i)
+    reversed.push_back(MarkArgument(arguments[i - 1]));
   try {
-    app_->parse(static_cast<int>(arguments.size()), arguments.data());
+    app_->parse(std::move(reversed));
   } catch (const CLI::ParseError& error) {
     return app_->exit(error) == 0 ? Parsed::kHelpShown : Parsed::kUsageError;
   }
