@@ -50,6 +50,7 @@ struct KeyspaceOptions {
   std::string retention;
   std::string history;
   bool strict = false;
+  bool keep_grants = false;
   std::vector<std::string> split_at;
   std::string read_level;
   bool tests = false;
@@ -270,7 +271,9 @@ int Drop(const KeyspaceOptions& options) {
   if (!there) return ComplainOf(options, there.error());
   const Status confirmed = ConfirmDrop(options);
   if (!confirmed) return Complain(confirmed.error());
-  AdminRequest request{.method = "DELETE", .path = "/keyspaces/" + options.name};
+  AdminRequest request{.method = "DELETE",
+                       .path = "/keyspaces/" + options.name,
+                       .query = options.keep_grants ? "keep_grants=1" : ""};
   const Result<Json> dropped = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!dropped) return ComplainOf(options, dropped.error());
   fmt::print("{}\n", options.format == OutputFormat::kJson
@@ -467,10 +470,12 @@ void AddKeyspace(Command& app, Run& run) {
   AddAlterations(*command, run);
   Add(*command, run, "list", "Show every keyspace, and where its replicas are.", List,
       [](Command&, KeyspaceOptions&) {});
-  Add(*command, run, "drop", "Drop a keyspace and everything in it; asks first.", Drop,
-      [](Command& c, KeyspaceOptions& o) {
+  Add(*command, run, "drop", "Drop a keyspace, everything in it and the grants on it; asks first.",
+      Drop, [](Command& c, KeyspaceOptions& o) {
         TakeName(c, o);
         c.AddFlag("--yes", o.yes, "do not ask");
+        c.AddFlag("--keep-grants", o.keep_grants,
+                  "keep the grants on it, for a later keyspace of the same name");
       });
   Add(*command, run, "explain",
       "Say what a keyspace promises; with --replication, what one would that is not made yet.",

@@ -201,6 +201,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Views(net::HttpRequest request) {
                   .control = parts_.control,
                   .operators = &node_.operators()},
       .live = live_reads_.get(),
+      .access = parts_.access,
       .cluster = node_.kv(node::kMainShard)->cluster_id(),
       .deadline = Deadline()};
   net::HttpResponse response = co_await ServeViews(host, std::move(request));

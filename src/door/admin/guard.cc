@@ -57,6 +57,8 @@ Needed NeededFor(const net::HttpRequest& request, bool closed_metrics) {
     const bool sagas =
         what == "sagas" || what.starts_with("sagas/") || what.starts_with("saga-tasks");
     if (sagas && !reads) return {kKeyspace, access::kWrite, name, access::kRead};
+    // Grants that are kept apply to a keyspace that is yet to be created.
+    if (!reads && Parameter(request.query, "keep_grants")) return {kCluster};
     if (!reads) return {kKeyspace, access::kAdmin, name};
     // These tell of what is in it.
     const bool tells = rest.ends_with("/conflicts") || rest.ends_with("/lost") ||

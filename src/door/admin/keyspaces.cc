@@ -15,6 +15,8 @@
 #include "door/admin/shards.h"
 #include "keyspace/traits.h"
 #include "node/commit/commits.h"
+#include "node/control/apply_alter.h"
+#include "node/control/operator_control.h"
 #include "node/kind/cells.h"
 #include "node/kind/proven.h"
 
@@ -22,6 +24,20 @@ namespace coterie::door::admin {
 
 using placement::ClusterMapPtr;
 using placement::Keyspace;
+
+namespace {
+net::HttpResponse DropReply(const Status& dropped, std::string_view name) {
+  if (!dropped) return Refuse(dropped.error());
+  return JsonReply(fmt::format("{{\"dropped\":{}}}\n", Quote(name)));
+}
+
+runtime::Task<net::HttpResponse> DropKeepingGrants(node::OperatorControl* operators,
+                                                   std::string name, Instant deadline) {
+  node::SettingName drop{name, node::kDropKeepingGrantsSetting};
+  const Status dropped = co_await operators->Set(std::move(drop), "yes", deadline);
+  co_return DropReply(dropped, name);
+}
+}  // namespace
 
 runtime::Task<net::HttpResponse> AdminDoor::Keyspaces(net::HttpRequest request) {
   const bool reads = request.method == "GET" || request.method == "HEAD";
@@ -51,7 +67,12 @@ runtime::Task<net::HttpResponse> AdminDoor::Keyspaces(net::HttpRequest request) 
       co_return altered;
     }
     if (request.method != "DELETE") co_return WrongMethod("GET, POST, DELETE");
-    net::HttpResponse dropped = co_await DropKeyspace(std::move(name));
+    // Before that version every drop keeps them.
+    const bool keeps_grants = Parameter(request.query, "keep_grants") == "1" &&
+                              parts_.control->map()->active_version >= node::kDropRevokesSince;
+    auto drop = keeps_grants ? DropKeepingGrants(&node_.operators(), std::move(name), Deadline())
+                             : DropKeyspace(std::move(name));
+    net::HttpResponse dropped = co_await std::move(drop);
     co_return dropped;
   }
   if (what == "feed" || what == "follow") {
@@ -142,9 +163,8 @@ runtime::Task<net::HttpResponse> AdminDoor::CreateKeyspace(std::string body) {
 }
 
 runtime::Task<net::HttpResponse> AdminDoor::DropKeyspace(std::string name) {
-  Status dropped = co_await parts_.control->DropKeyspace(name, Deadline());
-  if (!dropped) co_return Refuse(dropped.error());
-  co_return JsonReply(fmt::format("{{\"dropped\":{}}}\n", Quote(name)));
+  const Status dropped = co_await parts_.control->DropKeyspace(name, Deadline());
+  co_return DropReply(dropped, name);
 }
 
 Result<const Keyspace*> AdminDoor::MergingKeyspace(const placement::ClusterMap& map,

@@ -10,10 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "access/revoke.h"
 #include "base/feed_errors.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
 #include "net/grpc_wire.h"
+#include "node/control/apply_alter.h"
 #include "node/views/live_views.h"
 #include "node/views/rows.h"
 #include "session/token.h"
@@ -183,9 +185,7 @@ Task<Result<std::string>> Rebuild(ViewsHost host, std::string name, std::string 
   COT_CO_ASSIGN(Wanted wanted, Parse(body));
   COT_CO_ASSIGN(std::optional<view::Definition> before, co_await FindLive(host, name));
   if (!before) {
-    COT_CO_ASSIGN(node::ViewState view,
-                  co_await node::FindView(host.control.views, name, host.deadline));
-    before = std::move(view.definition);
+    COT_CO_ASSIGN(before, co_await node::PrepareRebuild(host.control, name, host.deadline));
   }
   if (wanted.select.empty()) wanted.select = before->select();
   if (wanted.from.empty()) wanted.from = {before->from().begin(), before->from().end()};
@@ -195,8 +195,22 @@ Task<Result<std::string>> Rebuild(ViewsHost host, std::string name, std::string 
   co_return begun;
 }
 
+/// A live view has no keyspace whose drop would revoke the grants on its name.
+Task<Status> RevokeGrantsOnLive(ViewsHost host, std::string name) {
+  const placement::ClusterMapPtr map = host.control.views.directory->map();
+  const bool revokes = map->active_version >= node::kDropRevokesSince && map->Find(name) == nullptr;
+  if (!revokes || host.access == nullptr) co_return Ok();
+  const auto revoke = [&name](access::Users& users) {
+    access::RemoveGrantsOn(users, name);
+    return access::Refusal::kNone;
+  };
+  COT_CO_TRY(co_await host.access->Change(revoke, host.deadline));
+  co_return Ok();
+}
+
 Task<Result<std::string>> Drop(ViewsHost host, std::string name) {
   COT_CO_ASSIGN(const auto live, co_await FindLive(host, name));
+  if (live) COT_CO_TRY(co_await RevokeGrantsOnLive(host, name));
   auto dropped = live ? node::DropLiveView(host.control.views, name, host.deadline)
                       : node::DropView(host.control, name, host.deadline);
   COT_CO_TRY(co_await std::move(dropped));

@@ -7,11 +7,13 @@
 
 #include <algorithm>
 
+#include "access/revoke.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
+#include "node/control/apply_alter.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/expected.h"
@@ -144,7 +146,7 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
   return Changed();
 }
 
-ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
+ControlOutcome DropKeepingGrants(ControlData& data, const std::string& name) {
   const auto found = data.map.keyspaces.find(name);
   if (found == data.map.keyspaces.end()) return Refused(ErrorCode::kNoKeyspace, name);
   if (name == kMainKeyspace) {
@@ -164,6 +166,24 @@ ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
   ForgetSettings(data, name);
   data.map.keyspaces.erase(found);
   return Changed();
+}
+
+/// Grants go by name, so a later keyspace of that name would inherit them.
+ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
+  ControlOutcome outcome = DropKeepingGrants(data, name);
+  if (!outcome.changed || data.map.active_version < kDropRevokesSince) return outcome;
+  access::Users next = *data.users;
+  if (access::RemoveGrantsOn(next, name) > 0) {
+    ++next.revision;
+    data.users = std::make_shared<const access::Users>(std::move(next));
+  }
+  return outcome;
+}
+
+ControlOutcome ApplySettingOrDrop(ControlData& data, const control::Setting& command) {
+  const bool drops =
+      command.name() == kDropKeepingGrantsSetting && data.map.active_version >= kDropRevokesSince;
+  return drops ? DropKeepingGrants(data, command.keyspace()) : Apply(data, command);
 }
 
 /// What a node says of itself. One that was removed must not become a new node by it.
@@ -441,7 +461,7 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
     case control::Command::kUndrainNode:
       return UndrainNode(data, NodeId(command.undrain_node()));
     case control::Command::kChangeSetting:
-      return Apply(data, command.change_setting());
+      return ApplySettingOrDrop(data, command.change_setting());
     case control::Command::kAddJoinToken:
       return Apply(data, command.add_join_token());
     case control::Command::kRevoke:

@@ -1,6 +1,7 @@
 // Keyspaces that promise otherwise while they serve, as the control keyspace sees it.
 
 #include "node/control/apply_alter.h"
+#include "access/users.h"
 
 #include <gtest/gtest.h>
 
@@ -124,6 +125,34 @@ TEST_F(ApplyAlter, AKeyspaceTakesThePlaceOfAnother) {
   EXPECT_EQ(data_.policy->settings, settings);
   EXPECT_TRUE(rename("totals", "sums", ShardId()).has_value());
   EXPECT_EQ(Of("sums").shards, next.shards);
+}
+
+// From version 10 on, a keyspace's grants go with it unless the drop says otherwise. Grants on
+// other names stay, whether or not those keyspaces exist.
+TEST_F(ApplyAlter, DroppingAKeyspaceRevokesItsGrants) {
+  const auto on = [](const char* name) { return access::Grant{name, {}, access::kRead}; };
+  access::Users users;
+  users.users["ann"].grants = {on("*"), on("cart"), on("future")};
+  users.roles["clerk"].grants = {on("cart"), on("main")};
+  data_.users = std::make_shared<const access::Users>(users);
+  control::Command drop;
+  drop.set_drop_keyspace("cart");
+  data_.map.active_version = kDropRevokesSince - 1;
+  EXPECT_TRUE(Do(drop).has_value());
+  EXPECT_EQ(*data_.users, users);
+
+  data_.map.active_version = kDropRevokesSince;
+  Create({.name = "cart"});
+  EXPECT_TRUE(Set("cart", kDropKeepingGrantsSetting, "yes").has_value());
+  EXPECT_EQ(Do(drop).error().code, ErrorCode::kNoKeyspace);
+  EXPECT_EQ(*data_.users, users);
+
+  Create({.name = "cart"});
+  EXPECT_TRUE(Do(drop).has_value());
+  ++users.revision;
+  users.users["ann"].grants = {on("*"), on("future")};
+  users.roles["clerk"].grants = {on("main")};
+  EXPECT_EQ(*data_.users, users);
 }
 
 TEST_F(ApplyAlter, MainIsOnEveryMachine) {

@@ -1,6 +1,7 @@
 #include "node/views/building.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/feed_errors.h"
@@ -56,6 +57,28 @@ Task<Status> WriteAnew(RangeTransaction* transaction) {
   co_return WriteProgress(*transaction, view);
 }
 
+/// A shard id of another cluster may be in use here, so a restored position could pass for valid.
+Task<Status> ClearProgress(RangeTransaction* transaction, ShardId shard) {
+  ViewState view;
+  COT_CO_TRY(co_await ReadView(transaction, &view));
+  for (view::Progress& one : view.progress) {
+    one.Clear();
+    one.set_shard(shard.value);
+    one.set_clearing(true);  // no worker may add to these rows
+  }
+  co_return WriteProgress(*transaction, view);
+}
+
+/// The definition of the view `name`, if `keyspace` holds it without being maintained as a view.
+Task<Result<std::optional<view::Definition>>> FindRestored(ViewControl host, std::string keyspace,
+                                                           std::string name, Instant deadline) {
+  if (IsView(*host.operators->policy(), keyspace)) co_return std::nullopt;
+  auto found = co_await FindView(host.views, std::move(keyspace), deadline);
+  if (!found && found.error().code != errors::kNoView) co_return std::unexpected(found.error());
+  if (!found || found->definition.name() != name) co_return std::nullopt;
+  co_return std::move(found->definition);
+}
+
 /// The keyspace that it is of: another one may have had the same name before, and its own count.
 std::string_view SourceOf(const view::Progress& progress) {
   return std::string_view(progress.position()).substr(0, progress.position().find('-'));
@@ -107,6 +130,27 @@ Task<Status> BeginView(ViewControl host, view::Definition definition, Instant de
   co_return noted;
 }
 
+Task<Result<view::Definition>> PrepareRebuild(ViewControl host, std::string name,
+                                              Instant deadline) {
+  const placement::ClusterMapPtr map = host.views.directory->map();
+  const placement::Keyspace* const keyspace = map->Find(name);
+  COT_CO_ASSIGN(const auto restored, co_await FindRestored(host, name, name, deadline));
+  if (restored && keyspace != nullptr) {
+    const auto clear = [shard = keyspace->shards.front().id](RangeTransaction& transaction) {
+      return ClearProgress(&transaction, shard);
+    };
+    COT_CO_TRY(co_await host.views.directory->ranges()->Run(name, clear, deadline));
+  }
+  const std::string building = BuildingNameOf(name);
+  COT_CO_ASSIGN(auto half_built, co_await FindRestored(host, building, name, deadline));
+  if (half_built) {
+    COT_CO_TRY(co_await host.control->DropKeyspace(building, deadline));
+    co_return std::move(*half_built);
+  }
+  COT_CO_ASSIGN(ViewState view, co_await FindView(host.views, std::move(name), deadline));
+  co_return std::move(view.definition);
+}
+
 Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline) {
   const placement::ClusterMapPtr map = host.views.directory->map();
   const placement::Keyspace* const own = map->Find(building);
@@ -119,13 +163,17 @@ Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline)
   const placement::Keyspace* const before = map->Find(name);
   Ranges* const ranges = host.views.directory->ranges();
   if (before != nullptr) {
-    if (!IsView(*host.operators->policy(), name)) co_return Fail(ErrorCode::kKeyspaceExists, name);
+    COT_CO_ASSIGN(const auto restored, co_await FindRestored(host, name, name, deadline));
+    if (!restored && !IsView(*host.operators->policy(), name)) {
+      co_return Fail(ErrorCode::kKeyspaceExists, name);
+    }
     ViewState known;
     const auto note = [&known, shard = own->shards.front().id](RangeTransaction& transaction) {
       return NoteSuccessor(&transaction, shard, &known);
     };
     COT_CO_TRY(co_await ranges->Run(name, note, deadline));
-    if (!IsAsFarAs(next, known)) co_return Fail(errors::kViewBehind, std::move(building));
+    const bool behind = !restored && !IsAsFarAs(next, known);
+    if (behind) co_return Fail(errors::kViewBehind, std::move(building));
   }
   const auto write = [](RangeTransaction& transaction) { return WriteAnew(&transaction); };
   COT_CO_TRY(co_await ranges->Run(building, write, deadline));
