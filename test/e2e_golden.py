@@ -101,7 +101,7 @@ def later_releases_open():
             with demo(home / "demo"):
                 compare(f"v{version}", checks.stored_values(restored=False))
             with demo(home / "demo"):
-                compare(f"v{version} after a restart", [*checks.stored_values(restored=False), *checks.continued_work(restored=False)])
+                compare(f"v{version} after a restart", [*checks.stored_values(restored=False), *checks.continued_work()])
 
 
 def their_backups_restore():
@@ -109,7 +109,7 @@ def their_backups_restore():
         with unpacked(version) as home, demo(home / "restored", user=""):
             must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", "--key-file", str(home / "backup.key"), user=""))
             must(checks.coterie("status", "--wait", "healthy", "--patience", "150s"))
-            compare(f"v{version}'s backup", [*checks.stored_values(restored=True), *checks.continued_work(restored=True)])
+            compare(f"v{version}'s backup", [*checks.stored_values(restored=True), *checks.continued_work()])
 
 
 def every_released_version_is_stored():

@@ -4,10 +4,12 @@
 #include <algorithm>
 #include <cstdio>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/feed_errors.h"
 #include "cli/backup_archive.h"
 #include "cli/backup_cluster.h"
 #include "cli/backup_create.h"
@@ -22,6 +24,7 @@
 #include "cli/output_format.h"
 #include "cli/process.h"
 #include "cli/settings.h"
+#include "keyspace/streams.h"
 
 namespace coterie::cli {
 namespace {
@@ -234,6 +237,50 @@ Status RestoreCluster(const BackupOptions& options, const BackupManifest& manife
   return Ok();
 }
 
+/// The names of the views that these keyspaces hold, whether built or half built. A copy of a view
+/// under another name is none.
+Result<std::set<std::string>> ViewsAmong(const ClusterChoice& cluster,
+                                         const std::vector<std::string>& keyspaces) {
+  std::set<std::string> views;
+  for (const std::string& keyspace : keyspaces) {
+    const Result<Json> shown =
+        AskCluster(cluster, {.method = "GET", .path = "/views/" + keyspace}, kChangePatience);
+    if (!shown && shown.error().code == errors::kNoView) continue;
+    if (!shown) return std::unexpected(shown.error());
+    for (const Json& view : (*shown)["views"].items()) {
+      const std::string& name = view["name"].Text();
+      const bool own = keyspace == name || keyspace == name + "--next";
+      if (own && view["keyspace"].Text() == keyspace) views.insert(name);
+    }
+  }
+  return views;
+}
+
+/// Has restored views follow their sources again. The data is back even if this fails.
+void ResumeViews(const BackupOptions& options, const std::vector<std::string>& keyspaces) {
+  const Result<std::set<std::string>> views = ViewsAmong(options.cluster, keyspaces);
+  if (!views) {
+    fmt::print(stderr,
+               "Warning: restored views, if any, are not updated until you run `coterie view "
+               "rebuild NAME`. {}\n",
+               Describe(views.error()));
+    return;
+  }
+  for (const std::string& name : *views) {
+    const Result<Json> begun =
+        AskCluster(options.cluster, {.method = "POST", .path = "/views/" + name, .body = "{}"},
+                   kChangePatience);
+    if (!begun) {
+      fmt::print(
+          stderr,
+          "Warning: view '{0}' is not updated until you run `coterie view rebuild {0}`. {1}\n",
+          name, Describe(begun.error()));
+    } else if (options.format == OutputFormat::kText) {
+      fmt::print("View {} is being rebuilt from its sources.\n", name);
+    }
+  }
+}
+
 int Restore(const BackupOptions& options) {
   if (!options.at.empty() && options.keyspaces.empty()) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
@@ -252,11 +299,18 @@ int Restore(const BackupOptions& options) {
   if (names.empty() && (options.everything || !(options.users || options.settings))) {
     for (const BackedUpKeyspace& each : manifest.keyspaces) names.push_back(each.name);
   }
+  // `streams` lists the topics of all keyspaces. It comes first, or restoring another stream
+  // keyspace would create it with default settings.
+  if (const auto first = std::ranges::find(names, keyspace::kStreamKeyspace);
+      first != names.end()) {
+    std::rotate(names.begin(), first, first + 1);
+  }
   const auto at = options.at.empty() ? BackupMoment() : ParseMoment(options.at);
   if (!at) return Complain(at.error());
   const RestoreSpec spec{
       .cluster = options.cluster, .replace = options.replace, .replicas = options.replicas};
   Json restored = Json::Array();
+  std::vector<std::string> by_range;
   for (const std::string& name : names) {
     const BackedUpKeyspace* const from = manifest.Find(name);
     if (from == nullptr) {
@@ -271,7 +325,9 @@ int Restore(const BackupOptions& options) {
     if (!done) return Complain(done.error());
     if (options.format == OutputFormat::kText) fmt::print("{}", *done);
     restored.Push(to);
+    if (from->declared["partition"].Text() == "range") by_range.push_back(to);
   }
+  ResumeViews(options, by_range);
   const Status cluster = RestoreCluster(options, manifest);
   if (!cluster) return Complain(cluster.error());
   if (options.format == OutputFormat::kJson) {

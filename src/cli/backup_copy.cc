@@ -244,6 +244,56 @@ Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
   }
 }
 
+/// Whether it is one of the cluster's own records in a range keyspace.
+bool IsInternal(const storage::BackupRecord& record) {
+  return record.kind == storage::BackupKind::kItem && record.passing;
+}
+
+/// Sends blocks to the nodes of a keyspace that is being restored.
+class BlockSender {
+ public:
+  BlockSender(const BackupCopy& copy, const BackedUpKeyspace& from, const std::string& name)
+      : copy_(copy), target_(Json::Object()) {
+    target_.Set("name", name)
+        .Set("replication", from.declared["replication"].Text())
+        .Set("partition", from.declared["partition"]);
+  }
+
+  Status Send(const std::string& query, const std::string& bytes) {
+    const std::string name = target_["name"].Text();
+    const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
+      for (const Place& place : places) {
+        const auto taken = copy_.session.Ask(
+            Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
+            kBlockPatience);
+        if (!taken) avoided.insert(place.name);
+        if (!taken) return std::unexpected(taken.error());
+      }
+      known_ = places;
+      return Ok();
+    };
+    std::set<std::string> nobody;
+    Instant unused{};
+    return known_ && give(*known_, nobody, unused) ? Ok() : Retried(copy_, target_, give);
+  }
+
+  /// Leaves out the internal records. The whole block may follow: a repeated write changes nothing.
+  Status SendUsersRecords(const std::string& query, const storage::BackupBlock& block) {
+    storage::BackupBlockWriter writer;
+    std::string_view records = block.records;
+    while (const auto record = storage::NextRecord(records)) {
+      if (!IsInternal(*record)) writer.Add("", *record);
+    }
+    while (!writer.empty()) COT_TRY(Send(query, writer.Finish(block.number, /*ended=*/false)));
+    return Ok();
+  }
+
+ private:
+  const BackupCopy& copy_;
+  Json target_;
+  std::optional<std::vector<Place>> known_;  // the nodes that took the last block
+};
+
 }  // namespace
 
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, OpenBackup* to,
@@ -303,13 +353,10 @@ Result<BackupMoment> ChangesReader::Read(std::uint64_t since, const Take& take) 
 }
 
 Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace& from,
-              const std::string& name) {
-  Json target = Json::Object();
-  target.Set("name", name)
-      .Set("replication", from.declared["replication"].Text())
-      .Set("partition", from.declared["partition"]);
+              const std::string& name, const std::function<Status()>& compare) {
+  BlockSender sender(copy, from, name);
   BackedUpKeyspace done{.name = name, .parts = {}};
-  std::optional<std::vector<Place>> known;  // who took the block before
+  bool compared = false;
   for (const BackupPart& part : from.parts) {
     BackupReader reader(backup, part.file);
     done.parts.push_back({.file = part.file, .moment = part.moment});
@@ -326,30 +373,24 @@ Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace
       last = block.last;
       std::string query = fmt::format("backup={}&revision={}", backup.manifest.id, part.revision);
       if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
-      if (block.last && &part == &from.parts.back()) query += "&last=1";
-      const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
-        for (const Place& place : places) {
-          const auto taken = copy.session.Ask(
-              Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
-              kBlockPatience);
-          if (!taken) avoided.insert(place.name);
-          if (!taken) return std::unexpected(taken.error());
-        }
-        known = places;
-        return Ok();
-      };
-      std::set<std::string> nobody;
-      Instant unused{};
-      if (!known || !give(*known, nobody, unused)) COT_TRY(Retried(copy, target, give));
+      bool has_internal = false;
       std::string_view records = block.records;
       while (const auto record = storage::NextRecord(records)) {
         done.parts.back().digest.Add(*record);
+        has_internal = has_internal || IsInternal(*record);
       }
+      if (!compared && has_internal && done.digest().records == from.digest().records) {
+        COT_TRY(sender.SendUsersRecords(query, block));
+        COT_TRY(compare());
+        compared = true;
+      }
+      if (block.last && &part == &from.parts.back()) query += "&last=1";
+      COT_TRY(sender.Send(query, bytes));
       done.parts.back().bytes += bytes.size();
       if (copy.progress) copy.progress(done);
     }
   }
-  return Ok();
+  return compared ? Ok() : compare();
 }
 
 Result<Json> DeclaredKeyspace(const ClusterChoice& cluster, const std::string& name) {

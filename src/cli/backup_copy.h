@@ -50,10 +50,12 @@ class ChangesReader {
   std::unique_ptr<Known> known_;  // who was asked last
 };
 
-/// Writes a keyspace of a backup into the keyspace `name`, which is there and empty. Errors: those
-/// of the nodes, kDamagedBackup.
+/// Writes a keyspace of a backup into the keyspace `name`, which is there and empty. Calls
+/// `compare` once, when the keyspace holds every record that the digest covers. In a range keyspace
+/// that is before the cluster's own records, with which sagas and transactions resume and write.
+/// Errors: those of the nodes and of `compare`, kDamagedBackup.
 Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace& from,
-              const std::string& name);
+              const std::string& name, const std::function<Status()>& compare);
 
 /// A keyspace as the cluster map has it. Error kNoKeyspace.
 Result<Json> DeclaredKeyspace(const ClusterChoice& cluster, const std::string& name);

@@ -58,7 +58,8 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
       COT_ASSIGN(const std::vector<std::string> damage, DamageOf(backup, from.name, part));
       if (!damage.empty()) return Fail(errors::kDamagedBackup, damage.front());
     }
-    COT_TRY(AskCluster(spec.cluster, {.method = "DELETE", .path = "/keyspaces/" + name},
+    COT_TRY(AskCluster(spec.cluster,
+                       {.method = "DELETE", .path = "/keyspaces/" + name, .query = "keep_grants=1"},
                        kChangePatience));
   }
   COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
@@ -108,22 +109,24 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                         .prefix = prefix,
                         .progress = TellProgress("Restoring")};
   COT_TRY(Prepare(spec, copy, backup, from, name));
-  COT_TRY(CopyIn(copy, backup, from, name));
   COT_ASSIGN(const Json declared, DeclaredKeyspace(spec.cluster, name));
   const BackupCopy reading{.session = session,
                            .cluster = spec.cluster,
                            .prefix = prefix,
                            .progress = TellProgress("Comparing")};
-  COT_ASSIGN(const BackedUpKeyspace now,
-             CopyOut(reading, declared, nullptr, from.parts.front().revision));
   const storage::BackupDigest want = from.digest();
-  EndProgress();
-  if (!now.digest().SameAs(want)) {
+  const auto compare = [&]() -> Status {
+    COT_ASSIGN(const BackedUpKeyspace now,
+               CopyOut(reading, declared, nullptr, from.parts.front().revision));
+    if (now.digest().SameAs(want)) return Ok();
     return Fail(errors::kDamagedBackup,
                 fmt::format("'{}' holds something else than the backup: {} instead of {}. Was it "
                             "written to meanwhile?",
                             name, now.digest().ToText(), want.ToText()));
-  }
+  };
+  const Status copied = CopyIn(copy, backup, from, name, compare);
+  EndProgress();
+  COT_TRY(copied);
   const std::int64_t database = declared["redis_database"].Int();
   if (name == from.name && database != from.declared["redis_database"].Int()) {
     fmt::print(stderr, "Warning: '{}' was Redis database {} and is database {} in this cluster.\n",

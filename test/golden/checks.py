@@ -215,7 +215,7 @@ def stored_values(restored: bool) -> Iterator[Case]:
     yield Case("no grant on a topic", lambda: refused(kcat("-C", "-t", "payments", user="alice")), "refused")
 
 
-def continued_work(restored: bool) -> Iterator[Case]:
+def continued_work() -> Iterator[Case]:
     """What was under way goes on. These cases change the data."""
     yield Case("waiting message", receive_all, "resize 17", repeatable=False)
     # A queue counts a delayed message once a receive has passed it.
@@ -224,8 +224,7 @@ def continued_work(restored: bool) -> Iterator[Case]:
     yield Case("new row", partial(sql, "INSERT INTO purchase (customer, cents) VALUES (2, 1) RETURNING id > 3"), "t",
                repeatable=False)
     yield Case("inline view goes on", partial(sql, "SELECT n FROM totals WHERE customer = 2"), "2")
-    if not restored:  # a restored view has its rows, and follows nothing
-        yield Case("view goes on", partial(coterie, "view", "get", "revenue", "2"), '{"customer":2,"cents":1000}')
+    yield Case("view goes on", partial(coterie, "view", "get", "revenue", "2"), '{"customer":2,"cents":1000}')
     yield Case("signal", lambda: coterie("saga", "signal", "waiting", "paid", "true").split()[0], "waiting",
                repeatable=False)
     yield Case("saga goes on", partial(coterie, "kv", "scan", "sagas"), "orders 2\npaid/finished ann\npaid/waiting bo")
