@@ -1,4 +1,4 @@
-"""A service with a database of its own, as docs/transactions.md has participants be: accounts in a file, which it reads again after
+"""A service with a database of its own, as docs/use/transactions.md has participants be: accounts in a file, which it reads again after
 any death. Usage: ledger_service.py HOST:PORT FILE BALANCE"""
 
 import http.server
