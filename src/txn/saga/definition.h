@@ -69,7 +69,7 @@ struct StepDefinition {
   std::uint64_t before_it = 0;       ///< all of them, and what they wait for: a bit for each
 };
 
-/// What a saga does, as people write it: JSON (docs/sagas.md). Never changes: another one is
+/// What a saga does, as people write it: JSON (docs/use/sagas.md). Never changes: another one is
 /// another version.
 struct Definition {
   std::string name;
