@@ -212,8 +212,9 @@ Result<std::string> ScramServer::Finish(std::string_view client_final) const {
   if (!binding || !nonce || end == std::string_view::npos) return Malformed("last message");
   const auto header = FromBase64(*binding);
   const auto proof = FromBase64(client_final.substr(end + 3));
-  const bool sound = header && (*header == kNoBinding || *header == "y,,") && *nonce == nonce_ &&
-                     proof && proof->size() == SHA256_DIGEST_LENGTH;
+  // Older versions of librdkafka put the client's nonce in front once more. The proof covers it.
+  const bool sound = header && (*header == kNoBinding || *header == "y,,") &&
+                     nonce->ends_with(nonce_) && proof && proof->size() == SHA256_DIGEST_LENGTH;
   if (!sound) return Malformed("last message");
   const std::string said =
       fmt::format("{},{},{}", first_bare_, challenge_, client_final.substr(0, end));
