@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/user_text.h"
 #include "cli/json.h"
 #include "cli/listed.h"
 #include "cli/process.h"
@@ -31,9 +32,9 @@ Result<Contexts> ReadContexts() {
   const Result<std::string> text = ReadTextFile(path);
   if (!text && text.error().code == ErrorCode::kNotFound) return Contexts();
   if (!text) return std::unexpected(text.error());
-  const Result<Json> document = Json::Parse(*text);
+  const Result<Json> document = Json::Parse(std::string(user_text::WithoutBom(*text)));
   if (!document || document->kind() != Json::Kind::kObject) {
-    return Fail(ErrorCode::kInvalidConfig, path + " is no list of contexts.");
+    return Fail(ErrorCode::kInvalidConfig, path + " is not a JSON object with contexts.");
   }
   Contexts contexts{.in_use = (*document)["in_use"].Text(), .all = {}};
   for (const Json& one : (*document)["contexts"].items()) {
@@ -77,7 +78,7 @@ Result<std::optional<Context>> ChooseContext(const std::string& named) {
   for (const Context& context : contexts.all) names.push_back(context.name);
   return Fail(ErrorCode::kInvalidArgument,
               fmt::format("There is no context '{}'{}.", name,
-                          names.empty() ? "" : "; there are " + Listed(names)));
+                          names.empty() ? "" : "; the contexts are " + Listed(names)));
 }
 
 }  // namespace coterie::cli

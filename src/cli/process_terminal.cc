@@ -4,6 +4,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "base/user_text.h"
 #include "cli/process.h"
 
 namespace coterie::cli {
@@ -40,9 +41,13 @@ Result<std::string> AskSecret(const std::string& prompt) {
 }
 
 Result<std::string> ReadSecret(const std::string& path) {
-  if (path == "-") return ReadLine(STDIN_FILENO);
+  if (path == "-") return std::string(user_text::WithoutBom(ReadLine(STDIN_FILENO)));
   COT_ASSIGN(const std::string text, ReadTextFile(path));
-  const std::string line = text.substr(0, text.find('\n'));
+  // Its first line would otherwise become a password that no client can send.
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    return Fail(ErrorCode::kInvalidArgument, path + " is UTF-16; save it as UTF-8.");
+  }
+  const std::string line(user_text::WithoutBom(text.substr(0, text.find('\n'))));
   return line.ends_with('\r') ? line.substr(0, line.size() - 1) : line;
 }
 

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "base/user_text.h"
 #include "security/openssl_internal.h"
 
 namespace coterie::security {
@@ -195,6 +196,7 @@ std::int64_t SecondsOf(const ASN1_TIME& time) {
 }
 
 BioPtr Reading(std::string_view text) {
+  text = user_text::WithoutBom(text);
   if (text.empty()) return BioPtr(BIO_new(BIO_s_mem()));  // there is none of nothing
   return BioPtr(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
 }

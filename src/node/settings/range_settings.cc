@@ -30,7 +30,7 @@ Result<std::string> CheckedRangeSetting(std::string_view name, std::string_view 
     if (history) return DurationText(*history);
     why = history.error().message;
   } else if (name == kStrictSetting) {
-    if (value == "yes" || value == "no") return std::string(value);
+    if (const Result<bool> strict = ParseBool(value)) return std::string(*strict ? "yes" : "no");
     why = "it must be yes or no";
   } else {
     return Fail(ErrorCode::kUnknownConfigKey,

@@ -14,12 +14,14 @@ namespace coterie::node {
 // Values as people write them. Errors of all: kInvalidConfig, whose message says what is wrong with
 // the value alone.
 
-/// "64MiB", "1536KiB", "65536".
+/// "64MiB", "2Gi", "1.5 GiB", "2GB" (a power of ten), "65536"; in any letter case.
 Result<std::uint64_t> ParseBytes(std::string_view text);
-/// "100ms", "7s", "250us", "2m", "12h", "365d".
+/// "100ms", "1.5s", "250us", "1m30s", "12h", "365d"; in any letter case.
 Result<Duration> ParseDuration(std::string_view text);
 /// A whole number without a unit.
 Result<std::uint64_t> ParseCount(std::string_view text);
+/// true, yes, on or 1, and their opposites; in any letter case.
+Result<bool> ParseBool(std::string_view text);
 std::string BytesText(std::uint64_t bytes);
 std::string DurationText(Duration duration);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/user_text.h"
 #include "node/settings/setting_text.h"
 
 namespace coterie::node {
@@ -45,8 +46,10 @@ constexpr Tunable CountRow(std::string_view name, std::string_view help) {
 }
 
 Status SetLogLevel(std::string_view text, NodeConfig& config) {
+  std::string word = user_text::Lowercase(user_text::Trimmed(text));
+  if (word == "warning") word = "warn";
   for (const LogLevel l : {LogLevel::kDebug, LogLevel::kInfo, LogLevel::kWarn, LogLevel::kError}) {
-    if (text == NameOf(l)) {
+    if (word == NameOf(l)) {
       config.log_level = l;
       return Ok();
     }
@@ -56,21 +59,21 @@ Status SetLogLevel(std::string_view text, NodeConfig& config) {
 
 constexpr std::array kTunables = {
     CountRow<&NodeConfig::connections_max, 1, 1'000'000>(
-        "connections_max", "clients at once, over all doors; fewer where `ulimit -n` leaves less"),
+        "connections_max",
+        "maximum client connections over all protocols; lower if `ulimit -n` requires it"),
     BytesRow<&NodeConfig::disk_reserve, 0, 1024 * kGiB>(
         "disk_reserve",
-        "free space below which the disk counts as full; 0: a twentieth, 1 GiB at most"),
-    Tunable{"log_level", "LEVEL", "debug, info, warn or error",
+        "free disk space below which writes are refused; 0 means 5% of the disk, at most 1 GiB"),
+    Tunable{"log_level", "LEVEL", "lowest level that is logged: debug, info, warn or error",
             [] { return std::string("debug, info, warn, error"); }, SetLogLevel,
             [](const NodeConfig& config) { return std::string(NameOf(config.log_level)); }},
-    DurationRow<&NodeConfig::request_timeout, 100, 300'000>("request_timeout",
-                                                            "of a request that names no deadline"),
+    DurationRow<&NodeConfig::request_timeout, 100, 300'000>(
+        "request_timeout", "timeout of a request that has no deadline of its own"),
     DurationRow<&NodeConfig::slow_operation, 0, 3'600'000>(
-        "slow_operation",
-        "a request that takes so long is noted, with what it waited for; 0s: none is"),
+        "slow_operation", "requests slower than this are recorded in the slow log; 0s disables it"),
     DurationRow<&NodeConfig::watch_progress_interval, 100, 86'400'000>(
         "watch_progress_interval",
-        "how often a quiet etcd watcher that asked for it hears how far it is"),
+        "interval of progress notifications to idle etcd watchers that request them"),
 };
 
 }  // namespace
