@@ -73,7 +73,8 @@ def a_demo_on_used_ports_leaves_nothing_running():
         refused(run(*second, environment=other), 4, "COT-0004", "n1", f"{NETWORK}.3:2379")
         running = subprocess.run(["pgrep", "-f", f"{home}/second"], capture_output=True, text=True)
         claim(running.stdout == "", "no node of it runs", running.stdout)
-        refused(run(BINARY, "status", environment=other), 2, "COT-0007")
+        listed = run(BINARY, "demo", "--list", environment=other)
+        claim(listed.code == 0 and "second" not in listed.out, "and it is not listed", listed)
         refused(demo.coterie("demo", "--detach", "--dir", demo.path / "demo"), 4, "COT-2008", "demo --stop")
         claim(demo.coterie("status").code == 0, "the first demo is not disturbed")
 

@@ -180,7 +180,9 @@ def listening_beyond_the_machine_is_for_who_knows_its_clients():
         claim(start("--insecure").code == 0, "but if somebody says so", start("--insecure"))
         claim(start("--certs", home).code == 0, "with certificates", start("--certs", home))
         asked = start("--certs", home, "--client-certificates", "none")
-        claim(asked.code == 1 and "client_certificates" in asked.err, "which clients must have, too", asked)
+        claim(asked.code == 0, "which clients need not have", asked)
+        plain = start("--certs", home, "--tls", "optional")
+        claim(plain.code == 1 and "--insecure" in plain.err, "but not with plain text beside them", plain)
         missing = run(BINARY, "start", "--data-dir", f"{home}/d", "--certs", f"{home}/none")
         claim(missing.code == 1 and "none/ca.crt" in missing.err and "coterie cert issue" in missing.err,
               "files that are missing are named", missing)

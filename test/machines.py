@@ -6,6 +6,7 @@ address beyond loopback, and a `systemctl` that runs coterie's unit. For root on
 
 import contextlib
 import os
+import shlex
 import shutil
 import signal
 import subprocess
@@ -14,9 +15,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from demo_cluster import Result, claim, run
+from demo_cluster import Result, Running, claim, run, wait_for
 
 NETWORK = "10.0.0"
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin", "HOME": "/root", "LC_ALL": "C", "DEBIAN_FRONTEND": "noninteractive"}
 
 # What systemd does with a unit of Type=notify, for those words that the handbook and the package's scripts say.
 SYSTEMCTL = r'''#!/usr/bin/python3
@@ -67,7 +69,7 @@ elif words[0] in ("enable", "start"):
 class Machines:
     def __init__(self, count):
         self.count, self.name = count, f"coterie-{os.getpid()}"
-        self.undo = contextlib.ExitStack()
+        self.undo, self.started = contextlib.ExitStack(), []
 
     @staticmethod
     def can():
@@ -113,6 +115,8 @@ class Machines:
             for number in range(1, self.count + 1):
                 log = self.root(number) / "var/log/coterie.log"
                 print(f"--- {log}", log.read_text(errors="replace")[-3000:] if log.exists() else "nothing", sep="\n", flush=True)
+            for program in self.started:
+                print(f"--- process {program.process.pid}", program.output()[-3000:], sep="\n", flush=True)
         self.undo.close()
 
     def namespace(self, name):
@@ -159,14 +163,45 @@ class Machines:
             while Path(f"/proc/{pid}").exists() and "Z" not in Path(f"/proc/{pid}/stat").read_text():
                 time.sleep(0.02)
 
+    def install(self, number, binary):
+        """Puts the program on that machine's PATH, without a package."""
+        target = self.root(number) / "usr/local/bin/coterie"
+        target.touch()
+        self.does("mount", "--bind", "-o", "ro", binary, target)
+        self.undo.callback(run, "umount", "-l", target)
+
+    def shell(self, number, script, user="0:0"):
+        return ["ip", "netns", "exec", f"{self.name}-{number}", "chroot", f"--userspec={user}", self.root(number),
+                "/bin/bash", "-ec", script]
+
+    def attempt(self, number, script, timeout=300):
+        """What a shell on that machine does, in /root, with `script`."""
+        return Result(subprocess.run(self.shell(number, f"cd /root\n{script}"), stdin=subprocess.DEVNULL, capture_output=True,
+                                     text=True, timeout=timeout, env=ENVIRONMENT))
+
     def run(self, number, script, timeout=300):
-        """What a shell on that machine does, in /root, with `script`; it must succeed."""
-        done = subprocess.run(["ip", "netns", "exec", f"{self.name}-{number}", "chroot", self.root(number), "/bin/bash", "-ec",
-                               f"cd /root\n{script}"], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout,
-                              env={"PATH": "/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin", "HOME": "/root", "LC_ALL": "C",
-                                   "DEBIAN_FRONTEND": "noninteractive"})
-        claim(done.returncode == 0, f"n{number}: {script}", Result(done))
-        return done.stdout
+        """The output of `attempt`, which must succeed."""
+        done = self.attempt(number, script, timeout)
+        claim(done.code == 0, f"n{number}: {script}", done)
+        return done.out
+
+    def succeeds(self, number, script, *expected):
+        """Repeats `script` until it succeeds and prints all that is expected."""
+        def printed():
+            done = self.attempt(number, script)
+            return done.code == 0 and all(text in done.out for text in expected)
+        wait_for(f"n{number}: {script} prints {expected}", printed, evidence=lambda: self.attempt(number, script))
+
+    def start(self, number, words, environment=None, user="0:0"):
+        """A program in the background, until the block ends. It runs in /root if its user is root."""
+        log = self.undo.enter_context(tempfile.TemporaryFile())
+        script = f"[ $UID != 0 ] || cd /root; exec {shlex.join(words)}"
+        process = subprocess.Popen(self.shell(number, script, user), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                   env={**ENVIRONMENT, **(environment or {})})
+        self.undo.callback(process.wait)
+        self.undo.callback(process.kill)
+        self.started.append(Running(process, log))
+        return self.started[-1]
 
     def client(self, *words, environment=None):
         """What a program does on a machine beside them."""

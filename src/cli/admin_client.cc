@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 
+#include "base/user_text.h"
 #include "cli/owner.h"
 #include "cli/process.h"
 #include "door/common/doors.h"
@@ -304,6 +305,11 @@ Error RefusalOf(const net::HttpResponse& response) {
   }
   if (text.starts_with(CodeText(ErrorCode::kNeedsTls))) {
     return Error{ErrorCode::kNeedsTls, Outcome::kNotApplied, {}};
+  }
+  if (const std::string denied = CodeText(ErrorCode::kPermissionDenied) + ": ";
+      text.starts_with(denied)) {
+    const std::string_view why = user_text::Trimmed(std::string_view(text).substr(denied.size()));
+    return Error{ErrorCode::kPermissionDenied, Outcome::kNotApplied, std::string(why)};
   }
   const ErrorCode code =
       response.status == 403 ? ErrorCode::kRefusedOutsideDemo : ErrorCode::kInvalidArgument;

@@ -13,6 +13,7 @@
 #include "cli/owner.h"
 #include "cli/process.h"
 #include "cli/process_terminal.h"
+#include "door/common/doors.h"
 
 namespace coterie::cli {
 namespace {
@@ -43,8 +44,11 @@ bool TakeMap(const Json& map, std::vector<NodeView>& nodes) {
   for (const Json& member : map["nodes"].items()) {
     const auto id = static_cast<std::uint64_t>(member["id"].Int());
     const std::string name = member["name"].Text();
+    // A node may advertise a DNS name.
+    const std::string& advertised = member["admin"].Text();
     const runtime::Address admin =
-        runtime::ParseAddress(member["admin"].Text()).value_or(runtime::Address{});
+        ResolveEndpoint(advertised)
+            .value_or(runtime::ParseAddress(advertised).value_or(runtime::Address{}));
     NodeView* node = ViewOf(nodes, id, name, admin);
     if (node == nullptr) {
       nodes.push_back({.name = name, .admin = admin});
@@ -207,8 +211,17 @@ Result<std::vector<NodeView>> NodesOf(const ClusterChoice& said) {
   }
   UseCertificates(choice.certs);
   if (!nodes.empty()) return nodes;
-  COT_ASSIGN(const DemoState demo,
-             FindDemo(choice.dir.empty() ? std::nullopt : std::optional(choice.dir)));
+  Result<DemoState> found = FindDemo(choice.dir.empty() ? std::nullopt : std::optional(choice.dir));
+  if (!found && found.error().code == ErrorCode::kNoDemo && choice.dir.empty()) {
+    // Where `coterie start` and the packaged service listen by default.
+    const runtime::Address local{"127.0.0.1", door::PortOf("admin")};
+    const Result<NodeReport> report = AskStatus({local}, kFindPatience).front();
+    if (report || report.error().code != ErrorCode::kConnectFailed) {
+      nodes.push_back({.name = ToText(local), .admin = local});
+      return nodes;
+    }
+  }
+  COT_ASSIGN(const DemoState demo, std::move(found));
   UseCertificates(demo.CertsOf(DemoState::kClientHolder));
   for (const DemoNode& node : demo.nodes) {
     NodeView view{

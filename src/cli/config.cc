@@ -9,14 +9,18 @@
 #include <set>
 
 #include "base/assert.h"
+#include "base/user_text.h"
 #include "cli/settings.h"
 #include "door/common/doors.h"
+#include "node/host/advertised.h"
 
 namespace coterie::cli {
 namespace {
 
 constexpr std::string_view kPrefix = "COTERIE_";
 constexpr std::string_view kPeerListen = "peer_listen";
+constexpr std::string_view kHealthListen = "health_listen";
+constexpr const char* kLoopbackHost = "127.0.0.1";
 constexpr std::size_t kMembersMax = 100;
 
 /// Builds a configuration one layer at a time.
@@ -25,10 +29,11 @@ class Layers {
   Layers() {
     config_.id = NodeId(1);
     config_.name = "n1";
+    config_.data_dir = "coterie-data";
     for (const door::DoorInfo& door : door::kDoors) {
-      config_.listen.emplace(door.name, runtime::Address{"127.0.0.1", door.port});
+      config_.listen.emplace(door.name, runtime::Address{kLoopbackHost, door.port});
     }
-    config_.peer_listen = {"127.0.0.1", 7071};
+    config_.peer_listen = {kLoopbackHost, 7071};
     for (const Setting& setting : Settings()) origins_[std::string(setting.name)] = "default";
   }
 
@@ -44,7 +49,8 @@ class Layers {
                   fmt::format("{}: there is no setting '{}'{}.", origin, name,
                               nearest.empty() ? "" : fmt::format("; did you mean '{}'?", nearest)));
     }
-    const Status taken = setting->set(value, config_);
+    const bool path = name == "data_dir" || name == "certs";  // spaces may be part of it
+    const Status taken = setting->set(path ? value : user_text::Trimmed(value), config_);
     if (!taken) return Complaint(name, value, origin, taken.error().message);
     origins_[name] = origin;
     return Ok();
@@ -79,6 +85,11 @@ class Layers {
   /// "--etcd-listen (db1.example)": what was said where the value in force was made of it.
   void AddToOrigin(std::string_view name, std::string_view said) {
     origins_.at(std::string(name)) += fmt::format(" ({})", said);
+  }
+
+  /// Records that the value of `name` was derived from the setting `from`.
+  void CopyOrigin(std::string_view name, std::string_view from) {
+    origins_.at(std::string(name)) = origin(from);
   }
 
   node::NodeConfig& config() { return config_; }
@@ -127,7 +138,7 @@ class Resolution {
     if (replaced) return Ok();
     const bool begun = sources_.begun != nullptr && sources_.begun(layers_.config().data_dir);
     if (!begun || replaced.error().code != ErrorCode::kUnknownHost) return replaced;
-    replaced.error().message += " The cluster's map says where it is.";
+    replaced.error().message += " Using the address in the cluster map.";
     layers_.Warn(std::move(replaced.error()));
     return Ok();
   }
@@ -159,6 +170,7 @@ std::vector<std::pair<std::string, runtime::Address*>> ListensOf(node::NodeConfi
     listens.emplace_back(std::string(door.name) + "_listen", &open->second);
   }
   listens.emplace_back(kPeerListen, &config.peer_listen);
+  if (config.health_listen.port != 0) listens.emplace_back(kHealthListen, &config.health_listen);
   return listens;
 }
 
@@ -166,20 +178,72 @@ std::vector<std::pair<std::string, runtime::Address*>> ListensOf(node::NodeConfi
 /// where they are told to, and no port is taken that nobody thought of.
 void CloseUnasked(Layers& layers) {
   constexpr std::string_view kAlways[] = {"etcd", "redis", "admin"};
-  const auto asked = [&](const auto& listen) { return layers.origin(listen.first) != "default"; };
+  const auto asked = [&](const auto& listen) {
+    return listen.first != kHealthListen && layers.origin(listen.first) != "default";
+  };
   node::NodeConfig& config = layers.config();
-  if (std::ranges::none_of(ListensOf(config), asked)) return;
+  if (!config.listen_host.empty() || std::ranges::none_of(ListensOf(config), asked)) return;
   std::erase_if(config.listen, [&](const auto& open) {
     return std::ranges::find(kAlways, open.first) == std::end(kAlways) &&
            layers.origin(open.first + "_listen") == "default";
   });
 }
 
+/// Gives a host to the listeners that were not set, or were set as ":PORT".
+void FillListenHosts(Layers& layers) {
+  node::NodeConfig& config = layers.config();
+  for (const auto& [door, address] : config.listen) {
+    // Commands find a node by its admin port, so there a conflict must stop the start.
+    if (door != "admin" && layers.origin(door + "_listen") == "default") {
+      config.listen_if_free.push_back(door);
+    }
+  }
+  // ":PORT" usually means all interfaces, which only these two settings permit.
+  const bool exposed = config.security.insecure || !config.security.certs.empty();
+  const std::string host =
+      !config.listen_host.empty() ? config.listen_host : (exposed ? "0.0.0.0" : kLoopbackHost);
+  const bool alone = config.members.empty() && config.join.empty() &&
+                     config.advertise_host.empty() && config.peer_advertise.host.empty();
+  for (auto& [setting, address] : ListensOf(config)) {
+    const bool inherits = layers.origin(setting) == "default" && !config.listen_host.empty();
+    if (!inherits && !address->host.empty()) continue;
+    // A single node has no peers, and no address is known that it could give to any.
+    address->host =
+        setting == kPeerListen && alone && node::IsWildcard(host) ? kLoopbackHost : host;
+    if (inherits) layers.CopyOrigin(setting, "listen_host");
+  }
+}
+
+/// Lets all nodes share one configuration but for their names, as the pods of a StatefulSet must.
+void TakeIdFromMembers(Layers& layers) {
+  node::NodeConfig& config = layers.config();
+  const auto self = std::ranges::find(config.members, config.name, &node::MemberConfig::name);
+  if (self == config.members.end() || layers.origin("id") != "default") return;
+  config.id = self->id;
+  layers.CopyOrigin("id", "members");
+}
+
+/// Other nodes cannot connect to "all interfaces", so such a peer listener advertises another host.
+void FillPeerAdvertise(Layers& layers) {
+  node::NodeConfig& config = layers.config();
+  runtime::Address& advertised = config.peer_advertise;
+  if (!advertised.host.empty() || !node::IsWildcard(config.peer_listen.host)) return;
+  const auto self = std::ranges::find(config.members, config.id, &node::MemberConfig::id);
+  const bool member = self != config.members.end();
+  advertised.host = member ? self->peer.host : config.advertise_host;
+  if (member && advertised.port == 0) advertised.port = self->peer.port;
+  layers.CopyOrigin("peer_advertise", member ? "members" : "advertise_host");
+}
+
 Status Resolve(Layers& layers, const ConfigSources& sources) {
   CloseUnasked(layers);
+  FillListenHosts(layers);
+  TakeIdFromMembers(layers);
+  FillPeerAdvertise(layers);
   node::NodeConfig& config = layers.config();
   Resolution resolution(layers, sources);
   for (auto& [setting, address] : ListensOf(config)) COT_TRY(resolution.Own(setting, *address));
+  COT_TRY(resolution.Own("peer_advertise", config.peer_advertise));
   for (runtime::Address& seed : config.join) COT_TRY(resolution.Other("join", seed));
   for (node::MemberConfig& member : config.members) {
     COT_TRY(resolution.Other("members", member.peer));
@@ -190,28 +254,24 @@ Status Resolve(Layers& layers, const ConfigSources& sources) {
   return Ok();
 }
 
-/// Strangers are served on this machine only, unless somebody says that they may be.
+/// Plain text is limited to loopback addresses, unless `insecure` is set.
 Status CheckListen(const Layers& layers, std::string_view name, const runtime::Address& address) {
+  if (name == kHealthListen) return Ok();  // it serves no data
   const security::Config& security = layers.config().security;
   const bool nodes = name == kPeerListen;
-  if (nodes && (address.host == "0.0.0.0" || address.host == "::")) {
+  if (nodes && node::IsWildcard(node::AdvertisedPeer(layers.config()).host)) {
     return layers.Refuse(name,
-                         "the other nodes are told this address: name one at which they "
-                         "reach this machine");
+                         "other nodes cannot connect to this address; set peer_advertise or "
+                         "advertise_host to one that they can reach");
   }
   if (security.insecure || !security.AnswersStrangers(address.host, nodes)) return Ok();
-  std::string_view why =
-      "without TLS a node serves its own machine only; name its certificates "
-      "with --certs (`coterie cert issue` makes them), listen on 127.0.0.x or "
-      "[::1], or serve everybody: --insecure";
-  if (!security.certs.empty()) {
-    why = security.tls == security::Demand::kRequired
-              ? "strangers are served on this machine only; let client_certificates be required, "
-                "or serve everybody: --insecure"
-              : "plain text is taken on this machine only; let tls be required, or serve "
-                "everybody: --insecure";
-  }
-  return layers.Refuse(name, why);
+  return layers.Refuse(
+      name, security.certs.empty()
+                ? "without TLS a node listens only on loopback addresses; enable TLS with --certs "
+                  "(see `coterie cert issue`), use 127.0.0.x or [::1], or allow plain text with "
+                  "--insecure"
+                : "tls = optional accepts plain text; set tls to required, or allow plain text on "
+                  "this address with --insecure");
 }
 
 /// Of a node that joins, the cluster tells who it is and who the others are.
@@ -224,7 +284,8 @@ Status CheckJoin(Layers& layers) {
     return layers.Refuse("id", "a node that joins is given its id by the cluster");
   }
   if (!config.default_keyspaces.empty()) {
-    return layers.Refuse("default_keyspaces", "a node that joins finds the keyspaces there are");
+    return layers.Refuse("default_keyspaces",
+                         "a node that joins finds the keyspaces of the cluster");
   }
   config.id = NodeId();
   return Ok();
@@ -233,8 +294,8 @@ Status CheckJoin(Layers& layers) {
 Status CheckMembers(Layers& layers) {
   node::NodeConfig& config = layers.config();
   if (config.members.empty()) {
-    config.members.push_back(
-        {config.id, config.name, config.peer_listen, config.listen, config.failure_domain});
+    config.members.push_back({config.id, config.name, node::AdvertisedPeer(config),
+                              node::AdvertisedDoors(config), config.failure_domain});
   }
   if (config.members.size() > kMembersMax) {
     return layers.Refuse("members", fmt::format("a cluster has at most {} nodes", kMembersMax));
@@ -254,7 +315,7 @@ Status CheckMembers(Layers& layers) {
     for (const auto& [door, address] : member.addresses) own.push_back(address);
     for (const runtime::Address& address : own) {
       if (address.port != 0 && !addresses.insert(address).second) {
-        return layers.Refuse("members", fmt::format("{} is there twice", ToText(address)));
+        return layers.Refuse("members", fmt::format("{} is listed twice", ToText(address)));
       }
     }
     if (member.id == config.id) self = &member;
@@ -275,9 +336,6 @@ Status CheckMembers(Layers& layers) {
 
 Status CheckTogether(Layers& layers) {
   node::NodeConfig& config = layers.config();
-  if (config.data_dir.empty()) {
-    return layers.Refuse("data_dir", "it is needed; name a directory with --data-dir");
-  }
   const auto listens = ListensOf(config);
   for (std::size_t i = 0; i < listens.size(); ++i) {
     const auto& [name, address] = listens[i];
@@ -298,11 +356,17 @@ Status CheckTogether(Layers& layers) {
 }
 
 std::string SettingOfVariable(std::string_view variable) {
-  std::string name(variable.substr(kPrefix.size()));
-  std::ranges::transform(name, name.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
-  return name;
+  return user_text::Lowercase(variable.substr(kPrefix.size()));
+}
+
+/// Whether Kubernetes injected the variable for a Service whose name starts with "coterie":
+/// NAME_SERVICE_HOST, NAME_SERVICE_PORT[_ETCD], NAME_PORT=tcp://... or NAME_PORT_2379_TCP[_ADDR].
+/// COTERIE_ETCD_PORT=2379 is none of these: it is a mistyped setting, and still reported.
+bool IsServiceLink(std::string_view variable, std::string_view value) {
+  if (variable.contains("_SERVICE_") || variable == "COTERIE_PORT") return true;
+  if (variable.ends_with("_PORT") && value.contains("://")) return true;
+  return variable.contains("_PORT_") &&
+         (variable.contains("_TCP") || variable.contains("_UDP") || variable.contains("_SCTP"));
 }
 
 std::string FlagOfSetting(std::string name) {
@@ -335,6 +399,7 @@ Result<Configuration> Configure(const ConfigSources& sources) {
     COT_ASSERT(variable.starts_with(kPrefix));
     // What other commands are about.
     if (variable == "COTERIE_ENDPOINTS" || variable == "COTERIE_CONTEXT") continue;
+    if (IsServiceLink(variable, value)) continue;
     COT_TRY(layers.Set(SettingOfVariable(variable), value, variable));
   }
   for (const auto& [name, value] : sources.flags) {
@@ -352,6 +417,11 @@ Result<Configuration> Configure(const ConfigSources& sources) {
   configuration.warnings = layers.TakeWarnings();
   configuration.node = std::move(layers.config());
   return configuration;
+}
+
+std::string DefaultOf(std::string_view setting) {
+  const Setting* const found = FindSetting(setting);
+  return found == nullptr || setting == "memory" ? "" : found->get(Layers().config());
 }
 
 std::string ConfigFileText(const node::NodeConfig& config) {

@@ -45,8 +45,8 @@ struct DeprecatedSetting {
   std::string_view help;
 };
 inline constexpr std::array<DeprecatedSetting, 3> kDeprecatedSettings = {{
-    {"engine_cache_bytes", "BYTES", "deprecated: the block cache's size, unless --memory is set"},
-    {"engine_memtable_bytes", "BYTES", "deprecated: a memtable's size, unless --memory is set"},
+    {"engine_cache_bytes", "BYTES", "deprecated: size of the block cache, unless --memory is set"},
+    {"engine_memtable_bytes", "BYTES", "deprecated: size of a memtable, unless --memory is set"},
     {"log_entries_kept", "COUNT", "deprecated and ignored: --memory bounds the logs"},
 }};
 
@@ -71,6 +71,9 @@ struct Configuration {
 /// its origin and what is wrong). Names of other nodes are needed where none has begun yet.
 Result<Configuration> Configure(const ConfigSources& sources);
 
+/// The value of a setting that no source sets; "" if it has none or it depends on the machine.
+std::string DefaultOf(std::string_view setting);
+
 /// The configuration file that says exactly `config`.
 std::string ConfigFileText(const node::NodeConfig& config);
 
@@ -82,6 +85,7 @@ struct FileSetting {
 };
 /// The settings in a TOML text, with `[[members]]` tables folded into one "members" value. Errors:
 /// kInvalidConfig (not TOML), kUnknownConfigKey (in a member).
-Result<std::vector<FileSetting>> ReadTomlSettings(const std::string& text, const std::string& path);
+Result<std::vector<FileSetting>> ReadTomlSettings(const std::string& file_text,
+                                                  const std::string& path);
 
 }  // namespace coterie::cli

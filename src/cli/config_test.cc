@@ -4,6 +4,7 @@
 
 #include "cli/settings.h"
 #include "door/common/doors.h"
+#include "node/host/advertised.h"
 
 namespace coterie::cli {
 namespace {
@@ -56,9 +57,10 @@ TEST(Config, ListsInTheFile) {
   EXPECT_EQ(list->node.join, text->node.join);
   EXPECT_TRUE(Configure(FileSources("default_keyspaces = [\"a:replication=raft\"]\n")));
   EXPECT_TRUE(Configure(FileSources("members = [\"1/n1/127.0.0.1:7071/127.0.0.1:2379\"]\n")));
-  EXPECT_NE(Refusal("join = [1]\n").message.find("a text without commas"), std::string::npos);
-  EXPECT_NE(Refusal("join = [\"a,b\"]\n").message.find("a text without commas"), std::string::npos);
-  EXPECT_NE(Refusal("name = [\"n1\"]\n").message.find("must be a text"), std::string::npos);
+  EXPECT_NE(Refusal("join = [1]\n").message.find("a string without commas"), std::string::npos);
+  EXPECT_NE(Refusal("join = [\"a,b\"]\n").message.find("a string without commas"),
+            std::string::npos);
+  EXPECT_NE(Refusal("name = [\"n1\"]\n").message.find("must be a string"), std::string::npos);
 }
 
 // Claim: a key that does not exist is refused, naming its line and the key that was probably meant.
@@ -89,9 +91,9 @@ TEST(Config, BadValuesAreRefused) {
       {"id = 3.5", "whole number"},
       {"name = \"a b\"", "only letters"},
       {"etcd_listen = \"2379\"", "127.0.0.1:2379"},
-      {"demo = \"yes\"", "true or false"},
+      {"demo = \"perhaps\"", "true or false"},
       {"heartbeat_interval = 100", "needs a unit"},
-      {"request_bytes_max = \"1TB\"", "unit must be"},
+      {"request_bytes_max = \"1TX\"", "unit must be"},
       {"request_bytes_max = \"1GiB\"", "from 1KiB to 32MiB"},
       {"wal_segment_bytes = 99999999999999999999", "n.toml:2"},
       {"memory = \"18446744073709551615GiB\"", "too large"},
@@ -103,14 +105,20 @@ TEST(Config, BadValuesAreRefused) {
       {"slow_operation = 0", "needs a unit"},
       {"election_timeout = \"200ms\"", "at least 3 times heartbeat_interval"},
       {"admin_listen = \"127.0.0.1:2379\"", "the same address"},
-      {"members = [1]", "is a table"},
-      {"[[members]]\nid = 1\nname = \"n1\"\npeer = \"127.0.0.1:7071\"", "needs 'etcd'"},
+      {"members = [1]", "must be a table"},
+      {"[[members]]\nid = 1\nname = \"n1\"", "needs 'peer'"},
       {"redis_listen = \"127.0.0.1:2379\"", "the same address"},
       {"redis_listen = \"no\"", "127.0.0.1:2379"},
       {"redis_listen = \"10.0.0.1:6379\"", "without TLS"},
       {"tls = \"none\"", "one of required, optional"},
       {"client_certificates = \"maybe\"", "one of required, optional, none"},
-      {"peer_listen = \"0.0.0.0:7071\"", "at which they reach this machine"},
+      {"peer_listen = \"0.0.0.0:7071\"", "set peer_advertise"},
+      {"advertise_host = \"0.0.0.0\"", "others can connect to"},
+      {"advertise_host = \"db:1\"", "a host name or an IP address"},
+      {"kafka_advertise = \"http://db\"", "an address and a port"},
+      {"listen_host = \"10.0.0.1\"", "without TLS"},
+      {"health_listen = \":2379\"", "the same address"},
+      {"memory = \"1,5 GB\"", "without a comma"},
       {"join = \"127.0.0.2\"", "an address and a port"},
       {"id = 2\njoin = \"127.0.0.2:7071\"", "given its id by the cluster"},
       {"join = \"127.0.0.2:7071\"\nmembers = \"1/n1/127.0.0.1:1/127.0.0.1:2\"",
@@ -124,7 +132,7 @@ TEST(Config, BadValuesAreRefused) {
       {"[[members]]\nid = 2\nname = \"n2\"\npeer = \"127.0.0.1:7071\"\netcd = \"127.0.0.1:1\"",
        "id 1, is missing"},
       {"members = \"1/n1/127.0.0.1:1/127.0.0.1:2,1/n2/127.0.0.1:3/127.0.0.1:4\"", "have id 1"},
-      {"members = \"1/n1/127.0.0.1:1/127.0.0.1:2,2/n2/127.0.0.1:1/127.0.0.1:4\"", "there twice"},
+      {"members = \"1/n1/127.0.0.1:1/127.0.0.1:2,2/n2/127.0.0.1:1/127.0.0.1:4\"", "listed twice"},
       {"members = \"1/other/127.0.0.1:1/127.0.0.1:2\"", "names node 1 'other'"},
       {"name = ", "not TOML"},
       {"\xc6\xa5+", "2: not TOML"},
@@ -161,10 +169,10 @@ TEST(Config, ListensBeyondLoopbackWithCertificates) {
   EXPECT_TRUE(Configure(FileSources(door + peers + "insecure = true\n")));
   EXPECT_NE(Refusal(peers).message.find("without TLS"), std::string::npos);
   const std::string asked = certs + "client_certificates = \"optional\"\n";
-  EXPECT_NE(Refusal(door + asked).message.find("let client_certificates be"), std::string::npos);
+  EXPECT_TRUE(Configure(FileSources(door + asked)));   // passwords; see LimitAnonymousClients
   EXPECT_TRUE(Configure(FileSources(peers + asked)));  // a node is always asked
   const std::string both = certs + "tls = \"optional\"\n";
-  EXPECT_NE(Refusal(peers + both).message.find("let tls be required"), std::string::npos);
+  EXPECT_NE(Refusal(peers + both).message.find("set tls to required"), std::string::npos);
   EXPECT_TRUE(Configure(FileSources(door + both + "insecure = true\n")));
 }
 
@@ -283,7 +291,7 @@ TEST(Config, MembersTellMore) {
     ASSERT_TRUE(member) << text;
     EXPECT_EQ(MemberText(*member), text);
   }
-  for (const char* text : {"", "1/a/h:1", "1/a/h:1/h:2/h:3/h:4/d/e", "1/a/h:1/h:2/x"}) {
+  for (const char* text : {"", "1/a", "1/a/h:1/h:2/h:3/h:4/d/e", "1/a/h:1/h:2/x"}) {
     EXPECT_FALSE(ParseMember(text)) << text;
   }
 }
@@ -315,11 +323,12 @@ TEST(Config, EveryDoorHasItsSetting) {
   EXPECT_EQ(ConfigFileText(second->node), again.file_text);
 }
 
-// Claim: a node needs a data directory, and alone it is a cluster of one.
+// Claim: a node needs no settings, and alone it is a cluster of one.
 TEST(Config, AloneIsAClusterOfOne) {
   const Result<Configuration> without = Configure({});
-  ASSERT_FALSE(without);
-  EXPECT_NE(without.error().message.find("--data-dir"), std::string::npos);
+  ASSERT_TRUE(without);
+  EXPECT_EQ(without->node.data_dir, "coterie-data");
+  EXPECT_EQ(without->node.listen.size(), std::size(door::kDoors));
   const Result<Configuration> alone = Configure(FileSources("id = 4\nname = \"x\"\n"));
   ASSERT_TRUE(alone);
   ASSERT_EQ(alone->node.members.size(), 1u);
@@ -344,6 +353,112 @@ TEST(Config, FileTextRoundTrips) {
   for (std::size_t i = 0; i < first->settings.size(); ++i) {
     EXPECT_EQ(first->settings[i].value, second->settings[i].value) << first->settings[i].name;
   }
+}
+
+/// The value in force of one setting under a file, or why the file is refused.
+std::string InForce(std::string text, std::string_view name) {
+  ConfigSources sources = FileSources(std::move(text));
+  sources.resolve = Hosts;
+  const Result<Configuration> configuration = Configure(sources);
+  return configuration ? FindSetting(name)->get(configuration->node)
+                       : configuration.error().message;
+}
+
+// Claim: sizes and durations are exact in all common spellings, and ambiguous ones are refused.
+TEST(Settings, SizesAndDurations) {
+  const std::pair<std::string_view, std::uint64_t> sizes[] = {
+      {"2GB", 2'000'000'000}, {"2g", 2'000'000'000},     {"2.3GB", 2'300'000'000},
+      {"2Gi", 2ULL << 30},    {" 1.5 GiB ", 3ULL << 29}, {"512mib", 512ULL << 20},
+      {"1TiB", 1ULL << 40},   {"0.1KiB", 102},           {"65536", 65536}};
+  for (const auto& [text, bytes] : sizes) EXPECT_EQ(ParseBytes(text).value_or(1), bytes) << text;
+  for (const char* text :
+       {"", "GB", "-1GB", "1.5", "1,5GB", "1 000", "1GB2", "1.2.3GB", "1e9", "16777216TiB"}) {
+    EXPECT_FALSE(ParseBytes(text)) << text;
+  }
+  const std::pair<std::string_view, Duration> durations[] = {{"1m30s", 90s},
+                                                             {"1h 30m", 5400s},
+                                                             {"1.5s", 1500ms},
+                                                             {"90 S", 90s},
+                                                             {"0.29s", 290ms},
+                                                             {"5min", 300s},
+                                                             {"250\xc2\xb5s", Duration(250'000)}};
+  for (const auto& [text, duration] : durations) {
+    EXPECT_EQ(ParseDuration(text).value_or(Duration()), duration) << text;
+  }
+  for (const char* text : {"", "5", "1m30", "-1s", "1,5s", "1w", "106751d1d"}) {
+    EXPECT_FALSE(ParseDuration(text)) << text;
+  }
+}
+
+// Claim: letter case, spaces and a byte order mark do not change what a file means.
+TEST(Config, ValuesAsPeopleWriteThem) {
+  EXPECT_EQ(InForce("log_level = 'INFO'", "log_level"), "info");
+  EXPECT_EQ(InForce("log_level = 'Warning'", "log_level"), "warn");
+  EXPECT_EQ(InForce("log_format = 'JSON '", "log_format"), "json");
+  EXPECT_EQ(InForce("demo = 'True'", "demo"), "true");
+  EXPECT_EQ(InForce("tls = 'Optional'", "tls"), "optional");
+  EXPECT_EQ(InForce("reactors = 'AUTO'", "reactors"), "auto");
+  EXPECT_EQ(InForce("clock_source = 'ClockBound:/A'", "clock_source"), "clockbound:/A");
+  EXPECT_EQ(InForce("redis_listen = 'None'", "redis_listen"), "none");
+  EXPECT_EQ(InForce("join = '127.0.0.2:1, :2, '", "join"), "127.0.0.2:1,127.0.0.1:2");
+  ConfigSources sources = FileSources("name = 'x'\r\n");
+  sources.file_text.insert(0, "\xef\xbb\xbf");
+  const Result<Configuration> marked = Configure(sources);
+  ASSERT_TRUE(marked) << marked.error().message;
+  EXPECT_EQ(marked->node.data_dir, "/d");
+}
+
+// Claim: listen_host opens every protocol, an old configuration opens no new port, and ":PORT" is
+// reachable from outside only where the configuration permits that.
+TEST(Config, ListenHost) {
+  const std::string moved = "etcd_listen = ':1'\n";
+  EXPECT_EQ(InForce(moved, "etcd_listen"), "127.0.0.1:1");
+  EXPECT_EQ(InForce(moved, "kafka_listen"), "none");
+  EXPECT_EQ(InForce(moved + "insecure = true", "etcd_listen"), "0.0.0.0:1");
+  EXPECT_EQ(InForce(moved + "insecure = true", "redis_listen"), "127.0.0.1:6379");
+  EXPECT_EQ(InForce("health_listen = '0.0.0.0:1'", "kafka_listen"), "127.0.0.1:9092");
+  const std::string all = moved + "listen_host = 'here'\nredis_listen = 'none'\n";
+  EXPECT_EQ(InForce(all, "etcd_listen"), "127.0.0.7:1");
+  EXPECT_EQ(InForce(all, "kafka_listen"), "127.0.0.7:9092");
+  EXPECT_EQ(InForce(all, "peer_listen"), "127.0.0.7:7071");
+  EXPECT_EQ(InForce(all, "redis_listen"), "none");
+  const Result<Configuration> chosen = Configure(FileSources(moved + "listen_host = '[::1]'"));
+  ASSERT_TRUE(chosen) << chosen.error().message;
+  EXPECT_EQ(chosen->node.listen_if_free,
+            (std::vector<std::string>{"kafka", "kurrent", "postgres", "queues", "redis"}));
+}
+
+// Claim: clients are told names as they were written, and other nodes are told an IP address.
+TEST(Config, AdvertisedAddresses) {
+  const std::string everywhere = "insecure = true\nlisten_host = '0.0.0.0'\n";
+  EXPECT_EQ(InForce(everywhere, "members"),
+            "1/n1/127.0.0.1:7071/127.0.0.1:2379/127.0.0.1:6379/127.0.0.1:7070");
+  EXPECT_EQ(InForce(everywhere + "advertise_host = 'far'\netcd_advertise = ':1'\n"
+                                 "redis_advertise = 'lb'\nadmin_advertise = '[::2]:3'",
+                    "members"),
+            "1/n1/10.0.0.7:7071/far:1/lb:6379/[::2]:3");
+  EXPECT_NE(InForce(everywhere + "join = 'far:1'", "id").find("set peer_advertise"),
+            std::string::npos);
+  const std::string second = everywhere + "name = 'b'\nmembers = '1/a/here:1, 2/b/far:2'\n";
+  EXPECT_EQ(InForce(second, "id"), "2");
+  EXPECT_EQ(InForce(second + "advertise_host = 'lb'", "peer_advertise"), "10.0.0.7:2");
+  const auto joining =
+      Configure(FileSources(everywhere + "join = ':1'\npeer_advertise = '10.0.0.9'"));
+  ASSERT_TRUE(joining) << joining.error().message;
+  EXPECT_EQ(ToText(node::AdvertisedPeer(joining->node)), "10.0.0.9:7071");
+  EXPECT_EQ(ToText(node::AdvertisedDoors(joining->node).at("kafka")), "10.0.0.9:9092");
+}
+
+// Claim: the variables of a Kubernetes Service are ignored, and mistyped settings are not.
+TEST(Config, KubernetesServiceVariables) {
+  ConfigSources sources;
+  sources.environment = {
+      {"COTERIE_PORT", "tcp://10.96.0.7:2379"},  {"COTERIE_SERVICE_HOST", "10.96.0.7"},
+      {"COTERIE_SERVICE_PORT_ETCD", "2379"},     {"COTERIE_0_PORT", "tcp://10.96.0.8:2379"},
+      {"COTERIE_HEADLESS_SERVICE_PORT", "2379"}, {"COTERIE_PORT_2379_TCP_PROTO", "tcp"}};
+  EXPECT_TRUE(Configure(sources));
+  sources.environment.emplace_back("COTERIE_ETCD_PORT", "2379");
+  EXPECT_FALSE(Configure(sources));
 }
 
 // Claim: each setting's value in force is accepted by that setting again, defaults included.

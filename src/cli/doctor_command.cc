@@ -119,7 +119,9 @@ void CheckPorts(const node::NodeConfig& config, bool runs, Findings& findings) {
   listen["peers"] = config.peer_listen;
   for (const auto& [door, address] : listen) {
     const bool free = CheckFree(address).has_value();
-    findings.push_back({"port " + door, free || runs ? Verdict::kGood : Verdict::kBad,
+    const bool skipped = std::ranges::count(config.listen_if_free, door) != 0;
+    const Verdict taken = skipped ? Verdict::kWarning : Verdict::kBad;
+    findings.push_back({"port " + door, free || runs ? Verdict::kGood : taken,
                         fmt::format("{} is {}", ToText(address),
                                     free   ? "free"
                                     : runs ? "this node's"

@@ -28,28 +28,28 @@ struct Heedless {
   std::string_view why;
 };
 constexpr std::array kHeedless = {
-    Heedless{"advertise-client-urls", "a node tells others where it listens"},
-    Heedless{"auto-compaction", "history is kept until a client compacts it"},
-    Heedless{"backend-", "there is no such file"},
-    Heedless{"client-cert-auth", "clients must have a certificate wherever there are any"},
-    Heedless{"cors", "browsers are refused"},
-    Heedless{"enable-", "there is no such part"},
-    Heedless{"experimental-", "there is no such part"},
-    Heedless{"grpc-keepalive-", "connections are watched by themselves"},
-    Heedless{"initial-cluster-token", "clusters are told apart by a number that each draws"},
-    Heedless{"listen-metrics-urls", "/metrics is at the clients' port"},
-    Heedless{"log-outputs", "logs go to stderr"},
-    Heedless{"logger", "--log-format says text or json"},
-    Heedless{"max-snapshots", "files are removed by themselves"},
-    Heedless{"max-txn-ops", "128 operations, as by default"},
-    Heedless{"max-wals", "files are removed by themselves"},
-    Heedless{"metrics", "there is one set of them"},
-    Heedless{"peer-client-cert-auth", "nodes always know each other by certificates"},
-    Heedless{"pre-vote", "it is always so"},
-    Heedless{"quota-backend-bytes", "`coterie set bytes_max 8GiB --keyspace main` bounds it"},
-    Heedless{"snapshot-count", "the log is cut by itself"},
-    Heedless{"strict-reconfig-check", "it is always so"},
-    Heedless{"wal-dir", "the log is in the data directory"},
+    Heedless{"advertise-client-urls", "ignored, since it has no address that clients can reach"},
+    Heedless{"auto-compaction", "ignored; history is kept until a client compacts it"},
+    Heedless{"backend-", "ignored; there is no bbolt file"},
+    Heedless{"client-cert-auth", "ignored; see --client-certificates"},
+    Heedless{"cors", "ignored; requests from browsers are refused"},
+    Heedless{"enable-", "ignored; there is no such feature"},
+    Heedless{"experimental-", "ignored; there is no such feature"},
+    Heedless{"grpc-keepalive-", "ignored; keepalive intervals are fixed"},
+    Heedless{"initial-cluster-token", "ignored; each cluster generates a random ID"},
+    Heedless{"listen-metrics-urls", "ignored; /metrics is on the client port"},
+    Heedless{"log-outputs", "ignored; logs go to stderr"},
+    Heedless{"logger", "ignored; see --log-format"},
+    Heedless{"max-snapshots", "ignored; old files are removed automatically"},
+    Heedless{"max-txn-ops", "ignored; the limit is 128 operations"},
+    Heedless{"max-wals", "ignored; old files are removed automatically"},
+    Heedless{"metrics", "ignored; all metrics are always exported"},
+    Heedless{"peer-client-cert-auth", "ignored; with TLS, nodes always need certificates"},
+    Heedless{"pre-vote", "ignored; always on"},
+    Heedless{"quota-backend-bytes", "ignored; use `coterie set bytes_max 8GiB --keyspace main`"},
+    Heedless{"snapshot-count", "ignored; see --snapshot-every-entries"},
+    Heedless{"strict-reconfig-check", "ignored; always on"},
+    Heedless{"wal-dir", "ignored; the log is in the data directory"},
 };
 
 /// What would be wrong to pass over.
@@ -159,6 +159,7 @@ class Mapping {
     COT_ASSIGN(const std::string client,
                AddressOf("listen-client-urls", Take("listen-client-urls", kClientUrl)));
     Set("etcd_listen", client);
+    SetAdvertised();
     // What others reach it by, where it listens everywhere.
     const std::string listen = Take("listen-peer-urls", kPeerUrl);
     COT_ASSIGN(const std::string peer, AddressOf("initial-advertise-peer-urls",
@@ -187,6 +188,17 @@ class Mapping {
   }
   void Set(std::string setting, std::string value) {
     result_.settings.emplace_back(std::move(setting), std::move(value));
+  }
+
+  /// Scripts often advertise 0.0.0.0, which etcd accepts; then the flag is reported as ignored.
+  void SetAdvertised() {
+    const auto urls = flags_.find("advertise-client-urls");
+    if (urls == flags_.end()) return;
+    const Result<std::string> address = AddressOf(urls->first, urls->second);
+    node::NodeConfig checked;
+    if (!address || !FindSetting("etcd_advertise")->set(*address, checked)) return;
+    Set("etcd_advertise", *address);
+    flags_.erase(urls);
   }
 
   /// Founders are numbered by their names: each of them comes to the same.

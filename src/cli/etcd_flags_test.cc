@@ -50,6 +50,11 @@ TEST(EtcdFlags, WhoJoins) {
   EXPECT_FALSE(all.contains("members") || all.contains("id"));
 }
 
+TEST(EtcdFlags, AdvertisedClientUrl) {
+  EXPECT_EQ(Of({"--advertise-client-urls=http://db1:12379"}).at("etcd_advertise"), "db1:12379");
+  EXPECT_FALSE(Of({"--advertise-client-urls=http://0.0.0.0:2379"}).contains("etcd_advertise"));
+}
+
 TEST(EtcdFlags, WhatIsSaidAndWhatIsRefused) {
   const auto flags = FromEtcd({"--snapshot-count=10000", "--enable-v2"}, {});
   ASSERT_TRUE(flags.has_value());

@@ -13,9 +13,9 @@
 
 #include "cli/exit_code.h"
 #include "cli/log_line.h"
+#include "cli/process.h"
 #include "cli/process_notify.h"
 #include "cli/version.h"
-#include "door/common/doors.h"
 #include "node/host/descriptors.h"
 #include "node/host/memory.h"
 #include "node/settings/live_settings.h"
@@ -25,6 +25,7 @@
 #include "runtime/real/real_world.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "server/probes.h"
 #include "server/server.h"
 
 namespace coterie::cli {
@@ -108,20 +109,26 @@ int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
   return ExitCodeFor(why);
 }
 
+void LogStart(runtime::World& world, const node::NodeConfig& config) {
+  const security::Config& security = config.security;
+  world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; {}{}", kVersion,
+                   config.name, config.cluster, AbsolutePath(config.data_dir),
+                   security.certs.empty() ? "plain text" : "TLS with " + security.certs,
+                   security.insecure ? "; insecure: unauthenticated clients are allowed" : "");
+}
+
 runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, EngineSizes engine,
                          LogLevelPtr log_level) {
   const LogFormat log_format = config.log_format;
-  std::string who = fmt::format("node {} of cluster {}; ", config.name, config.cluster);
-  for (const door::DoorInfo& door : door::kDoors) {
-    const auto open = config.listen.find(door.name);
-    who += fmt::format("{} {}, ", door.name,
-                       open == config.listen.end() ? "none" : ToText(open->second));
-  }
-  who += "peers " + ToText(config.peer_listen);
-  who += config.security.certs.empty() ? "; plain text" : "; TLS with " + config.security.certs;
-  if (config.security.insecure) who += "; insecure: strangers may be served";
-  world->log().Info("node", "coterie {} starts {}", kVersion, who);
+  LogStart(*world, config);
   Life life(*world, std::move(log_level));
+  std::unique_ptr<server::Server> server;
+  std::unique_ptr<server::Probes> probes;  // destroyed first: its requests use the node
+  if (config.health_listen.port != 0) {
+    auto listening = server::Probes::Start(*world, config.health_listen);
+    if (!listening) co_return EndWith(*world, log_format, listening.error());
+    probes = std::move(*listening);
+  }
   runtime::Scope signals;
   signals.Spawn(AwaitSignal(&life));
   {
@@ -134,7 +141,8 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
     }
   }
   if (!*life.started) co_return EndWith(*world, log_format, life.started->error());
-  std::unique_ptr<server::Server> server = std::move(**life.started);
+  server = std::move(**life.started);
+  if (probes) probes->SetNode(&server->node());
   server->node().settings().Follow(
       [level = life.log_level](const node::NodeConfig& now) { level->store(now.log_level); });
   world->log().Info("node", "serving");
@@ -146,11 +154,13 @@ runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, Eng
   }
   if (server->node().end()) {  // what it holds counts nowhere: no answer more
     const Error why = *server->node().end();
+    probes.reset();
     server.reset();
     co_return EndWith(*world, log_format, why);
   }
   world->log().Info("node", "stopping on signal {}", *life.signal);
   NotifyService("STOPPING=1");
+  if (probes) probes->SetNode(nullptr);
   const Instant deadline = world->Now() + kStopPatience;
   co_await server->Stop(deadline);
   co_return kExitOk;
@@ -165,7 +175,7 @@ Status PrepareForLargeFiles() {
   limit.rlim_cur = limit.rlim_max;
   if (limit.rlim_max != RLIM_INFINITY && limit.rlim_max < kNeeded) {
     return Fail(ErrorCode::kFileTooLarge,
-                fmt::format("files of at most {} bytes may be written; a node needs {}",
+                fmt::format("the file size limit (ulimit -f) is {} bytes; a node needs {}",
                             limit.rlim_max, kNeeded));
   }
   (void)::setrlimit(RLIMIT_FSIZE, &limit);
@@ -178,7 +188,8 @@ Status CheckAddressSpace() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur >= kNeeded) return Ok();
   return Fail(ErrorCode::kNoMemory,
-              fmt::format("{} bytes may be addressed; a node needs {}", limit.rlim_cur, kNeeded));
+              fmt::format("the address space limit (ulimit -v) is {} bytes; a node needs {}",
+                          limit.rlim_cur, kNeeded));
 }
 
 }  // namespace

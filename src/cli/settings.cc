@@ -7,8 +7,10 @@
 #include <limits>
 #include <span>
 
+#include "base/user_text.h"
 #include "cli/items.h"
 #include "cli/keyspace_text.h"
+#include "node/host/advertised.h"
 #include "node/host/memory.h"
 #include "node/settings/tunables.h"
 
@@ -19,18 +21,14 @@ using node::kGiB;
 using node::kKiB;
 using node::kMiB;
 using node::NodeConfig;
+using node::ParseBool;
 using node::SetBytes;
 using node::SetCount;
 using node::SetDuration;
+using user_text::Lowercase;
 
 std::unexpected<Error> Bad(std::string message) {
   return Fail(ErrorCode::kInvalidConfig, std::move(message));
-}
-
-Result<bool> ParseBool(std::string_view text) {
-  if (text == "true") return true;
-  if (text == "false") return false;
-  return Bad("it must be true or false");
 }
 
 /// Names become parts of file names, log lines and URLs.
@@ -41,28 +39,33 @@ Status CheckName(std::string_view text) {
   };
   if (text.empty() || text.size() > 63) return Bad("it must have 1 to 63 characters");
   if (!std::ranges::all_of(text, plain)) {
-    return Bad("only letters, digits, '-', '_' and '.' may stand in it");
+    return Bad("only letters, digits, '-', '_' and '.' are allowed");
   }
   return Ok();
 }
 
-Status SetAddress(std::string_view text, runtime::Address& address) {
-  Result<runtime::Address> parsed = runtime::ParseAddress(text);
+/// ":2379" is that port on `default_host`.
+Status SetAddress(std::string_view text, runtime::Address& address,
+                  std::string_view default_host = "127.0.0.1") {
+  const bool port_only = text.starts_with(':');
+  Result<runtime::Address> parsed =
+      runtime::ParseAddress(fmt::format("{}{}", port_only ? "host" : "", text));
   if (!parsed) return Bad("it must be an address and a port, such as 127.0.0.1:2379");
   address = std::move(*parsed);
+  if (port_only) address.host = default_host;
   return Ok();
 }
 
 Status SetReactors(std::string_view text, std::uint32_t& reactors) {
   std::uint64_t count = 0;
-  if (text != "auto") COT_TRY((SetCount<1, node::kReactorsMax>(text, count)));
+  if (Lowercase(text) != "auto") COT_TRY((SetCount<1, node::kReactorsMax>(text, count)));
   reactors = static_cast<std::uint32_t>(count);
   return Ok();
 }
 
 Status SetLogFormat(std::string_view text, LogFormat& format) {
   for (const LogFormat f : {LogFormat::kText, LogFormat::kJson}) {
-    if (text == NameOf(f)) {
+    if (Lowercase(text) == NameOf(f)) {
       format = f;
       return Ok();
     }
@@ -74,11 +77,12 @@ Status SetClockSource(std::string_view text, NodeConfig& config) {
   constexpr std::string_view kFile = "clockbound:";
   config.clock_error_max = {};
   config.clock_bound_file.clear();
-  if (text == "clockbound") {
+  const std::string word = Lowercase(text);
+  if (word == "clockbound") {
     config.clock_bound_file = "/var/run/clockbound/shm0";
-  } else if (text.starts_with(kFile) && text.size() > kFile.size()) {
+  } else if (word.starts_with(kFile) && text.size() > kFile.size()) {
     config.clock_bound_file = text.substr(kFile.size());
-  } else if (text != "kernel" && !SetDuration<1, 60'000>(text, config.clock_error_max)) {
+  } else if (word != "kernel" && !SetDuration<1, 60'000>(text, config.clock_error_max)) {
     return Bad("it must be kernel, clockbound, clockbound:PATH, or a duration from 1ms to 60s");
   }
   return Ok();
@@ -128,9 +132,9 @@ constexpr std::string_view kClosed = "none";
 
 Status SetDoor(std::string_view text, std::string_view door, NodeConfig& config) {
   config.listen.erase(std::string(door));
-  if (text == kClosed) return Ok();
+  if (Lowercase(text) == kClosed) return Ok();
   runtime::Address address;
-  COT_TRY(SetAddress(text, address));
+  COT_TRY(SetAddress(text, address, /*default_host=*/""));
   config.listen.emplace(door, std::move(address));
   return Ok();
 }
@@ -139,12 +143,55 @@ std::string DoorText(const NodeConfig& config, std::string_view door) {
   return open == config.listen.end() ? std::string(kClosed) : ToText(open->second);
 }
 
+Status SetHealthListen(std::string_view text, NodeConfig& config) {
+  config.health_listen = {};
+  if (Lowercase(text) == kClosed) return Ok();
+  COT_TRY(SetAddress(text, config.health_listen, /*default_host=*/""));
+  return config.health_listen.port == 0 ? Status(Bad("the port must not be 0")) : Ok();
+}
+std::string HealthListenText(const NodeConfig& config) {
+  return config.health_listen.port == 0 ? std::string(kClosed) : ToText(config.health_listen);
+}
+
+/// A DNS name or an IP address without a port. Brackets around an IPv6 address are dropped.
+Status SetHost(std::string_view text, std::string& host) {
+  constexpr std::size_t kHostBytesMax = 253;
+  if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
+  const bool plain = Lowercase(text).find_first_not_of(
+                         "abcdefghijklmnopqrstuvwxyz0123456789-_.:") == std::string::npos;
+  if (!plain || text.size() > kHostBytesMax || std::ranges::count(text, ':') == 1) {
+    return Bad("it must be a host name or an IP address, such as db1.example.com or 10.0.0.1");
+  }
+  host = text;
+  return Ok();
+}
+
+Status SetAdvertisedHost(std::string_view text, std::string& host) {
+  COT_TRY(SetHost(text, host));
+  if (host.empty() || !node::IsWildcard(host)) return Ok();
+  return Bad("it must be an address that others can connect to");
+}
+
+/// "HOST:PORT", "HOST", ":PORT" or "".
+Status SetAdvertised(std::string_view text, runtime::Address& address) {
+  address = {};
+  const bool has_port = std::ranges::count(text, ':') == 1 || text.contains("]:");
+  if (!has_port) return SetAdvertisedHost(text, address.host);
+  runtime::Address parsed;
+  COT_TRY(SetAddress(text, parsed, /*default_host=*/""));
+  address.port = parsed.port;
+  return SetAdvertisedHost(parsed.host, address.host);
+}
+std::string AdvertisedText(const runtime::Address& address) {
+  return address.port == 0 ? address.host : ToText(address);
+}
+
 using security::Demand;
 constexpr std::array<std::string_view, 3> kDemands = {"required", "optional", "none"};
 
 Status SetDemand(std::string_view text, Demand most, Demand& demand) {
   const auto known = std::span(kDemands).first(static_cast<std::size_t>(most) + 1);
-  const auto found = std::ranges::find(known, text);
+  const auto found = std::ranges::find(known, Lowercase(text));
   if (found == known.end()) {
     return Bad(fmt::format("it must be one of {}", fmt::join(known, ", ")));
   }
@@ -165,7 +212,7 @@ Setting Live(Text name) {
 }
 
 const std::array kSettings = {
-    Setting{"id", "NUMBER", "this node's number in the cluster, from 1",
+    Setting{"id", "NUMBER", "this node's ID; not needed if members has its name",
             [](Text t, NodeConfig& c) { return SetCount<1, 1'000'000>(t, c.id.value); },
             [](const NodeConfig& c) { return fmt::to_string(c.id.value); }},
     Setting{"name", "NAME", "this node's name",
@@ -174,122 +221,153 @@ const std::array kSettings = {
               return CheckName(t);
             },
             [](const NodeConfig& c) { return c.name; }},
-    Setting{"cluster", "NAME", "the cluster's name; nodes of another cluster are not heard",
+    Setting{"cluster", "NAME", "the cluster's name; nodes with another cluster name are refused",
             [](Text t, NodeConfig& c) {
               c.cluster = t;
               return CheckName(t);
             },
             [](const NodeConfig& c) { return c.cluster; }},
-    Setting{"data_dir", "PATH", "where this node keeps its log and its state",
+    Setting{"data_dir", "PATH", "directory for this node's data; created if missing",
             [](Text t, NodeConfig& c) {
               c.data_dir = t;
               return t.empty() ? Status(Bad("it must name a directory")) : Ok();
             },
             [](const NodeConfig& c) { return c.data_dir; }},
-#define COT_DOOR(name, port, serves, examples)                              \
-  Setting{#name "_listen", "HOST:PORT|none", "where " serves " are served", \
-          [](Text t, NodeConfig& c) { return SetDoor(t, #name, c); },       \
+    Setting{"listen_host", "HOST",
+            "open every protocol and the peer port on this host, at the default ports",
+            [](Text t, NodeConfig& c) { return SetHost(t, c.listen_host); },
+            [](const NodeConfig& c) { return c.listen_host; }},
+#define COT_DOOR(name, port, serves, examples)                             \
+  Setting{#name "_listen", "HOST:PORT|none", "listen address for " serves, \
+          [](Text t, NodeConfig& c) { return SetDoor(t, #name, c); },      \
           [](const NodeConfig& c) { return DoorText(c, #name); }},
 #include "door/common/doors.inc"
 #undef COT_DOOR
-    Setting{"peer_listen", "HOST:PORT", "where the other nodes are heard",
-            [](Text t, NodeConfig& c) { return SetAddress(t, c.peer_listen); },
+    Setting{"peer_listen", "HOST:PORT", "listen address for other nodes",
+            [](Text t, NodeConfig& c) { return SetAddress(t, c.peer_listen, /*default_host=*/""); },
             [](const NodeConfig& c) { return ToText(c.peer_listen); }},
-    Setting{"members", "ID/NAME/PEER/ETCD[/REDIS/ADMIN/DOMAIN],...",
-            "every node of a new cluster, this one included (empty: this node alone)",
+    Setting{"health_listen", "HOST:PORT|none",
+            "listen address for /livez and /readyz, in plain HTTP without authentication",
+            SetHealthListen, HealthListenText},
+    Setting{
+        "advertise_host", "HOST",
+        "host name or IP address that clients are told to connect to, if not the listen address",
+        [](Text t, NodeConfig& c) { return SetAdvertisedHost(t, c.advertise_host); },
+        [](const NodeConfig& c) { return c.advertise_host; }},
+#define COT_DOOR(name, port, serves, examples)                                      \
+  Setting{                                                                          \
+      #name "_advertise", "HOST[:PORT]",                                            \
+      "address to advertise instead of " #name "_listen; overrides advertise_host", \
+      [](Text t, NodeConfig& c) { return SetAdvertised(t, c.advertise[#name]); },   \
+      [](const NodeConfig& c) { return AdvertisedText(node::AddressOf(c.advertise, #name)); }},
+#include "door/common/doors.inc"
+#undef COT_DOOR
+    Setting{"peer_advertise", "HOST[:PORT]",
+            "address that other nodes connect to, if not peer_listen; resolved at start",
+            [](Text t, NodeConfig& c) { return SetAdvertised(t, c.peer_advertise); },
+            [](const NodeConfig& c) { return AdvertisedText(c.peer_advertise); }},
+    Setting{"members", "ID/NAME/PEER[/ETCD/REDIS/ADMIN/DOMAIN],...",
+            "all nodes of a new cluster, including this one; without it, a one-node cluster",
             [](Text t, NodeConfig& c) { return SetList(t, c.members, ParseMember); },
             [](const NodeConfig& c) { return ListText(c.members, MemberText); }},
     Setting{"join", "HOST:PORT,...",
-            "peer addresses of a running cluster that this node joins, instead of id and members",
+            "peer addresses of a running cluster to join; replaces id and members",
             [](Text t, NodeConfig& c) { return SetList(t, c.join, ParsePeer); },
             [](const NodeConfig& c) { return ListText(c.join, PeerText); }},
     Setting{"failure_domain", "NAME",
-            "machines that fail together share it (empty: this one fails by itself)",
+            "rack or zone of this node; replicas are spread over failure domains",
             [](Text t, NodeConfig& c) { return SetDomain(t, c.failure_domain); },
             [](const NodeConfig& c) { return c.failure_domain; }},
     Setting{"default_keyspaces", "NAME:PART=VALUE:...,...",
-            "made beside main when the cluster is new; parts as of `keyspace create`",
+            "more keyspaces to create in a new cluster, with the options of `keyspace create`",
             [](Text t, NodeConfig& c) { return SetList(t, c.default_keyspaces, ParseKeyspace); },
             [](const NodeConfig& c) { return ListText(c.default_keyspaces, KeyspaceText); }},
     Setting{"certs", "DIRECTORY",
-            "with ca.crt, tls.crt and tls.key: TLS at every port (empty: plain text)",
+            "directory with ca.crt, tls.crt and tls.key; enables TLS for clients and nodes",
             [](Text t, NodeConfig& c) {
               c.security.certs = t;
               return Ok();
             },
             [](const NodeConfig& c) { return c.security.certs; }},
     Setting{"tls", "required|optional",
-            "optional: plain text is taken, too, while a running cluster changes to TLS",
+            "with certs: optional also accepts plain text, to migrate a running cluster to TLS",
             [](Text t, NodeConfig& c) { return SetDemand(t, Demand::kOptional, c.security.tls); },
             [](const NodeConfig& c) { return DemandText(c.security.tls); }},
     Setting{"client_certificates", "required|optional|none",
-            "whether clients must show a certificate of the cluster's authority",
+            "with certs: whether clients need a certificate (mTLS); optional and none allow "
+            "passwords alone once authentication is enabled",
             [](Text t, NodeConfig& c) {
               return SetDemand(t, Demand::kNone, c.security.client_certificates);
             },
             [](const NodeConfig& c) { return DemandText(c.security.client_certificates); }},
     Setting{
-        "insecure", kTrueOrFalse, "listen beyond this machine though strangers are served",
+        "insecure", kTrueOrFalse,
+        "allow plain text and unauthenticated clients on non-loopback addresses",
         [](Text t, NodeConfig& c) -> Status {
           COT_ASSIGN(c.security.insecure, ParseBool(t));
           return Ok();
         },
         [](const NodeConfig& c) { return std::string(c.security.insecure ? "true" : "false"); }},
-    Setting{"demo", kTrueOrFalse, "whether faults may be injected",
+    Setting{"demo", kTrueOrFalse, "allow fault injection with `coterie fault`",
             [](Text t, NodeConfig& c) -> Status {
               COT_ASSIGN(c.demo, ParseBool(t));
               return Ok();
             },
             [](const NodeConfig& c) { return std::string(c.demo ? "true" : "false"); }},
-    Setting{"heartbeat_interval", "DURATION", "how often a leader is heard when it has no news",
+    Setting{"heartbeat_interval", "DURATION", "interval between a leader's heartbeats",
             [](Text t, NodeConfig& c) { return SetDuration<1, 10'000>(t, c.heartbeat_interval); },
             [](const NodeConfig& c) { return DurationText(c.heartbeat_interval); }},
-    Setting{"election_timeout", "DURATION", "silence after which a leader is taken for dead",
+    Setting{"election_timeout", "DURATION",
+            "time without a heartbeat before an election starts; at least 3 heartbeat intervals",
             [](Text t, NodeConfig& c) { return SetDuration<10, 60'000>(t, c.election_timeout); },
             [](const NodeConfig& c) { return DurationText(c.election_timeout); }},
     Live("request_timeout"),
-    Setting{"request_bytes_max", "BYTES", "the largest write that is taken",
+    Setting{"request_bytes_max", "BYTES", "maximum size of a write request",
             [](Text t, NodeConfig& c) { return SetBytes<kKiB, 32 * kMiB>(t, c.request_bytes_max); },
             [](const NodeConfig& c) { return BytesText(c.request_bytes_max); }},
     Live("watch_progress_interval"),
-    Setting{"wal_segment_bytes", "BYTES", "the size of one file of the write-ahead log",
+    Setting{"wal_segment_bytes", "BYTES", "size of one write-ahead log file",
             [](Text t, NodeConfig& c) { return SetBytes<kMiB, 4 * kGiB>(t, c.wal_segment_bytes); },
             [](const NodeConfig& c) { return BytesText(c.wal_segment_bytes); }},
     Live("disk_reserve"),
-    Setting{"snapshot_every_entries", "COUNT", "entries applied between two snapshots",
+    Setting{"snapshot_every_entries", "COUNT", "log entries applied between two snapshots",
             [](Text t, NodeConfig& c) {
               return SetCount<10, 100'000'000>(t, c.snapshot_every_entries);
             },
             [](const NodeConfig& c) { return fmt::to_string(c.snapshot_every_entries); }},
     Setting{
         "memory", "BYTES",
-        "that this process may take: caches, logs, requests (default: a quarter)",
+        "memory budget for caches, logs and requests (default: a quarter of the available memory)",
         [](Text t, NodeConfig& c) { return SetBytes<node::kMemoryMin, 1024 * kGiB>(t, c.memory); },
         [](const NodeConfig& c) { return BytesText(c.memory); }},
     Setting{"redis_history_kept", "DURATION",
-            "the past of a raft keyspace that Redis commands change",
+            "how long a Raft keyspace that Redis clients write to keeps old revisions",
             [](Text t, NodeConfig& c) {
               return SetDuration<1'000, 86'400'000>(t, c.redis_history_kept);
             },
             [](const NodeConfig& c) { return DurationText(c.redis_history_kept); }},
-    Setting{"redis_history_revisions", "COUNT", "and at most so much of it; 0: all",
-            [](Text t, NodeConfig& c) {
-              return SetCount<0, 1'000'000'000>(t, c.redis_history_revisions);
-            },
-            [](const NodeConfig& c) { return fmt::to_string(c.redis_history_revisions); }},
-    Setting{"reactors", "COUNT|auto",
-            "threads that requests run on, those on crdt keyspaces so far; auto: one a processor",
-            [](Text t, NodeConfig& c) { return SetReactors(t, c.reactors); },
-            [](const NodeConfig& c) {
-              return c.reactors == 0 ? std::string("auto") : fmt::to_string(c.reactors);
-            }},
-    Setting{"clock_source", "kernel|clockbound[:PATH]|DURATION",
-            "who says how wrong the date may be; a duration: you do", SetClockSource,
-            ClockSourceText},
+    Setting{
+        "redis_history_revisions", "COUNT",
+        "maximum number of old revisions in such a keyspace; 0 keeps all until a client compacts",
+        [](Text t, NodeConfig& c) {
+          return SetCount<0, 1'000'000'000>(t, c.redis_history_revisions);
+        },
+        [](const NodeConfig& c) { return fmt::to_string(c.redis_history_revisions); }},
+    Setting{
+        "reactors", "COUNT|auto",
+        "request threads, of which only CRDT keyspaces use more than one; auto means one per CPU",
+        [](Text t, NodeConfig& c) { return SetReactors(t, c.reactors); },
+        [](const NodeConfig& c) {
+          return c.reactors == 0 ? std::string("auto") : fmt::to_string(c.reactors);
+        }},
+    Setting{
+        "clock_source", "kernel|clockbound[:PATH]|DURATION",
+        "source of the clock error bound: the kernel, the ClockBound daemon, or a fixed duration",
+        SetClockSource, ClockSourceText},
     Live("connections_max"),
     Live("slow_operation"),
     Live("log_level"),
-    Setting{"log_format", "FORMAT", "text, or json: one object a line",
+    Setting{"log_format", "FORMAT", "log format: text, or json with one object per line",
             [](Text t, NodeConfig& c) { return SetLogFormat(t, c.log_format); },
             [](const NodeConfig& c) { return std::string(NameOf(c.log_format)); }},
 };
@@ -343,19 +421,19 @@ std::string_view NearestName(std::string_view wrong, std::span<const std::string
 }
 
 Result<node::MemberConfig> ParseMember(std::string_view text) {
-  constexpr std::size_t kNeeded = 4;
+  constexpr std::size_t kNeeded = 3;
   std::array<std::string_view, 4 + kMemberDoors.size()> parts;
   std::size_t count = 0;
   for (bool more = true; more && count < parts.size(); ++count) {
     const std::size_t slash = text.find('/');
     more = slash != std::string_view::npos;
-    parts[count] = text.substr(0, slash);
+    parts[count] = user_text::Trimmed(text.substr(0, slash));
     text.remove_prefix(more ? slash + 1 : text.size());
   }
   if (count < kNeeded || !text.empty()) {
     return Bad(
-        "a member is ID/NAME/PEER/ETCD and may go on /REDIS/ADMIN/DOMAIN, such as "
-        "1/n1/127.0.0.1:7071/127.0.0.1:2379");
+        "a member must be ID/NAME/PEER, such as 1/n1/10.0.0.1:7071, or at most "
+        "ID/NAME/PEER/ETCD/REDIS/ADMIN/DOMAIN");
   }
   node::MemberConfig member;
   COT_TRY((SetCount<1, 1'000'000>(parts[0], member.id.value)));

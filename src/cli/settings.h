@@ -45,7 +45,7 @@ using node::ParseDuration;
 
 /// The doors that `members` has room for; of any other the cluster hears from each node itself.
 inline constexpr std::array<std::string_view, 3> kMemberDoors = {"etcd", "redis", "admin"};
-/// "ID/NAME/PEER/ETCD", "1/n1/127.0.0.1:7071/127.0.0.1:2379", and after it "/REDIS/ADMIN/DOMAIN" as
+/// "ID/NAME/PEER", "1/n1/127.0.0.1:7071", and after it "/ETCD/REDIS/ADMIN/DOMAIN" as
 /// far as they are known; the doors' and the domain may be empty. Error kInvalidConfig.
 Result<node::MemberConfig> ParseMember(std::string_view text);
 std::string MemberText(const node::MemberConfig& member);

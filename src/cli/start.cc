@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "base/user_text.h"
 #include "cli/command.h"
 #include "cli/config.h"
 #include "cli/exit_code.h"
@@ -95,7 +96,8 @@ int Start(const StartOptions& options) {
   if (!options.join_token.empty() && !HasBegun(config.data_dir)) {
     // Not a setting: it is shown nowhere, and goes once it was used.
     Status kept = MakeDirectories(config.data_dir);
-    if (kept) kept = WriteTextFile(config.data_dir + node::kJoinTokenFile, options.join_token);
+    const std::string token(user_text::Trimmed(user_text::WithoutBom(options.join_token)));
+    if (kept) kept = WriteTextFile(config.data_dir + node::kJoinTokenFile, token);
     if (!kept) return Complain(kept.error());
   }
   return RunNode(std::move(configuration->node), configuration->engine);
@@ -112,18 +114,27 @@ int StartNode(const NamedTexts& settings) {
 void AddStart(Command& app, Run& run) {
   Command* command = app.AddSubcommand("start", "Run one node in the foreground.");
   command->SetFooter(
-      "Each setting may also stand in the file (heartbeat_interval = \"100ms\") or in the\n"
-      "environment (COTERIE_HEARTBEAT_INTERVAL). The command line wins over the environment,\n"
-      "the environment over the file. --show-config prints what is in force and who said so.");
+      "Without flags, the node serves every protocol on 127.0.0.1 and keeps its data in\n"
+      "./coterie-data. A default client port that is in use is skipped with a warning.\n"
+      "\n"
+      "Every setting is also a key in the --config file (heartbeat_interval = \"100ms\") and an\n"
+      "environment variable (COTERIE_HEARTBEAT_INTERVAL). Flags override the environment, which\n"
+      "overrides the file. Sizes look like 512MiB, 1.5Gi or 2GB, durations like 500ms or 1m30s.\n"
+      "\n"
+      "If you set any listen address but not --listen-host, the PostgreSQL, Kafka, queues and\n"
+      "KurrentDB listeners stay closed unless you set theirs too.");
   const auto options = std::make_shared<StartOptions>();
-  command->AddOption("--config", options->config_path, "a TOML file with settings");
+  command->AddOption("--config", options->config_path, "read settings from this TOML file");
   const auto add = [&](const auto& setting) {
     std::string flag(setting.name);
     std::ranges::replace(flag, '_', '-');
-    Option* const option = command
-                               ->AddOption("--" + flag, options->flags[std::string(setting.name)],
-                                           std::string(setting.help))
-                               ->TypeName(std::string(setting.form));
+    std::string help(setting.help);
+    if (const std::string usual = DefaultOf(setting.name); !usual.empty()) {
+      help += fmt::format(" (default: {})", usual);
+    }
+    Option* const option =
+        command->AddOption("--" + flag, options->flags[std::string(setting.name)], help)
+            ->TypeName(std::string(setting.form));
     // Like a flag, and with a value all the same.
     if (setting.form == kTrueOrFalse) option->ValueCount(0)->ValueCount(0, 1);
   };
@@ -131,10 +142,10 @@ void AddStart(Command& app, Run& run) {
   for (const DeprecatedSetting& setting : kDeprecatedSettings) add(setting);
   command
       ->AddOption("--join-token", options->join_token,
-                  "with --join: lets this machine in, once (COTERIE_JOIN_TOKEN)")
+                  "with --join: single-use token that admits this node (COTERIE_JOIN_TOKEN)")
       ->TypeName("TOKEN")
       ->FromEnvironment("COTERIE_JOIN_TOKEN");
-  command->AddFlag("--show-config", options->show, "print every setting with its origin and stop");
+  command->AddFlag("--show-config", options->show, "print every setting and its source, then exit");
   AddOutput(*command, options->format, ", with --show-config");
   command->OnChosen([&run, options] { run = [options] { return Start(*options); }; });
 }

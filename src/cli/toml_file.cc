@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/user_text.h"
 #include "cli/config.h"
 #include "cli/settings.h"
 
@@ -28,9 +29,9 @@ Result<std::string> ListText(const toml::array& list, std::string_view name,
   for (const toml::node& item : list) {
     const auto* text = item.as_string();
     if (text == nullptr || text->get().empty() || text->get().find(',') != std::string::npos) {
-      return Fail(
-          ErrorCode::kInvalidConfig,
-          fmt::format("{}: each of '{}' must be a text without commas.", Where(path, item), name));
+      return Fail(ErrorCode::kInvalidConfig,
+                  fmt::format("{}: each of '{}' must be a string without commas.",
+                              Where(path, item), name));
     }
     joined += (joined.empty() ? "" : ",") + text->get();
   }
@@ -49,20 +50,20 @@ Result<std::string> ScalarText(const toml::node& node, std::string_view name,
     return ListText(*list, name, path);
   }
   return Fail(ErrorCode::kInvalidConfig,
-              fmt::format("{}: '{}' must be a text, a whole number, true or false{}.",
-                          Where(path, node), name, takes_list ? ", or a list of texts" : ""));
+              fmt::format("{}: '{}' must be a string, a whole number, true or false{}.",
+                          Where(path, node), name, takes_list ? ", or a list of strings" : ""));
 }
 
 Result<std::string> MemberTableText(const toml::table& table, const std::string& path) {
   static constexpr std::array<std::string_view, 7> kNames = {
       "id", "name", "peer", kMemberDoors[0], kMemberDoors[1], kMemberDoors[2], "failure_domain"};
-  constexpr std::size_t kNeeded = 4;
+  constexpr std::size_t kNeeded = 3;
   for (const auto& [key, value] : table) {
     if (std::ranges::find(kNames, key.str()) != kNames.end()) continue;
     const std::string_view nearest = NearestName(key.str(), kNames);
     return Fail(
         ErrorCode::kUnknownConfigKey,
-        fmt::format("{}: a member has no '{}'{}; it has id, name, peer and etcd, and may have "
+        fmt::format("{}: a member has no '{}'{}; it has id, name and peer, and may have etcd, "
                     "redis, admin and failure_domain.",
                     Where(path, value), key.str(),
                     nearest.empty() ? "" : fmt::format(" (did you mean '{}'?)", nearest)));
@@ -81,8 +82,8 @@ Result<std::string> MemberTableText(const toml::table& table, const std::string&
     }
     // The parts are joined into one word, where these would pass for its joints.
     if (part.find_first_of("/,") != std::string::npos) {
-      return Fail(ErrorCode::kInvalidConfig,
-                  fmt::format("{}: '{}' may not hold '/' or ','.", Where(path, *value), kNames[i]));
+      return Fail(ErrorCode::kInvalidConfig, fmt::format("{}: '{}' must not contain '/' or ','.",
+                                                         Where(path, *value), kNames[i]));
     }
     text += (i == 0 ? "" : "/") + part;
     if (i < kNeeded || !part.empty()) end = text.size();
@@ -96,7 +97,7 @@ Result<std::string> MembersText(const toml::array& array, const std::string& pat
     const toml::table* table = item.as_table();
     if (table == nullptr) {
       return Fail(ErrorCode::kInvalidConfig,
-                  fmt::format("{}: each of 'members' is a table.", Where(path, item)));
+                  fmt::format("{}: each of 'members' must be a table.", Where(path, item)));
     }
     COT_ASSIGN(const std::string member, MemberTableText(*table, path));
     text += (text.empty() ? "" : ",") + member;
@@ -140,19 +141,22 @@ std::size_t LineOfForbiddenText(std::string_view text) {
 
 }  // namespace
 
-Result<std::vector<FileSetting>> ReadTomlSettings(const std::string& text,
+Result<std::vector<FileSetting>> ReadTomlSettings(const std::string& file_text,
                                                   const std::string& path) {
+  const std::string_view text = user_text::WithoutBom(file_text);
+  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
+    return Fail(ErrorCode::kInvalidConfig, path + " is UTF-16; save it as UTF-8.");
+  }
   if (const std::size_t line = LineOfForbiddenText(text); line != 0) {
     return Fail(
         ErrorCode::kInvalidConfig,
-        fmt::format(
-            "{}:{}: not TOML: a control character, a letter outside of ASCII without quotes, "
-            "or a string that does not end on its line.",
-            path, line));
+        fmt::format("{}:{}: not TOML: a control character, a non-ASCII character outside quotes, "
+                    "or a string that does not end on its line.",
+                    path, line));
   }
   toml::table parsed;
   try {
-    parsed = toml::parse(std::string_view(text), std::string_view(path));
+    parsed = toml::parse(text, std::string_view(path));
   } catch (const toml::parse_error& error) {
     return Fail(
         ErrorCode::kInvalidConfig,

@@ -183,6 +183,9 @@ std::unique_ptr<StreamServer::Connection> HttpServer::Refuse(
                                   .methods = shared_->methods,
                                   .http = nullptr,
                                   .refusal = RefusalFor(why.code)});
+    if (why.code == ErrorCode::kPermissionDenied) {  // the code alone does not say what is missing
+      shared->refusal->text = CodeText(why.code) + ": " + why.message;
+    }
   }
   return std::make_unique<HttpConnection>(*shared, std::move(stream));
 }

@@ -11,6 +11,7 @@
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/users_codec.h"
+#include "node/host/advertised.h"
 #include "node/host/join.h"
 #include "placement/plan.h"
 #include "security/scram.h"
@@ -343,9 +344,8 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
     const auto self = map->nodes.find(self_);
     if (self != map->nodes.end()) {
       placement::NodeInfo wanted = self->second;
-      if (map->active_version >= 2) {
-        const std::string& host = config_.peer_listen.host;
-        if (host != "0.0.0.0" && host != "::") wanted.peer = own.peer;
+      if (map->active_version >= 2 && !IsWildcard(AdvertisedPeer(config_).host)) {
+        wanted.peer = own.peer;
       }
       wanted.addresses = KnownAt(map->active_version, own.addresses);
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;

@@ -9,6 +9,7 @@
 #include "coterie/peer.pb.h"
 #include "model/kv/key_cache.h"
 #include "node/control_keyspace.h"
+#include "node/host/advertised.h"
 #include "node/host/descriptors.h"
 #include "node/host/disk_watch.h"
 #include "node/host/founding.h"
@@ -298,8 +299,7 @@ void Node::Parts::SetHandlers() {
   for (const MemberConfig& member : config.members) {
     if (member.id == config.id) self = member;
   }
-  const std::string& here = config.peer_listen.host;
-  if (here != "0.0.0.0" && here != "::") self.peer = config.peer_listen;
+  if (const auto here = AdvertisedPeer(config); !IsWildcard(here.host)) self.peer = here;
   transport->SetPeer(self);
   // If all nodes have new addresses, one that joined knows only its seeds, and not whose they are.
   // The transport keeps these as guesses when the map's addresses replace them.

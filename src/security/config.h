@@ -15,7 +15,8 @@ struct Config {
   /// kOptional: plain connections are taken, too, and nodes that speak no TLS yet are spoken
   /// plainly to; for the time in which a running cluster changes. Never kNone.
   Demand tls = Demand::kRequired;
-  /// Of clients, at the doors. Another node always needs one.
+  /// Of clients, at the doors. Another node always needs one. So do clients of non-loopback
+  /// listeners while authentication is disabled, unless `insecure` is set.
   Demand client_certificates = Demand::kRequired;
   /// It may listen beyond this machine though strangers are served there.
   bool insecure = false;

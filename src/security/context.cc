@@ -76,6 +76,12 @@ Result<Context> MakeContext(const std::string& authorities, const std::string& c
   return context;
 }
 
+Result<Context> MakeAnonymousContext(const std::string& authorities) {
+  COT_ASSIGN(Context context, NewContext());
+  COT_TRY(Believe(*context, authorities));
+  return context;
+}
+
 Result<Context> MakeServiceContext(const std::string& authorities) {
   COT_ASSIGN(Context context, NewContext());
   const bool found = authorities.empty() ? SSL_CTX_set_default_verify_paths(context.get()) == 1

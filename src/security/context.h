@@ -17,4 +17,7 @@ Result<Context> MakeContext(const std::string& authorities, const std::string& c
 /// or whom the PEM file `authorities` names; nothing is shown. Blocks. Error kInvalidConfig.
 Result<Context> MakeServiceContext(const std::string& authorities);
 
+/// As MakeContext, for a client that has no certificate.
+Result<Context> MakeAnonymousContext(const std::string& authorities);
+
 }  // namespace coterie::security

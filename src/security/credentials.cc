@@ -61,6 +61,39 @@ Task<void> LetRead(Stream* stream) {
   }
 }
 
+std::unexpected<Error> AuthenticationIsOff() {
+  return Fail(ErrorCode::kPermissionDenied,
+              "A client certificate is required until authentication is enabled. Use one to run "
+              "`coterie user add root` and `coterie auth enable`.");
+}
+
+/// The connection of a client without a certificate. Once authentication is disabled, its next
+/// request would run with full access, so the connection ends instead.
+class AnonymousStream final : public Stream {
+ public:
+  AnonymousStream(std::unique_ptr<Stream> inner, std::function<bool()> allowed)
+      : inner_(std::move(inner)), allowed_(std::move(allowed)) {}
+  Task<Result<std::size_t>> Read(std::span<char> into) override {
+    return ReadIfAllowed(inner_->Read(into), allowed_);
+  }
+  Task<Status> Write(std::string data) override { return inner_->Write(std::move(data)); }
+  void ShutdownWrite() override { inner_->ShutdownWrite(); }
+  void Close() override { inner_->Close(); }
+  runtime::Address peer() const override { return inner_->peer(); }
+
+ private:
+  // Static, because a stream may be destroyed while a read waits.
+  static Task<Result<std::size_t>> ReadIfAllowed(Task<Result<std::size_t>> read,
+                                                 std::function<bool()> allowed) {
+    Result<std::size_t> got = co_await std::move(read);
+    if (got && *got > 0 && !allowed()) co_return AuthenticationIsOff();
+    co_return got;
+  }
+
+  const std::unique_ptr<Stream> inner_;
+  const std::function<bool()> allowed_;
+};
+
 }  // namespace
 
 Credentials::Credentials(runtime::World& world, Config config, Role role)
@@ -92,15 +125,23 @@ Task<Result<std::string>> Credentials::File(std::string name) {
   if (read) co_return std::move(*read);
   co_return Fail(
       ErrorCode::kInvalidConfig,
-      fmt::format("{} is needed and cannot be read ({}). `coterie cert issue` makes a directory "
-                  "with all of them.",
+      fmt::format("Cannot read {} ({}). `coterie cert issue` creates a directory with ca.crt, "
+                  "tls.crt and tls.key.",
                   path, InfoOf(read.error().code).cause));
 }
 
 Task<Status> Credentials::Look() {
   Files files;
   COT_CO_ASSIGN(files.authority, co_await File("ca.crt"));
-  COT_CO_ASSIGN(files.certificate, co_await File("tls.crt"));
+  Result<std::string> certificate = co_await File("tls.crt");
+  if (!certificate && role_ == Role::kClient) {
+    const Result<bool> exists = co_await world_.disk().Exists(config_.certs + "/tls.crt");
+    if (exists && !*exists) {  // a client that logs in with a password
+      COT_CO_ASSIGN(context_, MakeAnonymousContext(files.authority));
+      co_return Ok();
+    }
+  }
+  COT_CO_ASSIGN(files.certificate, std::move(certificate));
   COT_CO_ASSIGN(files.key, co_await File("tls.key"));
   if (files == files_ || (context_ != nullptr && COT_SECURITY_MUTANT(kNeverAnew))) co_return Ok();
   co_return Use(std::move(files));
@@ -113,9 +154,11 @@ Status Credentials::Use(Files files) {
   const Result<Certificate> own = ReadCertificate(files.certificate);
   if (!own) return bad("tls.crt", own.error().message);
   if (role_ == Role::kNode && own->role != Role::kNode) {
-    return bad("tls.crt", fmt::format("it is the {}'s '{}', and a node's is needed: `coterie cert "
-                                      "issue NAME`.",
-                                      NameOf(own->role), own->name));
+    return bad("tls.crt",
+               fmt::format(
+                   "it is the {} certificate '{}', but a node certificate is needed: `coterie cert "
+                   "issue NAME`.",
+                   NameOf(own->role), own->name));
   }
   if (own->until_s <= NowSeconds()) {
     return bad("tls.crt", fmt::format("it has expired on {}.", DateText(own->until_s)));
@@ -187,17 +230,21 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
   runtime::Newcomers::One handshake(handshakes_, *stream);
   if (at.nodes) handshake.Leave();
   if (handshakes_.size() > kHandshakesMax) handshakes_.SendOldestAway();
-  auto session = std::make_unique<Session>(
-      context_, Terms{.side = Terms::Side::kAccepts,
-                      .certificate = at.nodes ? Demand::kRequired : config_.client_certificates,
-                      .node = at.nodes,
-                      .protocols = at.protocols,
-                      .now_s = NowSeconds(),
-                      .revoked = revoked_});
+  const bool limited = std::ranges::count(limited_entrances_, at.name) != 0;
+  Demand demand = at.nodes ? Demand::kRequired : config_.client_certificates;
+  // The operator who enables authentication needs a way in.
+  if (limited && demand == Demand::kNone && !anonymous_allowed_()) demand = Demand::kOptional;
+  auto session = std::make_unique<Session>(context_, Terms{.side = Terms::Side::kAccepts,
+                                                           .certificate = demand,
+                                                           .node = at.nodes,
+                                                           .protocols = at.protocols,
+                                                           .now_s = NowSeconds(),
+                                                           .revoked = revoked_});
   std::copy_n(begin.begin(), *got, session->room().begin());
   session->Arrived(*got);
   const Status agreed = co_await TlsStream::Secure(&world_, stream, std::move(session));
   handshake.Leave();
+  if (agreed && limited && PeerNameOf(**stream).empty()) co_return AdmitAnonymous(stream, at.name);
   if (agreed) co_return true;
   if (limit.fired()) co_return Late();
   // Who only hangs up has not been refused.
@@ -207,6 +254,16 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
   world_.executor().Arm(limit, std::min(deadline, world_.Now() + kLastWords));
   co_await LetRead(stream->get());
   co_return std::unexpected(agreed.error());
+}
+
+Result<bool> Credentials::AdmitAnonymous(std::unique_ptr<Stream>* stream,
+                                         std::string_view entrance) {
+  if (!anonymous_allowed_()) {
+    NoteRefusal(entrance, (*stream)->peer(), AuthenticationIsOff().error());
+    return AuthenticationIsOff();
+  }
+  *stream = std::make_unique<AnonymousStream>(std::move(*stream), anonymous_allowed_);
+  return true;
 }
 
 Task<Status> Credentials::Connected(std::unique_ptr<Stream>* stream, std::string_view protocols,

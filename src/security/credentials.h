@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/log_throttle.h"
 #include "base/status.h"
@@ -35,8 +36,8 @@ class Credentials {
   /// the transport bounds those.
   static constexpr std::size_t kHandshakesMax = 1024;
 
-  /// Reads the files. `role` is what the certificate must at least entitle to. Error
-  /// kInvalidConfig, which names the file and what is wrong with it.
+  /// Reads the files. `role` is what the certificate must at least entitle to; a client may have
+  /// none. Error kInvalidConfig, which names the file and what is wrong with it.
   static runtime::Task<Result<std::shared_ptr<Credentials>>> Load(runtime::World* world,
                                                                   Config config, Role role);
   /// For services that are not this cluster's: nothing is shown to them, and they are believed as
@@ -66,6 +67,14 @@ class Credentials {
       std::function<void(std::string_view entrance, const runtime::Address& who, const Error& why)>;
   void OnRefused(Refused told) { refused_ = std::move(told); }
 
+  /// At `entrances`, a client without a certificate is served only while `allowed` returns true:
+  /// Accept fails with kPermissionDenied, to be reported on the encrypted stream, and an open
+  /// connection ends with its next request. `allowed` must stay callable while they are open.
+  void LimitAnonymous(std::vector<std::string> entrances, std::function<bool()> allowed) {
+    limited_entrances_ = std::move(entrances);
+    anonymous_allowed_ = std::move(allowed);
+  }
+
   /// These are void from now on, also where they are in use.
   void Revoke(Revocations::All all) { revoked_->Set(std::move(all)); }
 
@@ -89,6 +98,7 @@ class Credentials {
   runtime::Task<Status> Look();
   runtime::Task<Result<std::string>> File(std::string name);
   Status Use(Files files);
+  Result<bool> AdmitAnonymous(std::unique_ptr<runtime::Stream>* stream, std::string_view entrance);
   void JudgeDate();
   void NoteRefusal(std::string_view entrance, const runtime::Address& who, const Error& why);
   std::int64_t NowSeconds();
@@ -105,6 +115,8 @@ class Credentials {
   runtime::Newcomers handshakes_;
   runtime::OneByOne greetings_;
   const std::shared_ptr<const Metrics::Source> told_;
+  std::vector<std::string> limited_entrances_;
+  std::function<bool()> anonymous_allowed_;
 };
 
 /// Network::Connect, and TLS with `credentials`; nullptr: plain text. Both within `timeout`. `host`

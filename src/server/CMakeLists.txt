@@ -1,4 +1,4 @@
-coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc server.cc
+coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc server.cc
   DEPS coterie_door_admin coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_security
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
        coterie_node_txn)

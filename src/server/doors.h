@@ -14,9 +14,10 @@ namespace coterie::server {
 /// touched, clients are let in once the node may acknowledge, and all end together.
 class Doors {
  public:
-  /// Opens a port for every address in `listen`, and writes there which one it is if the system was
-  /// to choose. Errors: as Network::Listen.
-  Status Listen(runtime::World& world, node::DoorAddresses& listen);
+  /// Opens a port for every address in `config.listen`, and logs which listeners are open. Writes
+  /// the port there if the system was to choose, and removes the entries of `listen_if_free` whose
+  /// port is in use. Errors: as Network::Listen.
+  Status Listen(runtime::World& world, node::NodeConfig& config);
   /// Makes the doors whose ports are open.
   void Make(const door::Host& host);
   void Serve(security::Credentials* credentials);

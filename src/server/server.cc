@@ -62,6 +62,7 @@ struct Server::Parts {
   void FollowSettings();
   void JudgeUsers();
   void NoteStrangers();
+  void LimitAnonymousClients();
 
   std::shared_ptr<security::Credentials> credentials;
   std::unique_ptr<OpenLanes> lanes;  // null: there is one
@@ -142,7 +143,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   const std::size_t engines_max = node::EnginesOf({}, config.id) + EnginesOfLanes(config.reactors);
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
-  COT_CO_TRY(parts->doors.Listen(world, config.listen));
+  COT_CO_TRY(parts->doors.Listen(world, config));
   COT_CO_ASSIGN(parts->node, co_await node::Node::Open(world, config, std::move(engines)));
   node::Node* const node = parts->node.get();
   parts->gossip = std::make_unique<node::Gossip>(world, node->transport(), node->config().id);
@@ -196,6 +197,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   });
   parts->MakeViews();
   parts->NoteStrangers();
+  parts->LimitAnonymousClients();
   parts->MakeDoors();
   parts->node->Serve();
   parts->BeginWork();
@@ -290,6 +292,19 @@ void Server::Parts::NoteStrangers() {
                               .outcome = taken ? "ok" : Describe(taken.error()),
                               .refused = !taken.has_value()});
       });
+}
+
+/// With TLS and passwords alone, nothing would protect a new cluster until authentication is
+/// enabled. Meanwhile its non-loopback listeners require a client certificate.
+void Server::Parts::LimitAnonymousClients() {
+  const security::Config& security = node->config().security;
+  const bool passwords = security.client_certificates != security::Demand::kRequired;
+  if (credentials == nullptr || !passwords || security.insecure) return;
+  std::vector<std::string> exposed;
+  for (const auto& [door, address] : node->config().listen) {
+    if (!runtime::IsLoopback(address.host)) exposed.push_back(door);
+  }
+  credentials->LimitAnonymous(std::move(exposed), [this] { return access->on(); });
 }
 
 void Server::Parts::FollowSettings() {

@@ -127,7 +127,8 @@ runtime::Task<bool> Acceptor::Know(std::unique_ptr<runtime::Stream>* stream) {
                                           deadline);
   }
   if (known) co_return true;
-  if (known.error().code == ErrorCode::kNeedsTls) {
+  const ErrorCode why = known.error().code;
+  if (why == ErrorCode::kNeedsTls || why == ErrorCode::kPermissionDenied) {
     co_await Tell(std::move(*stream), std::move(known.error()));
   }
   co_return false;

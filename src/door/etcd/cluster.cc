@@ -38,12 +38,13 @@ std::vector<node::Member> MembersOf(Shared& shared) {
   return members;
 }
 
-void Describe(const node::Member& member, etcdserverpb::Member& row) {
+void Describe(const Shared& shared, const node::Member& member, etcdserverpb::Member& row) {
+  const std::string scheme(shared.options.tls ? kHttps : kHttp);
   row.set_id(member.id.value);
   row.set_name(AsUtf8(member.name));
-  row.add_peerurls(std::string(kHttp) + AsUtf8(member.peer));
+  row.add_peerurls(scheme + AsUtf8(member.peer));
   const auto here = member.addresses.find("etcd");
-  if (here != member.addresses.end()) row.add_clienturls(std::string(kHttp) + AsUtf8(here->second));
+  if (here != member.addresses.end()) row.add_clienturls(scheme + AsUtf8(here->second));
   row.set_islearner(member.learner);
 }
 
@@ -51,7 +52,7 @@ void Describe(const node::Member& member, etcdserverpb::Member& row) {
 template <class Response>
 void AddMembers(Shared& shared, Response& response, NodeId without = NodeId(0)) {
   for (const node::Member& member : MembersOf(shared)) {
-    if (member.id != without) Describe(member, *response.add_members());
+    if (member.id != without) Describe(shared, member, *response.add_members());
   }
   response.mutable_header();  // membership has no revision: etcd's header has none here either
 }
@@ -162,7 +163,7 @@ Task<GrpcReply> MemberAdd(Shared& shared, const GrpcContext& context, std::strin
   if (!added) co_return std::unexpected(StatusOf(added.error()));
   etcdserverpb::MemberAddResponse response;
   const node::Member expected{.id = AliasOf(*peer), .name = {}, .peer = *peer, .learner = true};
-  Describe(expected, *response.mutable_member());
+  Describe(shared, expected, *response.mutable_member());
   AddMembers(shared, response);
   co_return Encode(shared, response);
 }

@@ -95,6 +95,8 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.active_version = [&host] { return host.control.map()->active_version; };
   options.strangers = host.config.security.AnswersStrangers(
       node::AddressOf(host.config.listen, kName).host, /*nodes=*/false);
+  options.tls =
+      host.config.credentials != nullptr && host.config.security.tls == security::Demand::kRequired;
   options.membership = Membership{
       .remove = [&host](NodeId node,
                         Instant deadline) { return RemoveMember(&host, node, deadline); },

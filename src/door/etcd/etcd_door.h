@@ -60,6 +60,7 @@ struct EtcdDoorOptions {
   node::AccessControl* access = nullptr;
   /// Whether others than users may reach the door: they may not change the cluster.
   bool strangers = false;
+  bool tls = false;                      ///< member URLs begin with https://
   std::optional<Membership> membership;  ///< none: MemberAdd and MemberRemove are refused
   /// What /metrics answers: etcd's are on its clients' port. Empty: there is no such page.
   std::function<std::string()> metrics;

@@ -75,6 +75,15 @@ struct NodeConfig {
   std::string data_dir;
   runtime::Address peer_listen;
   DoorAddresses listen;  ///< of the doors that are open
+  /// Entries of `listen` that the operator did not choose: skipped if their port is in use.
+  std::vector<std::string> listen_if_free;
+  std::string listen_host;         ///< as configured; already applied to `listen` and `peer_listen`
+  runtime::Address health_listen;  ///< of the plain HTTP probes; {}: closed
+  /// What others are told instead of the listen addresses (advertised.h). An empty host and port 0
+  /// mean the default.
+  runtime::Address peer_advertise;
+  DoorAddresses advertise;
+  std::string advertise_host;
   /// The first start of a cluster: all of its nodes, this one included. Later the cluster map says.
   std::vector<MemberConfig> members;
   /// The first start of a node that joins: peer addresses of nodes that are in the cluster. No

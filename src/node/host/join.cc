@@ -8,6 +8,7 @@
 #include "coterie/peer.pb.h"
 #include "net/frame.h"
 #include "node/control/codec.h"
+#include "node/host/advertised.h"
 #include "node/host/peer_types.h"
 #include "node/host/summed_text.h"
 #include "runtime/sync.h"
@@ -33,27 +34,16 @@ placement::DoorAddresses TextsOf(const DoorAddresses& addresses) {
   return texts;
 }
 
-/// The doors' addresses as others reach them: a listener on every interface is named by the peer
-/// one's.
-DoorAddresses Reachable(DoorAddresses listen, const runtime::Address& peer) {
-  for (auto& [door, address] : listen) {
-    const std::string& host = address.host;
-    if (host.empty() || host == "0.0.0.0" || host == "::") address.host = peer.host;
-  }
-  return listen;
-}
-
 void PutFrame(std::string& out, FrameType type, std::string_view body) {
   net::EncodeFrame({.type = static_cast<std::uint16_t>(type)}, body, out);
 }
 }  // namespace
 
 placement::NodeInfo SelfInfo(const NodeConfig& config) {
-  const runtime::Address& peer = config.peer_listen;
   return {.id = config.id,
           .name = config.name,
-          .peer = TextOf(peer),
-          .addresses = TextsOf(Reachable(config.listen, peer)),
+          .peer = TextOf(AdvertisedPeer(config)),
+          .addresses = TextsOf(AdvertisedDoors(config)),
           .failure_domain = config.failure_domain};
 }
 
