@@ -3,6 +3,8 @@
 started as systemd would, upgraded with a changed configuration, removed and purged. The machine itself is left alone."""
 
 import contextlib
+import functools
+import itertools
 import os
 import re
 import shutil
@@ -13,12 +15,13 @@ import tempfile
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.parse import unquote, urlsplit
 
 from demo_cluster import BINARY, NETWORK, claim, main, run, skip, wait_for
 from machines import Machines
 
-BUILD = Path(__file__).parent.parent / "tools" / "package" / "build.sh"
-HANDBOOK = Path(__file__).parent.parent / "docs" / "operating.md"
+SOURCE = Path(__file__).parent.parent
+BUILD = SOURCE / "tools" / "package" / "build.sh"
 HOST = f"{NETWORK}.51"
 
 
@@ -61,8 +64,7 @@ class Machine:
             told.settimeout(300)
             node = subprocess.Popen(
                 [self.root / "usr/bin/coterie", "start", "--config", self.root / "etc/coterie/coterie.toml",
-                 "--data-dir", self.root / "var/lib/coterie", f"--etcd-listen={HOST}:2379", f"--redis-listen={HOST}:6379",
-                 f"--admin-listen={HOST}:7070", f"--peer-listen={HOST}:7071"],
+                 "--data-dir", self.root / "var/lib/coterie", f"--listen-host={HOST}"],
                 env={**os.environ, "NOTIFY_SOCKET": str(path)}, stderr=subprocess.DEVNULL, **self.user())
             try:
                 claim(b"READY=1" in told.recv(4096), "the node tells systemd that it is ready")
@@ -79,6 +81,44 @@ def etcdctl(*words):
     done = run("etcdctl", f"--endpoints={HOST}:2379", *words, environment={"ETCDCTL_API": "3"})
     claim(done.code == 0, f"etcdctl {' '.join(words)} succeeds", done)
     return done.out.strip()
+
+
+def prose(page):
+    return re.sub(r"^ *```.*?^ *```", "", page.read_text(), flags=re.M | re.S)
+
+
+def anchors(page):
+    """The fragments that lead to a page's headings, as GitHub derives them, and its explicit anchors."""
+    found = set(re.findall(r'<a (?:id|name)="([^"]+)"', prose(page)))
+    for heading in re.findall(r"^#+ (.*)$", prose(page), re.M):
+        slug = re.sub(r"[^\w\- ]", "", re.sub(r"\]\([^)]*\)", "", heading).strip().lower()).replace(" ", "-")
+        found.add(next(name for i in itertools.count() if (name := f"{slug}-{i}" if i else slug) not in found))
+    return found
+
+
+def check_manual(top):
+    """All pages are installed, and every relative link leads to an installed file and to a heading in it."""
+    top = top.resolve()
+    wanted = [path.relative_to(SOURCE) for pattern in ("README.md", "CHANGELOG.md", "docs/**/*", "deploy/*")
+              for path in SOURCE.glob(pattern)]
+    claim(not (missing := [name for name in wanted if not (top / name).exists()]), "the whole manual is installed", missing)
+    dead, known = [], functools.cache(anchors)
+    for page in sorted(top.rglob("*.md")):
+        for link in re.findall(r"\]\(([^)\s]+)[^)]*\)", re.sub(r"`[^`\n]*`", "", prose(page))):
+            url = urlsplit(link)
+            target = (page.parent / unquote(url.path)).resolve() if url.path else page
+            there = target.is_relative_to(top) and target.exists()
+            if not url.scheme and (not there or url.fragment and target.suffix == ".md" and url.fragment not in known(target)):
+                dead.append(f"{page.relative_to(top)}: {link}")
+    claim(not dead, "no link in the manual is dead", *dead)
+
+
+def manual_links():
+    """The same check without a package, for a quick run: package.py BINARY manual."""
+    with tempfile.TemporaryDirectory(prefix="coterie-manual-") as home:
+        done = run(BUILD.parent / "manual.py", home)
+        claim(done.code == 0, "the manual is copied", done)
+        check_manual(Path(home))
 
 
 def debian_package():
@@ -105,8 +145,11 @@ def debian_package():
                      "share/bash-completion/completions/coterie", "share/doc/coterie/copyright", "share/doc/coterie/NOTICE",
                      "share/doc/coterie/licenses/librocksdb-dev", "share/doc/coterie/licenses/common/Apache-2.0"):
             claim((root / "usr" / name).exists(), f"{name} is there")
+        check_manual(root / "usr/share/doc/coterie")
         with machine.started():
             etcdctl("put", "greeting", "hello")
+            for port in (6379, 5432, 9092, 7072, 2113):
+                socket.create_connection((HOST, port)).close()
         unit(root)
 
         config = root / "etc/coterie/coterie.toml"
@@ -152,11 +195,13 @@ def tarball():
             claim(list(program.parent.parent.glob(f"lib/{library}*")), f"{library} goes with it")
         for name in ("NOTICE", "share/doc/coterie/licenses/libssl3", "share/doc/coterie/licenses/common/LGPL-3"):
             claim((program.parent.parent / name).exists(), f"{name} is there")
+        check_manual(program.parent.parent / "share/doc/coterie")
 
 
 def handbook(part):
     """The commands that it shows for three machines."""
-    return re.search(rf"```sh machines {part}\n(.*?)```", HANDBOOK.read_text(), re.S)[1]
+    pages = "".join(page.read_text() for page in sorted((SOURCE / "docs").rglob("*.md")))
+    return re.search(rf"```sh machines {part}\n(.*?)```", pages, re.S)[1]
 
 
 def newer(package, version):
@@ -243,4 +288,4 @@ def three_machines():
 
 
 if __name__ == "__main__":
-    main(debian_package, tarball, three_machines)
+    main(manual_links, debian_package, tarball, three_machines)

@@ -34,7 +34,7 @@ package_of() {
     dpkg-query --search "*${path#/usr}" | sed -n '1s/:.*//p'
 }
 
-# What both have: the program without its symbols, its manual pages, completions and notices.
+# What both have: the program without its symbols, its manual, man pages, completions and notices.
 common() {
     local prefix=$1 share=$1/share
     strip --strip-all -o "$stage/program" "$binary"
@@ -46,9 +46,9 @@ common() {
     "$binary" completion bash >"$stage/$share/bash-completion/completions/coterie"
     "$binary" completion zsh >"$stage/$share/zsh/vendor-completions/_coterie"
     "$binary" completion fish >"$stage/$share/fish/vendor_completions.d/coterie.fish"
-    for page in "$source"/docs/*.{json,md,yml} "$source"/{CHANGELOG.md,NOTICE}; do
-        put 644 "$page" "$share/doc/coterie/$(basename "$page")"
-    done
+    "$here/manual.py" "$stage/$share/doc/coterie"
+    # Earlier packages had these two here, and Prometheus and Grafana may be configured with the paths.
+    ln -s docs/alerts.yml docs/dashboard.json "$stage/$share/doc/coterie"
     licenses "$prefix" "${static_packages[@]}"
     chmod -R u+rwX,go+rX,go-w "$stage/$prefix"
 }
@@ -77,9 +77,9 @@ Depends: $depends, passwd
 Built-Using: $(dpkg-query -W -f '${source:Package} (= ${source:Version})' librocksdb-dev)
 Section: database
 Priority: optional
-Description: clustered data system in which every keyspace is a declared promise
- One program that serves etcd's and Redis's clients from keyspaces which agree,
- merge or follow a primary, as each was declared to.
+Description: distributed database for etcd, Redis, PostgreSQL and Kafka clients
+ One clustered program that serves unmodified etcd, Redis, PostgreSQL, Kafka,
+ SQS and KurrentDB clients. Replication and consistency are set per keyspace.
 END
     echo /etc/coterie/coterie.toml >"$scripts/conffiles"
     for script in postinst prerm postrm; do install -m 755 "$here/$script" "$scripts/$script"; done
