@@ -23,7 +23,8 @@ SqlResult<Parsed> Parse(const std::string& text);
 /// The statements of a text, each for itself. Errors: as Parse.
 SqlResult<std::vector<std::string>> SplitStatements(std::string_view text);
 
-/// What an expression or a statement of the tree says, as text that gives the same tree.
+/// What an expression or a statement of the tree says, as text that gives the same tree. Errors:
+/// 0A000, there is no such text; 54001.
 SqlResult<std::string> TextOfExpression(const Node* expression);
 SqlResult<std::string> TextOfStatement(const Node* statement);
 /// An expression that TextOfExpression wrote. `statement` is then the expression itself.
