@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "sql/types/reals.h"
+#include "sql/types/text_cursor.h"
 #include "sql/types/type.h"
 #include "sql/types/zone_names.h"
 
@@ -127,6 +128,15 @@ const SettingInfo* FindInfo(std::string_view name) {
   const auto found =
       std::ranges::find(kSettings, wanted, [](const SettingInfo& s) { return Lower(s.name); });
   return found == std::end(kSettings) ? nullptr : &*found;
+}
+
+/// Identifiers with dots between them.
+bool IsCustomName(std::string_view name) {
+  return std::ranges::all_of(std::views::split(name, '.'), [](const auto& part) {
+    const auto begins = [](char c) { return ascii::IsLetter(c) || c == '_' || (c & 0x80) != 0; };
+    const auto continues = [&](char c) { return begins(c) || ascii::IsDigit(c) || c == '$'; };
+    return !part.empty() && begins(part.front()) && std::ranges::all_of(part, continues);
+  });
 }
 
 std::optional<std::int64_t> Number(std::string_view text) {
@@ -295,7 +305,8 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
     double cost = 0;
     const auto read = std::from_chars(value.data(), value.data() + value.size(), cost);
     const bool whole = read.ec == std::errc() && read.ptr == value.data() + value.size();
-    return whole ? std::optional(fmt::format("{}", cost)) : std::nullopt;
+    return whole && cost >= 0 && std::isfinite(cost) ? std::optional(fmt::format("{}", cost))
+                                                     : std::nullopt;
   }
   return value;
 }
@@ -351,7 +362,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
   if (info == nullptr && key.find('.') == std::string::npos) {
     return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
   }
-  if (info == nullptr && key.starts_with("coterie.")) {
+  if (info == nullptr && (key.starts_with("coterie.") || !IsCustomName(key))) {
     return Refuse("42602", fmt::format("invalid configuration parameter name \"{}\"", name));
   }
   if (info != nullptr) {
@@ -380,7 +391,8 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
                     fmt::format("invalid value for parameter \"coterie.as_of\": \"{}\"", value));
     }
   }
-  if (in_transaction_ && !before_) before_ = values_;
+  // Outside a transaction block, a local value lasts to the end of the implicit transaction.
+  if ((in_transaction_ || local) && !before_) before_ = values_;
   const auto old = values_.find(key);
   if (local || (in_transaction_ && info != nullptr && key.starts_with("transaction_"))) {
     after_.try_emplace(key, old == values_.end() ? std::nullopt : std::optional(old->second));

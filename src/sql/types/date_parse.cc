@@ -3,6 +3,7 @@
 
 #include "sql/types/date_phrases.h"
 #include "sql/types/times.h"
+#include "sql/types/zone_names.h"
 
 // Gives the phrases of a date or time literal their meaning.
 
@@ -78,6 +79,7 @@ OrFault<std::int64_t> TimeOfClock(Clock clock, std::optional<bool> afternoon) {
 
 /// Whether a zone's offset is known without a date. Places began with their local mean time.
 bool HasOneOffset(std::string_view zone) {
+  if (!ZoneBehind(zone).empty()) return true;  // it means what it does today
   constexpr std::int64_t kYear = 365 * kMicrosecondsADay;
   const auto east = [&](std::int64_t at) { return ZoneOf(zone, at).value_or(ZoneAt{}).east; };
   return east(0) == east(kYear / 2) && east(0) == east(-300 * kYear);

@@ -117,7 +117,11 @@ def aggregates(known):
 
 
 def zones():
+    by_date = dict(ask(r"""
+        select lower(m[1]), m[2] from pg_config,
+        regexp_matches(pg_read_file(setting || '/timezonesets/Default'), '^(\w+)[ \t]+(\w+/\S+)', 'gn') m where name = 'SHAREDIR'"""))
     write("zone_abbreviations.inc", [
+        f'COT_ZONE_BY_DATE("{name}", "{by_date[name]}")' if name in by_date else
         f'COT_ZONE("{name}", {east}, {"true" if summer == "t" else "false"})' for name, east, summer in ask("""
             select lower(abbrev), extract(epoch from utc_offset)::int, is_dst from pg_timezone_abbrevs
             order by lower(abbrev) collate "C" """)])

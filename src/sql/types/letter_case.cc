@@ -155,10 +155,11 @@ const Function* AsciiVariant(const Function* function) {
     for (const Function& original : AllFunctions()) {
       const auto* const pair =
           std::ranges::find(kPairs, original.call, &std::pair<Call, Call>::first);
-      if (pair == std::end(kPairs)) continue;
+      const Call call = pair != std::end(kPairs) ? pair->second : WithAsciiPatterns(original.call);
+      if (call == nullptr) continue;
       Function& variant = by_oid.emplace(original.oid, original).first->second;
       variant.oid += kOidOffset;
-      variant.call = pair->second;
+      variant.call = call;
     }
     return by_oid;
   }();

@@ -15,9 +15,10 @@ inline constexpr std::uint32_t kUnicodeCaseSince = 10;  ///< the format version
 std::string UnicodeLower(std::string_view text);
 std::string UnicodeUpper(std::string_view text);
 
-/// lower, upper, initcap and ILIKE knew only ASCII letters until format version 10, and indexes,
-/// checks and generated columns that were defined then keep that meaning. Returns that variant of
-/// `function`, which has an oid of its own, or `function` itself if case does not matter to it.
+/// lower, upper, initcap, ILIKE and the classes of regular expressions knew only ASCII letters
+/// until format version 10, and indexes, checks and generated columns that were defined then keep
+/// that meaning. Returns that variant of `function`, which has an oid of its own, or `function`
+/// itself if it has none.
 const Function* AsciiVariant(const Function* function);
 
 /// Lets an index on the ASCII variant of lower or upper serve `function`(x) = value. Returns a

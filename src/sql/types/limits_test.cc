@@ -232,6 +232,28 @@ TEST(Limits, SearchesAreNotQuadratic) {
             "integer:0");
 }
 
+// RE2 cannot be interrupted, so a call must limit itself.
+TEST(Limits, RegularExpressionsTakeBoundedTime) {
+  using namespace type_oid;
+  const testing::Literal text = Repeated(kText, "a", 1 << 20);
+  EXPECT_EQ(testing::CallOperator("~", {text, Repeated(kText, "[ab]{250}", 8, "a.*", "c")}),
+            "!54000");
+  EXPECT_EQ(testing::CallOperator("~", {text, {kText, R"(\w+@\w+\.(com|org|net))"}}),
+            "boolean:false");
+  EXPECT_EQ(testing::CallOperator("~", {{kText, "漢"}, Repeated(kText, "\\w", 100'000)}), "!2201B");
+
+  // Each of the million searches reads to the end of the text. A second passes between two looks at
+  // the clock.
+  CallContext context;
+  context.clock = [now = std::int64_t{0}]() mutable { return now += 1'000'000; };
+  const Oid types[] = {kText, kText};
+  const Datum arguments[] = {Datum(text.text), Datum::Text("a|a.*b")};
+  const auto count =
+      ResolveFunction("regexp_count", types)->function->call(arguments, types, context);
+  ASSERT_FALSE(count);
+  EXPECT_EQ(count.error().state, "54000");
+}
+
 // Whatever row the Unicode function maps to a value, its key in an ASCII index is in that value's
 // ranges.
 TEST(LetterCase, AsciiKeyRangesHoldEveryMatchingKey) {

@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "sql/types/numeric.h"
+#include "sql/types/text_cursor.h"
 #include "sql/types/texts.h"
 #include "sql/types/time_template.h"
 
@@ -11,6 +12,10 @@ namespace coterie::sql {
 namespace {
 
 using Kind = NumberTemplate::Kind;
+
+bool Has(const NumberTemplate& in, Kind kind) {
+  return std::ranges::count(in.items, kind, &NumberTemplate::Item::kind) > 0;
+}
 
 /// A number's digits where the template has places for them.
 struct Digits {
@@ -42,12 +47,9 @@ class Writer {
       : to_(to),
         digits_(std::move(digits)),
         blanks_(to.whole + to.multiplier - static_cast<int>(digits_.whole.size())) {
-    const auto has = [&](Kind kind) {
-      return std::ranges::count(to.items, kind, &NumberTemplate::Item::kind) > 0;
-    };
     // MI and SG stand for the sign, S is written at one end of the number.
-    own_sign_ = has(Kind::kMinus) || has(Kind::kEither);
-    explicit_ = has(Kind::kSign);
+    own_sign_ = Has(to, Kind::kMinus) || Has(to, Kind::kEither);
+    explicit_ = Has(to, Kind::kSign);
     const auto is_digit = [](const NumberTemplate::Item& item) {
       return item.kind == Kind::kDigit || item.kind == Kind::kZero;
     };
@@ -83,7 +85,7 @@ class Writer {
         return;
       case Kind::kPoint:
         Sign();
-        out_ += '.';
+        if (!digits_.decimals.empty() || digits_.whole.starts_with('#')) out_ += '.';
         after_point_ = true;
         return;
       case Kind::kGroup:
@@ -213,16 +215,19 @@ SqlResult<Datum> Formatted(Numeric number, const Datum& text, int digits_max,
   if (!to) return std::unexpected(std::move(to.error()));
   if (to->roman) return Datum(Roman(number, to->fill));
   if (to->scientific) {
-    return number.finite() ? Datum(Scientific(number, to->decimals)) : Datum::Text(" #.##");
+    if (number.finite()) return Datum(Scientific(number, to->decimals));
+    return Datum(fmt::format(" {:#<{}}.{:#<{}}", "", to->whole, "", to->decimals + 4));
   }
   if (!number.finite()) {
     const std::string name = NumericToText(number);
     Digits digits{.whole = name.substr(name.starts_with('-') ? 1 : 0),
                   .negative = name.starts_with('-')};
     const auto places = static_cast<std::size_t>(to->whole + to->multiplier);
-    if (digits.whole.size() > places) digits.whole.assign(places, '#');
-    digits.decimals.assign(static_cast<std::size_t>(to->decimals),
-                           digits.whole.starts_with('#') ? '#' : ' ');
+    if (digits.whole.size() > places) {
+      const int left = digits_max - static_cast<int>(digits.whole.size());
+      digits.whole.assign(places, '#');
+      digits.decimals.assign(static_cast<std::size_t>(std::clamp(left, 0, to->decimals)), '#');
+    }
     return Datum(Writer(*to, std::move(digits)).Run());
   }
   number.scale -= to->multiplier;
@@ -240,64 +245,105 @@ SqlResult<Datum> Formatted(Numeric number, const Datum& text, int digits_max,
   return Datum(Writer(*to, std::move(digits)).Run());
 }
 
-/// What a template says is read, and anything else that a number has no use for is skipped.
-SqlResult<Datum> NumberFrom(std::string_view text, const NumberTemplate& to) {
-  std::string digits;
-  bool negative = false, point = false;
-  const auto skip_sign = [&] {
-    while (!text.empty() && std::string_view(" +-<").contains(text.front())) {
-      if (digits.empty() || text.front() != ' ')
-        negative |= text.front() == '-' || text.front() == '<';
-      text.remove_prefix(1);
+/// to_number(): each item of the template consumes about one character of the text.
+class NumberReader {
+ public:
+  NumberReader(std::string_view text, const NumberTemplate& from)
+      : in_(text),
+        from_(from),
+        anchored_sign_(Has(from, Kind::kSign)),
+        placed_sign_(Has(from, Kind::kMinus) || Has(from, Kind::kPlus) ||
+                     Has(from, Kind::kEither)) {}
+
+  SqlResult<Datum> Run() {
+    if (from_.roman || from_.scientific) {
+      return Refuse(state::kNotSupported,
+                    fmt::format("\"{}\" not supported for input", from_.roman ? "RN" : "EEEE"));
     }
-  };
-  for (const auto& item : to.items) {
-    if (digits.empty()) skip_sign();
-    if (text.empty()) break;
-    const char next = text.front();
-    const bool digit = next >= '0' && next <= '9';
+    for (const auto& item : from_.items) {
+      if (!in_.done()) Read(item);
+    }
+    if (digits_.empty()) return BadText("numeric", " ");
+    Numeric number(mpz_class(digits_, 10) * (sign_ < 0 ? -1 : 1), decimals_);
+    if (number.units != 0 && ExponentOf(number) >= from_.whole + from_.multiplier) {
+      return Refuse(state::kOutOfRange, "numeric field overflow");
+    }
+    if (from_.multiplier == 0) return ToDatum(std::move(number));
+    return Then(Power(Numeric(10), Numeric(-from_.multiplier)),
+                [&](const Numeric& factor) { return ToDatum(Product(number, factor)); });
+  }
+
+ private:
+  void Read(const NumberTemplate::Item& item) {
     switch (item.kind) {
       case Kind::kDigit:
       case Kind::kZero:
-        if (digit) {
-          digits += next;
-          text.remove_prefix(1);
-        } else if (next == '.' && !point && to.point) {
-          point = true;
-          digits += next;
-          text.remove_prefix(1);
-        }
-        break;
       case Kind::kPoint:
-        if (next == '.' && !point) {
-          point = true;
-          digits += next;
-          text.remove_prefix(1);
-        }
-        break;
+        return Place(item.kind != Kind::kPoint);
       case Kind::kGroup:
-        if (next == ',') text.remove_prefix(1);
-        break;
-      case Kind::kCurrency:
+        if (!from_.fill) in_.Take(',');
+        return;
       case Kind::kLiteral:
-        if (!digit) text.remove_prefix(1);
-        break;
+        in_.TakeBytes(PlaceOf(in_.rest(), LengthOf(item.text)));
+        return;
+      case Kind::kCurrency:
+        return SkipOthers(1);
       case Kind::kOrdinal:
-        text.remove_prefix(std::min<std::size_t>(text.size(), 2));
-        break;
-      default:
-        negative |= next == '-';
-        if (next == '-' || next == '+') text.remove_prefix(1);
+        return SkipOthers(from_.point ? 0 : 2);
+      case Kind::kMinus:
+        return PlacedSign("-");
+      case Kind::kPlus:
+        return PlacedSign("+");
+      case Kind::kEither:
+        return PlacedSign("+-");
+      case Kind::kSign:  // It is read with the digit next to it.
+        return;
     }
   }
-  if (digits.empty() || digits == ".") return BadText("numeric", " ");
-  auto read = NumericFromText(digits);
-  if (!read) return std::unexpected(std::move(read.error()));
-  Numeric number = std::move(*read);
-  if (negative) number.units = -number.units;
-  number.scale += to.multiplier;
-  return ToDatum(Rounded(std::move(number), std::max(to.decimals, 0)));
-}
+
+  /// Skips characters that cannot be a part of a number.
+  void SkipOthers(int count) {
+    for (; count > 0 && !in_.IsAtOneOf("0123456789.,+-"); --count) {
+      in_.TakeBytes(PlaceOf(in_.rest(), 1));
+    }
+  }
+
+  void PlacedSign(std::string_view signs) {
+    if (in_.IsAtOneOf(signs)) {
+      sign_ = in_.TakeSign();
+    } else {
+      SkipOthers(1);
+    }
+  }
+
+  /// The place of a digit or of the point, which may hold either, and a sign beside it.
+  void Place(bool of_digit) {
+    in_.Take(' ');
+    if (of_digit && sign_ == 0 && digits_.empty()) {
+      sign_ = from_.brackets && in_.Take('<') ? -1 : in_.TakeSign();
+    }
+    const bool digit = ascii::IsDigit(in_.Peek());
+    const bool point = in_.Peek() == '.' && from_.point && !after_point_;
+    const std::string_view taken = in_.TakeBytes(1);
+    if (digit && after_point_ && decimals_ == from_.decimals) return;
+    if (digit) digits_ += taken;
+    if (digit && after_point_) ++decimals_;
+    after_point_ |= point;
+    if (sign_ != 0 || digits_.empty()) return;
+    if (anchored_sign_ && (digit || point)) {
+      sign_ = in_.TakeSign();
+    } else if (placed_sign_ && !anchored_sign_) {
+      sign_ = TextCursor(taken).TakeSign();
+    }
+  }
+
+  TextCursor in_;
+  const NumberTemplate& from_;
+  const bool anchored_sign_, placed_sign_;  ///< the template has S; it has MI, PL or SG
+  std::string digits_;
+  int decimals_ = 0, sign_ = 0;
+  bool after_point_ = false;
+};
 
 constexpr int kAllDigits = INT32_MAX / 2;
 
@@ -319,7 +365,7 @@ COT_SQL(RealToCharacters, "float4_to_char float8_to_char") {
 COT_SQL(CharactersToNumeric, "numeric_to_number") {
   if (a[1].text().empty()) return Datum();
   return Then(ReadNumberTemplate(a[1].text()),
-              [&](const NumberTemplate& to) { return NumberFrom(a[0].text(), to); });
+              [&](const NumberTemplate& to) { return NumberReader(a[0].text(), to).Run(); });
 }
 
 }  // namespace functions

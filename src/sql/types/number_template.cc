@@ -100,6 +100,7 @@ class Reader {
     } else if (Taken("EEEE")) {
       out_.scientific = true;
     } else {
+      if (rest_.starts_with("\\\"")) rest_.remove_prefix(1);
       const std::size_t size = PlaceOf(rest_, 1);
       Put(Kind::kLiteral, std::string(rest_.substr(0, size)));
       rest_.remove_prefix(size);

@@ -114,14 +114,14 @@ COT_SQL(SignOfNumeric, "numeric_sign") {
 }
 
 // Digits to round to are bounded, so that what is computed is.
-constexpr std::int64_t kRoundedMax = kScaleMax;
+constexpr std::int64_t kRoundedMin = -kWholeDigitsMax - 1, kRoundedMax = kScaleMax;
 COT_SQL(RoundNumeric, "numeric_round") {
-  const auto scale = std::clamp(a[1].integer(), -kRoundedMax, kRoundedMax);
+  const auto scale = std::clamp(a[1].integer(), kRoundedMin, kRoundedMax);
   return ToDatum(Rounded(At(a, 0), static_cast<int>(scale)));
 }
 COT_SQL(RoundNumericToWhole, "1708") { return ToDatum(Rounded(At(a, 0), 0)); }
 COT_SQL(TruncateNumeric, "numeric_trunc") {
-  const auto scale = std::clamp(a[1].integer(), -kRoundedMax, kRoundedMax);
+  const auto scale = std::clamp(a[1].integer(), kRoundedMin, kRoundedMax);
   return ToDatum(Truncated(At(a, 0), static_cast<int>(scale)));
 }
 COT_SQL(TruncateNumericToWhole, "1710") { return ToDatum(Truncated(At(a, 0), 0)); }

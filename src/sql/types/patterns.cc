@@ -30,7 +30,7 @@ class LikeMatcher {
       const bool sound = TakeSection(in);
       const bool to_end = in.done() && sound;
       at = first ? MatchAt(at) : to_end ? MatchEnd(at) : Find(at);
-      if (steps_ > kStepsMax) return Refuse(state::kTooLarge, "LIKE pattern is too complex");
+      if (steps_ > kPatternStepsMax) return Refuse(state::kTooLarge, "LIKE pattern is too complex");
       if (!sound && at < text_.size()) {
         return Refuse(state::kBadEscape, "LIKE pattern must not end with escape character");
       }
@@ -41,8 +41,6 @@ class LikeMatcher {
 
  private:
   static constexpr std::size_t kNowhere = std::string_view::npos;
-  /// A section with _ may be tried at every place of the text. This is about a second's work.
-  static constexpr std::size_t kStepsMax = 500'000'000;
 
   /// False: it ends in a backslash.
   bool TakeSection(TextCursor& in) {
@@ -81,7 +79,7 @@ class LikeMatcher {
     std::size_t literal_bytes = 0;
     for (const LikeRun& run : runs_) literal_bytes += run.literal.size();
     at = Skip(at, std::exchange(runs_[0].skipped, 0));
-    for (; at != kNowhere && steps_ <= kStepsMax; at = Skip(at, 1)) {
+    for (; at != kNowhere && steps_ <= kPatternStepsMax; at = Skip(at, 1)) {
       at = FindText(text_, runs_[0].literal, at);
       if (at == kNowhere) break;
       if (const std::size_t end = MatchAt(at); end != kNowhere) return end;

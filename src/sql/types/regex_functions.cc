@@ -1,16 +1,23 @@
+#include "base/status.h"
 #include "sql/types/arrays.h"
 #include "sql/types/patterns.h"
 #include "sql/types/texts.h"
 #include "sql/types/value_size.h"
 
-namespace coterie::sql::functions {
+namespace coterie::sql {
+namespace functions {
 namespace {
 
 using Pattern = std::shared_ptr<const Regex>;
 
+/// In all these functions the text is the first argument and the pattern the second.
+SqlResult<Pattern> PatternOf(Arguments a, RegexOptions options, const CallContext& context) {
+  return Compile(a[1].text(), options, a[0].text(), context.patterns);
+}
+
 SqlResult<Datum> Matches(Arguments a, bool fold, bool wanted, const CallContext& context) {
-  return Then(Compile(a[1].text(), {.fold = fold}, context.patterns), [&](const Pattern& pattern) {
-    return Datum(pattern->Find(a[0].text(), 0).has_value() == wanted);
+  return Then(PatternOf(a, {.fold = fold}, context), [&](const Pattern& pattern) {
+    return Datum(pattern->Matches(a[0].text()) == wanted);
   });
 }
 
@@ -21,14 +28,28 @@ std::size_t After(std::string_view text, const std::string_view& match) {
   return end < text.size() ? end + PlaceOf(text.substr(end), 1) : text.size() + 1;
 }
 
-/// Visits one match after the other from `begin` on, until `visit` returns false.
+/// Visits one match after the other from `begin` on, until `visit` returns false. Error: 54000.
 template <class Visit>
-void ForEachMatch(const Regex& pattern, std::string_view text, std::size_t begin, Visit visit) {
-  while (begin <= text.size()) {
+SqlStatus ForEachMatch(const Regex& pattern, std::string_view text, std::size_t begin,
+                       const CallContext& context, Visit visit) {
+  // Each search may read the whole rest of the text, as for 'a|a.*b', and RE2 does not report how
+  // far it read. So the clock limits a call that could have taken too many steps.
+  constexpr std::int64_t kMicrosecondsMax = 2'000'000;
+  std::optional<std::int64_t> deadline;
+  for (std::size_t steps = 0; begin <= text.size();) {
     const auto match = pattern.Find(text, begin);
-    if (!match || !visit(*match)) return;
+    if (!match || !visit(*match)) break;
+    steps += (text.size() - begin + 1) * pattern.size();
     begin = After(text, (*match)[0]);
+    if (steps < kPatternStepsMax / 16 || !context.clock) continue;
+    steps = 0;
+    const std::int64_t now = context.clock();
+    if (!deadline) deadline = now + kMicrosecondsMax;
+    if (now > *deadline) {
+      return Refuse(state::kTooLarge, "regular expression takes too long to find all matches");
+    }
   }
+  return {};
 }
 
 Datum GroupDatum(std::string_view group) {
@@ -81,20 +102,20 @@ std::size_t PlaceOfStart(std::string_view text, std::int64_t start) {
 /// Replaces match number `which`, or, if it is 0, all.
 SqlResult<Datum> Replaced(Arguments a, std::size_t begin, std::int64_t which, RegexOptions options,
                           const CallContext& context) {
-  const auto pattern = Compile(a[1].text(), options, context.patterns);
+  const auto pattern = PatternOf(a, options, context);
   if (!pattern) return std::unexpected(pattern.error());
   const std::string& text = a[0].text();
   std::string out;
   std::size_t copied = 0;
   std::int64_t count = 0;
-  ForEachMatch(**pattern, text, begin, [&](const RegexMatch& match) {
+  COT_TRY(ForEachMatch(**pattern, text, begin, context, [&](const RegexMatch& match) {
     if (which > 0 && ++count != which) return true;
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     out.append(text, copied, at - copied);
     AppendReplacement(a[2].text(), match, context.result_bytes_max, out);
     copied = at + match[0].size();
     return which == 0 && out.size() <= context.result_bytes_max;
-  });
+  }));
   out.append(text, copied);
   return CheckedResult(std::move(out), context);
 }
@@ -124,20 +145,21 @@ SqlResult<Search> SearchOf(Arguments a, std::size_t start, std::size_t which, st
   const auto read = OptionsAt(a, options);
   if (!read) return std::unexpected(read.error());
   if (read->all) return NoGlobal(function);
-  auto pattern = Compile(a[1].text(), *read, context.patterns);
+  auto pattern = PatternOf(a, *read, context);
   if (!pattern) return std::unexpected(std::move(pattern.error()));
   search.pattern = std::move(*pattern);
   return search;
 }
 
 /// Match number `which` from `begin` on.
-std::optional<RegexMatch> Nth(const Search& search, std::string_view text) {
+SqlResult<std::optional<RegexMatch>> Nth(const Search& search, std::string_view text,
+                                         const CallContext& context) {
   std::optional<RegexMatch> found;
   std::int64_t count = 0;
-  ForEachMatch(*search.pattern, text, search.begin, [&](const RegexMatch& match) {
+  COT_TRY(ForEachMatch(*search.pattern, text, search.begin, context, [&](const RegexMatch& match) {
     if (++count == search.which) found = match;
     return !found;
-  });
+  }));
   return found;
 }
 
@@ -147,19 +169,19 @@ SqlResult<Datum> Split(Arguments a, const CallContext& context, std::string_view
   const auto options = OptionsAt(a, 2);
   if (!options) return std::unexpected(options.error());
   if (options->all) return NoGlobal(function);
-  const auto pattern = Compile(a[1].text(), *options, context.patterns);
+  const auto pattern = PatternOf(a, *options, context);
   if (!pattern) return std::unexpected(pattern.error());
   const std::string_view text = a[0].text();
   BoundedElements parts(context);
   std::size_t copied = 0;
-  ForEachMatch(**pattern, text, 0, [&](const RegexMatch& match) {
+  COT_TRY(ForEachMatch(**pattern, text, 0, context, [&](const RegexMatch& match) {
     // Nothing is between a match and an empty one after it, or before the text or after it.
     const auto at = static_cast<std::size_t>(match[0].data() - text.data());
     const std::size_t end = at + match[0].size();
     if (match[0].empty() && (at >= text.size() || end <= copied)) return true;
     const std::size_t begin = std::exchange(copied, end);
     return parts.Add(Datum::Text(text.substr(begin, at - begin)));
-  });
+  }));
   parts.Add(Datum::Text(text.substr(copied)));
   return parts.Finish(type_oid::kText);
 }
@@ -181,7 +203,7 @@ COT_SQL(SimilarToEscape, "similar_to_escape_1 similar_to_escape_2") {
 }
 
 COT_SQL(SubstringByRegex, "textregexsubstr") {
-  return Then(Compile(a[1].text(), {}, context.patterns), [&](const Pattern& pattern) {
+  return Then(PatternOf(a, {}, context), [&](const Pattern& pattern) {
     const auto match = pattern->Find(a[0].text(), 0);
     return match ? GroupDatum((*match)[match->size() > 1 ? 1 : 0]) : Datum();
   });
@@ -212,11 +234,11 @@ COT_SQL(MatchRegex, "regexp_match_no_flags regexp_match") {
 COT_SQL(MatchRegexAll, "regexp_matches_no_flags regexp_matches") {
   const auto options = OptionsAt(a, 2);
   if (!options) return std::unexpected(options.error());
-  return Then(Compile(a[1].text(), *options, context.patterns), [&](const Pattern& pattern) {
+  return Then(PatternOf(a, *options, context), [&](const Pattern& pattern) -> SqlResult<Datum> {
     BoundedElements rows(context);
-    ForEachMatch(*pattern, a[0].text(), 0, [&](const RegexMatch& match) {
+    COT_TRY(ForEachMatch(*pattern, a[0].text(), 0, context, [&](const RegexMatch& match) {
       return rows.Add(GroupsOf(match)) && options->all;
-    });
+    }));
     return rows.Finish(type_oid::kTextArray);
   });
 }
@@ -228,29 +250,30 @@ COT_SQL(SplitByRegexToRows, "regexp_split_to_table_no_flags regexp_split_to_tabl
 }
 
 COT_SQL(CountRegex, "regexp_count_no_start regexp_count_no_flags regexp_count") {
-  return Then(SearchOf(a, 2, kNever, 3, "regexp_count", context), [&](const Search& search) {
-    std::int64_t count = 0;
-    ForEachMatch(*search.pattern, a[0].text(), search.begin,
-                 [&](const RegexMatch&) { return ++count > 0; });
-    return Integer(count);
-  });
+  return Then(SearchOf(a, 2, kNever, 3, "regexp_count", context),
+              [&](const Search& search) -> SqlResult<Datum> {
+                std::int64_t count = 0;
+                COT_TRY(ForEachMatch(*search.pattern, a[0].text(), search.begin, context,
+                                     [&](const RegexMatch&) { return ++count > 0; }));
+                return Integer(count);
+              });
 }
 COT_SQL(LikeRegex, "regexp_like_no_flags regexp_like") {
-  return Then(SearchOf(a, kNever, kNever, 2, "regexp_like", context), [&](const Search& search) {
-    return Datum(search.pattern->Find(a[0].text(), 0).has_value());
-  });
+  return Then(SearchOf(a, kNever, kNever, 2, "regexp_like", context),
+              [&](const Search& search) { return Datum(search.pattern->Matches(a[0].text())); });
 }
 COT_SQL(SubstringRegex,
         "regexp_substr_no_start regexp_substr_no_n regexp_substr_no_flags "
         "regexp_substr_no_subexpr regexp_substr") {
   const std::int64_t group = a.size() > 5 ? a[5].integer() : 0;
   if (group < 0) return BadParameter("subexpr", group);
-  return Then(SearchOf(a, 2, 3, 4, "regexp_substr", context), [&](const Search& search) {
-    const auto match = Nth(search, a[0].text());
-    return match && group < std::ssize(*match)
-               ? GroupDatum((*match)[static_cast<std::size_t>(group)])
-               : Datum();
-  });
+  return Then(SearchOf(a, 2, 3, 4, "regexp_substr", context),
+              [&](const Search& search) -> SqlResult<Datum> {
+                COT_ASSIGN(const auto match, Nth(search, a[0].text(), context));
+                return match && group < std::ssize(*match)
+                           ? GroupDatum((*match)[static_cast<std::size_t>(group)])
+                           : Datum();
+              });
 }
 COT_SQL(PlaceOfRegex,
         "regexp_instr_no_start regexp_instr_no_n regexp_instr_no_endoption regexp_instr_no_flags "
@@ -259,17 +282,47 @@ COT_SQL(PlaceOfRegex,
   if (end != 0 && end != 1) return BadParameter("endoption", end);
   const std::int64_t group = a.size() > 6 ? a[6].integer() : 0;
   if (group < 0) return BadParameter("subexpr", group);
-  return Then(SearchOf(a, 2, 3, 5, "regexp_instr", context), [&](const Search& search) {
-    const std::string_view text = a[0].text();
-    const auto match = Nth(search, text);
-    if (!match || group >= std::ssize(*match)) return Integer(0);
-    const std::string_view found = (*match)[static_cast<std::size_t>(group)];
-    if (found.data() == nullptr) return Integer(0);
-    const auto at = static_cast<std::size_t>(found.data() - text.data());
-    return Integer(
-        static_cast<std::int64_t>(LengthOf(text.substr(0, at + (end == 1 ? found.size() : 0)))) +
-        1);
-  });
+  return Then(SearchOf(a, 2, 3, 5, "regexp_instr", context),
+              [&](const Search& search) -> SqlResult<Datum> {
+                const std::string_view text = a[0].text();
+                COT_ASSIGN(const auto match, Nth(search, text, context));
+                if (!match || group >= std::ssize(*match)) return Integer(0);
+                const std::string_view found = (*match)[static_cast<std::size_t>(group)];
+                if (found.data() == nullptr) return Integer(0);
+                const auto at = static_cast<std::size_t>(found.data() - text.data());
+                return Integer(static_cast<std::int64_t>(
+                                   LengthOf(text.substr(0, at + (end == 1 ? found.size() : 0)))) +
+                               1);
+              });
 }
 
-}  // namespace coterie::sql::functions
+namespace {
+
+template <FunctionBody kFunction>
+SqlResult<Datum> InAscii(Arguments a, Types types, const CallContext& context) {
+  CallContext own = context;
+  std::optional<PatternCache> for_call;
+  own.patterns =
+      &AsciiPatterns(context.patterns != nullptr ? *context.patterns : for_call.emplace());
+  return kFunction(a, types, own);
+}
+
+template <FunctionBody... kFunctions>
+FunctionBody AsciiOneOf(FunctionBody function) {
+  FunctionBody found = nullptr;
+  ((found = function == kFunctions ? InAscii<kFunctions> : found), ...);
+  return found;
+}
+
+}  // namespace
+}  // namespace functions
+
+FunctionBody WithAsciiPatterns(FunctionBody function) {
+  using namespace functions;
+  return AsciiOneOf<MatchesRegex, MatchesNoRegex, MatchesRegexFolded, MatchesNoRegexFolded,
+                    SubstringByRegex, ReplaceByRegex, ReplaceByRegexFrom, MatchRegex, MatchRegexAll,
+                    SplitByRegex, SplitByRegexToRows, CountRegex, LikeRegex, SubstringRegex,
+                    PlaceOfRegex>(function);
+}
+
+}  // namespace coterie::sql

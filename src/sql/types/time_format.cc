@@ -158,6 +158,11 @@ std::string DayText(const Given& given, const TimePattern& pattern) {
 std::string MonthText(const Given& given, const TimePattern& pattern) {
   const int month = given.civil.month;
   if (pattern.kind == Kind::kMonth) return Number(month, 2, pattern);
+  // An interval's months count back from the end of a year if they are negative.
+  if (pattern.kind == Kind::kMonthRoman && (month != 0 || given.civil.year != 0)) {
+    const int of_years = given.civil.year > 0 ? 12 : 1;
+    return Name(RomanNumeral(month == 0 ? of_years : month < 0 ? 13 + month : month), pattern, 4);
+  }
   if (month < 1) return {};
   const auto index = static_cast<std::size_t>(month - 1);
   switch (pattern.kind) {
@@ -165,8 +170,6 @@ std::string MonthText(const Given& given, const TimePattern& pattern) {
       return Name(kMonths[index], pattern, 9);
     case Kind::kMonthShort:
       return Name(kMonths[index].substr(0, 3), pattern, 0);
-    case Kind::kMonthRoman:
-      return Name(RomanNumeral(month), pattern, 4);
     default:
       return Number((month - 1) / 3 + 1, 0, pattern);
   }

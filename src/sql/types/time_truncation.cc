@@ -1,6 +1,7 @@
 #include "sql/types/texts.h"
 #include "sql/types/time_fields.h"
 #include "sql/types/times.h"
+#include "sql/types/zone_names.h"
 
 namespace coterie::sql {
 namespace {
@@ -101,6 +102,9 @@ SqlResult<Datum> Binned(Arguments a) {
   }
   if (size <= 0) return Refuse(state::kDateRange, "stride must be greater than zero");
   const __int128 away = static_cast<__int128>(time) - origin;
+  if (away > INT64_MAX || away < INT64_MIN) {
+    return Refuse(state::kDateRange, "interval out of range");
+  }
   __int128 rest = away % size;
   if (rest < 0) rest += size;
   return CheckedTimestamp(time - rest);
@@ -119,7 +123,8 @@ COT_SQL(TruncateTimestamptz, "timestamptz_trunc") {
   return TruncateInZone(a, context.style.time_zone);
 }
 COT_SQL(TruncateTimestamptzInZone, "timestamptz_trunc_zone") {
-  return TruncateInZone(a, SessionZone(a[2].text()));
+  const std::string_view behind = ZoneBehind(a[2].text());
+  return TruncateInZone(a, behind.empty() ? SessionZone(a[2].text()) : behind);
 }
 COT_SQL(TruncateInterval, "interval_trunc") {
   const auto unit = UnitOf(a[0], type_oid::kInterval);

@@ -67,7 +67,7 @@ TEST(Types, RealsAreAsShortAsTheyCanBe) {
 // A real has six digits, so none is left for the decimals that the template asks for.
 TEST(Types, RealsAreFormattedWithTheDigitsThatTheyHave) {
   EXPECT_EQ(CallFunction("to_char", {{kFloat4, "123456.5"}, Unknown("FM999990.00")}),
-            "text:123456.");
+            "text:123456");
 }
 
 TEST(Types, DatesAreReadInManyForms) {

@@ -15,4 +15,8 @@ std::string FixedZoneName(std::int64_t east);
 /// such zone.
 std::optional<std::string> CanonicalZoneName(std::string_view zone);
 
+/// The zone that defines an abbreviation whose offset depends on the date: "Europe/Moscow" for
+/// "MSK". Empty for other names. ZoneOf, ToLocal and FromLocal take such abbreviations.
+std::string_view ZoneBehind(std::string_view abbreviation);
+
 }  // namespace coterie::sql

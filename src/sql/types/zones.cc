@@ -16,7 +16,16 @@ namespace {
 
 constexpr ZoneAbbreviation kAbbreviations[] = {
 #define COT_ZONE(name, east, summer) {name, east, summer},
+#define COT_ZONE_BY_DATE(name, zone)
 #include "sql/types/zone_abbreviations.inc"
+#undef COT_ZONE_BY_DATE
+#undef COT_ZONE
+};
+constexpr std::pair<std::string_view, std::string_view> kAbbreviationsByDate[] = {
+#define COT_ZONE(name, east, summer)
+#define COT_ZONE_BY_DATE(name, zone) {name, zone},
+#include "sql/types/zone_abbreviations.inc"
+#undef COT_ZONE_BY_DATE
 #undef COT_ZONE
 };
 
@@ -94,6 +103,27 @@ bool Load(std::string_view zone, cctz::time_zone& loaded) {
          std::ranges::all_of(zone, is_plain) && cctz::load_time_zone(std::string(zone), &loaded);
 }
 
+/// The offset that `abbreviation` had when `zone` last used it, or else when it first did. If the
+/// zone never used it, the zone's own offset [PG15 §8.5.3].
+ZoneAt MeaningOf(std::string_view abbreviation, const cctz::time_zone& zone, Seconds at) {
+  const std::string name = ToUpper(abbreviation);
+  cctz::time_zone::absolute_lookup found = zone.lookup(at);
+  // The tz database has replaced all others of PostgreSQL's list by numbers.
+  if (name == "MSK") {
+    cctz::time_zone::civil_transition change;
+    for (Seconds t = at;
+         found.abbr != name && zone.prev_transition(t + cctz::seconds(1), &change);) {
+      t = zone.lookup(change.to).trans - cctz::seconds(1);
+      found = zone.lookup(t);
+    }
+    for (Seconds t = at; found.abbr != name && zone.next_transition(t, &change);) {
+      t = zone.lookup(change.to).trans;
+      found = zone.lookup(t);
+    }
+  }
+  return {found.offset, found.is_dst, name};
+}
+
 SqlResult<std::int64_t> Shifted(std::int64_t timestamp, std::int64_t seconds) {
   std::int64_t shifted = 0;
   if (__builtin_add_overflow(timestamp, seconds * kMicrosecondsASecond, &shifted)) {
@@ -115,6 +145,13 @@ const ZoneAbbreviation* FindZoneAbbreviation(std::string_view name) {
   return at != std::end(kAbbreviations) && at->name == lower ? &*at : nullptr;
 }
 
+std::string_view ZoneBehind(std::string_view abbreviation) {
+  if (abbreviation.size() > 5) return {};
+  const auto* const found = std::ranges::find(kAbbreviationsByDate, ToLower(abbreviation),
+                                              [](const auto& row) { return row.first; });
+  return found == std::end(kAbbreviationsByDate) ? std::string_view() : found->second;
+}
+
 std::string FixedZoneName(std::int64_t east) {
   const std::int64_t size = std::abs(east);
   std::string digits = fmt::format("{:02}", size / 3600);
@@ -124,7 +161,7 @@ std::string FixedZoneName(std::int64_t east) {
 }
 
 std::optional<std::string> CanonicalZoneName(std::string_view zone) {
-  if (!ZoneOf(zone, 0)) return std::nullopt;
+  if (!ZoneBehind(zone).empty() || !ZoneOf(zone, 0)) return std::nullopt;
   const auto known = KnownZoneNames().find(ToLower(zone));
   if (known != KnownZoneNames().end()) return known->second;
   return PosixZone(zone) ? ToUpper(zone) : std::string(zone);
@@ -138,7 +175,9 @@ std::string SessionZone(std::string_view at_zone) {
 SqlResult<ZoneAt> ZoneOf(std::string_view zone, std::int64_t timestamptz) {
   if (auto fixed = FixedZone(zone)) return std::move(*fixed);
   cctz::time_zone loaded;
-  if (!Load(zone, loaded)) return NoZone(zone);
+  const std::string_view behind = ZoneBehind(zone);
+  if (!Load(behind.empty() ? zone : behind, loaded)) return NoZone(zone);
+  if (!behind.empty()) return MeaningOf(zone, loaded, PointOf(timestamptz));
   const auto there = loaded.lookup(PointOf(timestamptz));
   return ZoneAt{there.offset, there.is_dst, there.abbr};
 }
@@ -154,7 +193,8 @@ SqlResult<std::int64_t> FromLocal(std::string_view zone, std::int64_t timestamp)
   if (!IsFiniteTimestamp(timestamp)) return timestamp;
   if (const auto fixed = FixedZone(zone)) return Shifted(timestamp, -fixed->east);
   cctz::time_zone loaded;
-  if (!Load(zone, loaded)) return NoZone(zone);
+  const std::string_view behind = ZoneBehind(zone);
+  if (!Load(behind.empty() ? zone : behind, loaded)) return NoZone(zone);
   const Moment moment = MomentOf(timestamp);
   const CivilDay day = CivilOf(moment.day);
   const std::int64_t second = moment.time / kMicrosecondsASecond;
@@ -162,6 +202,7 @@ SqlResult<std::int64_t> FromLocal(std::string_view zone, std::int64_t timestamp)
       loaded.lookup(cctz::civil_second(day.year, day.month, day.day, 0, 0, 0) + second);
   const Seconds utc =
       found.kind == cctz::time_zone::civil_lookup::REPEATED ? found.post : found.pre;
+  if (!behind.empty()) return Shifted(timestamp, -MeaningOf(zone, loaded, utc).east);
   return Shifted(timestamp, (utc - PointOf(timestamp)).count());
 }
 

@@ -1,0 +1,82 @@
+#include "sql/types/regex_classes.h"
+
+#include <fmt/format.h>
+#include <unicode/uniset.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "sql/types/text_search.h"
+
+namespace coterie::sql {
+namespace {
+
+/// Where each part begins, and where the last one ends.
+constexpr std::array<UChar32, 10> kPartBounds = {0x80,   0x800,  0x2000,  0x3000,  0xa000,
+                                                 0xac00, 0xd800, 0x10000, 0x1f000, 0x110000};
+
+/// Characters newer than Unicode 15 are in no class, so that every node gives the same result
+/// whatever its ICU.
+icu::UnicodeSet SetOf(std::string_view members) {
+  UErrorCode status = U_ZERO_ERROR;
+  return {icu::UnicodeString::fromUTF8(fmt::format("[[{}]&[:Age=15.0:]]", members)), status};
+}
+
+const std::map<std::string_view, icu::UnicodeSet>& Classes() {
+  static const auto classes = [] {
+    const std::string alnum = "[:Alphabetic:][:Nd:]";
+    const std::string space = R"([[\u0009-\u000d[:Z:]]-[\u00a0\u2007\u202f]])";
+    const std::string print = "[^[:Cc:][:Cs:][:Cn:][:Zl:][:Zp:]]";
+    return std::map<std::string_view, icu::UnicodeSet>{
+        {"alnum", SetOf(alnum)},
+        {"alpha", SetOf("[" + alnum + "]-[0-9]")},
+        {"ascii", SetOf(R"(\u0000-\u007f)")},
+        {"blank", SetOf(R"(\u0009\u0020)")},
+        {"cntrl", SetOf("[:Cc:]")},
+        {"digit", SetOf("0-9")},
+        {"graph", SetOf(print + "-" + space)},
+        {"lower", SetOf(R"([:Lowercase:]\u01c5\u01c8\u01cb\u01f2)")},
+        {"print", SetOf(print)},
+        {"punct", SetOf(print + "-[" + space + alnum + "]")},
+        {"space", SetOf(space)},
+        {"upper", SetOf("[:Uppercase:][:Lt:]")},
+        {"word", SetOf(alnum + "_")},
+        {"xdigit", SetOf("0-9A-Fa-f")}};
+  }();
+  return classes;
+}
+
+}  // namespace
+
+UnicodeParts UnicodePartsOf(std::string_view text) {
+  UnicodeParts parts = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if ((text[at] & 0xc0) != 0xc0) continue;
+    const auto code = static_cast<UChar32>(CodePointOf(FirstCharacterOf(text.substr(at))));
+    const auto after = std::ranges::upper_bound(kPartBounds, code) - kPartBounds.begin();
+    if (after > 0) parts |= 1U << (after - 1);
+  }
+  return parts;
+}
+
+std::optional<std::string> ClassRanges(std::string_view name, bool negated, UnicodeParts parts) {
+  const auto found = Classes().find(name);
+  if (found == Classes().end()) return std::nullopt;
+  icu::UnicodeSet set(0, kPartBounds[0] - 1);
+  for (std::size_t i = 0; i + 1 < kPartBounds.size(); ++i) {
+    if ((parts >> i & 1U) != 0) set.add(kPartBounds[i], kPartBounds[i + 1] - 1);
+  }
+  if (negated) {
+    set.removeAll(found->second);
+  } else {
+    set.retainAll(found->second);
+  }
+  std::string ranges;
+  for (std::int32_t i = 0; i < set.getRangeCount(); ++i) {
+    ranges += fmt::format("\\x{{{:x}}}-\\x{{{:x}}}", set.getRangeStart(i), set.getRangeEnd(i));
+  }
+  return ranges;
+}
+
+}  // namespace coterie::sql
