@@ -216,6 +216,7 @@ TEST(Definitions, OfVersionNineKeepAsciiLetterCase) {
   db.database().host.knows_bindings = [] { return false; };
   ASSERT_EQ(db.Line("CREATE TABLE old (n text CHECK (upper(n) <> 'Ö'), g text GENERATED ALWAYS AS "
                     "(lower(n)) STORED); CREATE UNIQUE INDEX ON old (lower(n));"
+                    "CREATE TABLE signs (s text CHECK (s !~ '\\w'));"
                     "CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT lower(n) l, count(*) c "
                     "FROM old GROUP BY 1"),
             "");
@@ -227,6 +228,9 @@ TEST(Definitions, OfVersionNineKeepAsciiLetterCase) {
   EXPECT_EQ(db.Line("SELECT count(*), max(c) FROM v"), "4,1");
   EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) = 'aé'"), "2");
   EXPECT_EQ(db.Line("SELECT count(*) FROM old WHERE lower(n) IN ('aé', 'b', 'aÉ')"), "3");
+  EXPECT_EQ(db.Line("INSERT INTO signs VALUES ('é')"), "");
+  EXPECT_EQ(db.Ask("INSERT INTO signs VALUES ('e')").state, "23514");
+  EXPECT_EQ(db.Line("SELECT count(*) FROM signs WHERE s ~ '\\w'"), "1");
 
   ASSERT_EQ(db.Line("CREATE TABLE new (n text); CREATE UNIQUE INDEX ON new (lower(n))"), "");
   EXPECT_EQ(db.Ask("INSERT INTO new VALUES ('AÉ'), ('aé')").state, "23505");
@@ -284,6 +288,73 @@ TEST(DroppedDatabase, LeavesNoGrantToItsSuccessor) {
   EXPECT_EQ(before.Line(kMay), "t");
   EXPECT_EQ(after.Line(kMay), "f");
   after.database().host.access = nullptr;
+}
+
+// Claim: the char(n) default that version 9 stored gives its whole text.
+TEST(OldDefinitions, HaveWholeCharacterDefaults) {
+  Bed db;
+  db.Ask("CREATE TABLE t (a char(5), b char(2)[])");
+  RewriteRelation(db, "t", [](catalog::Relation& table) {
+    table.mutable_columns(0)->set_default_text("'hello'::character");
+    table.mutable_columns(1)->set_default_text("'{ab}'::character[]");
+  });
+  EXPECT_EQ(db.Line("INSERT INTO t DEFAULT VALUES RETURNING *"), "hello,{ab}");
+}
+
+// Claim: what PostgreSQL would do and is not done here is refused, and changes nothing.
+TEST(Commands, AreRefusedInsteadOfIgnored) {
+  Bed db;
+  db.Ask("CREATE TABLE t (a int[]); INSERT INTO t VALUES ('{}')");
+  db.Ask("CREATE FUNCTION f() RETURNS int[] LANGUAGE sql AS 'UPDATE t SET a = NULL RETURNING a'");
+  for (const std::string_view text :
+       {"BEGIN; SET TRANSACTION SNAPSHOT '1-1'", "BEGIN; DECLARE c BINARY CURSOR FOR TABLE t",
+        "ALTER TABLE t ADD CHECK (a[1:2] IS NULL)", "ALTER TYPE t ADD ATTRIBUTE b int",
+        "UPDATE t SET a = f()", "SET LOCAL search_path = pg_temp, public; CREATE TABLE u ()"}) {
+    EXPECT_EQ(db.Ask(text).state, "0A000") << text;
+    db.Ask("ROLLBACK");
+  }
+  EXPECT_EQ(db.Ask("ALTER VIEW information_schema.tables RENAME TO v").state, "42501");
+}
+
+// Claim: a portal that a client has left open reads on after DDL in its transaction.
+TEST(Commands, LeaveOpenPortalsReadable) {
+  Bed db;
+  db.Ask("CREATE TABLE t AS SELECT generate_series(1, 12000) AS n");
+  db.Ask("BEGIN");
+  Session& session = db.session();
+  const auto query = db.sim().BlockOn(session.Prepare("SELECT n FROM t", {})).value();
+  const auto portal = db.sim().BlockOn(session.Bind(query, {})).value();
+  std::size_t count = db.sim().BlockOn(portal->Fetch(1)).value().rows.size();
+  ASSERT_EQ(db.Ask("CREATE TABLE u ()").state, "");
+  count += db.sim().BlockOn(portal->Fetch(20000)).value().rows.size();
+  EXPECT_EQ(count, 12000U);
+}
+
+// Claim: DECLARE takes parameters, and a FETCH that was prepared for other columns is refused.
+TEST(Commands, PassParametersToCursors) {
+  Bed db;
+  db.Ask("BEGIN");
+  Session& session = db.session();
+  const auto run = [&](const std::shared_ptr<const Prepared>& statement, Row values) {
+    const auto portal = db.sim().BlockOn(session.Bind(statement, std::move(values))).value();
+    const auto rows = db.sim().BlockOn(portal->Fetch(0));
+    return rows ? rows->tag : std::string(rows.error().state);
+  };
+  const auto declare = db.sim().BlockOn(session.Prepare("DECLARE c CURSOR FOR SELECT $1 + 1", {}));
+  EXPECT_EQ(run(declare.value(), {Datum(std::int64_t{41})}), "DECLARE CURSOR");
+  EXPECT_EQ(db.Line("FETCH c"), "42");
+  const auto fetch = db.sim().BlockOn(session.Prepare("FETCH c", {}));
+  db.Ask("CLOSE c; DECLARE c CURSOR FOR SELECT 'a', 'b'");
+  EXPECT_EQ(run(fetch.value(), {}), "0A000");
+}
+
+// Claim: a COPY without rows copies none.
+TEST(Commands, CopyNothing) {
+  Bed db;
+  db.Ask("CREATE TABLE t (n int)");
+  const auto copy = db.sim().BlockOn(db.session().Prepare("COPY t FROM STDIN", {})).value();
+  const auto portal = db.sim().BlockOn(db.session().Bind(copy, {})).value();
+  EXPECT_EQ(db.sim().BlockOn(portal->Fetch(0)).value().tag, "COPY 0");
 }
 
 // Claim: once its keyspace is dropped a session commits nothing more, and ends.

@@ -5,7 +5,10 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
+#include "sql/bind/no_parameters.h"
 #include "sql/catalog/definitions.h"
+#include "sql/guard.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/ascii_case.h"
 #include "sql/run/binding_scope.h"
@@ -14,10 +17,27 @@
 
 namespace coterie::sql {
 
+namespace {
+
+/// Binds an expression outside of a query, with the protection that BindStatement gives.
+template <class Bind>
+SqlResult<ExprPtr> BindContained(SessionState& session, Bind bind) {
+  SqlResult<ExprPtr> out;
+  const auto names = session.scoped_names;
+  const SqlStatus contained = Contain([&] { out = bind(); });
+  session.scoped_names = names;
+  COT_TRY(contained);
+  return out;
+}
+
+}  // namespace
+
 SqlResult<ExprPtr> Binder::BindAlone(const Node* expression, Oid type) {
+  COT_TRY(CheckQueryFields(*expression));
   QueryLevel level{.clause = "this expression"};
   QueryLevel* const before = std::exchange(level_, &level);
-  COT_ASSIGN(ExprPtr value, Bind(expression));
+  COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return Bind(expression); }));
+  COT_TRY(RefuseParameters(*this));
   level_ = before;
   if (type == 0) return Settle(std::move(value));
   return Coerce(std::move(value), type, -1, CastContext::kAssignment);
@@ -56,7 +76,8 @@ SqlResult<PlanPtr> Binder::BindReading(const TablePtr& table, std::vector<int> c
 SqlResult<ExprPtr> Binder::BindDefault(const Node* expression, const catalog::Column& column) {
   QueryLevel level{.clause = "DEFAULT expressions"};
   QueryLevel* const before = std::exchange(level_, &level);
-  COT_ASSIGN(ExprPtr value, Bind(expression));
+  COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return Bind(expression); }));
+  COT_TRY(RefuseParameters(*this));
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in DEFAULT expression");
   level_ = before;
   return CoerceColumn(std::move(value), column);
@@ -92,7 +113,8 @@ SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& te
   Source source = std::move(level.sources.back());
   level.sources.pop_back();
   COT_TRY(inner.Enter(std::move(source)));
-  COT_ASSIGN(ExprPtr value, inner.Bind(parsed.statement));
+  COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return inner.Bind(parsed.statement); }));
+  COT_TRY(RefuseParameters(inner));
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in this expression");
   if (type == 0) return inner.Settle(std::move(value));
   return inner.Coerce(std::move(value), type, modifier, CastContext::kAssignment);

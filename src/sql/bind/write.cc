@@ -318,6 +318,7 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   COT_ASSIGN(const TablePtr table, FindWritten(name));
   COT_ASSIGN(plan->rules, RulesOf(table));
   plan->counts = counts_;
+  writes_ = false;  // until it is known whether its expressions write, too
   QueryLevel level{.outer = outer};
   QueryLevel* const before = std::exchange(level_, &level);
   COT_ASSIGN(FromItemPtr from, EnterWritten(table, name));
@@ -342,6 +343,7 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   COT_ASSIGN(plan->assignments, BindAssignments(targets, *table));
   Query out;
   COT_ASSIGN(out.columns, BindReturning(returning, &plan->returning));
+  plan->calls_writers = std::exchange(writes_, true);
   auto lock = std::make_shared<LockRows>();
   lock->targets.push_back(
       {.table = table,

@@ -32,6 +32,18 @@ void RepairNames(catalog::Relation* relation) {
   for (auto& one : *relation->mutable_columns()) RepairText(one.mutable_default_text());
 }
 
+/// Versions up to 9 stored the default of a char(n) column with a cast that cuts it to char(1). The
+/// deparser never writes that type name, so no user's cast is mistaken for it.
+void RepairDefaults(catalog::Relation* relation) {
+  constexpr std::string_view kCast = "'::character";
+  for (catalog::Column& column : *relation->mutable_columns()) {
+    std::string& text = *column.mutable_default_text();
+    const std::size_t end = text.size() - (text.ends_with("[]") ? 2 : 0);
+    if (std::string_view(text).substr(0, end).ends_with(kCast))
+      text.replace(end - kCast.size(), kCast.size(), "'::bpchar");
+  }
+}
+
 }  // namespace
 
 Table::Table(catalog::Relation relation) : stored(std::move(relation)) {
@@ -81,6 +93,7 @@ SqlResult<std::shared_ptr<const Catalog>> Catalog::Read(std::string_view version
     sound = sound && entry.ParseFromString(item.value());
     if (entry.has_relation()) {
       RepairNames(entry.mutable_relation());
+      RepairDefaults(entry.mutable_relation());
       out->Enter(std::make_shared<Table>(std::move(*entry.mutable_relation())));
     } else if (entry.has_schema()) {
       const Oid oid = entry.schema().oid();

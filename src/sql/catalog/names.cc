@@ -178,7 +178,8 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
     return Refuse("42704", fmt::format("role \"{}\" does not exist", name.back()));
   }
   if (reg_type == type_oid::kRegtype) {
-    if (const Type* const type = sql::FindType(name.back())) return type->oid;
+    const bool builtin = name.size() == 1 || name[name.size() - 2] == "pg_catalog";
+    if (const Type* const type = builtin ? sql::FindType(name.back()) : nullptr) return type->oid;
     if (const Oid own = LookUpType(name)) return own;
     return Refuse("42704", fmt::format("type \"{}\" does not exist", text));
   }

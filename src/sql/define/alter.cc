@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "sql/catalog/definitions.h"
@@ -78,6 +79,48 @@ bool SuitsKind(PgQuery__AlterTableType type, char kind) {
                           type == PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions));
 }
 
+/// PostgreSQL does the commands of one ALTER TABLE in passes, however they are ordered.
+int PassOf(const Node* node) {
+  const PgQuery__AlterTableCmd& c = *node->alter_table_cmd;
+  switch (c.subtype) {
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn:
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_DropConstraint:
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_DropNotNull:
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_DropIdentity:
+      return 0;
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_AlterColumnType:
+      return 1;
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_AddColumn:
+      return 2;
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_SetNotNull:
+      return 3;
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_AddConstraint: {
+      const PgQuery__ConstrType type = c.def->constraint->contype;
+      const bool key = type == PG_QUERY__CONSTR_TYPE__CONSTR_PRIMARY ||
+                       type == PG_QUERY__CONSTR_TYPE__CONSTR_UNIQUE;
+      return key ? 4 : 5;
+    }
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_ColumnDefault:
+      return c.def == nullptr ? 0 : 5;
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_AddIdentity:
+      return 5;
+    default:
+      return 6;
+  }
+}
+
+struct Alterable {
+  PgQuery__ObjectType type;
+  std::string_view tag;
+  std::string_view kinds;
+};
+constexpr Alterable kAlterable[] = {
+    {PG_QUERY__OBJECT_TYPE__OBJECT_TABLE, "ALTER TABLE", "rvSm"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_VIEW, "ALTER VIEW", "v"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW, "ALTER MATERIALIZED VIEW", "m"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE, "ALTER SEQUENCE", "S"},
+};
+
 template <class All, class Which>
 bool Erase(All* all, Which which) {
   const int before = all->size();
@@ -88,23 +131,21 @@ bool Erase(All* all, Which which) {
 }  // namespace
 
 Task<SqlStatus> Definer::AlterTable(const PgQuery__AlterTableStmt* s) {
-  tag_ = s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE ? "ALTER SEQUENCE"
-         : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW   ? "ALTER VIEW"
-         : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_INDEX  ? "ALTER INDEX"
-                                                              : "ALTER TABLE";
-  const auto found =
-      Find(*s->relation, s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE ? "S"
-                         : s->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW   ? "v"
-                                                                              : "rvSm");
+  const auto* const what = std::ranges::find(kAlterable, s->objtype, &Alterable::type);
+  if (what == std::end(kAlterable))
+    co_return Refuse("0A000", "altering this kind of object is not supported");
+  tag_ = what->tag;
+  const auto found = Find(*s->relation, what->kinds);
   if (s->missing_ok && SkipsMissing(found)) co_return SqlStatus();
   COT_CO_TRY(found);
   const TablePtr old = *found;
   Relation table = old->stored;
   Todo todo;
-  for (const Node* node : COT_NODES(s, cmds))
-    COT_CO_TRY(Alter(*node->alter_table_cmd, old, &table, &todo));
+  std::multimap<int, const PgQuery__AlterTableCmd*> by_pass;
+  for (const Node* node : COT_NODES(s, cmds)) by_pass.emplace(PassOf(node), node->alter_table_cmd);
+  for (const auto& [pass, command] : by_pass) COT_CO_TRY(Alter(*command, old, &table, &todo));
   if (old->kind() != 'r') co_return Save(std::move(table));
-  if (!todo.values.empty()) COT_CO_TRY(CheckNewTypes(table, todo));
+  if (todo.rebuild) COT_CO_TRY(CheckNewTypes(table, todo));
   // A new column may have the name of one that went, and inline views would go on with it.
   const bool drops = std::ranges::any_of(COT_NODES(s, cmds), [](const Node* node) {
     return node->alter_table_cmd->subtype == PG_QUERY__ALTER_TABLE_TYPE__AT_DropColumn;
@@ -171,8 +212,11 @@ SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, R
     case PG_QUERY__ALTER_TABLE_TYPE__AT_DropIdentity:
       return AlterColumn(c, old, table, todo);
     // There is one role, and nothing to be tuned.
-    case PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner:
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics:
+      if (NumberOf(c.name, *table) != 0) return {};
+      return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name,
+                                         old->name()));
+    case PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner:
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
@@ -217,10 +261,16 @@ SqlStatus Definer::KeepDefault(int at, Relation* table, Todo* todo) {
                    .message = fmt::format("column \"{}\" of relation \"{}\" contains null values",
                                           column.name(), table->name())}});
   }
-  if (filled || column.default_text().empty()) return {};
+  if (filled) return {};
+  // A rewrite must not take a default that the same statement sets later.
+  if (column.default_text().empty()) {
+    todo->values.emplace_back(at, Expr::Constant(column.type(), Datum()));
+    return {};
+  }
   Binder binder = NewBinder();
   COT_ASSIGN(const Parsed parsed, ParseExpression(column.default_text()));
   COT_ASSIGN(const ExprPtr value, binder.BindDefault(parsed.statement, column));
+  todo->values.emplace_back(at, value);
   if (!IsFixed(*value)) {
     column.set_missing("?");  // AlterTable fills it in
     return {};
@@ -249,6 +299,7 @@ SqlStatus Definer::AlterColumn(const PgQuery__AlterTableCmd& c, const TablePtr& 
   switch (c.subtype) {
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ColumnDefault:
       if (!column.identity().empty() || column.generated()) return RefuseComputed(column, *table);
+      if (at >= old->stored.columns_size() && column.missing() == "?") todo->rebuild = true;
       if (c.def != nullptr) return SetDefault(c.def, at, table);
       column.clear_default_text();
       column.clear_bindings();
@@ -320,6 +371,7 @@ SqlStatus Definer::ChangeType(const PgQuery__AlterTableCmd& c, int at, const Tab
     return Refuse("0A000", fmt::format("cannot alter type of column \"{}\" twice", column.name()));
   std::string source = Quoted(column.name());
   if (definition.raw_default != nullptr) {
+    COT_TRY(CheckQueryFields(*definition.raw_default));
     COT_ASSIGN(source, TextOfExpression(definition.raw_default));
   }
   if (definition.raw_default == nullptr &&

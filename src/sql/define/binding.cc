@@ -33,6 +33,8 @@ SqlStatus CheckIndexEntry(const TableRules::Entry& entry) {
   for (const ExprPtr& part : entry.parts) {
     if (!IsImmutable(*part))
       return Refuse("42P17", "functions in index expression must be marked IMMUTABLE");
+    if (part->type == type_oid::kRecord)
+      return Refuse("42P16", "an index expression has pseudo-type record");
     if (!IsOrdered(part->type)) {
       return Refuse("42704", fmt::format("data type {} has no default operator class for access "
                                          "method \"btree\"",

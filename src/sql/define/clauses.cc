@@ -7,6 +7,7 @@
 #include <set>
 
 #include "base/status.h"
+#include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
 #include "sql/types/function.h"
 #include "sql/types/names.h"
@@ -56,6 +57,10 @@ SqlStatus CheckStorageOption(const PgQuery__DefElem& option, char kind) {
     return Refuse("22023", fmt::format("unrecognized parameter namespace \"{}\"", space));
   if (!IsTuning(name, kind))
     return Refuse("22023", fmt::format("unrecognized parameter \"{}\"", name));
+  if (kind == 'v' && value != nullptr && value->node_case == COT_NODE(INTEGER) &&
+      value->integer->ival != 0 && value->integer->ival != 1) {
+    return Refuse("22023", fmt::format("invalid value for boolean option \"{}\"", name));
+  }
   if (name == "fillfactor" && value != nullptr && value->node_case == COT_NODE(INTEGER) &&
       (value->integer->ival < 10 || value->integer->ival > 100)) {
     return Refuse("22023", fmt::format("value {} out of bounds for option \"fillfactor\"",
@@ -114,6 +119,29 @@ SqlStatus CheckStorageOptions(Nodes options, char kind) {
     }
   }
   return {};
+}
+
+SqlStatus CheckDatabaseName(std::string_view written, std::string_view own) {
+  if (written.empty() || written == own) return {};
+  return Refuse("0A000",
+                fmt::format("cross-database references are not implemented: \"{}\"", written));
+}
+
+SqlStatus CheckObjectName(const std::vector<std::string>& words, std::string_view own_database) {
+  if (words.size() > 3) return Refuse("42601", "improper qualified name (too many dotted names)");
+  return words.size() == 3 ? CheckDatabaseName(words[0], own_database) : SqlStatus();
+}
+
+SqlResult<std::string> StoredTextOf(const Node* expression) {
+  COT_TRY(CheckQueryFields(*expression));
+  return TextOverTable(expression);
+}
+
+SqlStatus CheckColumnName(std::string_view name) {
+  constexpr std::string_view kSystem[] = {"tableoid", "ctid", "xmin", "cmin", "xmax", "cmax"};
+  if (std::ranges::count(kSystem, name) == 0) return {};
+  return Refuse("42701",
+                fmt::format("column name \"{}\" conflicts with a system column name", name));
 }
 
 SqlStatus CheckColumnType(std::string_view column, Oid type) {

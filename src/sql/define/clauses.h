@@ -21,6 +21,15 @@ SqlStatus CheckOperatorClass(Nodes name, Oid type);
 SqlStatus CheckPlacement(std::string_view tablespace, std::string_view table_method = "");
 /// WITH (...) of a relation of pg_class's `kind`: 'r', 'v' or 'i'. Errors: 22023, 0A000.
 SqlStatus CheckStorageOptions(Nodes options, char kind);
+/// The first word of `database.schema.name`; "": there is none. Error: 0A000, it is not `own`.
+SqlStatus CheckDatabaseName(std::string_view written, std::string_view own);
+/// The same for the words of an object's name. Errors: 0A000, 42601.
+SqlStatus CheckObjectName(const std::vector<std::string>& words, std::string_view own_database);
+/// How the catalog keeps an expression over one table. Error: 0A000, it has a clause that the
+/// binder would ignore.
+SqlResult<std::string> StoredTextOf(const Node* expression);
+/// Of a table's column. Error: 42701, PostgreSQL has a system column of the name.
+SqlStatus CheckColumnName(std::string_view name);
 /// Error: 42P16, nothing can be stored as a pseudo-type.
 SqlStatus CheckColumnType(std::string_view column, Oid type);
 

@@ -92,6 +92,7 @@ SqlStatus Definer::AddColumn(const PgQuery__ColumnDef& definition, Relation* tab
   COT_TRY(CheckFields(definition.base,
                       "colname type_name is_local constraints coll_clause compression"));
   const std::string name = definition.colname;
+  COT_TRY(CheckColumnName(name));
   if (NumberOf(name, *table) != 0) {
     return Refuse("42701", table->storage() == 0
                                ? fmt::format("column \"{}\" specified more than once", name)
@@ -159,12 +160,21 @@ SqlStatus Definer::OwnSequence(Nodes options, int column, Relation* table) {
 
 SqlStatus Definer::SetDefault(const Node* expression, int at, Relation* table) {
   catalog::Column& column = *table->mutable_columns(at);
+  COT_TRY(CheckQueryFields(*expression));
   // Once as it was written, for the positions of errors.
   COT_TRY(NewBinder().BindDefault(expression, column));
   COT_ASSIGN(std::string text, TextOfExpression(expression));
   const bool literal = expression->node_case == COT_NODE(A_CONST) &&
                        expression->a_const->val_case == PG_QUERY__A__CONST__VAL_SVAL;
-  if (literal) text += "::" + NameOf(column.type());
+  // "character" would mean char(1). An interval's fields decide how its text is read.
+  if (literal && column.type() == type_oid::kBpchar) {
+    text += "::bpchar";
+  } else if (literal && ElementOf(column.type()) == type_oid::kBpchar) {
+    text += "::bpchar[]";
+  } else if (literal) {
+    text +=
+        "::" + NameOf(column.type(), column.type() == type_oid::kInterval ? column.modifier() : -1);
+  }
   COT_ASSIGN(std::optional<catalog::Bindings> bound,
              Record(*table, text, [&](Binder& binder) -> SqlStatus {
                COT_ASSIGN(const Parsed parsed, ParseExpression(text));
@@ -193,7 +203,7 @@ SqlStatus Definer::ConstrainColumn(const PgQuery__Constraint& c, int at, Relatio
       column.set_not_null(true);
       return OwnSequence(COT_NODES(&c, options), at, table);
     case PG_QUERY__CONSTR_TYPE__CONSTR_GENERATED: {
-      COT_ASSIGN(std::string text, TextOverTable(c.raw_expr));
+      COT_ASSIGN(std::string text, StoredTextOf(c.raw_expr));
       column.set_default_text(std::move(text));
       column.set_generated(true);
       column.set_unicode_case(session_.database.host.knows_bindings());

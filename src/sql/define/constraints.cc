@@ -262,7 +262,7 @@ SqlStatus Definer::AddCheck(const PgQuery__Constraint& c, Relation* table, Todo*
   COT_TRY(CheckFields(c.base,
                       "contype conname raw_expr is_no_inherit skip_validation initially_valid"));
   catalog::Check check;
-  COT_ASSIGN(std::string text, TextOverTable(c.raw_expr));
+  COT_ASSIGN(std::string text, StoredTextOf(c.raw_expr));
   const std::set<std::string> over = ColumnsIn(text);
   const std::string name = c.conname;
   COT_TRY(RefuseTakenConstraint(*table, name));

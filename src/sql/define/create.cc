@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/no_parameters.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
@@ -58,16 +59,24 @@ bool Definer::MakesTemporary(const Node* statement) {
          IsTemporary(*statement->create_table_as_stmt->into->rel);
 }
 
+SqlResult<Oid> Definer::SchemaFor(const PgQuery__RangeVar& name) {
+  COT_TRY(CheckDatabaseName(name.catalogname, session_.start.database));
+  if (!IsTemporary(name) && *name.schemaname == '\0' &&
+      session_.settings.Get("search_path").starts_with("pg_temp")) {
+    return Refuse("0A000", "creating in pg_temp by search_path is not supported: use TEMP");
+  }
+  if (!IsTemporary(name)) return session_.CreationSchema(name.schemaname);
+  if (*name.schemaname != '\0' && std::string_view(name.schemaname) != "pg_temp")
+    return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
+  if (name.relpersistence[0] == 'u')
+    return Refuse("42P16", "only temporary relations may be created in temporary schemas");
+  BeTemporary();
+  return kTemporary;
+}
+
 SqlResult<catalog::Relation> Definer::NewRelation(const PgQuery__RangeVar& name,
                                                   std::string_view kind) {
-  Oid schema = kTemporary;
-  if (IsTemporary(name)) {
-    if (*name.schemaname != '\0' && std::string_view(name.schemaname) != "pg_temp")
-      return Refuse("42P16", "cannot create temporary relation in non-temporary schema");
-    BeTemporary();
-  } else {
-    COT_ASSIGN(schema, session_.CreationSchema(name.schemaname));
-  }
+  COT_ASSIGN(const Oid schema, SchemaFor(name));
   if (catalog_->IsTaken(schema, name.relname)) {
     return Refuse("42P07", fmt::format("relation \"{}\" already exists", name.relname));
   }
@@ -103,6 +112,7 @@ SqlStatus Definer::AddColumns(const std::vector<Column>& columns, Nodes names, R
     if (std::ranges::count(relation->columns(), name, &catalog::Column::name) > 0) {
       return Refuse("42701", "column \"" + name + "\" specified more than once");
     }
+    if (relation->kind() != "v") COT_TRY(CheckColumnName(name));
     COT_TRY(CheckColumnType(name, columns[i].type));
     catalog::Column& column = *relation->add_columns();
     column.set_name(name);
@@ -156,6 +166,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   Binder binder = NewBinder();
   COT_CO_ASSIGN(Query query, binder.BindStatement(s->query));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
+  COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &table));
   COT_CO_TRY(co_await Place(&table));
   const Oid oid = table.oid();
@@ -198,15 +209,14 @@ SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
 
 Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
-  if (s->view->relpersistence[0] == 't')
-    co_return Refuse("0A000", "temporary views are not supported");
+  if (IsTemporary(*s->view)) co_return Refuse("0A000", "temporary views are not supported");
   if (s->with_check_option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
     co_return Refuse("0A000", "WITH CHECK OPTION is not supported");
   }
   COT_CO_TRY(CheckViewClauses(*s));
   COT_CO_ASSIGN(const Query query, NewBinder().BindStatement(s->query));
   COT_CO_ASSIGN(const std::string text, TextOfStatement(s->query));
-  COT_CO_ASSIGN(const Oid schema, session_.CreationSchema(s->view->schemaname));
+  COT_CO_ASSIGN(const Oid schema, SchemaFor(*s->view));
   const TablePtr old = catalog_->Find(schema, s->view->relname);
   Relation view;
   if (old != nullptr && s->replace) {
@@ -222,7 +232,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   const auto bind = [&text](Binder& binder) -> SqlStatus {
     COT_ASSIGN(const Parsed parsed, Parse(text));
     COT_TRY(binder.BindStatement(parsed.statement));
-    return {};
+    return RefuseParameters(binder);
   };
   COT_CO_ASSIGN(std::optional<catalog::Bindings> bound, Record(view, text, bind));
   if (bound) *view.mutable_bindings() = std::move(*bound);

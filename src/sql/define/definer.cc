@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/catalog/layout.h"
+#include "sql/define/clauses.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/prepared.h"
@@ -182,7 +183,7 @@ std::string Definer::NameOf(const Relation& table) const {
 /// `kinds`: as pg_class has them; any of these.
 SqlResult<TablePtr> Definer::Find(const PgQuery__RangeVar& name, std::string_view kinds) {
   COT_ASSIGN(TablePtr table, NewBinder().FindTable(name));
-  if (table->is_system()) {
+  if (table->oid() < kFirstUserOid) {
     return Refuse("42501",
                   fmt::format("permission denied: \"{}\" is a system catalog", table->name()));
   }
@@ -196,6 +197,7 @@ SqlResult<TablePtr> Definer::Find(const PgQuery__RangeVar& name, std::string_vie
 }
 
 Catalog::Index Definer::FindIndex(const PgQuery__RangeVar& name) const {
+  if (!CheckDatabaseName(name.catalogname, session_.start.database)) return {};
   std::vector<std::string> words = {name.relname};
   if (*name.schemaname != '\0') words.insert(words.begin(), name.schemaname);
   return catalog_->FindIndex(CatalogNames(catalog_, session_.SearchPath()).FindRelation(words));
@@ -226,9 +228,10 @@ Task<SqlStatus> Definer::Comment(const PgQuery__CommentStmt* statement) {
   const std::string last = column ? name.back() : "";
   if (column) name.pop_back();
   if (name.empty()) co_return Refuse("42601", "column name must be qualified");
+  COT_CO_TRY(CheckObjectName(name, session_.start.database));
   const TablePtr table =
       session_.FindTable(name.size() > 1 ? name[name.size() - 2] : "", name.back());
-  if (table == nullptr || table->is_system()) {
+  if (table == nullptr || table->oid() < kFirstUserOid) {
     co_return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
   }
   const bool view = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW;

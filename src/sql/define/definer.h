@@ -76,6 +76,8 @@ class Definer {
   Done CreateView(const PgQuery__ViewStmt* statement);
   Done CreateSchema(const PgQuery__CreateSchemaStmt* statement);
   SqlStatus CheckSupported(const PgQuery__CreateStmt& statement);
+  /// In which a new relation of the name lies. Errors: 3F000, 42501, 42P16, 0A000.
+  SqlResult<Oid> SchemaFor(const PgQuery__RangeVar& name);
   SqlResult<Relation> NewRelation(const PgQuery__RangeVar& name, std::string_view kind);
   /// IF NOT EXISTS: whether NewRelation has found the name taken; the client is told so.
   bool SkipsExisting(const SqlResult<Relation>& fresh);

@@ -6,6 +6,7 @@
 
 #include "sql/define/definer.h"
 #include "sql/parse/parser.h"
+#include "sql/run/binding_scope.h"
 #include "sql/types/enums.h"
 
 namespace coterie::sql {
@@ -149,6 +150,7 @@ bool Definer::IsSound(const Table& table, int column, CatalogPtr catalog) {
   if (column >= 0) {
     sound = NewBinder().DefaultOf(table, column).has_value();
   } else if (const auto parsed = Parse(table.stored.query())) {
+    const BindingScope scope(session_, BindingsOf(table.stored));
     Binder binder(session_, table.stored.query(), {});
     sound = binder.BindStatement(parsed->statement).has_value();
   }
@@ -190,6 +192,19 @@ std::optional<Dependent> Definer::FindDependent() {
     std::string lost = losses.OfSignature(*function);
     if (lost.empty()) continue;
     return Dependent{.object = oid, .name = "function " + function->name(), .needs = lost};
+  }
+  // GROUP BY a primary key lets a view read the table's other columns.
+  const auto lost_its_key = [this](const catalog::Bindings::Name& name) {
+    const TablePtr was = before_->Find(name.oid());
+    const TablePtr is = catalog_->Find(name.oid());
+    return was != nullptr && is != nullptr && was->primary() != nullptr &&
+           (is->primary() == nullptr || is->primary()->oid() != was->primary()->oid());
+  };
+  for (const auto& [oid, view] : catalog_->tables()) {
+    if (std::ranges::any_of(view->stored.bindings().names(), lost_its_key) &&
+        !IsSound(*view, -1, session_.catalog)) {
+      return Dependent{.object = oid, .name = "view " + view->name(), .needs = "a primary key"};
+    }
   }
   return FindUnboundDependent();
 }

@@ -5,6 +5,7 @@
 
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/layout.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 
 namespace coterie::sql {
@@ -43,6 +44,9 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
   tag_ = "DROP ";
   for (const char c : word) tag_ += c == ' ' ? c : static_cast<char>(c - 'a' + 'A');
   const bool cascade = s->behavior == PG_QUERY__DROP_BEHAVIOR__DROP_CASCADE;
+  if (s->concurrent && (cascade || s->n_objects > 1))
+    co_return Refuse("0A000", "DROP INDEX CONCURRENTLY takes one index, and no CASCADE");
+  const CatalogNames names(before_, session_.SearchPath());
   for (const Node* node : COT_NODES(s, objects)) {
     std::vector<std::string> name;
     if (node->node_case == COT_NODE(STRING)) name.emplace_back(WordOf(node));
@@ -50,8 +54,9 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
       for (const Node* part : COT_NODES(node->list, items)) name.emplace_back(WordOf(part));
     }
     const bool schema = word == "schema";
-    const CatalogNames names(catalog_, session_.SearchPath());
-    const Oid oid = schema ? catalog_->SchemaOf(name.back()) : names.FindRelation(name);
+    COT_CO_TRY(CheckObjectName(name, session_.start.database));
+    // All names mean what they did before: one that comes twice must not find a second table.
+    const Oid oid = schema ? before_->SchemaOf(name.back()) : names.FindRelation(name);
     if (oid == 0) {
       const std::string message = fmt::format("{} \"{}\" does not exist", word, name.back());
       if (!s->missing_ok)
@@ -61,7 +66,7 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
     }
     if (oid < kFirstUserOid && oid != kPublic)
       co_return Refuse("42501", fmt::format("permission denied for {} {}", word, name.back()));
-    const TablePtr table = schema ? nullptr : catalog_->Find(oid);
+    const TablePtr table = schema ? nullptr : before_->Find(oid);
     const char wanted = word == "table" ? 'r' : word == "sequence" ? 'S' : word[0];
     if (!schema && wanted != (table == nullptr ? 'i' : table->kind())) {
       co_return Refuse("42809", fmt::format("\"{}\" is not a {}", name.back(), word));
@@ -91,6 +96,7 @@ SqlStatus Definer::DropOther(const PgQuery__DropStmt& s) {
 
 SqlStatus Definer::DropIndex(Oid oid) {
   const Catalog::Index found = catalog_->FindIndex(oid);
+  if (found.index == nullptr) return {};
   if (found.index->constraint()) {
     SqlError error{.state = "2BP01"};
     error.message =
@@ -148,6 +154,7 @@ SqlStatus Definer::ForgetSequence(const Table& sequence) {
 
 Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   const Oid schema = catalog_->SchemaOf(name);
+  if (schema == 0) co_return SqlStatus();
   if (schema == kPublic) co_return Refuse("0A000", "schema \"public\" cannot be dropped");
   const std::map<Oid, TablePtr> all = catalog_->tables();
   for (const auto& [oid, table] : all) {

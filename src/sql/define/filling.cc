@@ -94,17 +94,25 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
 Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
                                 std::vector<std::pair<int, ExprPtr>> values) {
   for (auto i = static_cast<int>(from->types.size()); i < to->stored.columns_size(); ++i) {
-    if (to->stored.columns(i).generated()) continue;
+    if (to->stored.columns(i).generated() ||
+        std::ranges::count(values, i, &std::pair<int, ExprPtr>::first) > 0) {
+      continue;
+    }
     COT_CO_ASSIGN(ExprPtr value, NewBinder().DefaultOf(*to, i));
     if (value != nullptr) values.emplace_back(i, std::move(value));
   }
-  COT_CO_ASSIGN(const TableRulesPtr rules, NewBinder().RulesOf(to));
+  COT_CO_ASSIGN(const TableRulesPtr all, NewBinder().RulesOf(to));
+  TableRules rules = *all;
+  for (const catalog::Check& check : to->stored.checks()) {
+    if (!check.not_valid()) continue;
+    std::erase_if(rules.checks, [&](const auto& one) { return one.name == check.name(); });
+  }
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
   const PlanPtr plan = ReadAll(from);
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
-  TableWriter writer(*rules, x);
+  TableWriter writer(rules, x);
   std::vector<ExprPtr> sources;
   for (const auto& [column, value] : values) sources.push_back(value);
   for (;;) {

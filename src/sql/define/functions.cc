@@ -2,9 +2,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "sql/define/definer.h"
+#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -23,6 +25,7 @@ bool IsOn(const PgQuery__DefElem& option) {
 /// RETURN expression, or BEGIN ATOMIC with one statement.
 SqlResult<std::string> BodyOf(const Node* body) {
   if (body->node_case == COT_NODE(RETURN_STMT)) {
+    COT_TRY(CheckQueryFields(*body->return_stmt->returnval));
     COT_ASSIGN(const std::string text, TextOfExpression(body->return_stmt->returnval));
     return "SELECT " + text;
   }
@@ -32,6 +35,10 @@ SqlResult<std::string> BodyOf(const Node* body) {
                                : outer;
   if (statements.size() != 1)
     return Refuse("0A000", "functions of several statements are not supported");
+  if (statements[0]->node_case == COT_NODE(RETURN_STMT)) return BodyOf(statements[0]);
+  if (statements[0]->node_case == PG_QUERY__NODE__NODE__NOT_SET)
+    return Refuse("0A000", "functions without a statement are not supported");
+  COT_TRY(CheckQueryFields(*statements[0]));
   return TextOfStatement(statements[0]);
 }
 
@@ -46,6 +53,7 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, catalog::Function* out) {
   }
   if (name == "as") {
     const Nodes parts = COT_NODES(option.arg->list, items);
+    if (parts.size() > 1) return Refuse("42P13", "only one AS item needed for language \"sql\"");
     out->set_body(std::string(WordOf(parts[0])));
   } else if (name == "volatility") {
     out->set_volatility(std::string(WordIn(option).substr(0, 1)));
@@ -55,6 +63,54 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, catalog::Function* out) {
                  ? IsOn(option)
                  : name == "set" || name == "window" || name == "support" || name == "transform") {
     return Refuse("0A000", fmt::format("this option of functions is not supported: {}", name));
+  }
+  return {};
+}
+
+SqlStatus ReadFunctionOptions(const PgQuery__CreateFunctionStmt& s, catalog::Function* out) {
+  std::set<std::string_view> given;
+  for (const Node* node : COT_NODES(&s, options)) {
+    COT_TRY(ReadOption(*node->def_elem, out));
+    if (!given.insert(node->def_elem->defname).second)
+      return Refuse("42601", "conflicting or redundant options");
+  }
+  if (given.contains("as") == (s.sql_body != nullptr))
+    return Refuse("42P13", "a function needs exactly one body");
+  if (s.sql_body == nullptr && !given.contains("language"))
+    return Refuse("42P13", "no language specified");
+  return {};
+}
+
+SqlStatus CheckSignature(const catalog::Function& function) {
+  for (const auto* list : {&function.arguments(), &function.columns()}) {
+    std::set<std::string_view> names;
+    for (const catalog::Argument& one : *list) {
+      if (one.name().empty() || names.insert(one.name()).second) continue;
+      return Refuse("42P13", fmt::format("parameter name \"{}\" used more than once", one.name()));
+    }
+  }
+  const auto has_default = [](const catalog::Argument& one) { return !one.default_text().empty(); };
+  if (std::ranges::is_sorted(function.arguments(), {}, has_default)) return {};
+  return Refuse("42P13", "input parameters after one with a default value must also have defaults");
+}
+
+/// Whether the calls of `old` that exist can go on with `now`.
+SqlStatus CheckReplacement(const catalog::Function& old, const catalog::Function& now) {
+  const auto same = [](const catalog::Argument& a, const catalog::Argument& b) {
+    return a.type() == b.type() && a.name() == b.name();
+  };
+  if (old.result() != now.result() || old.set() != now.set() ||
+      (old.result() == type_oid::kRecord &&
+       !std::ranges::equal(old.columns(), now.columns(), same))) {
+    return Refuse("42P13", "cannot change return type of existing function");
+  }
+  for (int i = 0; i < old.arguments_size(); ++i) {
+    const catalog::Argument& was = old.arguments(i);
+    if (!was.name().empty() && was.name() != now.arguments(i).name())
+      return Refuse("42P13",
+                    fmt::format("cannot change name of input parameter \"{}\"", was.name()));
+    if (!was.default_text().empty() && now.arguments(i).default_text().empty())
+      return Refuse("42P13", "cannot remove parameter defaults from existing function");
   }
   return {};
 }
@@ -73,7 +129,7 @@ SqlStatus Definer::CreateFunction(const PgQuery__CreateFunctionStmt& s) {
   function.set_name(std::string(LastWord(name)));
   function.set_schema(schema);
   function.set_volatility("v");
-  for (const Node* node : COT_NODES(&s, options)) COT_TRY(ReadOption(*node->def_elem, &function));
+  COT_TRY(ReadFunctionOptions(s, &function));
   if (s.sql_body != nullptr) {
     COT_ASSIGN(std::string body, BodyOf(s.sql_body));
     function.set_body(std::move(body));
@@ -81,7 +137,11 @@ SqlStatus Definer::CreateFunction(const PgQuery__CreateFunctionStmt& s) {
   COT_ASSIGN(const std::vector<std::string> statements, SplitStatements(function.body()));
   if (statements.size() != 1)
     return Refuse("0A000", "functions of several statements are not supported");
+  COT_ASSIGN(const Parsed body, Parse(function.body()));
+  if (body.statement == nullptr)
+    return Refuse("0A000", "functions without a statement are not supported");
   COT_TRY(ReadSignature(s, &function));
+  COT_TRY(CheckSignature(function));
   COT_TRY(NewBinder().CheckFunction(function));
 
   const auto same = std::ranges::find_if(catalog_->functions(), [&](const auto& one) {
@@ -98,11 +158,7 @@ SqlStatus Definer::CreateFunction(const PgQuery__CreateFunctionStmt& s) {
     return Refuse("42723", fmt::format("function \"{}\" already exists with same argument types",
                                        function.name()));
   }
-  if (old.result() != function.result() || old.set() != function.set() ||
-      !std::ranges::equal(old.columns(), function.columns(), {}, &catalog::Argument::type,
-                          &catalog::Argument::type)) {
-    return Refuse("42P13", "cannot change return type of existing function");
-  }
+  COT_TRY(CheckReplacement(old, function));
   function.set_oid(old.oid());
   return Store(std::move(function));
 }
@@ -124,8 +180,11 @@ SqlStatus Definer::ReadSignature(const PgQuery__CreateFunctionStmt& s, catalog::
     argument.set_name(parameter.name);
     argument.set_type(type.type);
     if (comes_out || both) *out->add_columns() = argument;
+    if (comes_out && parameter.defexpr != nullptr)
+      return Refuse("42P13", "only input parameters can have default values");
     if (comes_out) continue;
     if (parameter.defexpr != nullptr) {
+      COT_TRY(NewBinder().BindAlone(parameter.defexpr, type.type));
       COT_ASSIGN(std::string text, TextOfExpression(parameter.defexpr));
       argument.set_default_text(std::move(text));
     }
@@ -139,7 +198,8 @@ SqlStatus Definer::ReadSignature(const PgQuery__CreateFunctionStmt& s, catalog::
     const Nodes words = COT_NODES(&plain, names);
     const TablePtr table = session_.FindTable(
         words.size() > 1 ? WordOf(words[words.size() - 2]) : "", LastWord(words));
-    if (table != nullptr && !table->is_system() && out->columns().empty()) {
+    if (table != nullptr && table->stored.row_type() >= kFirstUserOid && out->columns().empty() &&
+        plain.n_array_bounds == 0) {
       out->set_result(table->stored.row_type());
       for (const catalog::Column& column : table->stored.columns()) {
         if (column.dropped()) continue;
@@ -150,6 +210,11 @@ SqlStatus Definer::ReadSignature(const PgQuery__CreateFunctionStmt& s, catalog::
     } else {
       COT_ASSIGN(const Binder::TypeRef type, binder.FindTypeOf(plain));
       out->set_result(type.type);
+      const auto& columns = out->columns();
+      if (!columns.empty() &&
+          type.type != (columns.size() == 1 ? columns[0].type() : Oid{type_oid::kRecord})) {
+        return Refuse("42P13", "function result type must match the OUT parameters");
+      }
       if (type.type == type_oid::kRecord && out->columns().empty()) {
         return Refuse("0A000",
                       "functions that return records must say of which columns: RETURNS "

@@ -28,7 +28,7 @@ SqlStatus Definer::AddPart(const PgQuery__IndexElem& element, const Table& table
   if (!plain) {
     COT_TRY(CheckCollation(COT_NODES(&element, collation), 0));
     COT_TRY(CheckOperatorClass(COT_NODES(&element, opclass), 0));
-    COT_ASSIGN(std::string text, TextOverTable(element.expr));
+    COT_ASSIGN(std::string text, StoredTextOf(element.expr));
     part.set_expression(std::move(text));
     return {};
   }
@@ -80,7 +80,7 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
     index.add_include(static_cast<std::uint32_t>(column) + 1);
   }
   if (s->where_clause != nullptr) {
-    COT_CO_ASSIGN(std::string text, TextOverTable(s->where_clause));
+    COT_CO_ASSIGN(std::string text, StoredTextOf(s->where_clause));
     index.set_predicate(std::move(text));
   }
   const std::string name = s->idxname;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/bind/no_parameters.h"
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
@@ -45,6 +46,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_ASSIGN(Relation view, std::move(fresh));
   Binder binder = NewBinder();
   COT_CO_TRY(binder.BindStatement(s->query));
+  COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_ASSIGN(*view.mutable_query(), TextOfStatement(s->query));
   COT_CO_ASSIGN(const std::vector<ViewTable> tables, TablesOfView(view.query()));

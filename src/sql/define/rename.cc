@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/parse/columns.h"
 
@@ -37,6 +38,7 @@ SqlStatus RenameColumn(const Table& old, const std::string& from, const std::str
     return Refuse("42701",
                   fmt::format("column \"{}\" of relation \"{}\" already exists", to, old.name()));
   }
+  if (old.is_table()) COT_TRY(CheckColumnName(to));
   RenameInExpressions(table, from, to);
   table->mutable_columns(at)->set_name(to);
   return {};

@@ -121,7 +121,7 @@ SqlStatus Definer::SetOwner(Nodes name, Relation* sequence) {
         session_.FindTable(name.size() > 2 ? WordOf(name[name.size() - 3]) : "", relation);
     if (owner == nullptr)
       return Refuse("42P01", fmt::format("relation \"{}\" does not exist", relation));
-    if (owner->kind() != 'r')
+    if (owner->kind() != 'r' || owner->is_system())
       return Refuse("42809", fmt::format("sequence cannot be owned by relation \"{}\"", relation));
     if (owner->stored.schema() != sequence->schema())
       return Refuse("55000", "sequence must be in same schema as table it is linked to");
@@ -175,10 +175,7 @@ SqlResult<catalog::Relation> Definer::NewSequence(const std::string& name, Oid s
 }
 
 SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
-  const bool temporary = IsTemporary(*s.sequence);
-  if (temporary) BeTemporary();
-  COT_ASSIGN(const Oid schema, temporary ? SqlResult<Oid>(kTemporary)
-                                         : session_.CreationSchema(s.sequence->schemaname));
+  COT_ASSIGN(const Oid schema, SchemaFor(*s.sequence));
   const std::string name = s.sequence->relname;
   if (catalog_->IsTaken(schema, name)) {
     const std::string message = fmt::format("relation \"{}\" already exists", name);
@@ -186,6 +183,7 @@ SqlStatus Definer::CreateSequence(const PgQuery__CreateSeqStmt& s) {
     session_.Notice("NOTICE", {.state = "42P07", .message = message + ", skipping"});
     return {};
   }
+  COT_TRY(RefuseTakenType(schema, name));
   COT_ASSIGN(Relation sequence, NewSequence(name, schema, type_oid::kInt8, COT_NODES(&s, options)));
   return Save(std::move(sequence));
 }
@@ -201,6 +199,13 @@ Task<SqlStatus> Definer::AlterSequence(const PgQuery__AlterSeqStmt* s) {
   session_.drawn.erase(changed.oid());
   // Where it was stays: transactions that are under way draw on from there.
   if (restart) co_return co_await Restart(std::move(changed), restart);
+  const catalog::Sequence& was = (*old)->stored.sequence();
+  const catalog::Sequence& is = changed.sequence();
+  if (is.start() != was.start() || is.min() > was.min() || is.max() < was.max()) {
+    COT_CO_ASSIGN(const std::int64_t last, co_await PinSequence(&session_.database, old->get()));
+    if (last < is.min() || last > is.max())
+      co_return Refuse("22023", fmt::format("RESTART value ({}) is out of bounds", last));
+  }
   co_return Save(std::move(changed));
 }
 

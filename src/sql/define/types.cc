@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/types/enums.h"
 
@@ -35,6 +36,7 @@ SqlStatus Definer::RefuseTakenType(Oid schema, std::string_view name) const {
 
 SqlResult<EnumPtr> Definer::FindEnum(Nodes name) {
   const std::vector<std::string> words = WordsOf(name);
+  COT_TRY(CheckObjectName(words, session_.start.database));
   const Oid oid = CatalogNames(catalog_, session_.SearchPath()).FindType(words);
   if (EnumPtr found = catalog_->FindEnum(oid)) return found;
   if (sql::FindType(words.back()) != nullptr)
@@ -47,6 +49,7 @@ SqlStatus Definer::CreateEnum(const PgQuery__CreateEnumStmt& s) {
   if (!session_.database.host.knows_types())
     return Refuse("0A000", "types are not supported before all nodes are upgraded");
   const std::vector<std::string> name = WordsOf(COT_NODES(&s, type_name));
+  COT_TRY(CheckObjectName(name, session_.start.database));
   COT_ASSIGN(const Oid schema,
              session_.CreationSchema(name.size() > 1 ? name[name.size() - 2] : ""));
   COT_TRY(RefuseTakenType(schema, name.back()));

@@ -95,6 +95,7 @@ struct Modify final : Plan {
   std::vector<Assignment> assignments{};
   std::vector<ExprPtr> returning{};
   bool counts = false;
+  bool calls_writers = false;  ///< a function of its expressions may change the rows that it found
   COT_PLAN_STEP;
 };
 

@@ -196,19 +196,20 @@ Task<SqlStatus> TableWriter::Unhold(std::string row_key) {
   co_return x_.work.Remove(std::move(key));
 }
 
-Task<SqlStatus> TableWriter::TellChildren(const Row* before, const Row* after) {
+void TableWriter::NoteLostKeys(const Row& before, const Row* after) {
   for (const TableRules::Child& child : rules_.children) {
     const Columns& columns = child.key->references();
-    Row values = ValuesOf(columns, *before);
+    Row values = ValuesOf(columns, before);
     if (IsAnyNull(values)) continue;
     std::optional<Row> now;
     if (after != nullptr) {
       now = ValuesOf(columns, *after);
-      if (AreEqual(TypesOf(columns, table_), values, *now)) continue;
+      // By bytes, as in PostgreSQL: a change from 1.0 to 1.00 cascades.
+      const std::vector<Oid> types = TypesOf(columns, table_);
+      if (EncodeValues(types, values) == EncodeValues(types, *now)) continue;
     }
-    COT_CO_TRY(co_await TellChild(&child, std::move(values), std::move(now)));
+    lost_keys_.push_back({.child = &child, .values = std::move(values), .now = std::move(now)});
   }
-  co_return SqlStatus();
 }
 
 Task<SqlStatus> TableWriter::TellChild(const TableRules::Child* child, Row values,
@@ -315,6 +316,11 @@ Task<SqlResult<bool>> TableWriter::IsThere(const Table* parent, const Need* need
 }
 
 Task<SqlStatus> TableWriter::Finish() {
+  for (LostKey& lost : lost_keys_) {
+    if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
+    COT_CO_TRY(co_await TellChild(lost.child, std::move(lost.values), std::move(lost.now)));
+  }
+  lost_keys_.clear();
   if (!doubts_.empty()) COT_CO_TRY(x_.work.BeginStatement());
   for (Doubt& doubt : doubts_) {
     // Another row may have the key by now.

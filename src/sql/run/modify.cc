@@ -2,6 +2,7 @@
 #include <set>
 #include <utility>
 
+#include "sql/catalog/layout.h"
 #include "sql/run/inserter.h"
 #include "sql/run/work.h"
 
@@ -127,11 +128,23 @@ class ModifyCursor final : public Cursor {
     co_return SqlStatus();
   }
 
+  /// Writing over a newer version of the row would leave that one's index entries behind.
+  Task<SqlStatus> CheckUnchanged(std::string key, const Row* found) {
+    const SqlResult<Row> now = co_await writer_.Read(std::move(key));
+    if (!now && now.error().state != "XX002") co_return std::unexpected(now.error());
+    const std::vector<Oid>& types = plan_.rules->table->types;
+    if (now && EncodeValues(types, *now) == EncodeValues(types, *found)) co_return SqlStatus();
+    co_return Refuse(
+        "0A000",
+        "changing a row that a function of the same statement has changed is not supported");
+  }
+
   Task<SqlStatus> Change(Row* wide, Row* values) {
     const Frame frame{.row = wide, .outer = outer_};
     const auto own = wide->begin() + plan_.places.first;
     const Row before(own, own + plan_.places.count);
     std::string key = (*wide)[static_cast<std::size_t>(plan_.key_place)].text();
+    if (plan_.calls_writers) COT_CO_TRY(co_await CheckUnchanged(key, &before));
     if (plan_.remove) {
       COT_CO_TRY(co_await writer_.Remove(std::move(key), before));
     } else {

@@ -5,6 +5,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/prepared.h"
+#include "sql/run/sequences.h"
 #include "sql/run/system_tables.h"
 #include "sql/types/type.h"
 
@@ -43,7 +44,7 @@ class ReadyCursor final : public Cursor {
   std::size_t at_ = 0;
 };
 
-/// Of pg_prepared_xacts, which are asked for.
+/// Of pg_prepared_xacts and pg_sequences, which are asked for.
 class PreparedCursor final : public Cursor {
  public:
   PreparedCursor(const SystemScan& plan, Execution& x, const Frame& frame)
@@ -51,7 +52,8 @@ class PreparedCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (ready_ == nullptr) {
-      COT_CO_ASSIGN(Batch rows, co_await PreparedRows(plan_.table.get(), &x_));
+      const auto read = plan_.table->name() == "pg_sequences" ? SequenceRows : PreparedRows;
+      COT_CO_ASSIGN(Batch rows, co_await read(plan_.table.get(), &x_));
       ready_ =
           std::make_unique<ReadyCursor>(std::move(rows), plan_.places, plan_.condition, x_, frame_);
     }
@@ -296,7 +298,7 @@ std::unique_ptr<Cursor> OneRow::Open(Execution& x, const Frame& frame) const {
   return std::make_unique<ReadyCursor>(Batch(1), Places(), condition, x, frame);
 }
 std::unique_ptr<Cursor> SystemScan::Open(Execution& x, const Frame& frame) const {
-  if (table->name() == "pg_prepared_xacts")
+  if (table->name() == "pg_prepared_xacts" || table->name() == "pg_sequences")
     return std::make_unique<PreparedCursor>(*this, x, frame);
   return std::make_unique<ReadyCursor>(SystemRows(*table, x), places, condition, x, frame);
 }

@@ -8,6 +8,8 @@
 #include "sql/run/sequences.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/session_state.h"
+#include "sql/run/system_tables.h"
+#include "sql/run/work.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -61,8 +63,23 @@ Task<Status> Store(RangeTransaction* transaction, std::string key, std::string s
   co_return transaction->Put(std::move(key), std::move(state));
 }
 
-SqlResult<TablePtr> FindSequence(const Datum& oid, const Execution& x) {
-  TablePtr found = x.session.catalog->Find(static_cast<Oid>(oid.integer()));
+Task<Status> PinState(RangeTransaction* transaction, const Table* sequence, std::int64_t* last) {
+  const std::string& key = sequence->prefix;
+  COT_CO_ASSIGN(const auto found, co_await transaction->Scan(key, key + '\0', 1));
+  catalog::SequenceState state;
+  state.set_last(sequence->stored.sequence().start());
+  if (!found.empty() && !state.ParseFromString(found.front().value()))
+    co_return Fail(ErrorCode::kMalformed, "a sequence");
+  *last = state.last();
+  co_return found.empty() ? transaction->Put(key, state.SerializeAsString()) : Ok();
+}
+
+/// `which`: a regclass, or a name as text.
+SqlResult<TablePtr> FindSequence(const Datum& which, const Execution& x) {
+  COT_ASSIGN(const Oid oid, which.is_text()
+                                ? x.call.style.names->Find(type_oid::kRegclass, which.text())
+                                : SqlResult<Oid>(static_cast<Oid>(which.integer())));
+  TablePtr found = x.session.catalog->Find(oid);
   if (found != nullptr && found->stored.kind() == "S") return found;
   return Refuse("42809",
                 fmt::format("\"{}\" is not a sequence", found == nullptr ? "" : found->name()));
@@ -169,6 +186,39 @@ Task<SqlStatus> StoreSequence(Database* database, std::string key, std::string s
   co_return SqlStatus();
 }
 
+Task<SqlResult<std::int64_t>> PinSequence(Database* database, const Table* sequence) {
+  std::int64_t last = 0;
+  const auto done = co_await database->ranges().Run(
+      database->keyspace(), [&](RangeTransaction& t) { return PinState(&t, sequence, &last); },
+      database->world().Now() + kPatience);
+  if (!done) co_return std::unexpected(ErrorOf(done.error()));
+  co_return last;
+}
+
+Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution) {
+  Batch rows = SystemRows(*table, *execution);
+  const auto last_value = static_cast<std::size_t>(table->ColumnOf("last_value"));
+  const CatalogPtr catalog = execution->session.catalog;
+  std::vector<TablePtr> sequences;  // in the order of the rows
+  std::vector<std::string> keys;
+  for (const auto& [oid, sequence] : catalog->tables()) {
+    if (sequence->kind() != 'S') continue;
+    sequences.push_back(sequence);
+    keys.push_back(sequence->prefix);
+  }
+  // Sequences move outside of transactions, so the statement's own must not read them.
+  Work reader(execution->session.database, txn::Isolation::kReadCommitted);
+  COT_CO_ASSIGN(const auto stored, co_await reader.GetMany(std::move(keys)));
+  for (std::size_t i = 0; i < stored.size(); ++i) {
+    catalog::SequenceState state;
+    if (state.ParseFromString(stored[i].value_or("")) && state.called() &&
+        CheckMayDraw(execution->session, *sequences[i])) {
+      rows[i][last_value] = Datum(state.last());
+    }
+  }
+  co_return rows;
+}
+
 Task<void> ReturnSequenceNumbers(SessionState* session) {
   for (auto& [oid, ours] : session->drawn) {
     ours.given = 0;
@@ -191,6 +241,14 @@ std::span<const SessionFunction> SequenceFunctions() {
       {.name = "lastval", .arguments = {}, .result = kInt8, .call = LastValue},
       {.name = "setval",
        .arguments = {kRegclass, kInt8, kBool},
+       .result = kInt8,
+       .defaults = 1,
+       .ask = SetValue},
+      // PostgreSQL casts text to regclass: setval(pg_get_serial_sequence(...), ...).
+      {.name = "nextval", .arguments = {kText}, .result = kInt8, .ask = NextValue},
+      {.name = "currval", .arguments = {kText}, .result = kInt8, .call = CurrentValue},
+      {.name = "setval",
+       .arguments = {kText, kInt8, kBool},
        .result = kInt8,
        .defaults = 1,
        .ask = SetValue},

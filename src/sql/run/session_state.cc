@@ -21,7 +21,11 @@ std::int64_t TimestampNow(runtime::World& world) {
 }
 
 std::shared_ptr<const Context> SessionState::MakeContext() const {
-  auto out = std::make_shared<Context>();
+  struct WithPatterns : Context {
+    PatternCache patterns;
+  };
+  auto out = std::make_shared<WithPatterns>();
+  out->call.patterns = &out->patterns;
   out->time_zone = settings.Get("TimeZone");
   out->date_style = settings.Get("DateStyle");
   out->interval_style = settings.Get("IntervalStyle");
@@ -116,7 +120,7 @@ TablePtr SessionState::FindTable(std::string_view schema, std::string_view name,
 SqlResult<Oid> SessionState::CreationSchema(std::string_view schema) const {
   if (schema.empty()) {
     for (const Oid oid : SearchPath()) {
-      if (oid != kPgCatalog && oid != kTemporary) return oid;
+      if (oid != kPgCatalog && oid != kTemporary) return CreationSchema(catalog->SchemaName(oid));
     }
     return Refuse("3F000", "no schema has been selected to create in");
   }

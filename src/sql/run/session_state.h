@@ -82,6 +82,7 @@ struct SessionState {
     std::string statement;
     std::int64_t since = 0;  ///< as timestamptz
     bool held = false;
+    bool scrolls = false;
     std::uint64_t generation = 0;  ///< SqlSession's, when it was declared
   };
   std::map<std::string, Cursor, std::less<>> cursors;

@@ -501,7 +501,7 @@ void FillCursors(const Catalog&, Execution& x, Rows& rows) {
               {"statement", Text(cursor.statement)},
               {"is_holdable", Datum(cursor.held)},
               {"is_binary", Datum(false)},
-              {"is_scrollable", Datum(false)},
+              {"is_scrollable", Datum(cursor.scrolls)},
               {"creation_time", Datum(cursor.since)}});
   }
 }

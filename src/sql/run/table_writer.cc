@@ -247,7 +247,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     COT_CO_TRY(co_await views_->Take(std::move(went)));
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
-  COT_CO_TRY(co_await TellChildren(&before, after));
+  NoteLostKeys(before, after);
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }
@@ -268,7 +268,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row) {
     RowChange went{.key = std::move(key), .before = row};
     COT_CO_TRY(co_await views_->Take(std::move(went)));
   }
-  COT_CO_TRY(co_await TellChildren(&row, nullptr));
+  NoteLostKeys(row, nullptr);
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }

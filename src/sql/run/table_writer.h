@@ -43,8 +43,8 @@ class TableWriter {
   /// What the row behind a key has.
   runtime::Task<SqlResult<Row>> Read(std::string key);
 
-  /// Whether rows that were changed have left foreign keys without what they refer to. To be called
-  /// when the statement has changed all of its rows.
+  /// Does the actions of foreign keys, and checks that the keys hold. To be called when the
+  /// statement has changed all of its rows.
   runtime::Task<SqlStatus> Finish();
   /// The part of that which brings inline views up to date.
   runtime::Task<SqlStatus> KeepViews();
@@ -94,7 +94,8 @@ class TableWriter {
   runtime::Task<SqlStatus> HoldParents();
   /// Nobody refers to the row any more who has not been seen.
   runtime::Task<SqlStatus> Unhold(std::string row_key);
-  runtime::Task<SqlStatus> TellChildren(const Row* before, const Row* after);
+  /// Notes for Finish that the row's key has changed, or (`after` null) is gone.
+  void NoteLostKeys(const Row& before, const Row* after);
   runtime::Task<SqlStatus> TellChild(const TableRules::Child* child, Row keys,
                                      std::optional<Row> now);
   /// `may_defer`: it is NO ACTION, which the transaction may put off.
@@ -119,6 +120,14 @@ class TableWriter {
     bool may_defer = true;
   };
   std::vector<Doubt> doubts_;
+  /// A key whose referential action is still to be done. It waits for the end of the statement,
+  /// which has read its rows before and would write over what the action does to them.
+  struct LostKey {
+    const TableRules::Child* child;
+    Row values;
+    std::optional<Row> now;  ///< nullopt: the row was deleted
+  };
+  std::vector<LostKey> lost_keys_;
 };
 
 /// "(1, abc, null)", as errors show a row.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "sql/bind/binder.h"
@@ -65,13 +66,7 @@ SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::st
         {.state = "25P01", .message = "SET TRANSACTION can only be used in transaction blocks"});
     return {};
   }
-  Settings& settings = session.state().settings;
-  const std::string before = settings.Get(name);
-  COT_TRY(settings.Set(name, std::move(value), true));
-  const bool level = name == "transaction_isolation" && settings.Get(name) != before;
-  if (!level || session.is_untouched()) return {};
-  COT_TRY(settings.Set(name, before, true));
-  return Refuse("25001", "SET TRANSACTION ISOLATION LEVEL must be called before any query");
+  return session.SetMode(name, std::move(value));
 }
 
 SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
@@ -90,6 +85,8 @@ SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
       settings.ResetAll();
       return {};
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_MULTI: {
+      if (std::string_view(s.name) == "TRANSACTION SNAPSHOT")
+        return Refuse("0A000", "SET TRANSACTION SNAPSHOT is not supported");
       const bool all = std::string_view(s.name) == "SESSION CHARACTERISTICS";
       for (const Node* node : COT_NODES(&s, args)) {
         const PgQuery__DefElem& option = *node->def_elem;
@@ -123,14 +120,28 @@ CommandAnswer RunShow(SqlSession& session, std::string_view name) {
   return out;
 }
 
+/// Whether the statement is to be run. The other options choose details that no plan here has.
+SqlResult<bool> ReadExplainOptions(Nodes options) {
+  constexpr std::string_view kSwitches[] = {"analyze", "verbose", "costs",  "settings",
+                                            "buffers", "wal",     "timing", "summary"};
+  bool analyze = false;
+  for (const Node* node : options) {
+    const std::string_view name = node->def_elem->defname;
+    if (name == "format") {
+      if (WordOf(node->def_elem->arg) == "text") continue;
+      return Refuse("0A000", "EXPLAIN has no other formats than text");
+    }
+    if (std::ranges::count(kSwitches, name) == 0)
+      return Refuse("42601", fmt::format("unrecognized EXPLAIN option \"{}\"", name));
+    COT_ASSIGN(const bool on, IsOptionOn(*node->def_elem));
+    if (name == "analyze") analyze = on;
+  }
+  return analyze;
+}
+
 Answer RunExplain(SqlSession* session, StatementPtr statement, Row parameters) {
   const PgQuery__ExplainStmt& s = *statement->node()->explain_stmt;
-  bool analyze = false;
-  for (const Node* node : COT_NODES(&s, options)) {
-    const std::string_view name = node->def_elem->defname;
-    if (name == "analyze") analyze = true;
-    if (name == "format") co_return Refuse("0A000", "EXPLAIN has no other formats than text");
-  }
+  COT_CO_ASSIGN(const bool analyze, ReadExplainOptions(COT_NODES(&s, options)));
   COT_CO_TRY(co_await session->Enter());
   SessionState& state = session->state();
   Binder binder(state, statement->text, statement->parameters);
@@ -199,6 +210,7 @@ SqlResult<StatementPtr> FindPrepared(const SqlSession& session, std::string_view
 Answer RunExecute(SqlSession* session, StatementPtr statement) {
   const PgQuery__ExecuteStmt& s = *statement->node()->execute_stmt;
   COT_CO_ASSIGN(const StatementPtr inner, FindPrepared(*session, s.name));
+  COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
   if (s.n_params != inner->parameters.size()) {
     co_return Refuse(
         "42601", fmt::format("wrong number of parameters for prepared statement \"{}\"", s.name));
@@ -260,12 +272,44 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
                                      : "DISCARD SEQUENCES"};
 }
 
+/// Whether it is to analyze. The other options tune work that is not done here.
+SqlResult<bool> ReadVacuumOptions(const PgQuery__VacuumStmt& s) {
+  constexpr std::string_view kOfVacuum[] = {
+      "analyze",  "freeze",        "full",          "disable_page_skipping",
+      "truncate", "index_cleanup", "process_toast", "parallel"};
+  bool analyze = !s.is_vacuumcmd;
+  for (const Node* node : COT_NODES(&s, options)) {
+    const std::string_view name = node->def_elem->defname;
+    if (name != "verbose" && name != "skip_locked" &&
+        (!s.is_vacuumcmd || std::ranges::count(kOfVacuum, name) == 0)) {
+      return Refuse("42601", fmt::format("unrecognized {} option \"{}\"",
+                                         s.is_vacuumcmd ? "VACUUM" : "ANALYZE", name));
+    }
+    if (name == "parallel" || name == "index_cleanup") continue;
+    COT_ASSIGN(const bool on, IsOptionOn(*node->def_elem));
+    if (name == "analyze") analyze = on;
+  }
+  return analyze;
+}
+
+SqlStatus CheckAnalyzedColumns(Nodes columns, const Table& table, bool analyze) {
+  if (!columns.empty() && !analyze)
+    return Refuse("0A000", "ANALYZE option must be specified when a column list is provided");
+  std::set<int> seen;
+  for (const Node* node : columns) {
+    const int column = table.ColumnOf(WordOf(node));
+    if (column >= 0 && seen.insert(column).second) continue;
+    return Refuse(column < 0 ? "42703" : "42701",
+                  fmt::format("column \"{}\" of relation \"{}\" {}", WordOf(node), table.name(),
+                              column < 0 ? "does not exist" : "appears more than once"));
+  }
+  return {};
+}
+
 /// Old versions go by themselves. What ANALYZE wants to know is how many rows there are.
 Answer RunVacuum(SqlSession* session, StatementPtr statement) {
   const PgQuery__VacuumStmt& s = *statement->node()->vacuum_stmt;
-  bool analyze = !s.is_vacuumcmd;
-  for (const Node* node : COT_NODES(&s, options))
-    analyze = analyze || std::string_view(node->def_elem->defname) == "analyze";
+  COT_CO_ASSIGN(const bool analyze, ReadVacuumOptions(s));
   if (s.is_vacuumcmd && session->transaction() != Session::Transaction::kIdle) {
     co_return Refuse("25001", "VACUUM cannot run inside a transaction block");
   }
@@ -277,6 +321,7 @@ Answer RunVacuum(SqlSession* session, StatementPtr statement) {
   for (const Node* node : COT_NODES(&s, rels)) {
     COT_CO_ASSIGN(const TablePtr table,
                   Binder(state, statement->text, {}).FindTable(*node->vacuum_relation->relation));
+    COT_CO_TRY(CheckAnalyzedColumns(COT_NODES(node->vacuum_relation, va_cols), *table, analyze));
     if (!analyze || !table->is_table()) continue;
     const std::string name =
         Quoted(state.catalog->SchemaName(table->stored.schema())) + "." + Quoted(table->name());
@@ -327,13 +372,38 @@ Answer RunSetConstraints(SqlSession* session, const PgQuery__ConstraintsSetStmt*
   co_return CommandAnswer{.tag = "SET CONSTRAINTS"};
 }
 
+/// Error: 55006, a foreign key of `before` has gone from its table while its check is deferred.
+SqlStatus CheckPendingKeys(const SessionState& session, const Catalog& before) {
+  const auto has_key = [](const TablePtr& table, Oid key) {
+    return std::ranges::count(table->stored.foreign_keys(), key, &catalog::ForeignKey::oid) > 0;
+  };
+  for (const SessionState::Deferred& check : session.deferred) {
+    const TablePtr was = before.Find(check.table);
+    const TablePtr is = session.catalog->Find(check.table);
+    if (was == nullptr || is == nullptr || !has_key(was, check.key) || has_key(is, check.key))
+      continue;
+    return Refuse("55006", fmt::format("cannot ALTER TABLE \"{}\" because it has pending foreign "
+                                       "key checks",
+                                       is->name()));
+  }
+  return {};
+}
+
 Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   const Node* const node = statement->node();
+  if (node->node_case == COT_NODE(DROP_STMT) && node->drop_stmt->concurrent &&
+      session->transaction() != Session::Transaction::kIdle) {
+    co_return Refuse("25001", "DROP INDEX CONCURRENTLY cannot run inside a transaction block");
+  }
   const auto manner =
       Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
   COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
   Definer definer(session->state(), *work, statement->text);
+  const CatalogPtr before = session->state().catalog;
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
+  COT_CO_TRY(CheckCursorTables(session->state(), *before));
+  if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
+    COT_CO_TRY(CheckPendingKeys(session->state(), *before));
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
@@ -348,6 +418,24 @@ bool EndsTransaction(const Node* statement) {
          kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_ROLLBACK_TO;
 }
 
+SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
+  const Node* const node = statement->node();
+  const auto kind = node->node_case;
+  statement->writes = Definer::Takes(node) || kind == COT_NODE(GRANT_STMT) ||
+                      kind == COT_NODE(GRANT_ROLE_STMT) || kind == COT_NODE(CREATE_ROLE_STMT) ||
+                      kind == COT_NODE(ALTER_ROLE_STMT) || kind == COT_NODE(DROP_ROLE_STMT);
+  const bool explains = kind == COT_NODE(EXPLAIN_STMT);
+  if (!explains && kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
+  Binder binder(session.state(), statement->text, statement->parameters);
+  COT_TRY(binder.BindStatement(explains ? node->explain_stmt->query
+                                        : node->declare_cursor_stmt->query));
+  COT_ASSIGN(statement->parameters, binder.Parameters());
+  if (!explains) return {};
+  COT_ASSIGN(const bool analyze, ReadExplainOptions(COT_NODES(node->explain_stmt, options)));
+  statement->writes = analyze && (binder.writes() || binder.calls_redis());
+  return {};
+}
+
 SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node* statement) {
   std::vector<Column> none;
   switch (statement->node_case) {
@@ -356,6 +444,9 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
       if (name == "all")
         return std::vector<Column>{TextColumn("name"), TextColumn("setting"),
                                    TextColumn("description")};
+      for (const SettingInfo& info : AllSettings()) {
+        if (IsWord(info.name, name)) return std::vector<Column>{TextColumn(std::string(info.name))};
+      }
       if (session.state().settings.Has(name)) return std::vector<Column>{TextColumn(name)};
       return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
     }
@@ -405,7 +496,7 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
     case COT_NODE(DEALLOCATE_STMT):
       co_return RunDeallocate(*session, node->deallocate_stmt->name);
     case COT_NODE(DECLARE_CURSOR_STMT):
-      co_return co_await RunDeclare(session, statement);
+      co_return co_await RunDeclare(session, statement, std::move(parameters));
     case COT_NODE(FETCH_STMT):
       co_return co_await RunFetch(session, statement);
     case COT_NODE(CLOSE_PORTAL_STMT):

@@ -12,6 +12,8 @@ struct CommandAnswer {
   std::string tag{};
 };
 
+/// Notes whether a command writes, and the parameters of the query within EXPLAIN or DECLARE.
+SqlStatus PrepareCommand(SqlSession& session, Statement* statement);
 /// The columns of a command's rows; none: it has none.
 SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node* statement);
 /// Runs a statement that is no query and does not change rows. Errors: 0A000 by name, what there is
@@ -21,6 +23,8 @@ runtime::Task<SqlResult<CommandAnswer>> RunCommand(SqlSession* session, Statemen
 /// Whether it needs no transaction, and runs in a failed one, too.
 bool EndsTransaction(const Node* statement);
 
+/// A Boolean option of COPY, EXPLAIN or VACUUM; without a value it is on. Error: 42601.
+SqlResult<bool> IsOptionOn(const PgQuery__DefElem& option);
 /// COPY's options, and what it reads or writes. Errors: 42601, 0A000 ...
 SqlStatus PrepareCopy(SqlSession& session, Statement* statement);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/no_parameters.h"
 #include "sql/parse/fields.h"
 #include "sql/serve/commands.h"
 #include "sql/types/texts.h"
@@ -16,16 +17,14 @@ namespace {
 
 using Format = CopyOrder::Format;
 
-SqlResult<bool> IsOn(const PgQuery__DefElem& option) {
-  const Node* const argument = option.arg;
-  if (argument == nullptr) return true;
-  if (argument->node_case == COT_NODE(BOOLEAN)) return argument->boolean->boolval != 0;
-  const std::string word = argument->node_case == COT_NODE(INTEGER)
-                               ? std::to_string(argument->integer->ival)
-                               : ToLower(WordOf(argument));
-  if (word == "true" || word == "on" || word == "1") return true;
-  if (word == "false" || word == "off" || word == "0") return false;
-  return Refuse("42601", fmt::format("{} requires a Boolean value", option.defname));
+SqlResult<std::string> OptionText(const PgQuery__DefElem& option) {
+  const Node* const value = option.arg;
+  const auto kind = value == nullptr ? COT_NODE(LIST) : value->node_case;
+  if (kind == COT_NODE(STRING)) return std::string(WordOf(value));
+  if (kind == COT_NODE(INTEGER)) return std::to_string(value->integer->ival);
+  if (kind == COT_NODE(FLOAT)) return std::string(value->float_->fval);
+  if (kind == COT_NODE(BOOLEAN)) return value->boolean->boolval != 0 ? "true" : "false";
+  return Refuse("42601", fmt::format("{} requires a parameter", option.defname));
 }
 
 SqlStatus CheckCopyEncoding(std::string_view name) {
@@ -39,7 +38,7 @@ SqlStatus CheckCopyEncoding(std::string_view name) {
 }
 
 SqlResult<char> LetterIn(const PgQuery__DefElem& option) {
-  const std::string_view text = WordOf(option.arg);
+  COT_ASSIGN(const std::string text, OptionText(option));
   if (text.size() == 1) return text[0];
   return Refuse("0A000",
                 fmt::format("COPY {} must be a single one-byte character", option.defname));
@@ -48,9 +47,13 @@ SqlResult<char> LetterIn(const PgQuery__DefElem& option) {
 /// FORCE_QUOTE and its like: a list of columns, or *.
 SqlResult<std::vector<bool>> ColumnsIn(const PgQuery__DefElem& option,
                                        const std::vector<Column>& columns) {
-  std::vector<bool> out(columns.size(),
-                        option.arg != nullptr && option.arg->node_case == COT_NODE(A_STAR));
-  if (option.arg == nullptr || option.arg->node_case != COT_NODE(LIST)) return out;
+  const bool all = option.arg != nullptr && option.arg->node_case == COT_NODE(A_STAR);
+  std::vector<bool> out(columns.size(), all);
+  if (all) return out;
+  if (option.arg == nullptr || option.arg->node_case != COT_NODE(LIST)) {
+    return Refuse("22023", fmt::format("argument to option \"{}\" must be a list of column names",
+                                       option.defname));
+  }
   for (const Node* node : COT_NODES(option.arg->list, items)) {
     const auto found = std::ranges::find(columns, WordOf(node), &Column::name);
     if (found == columns.end())
@@ -78,10 +81,10 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order) {
   } else if (name == "escape") {
     COT_ASSIGN(order->escape, LetterIn(option));
   } else if (name == "null") {
-    order->null = WordOf(option.arg);
+    COT_ASSIGN(order->null, OptionText(option));
   } else if (name == "header") {
     order->match_header = ToLower(WordOf(option.arg)) == "match";
-    COT_ASSIGN(order->header, order->match_header ? true : IsOn(option));
+    COT_ASSIGN(order->header, order->match_header ? true : IsOptionOn(option));
   } else if (name == "force_quote") {
     COT_ASSIGN(order->force_quote, ColumnsIn(option, order->columns));
   } else if (name == "force_not_null") {
@@ -90,7 +93,9 @@ SqlStatus ReadOption(const PgQuery__DefElem& option, CopyOrder* order) {
     COT_ASSIGN(order->force_null, ColumnsIn(option, order->columns));
   } else if (name == "encoding") {
     return CheckCopyEncoding(WordOf(option.arg));
-  } else if (name != "freeze") {
+  } else if (name == "freeze") {
+    COT_TRY(IsOptionOn(option));
+  } else {
     return Refuse("42601", fmt::format("option \"{}\" not recognized", name));
   }
   return {};
@@ -149,6 +154,14 @@ SqlStatus ReadOptions(Nodes options, CopyOrder* order) {
 
 }  // namespace
 
+SqlResult<bool> IsOptionOn(const PgQuery__DefElem& option) {
+  if (option.arg == nullptr) return true;
+  const std::string word = ToLower(OptionText(option).value_or(""));
+  if (word == "true" || word == "on" || word == "1") return true;
+  if (word == "false" || word == "off" || word == "0") return false;
+  return Refuse("42601", fmt::format("{} requires a Boolean value", option.defname));
+}
+
 SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   const PgQuery__CopyStmt& s = *statement->node()->copy_stmt;
   if (s.is_program || *s.filename != '\0') {
@@ -163,6 +176,9 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     COT_ASSIGN(Query query, binder.BindStatement(s.query));
     if (query.columns.empty() && s.query->node_case != COT_NODE(SELECT_STMT))
       return Refuse("0A000", "COPY query must have a RETURNING clause");
+    COT_TRY(RefuseParameters(binder));
+    statement->locks = binder.locks();
+    statement->calls_redis = binder.calls_redis();
     statement->plan = std::move(query.plan);
     order->columns = std::move(query.columns);
   } else {
@@ -191,7 +207,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
   statement->uses = binder.uses();
   COT_TRY(ReadOptions(COT_NODES(&s, options), order.get()));
   statement->tag = "COPY";
-  statement->writes = s.is_from || binder.writes();
+  statement->writes = s.is_from || binder.writes() || binder.calls_redis();
   statement->copy = std::move(order);
   return {};
 }

@@ -3,10 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
+#include <optional>
 #include <utility>
 
 #include "sql/serve/portal.h"
-#include "sql/types/type.h"
 
 namespace coterie::sql {
 
@@ -15,11 +16,81 @@ using Answer = Task<SqlResult<CommandAnswer>>;
 
 namespace {
 
-/// The rows of a cursor that may go back, or that needs no transaction any more (WITH HOLD).
-class HeldRows final : public Portal {
+// Bits of DeclareCursorStmt.options.
+constexpr int kCursorBinary = 0x1, kCursorScroll = 0x2, kCursorNoScroll = 0x4,
+              kCursorInsensitive = 0x8, kCursorAsensitive = 0x10, kCursorHold = 0x20;
+constexpr std::size_t kReadAheadBytesMax = 64U << 20;
+
+class DeclaredRows : public Portal {
  public:
-  HeldRows(std::vector<Column> columns, Batch rows)
-      : columns_(std::move(columns)), rows_(std::move(rows)) {}
+  explicit DeclaredRows(StatementPtr query) : query_(std::move(query)) {}
+
+  const Statement& query() const { return *query_; }
+  const std::vector<Column>& columns() const override { return query_->columns; }
+  Task<SqlStatus> Take(std::vector<Row>) override {
+    co_return Refuse("0A000", "a cursor takes no rows");
+  }
+
+ private:
+  const StatementPtr query_;
+};
+
+/// The rows of a cursor that goes forward only, computed as they are fetched.
+class StreamedRows final : public DeclaredRows {
+ public:
+  StreamedRows(StatementPtr query, std::unique_ptr<Portal> source)
+      : DeclaredRows(std::move(query)), source_(std::move(source)) {}
+
+  Task<SqlResult<Rows>> Fetch(std::size_t limit) override {
+    if (ahead_.empty() && error_) co_return std::unexpected(*error_);
+    if (ahead_.empty()) {
+      SqlResult<Rows> some = co_await source_->Fetch(limit);
+      // The cursor may outlive the error by ROLLBACK TO, but its plan cannot go on.
+      if (!some) error_ = SqlError{.state = "55000", .message = "the cursor has failed before"};
+      co_return some;
+    }
+    Rows out;
+    for (; !ahead_.empty() && out.rows.size() < limit; ahead_.pop_front())
+      out.rows.push_back(std::move(ahead_.front()));
+    co_return out;
+  }
+
+  Task<SqlStatus> ReadAhead() {
+    // Rows are locked no sooner than they are fetched.
+    if (query().locks || error_ || std::exchange(has_read_ahead_, true)) co_return SqlStatus();
+    for (std::size_t bytes = 0; bytes < kReadAheadBytesMax;) {
+      SqlResult<Rows> some = co_await source_->Fetch(kBatchRows);
+      if (!some) {
+        error_ = some.error();
+        // A bad value fails the FETCH that gets that far, not the statement that writes.
+        if (error_->state.starts_with("22")) break;
+        co_return std::unexpected(*error_);
+      }
+      for (Row& row : some->rows) bytes += BytesOfRow(ahead_.emplace_back(std::move(row)));
+      if (some->done) break;
+    }
+    co_return SqlStatus();
+  }
+
+ private:
+  const std::unique_ptr<Portal> source_;
+  std::deque<Row> ahead_;
+  std::optional<SqlError> error_;
+  bool has_read_ahead_ = false;
+};
+
+/// The rows of a cursor that may go back, or that needs no transaction any more (WITH HOLD).
+class HeldRows final : public DeclaredRows {
+ public:
+  HeldRows(StatementPtr query, Batch rows, bool scrolls)
+      : DeclaredRows(std::move(query)), rows_(std::move(rows)), scrolls_(scrolls) {}
+
+  /// False: it is declared NO SCROLL, and this would not go forward.
+  bool MayGo(PgQuery__FetchDirection direction, std::int64_t count) const {
+    if (scrolls_) return true;
+    if (direction == PG_QUERY__FETCH_DIRECTION__FETCH_ABSOLUTE) return count > at_;
+    return direction == PG_QUERY__FETCH_DIRECTION__FETCH_BACKWARD ? count < 0 : count > 0;
+  }
 
   Task<SqlResult<Rows>> Fetch(std::size_t limit) override {
     Rows out;
@@ -44,10 +115,6 @@ class HeldRows final : public Portal {
     }
     return out;
   }
-  const std::vector<Column>& columns() const override { return columns_; }
-  Task<SqlStatus> Take(std::vector<Row>) override {
-    co_return Refuse("0A000", "a cursor takes no rows");
-  }
 
  private:
   std::int64_t Count() const { return static_cast<std::int64_t>(rows_.size()); }
@@ -57,50 +124,83 @@ class HeldRows final : public Portal {
     return {rows_[static_cast<std::size_t>(at_) - 1]};
   }
 
-  const std::vector<Column> columns_;
   const Batch rows_;
+  const bool scrolls_;
   std::int64_t at_ = 0;  // the row that it stands on, from 1; 0: it is before all
 };
 
-Task<SqlResult<std::unique_ptr<Portal>>> Hold(std::unique_ptr<Portal> portal) {
-  std::vector<bool> texts;
-  for (const Column& column : portal->columns())
-    texts.push_back(column.type >= kFirstUserOid || FindType(column.type)->length == -1);
-  Batch rows;
-  for (std::size_t bytes = 0;;) {
-    COT_CO_ASSIGN(Portal::Rows some, co_await portal->Fetch(kBatchRows));
-    for (Row& row : some.rows) {
-      bytes += row.size() * sizeof(Datum);
-      for (std::size_t i = 0; i < row.size(); ++i) {
-        if (texts[i] && !row[i].is_null() && !row[i].is_array()) bytes += row[i].text().size();
-      }
-      rows.push_back(std::move(row));
+SqlStatus CheckCursorOptions(int options, const Statement& query) {
+  const auto has = [options](int bits) { return (options & bits) == bits; };
+  if (has(kCursorScroll | kCursorNoScroll) || has(kCursorInsensitive | kCursorAsensitive))
+    return Refuse("42P11", "conflicting cursor options");
+  if (has(kCursorBinary)) return Refuse("0A000", "BINARY cursors are not supported");
+  if (const PgQuery__WithClause* const with = query.node()->select_stmt->with_clause) {
+    for (const Node* node : COT_NODES(with, ctes)) {
+      if (node->common_table_expr->ctequery->node_case != COT_NODE(SELECT_STMT))
+        return Refuse("0A000", "DECLARE CURSOR must not contain data-modifying statements in WITH");
     }
-    if (bytes > kStatementMemoryMax) {
-      co_return Refuse("53200", "the rows of a cursor with SCROLL or HOLD are more than 256 MiB");
-    }
-    if (some.done) break;
   }
-  co_return std::make_unique<HeldRows>(portal->columns(), std::move(rows));
+  if (query.node()->select_stmt->n_locking_clause == 0) return {};
+  if (has(kCursorScroll) || has(kCursorHold))
+    return Refuse("0A000", "a cursor with SCROLL or HOLD cannot lock rows");
+  if (has(kCursorInsensitive)) return Refuse("42P11", "an INSENSITIVE cursor cannot lock rows");
+  return {};
+}
+
+Task<SqlResult<std::size_t>> SkipRows(Portal* portal, std::size_t most) {
+  for (std::size_t count = 0;;) {
+    COT_CO_ASSIGN(const Portal::Rows some,
+                  co_await portal->Fetch(std::min(most - count, kBatchRows)));
+    count += some.rows.size();
+    if (some.done || count >= most) co_return count;
+  }
 }
 
 }  // namespace
 
 Answer RunWhole(Portal* portal, std::size_t most) {
   CommandAnswer out;
-  for (;;) {
+  for (std::size_t bytes = 0;;) {
     COT_CO_ASSIGN(Portal::Rows some,
                   co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows)));
-    std::ranges::move(some.rows, std::back_inserter(out.rows));
+    for (Row& row : some.rows) bytes += BytesOfRow(out.rows.emplace_back(std::move(row)));
+    if (bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     if (some.done) out.tag = std::move(some.tag);
     if (some.done || out.rows.size() >= most) co_return out;
   }
 }
 
-Answer RunDeclare(SqlSession* session, StatementPtr statement) {
-  constexpr int kScroll = 0x2, kHold = 0x20;
+SqlStatus CheckResultTypes(const Statement& statement, const std::vector<Column>& now) {
+  if (std::ranges::equal(statement.columns, now, {}, &Column::type, &Column::type)) return {};
+  return Refuse("0A000", "cached plan must not change result type");
+}
+
+Task<SqlStatus> ReadCursorsAhead(SqlSession* session) {
+  for (auto& [name, cursor] : session->state().cursors) {
+    if (auto* const rows = dynamic_cast<StreamedRows*>(cursor.portal.get()))
+      COT_CO_TRY(co_await rows->ReadAhead());
+  }
+  co_return SqlStatus();
+}
+
+SqlStatus CheckCursorTables(const SessionState& session, const Catalog& before) {
+  for (const auto& [name, cursor] : session.cursors) {
+    if (cursor.held) continue;
+    for (const auto& [oid, writes] : dynamic_cast<DeclaredRows&>(*cursor.portal).query().uses) {
+      const TablePtr was = before.Find(oid);
+      const TablePtr is = session.catalog->Find(oid);
+      if (was == nullptr || (is != nullptr && is->prefix == was->prefix)) continue;
+      return Refuse("55006", fmt::format("cannot change \"{}\" because it is being used by active "
+                                         "queries in this session",
+                                         was->name()));
+    }
+  }
+  return {};
+}
+
+Answer RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
   const PgQuery__DeclareCursorStmt& s = *statement->node()->declare_cursor_stmt;
-  const bool held = (s.options & kHold) != 0;
+  const bool held = (s.options & kCursorHold) != 0;
   SessionState& state = session->state();
   if (!held && session->transaction() == Session::Transaction::kIdle) {
     co_return Refuse("25P01", "DECLARE CURSOR can only be used in transaction blocks");
@@ -111,16 +211,23 @@ Answer RunDeclare(SqlSession* session, StatementPtr statement) {
   auto inner = std::make_shared<Statement>();
   inner->text = statement->text;
   inner->parsed = {.tree = statement->parsed.tree, .statement = s.query};
-  COT_CO_TRY(session->Plan(inner.get(), {}));
+  COT_CO_TRY(session->Plan(inner.get(), statement->parameters));
+  COT_CO_TRY(CheckCursorOptions(s.options, *inner));
   std::unique_ptr<Portal> portal =
-      std::make_unique<StatementPortal>(*session, std::move(inner), Row());
-  if (held || (s.options & kScroll) != 0) {
-    COT_CO_ASSIGN(portal, co_await Hold(std::move(portal)));
+      std::make_unique<StatementPortal>(*session, inner, std::move(parameters));
+  // A query that calls a function which writes must not run in the middle of a later statement.
+  if (held || (s.options & kCursorScroll) != 0 || inner->writes) {
+    COT_CO_ASSIGN(CommandAnswer all, co_await RunWhole(portal.get(), ~std::size_t{0}));
+    portal =
+        std::make_unique<HeldRows>(inner, std::move(all.rows), (s.options & kCursorNoScroll) == 0);
+  } else {
+    portal = std::make_unique<StreamedRows>(inner, std::move(portal));
   }
   state.cursors[s.portalname] = {.portal = std::move(portal),
                                  .statement = statement->text,
                                  .since = TimestampNow(state.database.world()),
                                  .held = held,
+                                 .scrolls = (s.options & kCursorScroll) != 0,
                                  .generation = session->generation()};
   co_return CommandAnswer{.tag = "DECLARE CURSOR"};
 }
@@ -132,17 +239,24 @@ Answer RunFetch(SqlSession* session, StatementPtr statement) {
   if (found == cursors.end())
     co_return Refuse("34000", fmt::format("cursor \"{}\" does not exist", s.portalname));
   Portal* const portal = found->second.portal.get();
-  CommandAnswer out;
-  if (auto* const kept = dynamic_cast<HeldRows*>(portal)) {
-    out.rows = kept->Go(s.direction, s.how_many);
-  } else if (s.direction != PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD || s.how_many <= 0) {
+  if (!s.ismove) COT_CO_TRY(CheckResultTypes(*statement, portal->columns()));
+  auto* const kept = dynamic_cast<HeldRows*>(portal);
+  const bool forward = s.direction == PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD && s.how_many > 0;
+  if (kept != nullptr ? !kept->MayGo(s.direction, s.how_many) : !forward) {
     SqlError error{.state = "55000", .message = "cursor can only scan forward"};
     error.hint = "Declare it with SCROLL option to enable backward scan.";
     co_return std::unexpected(std::move(error));
+  }
+  CommandAnswer out;
+  std::size_t skipped = 0;
+  if (kept != nullptr) {
+    out.rows = kept->Go(s.direction, s.how_many);
+  } else if (s.ismove) {
+    COT_CO_ASSIGN(skipped, co_await SkipRows(portal, static_cast<std::size_t>(s.how_many)));
   } else {
     COT_CO_ASSIGN(out, co_await RunWhole(portal, static_cast<std::size_t>(s.how_many)));
   }
-  out.tag = fmt::format("{} {}", s.ismove ? "MOVE" : "FETCH", out.rows.size());
+  out.tag = fmt::format("{} {}", s.ismove ? "MOVE" : "FETCH", out.rows.size() + skipped);
   if (s.ismove) out.rows.clear();
   co_return out;
 }

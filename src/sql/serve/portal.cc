@@ -8,6 +8,7 @@
 #include "sql/run/rights.h"
 #include "sql/run/sequences.h"
 #include "sql/serve/commands.h"
+#include "sql/serve/cursors.h"
 #include "sql/serve/online_index.h"
 
 namespace coterie::sql {
@@ -34,12 +35,6 @@ SqlStatus CheckMayWrite(const SessionState& session, const Statement& statement)
   return std::unexpected(std::move(error));
 }
 
-std::size_t BytesOfRow(const Row& row) {
-  std::size_t bytes = sizeof(Row) + row.size() * sizeof(Datum);
-  for (const Datum& value : row) bytes += BytesOf(value);
-  return bytes;
-}
-
 using Locks = decltype(SessionState::advisory);
 
 /// What an attempt has locked, the next one locks again: that counts once. Their names stay, for
@@ -57,6 +52,12 @@ void Uncount(const Locks& before, Locks* now) {
 }
 
 }  // namespace
+
+std::size_t BytesOfRow(const Row& row) {
+  std::size_t bytes = sizeof(Row) + row.size() * sizeof(Datum);
+  for (const Datum& value : row) bytes += BytesOf(value);
+  return bytes;
+}
 
 void StatementPortal::Reset() {
   cursor_.reset();
@@ -181,8 +182,13 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   }
   StartClock();
   if (!std::exchange(started_, true)) {
-    const bool copies = statement_->copy_plan != nullptr;
-    COT_CO_TRY(session_.is_alone() && !copies ? co_await RunAlone() : co_await RunOnce());
+    if (statement_->writes && !session_.state().cursors.empty())
+      COT_CO_TRY(co_await ReadCursorsAhead(&session_));
+    // A COPY without rows has not been started by Take.
+    auto run = statement_->copy_plan != nullptr ? Start()
+               : session_.is_alone()            ? RunAlone()
+                                                : RunOnce();
+    COT_CO_TRY(co_await std::move(run));
   }
   if (!ended_ && generation_ != session_.generation()) {
     co_return Refuse("34000", "the portal's transaction has ended");
@@ -231,7 +237,10 @@ std::string StatementPortal::Tag() const {
 
 Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   StartClock();
-  if (!std::exchange(started_, true)) COT_CO_TRY(co_await Start());
+  if (!std::exchange(started_, true)) {
+    COT_CO_TRY(co_await ReadCursorsAhead(&session_));
+    COT_CO_TRY(co_await Start());
+  }
   if (generation_ != session_.generation())
     co_return Refuse("34000", "the portal's transaction has ended");
   Batch unused;

@@ -11,6 +11,9 @@
 
 namespace coterie::sql {
 
+/// The memory that a row takes, shared values included.
+std::size_t BytesOfRow(const Row& row);
+
 /// One execution of a statement: see Portal.
 class StatementPortal final : public Portal {
  public:

@@ -244,7 +244,7 @@ SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const Session
     }
     const PgQuery__RangeVar& name = *node->range_var;
     const TablePtr found = session.FindTable(name.schemaname, name.relname);
-    if (found == nullptr || found->is_system())
+    if (found == nullptr || found->oid() < kFirstUserOid)
       return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.relname));
     if (found->is_temporary()) return NotSupported("grants on temporary tables are");
     out.push_back(found->oid());

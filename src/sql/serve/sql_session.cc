@@ -9,7 +9,6 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
-#include "sql/define/definer.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
 #include "sql/run/advisory_locks.h"
@@ -117,6 +116,7 @@ bool NeedsCatalog(const Node* statement) {
     case COT_NODE(DELETE_STMT):
     case COT_NODE(COPY_STMT):
     case COT_NODE(DECLARE_CURSOR_STMT):
+    case COT_NODE(EXPLAIN_STMT):
       return true;
     default:
       return false;
@@ -149,7 +149,7 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
       return PrepareCopy(*this, statement);
     default: {
       statement->parameters = std::move(parameters);
-      statement->writes = Definer::Takes(node);
+      COT_TRY(PrepareCommand(*this, statement));
       COT_ASSIGN(statement->columns, ColumnsOfCommand(*this, node));
       return {};
     }
@@ -310,6 +310,8 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const Statement* sta
     one.catalog = state_.catalog;
   }
   if (work_ == nullptr && transaction_ == Transaction::kIdle) NoteBegin();
+  if (work_ != nullptr && work_->isolation() == txn::Isolation::kReadCommitted)
+    replaced_work_ = std::move(work_);
   work_ = std::move(work);
   co_return SqlStatus();
 }
@@ -422,6 +424,7 @@ void SqlSession::Close(bool committed) {
   });
   ++generation_;
   turn_.reset();
+  replaced_work_.reset();
   savepoints_.clear();
   state_.deferred.clear();
   state_.constraint_modes = {};

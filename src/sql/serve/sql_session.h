@@ -80,6 +80,8 @@ class SqlSession final : public Session {
   runtime::Task<SqlStatus> ReadCatalog();
   /// Whether its level can still be chosen: no statement has run in it.
   bool is_untouched() const { return work_ == nullptr || untouched_; }
+  /// Sets transaction_isolation or its like for the open transaction. Error: 25001, it is too late.
+  SqlStatus SetMode(const std::string& name, std::string value);
   bool has_savepoints() const { return !savepoints_.empty(); }
   /// Ends it, whoever began it. Errors: see Work::Commit.
   runtime::Task<SqlStatus> Commit();
@@ -152,6 +154,7 @@ class SqlSession final : public Session {
     std::size_t deferred;
     SessionState::ConstraintModes constraint_modes;
     Settings settings;
+    std::set<std::string> cursors;
   };
   std::shared_ptr<Database> kept_database_;  // before all that uses it
   std::vector<Savepoint> savepoints_;
@@ -161,6 +164,8 @@ class SqlSession final : public Session {
   SessionState state_;
   PlanCache plans_;
   std::unique_ptr<Work> work_;
+  /// What `work_` was until DDL made the transaction serializable. Open portals read on through it.
+  std::unique_ptr<Work> replaced_work_;
   /// Has locked TurnKey, or tried to. Apart from `work_`, which is to see what was committed while
   /// this one waited.
   std::unique_ptr<Work> turn_;

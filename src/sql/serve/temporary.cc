@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "sql/run/inner.h"
@@ -27,14 +28,39 @@ std::set<std::uint32_t> StoragesOf(const SessionState::Temporaries& all) {
   return out;
 }
 
+/// Removes the foreign keys and the sequences of tables that are gone.
+void DropDanglingTemporaries(SessionState::Temporaries* all) {
+  std::erase_if(*all, [all](const auto& one) {
+    const Oid owner = one.second.table->stored.sequence().owner_table();
+    return owner != 0 && !all->contains(owner);
+  });
+  for (auto& [oid, one] : *all) {
+    catalog::Relation changed = one.table->stored;
+    auto& keys = *changed.mutable_foreign_keys();
+    const auto dangles = [all](const catalog::ForeignKey& key) {
+      return !all->contains(key.table());
+    };
+    keys.erase(std::remove_if(keys.begin(), keys.end(), dangles), keys.end());
+    if (keys.size() < one.table->stored.foreign_keys_size())
+      one.table = std::make_shared<const Table>(std::move(changed));
+  }
+}
+
 }  // namespace
 
 Task<SqlStatus> SqlSession::SettleTemporary(Work* work) {
   using AtCommit = SessionState::Temporary::AtCommit;
   const SessionState::Temporaries all = state_.temporary;
   SessionState::Temporaries left = all;
+  for (const auto& [oid, child] : all) {
+    for (const catalog::ForeignKey& key : child.table->stored.foreign_keys()) {
+      if (child.at_commit != AtCommit::kEmpty && all.at(key.table()).at_commit == AtCommit::kEmpty)
+        co_return Refuse("0A000", "unsupported ON COMMIT and foreign key combination");
+    }
+  }
   const Row none;
-  for (const auto& [oid, one] : all) {
+  // The newest first, so that children are emptied before their parents.
+  for (const auto& [oid, one] : std::views::reverse(all)) {
     if (one.at_commit == AtCommit::kDrop) {
       left.erase(oid);
       for (const std::uint32_t storage : StoragesOf(*one.table))
@@ -47,7 +73,10 @@ Task<SqlStatus> SqlSession::SettleTemporary(Work* work) {
           &x, fmt::format("DELETE FROM pg_temp.{}", Quoted(one.table->name())), {}, {}));
     }
   }
-  if (left.size() < all.size()) state_.ChangeTemporary(std::move(left));
+  if (left.size() < all.size()) {
+    DropDanglingTemporaries(&left);
+    state_.ChangeTemporary(std::move(left));
+  }
   if (!state_.temporary_changed) co_return SqlStatus();
   for (const std::uint32_t storage : StoragesOf(state_.temporary)) {
     if (!storages_.contains(storage)) work->KeepNoted(storage);

@@ -28,6 +28,17 @@ Task<SqlStatus> SqlSession::AwaitTurn() {
   co_return SqlStatus();
 }
 
+SqlStatus SqlSession::SetMode(const std::string& name, std::string value) {
+  Settings& settings = state_.settings;
+  const std::string before = settings.Get(name);
+  COT_TRY(settings.Set(name, std::move(value), true));
+  const bool unrestricted = name == "transaction_read_only" && settings.IsOn(name);
+  if (settings.Get(name) == before || unrestricted || (is_untouched() && !has_savepoints()))
+    return {};
+  COT_TRY(settings.Set(name, before, true));
+  return Refuse("25001", fmt::format("{} must be set before any query or savepoint", name));
+}
+
 SqlStatus SqlSession::SetModes(Nodes options) {
   for (const Node* node : options) {
     const PgQuery__DefElem& option = *node->def_elem;
@@ -40,7 +51,7 @@ SqlStatus SqlSession::SetModes(Nodes options) {
                value->a_const->val_case == PG_QUERY__A__CONST__VAL_IVAL) {
       text = value->a_const->ival->ival != 0 ? "on" : "off";
     }
-    COT_TRY(state_.settings.Set(option.defname, text, true));
+    COT_TRY(SetMode(option.defname, text));
   }
   return {};
 }
@@ -66,7 +77,9 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
                            .role_changes = role_changes.size(),
                            .deferred = state_.deferred.size(),
                            .constraint_modes = state_.constraint_modes,
-                           .settings = state_.settings});
+                           .settings = state_.settings,
+                           .cursors = {}});
+    for (const auto& [cursor, unused] : state_.cursors) savepoints_.back().cursors.insert(cursor);
     co_return "SAVEPOINT";
   }
   const auto last =
@@ -75,13 +88,19 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
     co_return Refuse("3B001", fmt::format("savepoint \"{}\" does not exist", name));
   const auto at = static_cast<std::size_t>(savepoints_.rend() - last) - 1;
   if (s->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_RELEASE) {
+    // READ ONLY ends with the subtransaction that set it.
+    const std::string& read_only = savepoints_[at].settings.Get("transaction_read_only");
+    if (read_only != state_.settings.Get("transaction_read_only"))
+      COT_CO_TRY(state_.settings.Set("transaction_read_only", read_only, true));
     work_->Release(savepoints_[at].mark);
     savepoints_.resize(at);
     co_return "RELEASE";
   }
   COT_CO_TRY(co_await work_->RollBackTo(savepoints_[at].mark));
   savepoints_.resize(at + 1);
-  CloseCursors();
+  std::erase_if(state_.cursors, [&](const auto& cursor) {
+    return !savepoints_[at].cursors.contains(cursor.first);
+  });
   if (state_.temporary_changed) state_.ChangeTemporary(savepoints_[at].temporary);
   Unsay(&state_, savepoints_[at].changes, savepoints_[at].notifications);
   role_changes.resize(savepoints_[at].role_changes);
@@ -127,7 +146,7 @@ Task<SqlResult<std::string>> SqlSession::Transact(const PgQuery__TransactionStmt
       if (work_ == nullptr && !open) NoteBegin();
       // It is begun with its first statement, which sees what is there then.
       transaction_ = Transaction::kOpen;
-      if (!open) COT_CO_TRY(SetModes(COT_NODES(s, options)));
+      COT_CO_TRY(SetModes(COT_NODES(s, options)));
       co_return s->kind == PG_QUERY__TRANSACTION_STMT_KIND__TRANS_STMT_BEGIN ? "BEGIN"
                                                                              : "START TRANSACTION";
     }
