@@ -22,6 +22,7 @@ struct Digits {
   std::string whole;
   std::string decimals;
   bool negative = false;
+  bool overflows = false;  ///< every place has a #, and the point is written even without places
 };
 
 Digits DigitsOf(const Numeric& number, const NumberTemplate& to) {
@@ -34,6 +35,7 @@ Digits DigitsOf(const Numeric& number, const NumberTemplate& to) {
   digits.decimals.resize(static_cast<std::size_t>(to.decimals), '0');
   const auto places = static_cast<std::size_t>(to.whole + to.multiplier);
   if (digits.whole.size() > places) {
+    digits.overflows = true;
     digits.whole.assign(places, '#');
     digits.decimals.assign(digits.decimals.size(), '#');
   }
@@ -85,7 +87,7 @@ class Writer {
         return;
       case Kind::kPoint:
         Sign();
-        if (!digits_.decimals.empty() || digits_.whole.starts_with('#')) out_ += '.';
+        if (!digits_.decimals.empty() || digits_.overflows) out_ += '.';
         after_point_ = true;
         return;
       case Kind::kGroup:
@@ -225,6 +227,7 @@ SqlResult<Datum> Formatted(Numeric number, const Datum& text, int digits_max,
     const auto places = static_cast<std::size_t>(to->whole + to->multiplier);
     if (digits.whole.size() > places) {
       const int left = digits_max - static_cast<int>(digits.whole.size());
+      digits.overflows = true;
       digits.whole.assign(places, '#');
       digits.decimals.assign(static_cast<std::size_t>(std::clamp(left, 0, to->decimals)), '#');
     }
