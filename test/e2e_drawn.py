@@ -81,6 +81,7 @@ class Session:
 
 def send_statements(session, stop):
     session.start_over()
+    session.ask("RESET statement_timeout")
     functions = [(*row[:3], re.findall(r"\w+", row[3])) for row in session.ask(drawn_sql.FUNCTIONS)]
     claim(len(functions) > 500, "pg_proc lists the functions", len(functions))
     for seed, rng in rounds(stop):
