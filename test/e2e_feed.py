@@ -187,6 +187,9 @@ def rows_have_columns(demo):
         ("r", "public.copy", None, second),
         ("t", "public.orders", None, None),
     ], "rows as they change", shown)
+    read = run("kcat", "-b", demo.nodes["n1"]["address"], "-C", "-t", "__cdc.postgres", "-o", "beginning", "-e", "-q", timeout=60)
+    tables = {json.loads(line)["source"].get("table") for line in read.out.splitlines() if line}
+    claim("public.orders" in tables and None not in tables, "the first CREATE TABLE shows no record of the catalog", read)
 
 
 def kafka_clients_follow(demo):

@@ -162,9 +162,10 @@ std::string RowFeed::NameOf(const Table& table) const {
   return (schema == schemas_.end() ? "" : schema->second + ".") + table.name();
 }
 
-/// A keyspace is a database from its first table on.
+/// A keyspace is a database from its first table on, whose catalog entries sort before the version.
 bool RowFeed::IsOurs(const feed::Change& change) {
-  database_ = database_ || change.key() == StoragesKey() || change.key() == VersionKey();
+  database_ = database_ || change.key() == StoragesKey() || change.key() == VersionKey() ||
+              (!change.scanned() && change.key() == EntryKey(NumberIn(change.key())));
   return database_ && change.key().starts_with(kLayout);
 }
 
