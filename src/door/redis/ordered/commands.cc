@@ -41,8 +41,8 @@ struct OrderedCommands::State {
         scripting(the_world, parts.publishing) {}
 
   RaftJobs& Jobs(const std::string& keyspace);
-  RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, context.keyspace->promise); }
-  RaftJobs& Jobs(const placement::ClusterMap& map, const keyspace::Promise& promise);
+  RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, *context.keyspace); }
+  RaftJobs& Jobs(const placement::ClusterMap& map, const placement::Keyspace& served);
   Task<std::string> RunOnRaft(Context context, OwnedWords words);
   Task<std::string> Watch(Context context, OwnedWords words);
   Task<std::string> Exec(Context context, OwnedWords words);
@@ -182,8 +182,10 @@ BlockedClients& OrderedCommands::State::Blocked(const std::string& keyspace) {
 }
 
 RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
-                                       const keyspace::Promise& promise) {
+                                       const placement::Keyspace& served) {
+  const keyspace::Promise& promise = served.promise;
   RaftJobs& found = Jobs(promise.name);
+  if (!served.shards.empty() && !found.ServeLog(served.shards.front().id)) return found;
   found.database = promise.redis_database;
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
@@ -447,7 +449,7 @@ Task<void> OrderedCommands::State::Sweep(std::string keyspace) {
     co_await runtime::Sleep(world.executor(), after.empty() && !garbage ? kRound : kPause);
     // No client of this node may have used the keyspace yet.
     const placement::ClusterMapPtr map = parts.map ? parts.map() : nullptr;
-    if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, found->promise);
+    if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, *found);
     garbage = true;
     for (int i = 0; garbage && i < kGarbagePartsMax; ++i) {
       garbage = co_await Jobs(keyspace).CollectGarbage();

@@ -81,6 +81,11 @@ class Counts {
   runtime::Task<Status> Count(KeyRange range, Instant deadline);
   /// To be called often: forgets what nobody asks for, and all that is of a replica that has gone.
   void Forget();
+  /// Forgets everything. The store of another keyspace may have the address of the last one.
+  void Clear() {
+    ranges_.clear();
+    searches.Forget();
+  }
 
   ListSearches searches;
 

@@ -25,6 +25,12 @@ class HistoryPolicy {
 
   /// A Redis command has changed something.
   void OnChange() { ++changes_; }
+  /// Revisions start again, in another keyspace.
+  void Reset() {
+    changes_ = 0;
+    old_ = 0;
+    marks_.clear();
+  }
   /// The revision to compact at, once it is worth it; `revision` is the newest one.
   std::optional<kv::Revision> Decide(Instant now, kv::Revision revision, kv::Revision compacted);
 

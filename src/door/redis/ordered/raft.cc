@@ -94,6 +94,16 @@ std::int64_t DateMilliseconds(runtime::World& world) {
   return static_cast<std::int64_t>(clock::MiddleMs(world.DateNow()));
 }
 
+bool RaftJobs::ServeLog(ShardId log) {
+  if (log <= log_) return log == log_;  // shard ids only grow
+  log_ = log;
+  history_.Reset();
+  counts_.Clear();
+  writers_.clear();
+  ForgetSettings();
+  return true;
+}
+
 View::Surroundings RaftJobs::surroundings() {
   return {DateMilliseconds(world_),
           database,

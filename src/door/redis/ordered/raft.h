@@ -107,6 +107,10 @@ class RaftJobs {
   bool events_together = false;   ///< see kv::PutEventsTogether
   bool command_options = false;   ///< see kv::CommandOptions; all nodes know garbage records, too
 
+  /// Says which keyspace has the name now, by its first shard, and forgets the revisions of a
+  /// dropped predecessor. False: `log` is that of a predecessor, from an outdated map.
+  bool ServeLog(ShardId log);
+
   /// The encoded reply. `key` is the one it is likely to change: jobs of one key are run in the
   /// order in which they come.
   runtime::Task<std::string> Change(std::string key, Job job);
@@ -217,6 +221,7 @@ class RaftJobs {
   Cursors& cursors_;
   Scripting& scripting_;
   const std::function<node::KvKeyspace*()> keyspace_;
+  ShardId log_;
   HistoryPolicy history_;
   Instant defer_removals_from_{};
   EventClasses events_ = 0;
