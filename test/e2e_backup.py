@@ -118,7 +118,7 @@ def cut_short(demo, directory):
     listed = demo.coterie("backup", "list", directory)
     claim("NOT COMPLETE" in listed.out and " cart " in listed.out, "what was cut short says so", listed)
     half = demo.coterie("backup", "verify", directory)
-    claim(half.code == 8 and "cut short" in half.out, "and is not taken for a backup", half)
+    claim(half.code == 8 and "is incomplete" in half.out, "and is not taken for a backup", half)
     whole = demo.coterie("backup", "create", directory)
     claim(whole.code == 0 and ", complete" in whole.out, "the same command goes on", whole)
     claim(demo.coterie("backup", "verify", directory).code == 0, "and then it is sound")
@@ -193,7 +193,7 @@ def only_what_changed(demo, home):
     claim(sound.code == 0, "both are sound", sound)
     for words in ((), other):
         refused = demo.coterie("backup", "verify", home / "tuesday", *words)
-        claim(refused.code == 3 and "is sealed with key" in refused.err, "nobody reads them with another key", refused)
+        claim(refused.code == 3 and "is encrypted with key" in refused.err, "nobody reads them with another key", refused)
     restored = demo.coterie("backup", "restore", home / "tuesday", "--keyspace", "main", "--as", "tuesday", *key)
     claim(restored.code == 0 and "equal to the backup" in restored.out, "the second comes back as a whole", restored)
     claim(redis(demo, "GET", "key:5", database=databases(demo)["tuesday"]) == "changed since", "with what changed")
@@ -201,7 +201,7 @@ def only_what_changed(demo, home):
     (home / "elsewhere").mkdir()
     (home / "away").rename(home / "elsewhere" / "monday")
     alone = demo.coterie("backup", "verify", home / "tuesday", *key)
-    claim(alone.code == 8 and "needs the backup of" in alone.out and "monday" in alone.out, "what it needs is named", alone)
+    claim(alone.code == 8 and "needs the base backup" in alone.out and "monday" in alone.out, "what it needs is named", alone)
 
 
 def users_and_settings(demo, home):

@@ -64,7 +64,7 @@ class Ledger(threading.Thread):
 def archiving(demo, directory, log):
     process = subprocess.Popen([BINARY, "backup", "archive", directory, "--keyspace", "main,bank"], env={**os.environ, **demo.environment},
                                stdout=log, stderr=log)
-    wait_for("it follows", lambda: "until this is stopped" in Path(log.name).read_text(), evidence=lambda: Path(log.name).read_text())
+    wait_for("it follows", lambda: "until interrupted" in Path(log.name).read_text(), evidence=lambda: Path(log.name).read_text())
     return process
 
 
@@ -114,7 +114,7 @@ def comes_back(demo, directory, ledgers, name, moment, target):
     text = datetime.fromtimestamp(moment, timezone.utc).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3]
     restored = demo.coterie("backup", "restore", directory, "--keyspace", name, "--as", target, "--at", text, "--scratch", directory.parent)
     claim(restored.code == 0 and "equal to the backup" in restored.out, f"{name} comes back as of {text}", restored)
-    said = re.search(r"It is as of ([0-9-]+ [0-9:.]+) UTC", restored.out)[1]
+    said = re.search(r"Restored as of ([0-9-]+ [0-9:.]+) UTC", restored.out)[1]
     of = datetime.strptime(said, "%Y-%m-%d %H:%M:%S.%f").replace(tzinfo=timezone.utc).timestamp()
     claim(of <= moment, "not later than was asked for", said, text)
     claim(of > moment - (0.002 if name == "bank" else 12), "nor much earlier", said, text)

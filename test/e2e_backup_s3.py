@@ -175,7 +175,7 @@ def goes_on(demo, store, ask, base):
     slow.kill()
     slow.wait()
     half = ask("verify", f"{base}/short")
-    claim(half.code == 8 and "cut short" in half.out, "what was cut short is not taken for a backup", half)
+    claim(half.code == 8 and "is incomplete" in half.out, "what was cut short is not taken for a backup", half)
     whole = ask("create", f"{base}/short", "--rate", "1GiB")
     claim(whole.code == 0 and ", complete" in whole.out, "the same command goes on", whole)
     claim(uploads() == [], "and gives up the parts that there were", uploads())

@@ -191,7 +191,7 @@ def one_may_lie():
                 thread.join()
         judge(clients, proofs(demo, owner, clients[0].ledger, go, building))
         evidence = demo.coterie("keyspace", "evidence", "ledger")
-        named = {f"n{node}" for node in re.findall(r"node (\d) lies", evidence.out)}
+        named = {f"n{node}" for node in re.findall(r"node (\d) equivocated", evidence.out)}
         claim(liars <= named, "who said two things is named", liars, evidence)
         through_a_gateway(demo, owner, made["redis_database"], "n1" if leaves != "n1" else "n2")
         saved_and_brought_back(demo, owner)
@@ -207,7 +207,7 @@ def more_may_lie():
         claim(owner("put", "ledger", "before", "four").code == 0, "four order")
         wait_for("three more are declared", lambda: demo.coterie("keyspace", "alter", "ledger", "--replicas", "7").code == 0)
         wait_for("two of seven may lie", lambda: owner("put", "ledger", "after", "seven").code == 0
-                 and "7 replicas, of which 2 may lie" in owner("evidence", "ledger").out)
+                 and "7 replicas, tolerating 2 faulty" in owner("evidence", "ledger").out)
         claim(owner("get", "ledger", "before").out.strip() == "four", "what was there is there")
         fewer = demo.coterie("keyspace", "alter", "ledger", "--replicas", "4")
         claim(fewer.code != 0 and "may be among those who would stay" in str(fewer), "they never become fewer", fewer)

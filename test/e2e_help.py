@@ -70,7 +70,44 @@ def manual():
         for page in [pages / "coterie.1", pages / "coterie-backup.1"]:
             shown = run("groff", "-man", "-Tascii", "-ww", page) if shutil.which("groff") else None
             claim(page.exists() and (shown is None or (shown.code == 0 and not shown.err)), f"{page.name} is sound", shown)
-        claim("Copy keyspaces" in (pages / "coterie-backup.1").read_text(), "with what the help says")
+        claim("Back up keyspaces" in (pages / "coterie-backup.1").read_text(), "with what the help says")
 
 
-main(completion, manual, every_example)
+def command_tree():
+    """Every command, each before its subcommands."""
+    found = [run(BINARY, "help", "--output", "json").json()]
+    for command in found:
+        found += command["commands"]
+    return found
+
+
+def standard_names():
+    tree = command_tree()
+    lone = [command["path"] for command in tree if ("list" in command["names"]) != ("ls" in command["names"])]
+    claim(not lone, "list and ls are accepted in the same places", lone)
+    for command in tree:
+        for alias in command["names"][1:]:
+            shown = run(BINARY, *command["path"].split()[1:-1], alias, "--help")
+            claim(shown.code == 0 and f"Usage: {command['path']} " in shown.out, f"{alias} is `{command['path']}`", shown)
+        for flags in (option["flags"] for option in command["options"] if "--patience" in option["flags"]):
+            claim("--timeout" in flags, f"`{command['path']}` takes --timeout", flags)
+    with DemoCluster(nodes=1) as demo:
+        for flag in ("--timeout", "--patience"):
+            done = demo.coterie("status", "--wait", "Healthy", flag, "120s", "--output", "JSON")
+            claim(done.code == 0 and done.json()["nodes"], f"{flag} works, and values take any letter case", done)
+        for words in (("create", "ls", "--no-password"), ("grant", "ls", "READ,Write", "main")):
+            done = demo.coterie("user", *words)
+            claim(done.code == 0, "an argument may be spelled like an alias", done)
+        users = demo.coterie("user", "ls", "--output", "json").json()["users"]
+        claim([(user["name"], len(user["grants"])) for user in users] == [("ls", 1)], "the aliases reach the commands", users)
+
+
+def usage_errors():
+    for words, expected in [(["keyspace", "lsit"], ["unknown command 'lsit'", "Did you mean `coterie keyspace list`?"]),
+                            (["auth"], ["a command is required: enable, disable", "`coterie auth --help`"]),
+                            (["version", "--output", "xml"], ["--output: 'xml' is not one of: json, text"])]:
+        done = run(BINARY, *words)
+        claim(done.code == 1 and all(text in done.err for text in expected), f"{words} is a usage error that names the cause", done)
+
+
+main(completion, manual, standard_names, usage_errors, every_example)

@@ -55,7 +55,7 @@ def pipelines_run_in_order_and_outlive_any_number_of_reactors():
             claim(pipeline.execute() == replies, f"{name} answers in order what was written before")
         live_on_several_lanes(demo)
         lanes = demo.coterie("status")
-        claim("lane 0" in lanes.out and "2 " in lanes.out, "status shows how busy each lane is", lanes)
+        claim("reactor 0" in lanes.out and "2 " in lanes.out, "status shows how busy each lane is", lanes)
 
         def all_there(name):
             pipeline = client(demo, name).pipeline(transaction=False)

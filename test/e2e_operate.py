@@ -131,7 +131,7 @@ def machines_stay_after_all(demo):
     wait_for("it has its share", demo.settled)
     does(demo, "node", "drain", "n4")
     said = demo.coterie("node", "undrain", "n4")
-    claim(said.code == 0 and "n4 stays" in said.out, "in time", said)
+    claim(said.code == 0 and "Cancelled the drain of n4" in said.out, "in time", said)
     wait_for("all is at rest", demo.settled)
     listed = {node["name"]: node for node in demo.coterie("node", "list", "--output", "json").json()}
     claim(not listed["n4"]["draining"] and listed["n4"]["replicas"] > 0, "it has its share still", listed)

@@ -218,7 +218,7 @@ def the_doctor_of_a_node_looks_at_no_other_cluster():
 def the_doctor_knows_a_node_behind_tls():
     with DemoCluster(options=["--tls"]) as demo:
         seen = demo.coterie("doctor", "--config", demo.directory / "n1.toml")
-        claim("taken by another" not in seen.out and f"{NETWORK}.1:2379 is this node's" in seen.out, "its ports are its own", seen)
+        claim("in use by another" not in seen.out and f"{NETWORK}.1:2379 is in use by this node" in seen.out, "its ports are its own", seen)
         claim(re.search(r"versions +n1 .*n2 .*n3 ", seen.out), "and its cluster answers", seen)
 
 

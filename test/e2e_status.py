@@ -149,7 +149,7 @@ def status_is_what_the_doors_do():
         claim(drained.code == 0, "n4 drains", drained)
         agree(demo, "while it drains")
         wait_for("it is forgotten", evidence=lambda: demo.coterie("status"),
-                 condition=lambda: sees(demo, ["3 nodes, led by", "no member"]))
+                 condition=lambda: sees(demo, ["3 nodes, led by", "not a member"]))
         agree(demo, "after that")
         claim("dead" not in demo.coterie("status").out, "who has left is not called dead", demo.coterie("status"))
         digest = demo.coterie("keyspace", "digest", "cart")

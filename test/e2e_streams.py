@@ -127,7 +127,7 @@ def people_use_them_by_hand():
         some = demo.coterie("stream", "consume", "clicks", "--partition", partition, "--from", "1", "--count", "2")
         claim(some.out == "alice\t/cart\nalice\t/pay\n", "some of them", some)
         trimmed = demo.coterie("stream", "trim", "clicks", "--partition", partition, "--before", "3")
-        claim("begins at 3" in trimmed.out, "the oldest are let go", trimmed)
+        claim("starts at offset 3" in trimmed.out, "the oldest are let go", trimmed)
         left = demo.coterie("stream", "consume", "clicks", "--partition", partition)
         claim(left.out == "a line\nanother\n", "and are gone", left)
         gone = ask(demo, "n1", f"/streams/clicks/records?partition={partition}&from=0")

@@ -226,9 +226,9 @@ def the_worst_day(demo):
     doctor = demo.coterie("doctor", "--data-dir", demo.path, *owner)
     claim("no_control" in doctor.out or "node n1" in doctor.out, "the doctor, too", doctor)
     doctor = demo.coterie("doctor", "--config", demo.directory / "n3.toml")
-    claim(":2379 is this node's" in doctor.out and "node n1" in doctor.out, "who is its owner by the configuration alone", doctor)
+    claim(":2379 is in use by this node" in doctor.out and "node n1" in doctor.out, "who is its owner by the configuration alone", doctor)
     saved = demo.coterie("recover", demo.path / "by-owner", "--yes", *owner)
-    claim(saved.code == 0 and "It is in" in saved.out and "Left out" not in saved.err, "and saves the same", saved)
+    claim(saved.code == 0 and "Wrote the backup" in saved.out and "Skipped" not in saved.err, "and saves the same", saved)
     sealed = [demo.coterie("backup", "verify", demo.path / name) for name in ("by-root", "by-owner")]
     claim(all(one.code == 0 for one in sealed), "both are sound", *sealed)
     more = demo.coterie("user", "add", "eve", "--no-password", *owner)

@@ -106,7 +106,8 @@ Task<Status> LogInAt(runtime::World* world, runtime::Address node, Instant deadl
   COT_CO_ASSIGN(const Json proof,
                 co_await Say(world, node, std::move(answer), deadline, credentials));
   if (!client.IsProof(proof["proof"].Text())) {
-    co_return Fail(ErrorCode::kUntrusted, "It does not know the user's password.");
+    co_return Fail(ErrorCode::kUntrusted,
+                   "The server could not prove that it knows the user's password.");
   }
   login.token = proof["token"].Text();
   co_return Ok();
@@ -352,7 +353,7 @@ std::vector<Result<NodeReport>> AskStatus(const std::vector<runtime::Address>& n
     if (!answer) {
       reports.push_back(std::unexpected(std::move(answer.error())));
     } else if ((*answer)["node"].Text().empty()) {
-      reports.push_back(Fail(ErrorCode::kMalformed, "the answer is not a node's status"));
+      reports.push_back(Fail(ErrorCode::kMalformed, "The response is not a node status."));
     } else {
       reports.push_back(ParseNodeReport(std::move(*answer)));
     }

@@ -47,18 +47,17 @@ Result<std::unique_ptr<BackupArchive>> BackupArchive::Of(
     const bool by_range = keyspace.declared["partition"].Text() == "range";
     if (moment.revision == 0 && (!by_range || moment.at_ms == 0)) {
       if (!named) continue;
-      return Fail(
-          ErrorCode::kUnimplemented,
-          fmt::format("What is written to '{}' has no order that could be archived: raft and "
-                      "primary keyspaces have, and those that are partitioned by range.",
-                      keyspace.name));
+      return Fail(ErrorCode::kUnimplemented,
+                  fmt::format("Keyspace '{}' cannot be archived: only raft, primary and "
+                              "range-partitioned keyspaces have an ordered change log.",
+                              keyspace.name));
     }
     if (keyspace.archived.at_ms == 0) keyspace.archived = moment;
     archive->followed_.push_back(std::make_unique<Followed>(copy, keyspace));
   }
   for (const std::string& name : keyspaces) {
     if (backup.manifest.Find(name) != nullptr) continue;
-    return Fail(ErrorCode::kNoKeyspace, fmt::format("The backup has no '{}'.", name));
+    return Fail(ErrorCode::kNoKeyspace, fmt::format("The backup has no keyspace '{}'.", name));
   }
   return archive;
 }

@@ -64,7 +64,7 @@ Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
   what.Set("do", "copy").Set("passwords", manifest.salt.empty() ? "no" : "yes");
   Result<Json> users = AskCluster(cluster, Post("/users", what), kChangePatience);
   if (!users && !IsLeftOut(users.error())) return std::unexpected(std::move(users.error()));
-  if (!users) fmt::print(stderr, "Left out: users. {}\n", Describe(users.error()));
+  if (!users) fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
   if (users) manifest.users = std::move(*users);
 
   COT_ASSIGN(const Json answer, NewestMap(cluster, "/settings", kReadPatience));
@@ -78,9 +78,9 @@ std::string ClusterText(const BackupManifest& manifest) {
   const Json& users = manifest.users;
   std::string text = "no users";
   if (users["users"].Int() + users["roles"].Int() > 0) {
-    text = fmt::format("{} and {}{}", Counted(users["users"].Int(), "user"),
-                       Counted(users["roles"].Int(), "role"),
-                       users["passwords"].Bool() ? "" : ", without passwords: it is not sealed");
+    text = fmt::format(
+        "{} and {}{}", Counted(users["users"].Int(), "user"), Counted(users["roles"].Int(), "role"),
+        users["passwords"].Bool() ? "" : ", without passwords (the backup is not encrypted)");
   }
   const auto settings = static_cast<std::int64_t>(manifest.settings["told"].items().size());
   return fmt::format("{}; {}", text, Counted(settings, "setting"));
@@ -98,15 +98,17 @@ Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManif
   };
   tell("Restored users", "users");
   tell("Restored roles", "roles");
-  tell("Were there, and stay as they are", "kept");
-  tell("Not given back, as these roles allow something else here", "withheld");
+  tell("Already existed, left unchanged", "kept");
+  tell("Role assignments skipped, because these roles have different grants in this cluster",
+       "withheld");
   if (!manifest.users["passwords"].Bool() && !done["users"].items().empty()) {
     text +=
-        "The backup is not sealed, so it has no passwords: `coterie user password NAME` sets one, "
-        "and certificates of those names work.\n";
+        "The backup is not encrypted, so it has no passwords. Set them with `coterie user password "
+        "NAME`; client certificates still work.\n";
   }
-  text += done["enabled"].Bool() ? "Every door asks for a user: --user NAME, or COTERIE_USER.\n"
-                                 : "Users are not asked for yet: `coterie auth enable`.\n";
+  text += done["enabled"].Bool()
+              ? "Authentication is enabled: pass --user NAME or set COTERIE_USER.\n"
+              : "Authentication is disabled. Enable it with `coterie auth enable`.\n";
   return text;
 }
 
@@ -123,7 +125,7 @@ Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupMa
     }
     if (!IsLeftOut(set.error())) return std::unexpected(set.error());
     const std::string& keyspace = one["keyspace"].Text();
-    text += fmt::format("Left out: {}{}{}. {}\n", keyspace, keyspace.empty() ? "" : ": ",
+    text += fmt::format("Skipped {}{}{}: {}\n", keyspace, keyspace.empty() ? "" : ": ",
                         one["name"].Text(), Describe(set.error()));
   }
   const auto& revocations = manifest.settings["revocations"].items();

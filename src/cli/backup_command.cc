@@ -95,7 +95,7 @@ int Create(const BackupOptions& options) {
     const int code = Complain(made.error());
     const auto begun = ReadManifest(places, options.dir, backups->key);
     if (begun && !begun->complete) {
-      fmt::print(stderr, "What is in {} is kept: the same command goes on from there.\n",
+      fmt::print(stderr, "The partial backup in {} is kept. Run the same command to resume it.\n",
                  options.dir);
     }
     return code;
@@ -143,7 +143,9 @@ int List(const BackupOptions& options) {
 /// All that is wrong with a backup, and with those that it needs as far as it does.
 Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
   std::vector<std::string> damage;
-  if (!backup.manifest.complete) damage.emplace_back("It was cut short, and lacks keyspaces.");
+  if (!backup.manifest.complete)
+    damage.emplace_back(
+        "The backup is incomplete: it was interrupted before all keyspaces were copied.");
   for (const auto& earlier : backup.manifest.since) {
     const auto found = backup.Earlier(earlier.id);
     if (found) continue;
@@ -165,8 +167,8 @@ Result<std::unique_ptr<OpenBackup>> Opened(const Backups& backups, const BackupO
   COT_ASSIGN(auto backup, OpenBackup::Open(*backups.places, options.dir, backups.key));
   if (!backups.key.secret.empty() && backup->manifest.salt.empty()) {
     return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("{} is not sealed: anybody may have changed it. Name no key to trust "
-                            "it nevertheless.",
+                fmt::format("{} is not encrypted, so --key-file cannot authenticate it. Omit "
+                            "--key-file to use it anyway.",
                             options.dir));
   }
   return backup;
@@ -217,7 +219,7 @@ int Archive(const BackupOptions& options) {
   const BackupCopy copy{.session = *backups->session, .cluster = options.cluster};
   const auto archive = BackupArchive::Of(copy, **backup, options.keyspaces);
   if (!archive) return Complain(archive.error());
-  fmt::print(stderr, "What is written to {} goes to {}, until this is stopped.\n",
+  fmt::print(stderr, "Archiving writes to {} in {} until interrupted.\n",
              Listed((*archive)->keyspaces()), options.dir);
   const Status done = FollowUntilStopped(**archive, signals);
   return done ? kExitOk : Complain(done.error());
@@ -283,12 +285,12 @@ void ResumeViews(const BackupOptions& options, const std::vector<std::string>& k
 
 int Restore(const BackupOptions& options) {
   if (!options.at.empty() && options.keyspaces.empty()) {
-    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "--at is for some keyspaces: name them with --keyspace."});
+    return Complain(
+        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "--at requires --keyspace."});
   }
   if (!options.as.empty() && options.keyspaces.size() != 1) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "--as is for one keyspace: name it with --keyspace."});
+                          "--as requires exactly one --keyspace."});
   }
   const Result<Backups> backups = BeginAt(options);
   if (!backups) return Complain(backups.error());
@@ -315,7 +317,7 @@ int Restore(const BackupOptions& options) {
     const BackedUpKeyspace* const from = manifest.Find(name);
     if (from == nullptr) {
       return Complain(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
-                            fmt::format("The backup has no '{}'.", name)});
+                            fmt::format("The backup has no keyspace '{}'.", name)});
     }
     const std::string& to = options.as.empty() ? name : options.as;
     const Result<std::string> done =
@@ -345,14 +347,16 @@ void Add(Command& parent, Run& run, const std::string& name, const std::string& 
          Perform perform, Take take) {
   Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<BackupOptions>();
-  command->AddOption("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")->Required();
+  command->AddOption("directory", options->dir, "backup directory, or s3://BUCKET/PREFIX")
+      ->Required();
   take(*command, *options);
   command
-      ->AddOption("--key-file", options->key_file, "seals the backup: 32 bytes, or as hexadecimal")
+      ->AddOption("--key-file", options->key_file,
+                  "file with the backup's encryption key: 32 bytes, or 64 hexadecimal digits")
       ->TypeName("FILE");
   command
       ->AddOption("--endpoint-url", options->endpoint_url,
-                  "of an S3-compatible store that is not Amazon's, instead of AWS_ENDPOINT_URL")
+                  "URL of an S3-compatible store; overrides AWS_ENDPOINT_URL")
       ->TypeName("URL");
   AddOutput(*command, options->format);
   command->OnChosen(
@@ -361,7 +365,7 @@ void Add(Command& parent, Run& run, const std::string& name, const std::string& 
 
 void TakeCluster(Command& command, BackupOptions& options) {
   command
-      .AddOption("--keyspace", options.keyspaces, "these only, instead of all; may be given again")
+      .AddOption("--keyspace", options.keyspaces, "only these keyspaces; repeatable (default: all)")
       ->TypeName("NAME,...")
       ->Delimiter(',');
   AddClusterChoice(command, options.cluster);
@@ -370,13 +374,12 @@ void TakeCluster(Command& command, BackupOptions& options) {
 }  // namespace
 
 void AddBackup(Command& app, Run& run) {
-  Command* command =
-      app.AddSubcommand("backup", "Copy what keyspaces hold, check a copy, bring it back.");
+  Command* command = app.AddSubcommand("backup", "Create, verify and restore backups.");
   command->RequireSubcommand();
   command->SetFooter(
-      R"(A directory may also be s3://BUCKET/PREFIX: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY,
-AWS_REGION and, for a store that is not Amazon's, AWS_ENDPOINT_URL say where that is.
-Of what `archive` has written down, `restore --at '2026-12-20 14:05:10'` takes what was before.
+      R"(For s3://BUCKET/PREFIX, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and
+AWS_ENDPOINT_URL for a store other than Amazon S3. Point-in-time recovery, such as
+`restore --keyspace main --at '2026-12-20 14:05:10'`, needs `backup archive` to have been running.
 Examples:
   coterie backup create /backups/monday
   coterie backup create /backups/tuesday --since /backups/monday
@@ -385,44 +388,49 @@ Examples:
   coterie backup restore /backups/monday --keyspace main --as main-of-monday
   coterie backup restore /backups/monday --users --settings)");
   Add(*command, run, "create",
-      "Copy keyspaces as they are at one moment, while they are used; one that was cut short goes "
-      "on.",
+      "Back up keyspaces online, each as a consistent snapshot. Resumes an interrupted backup.",
       Create, [](Command& c, BackupOptions& o) {
         TakeCluster(c, o);
-        c.AddOption("--rate", o.rate, "at most so much a second, for the sake of who writes")
+        c.AddOption("--rate", o.rate,
+                    "maximum bytes copied per second, to limit the impact on clients")
+            ->TypeName("BYTES")
             ->ShowDefault();
-        c.AddOption("--since", o.since, "an earlier backup: only what changed is written")
+        c.AddOption("--since", o.since, "create an incremental backup based on this earlier backup")
             ->TypeName("DIRECTORY");
       });
   Add(*command, run, "archive",
-      "Go on writing down what is written to a backup's keyspaces, until it is stopped: they can "
-      "be restored as they were at any time since.",
+      "Continuously archive writes to a backup's keyspaces for point-in-time recovery. Runs until "
+      "interrupted.",
       Archive, TakeCluster);
-  Add(*command, run, "list", "Show a backup, or those in a directory.", List,
+  Add(*command, run, "list", "Show a backup, or list the backups in a directory.", List,
       [](Command&, BackupOptions&) {});
   Add(*command, run, "verify",
-      "Read all of a backup, and name what is damaged: file, keyspace, keys. Exit code 8: "
-      "something "
-      "is.",
+      "Read a whole backup and report damaged files, keyspaces and keys. Exits with 8 if any are "
+      "damaged.",
       Verify, [](Command&, BackupOptions&) {});
-  Add(*command, run, "restore", "Bring keyspaces back, into this cluster or another, and compare.",
+  Add(*command, run, "restore",
+      "Restore keyspaces into this or another cluster, and compare the result with the backup.",
       Restore, [](Command& c, BackupOptions& o) {
         TakeCluster(c, o);
-        c.AddOption("--as", o.as, "under this name; with one --keyspace")->TypeName("NAME");
+        c.AddOption("--as", o.as, "restore under this name; requires exactly one --keyspace")
+            ->TypeName("NAME");
         c.AddOption("--at", o.at,
-                    "as it was at that time (UTC) or revision, of what `archive` has written down")
+                    "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
+                    "and data from `backup archive`")
             ->TypeName("TIME|REVISION");
-        c.AddOption("--scratch", o.scratch, "where a copy lies meanwhile, with --at")
+        c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
             ->TypeName("DIRECTORY")
             ->ShowDefault();
         c.AddOption("--replicas", o.replicas,
-                    "of the keyspaces that are made, where there are fewer machines than before")
+                    "replica count of the restored keyspaces, for a smaller cluster (default: as "
+                    "in the backup)")
             ->InRange(1, 7);
-        c.AddFlag("--replace", o.replace, "drop what is there under that name first");
-        c.AddFlag("--users", o.users, "bring back users, roles and grants that are not there");
+        c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
+        c.AddFlag("--users", o.users,
+                  "restore the users, roles and grants that do not exist in the cluster");
         c.AddFlag("--settings", o.settings,
-                  "bring back what `coterie set` said, quotas, and revoked certificates");
-        c.AddFlag("--everything", o.everything, "all keyspaces, settings and users");
+                  "restore run-time settings, quotas and certificate revocations");
+        c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
       });
 }
 

@@ -79,7 +79,9 @@ Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace
     return std::tuple(avoided.contains(node.name), Leads(node, name), node.id);
   });
   const keyspace::Traits* const kind = keyspace::FindTraits(keyspace["replication"].Text());
-  if (kind == nullptr) return Fail(ErrorCode::kNewerData, "A keyspace of an unknown kind.");
+  if (kind == nullptr)
+    return Fail(ErrorCode::kNewerData,
+                "The keyspace uses a replication protocol that this version does not know.");
   const bool any_node =
       kind->model == keyspace::Model::kRegisters || keyspace["partition"].Text() == "range";
   if (any_node && !nodes.empty()) {
@@ -107,7 +109,8 @@ Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace
     if (!place.shards.empty()) places.push_back(std::move(place));
   }
   if (!left.empty() || places.empty()) {
-    return Fail(ErrorCode::kNotReplica, fmt::format("No node that answers has all of {}.", name));
+    return Fail(ErrorCode::kNotReplica,
+                fmt::format("No reachable node has a complete copy of keyspace '{}'.", name));
   }
   // Who has the first one has the list of streams, which comes back first.
   std::ranges::partition(

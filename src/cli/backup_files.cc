@@ -79,7 +79,8 @@ Result<OpenBackup*> OpenBackup::Earlier(std::uint64_t id) {
   auto& open = earlier_[id];
   if (open != nullptr) return open.get();
   const auto known = std::ranges::find(manifest.since, id, &BackupManifest::Earlier::id);
-  if (known == manifest.since.end()) return Damaged("a block of a backup that is not named");
+  if (known == manifest.since.end())
+    return Damaged("a block refers to a base backup that the manifest does not list");
   std::string dir = known->dir;
   const auto id_in = [this](const std::string& one) { return BackupIdIn(places_, one); };
   if (id_in(dir) != id) {
@@ -87,14 +88,15 @@ Result<OpenBackup*> OpenBackup::Earlier(std::uint64_t id) {
     const auto found = std::ranges::find(beside, id, id_in);
     if (found == beside.end()) {
       return Fail(ErrorCode::kNotFound,
-                  fmt::format("{} needs the backup of {}, which was in {}. Put it beside this one.",
+                  fmt::format("{} needs the base backup from {}, last seen in {}. Put it in the "
+                              "same parent directory.",
                               dir_, security::DateText(known->begun_s), known->dir));
     }
     dir = *found;
   }
   COT_ASSIGN(auto found, Open(places_, dir, key_));
   if (found->manifest.salt.empty() != manifest.salt.empty()) {
-    return Damaged(fmt::format("{} is not the backup that {} needs", dir, dir_));
+    return Damaged(fmt::format("{} is not the base backup of {}", dir, dir_));
   }
   open = std::move(found);
   return open.get();
@@ -117,7 +119,8 @@ Result<StoredBlock> OpenBackup::Load(const BlockPlace& place, int depth) {
   // Among what is sealed anybody may have put a block that is not.
   const auto plain = seal() == nullptr ? storage::BackupBlockLength(bytes) : std::nullopt;
   const auto length = plain ? plain : FrameLength(bytes);
-  if (!length) return in_file({errors::kDamagedBackup, Outcome::kNotApplied, "no block begins"});
+  if (!length)
+    return in_file({errors::kDamagedBackup, Outcome::kNotApplied, "invalid block header"});
   block.stored = *length;
   COT_ASSIGN(bytes, Read(place.file, place.offset, *length));
   if (plain) {
@@ -127,7 +130,7 @@ Result<StoredBlock> OpenBackup::Load(const BlockPlace& place, int depth) {
     if (!frame) return in_file(std::move(frame.error()));
     StoredBlock like;
     if (frame->like.backup != 0) {
-      if (depth == kDepthMax) return Damaged("blocks that are like each other");
+      if (depth == kDepthMax) return Damaged("blocks refer to each other in a cycle");
       COT_ASSIGN(like, Load(frame->like, depth + 1));
       block.whole = like.whole;
     }
@@ -199,9 +202,8 @@ Result<std::vector<std::string>> DamageOf(OpenBackup& backup, const std::string&
   }
   if (!ended) note("up to the last");
   if (damage.empty() && !digest.SameAs(part.digest)) {
-    damage.push_back(
-        fmt::format("{}: keyspace {}: it is not the file that was written: {} instead of {}",
-                    part.file, keyspace, digest.ToText(), part.digest.ToText()));
+    damage.push_back(fmt::format("{}: keyspace {}: digest mismatch: found {}, expected {}",
+                                 part.file, keyspace, digest.ToText(), part.digest.ToText()));
   }
   return damage;
 }

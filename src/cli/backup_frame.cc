@@ -83,19 +83,19 @@ std::size_t FindFrame(std::string_view bytes) { return bytes.find(kMagic, 1); }
 Result<OpenedFrame> OpenFrame(std::string_view frame, const security::Seal* seal,
                               std::string_view about) {
   const auto length = FrameLength(frame);
-  if (!length) return Damaged("no block begins here");
-  if (frame.size() < *length) return Damaged("a block is cut off");
+  if (!length) return Damaged("invalid block header");
+  if (frame.size() < *length) return Damaged("a block is truncated");
   std::string_view in =
       frame.substr(storage::kBackupHeadBytes, *length - storage::kBackupHeadBytes);
   if (Crc32c(in) != LoadFixed32(frame.data() + kMagic.size() + 4)) {
     return Damaged("a block's checksum does not match");
   }
-  if (in.empty() || in.front() != kVersion) return Damaged("a block of another version");
+  if (in.empty() || in.front() != kVersion) return Damaged("a block has an unknown format version");
   in.remove_prefix(1);
   std::string opened;
   if (seal != nullptr) {
     auto plain = seal->Open(in, about);
-    if (!plain) return Damaged("a block was changed, or sealed with another key");
+    if (!plain) return Damaged("a block was modified, or encrypted with another key");
     opened = std::move(*plain);
     in = opened;
   }
@@ -103,7 +103,8 @@ Result<OpenedFrame> OpenFrame(std::string_view frame, const security::Seal* seal
   const auto file = backup ? GetLengthPrefixed(in) : std::nullopt;
   const auto offset = file ? GetVarint(in) : std::nullopt;
   const auto bytes = offset ? GetVarint(in) : std::nullopt;
-  if (!bytes || *bytes > storage::kBackupBlockBytesMax) return Damaged("a block's head is cut off");
+  if (!bytes || *bytes > storage::kBackupBlockBytesMax)
+    return Damaged("a block header is truncated");
   return OpenedFrame{
       .like = {*backup, std::string(*file), *offset}, .bytes = *bytes, .packed = std::string(in)};
 }
@@ -114,7 +115,7 @@ Result<std::string> Unpack(const OpenedFrame& frame, std::string_view like) {
   std::string block(frame.bytes, '\0');
   const std::size_t size = ZSTD_decompressDCtx(unpacker.get(), block.data(), block.size(),
                                                frame.packed.data(), frame.packed.size());
-  if (ZSTD_isError(size) || size != block.size()) return Damaged("a block cannot be unpacked");
+  if (ZSTD_isError(size) || size != block.size()) return Damaged("a block cannot be decompressed");
   return block;
 }
 

@@ -141,7 +141,7 @@ Result<Json> ReadDocument(BackupPlaces& places, const std::string& dir) {
   if (!document) return damaged();
   const std::int64_t format = (*document)["format"].Int();
   if (format != kFormat && format != kFirstFormat) {
-    return Fail(ErrorCode::kNewerData, fmt::format("{} was made by a newer version.", dir));
+    return Fail(ErrorCode::kNewerData, fmt::format("{} was created by a newer version.", dir));
   }
   return document;
 }
@@ -203,8 +203,8 @@ Result<BackupKey> ReadBackupKey(const std::string& path) {
   if (secret) return BackupKey{*secret};
   if (text->size() == security::kSealKeyBytes) return BackupKey{std::move(*text)};
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("{} is no key: that is 32 bytes, or 64 hexadecimal digits, as `openssl "
-                          "rand -hex 32` makes them.",
+              fmt::format("{} is not a valid key: expected 32 bytes or 64 hexadecimal digits. "
+                          "Create one with `openssl rand -hex 32`.",
                           path));
 }
 
@@ -234,8 +234,8 @@ Result<BackupManifest> ReadManifest(BackupPlaces& places, const std::string& dir
   const std::string& wanted = document["key"].Text();
   if (key.name() != wanted) {
     return Fail(ErrorCode::kPermissionDenied,
-                fmt::format("{} is sealed with key {}{}.", dir, wanted,
-                            key.secret.empty() ? std::string(", and none is named")
+                fmt::format("{} is encrypted with key {}{}.", dir, wanted,
+                            key.secret.empty() ? std::string("; pass it with --key-file")
                                                : fmt::format(", not with {}", key.name())));
   }
   const auto sealed = security::FromBase64(document["sealed"].Text());

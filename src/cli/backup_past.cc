@@ -29,7 +29,7 @@ constexpr std::uint64_t kExpectedMs = 2000;
 constexpr char kOwn = '\0';
 
 std::unexpected<Error> Malformed() {
-  return Fail(ErrorCode::kMalformed, "a record of another model");
+  return Fail(ErrorCode::kMalformed, "The archive contains a record of another data model.");
 }
 
 /// The key of a record as a backup has it, of a key-value pair or of an item.
@@ -126,9 +126,9 @@ Status Check(const BackedUpKeyspace& from, const BackupMoment& until) {
   const auto bad = [&](const std::string& why) {
     return Fail(ErrorCode::kInvalidArgument, fmt::format("'{}' {}", from.name, why));
   };
-  if (end.at_ms == 0)
-    return bad("has no archive: without --at it comes back as the backup has it.");
-  if (until.revision != 0 && begin.revision == 0) return bad("has times, and no revisions.");
+  if (end.at_ms == 0) return bad("has no archive. Omit --at to restore it as of the backup.");
+  if (until.revision != 0 && begin.revision == 0)
+    return bad("is archived by time only. Pass a time to --at.");
   if (until.revision != 0) {
     if (until.revision >= begin.revision && until.revision <= end.revision) return Ok();
     return bad(fmt::format("is archived from revision {} to {}.", begin.revision, end.revision));
@@ -191,7 +191,8 @@ Result<BackupMoment> ParseMoment(const std::string& text) {
   if (!whole) {
     return Fail(
         ErrorCode::kInvalidArgument,
-        fmt::format("'{}' is neither a revision nor a time: 2026-12-20 14:05:10, in UTC.", text));
+        fmt::format("'{}' is neither a revision nor a UTC time such as '2026-12-20 14:05:10'.",
+                    text));
   }
   const std::int64_t days = std::chrono::sys_days(date).time_since_epoch().count();
   const std::int64_t minutes = (days * 24 + hour) * 60 + minute;
@@ -275,15 +276,15 @@ Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, 
   }
   RemoveTree(dir);
   if (!done) return done;
-  *done += fmt::format("It is as of {}.\n",
+  *done += fmt::format("Restored as of {}.\n",
                        at.revision == 0 ? TimeText(at.at_ms)
                        : at.at_ms == 0
                            ? fmt::format("revision {}", at.revision)
                            : fmt::format("{}, revision {}", TimeText(at.at_ms), at.revision));
   if (until.at_ms > at.at_ms + kExpectedMs) {
     *done +=
-        "What was written from then on was archived together later: --at REVISION takes some "
-        "of it.\n";
+        "Later writes were archived in one batch after that time. Use --at REVISION to restore "
+        "part of it.\n";
   }
   return done;
 }

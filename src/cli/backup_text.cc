@@ -50,7 +50,7 @@ Json ToJson(const BackupManifest& manifest, const std::string& dir) {
 std::string ToText(const BackupManifest& manifest, const std::string& dir) {
   std::string text = fmt::format(
       "{}  {}  cluster {}, {}{}\n", dir, security::DateText(manifest.begun_s), manifest.cluster,
-      manifest.complete ? "complete" : "NOT COMPLETE", manifest.salt.empty() ? "" : ", sealed");
+      manifest.complete ? "complete" : "NOT COMPLETE", manifest.salt.empty() ? "" : ", encrypted");
   std::vector<std::string> needed;
   for (const auto& earlier : manifest.since) needed.push_back(earlier.dir);
   if (!needed.empty()) text += fmt::format("  needs {}\n", Listed(needed));

@@ -80,8 +80,7 @@ void PrintText(const Json& report) {
              report["mean_us"].Double(), report["p50_us"].Double(), report["p99_us"].Double(),
              report["p999_us"].Double(), report["max_us"].Double());
   if (report["cpu_us_per_call"].IsNull()) return;
-  fmt::print("processor time of the servers: {:.1f} us per call\n",
-             report["cpu_us_per_call"].Double());
+  fmt::print("server CPU time: {:.1f} us per call\n", report["cpu_us_per_call"].Double());
 }
 
 int Tell(const BenchOptions& options, std::string_view op, const LoadResult& result, Duration cpu) {
@@ -157,58 +156,71 @@ int BenchBft(const BenchOptions& options) {
 }  // namespace
 
 void AddBench(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("bench", "Measure a cluster.");
+  Command* command = app.AddSubcommand("bench", "Benchmark a cluster.");
   command->RequireSubcommand();
-  Command* etcd = command->AddSubcommand("etcd", "Load anything that speaks etcd v3.");
+  Command* etcd = command->AddSubcommand("etcd", "Generate load against any etcd v3 server.");
   const auto options = std::make_shared<BenchOptions>();
   LoadSpec& load = options->load;
   static const std::map<std::string, LoadSpec::Op> kOps = {{"put", LoadSpec::Op::kPut},
                                                            {"range", LoadSpec::Op::kRange}};
-  etcd->AddOption("--endpoints", options->endpoints, "etcd addresses")
+  etcd->AddOption("--endpoints", options->endpoints, "etcd client addresses")
+      ->TypeName("HOST:PORT,...")
       ->Delimiter(',')
       ->ShowDefault();
   AddCertificates(*etcd, load.certs);
-  etcd->AddChoice("--op", load.op, kOps, "put, or range: a linearizable read of one key");
+  etcd->AddChoice("--op", load.op, kOps,
+                  "operation: put, or range for a linearizable read of one key (default: put)");
   etcd->AddFlag("--leader", load.leader_only, "connect to the leader only");
-  etcd->AddOption("--clients", load.connections, "connections")->ShowDefault()->InRange(1, 10'000);
-  etcd->AddOption("--inflight", load.inflight, "calls under way at once, over all connections")
+  etcd->AddOption("--clients", load.connections, "number of connections")
+      ->ShowDefault()
+      ->InRange(1, 10'000);
+  etcd->AddOption("--inflight", load.inflight, "concurrent requests across all connections")
       ->ShowDefault()
       ->InRange(1, 100'000);
-  etcd->AddOption("--seconds", options->seconds, "measured time, after one second of warm-up")
+  etcd->AddOption("--seconds", options->seconds,
+                  "duration of the measurement, after one second of warm-up")
       ->ShowDefault()
       ->InRange(1, 86'400);
-  etcd->AddOption("--keys", load.keys, "how many different keys")->ShowDefault();
-  etcd->AddFlag("--loaded", load.loaded, "the keys are there: do not write them before a range");
-  etcd->AddOption("--key-bytes", load.key_bytes)->ShowDefault()->InRange(1, 4096);
-  etcd->AddOption("--value-bytes", load.value_bytes)->ShowDefault()->InRange(0, 1 << 20);
-  etcd->AddOption("--cpu-of", options->cpu_of, "process ids whose processor time is reported")
+  etcd->AddOption("--keys", load.keys, "number of distinct keys")->ShowDefault();
+  etcd->AddFlag("--loaded", load.loaded,
+                "the keys already exist; do not write them before --op range");
+  etcd->AddOption("--key-bytes", load.key_bytes, "key size")->ShowDefault()->InRange(1, 4096);
+  etcd->AddOption("--value-bytes", load.value_bytes, "value size")
+      ->ShowDefault()
+      ->InRange(0, 1 << 20);
+  etcd->AddOption("--cpu-of", options->cpu_of, "process ids whose CPU time is reported")
       ->Delimiter(',');
   AddOutput(*etcd, options->format);
   etcd->OnChosen([&run, options] { run = [options] { return Bench(*options); }; });
 
   Command* bft = command->AddSubcommand(
-      "bft", "Have clients sign writes to a pbft keyspace, and check their proofs.");
+      "bft", "Generate signed writes to a pbft keyspace and verify their proofs.");
   const auto signing = std::make_shared<BenchOptions>();
   signing->load.connections = 64;
   signing->load.keys = 10'000;
-  bft->AddOption("keyspace", signing->keyspace, "one that --keys-of owns")->Required();
-  bft->AddOption("--keys-of", signing->keys, "the directory of its owner's key")
+  bft->AddOption("keyspace", signing->keyspace, "a pbft keyspace owned by the key in --keys-of")
+      ->Required();
+  bft->AddOption("--keys-of", signing->keys, "directory with the keyspace owner's key")
       ->TypeName("DIR")
       ->ShowDefault();
   AddClusterChoice(*bft, signing->cluster);
-  bft->AddOption("--clients", signing->load.connections, "each with a key of its own")
+  bft->AddOption("--clients", signing->load.connections, "number of clients, each with its own key")
       ->ShowDefault()
       ->InRange(1, 1000);
-  bft->AddOption("--seconds", signing->seconds, "measured time, after one second of warm-up")
+  bft->AddOption("--seconds", signing->seconds,
+                 "duration of the measurement, after one second of warm-up")
       ->ShowDefault()
       ->InRange(1, 86'400);
-  bft->AddOption("--rate", signing->rate,
-                 "writes a second, of all clients; left out: each writes again once it is answered")
+  bft->AddOption(
+         "--rate", signing->rate,
+         "total writes per second (default: each client writes as fast as it gets responses)")
       ->InRange(1, 1'000'000);
-  bft->AddOption("--keys", signing->load.keys, "how many different keys")->ShowDefault();
-  bft->AddOption("--value-bytes", signing->load.value_bytes)->ShowDefault()->InRange(0, 256 << 10);
+  bft->AddOption("--keys", signing->load.keys, "number of distinct keys")->ShowDefault();
+  bft->AddOption("--value-bytes", signing->load.value_bytes, "value size")
+      ->ShowDefault()
+      ->InRange(0, 256 << 10);
   bft->AddOption("--cpu-of", signing->cpu_of,
-                 "process ids whose processor time is reported, with this one's")
+                 "process ids whose CPU time is reported, in addition to this process")
       ->Delimiter(',');
   AddOutput(*bft, signing->format);
   bft->OnChosen([&run, signing] { run = [signing] { return BenchBft(*signing); }; });

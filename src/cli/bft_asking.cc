@@ -19,9 +19,11 @@ Error ErrorOf(Verdict verdict) {
     return refused(ErrorCode::kPermissionDenied, "Only the keyspace's owner may do that.");
   }
   if (verdict == Verdict::kFull) {
-    return refused(ErrorCode::kTooLarge, "The keyspace is full: 64 MiB, or 10,000 clients.");
+    return refused(ErrorCode::kTooLarge,
+                   "The keyspace is full: the limits are 64 MiB and 10,000 clients.");
   }
-  return refused(ErrorCode::kCancelled, "Nothing is done: the key is not as expected.");
+  return refused(ErrorCode::kCancelled,
+                 "The key does not have the expected value; nothing was changed.");
 }
 
 }  // namespace
@@ -32,7 +34,9 @@ Result<ProofFile> AskFor(const BftOptions& options, proven::Op op, std::string k
   proven::Request request{.group = {}, .client = {}, .op = op, .key = std::move(key)};
   if (request.key.size() > proven::kKeyBytesMax ||
       (value && value->size() > proven::kValueBytesMax)) {
-    return Fail(ErrorCode::kTooLarge, "A key has at most 1 KiB, a value 256 KiB.");
+    return Fail(
+        ErrorCode::kTooLarge,
+        "The key or value is too large: the limits are 1 KiB for a key and 256 KiB for a value.");
   }
   request.value = std::move(value);
   request.expected = options.expected;
@@ -47,7 +51,7 @@ Command& AddBftCommand(Command& parent, Run& run, const std::string& name, const
   Command* command = parent.AddSubcommand(name, help);
   command
       ->AddOption("--keys", options->keys,
-                  "the directory of this client's key, and of those of the replicas it knows")
+                  "directory with this client's key and the known replica keys")
       ->TypeName("DIR")
       ->ShowDefault();
   command->OnChosen(
@@ -58,7 +62,7 @@ Command& AddBftCommand(Command& parent, Run& run, const std::string& name, const
 Command& AddAsking(Command& parent, Run& run, const std::string& name, const std::string& help,
                    PerformBft perform, const std::shared_ptr<BftOptions>& options) {
   Command& command = AddBftCommand(parent, run, name, help, perform, options);
-  command.AddOption("keyspace", options->keyspace, "one that is replicated by pbft")->Required();
+  command.AddOption("keyspace", options->keyspace, "name of a pbft keyspace")->Required();
   AddClusterChoice(command, options->cluster);
   AddOutput(command, options->format);
   return command;

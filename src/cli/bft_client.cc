@@ -81,7 +81,7 @@ Result<ProofFile> ReadProof(const std::string& path) {
   auto client = FromHex(file["client"].Text());
   const std::string& keyspace = file["keyspace"].Text();
   if (!lineage || !answer || !client || keyspace != lineage->current().keyspace) {
-    return Fail(ErrorCode::kMalformed, fmt::format("{} is no proof.", path));
+    return Fail(ErrorCode::kMalformed, fmt::format("{} is not a proof file.", path));
   }
   // The value stands there to be read: it must be the one that is proven.
   const Json& value = file["value"];
@@ -99,7 +99,8 @@ Result<BftClient> BftClient::Open(ClusterChoice cluster, std::string dir) {
   if (const auto held = ReadTextFile(path); held) {
     const auto seed = FromHex(std::string_view(*held).substr(0, 2 * security::kSeedBytes));
     auto key = security::SigningKey::Read(seed.value_or(""));
-    if (!key) return Fail(ErrorCode::kInvalidArgument, fmt::format("{} is no key.", path));
+    if (!key)
+      return Fail(ErrorCode::kInvalidArgument, fmt::format("{} is not a valid key file.", path));
     return BftClient(std::move(cluster), std::move(dir), std::move(*key));
   }
   COT_ASSIGN(security::SigningKey key, security::SigningKey::Make());
@@ -192,13 +193,15 @@ Result<proven::Lineage> BftClient::LineageOf(const std::string& keyspace) {
   for (const Told& told : all) {
     auto one = proven::DecodeRoster(BytesOf(told.report["roster"]));
     if (!one || one->keyspace != keyspace || (roster && *roster != *one)) {
-      return Untrusted(fmt::format("{} names other replicas than the rest do.", told.node));
+      return Untrusted(
+          fmt::format("{} reports a different replica set than the other nodes.", told.node));
     }
     roster = std::move(one);
   }
   if (!roster || all.size() < roster->group().quorum()) {
     return Fail(ErrorCode::kTooFewReplicas,
-                "its replicas are not known here yet, and too few nodes tell them");
+                "The keyspace's replica keys are not known to this client yet, and too few nodes "
+                "reported them.");
   }
   proven::Lineage lineage = WithPast(all, std::move(*roster));
   COT_TRY(Remember(lineage));
@@ -250,7 +253,7 @@ Result<BftClient::Outcome> BftClient::Ask(const std::string& keyspace, proven::R
       if (outcome || outcome.error().code == ErrorCode::kContended) return outcome;
       Error& error = outcome.error();
       if (error.code == errors::kUnproven) {
-        fmt::print(stderr, "{} proves nothing: {}\n", node.name, error.message);
+        fmt::print(stderr, "Invalid proof from {}: {}\n", node.name, error.message);
       }
       maybe = maybe || error.outcome == coterie::Outcome::kUnknown;
       // What a node says of the request counts before that another has no replica, or cannot be

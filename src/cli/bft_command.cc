@@ -105,8 +105,8 @@ int ChangeClient(const BftOptions& options, Op op) {
   if (!key || key->size() != security::kPublicKeyBytes) key = KeyOfNode(options);
   if (!key || key->size() != security::kPublicKeyBytes) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "A client is named by its key (`coterie bft key` there), a node that has "
-                          "a replica by its name."});
+                          "Expected a client key (the output of `coterie bft key`) or the name of "
+                          "a node with a replica."});
   }
   return Finish(options, AskFor(options, op, *key));
 }
@@ -131,14 +131,14 @@ Result<proven::Lineage> TrustedFor(const BftOptions& options, const ProofFile& p
       COT_TRY(trusted.Follow(proof.lineage));
       return trusted;
     }
-    return Fail(errors::kUnproven, "It is signed by other replicas than those.");
+    return Fail(errors::kUnproven, "The proof is signed by a different replica set.");
   }
   COT_ASSIGN(const BftClient client, BftClient::Open(options.cluster, options.keys));
   auto known = client.KnownLineage(keyspace);
   if (!known) {
     return Fail(errors::kUnproven,
-                fmt::format("Nothing here says whose signatures count for '{}'. Name them: "
-                            "--replicas, as `coterie bft evidence` shows it to who uses it.",
+                fmt::format("The replica set of '{}' is unknown. Pass --replicas with the value "
+                            "that `coterie bft evidence` prints for an existing client.",
                             keyspace));
   }
   (void)known->Follow(proof.lineage);  // it may be older than what is known here
@@ -159,7 +159,7 @@ int Verify(const BftOptions& options) {
   }
   if (options.format == OutputFormat::kJson) return Finish(options, proof);
   const auto& value = proof->answer.value;
-  fmt::print("'{}' {}{}\n{}\n", proof->key, value ? "is " : "holds nothing", value.value_or(""),
+  fmt::print("'{}' {}{}\n{}\n", proof->key, value ? "is " : "does not exist", value.value_or(""),
              WhenText(*proof));
   return kExitOk;
 }
@@ -168,19 +168,23 @@ int Verify(const BftOptions& options) {
 
 void AddBft(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "bft", "Use keyspaces whose nodes may lie: requests are signed, answers are proven.");
+      "bft",
+      "Use Byzantine fault-tolerant (pbft) keyspaces with signed requests and verified responses.");
   command->RequireSubcommand();
   command->SetFooter(
-      "First `coterie keyspace create ledger --replication pbft --replicas 4`, then `coterie bft "
-      "claim ledger`: until then it is nobody's.");
+      "Create a keyspace with `coterie keyspace create ledger --replication pbft --replicas "
+      "4`,\nthen become its owner with `coterie bft claim ledger`.");
   const auto options = std::make_shared<BftOptions>();
-  const auto key = [&options](Command& c) { c.AddOption("key", options->key)->Required(); };
-  const auto value = [&options](Command& c) { c.AddOption("value", options->value)->Required(); };
-  const auto proof = [&options](Command& c) {
-    c.AddOption("--proof", options->file, "keep the proof there")->TypeName("FILE");
+  const auto key = [&options](Command& c) {
+    c.AddOption("key", options->key, "the key")->Required();
   };
-  AddAsking(*command, run, "claim", "Become the owner of a keyspace that has none.", Claim,
-            options);
+  const auto value = [&options](Command& c) {
+    c.AddOption("value", options->value, "the new value")->Required();
+  };
+  const auto proof = [&options](Command& c) {
+    c.AddOption("--proof", options->file, "write the proof to this file")->TypeName("FILE");
+  };
+  AddAsking(*command, run, "claim", "Become the owner of an unowned keyspace.", Claim, options);
   Command& get = AddAsking(*command, run, "get", "Print the value of a key.", Get, options);
   key(get);
   proof(get);
@@ -189,30 +193,35 @@ void AddBft(Command& app, Run& run) {
   value(put);
   proof(put);
   Command& swap =
-      AddAsking(*command, run, "swap", "Set a key that holds what is expected.", Swap, options);
+      AddAsking(*command, run, "swap",
+                "Set a key only if it has the expected value (compare-and-swap).", Swap, options);
   key(swap);
   value(swap);
-  swap.AddOption("--expect", options->expected, "what it holds now; left out: nothing");
+  swap.AddOption("--expect", options->expected,
+                 "expected current value (default: the key must not exist)");
   proof(swap);
-  key(AddAsking(*command, run, "delete", "Remove a key.", Delete, options));
+  key(AddAsking(*command, run, "delete", "Delete a key.", Delete, options));
   const auto client = [&options](Command& c) {
     c.AddOption("client", options->key,
-                "its `coterie bft key`; or a node, which then writes for who uses Redis or "
-                "`coterie kv` there")
+                "the client's key from `coterie bft key`, or a node name to let that node write "
+                "for its Redis and `coterie kv` clients")
         ->Required();
   };
-  client(AddAsking(*command, run, "allow", "Let another client read and write.", Allow, options));
-  client(AddAsking(*command, run, "forbid", "Take that back.", Forbid, options));
-  AddBftCommand(*command, run, "key", "Print the key by which this client is known.", ShowKey,
-                options);
-  Command& verify = AddBftCommand(
-      *command, run, "verify", "Check a proof. Exit code 8: it proves nothing.", Verify, options);
-  verify.AddOption("file", options->file, "made by --proof")->Required();
+  client(
+      AddAsking(*command, run, "allow", "Allow another client to read and write.", Allow, options));
+  client(AddAsking(*command, run, "forbid", "Revoke a client's access.", Forbid, options));
+  AddBftCommand(*command, run, "key", "Print this client's public key.", ShowKey, options);
+  Command& verify =
+      AddBftCommand(*command, run, "verify", "Verify a proof file. Exits with 8 if it is invalid.",
+                    Verify, options);
+  verify.AddOption("file", options->file, "file written by --proof")->Required();
   verify.AddOption("--replicas", options->replicas,
-                   "whose signatures count; left out: those that --keys knows");
+                   "id of the trusted replica set, from `coterie bft evidence` (default: the set "
+                   "stored in --keys)");
   AddOutput(verify, options->format);
-  AddAsking(*command, run, "evidence", "Show who orders, and who has been caught lying.",
-            ShowEvidence, options);
+  AddAsking(*command, run, "evidence",
+            "Show the current primary and any evidence of equivocating replicas.", ShowEvidence,
+            options);
   AddSeveral(*command, run, options);
   AddSaving(*command, run, options);
 }

@@ -48,10 +48,11 @@ Task<Result<net::Http1Message>> Post(runtime::Stream* stream, std::string path, 
   std::array<char, 8192> buffer;
   for (;;) {
     COT_CO_ASSIGN(const std::size_t count, co_await stream->Read(std::span<char>(buffer)));
-    if (count == 0) co_return FailUnknown(ErrorCode::kConnectionClosed, "by the node");
+    if (count == 0)
+      co_return FailUnknown(ErrorCode::kConnectionClosed, "The node closed the connection.");
     parser.Feed({buffer.data(), count});
     auto next = parser.Next();
-    if (!next) co_return FailUnknown(ErrorCode::kMalformed, "not an HTTP/1.1 answer");
+    if (!next) co_return FailUnknown(ErrorCode::kMalformed, "The response is not HTTP/1.1.");
     if (*next) co_return std::move(**next);
   }
 }

@@ -26,7 +26,9 @@ using Items = std::map<std::string, std::string>;
 /// Of the steps that are written together.
 constexpr std::size_t kBytesTogether = proven::kValueBytesMax / 2;
 
-std::unexpected<Error> Malformed() { return Fail(ErrorCode::kMalformed, "an answer"); }
+std::unexpected<Error> Malformed() {
+  return Fail(ErrorCode::kMalformed, "The node's response is malformed.");
+}
 
 Result<proven::Changes> ChangesAfter(const BftOptions& options, const std::string& after) {
   COT_ASSIGN(const ProofFile read, AskFor(options, Op::kFollow, after));
@@ -59,7 +61,9 @@ Result<Items> ReadAll(const BftOptions& options, std::uint64_t* number) {
   for (;;) {
     COT_ASSIGN(const proven::Changes changes, ChangesAfter(options, std::to_string(*number)));
     if (changes.first > *number + 1) {
-      return Fail(ErrorCode::kContended, "More was changed than is remembered: try again.");
+      return Fail(
+          ErrorCode::kContended,
+          "The keyspace changed faster than its change history is kept. Retry the command.");
     }
     for (const proven::Moment& moment : changes.moments) {
       *number = moment.number;
@@ -75,7 +79,7 @@ Result<Items> ReadAll(const BftOptions& options, std::uint64_t* number) {
 int Save(const BftOptions& options) {
   if (ReadTextFile(options.value)) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          fmt::format("{} is there already: name another file.", options.value)});
+                          fmt::format("{} already exists. Choose another file.", options.value)});
   }
   std::uint64_t number = 0;
   const Result<Items> items = ReadAll(options, &number);
@@ -97,7 +101,8 @@ int Save(const BftOptions& options) {
 Result<std::vector<Step>> ReadSteps(const std::string& path) {
   COT_ASSIGN(const std::string text, ReadTextFile(path));
   const Json document = Json::Parse(text).value_or(Json());
-  const auto other = Fail(ErrorCode::kMalformed, fmt::format("{} is not of `bft save`.", path));
+  const auto other =
+      Fail(ErrorCode::kMalformed, fmt::format("{} was not written by `coterie bft save`.", path));
   if (document["items"].IsNull()) return other;
   std::vector<Step> steps;
   for (const Json& item : document["items"].items()) {
@@ -137,19 +142,20 @@ int Load(const BftOptions& options) {
   }
   done = Write(options, together);
   if (!done) return Complain(done.error());
-  fmt::print("{} keys are in {}.\n", all->size(), options.keyspace);
+  fmt::print("Loaded {} keys into {}.\n", all->size(), options.keyspace);
   return kExitOk;
 }
 
 }  // namespace
 
 void AddSaving(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
-  AddAsking(parent, run, "save", "Write all keys and values into a file, as of one moment.", Save,
-            options)
-      .AddOption("file", options->value, "to be made")
+  AddAsking(parent, run, "save", "Save a consistent snapshot of all keys and values to a file.",
+            Save, options)
+      .AddOption("file", options->value, "file to create")
       ->Required();
-  AddAsking(parent, run, "load", "Put all that `save` has written; other keys stay.", Load, options)
-      .AddOption("file", options->value, "made by save")
+  AddAsking(parent, run, "load", "Load a file written by `bft save`. Other keys are kept.", Load,
+            options)
+      .AddOption("file", options->value, "file written by `bft save`")
       ->Required();
 }
 

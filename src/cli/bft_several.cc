@@ -38,7 +38,9 @@ Result<Step> StepOf(const std::string& text) {
   if (known && !step.key.empty()) return step;
   return Fail(
       ErrorCode::kInvalidArgument,
-      fmt::format("'{}': 'expect K VALUE', 'expect K', 'put K VALUE' or 'delete K'.", text));
+      fmt::format(
+          "Invalid step '{}': expected 'expect K VALUE', 'expect K', 'put K VALUE' or 'delete K'.",
+          text));
 }
 
 int Transact(const BftOptions& options) {
@@ -49,7 +51,8 @@ int Transact(const BftOptions& options) {
     steps.push_back(std::move(*step));
   }
   if (steps.size() > proven::kStepsMax) {
-    return Complain(Error{ErrorCode::kTooManyOperations, Outcome::kNotApplied, "At most 64."});
+    return Complain(Error{ErrorCode::kTooManyOperations, Outcome::kNotApplied,
+                          "A transaction can have at most 64 steps."});
   }
   const Result<ProofFile> done = AskFor(options, Op::kTransact, "", proven::Encode(steps));
   if (done) return kExitOk;
@@ -81,7 +84,7 @@ int Follow(const BftOptions& options) {
     const auto changes = proven::DecodeChanges(read->answer.result.value_or(""));
     if (!changes) return Complain(Error{ErrorCode::kMalformed, Outcome::kNotApplied, {}});
     const bool gap = !after.empty() && std::stoull(after) + 1 < changes->first;
-    if (gap) fmt::print(stderr, "Changes before {} are not kept any more.\n", changes->first);
+    if (gap) fmt::print(stderr, "Changes before {} are no longer retained.\n", changes->first);
     after = std::to_string(changes->last);
     for (const proven::Moment& moment : changes->moments) {
       after = std::to_string(moment.number);
@@ -107,7 +110,7 @@ int ShowEvidence(const BftOptions& options) {
   const auto all = client->AskAll(options.keyspace);
   if (!all) return Complain(all.error());
   const proven::Roster& current = lineage->current();
-  fmt::print("{} replicas, of which {} may lie; --replicas {}\n", current.keys.size(),
+  fmt::print("{} replicas, tolerating {} faulty; --replicas {}\n", current.keys.size(),
              current.group().faults(), Hex(current.Id()));
   std::set<std::string> shown;
   for (const BftClient::Told& told : *all) {
@@ -119,31 +122,32 @@ int ShowEvidence(const BftOptions& options) {
       for (const proven::Roster& roster : lineage->rosters()) {
         if (!found || !pbft::IsProven(roster.group(), proven::RosterKeys(roster), *found)) continue;
         const std::string line = fmt::format(
-            "node {} lies: it signed {}, and {}", found->first.replica.value,
+            "node {} equivocated: it signed both {} and {}", found->first.replica.value,
             pbft::ToText(found->first.statement), pbft::ToText(found->second.statement));
         if (shown.insert(line).second) fmt::print("{}\n", line);
       }
     }
   }
-  if (shown.empty()) fmt::print("Nobody has contradicted itself.\n");
+  if (shown.empty()) fmt::print("No replica has signed conflicting statements.\n");
   return kExitOk;
 }
 
 void AddSeveral(Command& parent, Run& run, const std::shared_ptr<BftOptions>& options) {
-  Command& txn = AddAsking(parent, run, "txn", "Change several keys together, or none of them.",
-                           Transact, options);
+  Command& txn =
+      AddAsking(parent, run, "txn", "Change several keys atomically.", Transact, options);
   txn.AddOption("steps", options->steps,
-                "each in quotes: 'put K VALUE', 'delete K', 'expect K VALUE' (or nothing is done; "
-                "without a value: that there is none)")
+                "quoted steps: 'put K VALUE', 'delete K', 'expect K VALUE' (abort unless K has "
+                "that value) or 'expect K' (abort if K exists)")
       ->Required();
-  Command& list = AddAsking(parent, run, "list", "Print keys and values, in order.", List, options);
-  list.AddOption("--from", options->key, "the first key");
-  list.AddOption("--to", options->end, "the key that it ends before");
-  Command& follow = AddAsking(parent, run, "follow", "Print changes in their order, as they come.",
-                              Follow, options);
-  follow.AddOption("--after", options->value, "the number of the last one that is known")
+  Command& list =
+      AddAsking(parent, run, "list", "List keys and values in key order.", List, options);
+  list.AddOption("--from", options->key, "first key (inclusive)");
+  list.AddOption("--to", options->end, "end key (exclusive)");
+  Command& follow = AddAsking(parent, run, "follow",
+                              "Print changes in order as they are committed.", Follow, options);
+  follow.AddOption("--after", options->value, "start after the change with this number")
       ->NonNegative();
-  follow.AddOption("--count", options->count, "end after so many");
+  follow.AddOption("--count", options->count, "stop after this many changes");
 }
 
 }  // namespace coterie::cli

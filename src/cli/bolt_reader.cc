@@ -17,7 +17,7 @@ constexpr std::size_t kPageRunMax = 256u << 20;
 constexpr int kDepthMax = 32;
 
 std::unexpected<Error> Damaged(std::string what) {
-  return Fail(ErrorCode::kMalformed, "no sound snapshot of an etcd: " + std::move(what));
+  return Fail(ErrorCode::kMalformed, "Invalid etcd snapshot: " + std::move(what));
 }
 
 std::uint16_t Fixed16(std::string_view bytes) {
@@ -94,7 +94,7 @@ Status BoltReader::ReadMeta(std::uint64_t file_bytes) {
     if (fits && (!newest || other->transaction > newest->transaction)) newest = other;
   }
   if (!newest || newest->page_bytes < 1024 || newest->page_bytes > 65536) {
-    return Damaged("its first pages are not those of a bbolt database");
+    return Damaged("the file is not a bbolt database");
   }
   page_bytes_ = newest->page_bytes;
   root_ = newest->root;
@@ -103,23 +103,23 @@ Status BoltReader::ReadMeta(std::uint64_t file_bytes) {
 }
 
 Result<std::string> BoltReader::PageAt(std::uint64_t number) const {
-  if (number >= pages_) return Damaged("a page lies behind its end");
+  if (number >= pages_) return Damaged("a page lies beyond the end of the file");
   const std::uint64_t offset = number * page_bytes_;
   COT_ASSIGN(std::string page, read_(offset, page_bytes_));
-  if (page.size() < page_bytes_) return Damaged("it is cut off");
+  if (page.size() < page_bytes_) return Damaged("the file is truncated");
   const std::uint64_t bytes = (Fixed32(std::string_view(page).substr(12)) + 1ull) * page_bytes_;
   if (bytes > kPageRunMax) return Damaged("a page is too large");
   if (bytes == page_bytes_) return page;
   COT_ASSIGN(page, read_(offset, bytes));
-  if (page.size() < bytes) return Damaged("it is cut off");
+  if (page.size() < bytes) return Damaged("the file is truncated");
   return page;
 }
 
 Status BoltReader::VisitTree(std::uint64_t number, Walk& walk, int depth) const {
-  if (depth > kDepthMax) return Damaged("its pages form a circle");
+  if (depth > kDepthMax) return Damaged("its pages form a cycle");
   COT_ASSIGN(const std::string page, PageAt(number));
   const std::uint64_t run = page.size() / page_bytes_;
-  if (run > walk.pages_left) return Damaged("a page is met twice");
+  if (run > walk.pages_left) return Damaged("a page is referenced twice");
   walk.pages_left -= run;
   return VisitPage(page, walk, depth);
 }
@@ -129,7 +129,7 @@ Status BoltReader::VisitPage(std::string_view page, Walk& walk, int depth) const
   const std::uint16_t flags = Fixed16(page.substr(8));
   const std::size_t count = Fixed16(page.substr(10));
   const bool leaf = (flags & bolt::kLeafPage) != 0;
-  if (!leaf && (flags & bolt::kBranchPage) == 0) return Damaged("a page is of an unknown sort");
+  if (!leaf && (flags & bolt::kBranchPage) == 0) return Damaged("a page has an unknown type");
   std::size_t room = page.size() - bolt::kHeadBytes;
   for (std::size_t i = 0; i < count; ++i) {
     const std::optional<Element> element = Element::At(page, i, leaf);

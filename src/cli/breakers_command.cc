@@ -33,7 +33,7 @@ int List(const BreakerOptions& options) {
     fmt::print("{}\n", all.ToText());
     return kExitOk;
   }
-  fmt::print("{:<24} {:<10} {:<10} {:>8} {:>8} {:>8}\n", "service", "asked by", "state", "calls",
+  fmt::print("{:<24} {:<10} {:<10} {:>8} {:>8} {:>8}\n", "service", "node", "state", "calls",
              "failed", "refused");
   for (const Json& one : all.items()) {
     fmt::print("{:<24} {:<10} {:<10} {:>8} {:>8} {:>8}\n", one["service"].Text(),
@@ -47,7 +47,7 @@ int List(const BreakerOptions& options) {
 
 void AddBreakers(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "breakers", "Show the services that nodes call, and which are left alone for failing.");
+      "breakers", "Show the circuit breakers of the external services that nodes call.");
   const auto options = std::make_shared<BreakerOptions>();
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);

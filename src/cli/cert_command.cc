@@ -58,8 +58,9 @@ int Init(const CertOptions& options) {
   const Status made = InitAuthority(options.dir, options.name, *valid_for);
   if (!made) return Complain(made.error());
   fmt::print(
-      "The authority '{0}' is in {1}. Who has {1}/ca.key can make nodes and clients: keep it off "
-      "the nodes.\nNext, for each node: coterie cert issue n1 10.0.0.1 db1.example\n",
+      "Created the certificate authority (CA) '{0}' in {1}. Anyone with {1}/ca.key can issue "
+      "certificates: do not copy it to the nodes.\nNext, for each node: coterie cert issue n1 "
+      "10.0.0.1 db1.example\n",
       options.name, options.dir);
   return kExitOk;
 }
@@ -89,12 +90,14 @@ int IssueOne(const CertOptions& options) {
   fmt::print("{}: a {}'s certificate, valid until {}.\n", own, security::NameOf(made->role),
              security::DateText(made->until_s));
   if (made->role == Role::kNode) {
-    fmt::print("At {}: {}. Copy the directory there: coterie start --certs DIRECTORY\n", made->name,
-               made->hosts.empty() ? "no host is named" : Listed(made->hosts));
+    fmt::print(
+        "Hosts of {}: {}. Copy the directory to that node and run: coterie start --certs "
+        "DIRECTORY\n",
+        made->name, made->hosts.empty() ? "none" : Listed(made->hosts));
   } else {
     fmt::print(
-        "With it: etcdctl, curl, redis-cli --tls: --cacert {0}/ca.crt --cert {0}/tls.crt "
-        "--key {0}/tls.key; coterie: --certs {0}\n",
+        "For etcdctl, curl and redis-cli --tls: --cacert {0}/ca.crt --cert {0}/tls.crt --key "
+        "{0}/tls.key; for coterie: --certs {0}\n",
         own);
   }
   return kExitOk;
@@ -129,11 +132,12 @@ int RevokeAll(const CertOptions& options) {
   AdminRequest request{.method = "POST", .path = "/certificates", .body = body.ToText()};
   const Result<Json> revoked = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!revoked) return Complain(revoked.error());
-  fmt::print("{}", options.format == OutputFormat::kJson
-                       ? revoked->ToText() + "\n"
-                       : fmt::format("Every certificate of '{}' that there is is void from now on, "
-                                     "also where it is in use.\n",
-                                     options.name));
+  fmt::print(
+      "{}", options.format == OutputFormat::kJson
+                ? revoked->ToText() + "\n"
+                : fmt::format(
+                      "Revoked all existing certificates of '{}', including on open connections.\n",
+                      options.name));
   return kExitOk;
 }
 
@@ -141,7 +145,9 @@ int RevokeAll(const CertOptions& options) {
 Command& Add(Command& parent, Run& run, const std::shared_ptr<CertOptions>& options,
              const std::string& name, const std::string& help, int (*perform)(const CertOptions&)) {
   Command* command = parent.AddSubcommand(name, help);
-  command->AddOption("--dir", options->dir, "the authority's directory")->ShowDefault();
+  command->AddOption("--dir", options->dir, "directory of the certificate authority (CA)")
+      ->TypeName("DIR")
+      ->ShowDefault();
   command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
   return *command;
@@ -149,7 +155,7 @@ Command& Add(Command& parent, Run& run, const std::shared_ptr<CertOptions>& opti
 
 void AddValidFor(Command& command, CertOptions& options, const char* usual) {
   options.valid_for = usual;
-  command.AddOption("--valid-for", options.valid_for, "how long it may be used")
+  command.AddOption("--valid-for", options.valid_for, "validity period")
       ->TypeName("DURATION")
       ->ShowDefault();
 }
@@ -158,38 +164,41 @@ void AddValidFor(Command& command, CertOptions& options, const char* usual) {
 
 void AddCert(Command& app, Run& run) {
   Command* command =
-      app.AddSubcommand("cert", "Make certificates, for nodes and for their clients.");
+      app.AddSubcommand("cert", "Issue and revoke TLS certificates for nodes and clients.");
   command->RequireSubcommand();
   command->SetFooter(
-      "  coterie cert init\n"
-      "  coterie cert issue n1 10.0.0.1          for a node; again: the same anew\n"
-      "  coterie cert issue alice --client       for a client\n");
+      "Typical use:\n  coterie cert init\n  coterie cert issue n1 10.0.0.1      # a node; run it "
+      "again to renew\n  coterie cert issue alice --client   # a client");
 
   const auto init = std::make_shared<CertOptions>();
-  Command& first = Add(*command, run, init, "init", "Make an authority, once for a cluster.", Init);
-  first.AddOption("--name", init->name, "what it is called")->ShowDefault();
+  Command& first =
+      Add(*command, run, init, "init", "Create the cluster's certificate authority (CA).", Init);
+  first.AddOption("--name", init->name, "name of the CA")->ShowDefault();
   AddValidFor(first, *init, "3650d");
 
   const auto issue = std::make_shared<CertOptions>();
-  Command& one = Add(*command, run, issue, "issue",
-                     "Make a certificate, or make one anew before it expires.", IssueOne);
-  one.AddOption("name", issue->name, "the node's name, or the client's")->Required();
-  one.AddOption("hosts", issue->hosts, "names and addresses at which clients reach the node");
-  one.AddFlag("--client", issue->client, "a client's: to be served, not to be a node");
+  Command& one = Add(*command, run, issue, "issue", "Issue or renew a certificate.", IssueOne);
+  one.AddOption("name", issue->name, "node name, or user name with --client")->Required();
+  one.AddOption("hosts", issue->hosts,
+                "host names and IP addresses at which clients reach the node");
+  one.AddFlag("--client", issue->client,
+              "issue a client certificate, which cannot be used by a node");
   AddValidFor(one, *issue, "365d");
   AddOutput(one, issue->format);
 
   const auto revoke = std::make_shared<CertOptions>();
   Command* const taken = command->AddSubcommand(
-      "revoke", "Have a running cluster refuse all certificates of that name that there are.");
-  taken->AddOption("name", revoke->name, "a client's, or a node's")->Required();
-  taken->AddFlag("--foreign", revoke->foreign, "they are not made by `coterie cert issue`");
+      "revoke", "Revoke all existing certificates with this name in a running cluster.");
+  taken->AddOption("name", revoke->name, "node or client name")->Required();
+  taken->AddFlag("--foreign", revoke->foreign,
+                 "the certificates were not issued by `coterie cert issue`");
   AddClusterChoice(*taken, revoke->cluster);
   AddOutput(*taken, revoke->format);
   taken->OnChosen([&run, revoke] { run = [revoke] { return RevokeAll(*revoke); }; });
 
   const auto list = std::make_shared<CertOptions>();
-  Command& all = Add(*command, run, list, "list", "Show what there is, and until when.", List);
+  Command& all = Add(*command, run, list, "list",
+                     "List the issued certificates and their expiry dates.", List);
   AddOutput(all, list->format);
 }
 

@@ -24,7 +24,7 @@ Status CheckHolder(const std::string& name) {
   const Status good = FindSetting("name")->set(name, ignored);
   if (good && !name.starts_with('.')) return Ok();
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("'{}' cannot be a certificate's name: {}.", name,
+              fmt::format("Invalid certificate name '{}': {}.", name,
                           good ? "it may not begin with '.'" : good.error().message));
 }
 
@@ -32,8 +32,10 @@ Result<KeyPair> ReadAuthority(const std::string& dir) {
   Result<std::string> certificate = ReadTextFile(dir + "/ca.crt");
   Result<std::string> key = ReadTextFile(dir + "/ca.key");
   if (certificate && key) return KeyPair{std::move(*certificate), std::move(*key)};
-  return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("There is no authority in {}: `coterie cert init` makes one.", dir));
+  return Fail(
+      ErrorCode::kInvalidArgument,
+      fmt::format("There is no certificate authority in {}. Create one with `coterie cert init`.",
+                  dir));
 }
 
 }  // namespace
@@ -45,11 +47,10 @@ std::int64_t DateNow() {
 
 Status InitAuthority(const std::string& dir, const std::string& name, Duration valid_for) {
   if (ReadTextFile(dir + "/ca.key") || ReadTextFile(dir + "/ca.crt")) {
-    return Fail(
-        ErrorCode::kInvalidArgument,
-        fmt::format("There is an authority in {}: with another one all that it issued would "
-                    "be worth nothing.",
-                    dir));
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("A certificate authority already exists in {}. Replacing it would "
+                            "invalidate every certificate that it issued.",
+                            dir));
   }
   const std::int64_t now = DateNow();
   COT_ASSIGN(const KeyPair made, security::MakeAuthority(name, now, now + SecondsOf(valid_for)));
@@ -67,7 +68,7 @@ Result<Certificate> IssueCertificate(const std::string& dir, Certificate wanted,
   if (const auto known = security::ReadCertificate(before.value_or("")); known) {
     if (wanted.role == Role::kClient && known->role != Role::kClient) {
       return Fail(ErrorCode::kInvalidArgument,
-                  fmt::format("{} is a node's already: choose another name.", own));
+                  fmt::format("{} is already a node certificate. Choose another name.", own));
     }
     wanted.role = known->role;
     if (wanted.hosts.empty()) wanted.hosts = known->hosts;

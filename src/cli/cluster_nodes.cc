@@ -18,6 +18,8 @@
 namespace coterie::cli {
 namespace {
 
+constexpr const char* kConnectionSection = "Connection options";
+
 constexpr Duration kFindPatience = 800ms;
 /// Where a leader is being elected or handed over, all nodes name another; a moment later one
 /// leads.
@@ -77,7 +79,7 @@ void AskRound(std::vector<NodeView>& nodes, std::size_t from, Duration patience,
     if (!status) {
       node.report = std::unexpected(std::move(status.error()));
     } else if ((*status)["node"].Text().empty()) {
-      node.report = Fail(ErrorCode::kMalformed, "the answer is not a node's status");
+      node.report = Fail(ErrorCode::kMalformed, "The response is not a node status.");
     } else {
       node.report = ParseNodeReport(std::move(*status));
       node.name = node.report->name;
@@ -126,42 +128,52 @@ Result<Json> AskInTurn(const std::vector<NodeView>& nodes, AdminRequest request,
 }  // namespace
 
 void AddClusterChoice(Command& command, ClusterChoice& choice) {
-  command.AddOption("--dir", choice.dir, "the demo of that directory")->TypeName("DIR");
+  command.AddOption("--dir", choice.dir, "use the demo cluster in this directory")
+      ->TypeName("DIR")
+      ->Section(kConnectionSection);
   command
       .AddOption("--endpoints", choice.endpoints,
-                 "admin addresses, instead of the demo's; one that answers is enough "
-                 "(COTERIE_ENDPOINTS)")
+                 "admin addresses of one or more nodes (env: COTERIE_ENDPOINTS)")
       ->TypeName("HOST:PORT,...")
+      ->Section(kConnectionSection)
       ->Delimiter(',')
       ->Excludes("--dir");
-  command.AddOption("--context", choice.context, "of `coterie context list` (COTERIE_CONTEXT)")
+  command
+      .AddOption("--context", choice.context,
+                 "use a cluster saved with `coterie context add` (env: COTERIE_CONTEXT)")
       ->TypeName("NAME")
+      ->Section(kConnectionSection)
       ->Excludes("--dir")
       ->Excludes("--endpoints");
   AddCertificates(command, choice.certs);
   command
       .AddOption("--user", choice.user,
-                 "ask as that user, whose password is in COTERIE_PASSWORD or asked for "
-                 "(COTERIE_USER)")
+                 "log in as this user; the password comes from --password-file, COTERIE_PASSWORD "
+                 "or a prompt")
       ->TypeName("NAME")
+      ->Section(kConnectionSection)
       ->FromEnvironment("COTERIE_USER");
   command
       .AddOption("--password-file", choice.password_file,
-                 "that has the user's password; -: stdin (COTERIE_PASSWORD_FILE)")
+                 "read the user's password from this file, or from stdin with -")
       ->TypeName("FILE")
+      ->Section(kConnectionSection)
       ->FromEnvironment("COTERIE_PASSWORD_FILE");
   command
       .AddOption("--owner-of", OwnedDirectory(),
-                 "look at the node of this machine that has that data directory without being a "
-                 "user: who may read it may")
-      ->TypeName("DATA_DIR");
+                 "inspect the local node with this data directory without logging in; requires "
+                 "read access to the directory")
+      ->TypeName("DATA_DIR")
+      ->Section(kConnectionSection);
 }
 
 void AddCertificates(Command& command, std::string& certs) {
   command
       .AddOption("--certs", certs,
-                 "with ca.crt, tls.crt and tls.key: speak TLS to the endpoints (COTERIE_CERTS)")
+                 "connect with TLS; the directory has ca.crt and, for a client certificate, "
+                 "tls.crt and tls.key")
       ->TypeName("DIRECTORY")
+      ->Section(kConnectionSection)
       ->FromEnvironment("COTERIE_CERTS");
 }
 
@@ -173,7 +185,7 @@ Status LogIn(const ClusterChoice& choice) {
   const auto given = choice.password_file.empty() ? Environment("COTERIE_PASSWORD") : std::nullopt;
   Result<std::string> password = given ? Result<std::string>(*given)
                                  : choice.password_file.empty()
-                                     ? AskSecret(fmt::format("Password of {}: ", choice.user))
+                                     ? AskSecret(fmt::format("Password for {}: ", choice.user))
                                      : ReadSecret(choice.password_file);
   if (!password) return std::unexpected(std::move(password.error()));
   known = choice.user;

@@ -16,7 +16,7 @@ std::string StateText(const NodeView& node) {
   std::string state;
   if (node.report) {
     state = node.report->ready ? node.report->role : node.report->role + ", not ready";
-    if (node.standing == Standing::kOutside) state = "still runs";
+    if (node.standing == Standing::kOutside) state = "still running";
   } else if (node.process == ProcessState::kGone) {
     state = "ended";
   } else if (node.process == ProcessState::kPaused) {
@@ -26,8 +26,8 @@ std::string StateText(const NodeView& node) {
     const bool distrust = why == ErrorCode::kUntrusted || why == ErrorCode::kNeedsTls;
     state = distrust ? "not trusted" : why == ErrorCode::kTimedOut ? "no answer" : "unreachable";
   }
-  if (node.standing == Standing::kOutside) return "no member, " + state;
-  if (node.standing == Standing::kDraining) return "drains, " + state;
+  if (node.standing == Standing::kOutside) return "not a member, " + state;
+  if (node.standing == Standing::kDraining) return "draining, " + state;
   return state;
 }
 
@@ -59,7 +59,7 @@ std::string BelievedText(const ClusterView& view, std::size_t position) {
   }
   if (worst != nullptr) return HealthText(worst->state, worst->since_ms, worst->by);
   const std::string suspects = Listed(SuspectedBy(view, position));
-  return suspects.empty() ? "" : "not heard by " + suspects;
+  return suspects.empty() ? "" : "suspected by " + suspects;
 }
 
 std::string ClockText(const NodeReport& report) {
@@ -119,11 +119,11 @@ std::string LanesText(const ClusterView& view) {
     if (!node.report || node.report->raw["lanes"].items().size() < 2) continue;
     std::string lanes;
     for (const Json& lane : node.report->raw["lanes"].items()) {
-      lanes += fmt::format("{}{} {:.0f} % busy, longest turn {:.1f} ms", lanes.empty() ? "" : "; ",
-                           lane["lane"].Int(), 100 * lane["busy"].Double(),
-                           lane["longest_turn_ms"].Double());
+      lanes += fmt::format("{}{} {:.0f} % busy, longest iteration {:.1f} ms",
+                           lanes.empty() ? "" : "; ", lane["lane"].Int(),
+                           100 * lane["busy"].Double(), lane["longest_turn_ms"].Double());
     }
-    text += "  " + Wrapped(fmt::format("{}: lane {}", node.name, lanes), 6, 98) + "\n";
+    text += "  " + Wrapped(fmt::format("{}: reactor {}", node.name, lanes), 6, 98) + "\n";
   }
   return text.empty() ? "" : "\nReactors:\n" + text;
 }
@@ -138,7 +138,7 @@ std::string SitesText(const ClusterView& view) {
       if (!copy["leads"].Bool()) continue;
       std::string behind;
       for (const Json& other : copy["behind"].items()) {
-        behind += fmt::format(", has {} up to {:.1f} s ago", other["site"].Text(),
+        behind += fmt::format(", behind {} by {:.1f} s", other["site"].Text(),
                               static_cast<double>(other["ms"].Int()) / 1000);
       }
       text += "  " +
@@ -189,7 +189,7 @@ std::string DoorsLines(const ClusterView& view) {
   std::string text;
   for (const auto& [doors, names] : all) {
     const std::string of = all.size() == 1 ? "" : " of " + Listed(names);
-    text += Wrapped(fmt::format("doors{}: {}", of, doors), 4) + "\n";
+    text += Wrapped(fmt::format("listeners{}: {}", of, doors), 4) + "\n";
   }
   return text;
 }
@@ -240,15 +240,14 @@ std::string ClusterText(const ClusterView& view) {
   }
   text += DoorsLines(view);
   text +=
-      "term, applied, lag: of main's log, and entries still to apply; clock: how far off it may "
-      "be,\n"
-      "'?' where the system does not say that it is synchronised\n";
-  if (!believed.empty()) text += "\nBelieved by the members:\n" + believed;
+      "term, applied: Raft term and applied index of keyspace main; lag: committed entries not yet "
+      "applied\nclock: maximum clock error, marked '?' if the system clock is not synchronised\n";
+  if (!believed.empty()) text += "\nFailure detector:\n" + believed;
   text += "\n";
   for (const KeyspaceView& keyspace : view.keyspaces) text += Wrapped(keyspace.sentence, 4) + "\n";
   if (view.keyspaces.empty()) {
-    text += view.AnyAnswered() ? "No member answers: nothing is known of what is served.\n"
-                               : "No node answers: nothing is known of what is served.\n";
+    text += view.AnyAnswered() ? "No member answers, so the state of the keyspaces is unknown.\n"
+                               : "No node answers, so the state of the keyspaces is unknown.\n";
   }
   return text + SitesText(view) + LanesText(view) + ConditionsText(view) + FaultsText(view);
 }

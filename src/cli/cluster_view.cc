@@ -172,12 +172,11 @@ ClusterView Judge(std::vector<NodeView> nodes, const Json& keyspaces) {
     } else if (where != placed.end()) {
       view.keyspaces.push_back(JudgePlaced(where->second, evidence));
     } else {
-      view.keyspaces.push_back(
-          {.name = name,
-           .replication = keyspace.replication,
-           .replicas = keyspace.replicas,
-           .sentence = fmt::format("{} ({}): where its replicas are is not known", name,
-                                   keyspace.replication)});
+      view.keyspaces.push_back({.name = name,
+                                .replication = keyspace.replication,
+                                .replicas = keyspace.replicas,
+                                .sentence = fmt::format("{} ({}): replica placement is unknown",
+                                                        name, keyspace.replication)});
     }
     JudgeLogs(LogsOf(name, view.nodes), view.keyspaces.back());
   }

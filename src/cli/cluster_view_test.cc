@@ -185,7 +185,7 @@ TEST(ClusterViewTest, OutsidersCountForNothing) {
   EXPECT_EQ(view.leader, "");
   const std::string text = ClusterText(view);
   EXPECT_NE(text.find("2 nodes, no leader"), std::string::npos) << text;
-  EXPECT_NE(text.find("n3       no member, still runs"), std::string::npos) << text;
+  EXPECT_NE(text.find("n3       not a member, still running"), std::string::npos) << text;
   EXPECT_FALSE(ClusterJson(view)["nodes"].items()[2]["member"].Bool());
 }
 
@@ -251,7 +251,7 @@ TEST(ClusterViewTest, NobodyAnswers) {
   const ClusterView view = Cluster{.silent = {1, 2, 3}}.Judged();
   EXPECT_FALSE(view.AnyAnswered());
   EXPECT_FALSE(view.AllServed());
-  EXPECT_NE(ClusterText(view).find("nothing is known"), std::string::npos);
+  EXPECT_NE(ClusterText(view).find("the state of the keyspaces is unknown"), std::string::npos);
   EXPECT_TRUE(ClusterJson(view)["keyspaces"].items().empty());
 }
 

@@ -31,6 +31,8 @@ class Option {
   Option* ShowDefault();
   /// Replaces the placeholder of the value in the help.
   Option* TypeName(const std::string& name);
+  /// Lists the option under this heading in the help.
+  Option* Section(const std::string& title);
   /// Splits each argument into several values.
   Option* Delimiter(char delimiter);
   /// Reads this environment variable if the option is absent.
@@ -49,7 +51,10 @@ class Option {
   Option* Number();
   Option* Positive();
   Option* NonNegative();
+  /// Accepts only these lower-case words, typed in any letter case.
   Option* OneOf(std::vector<std::string> values);
+  /// Accepts these lower-case words in any letter case, and leaves other values as they are.
+  Option* Keywords(std::vector<std::string> words);
   /// Accepts a unit such as KB or MiB; both kinds are powers of 1024.
   Option* ByteSize();
   /// `check` returns the error message, or "" for a valid value.
@@ -58,15 +63,27 @@ class Option {
   Option* OnValue(std::function<void(const std::string&)> observe);
 
  private:
+  friend class Command;
+
   CLI::Option* option_;
+  std::string range_;  // for the help
 };
 
-/// An option as completions and manual pages describe it.
+/// An option as the help, completions and manual pages describe it.
 struct OptionHelp {
   std::vector<std::string> long_names;  // without dashes
-  std::string names;                    // "-h,--help"
+  std::string names;                    // "-h, --help"; "KEY" for a positional argument
   std::string value;                    // the placeholder; empty for a flag
   std::string description;
+  std::string section;
+  std::string range;          // "1 to 7", or empty
+  std::string default_value;  // empty if it is not shown
+  std::string variable;       // of the environment, or empty
+  bool positional = false;
+  bool required = false;
+
+  /// "--timeout DURATION"
+  std::string synopsis() const { return value.empty() ? names : names + " " + value; }
 };
 
 /// The program or one of its subcommands. Variables that are bound to options must outlive `Parse`.
@@ -74,12 +91,11 @@ struct OptionHelp {
 class Command {
  public:
   enum class Parsed { kRun, kHelpShown, kUsageError };
-  enum class ChoiceHelp { kListed, kHidden };
 
   /// The root of a command tree. `--version` prints `version`.
   Command(const std::string& name, const std::string& description, const std::string& version);
 
-  /// This command owns the result.
+  /// This command owns the result, which also has the names that `CommandAliases` gives it.
   Command* AddSubcommand(const std::string& name, const std::string& description);
   void RequireSubcommand();
   void SetFooter(const std::string& footer);
@@ -100,25 +116,32 @@ class Command {
   /// An option whose value names an enumerator.
   template <typename Enum>
   Option* AddChoice(const std::string& name, Enum& variable,
-                    const std::map<std::string, Enum>& choices, const std::string& help,
-                    ChoiceHelp listed = ChoiceHelp::kListed) {
-    std::map<std::string, int> numbers;
-    for (const auto& [word, value] : choices) numbers[word] = static_cast<int>(value);
-    const auto take = [&variable](int number) { variable = static_cast<Enum>(number); };
-    return BindChoice(name, take, numbers, help, listed);
+                    const std::map<std::string, Enum>& choices, const std::string& help) {
+    std::vector<std::string> words;
+    words.reserve(choices.size());
+    for (const auto& choice : choices) words.push_back(choice.first);
+    const auto take = [&variable, choices](const std::string& word) {
+      variable = choices.at(word);
+    };
+    return AddOptionFunction(name, take, help)->OneOf(std::move(words));
   }
 
   /// Of the root only. Prints the help, the version or the usage error itself.
   Parsed Parse(std::span<char*> arguments);
 
   std::string name() const;
+  /// The name, then the aliases.
+  std::vector<std::string> names() const;
+  /// "coterie keyspace create"
+  std::string path() const;
+  bool is_root() const;
   std::string description() const;
   std::string footer() const;
-  std::string Help() const;
+
   std::vector<OptionHelp> Options() const;
   /// In the order in which they were added.
   std::vector<const Command*> Subcommands() const;
-  /// Null if there is none of that name.
+  /// Null if there is none with that name or alias.
   const Command* FindSubcommand(const std::string& name) const;
 
  private:
@@ -129,10 +152,12 @@ class Command {
   explicit Command(std::shared_ptr<CLI::App> app) : app_(std::move(app)) {}
 
   Option* Bind(const std::string& name, Variable variable, const std::string& help);
-  Option* BindChoice(const std::string& name, const std::function<void(const int&)>& take,
-                     const std::map<std::string, int>& numbers, const std::string& help,
-                     ChoiceHelp listed);
+
   Option* Keep(CLI::Option* option);
+  /// The innermost command that the parsed arguments named.
+  const Command& Named() const;
+  /// Describes the arguments that this command, the innermost one named, could not parse.
+  std::string UsageError(const std::string& parser_message) const;
 
   std::shared_ptr<CLI::App> app_;
   std::vector<std::unique_ptr<Command>> subcommands_;

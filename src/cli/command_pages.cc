@@ -4,13 +4,16 @@
 
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "cli/command_help.h"
 #include "cli/command_line.h"
 #include "cli/exit_code.h"
+#include "cli/listed.h"
 #include "cli/operator_commands.h"
 #include "cli/process.h"
 #include "cli/version.h"
@@ -26,14 +29,17 @@ struct NamedCommand {
   std::string path() const { return fmt::format("{}", fmt::join(words, " ")); }
 };
 
-/// All commands, each before those below it; the first is the program.
+/// All commands, each before those below it and once for each of its names; the first is the
+/// program.
 std::vector<NamedCommand> CommandsOf(const Command& root) {
   std::vector<NamedCommand> all{{{}, &root}};
   for (std::size_t i = 0; i < all.size(); ++i) {
     for (const Command* each : all[i].app->Subcommands()) {
-      std::vector<std::string> words = all[i].words;
-      words.push_back(each->name());
-      all.push_back({std::move(words), each});
+      for (const std::string& name : each->names()) {
+        std::vector<std::string> words = all[i].words;
+        words.push_back(name);
+        all.push_back({std::move(words), each});
+      }
     }
   }
   return all;
@@ -50,7 +56,9 @@ std::vector<std::string> FlagsOf(const Command& app) {
 /// What may come next after a command: its commands and its flags.
 std::vector<std::string> NextOf(const Command& app) {
   std::vector<std::string> next;
-  for (const Command* each : app.Subcommands()) next.push_back(each->name());
+  for (const Command* each : app.Subcommands()) {
+    std::ranges::move(each->names(), std::back_inserter(next));
+  }
   std::ranges::move(FlagsOf(app), std::back_inserter(next));
   return next;
 }
@@ -161,7 +169,7 @@ std::string OptionsRoff(const Command& app) {
   for (const OptionHelp& option : app.Options()) {
     const std::string& form = option.value;
     out += fmt::format(".TP\n.B {}{}\n{}\n", Roff(option.names),
-                       form.empty() ? "" : "\\fR " + Roff(form), Roff(option.description));
+                       form.empty() ? "" : "\\fR " + Roff(form), Roff(FullDescription(option)));
   }
   return out;
 }
@@ -182,7 +190,7 @@ std::string PageOf(const NamedCommand& command) {
       out += fmt::format(".TP\n.B {}\n{}\n", Roff(each->name()), Roff(each->description()));
       continue;
     }
-    out += fmt::format(".SH {} {}\n{}\n", Roff(command.path()), Roff(each->name()),
+    out += fmt::format(".SH {} {}\n{}\n", Roff(command.path()), Roff(Listed(each->names())),
                        Roff(each->description()));
     out += OptionsRoff(*each);
     if (!each->footer().empty()) out += ".PP\n.nf\n" + Roff(each->footer()) + "\n.fi\n";
@@ -208,8 +216,7 @@ Status WritePages(const Command& root, const std::string& dir) {
 }  // namespace
 
 void AddCommandPages(Command& app, Run& run) {
-  Command* completion =
-      app.AddSubcommand("completion", "Print what a shell needs to complete these commands.");
+  Command* completion = app.AddSubcommand("completion", "Print a shell completion script.");
   completion->SetFooter(R"(Examples:
   coterie completion bash
   source <(coterie completion bash))");
@@ -229,7 +236,7 @@ void AddCommandPages(Command& app, Run& run) {
   man->SetFooter(R"(Examples:
   coterie man /tmp/coterie-man)");
   const auto dir = std::make_shared<std::string>();
-  man->AddOption("directory", *dir, "made if it is missing")->Required();
+  man->AddOption("directory", *dir, "output directory; created if missing")->Required();
   man->OnChosen([&app, &run, dir] {
     run = [&app, dir] {
       const Status written = WritePages(app, *dir);

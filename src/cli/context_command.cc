@@ -35,7 +35,7 @@ int Edit(Change change) {
 
 Status Unknown(const std::string& name) {
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("There is no context '{}': `coterie context list`.", name));
+              fmt::format("There is no context '{}'. See `coterie context list`.", name));
 }
 
 int AddOne(const ContextOptions& options) {
@@ -104,16 +104,20 @@ std::shared_ptr<ContextOptions> Add(Command& parent, Run& run, const std::string
   if (perform == ListAll) {
     AddOutput(*command, options->format);
   } else {
-    command->AddOption("name", options->context.name, "such as prod")->Required();
+    command->AddOption("name", options->context.name, "context name, such as prod")->Required();
   }
   if (perform == AddOne) {
-    command->AddOption("--endpoints", options->context.endpoints, "admin addresses of its nodes")
+    command
+        ->AddOption("--endpoints", options->context.endpoints,
+                    "admin addresses of the cluster's nodes")
         ->TypeName("HOST:PORT,...")
         ->Delimiter(',')
         ->Required();
-    command->AddOption("--certs", options->context.certs, "with ca.crt, tls.crt and tls.key")
+    command
+        ->AddOption("--certs", options->context.certs,
+                    "directory with ca.crt and, for a client certificate, tls.crt and tls.key")
         ->TypeName("DIRECTORY");
-    command->AddOption("--user", options->context.user, "as whom to ask")->TypeName("NAME");
+    command->AddOption("--user", options->context.user, "user to log in as")->TypeName("NAME");
   }
   command->OnChosen(
       [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
@@ -123,19 +127,20 @@ std::shared_ptr<ContextOptions> Add(Command& parent, Run& run, const std::string
 }  // namespace
 
 void AddContexts(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("context", "Give clusters names, and say which is meant.");
+  Command* command = app.AddSubcommand(
+      "context", "Save cluster connection settings under a name, and select the current one.");
   command->RequireSubcommand();
   command->SetFooter(R"(Examples:
   coterie context add prod --endpoints 10.0.0.1:7070,10.0.0.2:7070 --user alice
   coterie context list
   coterie context use none
 
-What a command is about: --endpoints, --dir or --context, else COTERIE_ENDPOINTS, else
-COTERIE_CONTEXT, else the context in use, else the demo that runs.)");
-  Add(*command, run, "add", "Note a cluster, or note it anew.", AddOne);
-  Add(*command, run, "use", "From now on that one is meant; none: no context.", UseOne);
-  Add(*command, run, "list", "Show them; * is the one in use.", ListAll);
-  Add(*command, run, "remove", "Forget one.", RemoveOne);
+A command uses the first of these that is set: --endpoints, --dir or --context; COTERIE_ENDPOINTS;
+COTERIE_CONTEXT; the current context. Otherwise it uses the local cluster.)");
+  Add(*command, run, "add", "Add or replace a context.", AddOne);
+  Add(*command, run, "use", "Select the current context, or clear it with the name none.", UseOne);
+  Add(*command, run, "list", "List contexts; * marks the current one.", ListAll);
+  Add(*command, run, "remove", "Remove a context.", RemoveOne);
 }
 
 }  // namespace coterie::cli

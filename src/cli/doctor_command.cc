@@ -61,8 +61,7 @@ void CheckClock(runtime::RealWorld& world, Findings& findings) {
   const WallInterval now = world.WallNow();
   findings.push_back(
       {"clock", now.synchronized ? Verdict::kGood : Verdict::kWarning, clock::ToText(now),
-       "Run an NTP service (chrony, systemd-timesyncd): stamps and times to live go by "
-       "the date."});
+       "Run an NTP service (chrony, systemd-timesyncd): timestamps and TTLs depend on the clock."});
 }
 
 /// Each acknowledged write waits for such a sync.
@@ -83,15 +82,15 @@ Status CheckDisk(runtime::RealWorld& world, const std::string& dir, Findings& fi
   std::ranges::sort(took);
   const auto us = [](Duration d) { return std::chrono::duration<double, std::milli>(d).count(); };
   const Duration slowest = took[kSyncs - 2];
-  findings.push_back({"disk latency", slowest > kSlowSync ? Verdict::kWarning : Verdict::kGood,
-                      fmt::format("{}: 4 KiB are durable in {:.2f} ms, seldom {:.2f} ms", dir,
-                                  us(took[kSyncs / 2]), us(slowest)),
-                      "Every acknowledged write waits for that: give data_dir a quicker disk, or "
-                      "one of its own."});
+  findings.push_back(
+      {"disk latency", slowest > kSlowSync ? Verdict::kWarning : Verdict::kGood,
+       fmt::format("{}: a 4 KiB synced write takes {:.2f} ms (median), {:.2f} ms (tail)", dir,
+                   us(took[kSyncs / 2]), us(slowest)),
+       "Every acknowledged write waits for a sync. Put data_dir on a faster or dedicated disk."});
   const double used = 1 - static_cast<double>(space.free) / static_cast<double>(space.total);
   findings.push_back({"disk space", used > 0.9 ? Verdict::kWarning : Verdict::kGood,
                       fmt::format("{:.0f} % used, {} GiB free", used * 100, space.free >> 30),
-                      "Free space before writes are refused."});
+                      "Free some disk space: writes are refused when the disk is full."});
   return Ok();
 }
 
@@ -99,18 +98,17 @@ void CheckLimits(const node::NodeConfig& config, Findings& findings) {
   const std::size_t descriptors = runtime::RaiseDescriptorsMax();
   findings.push_back({"descriptors",
                       descriptors < kDescriptorsWanted ? Verdict::kWarning : Verdict::kGood,
-                      fmt::format("{} may be open", descriptors),
-                      "Raise `ulimit -n`, in a systemd unit LimitNOFILE=."});
+                      fmt::format("limit of {} open files", descriptors),
+                      "Raise `ulimit -n`, or LimitNOFILE= in the systemd unit."});
   const std::size_t most = runtime::MemoryMax();
-  findings.push_back(
-      {"memory", config.memory > most / 2 ? Verdict::kWarning : Verdict::kGood,
-       fmt::format("{} MiB of the {} MiB that the machine or its control group gives",
-                   config.memory >> 20, most >> 20),
-       "Set a smaller `memory`, or raise MemoryMax=."});
+  findings.push_back({"memory", config.memory > most / 2 ? Verdict::kWarning : Verdict::kGood,
+                      fmt::format("{} MiB of the {} MiB available to the machine or cgroup",
+                                  config.memory >> 20, most >> 20),
+                      "Lower the `memory` setting, or raise MemoryMax= in the systemd unit."});
   const Status threads = runtime::CheckThreads(8);
   findings.push_back({"threads", threads ? Verdict::kGood : Verdict::kBad,
                       threads ? "enough" : "too few",
-                      "Raise `ulimit -u`, in a systemd unit TasksMax=."});
+                      "Raise `ulimit -u`, or TasksMax= in the systemd unit."});
 }
 
 /// A port is free, or this node has it.
@@ -124,9 +122,9 @@ void CheckPorts(const node::NodeConfig& config, bool runs, Findings& findings) {
     findings.push_back({"port " + door, free || runs ? Verdict::kGood : taken,
                         fmt::format("{} is {}", ToText(address),
                                     free   ? "free"
-                                    : runs ? "this node's"
-                                           : "taken by another"),
-                        "Stop what listens there, or give this node another port."});
+                                    : runs ? "in use by this node"
+                                           : "in use by another process"),
+                        "Stop the process that listens there, or give this node another port."});
   }
 }
 
@@ -136,7 +134,7 @@ void CheckCertificate(const std::string& certs, Findings& findings) {
   const auto certificate = security::ReadCertificate(text.value_or(""));
   if (!certificate) {
     findings.push_back({"certificate", Verdict::kBad, certs + "/tls.crt cannot be read",
-                        "`coterie cert issue` makes one."});
+                        "Create one with `coterie cert issue`."});
     return;
   }
   const std::int64_t left = certificate->until_s - DateNow();
@@ -146,7 +144,7 @@ void CheckCertificate(const std::string& certs, Findings& findings) {
        : left < kCertificateWarning ? Verdict::kWarning
                                     : Verdict::kGood,
        fmt::format("{} until {}", certificate->name, security::DateText(certificate->until_s)),
-       "`coterie cert issue NAME` makes it anew; the node takes it up by itself."});
+       "Renew it with `coterie cert issue NAME`; the node reloads it without a restart."});
 }
 
 /// What the nodes that answer say. Nothing if there is no cluster to ask.
@@ -157,8 +155,9 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
   bool mixed = false;
   for (const NodeView& node : *nodes) {
     if (!node.report) {
-      findings.push_back({"node " + node.name, Verdict::kBad, Describe(node.report.error()),
-                          "See its log; `coterie status` tells what still serves."});
+      findings.push_back(
+          {"node " + node.name, Verdict::kBad, Describe(node.report.error()),
+           "Check the node's log. `coterie status` shows which keyspaces are still available."});
       continue;
     }
     if (first.empty()) first = node.report->version;
@@ -174,7 +173,8 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
   }
   if (versions.empty()) return;
   findings.push_back({"versions", mixed ? Verdict::kWarning : Verdict::kGood, versions,
-                      "Finish the upgrade: what only the newer knows waits for it."});
+                      "Finish the rolling upgrade: new features stay disabled until every node "
+                      "runs the new version."});
 }
 
 /// Where the node of `config` answers; nullopt: it does not run. It is asked with its own
@@ -264,7 +264,7 @@ int Doctor(const DoctorOptions& options) {
   const std::string dir = Existing(config->data_dir);
   if (const Status disk = CheckDisk(world, dir, findings); !disk) {
     findings.push_back({"disk", Verdict::kBad, Describe(disk.error()),
-                        "Run it as the node's user, or name a --data-dir that may be written to."});
+                        "Run doctor as the node's user, or pass a writable --data-dir."});
   }
   CheckLimits(*config, findings);
   if (options.config_path.empty()) {
@@ -278,18 +278,21 @@ int Doctor(const DoctorOptions& options) {
 }  // namespace
 
 void AddDoctor(Command& app, Run& run) {
-  Command* command = app.AddSubcommand(
-      "doctor", "Look for what of this machine, or of a cluster, would trouble a node.");
+  Command* command =
+      app.AddSubcommand("doctor", "Check this machine and the cluster for common problems.");
   command->SetFooter(
-      R"(Exit code 8: something is bad, and not only worth a warning. Nothing is changed.
+      R"(Changes nothing. Exits with 8 if a check fails; warnings do not affect the exit code.
 Examples:
   coterie doctor
   coterie doctor --data-dir /tmp --output json)");
   const auto options = std::make_shared<DoctorOptions>();
-  command->AddOption("--config", options->config_path,
-                     "of the node that is to run here: its ports and certificates, too, and its "
-                     "cluster if it runs");
-  command->AddOption("--data-dir", options->data_dir, "whose disk is looked at")->TypeName("PATH");
+  command
+      ->AddOption("--config", options->config_path,
+                  "node configuration file; also checks its ports, its certificates and, if it is "
+                  "running, its cluster")
+      ->TypeName("FILE");
+  command->AddOption("--data-dir", options->data_dir, "data directory whose disk is checked")
+      ->TypeName("PATH");
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
   command->OnChosen([&run, options] { run = [options] { return Doctor(*options); }; });

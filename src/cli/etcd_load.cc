@@ -180,7 +180,7 @@ Task<Result<runtime::Address>> FindLeader(Load* load, std::vector<runtime::Addre
     if (!reply || !status.ParseFromString(*reply)) continue;
     if (status.leader() != 0 && status.leader() == status.header().member_id()) co_return endpoint;
   }
-  co_return Fail(ErrorCode::kNoLeader, "None of the endpoints says that it leads.");
+  co_return Fail(ErrorCode::kNoLeader, "None of the endpoints is the leader.");
 }
 
 Task<Status> ConnectAll(Load* load) {

@@ -104,7 +104,8 @@ Result<EtcdSnapshot> ReadEtcdSnapshot(
   };
   COT_TRY(file.ForEach("lease", lease));
   COT_ASSIGN(const bool is_etcd, file.ForEach("key", look));
-  if (!is_etcd) return Fail(ErrorCode::kMalformed, "it is a bbolt database, and none of an etcd");
+  if (!is_etcd)
+    return Fail(ErrorCode::kMalformed, "The file is a bbolt database, but not one of etcd.");
   COT_TRY(file.ForEach("meta", compacted));
   COT_TRY(file.ForEach("key", give));
   COT_TRY(file.ForEach("authUsers", count));

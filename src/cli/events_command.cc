@@ -102,21 +102,23 @@ int KeepSnapshot(const EventOptions& options) {
   body.Set("stream", options.stream)
       .Set("revision", options.revision)
       .Set("data", parsed ? std::move(*parsed) : Json(options.data.front()));
-  return Change(options, "snapshot", body,
-                fmt::format("{} has a snapshot of revision {}, or of a later one.", options.stream,
-                            options.revision));
+  return Change(
+      options, "snapshot", body,
+      fmt::format("{} has a snapshot at revision {} or later.", options.stream, options.revision));
 }
 
 int Encrypt(const EventOptions& options) {
-  return Change(options, "encrypt", Json::Object().Set("prefix", options.stream),
-                fmt::format("Each stream '{}...' has a key of its own, in the keyspace event-keys.",
-                            options.stream));
+  return Change(
+      options, "encrypt", Json::Object().Set("prefix", options.stream),
+      fmt::format(
+          "Each stream '{}...' is encrypted with its own key, stored in the keyspace event-keys.",
+          options.stream));
 }
 
 int Shred(const EventOptions& options) {
-  return Change(
-      options, "shred", Json::Object().Set("stream", options.stream),
-      fmt::format("The key of {} is gone; backups of event-keys still have it.", options.stream));
+  return Change(options, "shred", Json::Object().Set("stream", options.stream),
+                fmt::format("Destroyed the key of {}. Backups of event-keys still contain it.",
+                            options.stream));
 }
 
 std::string TextOfData(const Json& event) {
@@ -219,9 +221,9 @@ int End(const EventOptions& options) {
   body.Set("stream", options.stream)
       .Set("expected", options.expected)
       .Set("tombstone", options.tombstone ? "1" : "0");
-  return Change(
-      options, "end", body,
-      fmt::format("{} is {}.", options.stream, options.tombstone ? "ended for good" : "deleted"));
+  return Change(options, "end", body,
+                fmt::format("{} is {}.", options.stream,
+                            options.tombstone ? "permanently deleted" : "deleted"));
 }
 
 int Subscriptions(const EventOptions& options) {
@@ -288,7 +290,7 @@ int Verify(const EventOptions& options) {
     if (options.format == OutputFormat::kJson) continue;
     fmt::print("{:<8} {}\n", done->node,
                done->broken != 0 ? fmt::format("BROKEN at position {}", done->broken)
-               : !good           ? std::string("ANOTHER history than other replicas'")
+               : !good           ? std::string("DIVERGED from the other replicas")
                                  : fmt::format("{} events, {}", done->position, done->chain));
   }
   if (options.format == OutputFormat::kJson) fmt::print("{}\n", all.ToText());
@@ -299,55 +301,73 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
              int (*perform)(const EventOptions&)) {
   Command* command = parent.AddSubcommand(name, help);
   const auto options = std::make_shared<EventOptions>();
-  command->AddOption("keyspace", options->keyspace, "of events")->Required();
+  command->AddOption("keyspace", options->keyspace, "name of an events keyspace")->Required();
   const auto stream = [&](const std::string& about) {
     return command->AddOption("stream", options->stream, about);
   };
   const auto expected = [&](const std::string& usual) {
     options->expected = usual;
-    command->AddOption(
-        "--expected", options->expected,
-        "any, none, exists, or the revision that the stream is at (default " + usual + ")");
+    command
+        ->AddOption(
+            "--expected", options->expected,
+            "expected stream revision: any, none, exists or a number (default: " + usual + ")")
+        ->TypeName("REVISION")
+        ->Keywords({"any", "none", "exists"});
   };
   if (name == "append") {
-    stream("such as order-17, of the category order")->Required();
-    command->AddOption("type", options->type, "what happened, such as OrderPlaced")->Required();
-    command->AddOption("data", options->data, "of each event, JSON or a text")->Required();
+    stream("stream name, such as order-17 (its category is order)")->Required();
+    command->AddOption("type", options->type, "event type, such as OrderPlaced")->Required();
+    command->AddOption("data", options->data, "payload of each event, as JSON or text")->Required();
     expected("any");
-    command->AddOption("--metadata", options->metadata, R"(JSON, such as {"$correlationId":"c1"})");
-    command->AddOption("--id", options->id, "a UUID: the same event is appended once");
+    command->AddOption("--metadata", options->metadata,
+                       R"(event metadata as JSON, such as {"$correlationId":"c1"})");
+    command->AddOption("--id", options->id, "event UUID, which makes the append idempotent");
   } else if (name == "read" || name == "subscribe") {
-    stream("one; without it all events are read");
-    command->AddOption("--category", options->category, "of all streams CATEGORY-...");
-    command->AddOption("--type", options->type, "of all streams, those of this type");
-    command->AddOption("--correlation", options->correlation, "those that belong together");
-    command->AddOption("--from", options->from, "a revision, or a position among all");
-    command->AddOption("--since-ms", options->since_ms, "from this time on, in ms since 1970");
-    command->AddOption("--count", options->count, "so many at most");
+    stream("stream name (default: all events)");
+    command->AddOption("--category", options->category,
+                       "only events of the streams named CATEGORY-...");
+    command->AddOption("--type", options->type, "only events of this type");
+    command->AddOption("--correlation", options->correlation,
+                       "only events with this correlation id");
+    command->AddOption("--from", options->from,
+                       "start at this stream revision, or global position without a stream");
+    command->AddOption("--since-ms", options->since_ms, "start at this Unix time in milliseconds");
+    command->AddOption("--count", options->count, "maximum number of events");
     command
         ->AddOption("--pace", options->pace,
-                    "as it happened: 1 is as long as it took, 60 a minute in a second")
+                    "replay at this multiple of the original speed: 1 is real time, 60 is a minute "
+                    "per second")
         ->Positive();
   }
   if (name == "read") {
-    command->AddFlag("--backward", options->backward, "the newest first");
-    command->AddOption("--at-ms", options->at_ms, "as it was at that time, in ms since 1970");
-    command->AddFlag("--snapshot", options->snapshot, "its snapshot, and only what came after it");
+    command->AddFlag("--backward", options->backward, "read the newest events first");
+    command->AddOption("--at-ms", options->at_ms, "read as of this Unix time in milliseconds");
+    command->AddFlag("--snapshot", options->snapshot,
+                     "print the stream's snapshot and only the events after it");
   }
   if (name == "snapshot") {
-    stream("whose events it sums up")->Required();
-    command->AddOption("revision", options->revision, "of the last one of them")->Required();
-    command->AddOption("data", options->data, "JSON or a text")->Required()->ValueCount(1);
+    stream("stream name")->Required();
+    command
+        ->AddOption("revision", options->revision,
+                    "revision of the last event that the snapshot covers")
+        ->Required();
+    command->AddOption("data", options->data, "snapshot state, as JSON or text")
+        ->Required()
+        ->ValueCount(1);
   }
   if (name == "encrypt") {
-    command->AddOption("prefix", options->stream, "such as customer-; '' is all")->Required();
+    command
+        ->AddOption("prefix", options->stream,
+                    "stream name prefix, such as customer-; '' matches all streams")
+        ->Required();
   }
-  if (name == "shred") stream("that is encrypted")->Required();
-  if (name == "ls") stream("only those that begin so; $ce-, $et- and $bc- are indexes");
+  if (name == "shred") stream("name of an encrypted stream")->Required();
+  if (name == "ls") stream("only streams with this prefix; $ce-, $et- and $bc- are indexes");
   if (name == "delete") {
-    stream("of which all events go")->Required();
+    stream("stream name")->Required();
     expected("exists");
-    command->AddFlag("--tombstone", options->tombstone, "nothing is appended to it ever again");
+    command->AddFlag("--tombstone", options->tombstone,
+                     "delete permanently: the stream can never be appended to again");
   }
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -367,8 +387,8 @@ std::string Encoded(std::string_view text) {
 }
 
 void AddEvents(Command& app, Run& run) {
-  Command* command = app.AddSubcommand(
-      "events", "Append to streams of events, read and follow them, and prove what they were.");
+  Command* command =
+      app.AddSubcommand("events", "Append to, read, follow and verify event streams.");
   command->RequireSubcommand();
   command->SetFooter(R"(Examples:
   coterie keyspace create orders --model events
@@ -381,20 +401,26 @@ void AddEvents(Command& app, Run& run) {
   coterie events append orders customer-4 Moved '{"city": "Ghent"}'
   coterie events shred orders customer-4
   coterie events verify orders)");
-  Add(*command, run, "append", "Append events to a stream, if it is as expected.", Append);
-  Add(*command, run, "read", "Show events: position, stream and revision, type, data.", Read);
-  Add(*command, run, "subscribe", "Show events, and go on with those that come.", Subscribe);
-  Add(*command, run, "ls", "Show the streams there are.", List);
-  Add(*command, run, "delete", "Delete a stream; it may begin anew, but for a tombstone.", End);
-  Add(*command, run, "snapshot", "Keep what a stream came to, so that it is read from there on.",
+  Add(*command, run, "append",
+      "Append events to a stream, optionally only at an expected revision.", Append);
+  Add(*command, run, "read", "Print events: position, stream and revision, type, data.", Read);
+  Add(*command, run, "subscribe", "Print events, then follow new ones.", Subscribe);
+  Add(*command, run, "ls", "List event streams.", List);
+  Add(*command, run, "delete", "Delete a stream. It can be recreated unless --tombstone is given.",
+      End);
+  Add(*command, run, "snapshot",
+      "Store a snapshot of a stream's state, so that readers can skip earlier events.",
       KeepSnapshot);
-  Add(*command, run, "encrypt", "Give each stream whose name begins so a key of its own.", Encrypt);
-  Add(*command, run, "shred", "Destroy a stream's key: its data cannot be read, in backups either.",
+  Add(*command, run, "encrypt", "Encrypt each stream whose name has this prefix with its own key.",
+      Encrypt);
+  Add(*command, run, "shred",
+      "Destroy a stream's encryption key, which makes its data unreadable, including in backups of "
+      "the keyspace.",
       Shred);
-  Add(*command, run, "subscriptions", "Show who shares events with whom, and how far they are.",
+  Add(*command, run, "subscriptions", "List persistent subscriptions and their progress.",
       Subscriptions);
   Add(*command, run, "verify",
-      "Check at every replica that no event is another than it was. Exit code 8: one is.", Verify);
+      "Verify the hash chain of the events on every replica. Exits with 8 on a mismatch.", Verify);
 }
 
 }  // namespace coterie::cli

@@ -97,7 +97,7 @@ const DemoNode* NodeNamed(const DemoState& demo, const std::string& name) {
   std::string names;
   for (const DemoNode& each : demo.nodes) names += (names.empty() ? "" : ", ") + each.name;
   Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                 fmt::format("There is no node '{}'; there are {}.", name, names)});
+                 fmt::format("There is no node '{}'. Nodes: {}.", name, names)});
   return nullptr;
 }
 
@@ -141,8 +141,9 @@ int DelayFault(DemoState demo, const FaultOptions& options) {
   const Result<Duration> delay = ParseDuration(options.delay);
   constexpr Duration kDelayMax = 60s;
   if (!delay || *delay < 1ms || *delay > kDelayMax) {
-    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          fmt::format("'{}' is not a delay from 1ms to 60s.", options.delay)});
+    return Complain(Error{
+        ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+        fmt::format("Invalid delay '{}': expected a duration from 1ms to 60s.", options.delay)});
   }
   const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(*delay).count();
   return OneWay(demo, options, "delay " + options.delay, fmt::format("delay_ms={}", ms));
@@ -202,7 +203,8 @@ int RestartFault(DemoState demo, const FaultOptions& options) {
   const bool ended = StateOf(node.process) == ProcessState::kGone;
   report.Failed(node.name, Error{ended ? ErrorCode::kStopped : ErrorCode::kTimedOut,
                                  ended ? Outcome::kNotApplied : Outcome::kUnknown,
-                                 (ended ? "It ended: " : "It runs but does not answer yet: ") +
+                                 (ended ? "The node exited: "
+                                        : "The node is running but does not respond yet: ") +
                                      LastWords(node.log_path)});
   return report.Finish();
 }
@@ -231,7 +233,8 @@ class Adder {
     Command* command = parent_.AddSubcommand(name, help);
     const auto options = std::make_shared<FaultOptions>();
     take(*command, *options);
-    command->AddOption("--dir", options->dir, "the demo of that directory");
+    command->AddOption("--dir", options->dir, "use the demo cluster in this directory")
+        ->TypeName("DIR");
     AddOutput(*command, options->format);
     Run& run = run_;
     command->OnChosen([&run, options, perform] {
@@ -253,41 +256,45 @@ class Adder {
 }  // namespace
 
 void AddFault(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("fault", "Break a demo cluster on purpose, and mend it.");
+  Command* command = app.AddSubcommand("fault", "Inject and heal faults in a demo cluster.");
   command->RequireSubcommand();
   Adder adder(*command, run);
   const auto link = [](Command& c, FaultOptions& o) {
-    c.AddOption("from", o.from, "the node that sends, or several: n1,n2")->Required();
-    c.AddOption("to", o.to, "the node that is to hear it, or several")->Required();
+    c.AddOption("from", o.from, "sending nodes, such as n1 or n1,n2")->Required();
+    c.AddOption("to", o.to, "receiving nodes, such as n3 or n2,n3")->Required();
   };
   const auto node = [](Command& c, FaultOptions& o) {
-    c.AddOption("node", o.node, "such as n2")->Required();
+    c.AddOption("node", o.node, "node name, such as n2")->Required();
   };
-  adder.Add("partition", "Cut nodes off from each other, both ways.", PartitionFault,
-            [](Command& c, FaultOptions& o) {
-              c.AddOption("groups", o.groups, "\"n1,n2|n3\"; or n3: that one against the rest")
-                  ->Required();
-            });
-  adder.Add("cut", "Cut one direction of one link.", CutFault, link);
-  adder.Add("delay", "Delay one direction of one link.", DelayFault,
+  adder.Add(
+      "partition", "Partition the network between groups of nodes, in both directions.",
+      PartitionFault, [](Command& c, FaultOptions& o) {
+        c.AddOption(
+             "groups", o.groups,
+             "node groups, such as \"n1,n2|n3\"; a single group is isolated from all other nodes")
+            ->Required();
+      });
+  adder.Add("cut", "Drop messages on a link in one direction.", CutFault, link);
+  adder.Add("delay", "Delay messages on a link in one direction.", DelayFault,
             [link](Command& c, FaultOptions& o) {
               link(c, o);
-              c.AddOption("delay", o.delay, "such as 50ms")->Required();
+              c.AddOption("delay", o.delay, "added latency, from 1ms to 60s")->Required();
             });
-  adder.Add("byzantine", "Let a node lie to the others in its pbft keyspaces.", ByzantineFault,
+  adder.Add("byzantine", "Make a node misbehave in its pbft keyspaces.", ByzantineFault,
             [node](Command& c, FaultOptions& o) {
               node(c, o);
-              c.AddOption("--behaviour", o.behaviour, "how")
+              c.AddOption("--behaviour,--behavior", o.behaviour,
+                          "how the node misbehaves; honest ends the fault")
                   ->Required()
                   ->OneOf({"silent", "equivocate", "slow", "lie-state", "bad-view-change", "replay",
                            "censor", "honest"});
             });
-  adder.Add("pause", "Stop a node's process without ending it (SIGSTOP).", PauseFault, node);
-  adder.Add("resume", "Let a paused node go on.", ResumeFault, node);
-  adder.Add("kill", "End a node's process at once (SIGKILL).", KillFault, node);
-  adder.Add("restart", "Start a node that has ended.", RestartFault, node);
-  adder.Add("heal", "Heal every link, resume every paused node, and end every lie.", HealFault,
-            [](Command&, FaultOptions&) {});
+  adder.Add("pause", "Pause a node's process (SIGSTOP).", PauseFault, node);
+  adder.Add("resume", "Resume a paused node.", ResumeFault, node);
+  adder.Add("kill", "Kill a node's process (SIGKILL).", KillFault, node);
+  adder.Add("restart", "Restart a stopped node.", RestartFault, node);
+  adder.Add("heal", "Restore all links, resume paused nodes and end Byzantine behaviour.",
+            HealFault, [](Command&, FaultOptions&) {});
 }
 
 }  // namespace coterie::cli

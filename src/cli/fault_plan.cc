@@ -48,7 +48,8 @@ Result<std::vector<Link>> PartitionLinks(std::string_view text,
     }
   }
   if (links.empty()) {
-    return Fail(ErrorCode::kInvalidArgument, "Every node is in that group: nothing is cut.");
+    return Fail(ErrorCode::kInvalidArgument,
+                "The group contains every node, so there is nothing to partition.");
   }
   return links;
 }

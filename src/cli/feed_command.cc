@@ -52,7 +52,7 @@ int FollowChanges(const FeedOptions& options) {
                          .query = fmt::format("from={}&wait_ms={}", from, kWaitMs)};
     const Result<Json> page = AskCluster(options.cluster, std::move(request), kChangePatience);
     if (!page) {
-      if (from != options.from) fmt::print(stderr, "coterie: to go on: --from {}\n", from);
+      if (from != options.from) fmt::print(stderr, "coterie: to resume: --from {}\n", from);
       return Complain(page.error());
     }
     for (const Json& change : (*page)["changes"].items()) {
@@ -69,22 +69,23 @@ int FollowChanges(const FeedOptions& options) {
 
 void AddFeed(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "feed", "Show what changes in a keyspace: position, what happened, key, before, after.");
+      "feed", "Follow a keyspace's change feed: position, operation, key, old value, new value.");
   command->SetFooter(
-      R"(What happened is c (the key held nothing before), u, d (it holds nothing any more), or
-r: it was there when the feed began. Whoever names the position of the last change that
-was taken gets the next one: nothing is missed, and nothing comes twice.
+      R"(The operation is c (created), u (updated), d (deleted) or r (existed when the feed started).
+Pass the position of the last processed change to --from to resume without gaps or duplicates.
 Examples:
   coterie feed main
   coterie feed main --from start --output json)");
   const auto options = std::make_shared<FeedOptions>();
-  command->AddOption("keyspace", options->keyspace, "whose changes")->Required();
+  command->AddOption("keyspace", options->keyspace, "keyspace name")->Required();
   command
       ->AddOption("--from", options->from,
-                  "now; start: all that is there first; or the position of a change")
+                  "where to start: now, start (existing data first), or a position printed earlier")
+      ->TypeName("POSITION")
+      ->Keywords({"now", "start"})
       ->ShowDefault();
-  command->AddOption("--table", options->table, "of a database: rows of this table only");
-  command->AddOption("--count", options->count, "end after so many");
+  command->AddOption("--table", options->table, "only rows of this SQL table");
+  command->AddOption("--count", options->count, "stop after this many changes");
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
   command->OnChosen([&run, options] { run = [options] { return FollowChanges(*options); }; });

@@ -89,13 +89,12 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
 }  // namespace
 
 void AddGroups(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("group", "Show who consumes streams, and how far they are.");
+  Command* command = app.AddSubcommand("group", "Show consumer groups and their lag.");
   command->RequireSubcommand();
   const auto options = std::make_shared<GroupOptions>();
-  Add(*command, run, "ls", "Show all groups.", List, options);
-  Add(*command, run, "describe", "Show a group's positions, and what it has yet to read.", Describe,
-      options)
-      .AddOption("group", options->name, "its name")
+  Add(*command, run, "ls", "List consumer groups.", List, options);
+  Add(*command, run, "describe", "Show a consumer group's offsets and lag.", Describe, options)
+      .AddOption("group", options->name, "consumer group name")
       ->Required();
 }
 

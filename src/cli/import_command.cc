@@ -30,15 +30,14 @@ struct ImportOptions {
 };
 
 void PrintText(const ImportOptions& options, const ImportResult& result) {
-  fmt::print("{} keys and {} libraries of functions are sent to {}\n", result.keys,
-             result.libraries, options.spec.keyspace);
-  if (result.changes > 0) fmt::print("{} changes since are made there, too\n", result.changes);
+  fmt::print("Imported {} keys and {} function libraries into {}\n", result.keys, result.libraries,
+             options.spec.keyspace);
+  if (result.changes > 0) fmt::print("Applied {} later changes\n", result.changes);
   if (result.other_databases > 0)
-    fmt::print("{} keys are of other databases and left out (--database)\n",
-               result.other_databases);
+    fmt::print("Skipped {} keys of other databases (see --database)\n", result.other_databases);
   for (const auto& [error, count] : result.refused)
     fmt::print("{} commands were refused: {}\n", count, error);
-  if (!result.first_refused.empty()) fmt::print("the first: {}\n", result.first_refused);
+  if (!result.first_refused.empty()) fmt::print("first refused: {}\n", result.first_refused);
 }
 
 /// The first signal ends an import in good order, the second one at once.
@@ -63,7 +62,7 @@ void TellProgress(runtime::World& world, ImportOptions& options) {
                                 std::uint64_t changes, std::uint64_t waiting) {
     if (changes == *last || !now()) return;
     *last = changes;
-    fmt::print(stderr, "{} changes, {} kB wait\n", changes, waiting >> 10);
+    fmt::print(stderr, "{} changes, {} kB pending\n", changes, waiting >> 10);
   };
 }
 
@@ -116,28 +115,33 @@ int Import(ImportOptions options) {
 }  // namespace
 
 void AddImport(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("import", "Take over what another store holds.");
+  Command* command = app.AddSubcommand("import", "Import data from etcd or Redis.");
   command->RequireSubcommand();
   AddImportEtcd(*command, run);
-  Command* redis =
-      command->AddSubcommand("redis", "From an RDB file of Redis 6.0 to 7.4, or a running server.");
+  Command* redis = command->AddSubcommand(
+      "redis", "Import an RDB file of Redis 6.0 to 7.4, or a running Redis server.");
   const auto options = std::make_shared<ImportOptions>();
   redis
       ->AddOption(
           "source", options->source,
-          "a file such as dump.rdb, or a server's HOST:PORT; its password is in REDISCLI_AUTH")
+          "an RDB file such as dump.rdb, or a server's HOST:PORT (password in REDISCLI_AUTH)")
       ->Required();
   redis->AddFlag("--follow", options->follow.follow,
-                 "make each change of the server, too, until interrupted");
-  redis->AddOption("--source-user", options->follow.from.user, "to log in to the server as");
+                 "keep replicating the server's changes until interrupted");
+  redis->AddOption("--source-user", options->follow.from.user, "user name on the source server");
   redis
       ->AddOption("--scratch", options->follow.directory,
-                  "where a server's file lies meanwhile: as large as its dump.rdb")
+                  "directory for a temporary copy of the server's RDB file")
+      ->TypeName("DIRECTORY")
       ->ShowDefault();
-  redis->AddOption("--keyspace", options->spec.keyspace, "where its keys go; they replace others")
+  redis
+      ->AddOption("--keyspace", options->spec.keyspace,
+                  "target keyspace; existing keys of the same name are overwritten")
       ->Required();
-  redis->AddOption("--database", options->spec.database, "of the file or server")->ShowDefault();
-  redis->AddOption("--to", options->to, "Redis addresses of nodes: with one gone the next is asked")
+  redis->AddOption("--database", options->spec.database, "Redis database number in the source")
+      ->ShowDefault();
+  redis->AddOption("--to", options->to, "Redis addresses of the target nodes, tried in order")
+      ->TypeName("HOST:PORT,...")
       ->Delimiter(',')
       ->ShowDefault();
   AddCertificates(*redis, options->spec.certs);

@@ -65,7 +65,8 @@ Result<bool> CheckSum(const Source& source) {
   EVP_DigestInit_ex(sum.get(), EVP_sha256(), nullptr);
   for (std::uint64_t at = 0; at < end;) {
     COT_ASSIGN(const std::string part, source.Read(at, std::min(end - at, kReadBytes)));
-    if (part.empty()) return Fail(ErrorCode::kIo, "the file became shorter");
+    if (part.empty())
+      return Fail(ErrorCode::kIo, "The file was truncated while it was being read.");
     EVP_DigestUpdate(sum.get(), part.data(), part.size());
     at += part.size();
   }
@@ -73,7 +74,7 @@ Result<bool> CheckSum(const Source& source) {
   EVP_DigestFinal_ex(sum.get(), reinterpret_cast<unsigned char*>(found.data()), nullptr);
   COT_ASSIGN(const std::string wanted, source.Read(end, kSumBytes));
   if (found == wanted) return true;
-  return Fail(ErrorCode::kMalformed, "the snapshot is damaged: its checksum is another");
+  return Fail(ErrorCode::kMalformed, "The snapshot is damaged: checksum mismatch.");
 }
 
 /// All records of the snapshot into the file of `keyspace`'s only part.
@@ -113,16 +114,17 @@ Result<std::string> ImportInto(const EtcdImport& options, AdminSession& session,
   BackupPlaces places(world);
   OpenBackup backup(places, dir, {}, std::move(manifest));
   COT_ASSIGN(const EtcdSnapshot all, Convert(source, backup, keyspace));
-  if (all.revision < 2) return Fail(ErrorCode::kMalformed, "the snapshot holds nothing.");
+  if (all.revision < 2) return Fail(ErrorCode::kMalformed, "The snapshot is empty.");
   const RestoreSpec spec{.cluster = options.cluster, .replicas = options.replicas};
   COT_ASSIGN(std::string text, RestoreKeyspace(spec, session, backup, keyspace, options.keyspace));
   text += fmt::format("{} keys and {} leases, as of revision {}.\n", all.keys, all.leases,
                       all.revision);
-  if (!checked) text += "The file has no checksum: it is none of `etcdctl snapshot save`.\n";
+  if (!checked)
+    text += "The file has no checksum, so it was not written by `etcdctl snapshot save`.\n";
   if (all.users > 0) {
     text += fmt::format(
-        "{} users are left out: nobody but an etcd can compare their passwords. `coterie user add` "
-        "makes them.\n",
+        "Skipped {} users, because etcd password hashes cannot be imported. Create them with "
+        "`coterie user add`.\n",
         all.users);
   }
   return text;
@@ -148,15 +150,17 @@ int Import(const EtcdImport& options) {
 
 void AddImportEtcd(Command& parent, Run& run) {
   Command* command = parent.AddSubcommand(
-      "etcd-snapshot", "From a file of `etcdctl snapshot save`, or an etcd's member/snap/db.");
+      "etcd-snapshot",
+      "Import a file written by `etcdctl snapshot save`, or an etcd member's member/snap/db.");
   const auto options = std::make_shared<EtcdImport>();
-  command->AddOption("file", options->file, "the snapshot")->Required();
+  command->AddOption("file", options->file, "snapshot file")->Required();
   command
       ->AddOption("--keyspace", options->keyspace,
-                  "where its keys go: one that nothing was ever written to, or that is made")
+                  "target keyspace; it is created if missing, and must never have been written to")
       ->ShowDefault();
-  command->AddOption("--replicas", options->replicas, "of a keyspace that is made")->InRange(1, 7);
-  command->AddOption("--scratch", options->scratch, "where a copy of it lies meanwhile")
+  command->AddOption("--replicas", options->replicas, "replica count, if the keyspace is created")
+      ->InRange(1, 7);
+  command->AddOption("--scratch", options->scratch, "directory for temporary files")
       ->TypeName("DIRECTORY")
       ->ShowDefault();
   AddClusterChoice(*command, options->cluster);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <iterator>
 #include <memory>
 #include <span>
 #include <string>
@@ -10,8 +11,10 @@
 
 #include "cli/bft_command.h"
 #include "cli/command.h"
+#include "cli/command_help.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
+#include "cli/output_format.h"
 #include "cli/process.h"
 #include "cli/settings.h"
 #include "cli/shard_command.h"
@@ -29,20 +32,29 @@ namespace coterie::cli {
 namespace {
 
 constexpr const char* kFooter = R"(
-Exit codes: 0 ok, 1 usage, 2 cannot connect, 3 not allowed, 4 refused, 5 node or machine failed,
-6 promise cannot be kept now, 7 outcome unknown, 8 check failed, 9 removed from the cluster.
+Exit codes: 0 success, 1 usage error, 2 cannot connect, 3 permission denied, 4 request refused,
+5 server error, 6 temporarily unavailable, 7 outcome unknown, 8 check failed,
+9 node removed from the cluster.
 )";
 
 /// The mistake people make most: a subcommand that is nearly one.
 void SuggestCommand(const Command& app, std::span<char*> arguments) {
-  if (arguments.size() < 2 || arguments[1][0] == '-') return;
-  std::vector<std::string> names;
-  for (const Command* command : app.Subcommands()) names.push_back(command->name());
-  const std::vector<std::string_view> views(names.begin(), names.end());
-  const std::string_view word = arguments[1];
-  if (std::find(views.begin(), views.end(), word) != views.end()) return;
-  const std::string_view nearest = NearestName(word, views);
-  if (!nearest.empty()) fmt::print(stderr, "Did you mean `coterie {}`?\n", nearest);
+  const Command* parent = &app;
+  for (const std::string_view word : arguments.subspan(1)) {
+    if (word.starts_with('-')) return;
+    if (const Command* next = parent->FindSubcommand(std::string(word))) {
+      parent = next;
+      continue;
+    }
+    std::vector<std::string> names;
+    for (const Command* command : parent->Subcommands()) {
+      std::ranges::move(command->names(), std::back_inserter(names));
+    }
+    const std::vector<std::string_view> views(names.begin(), names.end());
+    const std::string_view nearest = NearestName(word, views);
+    if (!nearest.empty()) fmt::print(stderr, "Did you mean `{} {}`?\n", parent->path(), nearest);
+    return;
+  }
 }
 
 /// The same for a flag of the subcommand that was named.
@@ -69,9 +81,11 @@ void SuggestFlag(const Command& app, std::span<char*> arguments) {
 void AddHelp(Command& app, Run& run) {
   Command* command = app.AddSubcommand("help", "Show the help of a command.");
   const auto words = std::make_shared<std::vector<std::string>>();
-  command->AddOption("command", *words, "such as keyspace create");
-  command->OnChosen([&app, &run, words] {
-    run = [&app, words] {
+  const auto format = std::make_shared<OutputFormat>(OutputFormat::kText);
+  command->AddOption("command", *words, "command name, such as keyspace create");
+  AddOutput(*command, *format);
+  command->OnChosen([&app, &run, words, format] {
+    run = [&app, words, format] {
       const Command* about = &app;
       for (const std::string& word : *words) {
         const Command* next = about->FindSubcommand(word);
@@ -81,7 +95,8 @@ void AddHelp(Command& app, Run& run) {
         }
         about = next;
       }
-      fmt::print("{}", about->Help());
+      fmt::print("{}", *format == OutputFormat::kJson ? HelpDocument(*about).ToText() + "\n"
+                                                      : HelpText(*about));
       return static_cast<int>(kExitOk);
     };
   });
@@ -90,7 +105,7 @@ void AddHelp(Command& app, Run& run) {
 int Main(std::span<char*> arguments) {
   KeepFilesPrivate();
   Command app("coterie",
-              "Coterie: one clustered binary in which every keyspace is a declared promise.",
+              "Coterie: a distributed database for etcd, Redis, PostgreSQL, Kafka and SQS clients.",
               fmt::format("coterie {}", kVersion));
   app.RequireSubcommand();
   app.SetFooter(kFooter);

@@ -54,8 +54,9 @@ int AddCommand(const NodeOptions& options) {
       .Set("address", node->host)
       .Set("pid", node->process.pid);
   Print(options, document,
-        fmt::format("Added {} at {}, pid {}. Shards move to it by themselves: `coterie node list`.",
-                    node->name, node->host, node->process.pid));
+        fmt::format(
+            "Added {} at {}, pid {}. Shards are rebalanced automatically; see `coterie node list`.",
+            node->name, node->host, node->process.pid));
   return kExitOk;
 }
 
@@ -88,8 +89,9 @@ Status WaitForgotten(const NodeOptions& options, Duration patience) {
   }
   return FailUnknown(
       ErrorCode::kTimedOut,
-      fmt::format("{}: {}. The drain goes on; `coterie node undrain` ends it.", options.name,
-                  left.empty() ? "it is about to be forgotten" : left));
+      fmt::format(
+          "Timed out draining {}: {}. The drain continues; cancel it with `coterie node undrain`.",
+          options.name, left.empty() ? "it is empty and about to be removed" : left));
 }
 
 /// A demo's process that is out of the cluster has nothing left to do.
@@ -108,7 +110,8 @@ int DrainCommand(const NodeOptions& options) {
   if (!draining) return Complain(draining.error());
   if (!options.wait) {
     Print(options, *draining,
-          fmt::format("{} drains: `coterie node list` shows what is left on it.", options.name));
+          fmt::format("Draining {}. `coterie node list` shows its remaining replicas.",
+                      options.name));
     return kExitOk;
   }
   const Status forgotten = WaitForgotten(options, *patience);
@@ -126,7 +129,8 @@ int UndrainCommand(const NodeOptions& options) {
   const Result<Json> stays = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!stays) return Complain(stays.error());
   Print(options, *stays,
-        fmt::format("{} stays. Shards that have left it come back as balance asks.", options.name));
+        fmt::format("Cancelled the drain of {}. Shards move back as the cluster rebalances.",
+                    options.name));
   return kExitOk;
 }
 
@@ -143,7 +147,7 @@ int TokenCommand(const NodeOptions& options) {
   if (options.format == OutputFormat::kText) {
     fmt::print(
         stderr,
-        "It lets one machine in, within {}: coterie start --join {} --join-token TOKEN ...\n",
+        "The token lets one node join within {}: coterie start --join {} --join-token TOKEN ...\n",
         options.valid_for, (*made)["peer"].Text());
   }
   return kExitOk;
@@ -159,10 +163,9 @@ int RemoveCommand(const NodeOptions& options) {
   }
   RetireInDemo(options);
   Print(options, *removed,
-        fmt::format(
-            "{} is no longer in the cluster; its replicas are made anew from the others. What "
-            "may fail meanwhile: `coterie status`.",
-            options.name));
+        fmt::format("{} is no longer in the cluster; its replicas are being rebuilt from the other "
+                    "nodes. `coterie status` shows the fault tolerance until then.",
+                    options.name));
   return kExitOk;
 }
 
@@ -181,43 +184,54 @@ void Add(Command& parent, Run& run, const std::string& name, const std::string& 
 /// Names stand in paths of the admin door.
 std::string NameComplaint(const std::string& name) {
   node::NodeConfig config;
-  return FindSetting("name")->set(name, config) ? "" : fmt::format("'{}' is no node's name", name);
+  return FindSetting("name")->set(name, config)
+             ? ""
+             : fmt::format("invalid node name '{}': use 1 to 63 letters, digits, '-', '_' and '.'",
+                           name);
 }
 
 void TakeName(Command& command, NodeOptions& options) {
-  command.AddOption("name", options.name, "such as n4")->Required()->Validate(NameComplaint);
+  command.AddOption("name", options.name, "node name, such as n4")
+      ->Required()
+      ->Validate(NameComplaint);
 }
 
 }  // namespace
 
 void AddNode(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("node", "Show, add, drain and remove machines.");
+  Command* command = app.AddSubcommand("node", "List, add, drain and remove nodes.");
   command->RequireSubcommand();
-  command->SetFooter("A node of a cluster that is no demo joins it with `coterie start --join`.");
-  Add(*command, run, "list", "Show the machines of the cluster.", ListCommand,
+  command->SetFooter(
+      "To add a node to a cluster that is not a demo, run `coterie start --join` on the new node.");
+  Add(*command, run, "list", "List the cluster's nodes.", ListCommand,
       [](Command&, NodeOptions&) {});
-  Add(*command, run, "add", "Start one more node of the running demo; answer when it serves.",
+  Add(*command, run, "add", "Add a node to the running demo cluster and wait until it is ready.",
       AddCommand, [](Command& c, NodeOptions& o) {
-        c.AddOption("--patience", o.patience, "how long to wait for it")->ShowDefault();
+        c.AddOption("--timeout,--patience", o.patience, "how long to wait for the node")
+            ->TypeName("DURATION")
+            ->ShowDefault();
       });
-  Add(*command, run, "drain", "Move everything off a machine, then forget it.", DrainCommand,
-      [](Command& c, NodeOptions& o) {
+  Add(*command, run, "drain", "Move all replicas off a node, then remove it from the cluster.",
+      DrainCommand, [](Command& c, NodeOptions& o) {
         TakeName(c, o);
         c.AddFlag("--wait", o.wait,
-                  "answer when it is forgotten; a demo's process is stopped then");
-        c.AddOption("--patience", o.patience, "with --wait, how long")->ShowDefault();
+                  "wait until the node is removed; in a demo, also stop its process");
+        c.AddOption("--timeout,--patience", o.patience, "how long --wait waits")
+            ->TypeName("DURATION")
+            ->ShowDefault();
       });
-  Add(*command, run, "undrain", "Let a machine stay that drains.", UndrainCommand, TakeName);
-  Add(*command, run, "token", "Make a secret that lets one more machine join, once.", TokenCommand,
+  Add(*command, run, "undrain", "Cancel a drain.", UndrainCommand, TakeName);
+  Add(*command, run, "token", "Create a single-use token that lets one node join.", TokenCommand,
       [](Command& c, NodeOptions& o) {
-        c.AddOption("--valid-for", o.valid_for, "until when")->TypeName("DURATION")->ShowDefault();
+        c.AddOption("--valid-for", o.valid_for, "validity period")
+            ->TypeName("DURATION")
+            ->ShowDefault();
         c.SetFooter(
-            "With `coterie set join_token required` nobody joins without one.\n"
-            "Examples:\n"
-            "  coterie node token --valid-for 10m");
+            "After `coterie set join_token required`, a node can join only with a "
+            "token.\nExamples:\n  coterie node token --valid-for 10m");
       });
   Add(*command, run, "remove",
-      "Give a machine up that will not come back; its replicas are made anew from the others.",
+      "Remove a permanently failed node. Its replicas are rebuilt from the other nodes.",
       RemoveCommand, TakeName);
 }
 

@@ -10,7 +10,7 @@ std::string HealthText(const std::string& state, std::int64_t since_ms, const st
   if (state.empty()) return "-";
   if (state == "alive") return state;
   return fmt::format("{} for {:.1f} s{}", state, static_cast<double>(since_ms) / 1000,
-                     by.empty() ? "" : ", by the word of " + by);
+                     by.empty() ? "" : ", reported by " + by);
 }
 
 std::string DrainText(const Json& node) {
@@ -27,19 +27,19 @@ std::string DrainText(const Json& node) {
 
 std::string NodeTable(const Json& nodes) {
   std::string text = fmt::format("{:>3} {:<8} {:<8} {:>8}  {:<14} {:<16} {}\n", "id", "node",
-                                 "state", "replicas", "failure domain", "health", "doors");
+                                 "state", "replicas", "failure domain", "health", "listeners");
   for (const Json& node : nodes.items()) {
     const Json& health = node["health"];
     const std::string domain = node["failure_domain"].Text();
     text += fmt::format("{:>3} {:<8} {:<8} {:>8}  {:<14} {:<16} {}\n", node["id"].Int(),
                         node["name"].Text(), node["draining"].Bool() ? "draining" : "member",
-                        node["replicas"].Int(), domain.empty() ? "its own" : domain,
+                        node["replicas"].Int(), domain.empty() ? "(none)" : domain,
                         HealthText(health["state"].Text(), health["since_ms"].Int(), ""),
                         DoorsText(ParseDoors(node)));
   }
   for (const Json& node : nodes.items()) {
     const std::string left = DrainText(node);
-    if (!left.empty()) text += fmt::format("{} drains; {}\n", node["name"].Text(), left);
+    if (!left.empty()) text += fmt::format("{} is draining; {}\n", node["name"].Text(), left);
   }
   return text;
 }

@@ -9,11 +9,7 @@ namespace coterie::cli {
 void AddOutput(Command& command, OutputFormat& format, const std::string& what) {
   static const std::map<std::string, OutputFormat> kFormats = {{"text", OutputFormat::kText},
                                                                {"json", OutputFormat::kJson}};
-  command
-      .AddChoice("--output", format, kFormats,
-                 "for people or for programs" + what + " (default text)",
-                 Command::ChoiceHelp::kHidden)
-      ->TypeName("{json,text}");
+  command.AddChoice("--output", format, kFormats, "output format" + what + " (default: text)");
 }
 
 }  // namespace coterie::cli

@@ -26,8 +26,8 @@ Result<std::string> AskSecret(const std::string& prompt) {
   if (terminal < 0 || tcgetattr(terminal, &shown) != 0) {
     if (terminal >= 0) close(terminal);
     return Fail(ErrorCode::kInvalidArgument,
-                "A password is needed, and there is no terminal to ask for it: name a file with "
-                "--password-file, '-' for stdin, or set COTERIE_PASSWORD.");
+                "A password is required, but there is no terminal to prompt for it. Pass "
+                "--password-file ('-' for stdin) or set COTERIE_PASSWORD.");
   }
   termios silent = shown;
   silent.c_lflag &= ~static_cast<tcflag_t>(ECHO);

@@ -93,8 +93,7 @@ int Redrive(const QueueOptions& options) {
   if (!answer) return Complain(answer.error());
   fmt::print("{}\n", options.format == OutputFormat::kJson
                          ? answer->ToText()
-                         : fmt::format("{} dead letters are given once more.",
-                                       (*answer)["redriven"].Int()));
+                         : fmt::format("Requeued {} dead letters.", (*answer)["redriven"].Int()));
   return kExitOk;
 }
 
@@ -102,8 +101,9 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
              int (*perform)(const QueueOptions&), const std::shared_ptr<QueueOptions>& options,
              bool about_one = true) {
   Command* command = parent.AddSubcommand(name, help);
-  command->AddOption("stream", options->stream, "that it consumes")->Required();
-  if (about_one) command->AddOption("queue", options->name, "its name")->Required();
+  command->AddOption("stream", options->stream, "name of the stream that the queue consumes")
+      ->Required();
+  if (about_one) command->AddOption("queue", options->name, "queue name")->Required();
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -112,19 +112,23 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
 }  // namespace
 
 void AddQueues(Command& app, Run& run) {
-  Command* command = app.AddSubcommand(
-      "queue", "Share a stream between workers, record by record; look after dead letters.");
+  Command* command =
+      app.AddSubcommand("queue", "Receive from work queues on streams, and manage dead letters.");
   command->RequireSubcommand();
   const auto options = std::make_shared<QueueOptions>();
-  Add(*command, run, "ls", "Show the queues on a stream.", List, options, /*about_one=*/false);
-  Command& receive =
-      Add(*command, run, "receive",
-          "Take records that nobody else has: position, deliveries, value.", Receive, options);
-  receive.AddOption("--max", options->max, "so many (default 1)");
-  receive.AddOption("--lock", options->lock_s, "nobody else gets them for so many seconds");
-  receive.AddFlag("--accept", options->accept, "they are done with that");
-  Add(*command, run, "peek", "Show dead letters, and why they are.", Peek, options);
-  Add(*command, run, "redrive", "Have all dead letters given once more.", Redrive, options);
+  Add(*command, run, "ls", "List the queues of a stream.", List, options, /*about_one=*/false);
+  Command& receive = Add(*command, run, "receive",
+                         "Receive and lock messages, printing position, delivery count and value.",
+                         Receive, options);
+  receive.AddOption("--max", options->max, "maximum number of messages (default: 1)");
+  receive
+      .AddOption("--lock", options->lock_s,
+                 "seconds for which the messages are hidden from other consumers")
+      ->ShowDefault();
+  receive.AddFlag("--accept", options->accept,
+                  "acknowledge the messages, so that they are not redelivered");
+  Add(*command, run, "peek", "Show dead letters and why each one failed.", Peek, options);
+  Add(*command, run, "redrive", "Requeue all dead letters.", Redrive, options);
 }
 
 }  // namespace coterie::cli

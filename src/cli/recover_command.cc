@@ -45,7 +45,7 @@ struct Left {
 
 /// The node whose replica is the furthest.
 Left FindLeft(AdminSession& session, const std::vector<NodeView>& nodes, const Json& keyspace) {
-  Left left{.keyspace = keyspace, .why_not = "no node that answers has a copy"};
+  Left left{.keyspace = keyspace, .why_not = "no reachable node has a replica"};
   std::int64_t furthest = -1;
   for (const NodeView& node : nodes) {
     if (!node.report) continue;
@@ -73,20 +73,20 @@ Left FindLeft(AdminSession& session, const std::vector<NodeView>& nodes, const J
 /// What is there, what may be lost, in words that are also kept with the backup.
 std::string Describe(const std::vector<Left>& all, const std::vector<std::string>& silent,
                      const std::vector<std::string>& refusing) {
-  std::string text = fmt::format("Of this cluster {} did not answer.\n",
-                                 silent.empty() ? std::string("nobody") : Listed(silent));
+  std::string text =
+      silent.empty() ? "All nodes answered.\n"
+                     : fmt::format("Of the cluster's nodes, {} did not answer.\n", Listed(silent));
   if (!refusing.empty()) {
-    text +=
-        fmt::format("Up, but not asked for more, since they want a user: {}.\n", Listed(refusing));
+    text += fmt::format("Running, but skipped because they require authentication: {}.\n",
+                        Listed(refusing));
   }
   for (const Left& left : all) {
     const std::string& name = left.keyspace["name"].Text();
-    text += left.node.empty()
-                ? fmt::format("{}: LOST as a whole: {}.\n", name, left.why_not)
-                : fmt::format(
-                      "{}: as {} has it ({}); what was acknowledged by others, and had not "
-                      "reached {}, is lost.\n",
-                      name, left.node, left.moment, left.node);
+    text += left.node.empty() ? fmt::format("{}: LOST entirely: {}.\n", name, left.why_not)
+                              : fmt::format(
+                                    "{}: recovered from {} ({}); acknowledged writes that had not "
+                                    "reached {} are lost.\n",
+                                    name, left.node, left.moment, left.node);
   }
   return text;
 }
@@ -95,13 +95,14 @@ std::string Describe(const std::vector<Left>& all, const std::vector<std::string
 Status Confirm(const RecoverOptions& options) {
   if (options.yes) return Ok();
   if (!IsTerminal(STDIN_FILENO)) {
-    return Fail(ErrorCode::kInvalidArgument, "Nobody is here to be asked: say --yes.");
+    return Fail(ErrorCode::kInvalidArgument,
+                "There is no terminal to confirm the recovery. Pass --yes.");
   }
-  fmt::print(stderr, "Take that as the cluster's state, into {}? Type 'recover': ", options.dir);
+  fmt::print(stderr, "Write this state as a backup to {}? Type 'recover': ", options.dir);
   std::string typed;
   std::getline(std::cin, typed);
   if (typed == "recover") return Ok();
-  return Fail(ErrorCode::kCancelled, "Something else was typed; nothing was done.");
+  return Fail(ErrorCode::kCancelled, "The confirmation did not match; nothing was done.");
 }
 
 Status RecoverInto(const RecoverOptions& options) {
@@ -110,12 +111,14 @@ Status RecoverInto(const RecoverOptions& options) {
   const ClusterView view = Judge(nodes, map["keyspaces"]);
   if (view.AllServed()) {
     return Fail(ErrorCode::kInvalidArgument,
-                "Every keyspace is served: `coterie backup create` loses nothing.");
+                "Every keyspace is available, so no recovery is needed. Use `coterie backup "
+                "create`, which loses nothing.");
   }
   COT_ASSIGN(const auto session, AdminSession::Open());
   BackupPlaces places(session->world());
   COT_ASSIGN(const std::vector<std::string> there, places.List(options.dir));
-  if (!there.empty()) return Fail(errors::kNotEmpty, options.dir);
+  if (!there.empty())
+    return Fail(errors::kNotEmpty, options.dir + " is not empty. Choose another directory.");
   std::vector<std::string> silent, refusing;
   for (const NodeView& node : nodes) {
     if (node.report || node.standing == Standing::kOutside) continue;
@@ -144,7 +147,7 @@ Status RecoverInto(const RecoverOptions& options) {
   }
   // What keyspaces held is saved by now: that must not be lost for the rest.
   const Status rest = CopyCluster(options.cluster, backup.manifest);
-  if (!rest) fmt::print(stderr, "Left out: users or settings. {}\n", Describe(rest.error()));
+  if (!rest) fmt::print(stderr, "Skipped users or settings: {}\n", Describe(rest.error()));
   backup.manifest.complete = true;
   return WriteManifest(places, options.dir, backup.manifest);
 }
@@ -153,9 +156,8 @@ int Recover(const RecoverOptions& options) {
   const Status done = RecoverInto(options);
   if (!done) return Complain(done.error());
   fmt::print(
-      "It is in {0}, with what was said above. Now stop what is left of the old cluster, start a "
-      "new "
-      "one\n(other data directories), and there: coterie backup restore {0}\n",
+      "Wrote the backup and this report to {0}. Stop the remaining nodes, start a new cluster with "
+      "new data\ndirectories, and run there: coterie backup restore {0}\n",
       options.dir);
   return kExitOk;
 }
@@ -164,13 +166,15 @@ int Recover(const RecoverOptions& options) {
 
 void AddRecover(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "recover", "Save what is left of a cluster whose majority will not come back.");
+      "recover", "Salvage a backup from a cluster that has permanently lost its quorum.");
   command->SetFooter(
-      "It says what may be lost, asks, and writes a backup, from which a new cluster is restored.\n"
-      "The old one is not changed. Start a node that is left first: it need not serve.");
+      "Reports what may be lost, asks for confirmation and writes a backup to restore into a new "
+      "cluster.\nThe old cluster is not changed. Start the surviving nodes first; they do not need "
+      "a quorum.");
   const auto options = std::make_shared<RecoverOptions>();
-  command->AddOption("directory", options->dir, "of the backup, or s3://BUCKET/PREFIX")->Required();
-  command->AddFlag("--yes", options->yes, "do not ask");
+  command->AddOption("directory", options->dir, "backup directory to create, or s3://BUCKET/PREFIX")
+      ->Required();
+  command->AddFlag("--yes", options->yes, "do not ask for confirmation");
   AddClusterChoice(*command, options->cluster);
   command->OnChosen([&run, options] { run = [options] { return Recover(*options); }; });
 }

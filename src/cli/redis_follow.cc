@@ -89,7 +89,7 @@ class Writer {
       *refused = *why;
       co_return Ok();
     }
-    co_return Fail(ErrorCode::kTimedOut, "the node takes no changes");
+    co_return Fail(ErrorCode::kTimedOut, "The target node does not accept writes.");
   }
 
   static void NoteEach(std::string_view answer, std::span<RedisChange> changes) {
@@ -118,7 +118,7 @@ Task<Status> NeedTransactions(RedisTarget* target, std::string keyspace) {
   if (!replies.front().starts_with('-')) co_return Ok();
   co_return Fail(
       ErrorCode::kUnimplemented,
-      fmt::format("Changes are made in transactions, which {} does not have.", keyspace));
+      fmt::format("--follow needs transactions, which keyspace {} does not support.", keyspace));
 }
 
 /// Replays the server's stream, and copies the keys again that a replay cannot get right.

@@ -101,13 +101,14 @@ Task<Status> Send(RedisTarget* target, Batch* batch, ImportResult* result) {
 Task<Status> Prove(runtime::File* file, std::uint64_t size) {
   COT_CO_ASSIGN(const std::string head, co_await file->Read(0, kRdbHeadBytes));
   if (RdbVersionOf(head) == 0 || size < kRdbHeadBytes + 1 + kRdbSumBytes)
-    co_return Fail(ErrorCode::kMalformed, "it is no RDB file of Redis up to 7.4");
+    co_return Fail(ErrorCode::kMalformed, "The file is not an RDB file of Redis 7.4 or older.");
   const std::uint64_t end = size - kRdbSumBytes;
   std::uint64_t sum = 0;
   for (std::uint64_t at = 0; at < end;) {
     const std::size_t part = static_cast<std::size_t>(std::min<std::uint64_t>(end - at, kWindow));
     COT_CO_ASSIGN(const std::string bytes, co_await file->Read(at, part));
-    if (bytes.empty()) co_return Fail(ErrorCode::kMalformed, "it became shorter");
+    if (bytes.empty())
+      co_return Fail(ErrorCode::kMalformed, "The file was truncated while it was being read.");
     sum = door::redis::rdb::Crc64(bytes, sum);
     at += bytes.size();
   }
@@ -117,7 +118,8 @@ Task<Status> Prove(runtime::File* file, std::uint64_t size) {
     expected = expected << 8 | static_cast<std::uint8_t>(written[i - 1]);
   // 0: Redis was told to make none.
   if (expected != 0 && expected != sum)
-    co_return Fail(ErrorCode::kMalformed, "its checksum is wrong: it is damaged, or cut off");
+    co_return Fail(ErrorCode::kMalformed,
+                   "The file is damaged or truncated: its checksum is wrong.");
   co_return Ok();
 }
 
@@ -159,15 +161,17 @@ Task<Result<ImportResult>> ImportRedisFile(runtime::World* world, ImportSpec spe
     const std::uint64_t place = read - (window.size() - at);
     if (step == RdbStep::kUnsupported)
       co_return Fail(ErrorCode::kUnimplemented,
-                     fmt::format("At byte {} there is a value of a module or of a newer Redis; "
-                                 "what is before it was imported.",
+                     fmt::format("Unsupported value at byte {}, from a module or a newer Redis. "
+                                 "The keys before it were imported.",
                                  place));
     if (step == RdbStep::kMore) {
       window.erase(0, std::exchange(at, 0));
       if (read == size || window.size() >= kWindowMax)
-        co_return Fail(ErrorCode::kMalformed, fmt::format("The record at byte {}.", place));
+        co_return Fail(ErrorCode::kMalformed,
+                       fmt::format("The record at byte {} is truncated or too large.", place));
       COT_CO_ASSIGN(std::string more, co_await file->Read(read, wanted));
-      if (more.empty()) co_return Fail(ErrorCode::kMalformed, "it became shorter");
+      if (more.empty())
+        co_return Fail(ErrorCode::kMalformed, "The file was truncated while it was being read.");
       read += more.size();
       window += more;
       wanted = std::max(kWindow, window.size());

@@ -79,7 +79,8 @@ Result<RedisSource::Dump> ParseDump(const std::vector<std::string_view>& replies
 Task<Status> RedisSource::Connection::More() {
   std::vector<char> buffer(kReadBytes);
   COT_CO_ASSIGN(const std::size_t got, co_await stream->Read(buffer));
-  if (got == 0) co_return Fail(ErrorCode::kConnectionClosed, "by the Redis server");
+  if (got == 0)
+    co_return Fail(ErrorCode::kConnectionClosed, "The Redis server closed the connection.");
   input.append(buffer.data(), got);
   co_return Ok();
 }
@@ -202,9 +203,10 @@ Task<Status> RedisSource::Resume() {
     const Result<std::string> answer = co_await again->Ask({"PSYNC", history_, next});
     if (!answer) continue;
     if (answer->starts_with("+FULLRESYNC"))
-      co_return Fail(ErrorCode::kCompacted,
-                     "The Redis server has not kept what changed while it could not be reached: "
-                     "begin anew, or give it a larger repl-backlog-size");
+      co_return Fail(
+          ErrorCode::kCompacted,
+          "The Redis server's replication backlog no longer has the changes made while it was "
+          "unreachable. Restart the import, if necessary with a larger repl-backlog-size.");
     constexpr std::string_view kGoesOn = "+CONTINUE";
     if (!answer->starts_with(kGoesOn)) continue;
     // After a failover its stream has another name.
@@ -214,7 +216,7 @@ Task<Status> RedisSource::Resume() {
     arrived_.NotifyAll();
     co_return Ok();
   }
-  co_return Fail(ErrorCode::kConnectionClosed, "by the Redis server");
+  co_return Fail(ErrorCode::kConnectionClosed, "The Redis server closed the connection.");
 }
 
 // So it knows that somebody is there, and INFO there tells how far.
@@ -271,7 +273,7 @@ Task<Result<std::vector<std::string>>> RedisSource::Query(std::string commands, 
     if (replies && *replies) co_return std::move(*replies);
     queries_.reset();
   }
-  co_return Fail(ErrorCode::kConnectionClosed, "by the Redis server");
+  co_return Fail(ErrorCode::kConnectionClosed, "The Redis server closed the connection.");
 }
 
 Task<Result<RedisSource::Dump>> RedisSource::DumpKeys(std::uint64_t database,

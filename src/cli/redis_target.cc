@@ -71,7 +71,7 @@ Task<Result<std::vector<std::string>>> RedisTarget::Ask(std::string commands, st
   if (got && *got) co_return std::move(*got);
   stream_.reset();
   if (got) co_return std::move(*got);
-  co_return Fail(ErrorCode::kTimedOut, "no answer from the node");
+  co_return Fail(ErrorCode::kTimedOut, "The node did not respond.");
 }
 
 Task<Result<std::vector<std::string>>> RedisTarget::AskForGood(std::string commands,
@@ -118,7 +118,8 @@ Task<Result<std::vector<std::string>>> RedisTarget::Exchange(std::string command
     if (end == input_.npos) {
       std::vector<char> buffer(64u << 10);
       COT_CO_ASSIGN(const std::size_t read, co_await stream_->Read(buffer));
-      if (read == 0) co_return Fail(ErrorCode::kConnectionClosed, "by the node");
+      if (read == 0)
+        co_return Fail(ErrorCode::kConnectionClosed, "The node closed the connection.");
       input_.append(buffer.data(), read);
       continue;
     }

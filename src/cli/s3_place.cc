@@ -32,7 +32,7 @@ std::string ObjectOf(const std::string& path) {
 /// A bucket that is not there is another thing than an object of it.
 Status CheckBucket(const net::HttpAnswer& answer, const std::string& object) {
   if (answer.status != 404 || ElementOf(answer.body, "Code") != "NoSuchBucket") return Ok();
-  return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no bucket '{}': make it first.",
+  return Fail(ErrorCode::kInvalidArgument, fmt::format("There is no bucket '{}'. Create it first.",
                                                        object.substr(0, object.find('/'))));
 }
 
@@ -59,7 +59,7 @@ class StoredObject final : public StoredFile {
     if (answer.status == 416) answer.body.clear();  // it ends before that
     if (answer.status == 200 && offset != 0) {
       return Fail(ErrorCode::kUnimplemented,
-                  fmt::format("s3://{}: the store gives whole objects only.", object_));
+                  fmt::format("s3://{}: the store does not support range requests.", object_));
     }
     begin_ = offset;
     window_ = std::move(answer.body);
@@ -154,7 +154,8 @@ class NewObject final : public NewFile {
       COT_TRY(Stored(begun));
       upload_ = ElementOf(begun.body, "UploadId");
       if (upload_.empty()) {
-        return Fail(ErrorCode::kIo, fmt::format("s3://{}: the store gave no upload id.", object_));
+        return Fail(ErrorCode::kIo,
+                    fmt::format("s3://{}: the store returned no upload id.", object_));
       }
     }
     const std::string number = std::to_string(tags_.size() + 1);
@@ -175,7 +176,8 @@ class NewObject final : public NewFile {
     StoredObject there(requests_, object_);
     COT_ASSIGN(const std::string last, there.Read(size_ - 1, 2));
     if (last.size() == 1) return Ok();
-    return Fail(ErrorCode::kIo, fmt::format("s3://{}: its upload is gone.", object_));
+    return Fail(ErrorCode::kIo,
+                fmt::format("s3://{}: the multipart upload no longer exists.", object_));
   }
 
   Status GiveUp(const std::string& upload) {
@@ -256,7 +258,7 @@ Result<S3Access> S3AccessFromEnvironment(const std::string& endpoint) {
                   .authorities = said("AWS_CA_BUNDLE")};
   if (access.key.id.empty() || access.key.secret.empty()) {
     return Fail(ErrorCode::kInvalidArgument,
-                "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY say who asks for what is in s3://.");
+                "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to use s3://.");
   }
   std::string url =
       endpoint.empty() ? said("AWS_ENDPOINT_URL_S3", said("AWS_ENDPOINT_URL")) : endpoint;
@@ -273,7 +275,7 @@ Result<S3Access> S3AccessFromEnvironment(const std::string& endpoint) {
   if ((!access.tls && !url.starts_with("http://")) || authority.contains('/') || !named ||
       named->host.empty()) {
     return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("'{}' is not where a store is: https://HOST:PORT.", url));
+                fmt::format("Invalid S3 endpoint '{}': expected https://HOST:PORT.", url));
   }
   access.named = *named;
   return access;

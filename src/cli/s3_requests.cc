@@ -244,7 +244,7 @@ Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
   if (status == 429 || status >= 500) return Fail(errors::kLeftAlone, why);
   return Fail(
       ErrorCode::kInvalidArgument,
-      fmt::format("{}. The region is {}: AWS_REGION names another.", why, access_.key.region));
+      fmt::format("{}. The region is {}; set AWS_REGION to use another.", why, access_.key.region));
 }
 
 }  // namespace coterie::cli

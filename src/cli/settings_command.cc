@@ -20,9 +20,15 @@ struct SettingOptions {
   std::string keyspace;
   std::string name;
   std::string value;
+  bool available = false;
 };
 
 int ShowSettings(const SettingOptions& options) {
+  if (options.available) {
+    fmt::print("{}", options.format == OutputFormat::kJson ? AvailableSettings().ToText() + "\n"
+                                                           : AvailableSettingsText());
+    return kExitOk;
+  }
   const Result<std::vector<Json>> answers = AskSettings(options.cluster);
   if (!answers) return Complain(answers.error());
   fmt::print("{}", options.format == OutputFormat::kJson
@@ -54,7 +60,9 @@ Command& Add(Command& app, Run& run, const std::string& name, const std::string&
              int (*perform)(const SettingOptions&),
              const std::shared_ptr<SettingOptions>& options) {
   Command* command = app.AddSubcommand(name, help);
-  command->AddOption("--keyspace", options->keyspace, "a setting of that keyspace, not of nodes")
+  command
+      ->AddOption("--keyspace", options->keyspace,
+                  "use this keyspace's settings instead of the node settings")
       ->TypeName("NAME");
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -64,22 +72,30 @@ Command& Add(Command& app, Run& run, const std::string& name, const std::string&
 }  // namespace
 
 void AddSettings(Command& app, Run& run) {
-  Add(app, run, "settings", "Show what may be changed while nodes run, and who said what it is.",
-      ShowSettings, std::make_shared<SettingOptions>());
+  const auto shown = std::make_shared<SettingOptions>();
+  Add(app, run, "settings",
+      "Show the settings that can be changed at run time, with their values and origins.",
+      ShowSettings, shown)
+      .AddFlag("--available", shown->available,
+               "describe every setting that `coterie set` accepts, without contacting a cluster");
   const auto options = std::make_shared<SettingOptions>();
-  Command& set = Add(app, run, "set", "Change a setting of all nodes, or of a keyspace, at once.",
-                     SetOne, options);
-  set.AddOption("name", options->name, "see `coterie settings`")->Required();
-  set.AddOption("value", options->value, "default: the usual one again")->Required();
+  Command& set =
+      Add(app, run, "set", "Change a setting at run time, for all nodes or for one keyspace.",
+          SetOne, options);
+  set.AddOption("name", options->name, "setting name; see `coterie settings --available`")
+      ->Required();
+  set.AddOption("value", options->value, "new value, or default to remove the override")
+      ->Required()
+      ->Keywords({"default"});
   set.SetFooter(R"(Examples:
   coterie set request_timeout 10s
   coterie set request_timeout default
   coterie set bytes_max 10GiB --keyspace main
   coterie settings
 
-Settings of nodes go before what each one's configuration says, until they are `default` again,
-and are in force at once, also at nodes that come later. Those of a keyspace are its quota:
-bytes_max, keys_max and writes_per_second.)");
+A node setting takes effect at once on all nodes, including those that join later, and overrides
+their configuration until it is set to `default`. Keyspace settings, such as the quotas bytes_max,
+keys_max and writes_per_second, need --keyspace.)");
 }
 
 }  // namespace coterie::cli

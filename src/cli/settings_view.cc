@@ -9,6 +9,11 @@
 #include "cli/listed.h"
 #include "cli/member_answers.h"
 #include "keyspace/quota.h"
+#include "node/control/policy.h"
+#include "node/settings/quota.h"
+#include "node/settings/range_settings.h"
+#include "node/settings/read_default.h"
+#include "node/settings/tunables.h"
 
 namespace coterie::cli {
 namespace {
@@ -77,7 +82,7 @@ std::string SettingsText(const std::vector<Json>& answers, std::string_view keys
   std::string text;
   if (keyspace.empty()) {
     text = fmt::format("{:<24} {:<12} {:<26} {:<9} {}\n", "setting", "value", "range", "default",
-                       "said by");
+                       "origin");
     const auto& rows = answers.front()["settings"].items();
     for (std::size_t i = 0; i < rows.size(); ++i) {
       text += fmt::format("{:<24} {:<12} {:<26} {:<9} {}\n", rows[i]["name"].Text(),
@@ -100,9 +105,53 @@ Json SettingsDocument(const std::vector<Json>& answers) {
   return nodes;
 }
 
+Json AvailableSettings() {
+  Json all = Json::Array();
+  const auto add = [&all](std::string_view name, std::string_view scope, std::string_view values,
+                          std::string_view usual, std::string_view help) {
+    Json one = Json::Object();
+    one.Set("name", name)
+        .Set("scope", scope)
+        .Set("values", values)
+        .Set("default", usual)
+        .Set("help", help);
+    all.Push(std::move(one));
+  };
+  const node::NodeConfig defaults;
+  for (const node::Tunable& one : node::Tunables()) {
+    add(one.name, "cluster", one.range(), one.get(defaults), one.help);
+  }
+  add(node::kJoinTokenSetting, "cluster", "optional, required", "optional",
+      "whether a new node needs a token from `coterie node token` to join");
+  for (const node::QuotaSetting& one : node::QuotaSettings()) {
+    add(one.name, "keyspace", one.form, "unlimited", one.help);
+  }
+  add(node::kReadLevelSetting, "keyspace",
+      "linearizable, sequential, causal, session, bounded(<ms>), bounded(<n>versions), eventual",
+      "set by the replication protocol", "consistency level of reads that do not request one");
+  add(node::kHistorySetting, "range keyspace", "1m to 365d", "10m",
+      node::HelpOfRangeSetting(node::kHistorySetting));
+  add(node::kStrictSetting, "range keyspace", "yes, no", "no",
+      node::HelpOfRangeSetting(node::kStrictSetting));
+  return all;
+}
+
+std::string AvailableSettingsText() {
+  const Json all = AvailableSettings();
+  std::string text;
+  for (const Json& one : all.items()) {
+    text += fmt::format(
+        "{} ({})\n  {}\n  {}\n", one["name"].Text(), one["scope"].Text(),
+        Wrapped(one["help"].Text(), 2, 98),
+        Wrapped(fmt::format("values: {}; default: {}", one["values"].Text(), one["default"].Text()),
+                2, 98));
+  }
+  return text;
+}
+
 keyspace::Explanation::Section ExplainQuota(const std::vector<Json>& answers,
                                             const keyspace::Promise& promise) {
-  keyspace::Explanation::Section section{.title = "What it was told", .rows = {}};
+  keyspace::Explanation::Section section{.title = "Settings", .rows = {}};
   bool bounded = false;
   for (const QuotaRow& row : QuotasOf(answers)) {
     if (row.keyspace != promise.name) continue;
@@ -114,7 +163,7 @@ keyspace::Explanation::Section ExplainQuota(const std::vector<Json>& answers,
   if (bounded) {
     section.title = "Quota";
     section.rows.push_back(
-        {"when it is full", "what adds to it is refused; reads and deletes go on"});
+        {"when it is full", "writes that add data are refused; reads and deletes continue"});
     section.rows.push_back({"how it is counted", std::string(keyspace::BoundableOf(promise).how)});
   }
   return section;

@@ -21,6 +21,10 @@ std::string SettingsText(const std::vector<Json>& answers, std::string_view keys
 /// The same in one document.
 Json SettingsDocument(const std::vector<Json>& answers);
 
+/// Every setting that `coterie set` accepts: name, scope, values, default and help.
+Json AvailableSettings();
+std::string AvailableSettingsText();
+
 /// How much of its quota a keyspace uses; no rows: it has none.
 keyspace::Explanation::Section ExplainQuota(const std::vector<Json>& answers,
                                             const keyspace::Promise& promise);

@@ -37,13 +37,12 @@ std::string Reasons(const Json& limits) {
     reasons = fmt::format("above {}", Size(limits["split_bytes"].Int()));
   }
   if (limits["split_requests"].Int() > 0) {
-    reasons += fmt::format("{}above {} requests a second", reasons.empty() ? "" : " or ",
+    reasons += fmt::format("{}above {} requests per second", reasons.empty() ? "" : " or ",
                            limits["split_requests"].Int());
   }
-  return fmt::format("{}; {}.\n",
-                     reasons.empty() ? "Shards split by hand only" : "Shards split " + reasons,
-                     limits["merge"].Bool() ? "small ones that are seldom asked merge"
-                                            : "they merge by hand only");
+  return fmt::format(
+      "{}; {}.\n", reasons.empty() ? "Shards split only manually" : "Shards split " + reasons,
+      limits["merge"].Bool() ? "small, idle shards merge" : "shards merge only manually");
 }
 
 std::string HeatText(const Json& heat) {
@@ -61,18 +60,17 @@ std::string HeatText(const Json& heat) {
     const double requests = shard["requests"].Double();
     const auto bar = static_cast<std::size_t>(kBarWidth * requests / most);
     text += fmt::format("{:<{}.40}  {:<8} {:>11} {:>11.1f}  {}\n", shard["begin"].Text(), width,
-                        known ? shard["leader"].Text() : "nobody",
+                        known ? shard["leader"].Text() : "none",
                         known ? Size(shard["bytes"].Int()) : "-", requests, std::string(bar, '#'));
     if (!shard["tail"].Bool()) continue;
     tail = fmt::format(
-        "Most writes from '{}' on are behind those before them (a counter, or the time): "
-        "one "
-        "shard takes them all, wherever it is split. Keys that begin with something that varies, "
-        "the customer or a few digits of a hash, spread them.\n",
+        "Most writes from '{}' on use increasing keys (a counter or a timestamp), so one shard "
+        "takes them all wherever it is split. Spread them with a varying key prefix, such as a "
+        "customer id or a short hash.\n",
         shard["begin"].Text());
   }
   if (const std::int64_t moving = heat["moving"].Int(); moving > 0) {
-    tail += fmt::format("Replicas of {} shards are on their way to other nodes.\n", moving);
+    tail += fmt::format("Replicas of {} shards are moving to other nodes.\n", moving);
   }
   return text + tail + Reasons(heat["limits"]);
 }
@@ -115,7 +113,8 @@ int Limit(const ShardOptions& options) {
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
              std::function<int(const ShardOptions&)> perform,
              const std::shared_ptr<ShardOptions>& options) {
-  return AddKeyspaceRequest(parent, run, name, help, *options, "one that is partitioned by range",
+  return AddKeyspaceRequest(parent, run, name, help, *options,
+                            "name of a range-partitioned keyspace",
                             [options, perform = std::move(perform)] { return perform(*options); });
 }
 
@@ -128,33 +127,33 @@ int ShowHeat(const ClusterChoice& cluster, const std::string& keyspace, OutputFo
 
 void AddShards(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "shard",
-      "Split, merge, spread and list the shards of keyspaces that are partitioned by range.");
+      "shard", "List, split, merge and rebalance the shards of range-partitioned keyspaces.");
   command->RequireSubcommand();
   const auto options = std::make_shared<ShardOptions>();
-  Add(*command, run, "list", "Show each shard: where it begins, who leads it, what it has to do.",
-      List, options);
-  Add(*command, run, "split", "Have a shard begin at a key.", Split, options)
-      .AddOption("key", options->key)
+  Add(*command, run, "list", "List shards with their start key, leader, size and load.", List,
+      options);
+  Add(*command, run, "split", "Split a shard at a key.", Split, options)
+      .AddOption("key", options->key, "first key of the new shard")
       ->Required();
-  Add(*command, run, "merge",
-      "Have no shard begin at a key any more: the one before takes in what is there.", Merge,
-      options)
-      .AddOption("key", options->key)
+  Add(*command, run, "merge", "Merge the shard that starts at a key into the preceding shard.",
+      Merge, options)
+      .AddOption("key", options->key, "first key of the shard to merge")
       ->Required();
-  Add(*command, run, "scatter", "Have all nodes lead about as many shards, now and not by and by.",
-      Scatter, options);
-  Command& limit =
-      Add(*command, run, "limit", "Say when shards split and merge by themselves.", Limit, options);
+  Add(*command, run, "scatter", "Rebalance shard leaders across the nodes now.", Scatter, options);
+  Command& limit = Add(*command, run, "limit",
+                       "Set the thresholds for automatic splits and merges.", Limit, options);
   limit
       .AddOption("--split-bytes", options->split_bytes,
-                 "split what holds more (default 67108864); 0: never for that")
+                 "split shards larger than this; 0 disables it (default: 64MiB)")
       ->ByteSize();
   limit
-      .AddOption("--split-requests", options->split_requests,
-                 "split what is asked more often in a second (default 1500); 0: never for that")
+      .AddOption(
+          "--split-requests", options->split_requests,
+          "split shards with more requests per second than this; 0 disables it (default: 1500)")
       ->Number();
-  limit.AddOption("--merge", options->merge, "yes or no (default yes)")->OneOf({"yes", "no"});
+  limit
+      .AddOption("--merge", options->merge, "merge small, idle shards automatically (default: yes)")
+      ->OneOf({"yes", "no"});
 }
 
 }  // namespace coterie::cli

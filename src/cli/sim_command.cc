@@ -114,7 +114,7 @@ void Play(const sim::Plan& plan, const SimSettings& settings, bool single, Count
     fmt::print("{}\n", sim::Summary(plan, report));
     if (!report.ok()) fmt::print("{}\n", report.explanation);
   } else if (!report.ok()) {
-    fmt::print("{}; again: {}\n", sim::Summary(plan, report), sim::ReproCommand(plan));
+    fmt::print("{}; reproduce with: {}\n", sim::Summary(plan, report), sim::ReproCommand(plan));
   }
   std::fflush(stdout);
   if (!report.ok() && settings.shrink) PrintShrunk(plan, report);
@@ -139,7 +139,7 @@ void PlayNodes(std::uint64_t seed, const SimSettings& settings, Counts& counts) 
   for (const std::string& problem : problems) {
     if (settings.format == OutputFormat::kJson) counts.failures.Push(problem);
     if (settings.format == OutputFormat::kText) {
-      fmt::print("{}; again: coterie sim --{} --seed {}\n", problem,
+      fmt::print("{}; reproduce with: coterie sim --{} --seed {}\n", problem,
                  settings.byzantine ? "byzantine" : "ranges", seed);
     }
   }
@@ -158,7 +158,7 @@ void PlayTwins(std::uint64_t seed, const SimSettings& settings, Counts& counts) 
   const std::string line = fmt::format("seed {}: {}", seed, problem);
   if (settings.format == OutputFormat::kJson) counts.failures.Push(line);
   if (settings.format == OutputFormat::kText) {
-    fmt::print("{}; again: coterie sim --twins --trace --seed {}\n", line, seed);
+    fmt::print("{}; reproduce with: coterie sim --twins --trace --seed {}\n", line, seed);
     std::fflush(stdout);
   }
 }
@@ -277,36 +277,40 @@ int RunSim(const SimSettings& settings) {
 
 void AddSim(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "sim", "Run whole clusters on virtual time under drawn faults, and judge what clients saw.");
-  command->SetFooter("Exit code 8: a run broke a promise, or could not be judged.");
+      "sim",
+      "Run deterministic cluster simulations with random faults, and check the client histories.");
+  command->SetFooter("Exits with 8 if a run violated a guarantee or could not be checked.");
   const auto settings = std::make_shared<SimSettings>();
-  auto* seed = command->AddOption("--seed", settings->seed, "run this one, decimal or 0x");
-  auto* plan = command->AddOption("--plan", settings->plan_file, "run the plan in this file");
+  auto* seed =
+      command->AddOption("--seed", settings->seed, "run this seed, in decimal or 0x hexadecimal");
+  auto* plan = command->AddOption("--plan", settings->plan_file, "run the plan in this file")
+                   ->TypeName("FILE");
   seed->Excludes(plan);
-  command->AddOption("--seeds", settings->seeds, "run so many seeds (default 200)")
+  command->AddOption("--seeds", settings->seeds, "number of seeds to run (default: 200)")
       ->InRange(std::uint64_t{1}, std::uint64_t{1} << 32)
       ->Excludes(seed)
       ->Excludes(plan);
-  command->AddOption("--first", settings->first, "the first of --seeds");
-  command->AddOption("--seconds", settings->seconds, "run one seed after the other for so long")
+  command->AddOption("--first", settings->first, "first seed of --seeds")->ShowDefault();
+  command->AddOption("--seconds", settings->seconds, "run consecutive seeds for this many seconds")
       ->InRange(1, 1'000'000)
       ->Excludes("--seeds")
       ->Excludes(seed)
       ->Excludes(plan);
   command->AddFlag("--print-plan", settings->print_plan, "print the plan instead of running it");
-  command->AddFlag("--trace", settings->trace, "every event to stderr");
-  command->AddFlag("--log", settings->log, "the nodes' logs to stderr");
-  command->AddFlag("--shrink", settings->shrink, "print a smaller plan of what fails");
-  command->AddFlag("--speed", settings->speed, "five replicas at 50 operations a second: how fast");
+  command->AddFlag("--trace", settings->trace, "print every event to stderr");
+  command->AddFlag("--log", settings->log, "print the node logs to stderr");
+  command->AddFlag("--shrink", settings->shrink, "minimize a failing plan and print it");
+  command->AddFlag("--speed", settings->speed,
+                   "measure simulation speed, with five replicas at 50 operations per second");
   auto* byzantine = command->AddFlag("--byzantine", settings->byzantine,
-                                     "runs in which a replica of a pbft keyspace lies");
+                                     "simulate a pbft keyspace with one Byzantine replica");
   command
       ->AddFlag("--ranges", settings->ranges,
-                "runs of transactions over 20 range shards that split and merge")
+                "simulate transactions over 20 range shards that split and merge")
       ->Excludes(byzantine);
   command
       ->AddFlag("--twins", settings->twins,
-                "schedules of the bare pbft core, a replica of which runs twice under one key")
+                "test the pbft core alone, with two instances of one replica that share a key")
       ->Excludes("--ranges")
       ->Excludes(byzantine);
   AddOutput(*command, settings->format);

@@ -94,24 +94,23 @@ int ShowStatus(const StatusOptions& options) {
 
 void AddStatus(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "status", "Show the nodes, and what each keyspace can do now and after more failures.");
+      "status", "Show node health, and each keyspace's availability and fault tolerance.");
   command->SetFooter(
-      "Exit code 6: a keyspace does not serve reads and writes now, or a node has a critical\n"
-      "condition, or --wait was in vain. 2: no node answers. 3: the certificate, user or password\n"
-      "is missing or wrong.\n"
-      "Examples:\n"
-      "  coterie status\n"
-      "  coterie status --wait healthy --patience 30s");
+      "Exits with 6 if a keyspace cannot serve reads and writes, a node has a critical condition "
+      "or\n--wait timed out; with 2 if no node responds; with 3 if the certificate, user or "
+      "password is\nmissing or wrong.\nExamples:\n  coterie status\n  coterie status --wait "
+      "healthy --timeout 30s");
   const auto options = std::make_shared<StatusOptions>();
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
   command
-      ->AddOption("--wait", options->wait,
-                  "answer when nothing is missing: all nodes are ready, all replicas up")
-      ->TypeName("healthy")
+      ->AddOption("--wait", options->wait, "wait until all nodes are ready and all replicas are up")
+
       ->OneOf({"healthy"});
-  command->AddOption("--patience", options->patience, "with --wait, how long")->ShowDefault();
-  command->AddFlag("--watch", options->watch, "look again every two seconds");
+  command->AddOption("--timeout,--patience", options->patience, "how long --wait waits")
+      ->TypeName("DURATION")
+      ->ShowDefault();
+  command->AddFlag("--watch", options->watch, "refresh every two seconds");
   command->OnChosen([&run, options] { run = [options] { return ShowStatus(*options); }; });
 }
 

@@ -201,8 +201,8 @@ int Trim(const StreamOptions& options) {
           fmt::format("partition={}&before={}", options.partition, options.before));
   return Print(options, done,
                !done ? ""
-                     : fmt::format("Partition {} begins at {}.", (*done)["partition"].Int(),
-                                   (*done)["start"].Int()));
+                     : fmt::format("Partition {} now starts at offset {}.",
+                                   (*done)["partition"].Int(), (*done)["start"].Int()));
 }
 
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
@@ -210,8 +210,7 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
              bool about_one = true) {
   Command* command = parent.AddSubcommand(name, help);
   if (about_one) {
-    command->AddOption("stream", options->wanted.name, "its name; topic, in Kafka's words")
-        ->Required();
+    command->AddOption("stream", options->wanted.name, "stream name (the Kafka topic)")->Required();
   }
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
@@ -229,7 +228,8 @@ Result<Json> MakeStream(const ClusterChoice& cluster, const WantedStream& wanted
     if (equals == std::string::npos) {
       return Fail(
           ErrorCode::kInvalidArgument,
-          fmt::format("'{}' is no setting: name=value, as in retention.ms=3600000.", setting));
+          fmt::format("Invalid setting '{}': expected name=value, such as retention.ms=3600000.",
+                      setting));
     }
     body.Set(setting.substr(0, equals), setting.substr(equals + 1));
   }
@@ -270,8 +270,8 @@ Result<Json> DescribeStream(const ClusterChoice& cluster, const std::string& nam
 }
 
 void AddStreams(Command& app, Run& run) {
-  Command* command =
-      app.AddSubcommand("stream", "Make, write, read, trim and remove streams of records.");
+  Command* command = app.AddSubcommand(
+      "stream", "Create, produce to, consume from, trim and drop streams (Kafka topics).");
   command->RequireSubcommand();
   command->SetFooter(R"(Examples:
   coterie stream create clicks --partitions 12 --set retention.ms=3600000
@@ -279,33 +279,45 @@ void AddStreams(Command& app, Run& run) {
   printf 'one line\nanother\n' | coterie stream produce clicks
   coterie stream consume clicks)");
   const auto options = std::make_shared<StreamOptions>();
-  Add(*command, run, "ls", "Show all streams.", List, options, /*about_one=*/false);
-  Command& create = Add(*command, run, "create", "Make a stream.", Create, options);
-  create.AddOption("--partitions", options->wanted.partitions, "logs of its own (default 1)");
-  create.AddOption("--keyspace", options->wanted.keyspace,
-                   "the one that it is in, and has the promise of (default streams)");
-  create.AddOption("--set", options->wanted.settings, "name=value, as for Kafka's topics");
-  Add(*command, run, "describe", "Show where a stream's partitions are, and what they hold.",
-      Describe, options);
+  Add(*command, run, "ls", "List streams.", List, options, /*about_one=*/false);
+  Command& create = Add(*command, run, "create", "Create a stream.", Create, options);
+  create.AddOption("--partitions", options->wanted.partitions, "number of partitions (default: 1)");
+  create.AddOption(
+      "--keyspace", options->wanted.keyspace,
+      "keyspace that stores the stream and determines its guarantees (default: streams)");
+  create.AddOption("--set", options->wanted.settings,
+                   "Kafka topic setting as name=value; repeatable");
+  Add(*command, run, "describe",
+      "Show a stream's settings and each partition's leader, offsets and replicas.", Describe,
+      options);
   Command& produce =
-      Add(*command, run, "produce", "Append records: the values named, or each line of the input.",
+      Add(*command, run, "produce", "Append records from the arguments, or one per line of stdin.",
           ProduceCommand, options);
-  produce.AddOption("value", options->values, "of a record");
-  produce.AddOption("--key", options->key, "of them all; records of one key are in one partition");
-  produce.AddOption("--partition", options->partition, "its number (default by the key, or any)");
+  produce.AddOption("value", options->values, "record values");
+  produce.AddOption("--key", options->key,
+                    "key of the records; records with the same key go to the same partition");
+  produce.AddOption("--partition", options->partition,
+                    "partition number (default: chosen by the key, or any)");
   Command& consume =
-      Add(*command, run, "consume", "Print records: key, tab, value.", Consume, options);
-  consume.AddOption("--partition", options->partition, "its number (default all)");
-  consume.AddOption("--from", options->from, "start, end or an offset (default start)");
-  consume.AddOption("--count", options->count, "so many at most (default all there are)");
-  consume.AddFlag("--follow", options->follow, "wait for more at the end");
-  consume.AddFlag("--committed", options->committed, "nothing of transactions that are open");
+      Add(*command, run, "consume", "Print records as key, tab, value.", Consume, options);
+  consume.AddOption("--partition", options->partition, "partition number (default: all)");
+  consume
+      .AddOption("--from", options->from,
+                 "where to start: start, end or an offset (default: start)")
+      ->TypeName("OFFSET")
+      ->Keywords({"start", "end"});
+  consume.AddOption("--count", options->count, "maximum number of records (default: all)");
+  consume.AddFlag("--follow", options->follow, "keep waiting for new records");
+  consume.AddFlag("--committed", options->committed,
+                  "read only committed records (read_committed)");
   Command& trim =
-      Add(*command, run, "trim", "Let go of the oldest records of a partition.", Trim, options);
-  trim.AddOption("--partition", options->partition, "its number")->Required();
-  trim.AddOption("--before", options->before, "the offset of the first that stays, or end")
+      Add(*command, run, "trim", "Delete the oldest records of a partition.", Trim, options);
+  trim.AddOption("--partition", options->partition, "partition number")->Required();
+  trim.AddOption("--before", options->before, "offset of the first record to keep, or end")
+      ->TypeName("OFFSET")
+      ->Keywords({"end"})
       ->Required();
-  Add(*command, run, "drop", "Remove a stream and everything in it.", Remove, options);
+  Add(*command, run, "drop", "Drop a stream and all its records.", Remove, options);
 }
 
 }  // namespace coterie::cli

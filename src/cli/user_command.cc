@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "access/grant.h"
+#include "base/user_text.h"
 #include "cli/cluster_command.h"
 #include "cli/cluster_nodes.h"
 #include "cli/command.h"
@@ -65,9 +66,9 @@ Result<std::string> NewVerifier(const UserOptions& options) {
     password = ReadSecret(options.new_password_file);
   } else {
     COT_ASSIGN(const std::string once,
-               AskSecret(fmt::format("New password of {}: ", options.name)));
-    COT_ASSIGN(const std::string twice, AskSecret("Once more: "));
-    if (once != twice) return Fail(ErrorCode::kInvalidArgument, "The two differ.");
+               AskSecret(fmt::format("New password for {}: ", options.name)));
+    COT_ASSIGN(const std::string twice, AskSecret("Repeat the password: "));
+    if (once != twice) return Fail(ErrorCode::kInvalidArgument, "The passwords do not match.");
     password = once;
   }
   if (!password) return std::unexpected(std::move(password.error()));
@@ -85,14 +86,16 @@ int SetPassword(const UserOptions& options, const char* how, const std::string& 
 int AddCommand(const UserOptions& options) {
   const std::string next =
       options.name == "root"
-          ? "root may do everything. Users are asked for from `coterie auth enable` on."
-          : fmt::format("{0} may do nothing yet: coterie user grant {0} read main", options.name);
+          ? "Created root, which has full access. Enable authentication with `coterie auth enable`."
+          : fmt::format(
+                "Created {0}, with no permissions yet. Next: coterie user grant {0} read main",
+                options.name);
   return SetPassword(options, "add_user", next);
 }
 int PasswordCommand(const UserOptions& options) {
   return SetPassword(
       options, "set_password",
-      fmt::format("{} has a new password; whoever was logged in is out.", options.name));
+      fmt::format("Changed the password of {} and ended the user's sessions.", options.name));
 }
 
 // ---- grants
@@ -103,17 +106,17 @@ Result<Json> WhatOf(const UserOptions& options, const char* how, bool of_role) {
     what.Set("do", fmt::format("{}_role", how)).Set("name", options.name).Set("role", options.role);
     return what;
   }
-  if (options.grant.size() != 2 || !access::ParseAccess(options.grant[0])) {
+  if (options.grant.size() != 2 || !access::ParseAccess(user_text::Lowercase(options.grant[0]))) {
     return Fail(ErrorCode::kInvalidArgument,
-                "What is granted is ACCESS KEYSPACE, such as `read,write main`; the access is "
-                "read, write, admin or all, the keyspace a name or '*'.");
+                "Expected ACCESS KEYSPACE, such as `read,write main`. ACCESS is read, write, admin "
+                "or all; KEYSPACE is a name or '*'.");
   }
   access::Range keys{options.from, options.to};
   if (!options.prefix.empty()) keys = access::Prefix(options.prefix);
   if (!options.key.empty()) keys = access::OneKey(options.key);
   what.Set("do", how)
       .Set(of_role ? "role" : "name", options.name)
-      .Set("access", options.grant[0])
+      .Set("access", user_text::Lowercase(options.grant[0]))
       .Set("keyspace", options.grant[1])
       .Set("begin", security::ToBase64(keys.begin))
       .Set("end", security::ToBase64(keys.end));
@@ -130,7 +133,7 @@ template <bool kRole>
 int RevokeCommand(const UserOptions& options) {
   const Result<Json> what = WhatOf(options, "revoke", kRole);
   if (!what) return Complain(what.error());
-  return Answer(options, Change(options, *what), fmt::format("Taken from {}.", options.name));
+  return Answer(options, Change(options, *what), fmt::format("Revoked from {}.", options.name));
 }
 
 // ---- names
@@ -142,14 +145,14 @@ int Name(const UserOptions& options, const char* how, const char* what_it_is,
   return Answer(options, Change(options, what), text);
 }
 int RemoveCommand(const UserOptions& options) {
-  return Name(options, "remove_user", "name", fmt::format("{} is no user any more.", options.name));
+  return Name(options, "remove_user", "name", fmt::format("Removed user {}.", options.name));
 }
 int AddRoleCommand(const UserOptions& options) {
   return Name(options, "add_role", "role",
-              fmt::format("Next: coterie role grant {} read main", options.name));
+              fmt::format("Created the role. Next: coterie role grant {} read main", options.name));
 }
 int RemoveRoleCommand(const UserOptions& options) {
-  return Name(options, "remove_role", "role", fmt::format("Nobody has {} any more.", options.name));
+  return Name(options, "remove_role", "role", fmt::format("Removed role {}.", options.name));
 }
 
 std::string GrantsText(const Json& grants) {
@@ -169,9 +172,11 @@ int ListCommand(const UserOptions& options) {
     return kExitOk;
   }
   if (!(*users)["enabled"].Bool()) {
-    fmt::print("Users are not asked for: everybody may do everything. coterie auth enable\n");
+    fmt::print(
+        "Authentication is disabled, so every client has full access. Enable it with `coterie auth "
+        "enable`.\n");
   }
-  fmt::print("{:<16} {:<10} {:<20} {}\n", "user", "password", "roles", "own grants");
+  fmt::print("{:<16} {:<10} {:<20} {}\n", "user", "password", "roles", "direct grants");
   for (const Json& user : (*users)["users"].items()) {
     std::vector<std::string> roles;
     for (const Json& role : user["roles"].items()) roles.push_back(role.Text());
@@ -198,14 +203,15 @@ int EnableCommand(const UserOptions& options) {
     what.Set("kept_s",
              fmt::to_string(std::chrono::duration_cast<std::chrono::seconds>(*keep).count()));
   }
-  return Answer(options, Change(options, what),
-                "From now on every door asks for a user: --user NAME, or COTERIE_USER.");
+  return Answer(
+      options, Change(options, what),
+      "Authentication is enabled for all protocols. Pass --user NAME or set COTERIE_USER.");
 }
 int DisableCommand(const UserOptions& options) {
   Json what = Json::Object();
   what.Set("do", "disable");
   return Answer(options, Change(options, what),
-                "From now on nobody is asked: everybody may do everything.");
+                "Authentication is disabled. Every client has full access.");
 }
 int TokenCommand(const UserOptions& options) {
   const Result<Duration> valid_for = ParseDuration(options.valid_for);
@@ -274,7 +280,7 @@ class AuditLogs {
     auto known = static_cast<std::ptrdiff_t>(std::min(seen.size(), texts.size()));
     while (!std::equal(seen.end() - known, seen.end(), texts.begin())) --known;
     if (known == 0 && !seen.empty() && !texts.empty()) {
-      fmt::print(stderr, "coterie: lines of {} may be missing here: see its audit.log\n",
+      fmt::print(stderr, "coterie: entries from {} may be missing; see its audit.log\n",
                  answer["node"].Text());
     }
     for (auto at = items.begin() + known; at != items.end(); ++at) {
@@ -350,10 +356,11 @@ Added WithName(Added added, const char* what) {
 void WithPassword(Added added) {
   added.command
       .AddOption("--new-password-file", added.options.new_password_file,
-                 "that has the new password; -: stdin; without it the terminal is asked")
+                 "read the new password from this file, or from stdin with - (default: prompt)")
       ->TypeName("FILE");
-  added.command.AddFlag("--no-password", added.options.no_password,
-                        "none is taken: the user comes with a certificate of that name");
+  added.command.AddFlag(
+      "--no-password", added.options.no_password,
+      "set no password; the user authenticates with a client certificate of the same name");
 }
 
 void WithGrant(Added added, bool of_role) {
@@ -361,81 +368,93 @@ void WithGrant(Added added, bool of_role) {
   UserOptions& options = added.options;
   command
       .AddOption("grant", options.grant,
-                 "read, write, admin (with commas) or all; a keyspace or '*'")
+                 "ACCESS is all, or a comma-separated list of read, write and admin; KEYSPACE is a "
+                 "name or '*'")
       ->TypeName("ACCESS KEYSPACE")
       ->ValueCount(0, 2);
-  if (!of_role) command.AddOption("--role", options.role, "a role instead")->TypeName("ROLE");
-  command.AddOption("--prefix", options.prefix, "keys that begin so (default: all keys)");
-  command.AddOption("--key", options.key, "one key");
-  command.AddOption("--from", options.from, "keys from this one on");
-  command.AddOption("--to", options.to, "keys before this one");
+  if (!of_role)
+    command.AddOption("--role", options.role, "a role, instead of ACCESS KEYSPACE")
+        ->TypeName("ROLE");
+  command.AddOption("--prefix", options.prefix, "only keys with this prefix (default: all keys)")
+      ->TypeName("KEY");
+  command.AddOption("--key", options.key, "only this key")->TypeName("KEY");
+  command.AddOption("--from", options.from, "start of a key range (inclusive)")->TypeName("KEY");
+  command.AddOption("--to", options.to, "end of a key range (exclusive)")->TypeName("KEY");
 }
 
 void AddRoles(Command& app, Run& run) {
-  Command* role = app.AddSubcommand("role", "Put grants together, for several users.");
+  Command* role =
+      app.AddSubcommand("role", "Manage roles, which group permissions for several users.");
   role->RequireSubcommand();
-  WithName(Add(*role, run, "add", "Make a role, which may do nothing yet.", AddRoleCommand),
-           "such as ops");
-  WithName(Add(*role, run, "remove", "Take a role from everybody.", RemoveRoleCommand), "the role");
-  WithGrant(WithName(Add(*role, run, "grant", "Allow something to all who have the role.",
-                         GrantCommand<true>),
-                     "the role"),
+  WithName(Add(*role, run, "add", "Create a role with no permissions.", AddRoleCommand),
+           "role name, such as ops");
+  WithName(
+      Add(*role, run, "remove", "Remove a role, and revoke it from all users.", RemoveRoleCommand),
+      "role name");
+  WithGrant(WithName(Add(*role, run, "grant", "Grant a permission to a role.", GrantCommand<true>),
+                     "role name"),
             true);
-  WithGrant(WithName(Add(*role, run, "revoke", "Take a grant away again.", RevokeCommand<true>),
-                     "the role"),
-            true);
-  Add(*role, run, "list", "Show users and roles.", ListCommand);
+  WithGrant(
+      WithName(Add(*role, run, "revoke", "Revoke a permission from a role.", RevokeCommand<true>),
+               "role name"),
+      true);
+  Add(*role, run, "list", "List users and roles with their permissions.", ListCommand);
 }
 
 }  // namespace
 
 void AddUsers(Command& app, Run& run) {
-  Command* user = app.AddSubcommand("user", "Who may do what: users and their grants.");
+  Command* user = app.AddSubcommand("user", "Manage users and their permissions.");
   user->RequireSubcommand();
   user->SetFooter(
-      "  coterie user add root && coterie auth enable    from then on users are asked for\n"
-      "  coterie user add alice\n"
-      "  coterie user grant alice read,write main --prefix app/\n"
-      "  coterie user grant alice --role ops\n");
-  WithPassword(WithName(Add(*user, run, "add", "Make a user.", AddCommand), "such as alice"));
-  WithPassword(WithName(
-      Add(*user, run, "password", "Give a user another password.", PasswordCommand), "the user"));
-  WithGrant(WithName(Add(*user, run, "grant", "Allow a user something.", GrantCommand<false>),
-                     "the user"),
+      "Typical use:\n  coterie user add root && coterie auth enable\n  coterie user add alice\n  "
+      "coterie user grant alice read,write main --prefix app/\n  coterie user grant alice --role "
+      "ops");
+  WithPassword(
+      WithName(Add(*user, run, "add", "Create a user.", AddCommand), "user name, such as alice"));
+  WithPassword(WithName(Add(*user, run, "password", "Change a user's password.", PasswordCommand),
+                        "user name"));
+  WithGrant(WithName(Add(*user, run, "grant", "Grant a permission or a role to a user.",
+                         GrantCommand<false>),
+                     "user name"),
             false);
-  WithGrant(WithName(Add(*user, run, "revoke", "Take a grant or a role away again.",
+  WithGrant(WithName(Add(*user, run, "revoke", "Revoke a permission or a role from a user.",
                          RevokeCommand<false>),
-                     "the user"),
+                     "user name"),
             false);
-  WithName(Add(*user, run, "remove", "Remove a user.", RemoveCommand), "the user");
-  Add(*user, run, "list", "Show users and roles, and what they may do.", ListCommand);
+  WithName(Add(*user, run, "remove", "Remove a user.", RemoveCommand), "user name");
+  Add(*user, run, "list", "List users and roles with their permissions.", ListCommand);
   const Added token =
-      Add(*user, run, "token", "Make a token of your own, for a program.", TokenCommand);
-  token.command.AddOption("--valid-for", token.options.valid_for, "until it ends")
+      Add(*user, run, "token",
+          "Create an access token for the logged-in user, for use by a program.", TokenCommand);
+  token.command.AddOption("--valid-for", token.options.valid_for, "validity period")
       ->TypeName("DURATION")
       ->ShowDefault();
   AddRoles(app, run);
 
-  Command* auth = app.AddSubcommand("auth", "Whether users are asked for.");
+  Command* auth = app.AddSubcommand("auth", "Enable or disable authentication.");
   auth->RequireSubcommand();
-  const Added enable = Add(*auth, run, "enable", "Ask for a user at every door.", EnableCommand);
+  const Added enable =
+      Add(*auth, run, "enable", "Require authentication on all protocols.", EnableCommand);
   enable.command
       .AddOption("--keep", enable.options.keep,
-                 "how long a node that is cut off goes by the grants it knows (default 1h)")
+                 "how long a node that is cut off from the cluster keeps using its cached "
+                 "permissions (default: 1h)")
       ->TypeName("DURATION");
   enable.command
       .AddOption("--metrics", enable.options.metrics,
-                 "whom figures and health are told (default everybody)")
+                 "who can read metrics and health endpoints (default: everybody)")
       ->OneOf({"everybody", "users"});
-  Add(*auth, run, "disable", "Let everybody do everything.", DisableCommand);
+  Add(*auth, run, "disable", "Disable authentication, giving every client full access.",
+      DisableCommand);
 
   const Added audit =
-      Add(app, run, "audit", "Show who did what, and who was refused.", AuditCommand);
-  audit.command.AddOption("--lines", audit.options.lines, "how many of the newest")
+      Add(app, run, "audit", "Show the audit log, including denied requests.", AuditCommand);
+  audit.command.AddOption("--lines", audit.options.lines, "number of most recent entries")
       ->InRange(1, 10'000)
       ->ShowDefault();
   audit.command.AddFlag("--follow", audit.options.follow,
-                        "go on with what comes; as JSON a line each");
+                        "keep printing new entries; with --output json, one object per line");
 }
 
 }  // namespace coterie::cli

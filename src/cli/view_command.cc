@@ -51,18 +51,18 @@ void Print(const Json& view) {
              mode.empty() || mode == "async" ? "" : " (" + mode + ")", view["select"].Text());
   for (const Json& one : view["from"].items()) {
     if (mode == "live") {
-      fmt::print("  from {}, whenever it is read\n", one["keyspace"].Text());
+      fmt::print("  from {}, computed on each read\n", one["keyspace"].Text());
       continue;
     }
     const bool known = !one["behind"].IsNull();
     fmt::print("  from {}: {} changes, {}\n", one["keyspace"].Text(), one["changes"].Int(),
-               !known ? "unknown how far behind"
+               !known ? "lag unknown"
                : one["behind"].Int() == 0
                    ? "up to date"
                    : fmt::format("{} {} behind", one["behind"].Int(), one["unit"].Text()));
     if (one["failed"].Int() == 0) continue;
-    fmt::print("    {} rows were left out, for which the SELECT fails: {}\n", one["failed"].Int(),
-               one["failure"].Text());
+    fmt::print("  {} rows were skipped because the SELECT fails for them: {}\n",
+               one["failed"].Int(), one["failure"].Text());
   }
 }
 
@@ -110,7 +110,7 @@ int AwaitBuilt(const ViewOptions& options) {
     if (views.size() == 1 && views[0]["state"].Text() == "built") return ShowAll(options, answer);
     SleepFor(kLookAgain);
   }
-  fmt::print("{} is still being built: `coterie view show {}` says how far it is.\n", options.name,
+  fmt::print("{} is still being built. `coterie view show {}` shows its progress.\n", options.name,
              options.name);
   return kExitOk;
 }
@@ -151,18 +151,18 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
 
 void AddViews(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
-      "view", "Keep what a SELECT gives up to date, as rows that Redis's clients read.");
+      "view", "Manage materialized views, which keep the result of a SELECT up to date.");
   command->RequireSubcommand();
   command->SetFooter(
-      R"(A view is a keyspace: GET of a row's key is the row, as JSON. What it is made
-from are keyspaces that have an order of changes (columns key and value), a table of a
-database, or events (stream, type, data ...).
+      R"(A view is a keyspace: a Redis GET of a row's key returns the row as JSON. A source can be a
+keyspace with an ordered change log (columns key and value), a SQL table, or an events keyspace
+(columns stream, type, data and others).
 Examples:
   coterie view create sizes --from main --as 'SELECT length(value), count(*) FROM main GROUP BY 1'
   coterie view show sizes --after now)");
   const auto options = std::make_shared<ViewOptions>();
   const auto named = [&](Command& one) -> Command& {
-    one.AddOption("name", options->name, "of the view")->Required();
+    one.AddOption("name", options->name, "view name")->Required();
     return one;
   };
   const auto waits = [&](Command& one, const char* what) {
@@ -170,30 +170,40 @@ Examples:
   };
   const auto reads = [&](Command& one) {
     one.AddOption("--after", options->after,
-                  "now; a token, revision, time in ms or event: answer once the view has that");
-    one.AddOption("--wait", options->wait_s, "for it, in seconds (at most 30)");
+                  "wait until the view includes this point: now, a token, a revision, a Unix time "
+                  "in milliseconds or an event position")
+        ->Keywords({"now"});
+    one.AddOption("--wait", options->wait_s,
+                  "seconds to wait for --after (default and maximum: 30)");
   };
-  Command& create = named(Add(*command, run, "create", "Make a view.", Create, options));
-  create.AddOption("--from", options->from, "keyspaces that it is made from")->Required();
-  create.AddOption("--as", options->select, "SELECT ... FROM the keyspace or table")->Required();
-  create.AddOption("--mode", options->mode,
-                   "async: its rows are kept (default); live: computed for each `view get`; "
-                   "outbox: new rows go to streams, as Debezium routes them");
-  waits(create, "until it is built, in seconds");
-  Add(*command, run, "ls", "List all views.", List, options);
-  reads(named(Add(*command, run, "show", "Show how far a view is.", Show, options)));
-  Command& get = named(Add(*command, run, "get", "Show one row of a view.", Get, options));
-  get.AddOption("key", options->key, "what it is grouped by, or the key of its source")->Required();
+  Command& create = named(Add(*command, run, "create", "Create a view.", Create, options));
+  create.AddOption("--from", options->from, "source keyspaces")->Required();
+  create
+      .AddOption("--as", options->select,
+                 "the view's query: SELECT ... FROM a source keyspace or table")
+      ->Required();
+  create
+      .AddOption("--mode", options->mode,
+                 "async stores the rows; live computes them on each `view get`; outbox sends new "
+                 "rows to streams, like Debezium's outbox router (default: async)")
+      ->TypeName("MODE")
+      ->Keywords({"async", "live", "outbox"});
+  waits(create, "seconds to wait for the build to finish");
+  Add(*command, run, "ls", "List views.", List, options);
+  reads(named(Add(*command, run, "show", "Show a view's state and lag.", Show, options)));
+  Command& get = named(Add(*command, run, "get", "Print one row of a view.", Get, options));
+  get.AddOption("key", options->key, "the row's GROUP BY value, or its key in the source")
+      ->Required();
   reads(get);
   get.AddFlag("--or-source", options->or_source,
-              "if it is still behind then, compute the row from what it is made from");
-  get.AddFlag("--lag", options->lag, "say beside the row how far the view is");
+              "if the view is still behind after --wait, compute the row from the sources");
+  get.AddFlag("--lag", options->lag, "also print the view's lag");
   Command& rebuild = named(Add(*command, run, "rebuild",
-                               "Build a view anew beside the old one, which is read until then.",
+                               "Rebuild a view. Reads use the old rows until the rebuild finishes.",
                                Rebuild, options));
-  rebuild.AddOption("--as", options->select, "another SELECT (default: the same)");
-  waits(rebuild, "until it is built, in seconds");
-  named(Add(*command, run, "drop", "Remove a view.", Drop, options));
+  rebuild.AddOption("--as", options->select, "new query (default: unchanged)");
+  waits(rebuild, "seconds to wait for the build to finish");
+  named(Add(*command, run, "drop", "Drop a view.", Drop, options));
 }
 
 }  // namespace coterie::cli

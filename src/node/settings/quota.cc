@@ -10,9 +10,9 @@ namespace {
 
 constexpr std::string_view kBytes = "BYTES";
 constexpr std::array kSettings = {
-    QuotaSetting{"bytes_max", kBytes, "keys and values that it may hold", &Quota::bytes},
-    QuotaSetting{"keys_max", "COUNT", "records that it may hold", &Quota::keys},
-    QuotaSetting{"writes_per_second", "COUNT", "records that may be put in a second",
+    QuotaSetting{"bytes_max", kBytes, "maximum total size of keys and values", &Quota::bytes},
+    QuotaSetting{"keys_max", "COUNT", "maximum number of records", &Quota::keys},
+    QuotaSetting{"writes_per_second", "COUNT", "maximum records written per second",
                  &Quota::writes_per_second},
 };
 

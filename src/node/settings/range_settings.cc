@@ -54,8 +54,8 @@ RangeSettings RangeSettingsOf(const Policy& policy, const std::string& keyspace)
 }
 
 std::string_view HelpOfRangeSetting(std::string_view name) {
-  if (name == kHistorySetting) return "how long what was replaced or removed can still be read";
-  if (name == kStrictSetting) return "transactions are ordered as in time, whatever they share";
+  if (name == kHistorySetting) return "how long old versions stay readable";
+  if (name == kStrictSetting) return "strict serializability: order all transactions in real time";
   return "";
 }
 
