@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Clusters that released versions stored open whole: every value is there, also after the cluster has risen to the newest version and
-restarted, and their backups restore. docs/compatibility.md says how to add a version."""
+restarted, and their backups restore. docs/compatibility-tests.md says how to add a version."""
 
 import contextlib
 import json

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """What once went wrong in operation, as an operator or a client would meet it: each is the smallest scenario, over real
-sockets and files, and has its place in docs/track-record.md."""
+sockets and files."""
 
 import contextlib
 import hashlib
@@ -120,7 +120,7 @@ def a_wiped_node_does_not_vote():
 
 def a_removed_node_that_returns_stops():
     """Until a peer answers it knows nothing of its removal: what it takes at W=1 in those moments is in nobody's hands,
-    as docs/operating.md says. How much that was is told, not judged."""
+    as docs/operate/add-replace-remove-nodes.md says. How much that was is told, not judged."""
     with DemoCluster(nodes=4) as demo:
         serves(demo)
         demo.coterie("fault", "kill", "n4")

@@ -4,7 +4,7 @@
     e2e_surface.py BINARY            checks
     e2e_surface.py BINARY --update   also adds what is new to the list
 
-docs/compatibility.md describes the entries."""
+docs/compatibility-tests.md describes the entries."""
 
 import json
 import re

@@ -210,7 +210,7 @@ class Faults(threading.Thread):
             self.replace(victim)
 
     def replace(self, victim):
-        """As docs/operating.md says: first another joins, then this one is given up."""
+        """As docs/operate/add-replace-remove-nodes.md says: first another joins, then this one is given up."""
         for words in (("node", "add"), ("node", "remove", victim)):
             done = self.demo.coterie(*words, timeout=200)
             if done.code != 0:
