@@ -10,7 +10,7 @@ SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'sr
 
 .DEFAULT_GOAL := help
 .PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize drawn sim judge \
-        redis-peer upgrade bench fuzz lint tidy format docs clean
+        redis-peer upgrade bench fuzz lint tidy format docs reference clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-10s %s\n", $$1, $$2}' Makefile
@@ -35,7 +35,7 @@ build: configure ## the binary, at build/release/coterie
 demo: configure ## a three-node cluster on this machine; Ctrl-C stops it
 	@echo "Building $(BINARY); the first time takes minutes."
 	@ninja -C $(BUILD) -j $(JOBS) coterie
-	@exec $(BINARY) demo $(ARGS)
+	@exec $(BINARY) demo --production-defaults $(ARGS)
 
 deb: configure ## a Debian package, below build/
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
@@ -84,9 +84,9 @@ upgrade: test-configure ## upgrade a live cluster of an older binary, OLD=path; 
 	$(if $(OLD),,tools/build-older.sh $(OLD_COMMIT) build/upgrade $(JOBS))
 	/usr/bin/python3 test/e2e_upgrade.py $(BINARY) --old $(or $(OLD),build/upgrade/build/release/coterie)
 
-bench: test-configure ## measure side by side with etcd (minutes; prints a table, never fails on speed)
-	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
-	bench/bench.sh $(ARGS)
+bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewrite docs/performance.md (over an hour for all)
+	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie kafka_load
+	/usr/bin/python3 bench/report.py '$(ONLY)'
 
 fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=
 	$(CONFIGURE) fuzz >/dev/null
@@ -103,10 +103,11 @@ tidy: lint
 format: test-packages ## rewrite sources in the project's layout
 	@$(SOURCES) | xargs -0 -r clang-format-19 -i
 
-docs: test-configure ## run every command that the documents show
-	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie
-	tools/doctest.py --binary $(BINARY) README.md
-	tools/doctest.py --binary $(BINARY) docs/operating.md
+docs: test-configure ## check the manual: its commands, its links and its generated pages
+	@tools/run_tests.py --jobs $(JOBS) only --pattern '^docs_'
+
+reference: build ## regenerate the reference pages of the manual
+	@for tool in tools/doc_*.py; do /usr/bin/python3 $$tool --binary $(BINARY) --write || exit; done
 
 clean: ## remove every build
 	rm -rf build

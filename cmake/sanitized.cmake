@@ -6,6 +6,7 @@
 set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|node_ordered)$")
 set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis))_")
 set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered|range_commands")  # planted mistakes, other processes, and long runs
+set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB
 
 set(COTERIE_SANITIZER_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=all)
 set(COTERIE_SANITIZED_COMPILE_FLAGS ${COTERIE_SANITIZER_FLAGS} -O0 -g0)

@@ -105,7 +105,7 @@ function(coterie_test name)
   endif()
   add_test(NAME ${name} COMMAND ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
   set_tests_properties(${name} PROPERTIES TIMEOUT 1500 LABELS "${ARG_LABELS}")
-  coterie_sanitized_test(${name} ${binary} ${selection} ${filter})
+  coterie_sanitized_test(${name} ${binary} ${selection} --gtest_filter=-${COTERIE_UNSANITIZED_CASES}:${ARG_LONG})
 endfunction()
 
 # coterie_test_includes(NAME DIRECTORIES...): more system include directories for a test.
