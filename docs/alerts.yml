@@ -1,20 +1,63 @@
-# Alert rules for Prometheus. docs/operating.md says what each asks for. A test compares the names with
-# what nodes show; `promtool check rules docs/alerts.yml` checks the rest.
+# Alert rules for Prometheus. operate/monitoring.md explains what to do about each.
 groups:
   - name: coterie
     rules:
+      - alert: CoterieNodeDown
+        expr: max by (job, peer) (coterie_peer_suspected) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.peer }} does not respond to the other nodes."
+      # This also covers a single node, and a cluster in which every node is down.
+      - alert: CoterieScrapeFailed
+        expr: up == 0 and on (job, instance) max_over_time(coterie_build_info[1d])
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to Prometheus."
       - alert: CoterieCondition
         expr: coterie_condition{severity="critical"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot keep a promise: {{ $labels.name }} {{ $labels.subject }}"
+          summary: "{{ $labels.instance }} has a critical health condition: {{ $labels.name }} {{ $labels.subject }}"
       - alert: CoterieNoLeader
         expr: coterie_raft_groups_without_leader > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} knows of no leader for {{ $value }} raft groups: they take no writes"
+          summary: "{{ $value }} Raft groups on {{ $labels.instance }} have no leader and refuse writes."
+      - alert: CoterieDiskNearlyFull
+        expr: coterie_disk_free_bytes / coterie_disk_size_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
+      - alert: CoterieCertificateExpiring
+        expr: coterie_certificate_left_seconds < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+      # A node forgets the time of the last backup at a restart, so this looks back over a week.
+      - alert: CoterieBackupTooOld
+        expr: time() - max by (job, keyspace) (max_over_time(coterie_backup_last_success_timestamp_seconds[7d])) > 26 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest backup of keyspace {{ $labels.keyspace }} is more than 26 hours old."
+      - alert: CoterieConsumerLag
+        expr: coterie_consumer_lag_records > 10000 and delta(coterie_consumer_lag_records[15m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is {{ $value }} records behind on {{ $labels.stream }}, and its lag is growing."
+      - alert: CoterieDeadLetters
+        expr: coterie_queue_messages{state="dead"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} of {{ $labels.stream }} has {{ $value }} dead letters."
       - alert: CoterieSlowRequests
         expr: >
           histogram_quantile(0.99, sum by (instance, door, le) (
@@ -22,7 +65,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred requests at {{ $labels.instance }}'s {{ $labels.door }} door takes over a second"
+          summary: "The p99 latency of {{ $labels.door }} requests on {{ $labels.instance }} exceeds 1 s."
       - alert: CoterieSlowDisk
         expr: >
           histogram_quantile(0.99, sum by (instance, le) (
@@ -30,10 +73,10 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One in a hundred writes to {{ $labels.instance }}'s log takes over 100 ms"
+          summary: "The p99 latency of write-ahead log syncs on {{ $labels.instance }} exceeds 100 ms."
       - alert: CoterieBehind
         expr: sum by (instance) (coterie_leaderless_pending_bytes) > 64e6
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Other replicas lack {{ $value | humanize }}B that {{ $labels.instance }} has taken"
+          summary: "Other replicas lack {{ $value | humanize }}B of writes that {{ $labels.instance }} has accepted."

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The operators' tables in docs/, and the dashboard, from the tables in src/base/ that the program is built with.
 
-usage: tools/doc_tables.py [--write]
+usage: tools/doc_tables.py [--binary PATH] [--write]
 Without --write it only compares, and fails if a page says something else, or names a metric that does
 not exist."""
 
@@ -28,7 +28,7 @@ def conditions():
     order = ["Critical", "Warning", "Notice"]
     found = rows("COT_CONDITION", "condition_table.inc", [r"k\w+", TEXT, r"k(\w+)", TEXT, TEXT])
     found.sort(key=lambda row: order.index(row[1]))
-    lines = ["| condition | severity | what holds | what helps |", "|---|---|---|---|"]
+    lines = ["| condition | severity | meaning | what to do |", "|---|---|---|---|"]
     lines += [f"| `{name}` | {severity.lower()} | {meaning} | {hint} |" for name, severity, meaning, hint in found]
     return lines
 
@@ -39,7 +39,7 @@ def families():
 
 
 def metrics():
-    lines = ["| metric | type | unit | labels | |", "|---|---|---|---|---|"]
+    lines = ["| metric | type | unit | labels | description |", "|---|---|---|---|---|"]
     for kind, name, labels, text in families():
         unit = re.search(r"_(seconds|bytes)(?:_total)?$", name)
         lines.append(f"| `{name}` | {kind.lower()} | {unit[1] if unit else ''} | {labels.replace(',', ', ')} | {text} |")
@@ -54,7 +54,7 @@ def panel(number, kind, name, labels, text):
              "Histogram": f"histogram_quantile(0.99, sum by (le, {', '.join(by)}) (rate({name}_bucket{chosen}[$__rate_interval])))"}[kind]
     ends = {"_seconds": "s", "_bytes": "bytes", "_seconds_total": "percentunit", "_bytes_total": "Bps", "_total": "cps"}
     title = name.removeprefix("coterie_").removesuffix("_total").replace("_", " ")
-    return {"type": "timeseries", "title": title + {"Gauge": "", "Counter": ", a second", "Histogram": ", p99"}[kind], "description": text,
+    return {"type": "timeseries", "title": title + {"Gauge": "", "Counter": ", per second", "Histogram": ", p99"}[kind], "description": text,
             "datasource": {"uid": "$source"}, "gridPos": {"x": number % 3 * 8, "y": 1 + number // 3 * 8, "w": 8, "h": 8},
             "fieldConfig": {"defaults": {"unit": next((unit for end, unit in ends.items() if name.endswith(end)), "short")}},
             "targets": [{"refId": "A", "expr": query, "legendFormat": " ".join("{{%s}}" % label for label in by)}]}
@@ -96,8 +96,8 @@ def unknown_metrics(page):
 
 
 # page, the table's name in its markers, what makes it
-TABLES = [("operating.md", "conditions", conditions), ("metrics.md", "metrics", metrics)]
-SPEAK_OF_METRICS = ["operating.md", "metrics.md", "alerts.yml"]
+TABLES = [("reference/metrics.md", "conditions", conditions), ("reference/metrics.md", "metrics", metrics)]
+SPEAK_OF_METRICS = ["operate/monitoring.md", "operate/troubleshooting.md", "reference/metrics.md", "alerts.yml"]
 
 
 def main():

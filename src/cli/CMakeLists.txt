@@ -10,11 +10,11 @@ coterie_library(coterie_cli
           output_format.cc primary_judge.cc process.cc process_notify.cc process_terminal.cc queue_command.cc events_command.cc raft_judge.cc
           rdb_file.cc recover_command.cc redis_changes.cc redis_follow.cc redis_import.cc redis_source.cc redis_target.cc resolve_url.cc s3_place.cc s3_requests.cc saga_command.cc settings.cc
           settings_command.cc settings_view.cc shard_command.cc status_command.cc stream_command.cc toml_file.cc txn_command.cc
-          user_command.cc version.cc view_command.cc yaml.cc command_groups.cc command_help.cc
+          user_command.cc version.cc view_command.cc yaml.cc debug_command.cc command_groups.cc command_help.cc
   DEPS coterie_base coterie_storage coterie_keyspace coterie_replication_primary coterie_net coterie_security coterie_runtime_real
        coterie_node_settings
        coterie_runtime coterie_door_redis_rdb coterie_door_redis_wire coterie_access coterie_model_kv coterie_model_proven
-       coterie_proto_etcd fmt::fmt simdjson::simdjson CLI11::CLI11 xxhash yaml zstd)
+       coterie_proto_etcd fmt::fmt simdjson::simdjson CLI11::CLI11 minizip xxhash yaml zstd)
 target_link_libraries(coterie_cli INTERFACE $<LINK_ONLY:coterie_node_host>)  # what a node would take of this machine
 target_compile_definitions(coterie_cli PUBLIC COTERIE_VERSION="${PROJECT_VERSION}")
 

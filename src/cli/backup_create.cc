@@ -115,6 +115,23 @@ Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Js
   return chosen;
 }
 
+/// Tells every node that responds, for its metric of backup age. The backup is complete whether or
+/// not this succeeds. The request ends a cut that does not exist, so an older node ignores it.
+void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
+  const std::int64_t age_s = std::max<std::int64_t>(DateNow() - manifest.begun_s, 0);
+  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    std::vector<AdminRequest> requests;
+    for (const NodeView& node : nodes) {
+      if (!node.report) continue;
+      requests.push_back({.node = node.admin,
+                          .method = "POST",
+                          .path = fmt::format("/keyspaces/{}/backup", keyspace.name),
+                          .query = fmt::format("cut=0&end=1&completed_age_s={}", age_s)});
+    }
+    (void)CallAdmin(std::move(requests), kReadPatience);
+  }
+}
+
 }  // namespace
 
 Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
@@ -141,6 +158,7 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
   if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
   manifest.complete = true;
   COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
+  ReportCompleted(nodes, manifest);
   return std::move(manifest);
 }
 

@@ -12,6 +12,7 @@
 #include "cli/bft_command.h"
 #include "cli/command.h"
 #include "cli/command_help.h"
+#include "cli/debug_command.h"
 #include "cli/exit_code.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
@@ -138,6 +139,7 @@ int Main(std::span<char*> arguments) {
   AddSettings(app, run);
   AddContexts(app, run);
   AddDoctor(app, run);
+  AddDebug(app, run);
   AddUsers(app, run);
   AddBench(app, run);
   AddImport(app, run);

@@ -61,12 +61,13 @@ void MakeKeyspaces(Cluster& cluster) {
   cluster.sim().RunFor(3s);
 }
 
-/// They tell of conditions, quotas, TLS, sites, views and services outside, and of sagas that have
-/// ended.
+/// They tell of conditions, quotas, TLS, sites, views and services outside, of sagas that have
+/// ended, and of consumers, queues and backups.
 constexpr Metric kOfWhatMayNotBe[] = {
-    Metric::kCondition,   Metric::kTlsRefused,  Metric::kCertificateLeft, metrics::kQuotaUsed,
-    metrics::kSiteLeads,  metrics::kSiteBehind, metrics::kBreakerOpen,    metrics::kCallsOut,
-    metrics::kSagasEnded, metrics::kSagasStuck, metrics::kViewBehind,     metrics::kViewChanges};
+    Metric::kCondition,    Metric::kTlsRefused,     Metric::kCertificateLeft, metrics::kQuotaUsed,
+    metrics::kSiteLeads,   metrics::kSiteBehind,    metrics::kBreakerOpen,    metrics::kCallsOut,
+    metrics::kSagasEnded,  metrics::kSagasStuck,    metrics::kViewBehind,     metrics::kViewChanges,
+    metrics::kConsumerLag, metrics::kQueueMessages, metrics::kBackupTime};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

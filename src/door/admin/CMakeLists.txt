@@ -4,7 +4,7 @@ coterie_library(coterie_door_admin
           proven.cc proven_operations.cc queues.cc range_operations.cc removals.cc sagas.cc settings.cc shards.cc slow.cc status.cc streams.cc transactions.cc users.cc users_copy.cc views.cc
   DEPS coterie_door_common coterie_clock coterie_keyspace coterie_placement coterie_node coterie_node_backup coterie_node_commit
        coterie_node_feeds coterie_node_route coterie_node_saga coterie_node_views coterie_sql coterie_model_events coterie_model_streams coterie_net fmt::fmt coterie_access coterie_node_access coterie_security
-       coterie_node_settings)
+       coterie_node_settings coterie_runtime_real)
 target_link_libraries(coterie_door_admin PRIVATE simdjson::simdjson)
 coterie_test(door_admin_test SOURCES admin_door_test.cc cluster_door_test.cc cluster_json_test.cc
   DEPS coterie_door_admin coterie_runtime_sim simdjson::simdjson)

@@ -21,6 +21,7 @@
 #include "node/host/transport.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/router.h"
+#include "runtime/real/recent_log.h"
 #include "runtime/turns.h"
 #include "sql/views/live.h"
 #include "storage/backup_block.h"
@@ -157,6 +158,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Serve(net::HttpRequest request) {
   if (path == "/breakers" && parts_.outgoing != nullptr) {
     co_return JsonReply(BreakersJson(*parts_.outgoing));
   }
+  if (path == "/log") co_return net::HttpResponse{.body = runtime::RecentLog()};
   if (path == "/slow") co_return JsonReply(SlowJson(node_.world().slow()));
   if (path == "/healthz") {
     net::HttpResponse response = co_await Health();
@@ -166,7 +168,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Serve(net::HttpRequest request) {
                               .body =
                                   "/status /healthz /metrics /slow /breakers /keyspaces /nodes "
                                   "/settings /certificates /streams /views "
-                                  "/groups /events/NAME /users /login /token /audit /fault\n"};
+                                  "/groups /events/NAME /users /login /token /audit /log /fault\n"};
 }
 
 runtime::Task<net::HttpResponse> AdminDoor::Streams(net::HttpRequest request) {

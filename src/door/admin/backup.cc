@@ -34,6 +34,8 @@ runtime::Task<net::HttpResponse> AdminDoor::Backup(std::string keyspace, std::st
   if (const auto cut = Number(Parameter(query, "cut"))) {
     if (Parameter(query, "end")) {
       backups_->End(*cut);
+      if (const auto age_s = Number(Parameter(query, "completed_age_s")))
+        backups_->RecordCompleted(keyspace, *age_s);
       co_return net::HttpResponse{.body = "ok\n"};
     }
     const auto number = Number(Parameter(query, "block"));

@@ -93,7 +93,8 @@ bool OnlyLooks(const net::HttpRequest& request) {
 bool IsForOwner(const net::HttpRequest& request, Needed::What needed) {
   if (IsBackup(request))
     return Parameter(request.query, "alone") || Parameter(request.query, "cut");
-  if (request.path == "/users" || request.path == "/audit") return OnlyLooks(request);
+  if (request.path == "/users" || request.path == "/audit" || request.path == "/log")
+    return OnlyLooks(request);
   return IsRead(request) && needed == Needed::What::kUser;
 }
 

@@ -379,7 +379,7 @@ TEST_F(MeasuredDoor, EtcdsNames) {
   const std::string page = Page("/metrics").body;
   for (const char* line :
        {"coterie_raft_commit_index 42\n", "etcd_server_has_leader 1\n",
-        "# TYPE etcd_server_proposals_committed_total gauge\n"
+        "# TYPE etcd_server_proposals_committed_total untyped\n"
         "etcd_server_proposals_committed_total 42\n",
         "# TYPE etcd_disk_wal_fsync_duration_seconds histogram\n"
         "etcd_disk_wal_fsync_duration_seconds_bucket{le=\"0.1\"} 7\n"

@@ -19,19 +19,20 @@ struct Row {
   std::string_view label = {};  // etcd's name for our label, where there is one
 };
 
+// etcd has gauges that end in _total. They are untyped here, because promtool rejects such gauges.
 constexpr Row kRows[] = {
     {"coterie_raft_is_leader", "etcd_server_is_leader", "gauge"},
     {"coterie_raft_leader_changes_total", "etcd_server_leader_changes_seen_total", "counter"},
-    {"coterie_raft_commit_index", "etcd_server_proposals_committed_total", "gauge"},
-    {"coterie_raft_applied_index", "etcd_server_proposals_applied_total", "gauge"},
+    {"coterie_raft_commit_index", "etcd_server_proposals_committed_total", "untyped"},
+    {"coterie_raft_applied_index", "etcd_server_proposals_applied_total", "untyped"},
     {"coterie_raft_proposals_waiting", "etcd_server_proposals_pending", "gauge"},
     {"coterie_wal_sync_duration_seconds", "etcd_disk_wal_fsync_duration_seconds", "histogram"},
-    {"coterie_wal_bytes_total", "etcd_disk_wal_write_bytes_total", "gauge"},
+    {"coterie_wal_bytes_total", "etcd_disk_wal_write_bytes_total", "counter"},
     {"coterie_engine_bytes", "etcd_mvcc_db_total_size_in_bytes", "gauge"},
     {"coterie_kv_state_bytes", "etcd_mvcc_db_total_size_in_use_in_bytes", "gauge"},
     {"coterie_kv_revision", "etcd_debugging_mvcc_current_revision", "gauge"},
     {"coterie_kv_compact_revision", "etcd_debugging_mvcc_compact_revision", "gauge"},
-    {"coterie_watchers", "etcd_debugging_mvcc_watcher_total", "gauge"},
+    {"coterie_watchers", "etcd_debugging_mvcc_watcher_total", "untyped"},
     {"coterie_peer_sent_bytes_total", "etcd_network_peer_sent_bytes_total", "counter", "To"},
     {"coterie_peer_received_bytes_total", "etcd_network_peer_received_bytes_total", "counter",
      "From"}};
@@ -71,9 +72,10 @@ void AppendCalls(std::string_view labels, std::string_view value, std::string& o
                  method, service->second, value);
 }
 
-void AppendFamily(std::string_view name, std::string_view type, std::string_view samples,
-                  std::string& out) {
-  fmt::format_to(std::back_inserter(out), "# TYPE {} {}\n{}", name, type, samples);
+void AppendFamily(std::string_view name, std::string_view type, std::string_view help,
+                  std::string_view samples, std::string& out) {
+  fmt::format_to(std::back_inserter(out), "# HELP {0} {1}\n# TYPE {0} {2}\n{3}", name, help, type,
+                 samples);
 }
 
 std::string OwnState(Shared& shared) {
@@ -81,14 +83,18 @@ std::string OwnState(Shared& shared) {
   const std::string& version = shared.options.version;
   const std::string_view minor = std::string_view(version).substr(0, version.rfind('.'));
   std::string out;
-  const auto add = [&](std::string_view name, std::string_view labels, bool value) {
-    AppendFamily(name, "gauge", fmt::format("{}{} {}\n", name, labels, value ? 1 : 0), out);
+  const auto add = [&](std::string_view name, std::string_view labels, bool value,
+                       std::string_view help) {
+    AppendFamily(name, "gauge", help, fmt::format("{}{} {}\n", name, labels, value ? 1 : 0), out);
   };
-  add("etcd_server_has_leader", "", status.leader != NodeId(0));
-  add("etcd_server_is_learner", "", status.learner);
-  add("etcd_server_id", fmt::format("{{server_id=\"{:x}\"}}", status.self.value), true);
-  add("etcd_server_version", fmt::format("{{server_version=\"{}\"}}", version), true);
-  add("etcd_cluster_version", fmt::format("{{cluster_version=\"{}\"}}", minor), true);
+  add("etcd_server_has_leader", "", status.leader != NodeId(0), "1 if this node knows a leader.");
+  add("etcd_server_is_learner", "", status.learner, "1 if this node is a learner.");
+  add("etcd_server_id", fmt::format("{{server_id=\"{:x}\"}}", status.self.value), true,
+      "The ID of this node.");
+  add("etcd_server_version", fmt::format("{{server_version=\"{}\"}}", version), true,
+      "The etcd version that this node reports.");
+  add("etcd_cluster_version", fmt::format("{{cluster_version=\"{}\"}}", minor), true,
+      "The etcd version that the cluster reports.");
   return out;
 }
 
@@ -121,8 +127,10 @@ std::string EtcdMetrics(Shared& shared, std::string_view own) {
     family.append(value).append("\n");
   }
   std::string out = OwnState(shared);
-  for (const auto& [row, samples] : families) AppendFamily(row->name, row->type, samples, out);
-  if (!calls.empty()) AppendFamily("grpc_server_started_total", "counter", calls, out);
+  for (const auto& [row, samples] : families)
+    AppendFamily(row->name, row->type, fmt::format("The same as {}.", row->own), samples, out);
+  if (!calls.empty())
+    AppendFamily("grpc_server_started_total", "counter", "Unary gRPC requests.", calls, out);
   return out;
 }
 

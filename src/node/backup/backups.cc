@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/more_metrics.h"
+#include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -45,7 +47,18 @@ struct Backups::Held {
   Instant asked_at{};
 };
 
-Backups::Backups(Host host) : host_(host) {}
+Backups::Backups(Host host) : host_(host) {
+  metrics_ = host_.world.metrics().AddSource([this](MetricSamples& out) {
+    const placement::ClusterMapPtr map = host_.directory.map();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      if (keyspace.shards.empty()) continue;
+      const auto found = completed_s_.find(keyspace.shards.front().id);
+      if (found == completed_s_.end()) continue;
+      out.Add(metrics::kBackupTime, static_cast<double>(found->second), {name});
+    }
+  });
+}
+
 Backups::~Backups() = default;
 
 backup::Place Backups::PlaceOf(std::string keyspace, std::string prefix) const {
@@ -126,6 +139,14 @@ Task<Result<std::string>> Backups::Block(std::uint64_t cut, std::uint64_t number
   held->last = held->block.Finish(held->next++, held->ended);
   held->done = held->ended && held->block.empty();
   co_return held->last;
+}
+
+void Backups::RecordCompleted(std::string_view keyspace, std::uint64_t age_s) {
+  const View view = host_.directory.Find(keyspace);
+  if (view.keyspace == nullptr || view.keyspace->shards.empty()) return;
+  const std::uint64_t now_s = clock::MiddleMs(host_.world.WallNow()) / 1000;
+  std::uint64_t& newest = completed_s_[view.keyspace->shards.front().id];
+  newest = std::max(newest, now_s - std::min(age_s, now_s));
 }
 
 void Backups::End(std::uint64_t cut) {

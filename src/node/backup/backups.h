@@ -5,9 +5,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
+#include "base/metrics.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "node/control/operator_control.h"
@@ -65,6 +67,9 @@ class Backups {
   /// of reading.
   runtime::Task<Result<std::string>> Block(std::uint64_t cut, std::uint64_t number);
   void End(std::uint64_t cut);
+  /// Records for the metrics that a backup of the keyspace, begun `age_s` ago, is complete. The
+  /// node forgets this at a restart.
+  void RecordCompleted(std::string_view keyspace, std::uint64_t age_s);
 
   /// Writes a block into a keyspace; once more if it is asked to. Errors: kDamagedBackup,
   /// kNotEmpty, kBeingRestored, and those of a write.
@@ -85,6 +90,10 @@ class Backups {
 
   const Host host_;
   std::map<std::uint64_t, std::shared_ptr<Held>> held_;
+  /// When the newest complete backup began, in seconds since the epoch, by the keyspace's first
+  /// shard: a keyspace that is created again under the same name has another one.
+  std::map<ShardId, std::uint64_t> completed_s_;
+  std::shared_ptr<const Metrics::Source> metrics_;
   runtime::Scope scope_;
 };
 

@@ -1,9 +1,10 @@
 coterie_library(coterie_node_streams
-  SOURCES asking.cc catalog.cc compaction.cc dead_letters.cc groups.cc lag.cc places.cc queues.cc stream_keyspaces.cc upkeep.cc
+  SOURCES asking.cc backlog_metrics.cc catalog.cc compaction.cc dead_letters.cc groups.cc lag.cc places.cc queues.cc stream_keyspaces.cc upkeep.cc
   DEPS coterie_model_streams coterie_node_control coterie_node_host coterie_keyspace coterie_placement coterie_runtime
        coterie_proto_coterie fmt::fmt)
 # Whole nodes, which stand above this room.
 coterie_test(node_streams_test SOURCES leaders_sim_test.cc producers_sim_test.cc streams_sim_test.cc
+  LONG "Seeds/ProducersSim.*/1:Seeds/ProducersSim.*/2"
   DEPS coterie_node_streams coterie_node coterie_runtime_sim)
 coterie_test(node_streams_mutants_test SOURCES mutants_test.cc producers_sim_test.cc streams_sim_test.cc
   DEPS coterie_streams_mutants coterie_node_streams coterie_node coterie_runtime_sim)

@@ -11,6 +11,7 @@
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
 #include "node/control/needed_keyspace.h"
+#include "node/streams/backlog_metrics.h"
 
 namespace coterie::node {
 
@@ -81,6 +82,7 @@ StreamKeyspaces::StreamKeyspaces(Host host)
 }
 
 StreamKeyspaces::~StreamKeyspaces() {
+  backlog_.reset();
   scope_.Cancel();
   catalog_.Stop();
 }
@@ -88,6 +90,10 @@ StreamKeyspaces::~StreamKeyspaces() {
 void StreamKeyspaces::Start() {
   catalog_.Start();
   scope_.Spawn(UpkeepLoop());
+  backlog_ = std::make_unique<BacklogMetrics>(BacklogMetrics::Host{
+      host_.world, host_.self, *this, *this, [this](StreamPartition partition, Instant deadline) {
+        return EndOf(std::move(partition), deadline);
+      }});
 }
 
 runtime::Task<void> StreamKeyspaces::AwaitList(Instant until) {
@@ -276,6 +282,16 @@ runtime::Task<Result<Streams::Extent>> StreamKeyspaces::ExtentOf(StreamPartition
   request.mutable_read_extent();
   COT_CO_ASSIGN(const Reply reply, co_await AskHere(place.shard, std::move(request), deadline));
   co_return ExtentFrom(reply);
+}
+
+runtime::Task<Result<std::int64_t>> StreamKeyspaces::EndOf(StreamPartition partition,
+                                                           Instant deadline) {
+  COT_CO_ASSIGN(Place place, Locate(partition));
+  Request request;
+  *request.mutable_partition() = std::move(place.partition);
+  request.mutable_read_extent();
+  COT_CO_ASSIGN(const Reply reply, co_await Ask(place.shard, std::move(request), deadline));
+  co_return reply.end();
 }
 
 runtime::Task<Result<Streams::Read>> StreamKeyspaces::Fetch(StreamPartition partition,

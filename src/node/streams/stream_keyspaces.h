@@ -24,6 +24,8 @@
 
 namespace coterie::node {
 
+class BacklogMetrics;
+
 /// The streams of all keyspaces that hold such, on a node: who is asked for what. What is in them
 /// is their shards' (node/ordered/stream_group.h).
 class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces, public StreamLag {
@@ -122,6 +124,8 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
     streams::Partition partition;
   };
   static Streams::Read ReadFrom(Reply reply);
+  /// The next offset of a partition, from its leader on any node.
+  runtime::Task<Result<std::int64_t>> EndOf(StreamPartition partition, Instant deadline);
   Result<Place> Locate(const StreamPartition& partition) const;
   Result<std::vector<Place>> PlacesOf(const std::string& stream) const;
   // queues.cc
@@ -218,6 +222,7 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
   };
   std::map<std::string, Compacted> compacted_;
   Catalog catalog_;
+  std::unique_ptr<BacklogMetrics> backlog_;
   mutable runtime::Scope scope_;
 };
 

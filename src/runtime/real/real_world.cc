@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "runtime/real/process_limits.h"
+#include "runtime/real/recent_log.h"
 
 namespace coterie::runtime {
 namespace {
@@ -46,6 +47,7 @@ Logger::Sink ToStderr(decltype(RealOptions::log_line) line_of) {
     const std::string date =
         fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:06}Z", fmt::gmtime(now.tv_sec), now.tv_nsec / 1000);
     const std::string line = line_of(date, level, room, message) + '\n';
+    KeepLogLine(room, message, line);
     [[maybe_unused]] const ssize_t n = ::write(STDERR_FILENO, line.data(), line.size());
   };
 }
