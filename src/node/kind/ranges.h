@@ -82,8 +82,8 @@ class RangeTransaction {
   /// Has nobody else write the keys, or lock them otherwise than `mode` allows, until it ends; they
   /// need not hold anything. Answers those that it has now, in key order, with what they hold now,
   /// its own writes included: at kReadCommitted that may be newer than what the statement reads.
-  /// Who waits stands in line. A lock does not outlast its shard's leader: if somebody else has
-  /// written such a key since, Commit fails with kContended. Errors: errors::kLocked (`if_locked`
+  /// Waiters are served in order. Splits and balancing hand locks over; a leader's failure or a
+  /// merge loses them, and then Commit fails with kContended. Errors: errors::kLocked (`if_locked`
   /// is kFail; it may go on, though some of them may be locked by it now), kTooManyOperations
   /// (1,000 keys at once), kEmptyKey, kUnimplemented (a node of an older version is there).
   virtual runtime::Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys,
