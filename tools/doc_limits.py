@@ -47,8 +47,8 @@ def constant(source: str, name: str) -> float:
 def formatted(value: float, unit: str) -> str:
     if unit == "count":
         return f"{value:,}"
-    whole = round(value * 1000 if unit == "seconds" else value)
-    scales = {"bytes": SIZES, "seconds": TIMES, "ms": TIMES}[unit]
+    whole = round(value * {"bytes": 1, "us": 0.001, "ms": 1, "seconds": 1000}[unit])
+    scales = SIZES if unit == "bytes" else TIMES
     # The largest unit that gives a whole number, or 1.5.
     factor, name = next((factor, name) for factor, name in scales if whole % factor == 0 or whole / factor == 1.5)
     count = whole / factor

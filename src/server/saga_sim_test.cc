@@ -36,8 +36,8 @@ std::int64_t NumberOf(const std::string& text) {
   return number;
 }
 
-/// A service with a database of its own, which outlives its process, and does what docs/sagas.md
-/// asks of participants.
+/// A service with a database of its own, which outlives its process, and does what
+/// docs/use/sagas.md asks of participants.
 struct Ledger {
   struct Entry {
     std::int64_t amount = 0;

@@ -15,7 +15,7 @@ struct SagasHost {
   Duration patience;  ///< of one request, beside what it waits for by its own wish
 };
 /// "/keyspaces/KEYSPACE/" and then `what`: "sagas...", "saga-definitions", "saga-tasks..."
-/// (docs/sagas.md).
+/// (docs/use/sagas.md).
 runtime::Task<net::HttpResponse> ServeSagas(SagasHost host, std::string keyspace, std::string what,
                                             net::HttpRequest request);
 

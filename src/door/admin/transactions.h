@@ -10,7 +10,7 @@
 
 namespace coterie::door::admin {
 
-// Transactions with participants outside of the cluster, as JSON (docs/transactions.md).
+// Transactions with participants outside of the cluster, as JSON (docs/use/transactions.md).
 
 struct WantedTransaction {
   commit::Record record;  ///< without an id

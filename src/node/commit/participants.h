@@ -24,7 +24,7 @@ struct ParticipantCall {
   std::vector<std::string> ask = {};  ///< URLs that tell what has become of it; the same
 };
 
-/// Asks a participant once (docs/transactions.md). `credentials`: for https. Errors: those of
+/// Asks a participant once (docs/use/transactions.md). `credentials`: for https. Errors: those of
 /// net::HttpCall; kMalformed for an answer that says nothing of where it stands; kNeedsTls: https,
 /// and this node has no certificate.
 runtime::Task<Result<atomic_commit::Report>> AskParticipant(runtime::World* world, std::string url,

@@ -8,8 +8,8 @@
 namespace coterie::saga::testing {
 namespace {
 
-/// Services that keep what docs/sagas.md asks of participants: the same is done once, undoing what
-/// never came is remembered, and what comes after that is refused.
+/// Services that keep what docs/use/sagas.md asks of participants: the same is done once, undoing
+/// what never came is remembered, and what comes after that is refused.
 class Participants {
  public:
   Participants(const Definition& definition, const Play& play)
