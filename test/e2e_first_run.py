@@ -5,7 +5,7 @@ import json
 import shutil
 from pathlib import Path
 
-from demo_cluster import BINARY, claim, main, skip, wait_for
+from demo_cluster import BINARY, claim, main, skip
 from machines import Machines
 
 PACKAGED = Path(__file__).parent.parent / "tools/package/coterie.toml"
@@ -62,8 +62,7 @@ def the_packaged_configuration_skips_ports_in_use():
 
         old = start(machines, "--data-dir=second", "--etcd-listen=127.0.0.1:12379", "--redis-listen=127.0.0.1:16379",
                     "--admin-listen=127.0.0.1:17070", "--peer-listen=127.0.0.1:17071")
-        wait_for("a command line of the first release opens no new port",
-                 lambda: "not listening: postgres, kafka, queues, kurrent;" in old.output(), evidence=old.output)
+        claim("not listening: postgres, kafka, queues, kurrent;" in old.output(), "an old command line opens no new port", old.output())
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ def a_wrong_configuration_is_refused_with_its_place():
                              ('id = 0', "from 1 to"), ('wal_segment_bytes = "1 parsec"', "unit"),
                              ('demo = "perhaps"', "true or false"), ('log_level = "loud"', "debug, info"),
                              ('etcd_listen = "nowhere"', "address and a port"),
-                             ('members = "1/n1/x"', "ID/NAME/PEER/ETCD"), ('name = "a b"', "letters")):
+                             ('members = "1/n1/x"', "ID/NAME/PEER"), ('name = "a b"', "letters")):
             path.write_text(f"{data}{line}\n")
             refused(start("--config", path), 1, "COT-0003", f"{path}:2", *texts)
         path.write_text("this is = = not toml")
@@ -196,7 +196,8 @@ def a_limit_of_file_sizes_is_named():
 def faults_and_status_need_a_demo():
     with tempfile.TemporaryDirectory() as home:
         empty = {"XDG_RUNTIME_DIR": home}
-        for words in (["fault", "heal"], ["fault", "kill", "n1"], ["status"], ["demo", "--stop"]):
+        # A bare `status` would find whatever runs at the default address, so e2e_first_run.py has that case.
+        for words in (["fault", "heal"], ["fault", "kill", "n1"], ["status", "--dir", home], ["demo", "--stop"]):
             refused(run(BINARY, *words, environment=empty), 2, "COT-0007", "coterie demo")
         result = run(BINARY, "status", "--endpoints", f"{HOST}:7070")
         claim(result.code == 2 and "No node answers" in result.out, "nobody there", result)

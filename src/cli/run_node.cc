@@ -111,8 +111,9 @@ int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
 
 void LogStart(runtime::World& world, const node::NodeConfig& config) {
   const security::Config& security = config.security;
-  world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; {}{}", kVersion,
-                   config.name, config.cluster, AbsolutePath(config.data_dir),
+  world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; peers {}; {}{}",
+                   kVersion, config.name, config.cluster, AbsolutePath(config.data_dir),
+                   ToText(config.peer_listen),
                    security.certs.empty() ? "plain text" : "TLS with " + security.certs,
                    security.insecure ? "; insecure: unauthenticated clients are allowed" : "");
 }

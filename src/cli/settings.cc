@@ -439,7 +439,9 @@ Result<node::MemberConfig> ParseMember(std::string_view text) {
   COT_TRY((SetCount<1, 1'000'000>(parts[0], member.id.value)));
   COT_TRY(CheckName(parts[1]));
   member.name = parts[1];
-  COT_TRY(SetAddress(parts[2], member.peer));
+  if (!SetAddress(parts[2], member.peer)) {
+    return Bad("PEER in ID/NAME/PEER must be an address and a port, such as 10.0.0.1:7071");
+  }
   for (std::size_t i = 0; i < kMemberDoors.size(); ++i) {
     if (parts[3 + i].empty()) continue;
     COT_TRY(SetAddress(parts[3 + i], member.addresses[std::string(kMemberDoors[i])]));

@@ -20,30 +20,6 @@ std::string ListenerText(std::string_view name, const runtime::Address& listen,
                               : fmt::format("{} (advertised as {})", text, ToText(advertised));
 }
 
-void LogListeners(runtime::World& world, const node::NodeConfig& config,
-                  const node::DoorAddresses& in_use) {
-  const node::DoorAddresses advertised = node::AdvertisedDoors(config);
-  std::string open;
-  std::string closed;
-  for (const door::DoorInfo& door : door::kDoors) {
-    if (const auto at = config.listen.find(door.name); at != config.listen.end()) {
-      open += ListenerText(door.name, at->second, advertised.at(at->first)) + ", ";
-    } else if (const auto taken = in_use.find(door.name); taken != in_use.end()) {
-      world.log().Warn("node",
-                       "not listening: {}, because {} is in use; set {}_listen to another address "
-                       "or to none",
-                       door.name, ToText(taken->second), door.name);
-    } else {
-      closed += fmt::format("{}{}", closed.empty() ? "" : ", ", door.name);
-    }
-  }
-  open += ListenerText("peers", config.peer_listen, node::AdvertisedPeer(config));
-  if (config.health_listen.port != 0) open += ", health " + ToText(config.health_listen);
-  world.log().Info("node", "listening: {}", open);
-  if (closed.empty()) return;
-  world.log().Info("node", "not listening: {}; to open one, set its <protocol>_listen", closed);
-}
-
 }  // namespace
 
 Status Doors::Listen(runtime::World& world, node::NodeConfig& config) {
@@ -53,7 +29,6 @@ Status Doors::Listen(runtime::World& world, node::NodeConfig& config) {
 #include "door/common/doors.inc"
 #undef COT_DOOR
   };
-  node::DoorAddresses in_use;
   for (std::size_t i = 0; i < std::size(door::kDoors); ++i) {
     const auto wanted = config.listen.find(door::kDoors[i].name);
     if (wanted == config.listen.end()) continue;
@@ -67,10 +42,32 @@ Status Doors::Listen(runtime::World& world, node::NodeConfig& config) {
     if (!optional || listener.error().code != ErrorCode::kAddressInUse) {
       return std::unexpected(std::move(listener.error()));
     }
-    in_use.insert(config.listen.extract(wanted));
+    in_use_.insert(config.listen.extract(wanted));
   }
-  LogListeners(world, config, in_use);
   return Ok();
+}
+
+void Doors::Log(runtime::World& world, const node::NodeConfig& config) const {
+  const node::DoorAddresses advertised = node::AdvertisedDoors(config);
+  std::string open;
+  std::string closed;
+  for (const door::DoorInfo& door : door::kDoors) {
+    if (const auto at = config.listen.find(door.name); at != config.listen.end()) {
+      open += ListenerText(door.name, at->second, advertised.at(at->first)) + ", ";
+    } else if (const auto taken = in_use_.find(door.name); taken != in_use_.end()) {
+      world.log().Warn("node",
+                       "not listening: {}, because {} is in use; set {}_listen to another address "
+                       "or to none",
+                       door.name, ToText(taken->second), door.name);
+    } else {
+      closed += fmt::format("{}{}", closed.empty() ? "" : ", ", door.name);
+    }
+  }
+  open += ListenerText("peers", config.peer_listen, node::AdvertisedPeer(config));
+  if (config.health_listen.port != 0) open += ", health " + ToText(config.health_listen);
+  world.log().Info("node", "listening: {}", open);
+  if (closed.empty()) return;
+  world.log().Info("node", "not listening: {}; to open one, set its <protocol>_listen", closed);
 }
 
 void Doors::Make(const door::Host& host) {

@@ -14,10 +14,12 @@ namespace coterie::server {
 /// touched, clients are let in once the node may acknowledge, and all end together.
 class Doors {
  public:
-  /// Opens a port for every address in `config.listen`, and logs which listeners are open. Writes
-  /// the port there if the system was to choose, and removes the entries of `listen_if_free` whose
-  /// port is in use. Errors: as Network::Listen.
+  /// Opens a port for every address in `config.listen`. Writes the port there if the system was to
+  /// choose, and removes the entries of `listen_if_free` whose port is in use. Errors: as
+  /// Network::Listen.
   Status Listen(runtime::World& world, node::NodeConfig& config);
+  /// Logs which listeners are open and which are not.
+  void Log(runtime::World& world, const node::NodeConfig& config) const;
   /// Makes the doors whose ports are open.
   void Make(const door::Host& host);
   void Serve(security::Credentials* credentials);
@@ -33,6 +35,7 @@ class Doors {
     std::unique_ptr<runtime::Listener> listener;  // until clients are served
   };
   std::vector<Port> ports_;
+  node::DoorAddresses in_use_;                      // by other programs
   std::vector<std::unique_ptr<door::Door>> doors_;  // in the order of ports_
 };
 

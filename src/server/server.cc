@@ -63,6 +63,7 @@ struct Server::Parts {
   void JudgeUsers();
   void NoteStrangers();
   void LimitAnonymousClients();
+  void ServeClients();
 
   std::shared_ptr<security::Credentials> credentials;
   std::unique_ptr<OpenLanes> lanes;  // null: there is one
@@ -197,13 +198,12 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   });
   parts->MakeViews();
   parts->NoteStrangers();
-  parts->LimitAnonymousClients();
   parts->MakeDoors();
   parts->node->Serve();
   parts->BeginWork();
   co_await HearSomebody(parts->node.get());
   co_await parts->streams->AwaitList(world.Now() + kFirstAnswer);
-  if (!parts->node->end()) parts->doors.Serve(parts->credentials.get());
+  if (!parts->node->end()) parts->ServeClients();
   co_return std::unique_ptr<Server>(new Server(std::move(parts)));
 }
 
@@ -305,6 +305,12 @@ void Server::Parts::LimitAnonymousClients() {
     if (!runtime::IsLoopback(address.host)) exposed.push_back(door);
   }
   credentials->LimitAnonymous(std::move(exposed), [this] { return access->on(); });
+}
+
+void Server::Parts::ServeClients() {
+  LimitAnonymousClients();
+  doors.Serve(credentials.get());
+  doors.Log(node->world(), node->config());
 }
 
 void Server::Parts::FollowSettings() {
