@@ -210,7 +210,7 @@ def more_may_lie():
                  and "7 replicas, tolerating 2 faulty" in owner("evidence", "ledger").out)
         claim(owner("get", "ledger", "before").out.strip() == "four", "what was there is there")
         fewer = demo.coterie("keyspace", "alter", "ledger", "--replicas", "4")
-        claim(fewer.code != 0 and "may be among those who would stay" in str(fewer), "they never become fewer", fewer)
+        claim(fewer.code != 0 and "could include all faulty ones" in str(fewer), "they never become fewer", fewer)
 
 
 def nobody_invents_the_past():

@@ -102,7 +102,7 @@ def keyspaces_without_a_leader_have_one_too(demo):
     claim("Quota" not in explained, "without one nothing is said", explained)
     does(demo, "set", "keys_max", "1000", "--keyspace", "cart")
     explained = does(demo, "keyspace", "explain", "cart")
-    claim("by every replica for itself" in explained, "explain says how exact it is", explained)
+    claim("by each replica, summed" in explained, "explain says how exact it is", explained)
     does(demo, "set", "keys_max", "default", "--keyspace", "cart")
     does(demo, "stream", "create", "clicks", "--partitions", "1")
     full("streams", lambda: (lambda done: done.out + done.err)(demo.coterie("stream", "produce", "clicks", "x" * 300)))

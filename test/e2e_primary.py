@@ -148,23 +148,23 @@ def what_it_promises_changes_while_it_serves():
         claim(altered.code == 0 and altered.json()["read_level"] == "eventual", "reads may ask for less", altered)
         wait_for("connections that are there follow", lambda: "eventual" in str(client.execute_command("COTERIE KEYSPACE")))
         explained = demo.coterie("keyspace", "explain", "clicks")
-        claim("whose client does not say" in explained.out, "and it is explained", explained)
-        for words, rule in ((("--replication", "raft"), "have a client copy"), (("--shards", "2"), "names its shard"),
-                            (("--copies", "1"), "only semi-sync"), (("--replicas", "9"), "machines take any")):
+        claim("Default read level" in explained.out, "and it is explained", explained)
+        for words, rule in ((("--replication", "raft"), "copy the data"), (("--shards", "2"), "by hash"),
+                            (("--copies", "1"), "is for semi-sync"), (("--replicas", "9"), "nodes are available")):
             refused = demo.coterie("keyspace", "alter", "clicks", *words)
             claim(refused.code != 0 and rule in refused.err, f"{words} is refused with the reason", refused)
         refused = demo.coterie("keyspace", "create", "l", "--replication", "leaderless", "--read-level", "causal")
-        claim(refused.code == 6 and "it keeps session" in refused.err, "a level that is not kept is refused", refused)
+        claim(refused.code == 6 and "level is session" in refused.err, "a level that is not kept is refused", refused)
 
 
 def what_it_promises_is_explained_and_contradictions_are_refused():
     with DemoCluster(nodes=1) as demo:
         for name, ack in KEYSPACES.items():
             said = demo.coterie("keyspace", "explain", name, "--replication", "primary", "--ack", *ack)
-            claim(said.code == 0 and "Who agrees before an answer" in said.out, f"{name} is explained", said)
-        for words, rule in ((("--ack", "async", "--copies", "2"), "only semi-sync"),
-                            (("--ack", "semi-sync", "--copies", "3"), "the primary is one of them"),
-                            (("--write", "2"), "chosen by ack")):
+            claim(said.code == 0 and "\nReplication\n" in said.out, f"{name} is explained", said)
+        for words, rule in ((("--ack", "async", "--copies", "2"), "is for semi-sync"),
+                            (("--ack", "semi-sync", "--copies", "3"), "copies is at most 2"),
+                            (("--write", "2"), "ack sets which")):
             refused = demo.coterie("keyspace", "create", "k", "--replication", "primary", *words)
             claim(refused.code != 0 and rule in refused.err, f"{words} is refused", refused)
         other = demo.coterie("keyspace", "lost", "main")

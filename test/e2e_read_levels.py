@@ -66,7 +66,7 @@ def a_token_goes_with_its_client():
             claim(reader.get(f"cart{number}") == str(number), f"write {number} is seen at another node")
         for level in ("linearizable", "causal"):
             said = refusal(lambda level=level: reader.execute_command(f"COTERIE READ {level}"))
-            claim("COT-1030" in said and "it keeps session" in said, f"{level} is refused, and the nearest level named", said)
+            claim("COT-1030" in said and "level is session" in said, f"{level} is refused, and the nearest level named", said)
         explained = demo.coterie("keyspace", "explain", "main")
         claim("sequential" in explained.out and "no round trip at a replica" in explained.out, "levels are explained", explained)
 

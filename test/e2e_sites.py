@@ -184,7 +184,7 @@ def it_is_explained_and_contradictions_are_refused():
     with DemoCluster(nodes=2) as demo:
         said = demo.coterie("keyspace", "explain", "cart2", "--replication", "multi-leader")
         claim(said.code == 0 and "causal order" in said.out, "it is explained", said)
-        for words, rule in ((("--write", "1"), "a majority of its copies"), (("--shards", "4"), "known within one")):
+        for words, rule in ((("--write", "1"), "a majority of its copies"), (("--shards", "4"), "a single shard")):
             refused = demo.coterie("keyspace", "create", "cart2", "--replication", "multi-leader", *words)
             claim(refused.code != 0 and rule in refused.err, f"{words} is refused", refused)
         # Nodes without a failure domain are sites of their own.

@@ -13,29 +13,27 @@ namespace coterie::keyspace {
 namespace {
 
 std::unexpected<Error> Stays(std::string_view what, auto before, auto after, std::string_view why) {
-  return Fail(
-      ErrorCode::kPromiseContradiction,
-      fmt::format("{} {} against {}, which a keyspace keeps: {}.", what, after, before, why));
+  return Fail(ErrorCode::kPromiseContradiction,
+              fmt::format("Cannot change {} from {} to {}: {}.", what, before, after, why));
 }
 
 /// What is in a keyspace is laid out for these.
 Status CheckKept(const Promise& before, const Promise& after) {
-  constexpr std::string_view kAnew =
-      "declare another one, and have a client copy what is in this one";
+  constexpr std::string_view kAnew = "create another keyspace and copy the data with a client";
   if (after.replication != before.replication) {
     return Stays("replication", ToText(before.replication), ToText(after.replication), kAnew);
   }
   if (after.partition != before.partition || !after.split_at.empty()) {
     return Stays("partition", ToText(before.partition), ToText(after.partition),
-                 "range shards split and merge by `coterie shard`");
+                 "range shards are split and merged with `coterie shard`");
   }
   if (after.conflict != before.conflict) {
     return Stays("conflict", ToText(before.conflict), ToText(after.conflict),
-                 "what concurrent writes became is stored; declare another one");
+                 "the stored data depends on it; create another keyspace");
   }
   if (after.shards != before.shards) {
     return Stays("shards", before.shards, after.shards,
-                 "the hash of a key names its shard; declare another one");
+                 "keys are assigned to shards by hash; create another keyspace");
   }
   if (after.redis_database != before.redis_database) {
     return Stays("redis database", before.redis_database, after.redis_database,
@@ -43,15 +41,15 @@ Status CheckKept(const Promise& before, const Promise& after) {
   }
   if (after.replicas < before.replicas && MovesSeldom(before)) {
     return Stays("replicas", before.replicas, after.replicas,
-                 "all that lie may be among those who would stay");
+                 "the remaining replicas could include all faulty ones");
   }
   if (after.replicas != before.replicas && HasSites(before)) {
     return Stays("replicas", before.replicas, after.replicas,
-                 "each site's leader counts on a majority of them");
+                 "each site's leader depends on a fixed majority");
   }
   if (MovesSeldom(before) && (after.write == 1) != (before.write == 1)) {
     return Stays("write", before.write, after.write,
-                 "whether they may share failure domains was settled when they were placed");
+                 "sharing of failure domains is decided when the replicas are placed");
   }
   return Ok();
 }
@@ -82,23 +80,22 @@ std::vector<std::string> NotesOnAlteration(const Promise& before, const Promise&
   const bool meets = after.read + after.write > after.replicas;
   // Those that join have everything; of those that were there any may leave.
   if (has_quorums && meets && after.read + before.write <= before.replicas) {
-    notes.push_back(fmt::format(
-        "What was written before may be on {} of {} replicas only, and a read that asks {} may "
-        "miss it until `coterie keyspace digest` says that they have the same.",
-        before.write, before.replicas, after.read));
+    notes.push_back(
+        fmt::format("Earlier writes may be on only {} of {} replicas, so a read with R={} may miss "
+                    "them until `coterie keyspace digest` reports convergence.",
+                    before.write, before.replicas, after.read));
   }
   if (has_quorums && met && !meets) {
     notes.push_back(
-        fmt::format("Reads may miss what is written from now on, and did not before: R={} and W={} "
-                    "are together not more than N={}.",
+        fmt::format("Reads may now miss acknowledged writes: R={} plus W={} does not exceed N={}.",
                     after.read, after.write, after.replicas));
   }
   if (after.durability < before.durability) {
-    notes.push_back(
-        "What was written before is on disk as soon as the next write of its shard is.");
+    notes.push_back("Earlier writes become durable with the next write to their shard.");
   }
   if (after.replicas > before.replicas) {
-    notes.push_back("The new replicas count once they have everything: `coterie keyspace list`.");
+    notes.push_back(
+        "The new replicas count once they have caught up; see `coterie keyspace list`.");
   }
   return notes;
 }

@@ -42,7 +42,7 @@ TEST(Altered, RefusesWhatKeysAreLaidOutBy) {
       const auto refused = Altered(before, after);
       ASSERT_FALSE(refused.has_value()) << ToText(before.replication);
       EXPECT_EQ(refused.error().code, ErrorCode::kPromiseContradiction);
-      EXPECT_TRUE(refused.error().message.contains("which a keyspace keeps: "));
+      EXPECT_TRUE(refused.error().message.starts_with("Cannot change "));
     }
     Promise after = before;
     after.shards *= 2;

@@ -24,70 +24,59 @@ std::string Count(std::uint32_t n, std::string_view one, std::string_view many) 
 std::string Replicas(std::uint32_t n) { return Count(n, "replica", "replicas"); }
 std::string RoundTrips(std::uint32_t n) { return Count(n, "round trip", "round trips"); }
 
-std::string Survives(std::uint32_t n) {
-  return n == 0 ? "none: the loss of any replica stops them" : Replicas(n) + " lost";
-}
+std::string Survives(std::uint32_t n) { return n == 0 ? "no replica loss" : Replicas(n) + " lost"; }
 
 // -- what a reader may observe -------------------------------------------------------------------
 
 Section ObservedInRanges() {
-  return {
-      "What a reader may observe",
-      {{"reads",
-        "the newest acknowledged write of each key, wherever it was made and whatever the "
-        "clocks of the machines say"},
-       {"several keys",
-        "serializable transactions over any keys of all shards: some order of them explains all "
-        "that was seen; between clients that share no key that order may differ from the order "
-        "of time by what clocks differ, unless it is told to be `strict`"},
-       {"the past",
-        "what any key held in the last ten minutes, or for as long as it is told (`coterie set "
-        "history 24h --keyspace NAME`); what is older than some seconds, at any replica"},
-       {"concurrent writes",
-        "ordered before they are answered; who was slower begins anew, by itself until the "
-        "request's deadline"},
-       {"shards",
-        "split when they are large or busy, and merge when they are small and seldom asked; no "
-        "request fails for it"},
-       {"clients",
-        "Redis's, `coterie kv` and the admin port: a string is the same to all of them"}}};
+  return {"What a reader may observe",
+          {{"reads",
+            "the latest acknowledged write of each key, on any node and regardless of clock skew"},
+           {"several keys",
+            "serializable transactions across all shards; transactions that share no key may be "
+            "ordered differently from real time, by up to the clock skew, unless `strict` is set"},
+           {"the past",
+            "any time in the last ten minutes, or in the configured period (`coterie set history "
+            "24h --keyspace NAME`); any replica serves reads older than a few seconds"},
+           {"concurrent writes",
+            "ordered before they are acknowledged; the losing transaction is retried automatically "
+            "until the request's deadline"},
+           {"shards",
+            "split when large or busy, and merge when small and idle, without failing requests"},
+           {"clients", "Redis clients, `coterie kv` and the HTTP API all see the same strings"}}};
 }
 
 Section ObservedInOrder(const Promise& promise) {
   if (promise.partition == Partition::kRange) return ObservedInRanges();
   Section section{"What a reader may observe", {}};
   section.rows.push_back(
-      {"reads",
-       "linearizable: the newest acknowledged write, wherever it was made; no reader "
-       "sees an older value after a newer one"});
+      {"reads", "linearizable: every read, on any node, returns the latest acknowledged write"});
   if (promise.replication == Replication::kRaft) {
-    section.rows.push_back({"on request",
-                            "serializable reads of one replica's state: possibly stale, also "
-                            "without a majority"});
+    section.rows.push_back(
+        {"on request",
+         "serializable reads from one replica: possibly stale, but available without a majority"});
     section.rows.push_back({"several keys", "one order for the whole keyspace; transactions"});
   } else {
-    section.rows.push_back({"on request", "nothing weaker is offered"});
-    section.rows.push_back({"several keys",
-                            "each key is a register of its own; no order between "
-                            "keys"});
+    section.rows.push_back({"on request", "none"});
+    section.rows.push_back(
+        {"several keys", "each key is an independent register; no order between keys"});
   }
-  section.rows.push_back({"concurrent writes", "ordered before they are answered; none is lost"});
+  section.rows.push_back(
+      {"concurrent writes", "ordered before they are acknowledged; none is lost"});
   return section;
 }
 
 std::string ConcurrentWrites(Conflict conflict) {
   switch (conflict) {
     case Conflict::kSiblings:
-      return "all values stay as siblings, at most 100 a key, until a write that has seen them "
-             "replaces them";
+      return "all values are kept as siblings, at most 100 per key, until a write that has read "
+             "them replaces them";
     case Conflict::kCrdt:
-      return "merged: additions to counters all count, members added to sets stay (add wins over "
-             "a concurrent remove), fields merge one by one; of assignments to one string or "
-             "field the greatest (time, dot) stays";
+      return "merged: counter increments add up, a set addition wins over a concurrent removal, "
+             "hash fields merge individually; for one string or field, the latest timestamp wins";
     case Conflict::kLww:
     case Conflict::kNone:
-      return "of assignments to one key or field the greatest (time, dot) stays; the others are "
-             "dropped";
+      return "for one key or field, the latest timestamp wins and the other writes are dropped";
   }
   return "?";
 }
@@ -96,17 +85,19 @@ std::string ConcurrentWrites(Conflict conflict) {
 std::string ConditionalCommands(const Promise& promise, const Quorums& quorums) {
   const std::uint32_t majority = quorums.replicas / 2 + 1;
   std::string text =
-      "SETNX, GETSET, GETDEL, SET with NX, XX or GET: linearizable against each other, at every "
-      "node, at any R and W; each sees the plain writes that ";
+      "SETNX, GETSET, GETDEL, SET with NX, XX or GET: linearizable with respect to each other, on "
+      "every node and with any R and W; each sees the plain writes that ";
   text += quorums.write >= majority
               ? "were acknowledged before it began"
               : fmt::format(
-                    "have spread to {} replicas, and may miss one that was just "
+                    "have reached {} replicas, and may miss one that was just "
                     "acknowledged",
                     majority);
-  text += "; a plain write at the same time, or by a slower clock, wins or loses by its time";
+  text +=
+      "; a plain write that is concurrent, or stamped by a slow clock, wins or loses by its "
+      "timestamp";
   if (promise.durability != Durability::kQuorumFsync)
-    text += "; a write that crashes take may be decided again";
+    text += "; if a crash loses a write, its condition may succeed a second time";
   return text;
 }
 
@@ -116,20 +107,20 @@ Section ObservedInMerge(const Promise& promise, const Quorums& quorums) {
                                       quorums.ReadsMeetWrites() ? ">" : "<=", quorums.replicas);
   section.rows.push_back(
       {"reads", quorums.ReadsMeetWrites()
-                    ? sum + ": a read meets every write that was acknowledged before it began, "
-                            "and sees it or what it was merged into or lost against"
-                    : sum + ": a read may miss acknowledged writes that have not spread yet; "
-                            "without faults they spread within milliseconds"});
+                    ? sum + ": a read overlaps every earlier acknowledged write, and returns that "
+                            "write, its merge result or the write that superseded it"
+                    : sum + ": a read may miss acknowledged writes that have not replicated yet; "
+                            "without faults, replication takes milliseconds"});
   section.rows.push_back(
-      {"writes under way", "one reader may see them and a later one, elsewhere, not yet"});
+      {"writes under way", "one read may return them while a later read on another node does not"});
   section.rows.push_back({"several keys",
-                          "what one command changes within a shard becomes visible together; no "
+                          "one command's changes within a shard become visible atomically; no "
                           "order between shards"});
   section.rows.push_back({"concurrent writes", ConcurrentWrites(promise.conflict)});
   if (promise.conflict == Conflict::kLww)
     section.rows.push_back({"conditional commands", ConditionalCommands(promise, quorums)});
   section.rows.push_back({"in the end",
-                          "replicas that have the same mutations hold the same "
+                          "replicas that have received the same writes hold the same "
                           "values (`coterie keyspace digest`)"});
   return section;
 }
@@ -139,20 +130,20 @@ Section ObservedInMerge(const Promise& promise, const Quorums& quorums) {
 std::string OnDisk(const Promise& promise, const Quorums& quorums) {
   switch (promise.durability) {
     case Durability::kQuorumFsync:
-      return fmt::format("on {} before the answer", quorums.write == 1
-                                                        ? std::string("one disk")
-                                                        : fmt::format("{} disks", quorums.write));
+      return fmt::format(
+          "on {} before the acknowledgement",
+          quorums.write == 1 ? std::string("one disk") : fmt::format("{} disks", quorums.write));
     case Durability::kOneFsync:
       return quorums.write == 1
-                 ? "on one disk before the answer"
+                 ? "on one disk before the acknowledgement"
                  : fmt::format(
-                       "on the coordinator's disk before the answer; in memory on the "
+                       "on the coordinator's disk before the acknowledgement; in memory on the "
                        "other {}",
                        quorums.write - 1);
     case Durability::kInterval:
-      return "in memory before the answer, on disk within a second";
+      return "in memory before the acknowledgement, on disk within a second";
     case Durability::kMemory:
-      return "in memory before the answer, on disk whenever it is convenient";
+      return "in memory before the acknowledgement, on disk at an unspecified later time";
   }
   return "?";
 }
@@ -162,32 +153,30 @@ Section WhoAgrees(const Promise& promise, const Quorums& quorums) {
   switch (promise.replication) {
     case Replication::kRaft:
       section.rows.push_back(
-          {"a write", fmt::format("a leader orders it in one log; {} of {} replicas have it",
+          {"a write", fmt::format("the leader appends it to the log; {} of {} replicas store it",
                                   quorums.write, quorums.replicas)});
-      section.rows.push_back(
-          {"a read", fmt::format("{} of {} replicas confirm that the leader still leads",
-                                 quorums.read, quorums.replicas)});
+      section.rows.push_back({"a read", fmt::format("{} of {} replicas confirm the leader",
+                                                    quorums.read, quorums.replicas)});
       break;
     case Replication::kPaxos:
       section.rows.push_back(
           {"a write", fmt::format("{} of {} replicas accept it under one ballot; no leader",
                                   quorums.write, quorums.replicas)});
-      section.rows.push_back({"a read", fmt::format("{} of {} replicas answer with one value, or "
-                                                    "the newest is accepted once more",
+      section.rows.push_back({"a read", fmt::format("{} of {} replicas return the same value; "
+                                                    "otherwise the newest is written back first",
                                                     quorums.read, quorums.replicas)});
       break;
     case Replication::kLeaderless:
       section.rows.push_back(
           {"a write", quorums.write == 1
-                          ? fmt::format("sent to all {}; 1 has it", Replicas(quorums.replicas))
-                          : fmt::format("sent to all {}; {} of distinct failure domains have it",
+                          ? fmt::format("sent to all {}; 1 stores it", Replicas(quorums.replicas))
+                          : fmt::format("sent to all {}; {} in distinct failure domains store it",
                                         Replicas(quorums.replicas), quorums.write)});
       section.rows.push_back(
-          {"a read", quorums.read == 1
-                         ? std::string("nobody but the replica that answers")
-                         : fmt::format("{} of {} replicas are asked and joined; the one that "
-                                       "answers is repaired first",
-                                       quorums.read, quorums.replicas)});
+          {"a read", quorums.read == 1 ? std::string("one replica")
+                                       : fmt::format("{} of {} replicas are read and merged; the "
+                                                     "responding replica is repaired first",
+                                                     quorums.read, quorums.replicas)});
       break;
     case Replication::kPrimary:  // explain_primary.cc
       break;
@@ -203,7 +192,7 @@ std::string SideText(bool reads, bool writes, bool leaderless) {
   if (reads) return leaderless ? "reads; writes fail, outcome unknown (COT-1013)" : "reads";
   if (writes) return "writes; reads are refused (COT-1013)";
   return leaderless ? "neither: refused, or outcome unknown for writes (COT-1013)"
-                    : "neither: refused at once";
+                    : "neither: refused immediately";
 }
 
 /// One row for each stretch of sides that behave alike: "1 of 3", "2 to 3 of 3".
@@ -225,32 +214,33 @@ void AppendSides(const Promise& promise, const Quorums& quorums, Section& sectio
 
 // How long values with a time to live stay, whoever sets and whoever removes them.
 constexpr const char* kExpiryClocks =
-    "expiry goes by the median of all nodes' clocks: while more than half of them are right no "
-    "value ends more than 1 s early or late";
+    "expiry uses the median of all nodes' clocks: if most are correct, keys expire at most 1 s "
+    "early or late";
 /// The end of a node's log is found damaged, or missing, at its start.
 std::string DamagedLog(const Promise& promise, const Quorums& quorums) {
   const std::uint32_t others = quorums.replicas - 1;
-  if (others == 0) return "it goes on with what is left, and says so: the rest is lost";
+  if (others == 0)
+    return "the node continues with the intact part and reports it; the rest is lost";
   switch (promise.replication) {
     case Replication::kRaft:
       return fmt::format(
-          "its replica neither votes nor acknowledges until a leader has caught it up; a majority "
-          "of {} whose logs are sound loses nothing",
+          "the replica does not vote or acknowledge until it has caught up; nothing is lost while "
+          "a majority of the {} logs is intact",
           quorums.replicas);
     case Replication::kPaxos:
-      return fmt::format("its replica answers nobody until {} of the other {} have caught it up",
-                         quorums.replicas - quorums.replicas / 2, others);
+      return fmt::format(
+          "the replica serves no requests until it has caught up from {} of the other {}",
+          quorums.replicas - quorums.replicas / 2, others);
     case Replication::kLeaderless:
     case Replication::kPrimary:
       break;
   }
   if (quorums.write > 1 || promise.conflict == Conflict::kLww) {
-    return "its replica serves nobody until it has what all the others have; a copy counted to W "
-           "is "
-           "one copy less until then";
+    return "the replica serves no requests until it has caught up from all others; until then, "
+           "writes that it acknowledged have one copy fewer";
   }
-  return "its replica serves nobody until it has what one other has; a write that only its log had "
-         "is lost";
+  return "the replica serves no requests until it has caught up from one other; a write that was "
+         "only in its log is lost";
 }
 
 Section Faults(const Promise& promise, const Quorums& quorums) {
@@ -261,37 +251,39 @@ Section Faults(const Promise& promise, const Quorums& quorums) {
   switch (promise.replication) {
     case Replication::kRaft:
       section.rows.push_back({"the leader is lost",
-                              "nothing is answered until another is elected: one to two election "
+                              "unavailable until a new leader is elected: one to two election "
                               "timeouts"});
       section.rows.push_back({"a clock is wrong",
-                              fmt::format("no effect on agreement and leases; {}", kExpiryClocks)});
+                              fmt::format("no effect on consensus and leases; {}", kExpiryClocks)});
       break;
     case Replication::kPaxos:
       section.rows.push_back({"any node is lost", "no pause: there is no leader to replace"});
       section.rows.push_back(
-          {"a clock is wrong", fmt::format("no effect on agreement; {}", kExpiryClocks)});
+          {"a clock is wrong", fmt::format("no effect on consensus; {}", kExpiryClocks)});
       break;
     case Replication::kLeaderless:
-      section.rows.push_back({"any node is lost", "no pause: any replica takes requests"});
+      section.rows.push_back({"any node is lost", "no pause: any replica accepts requests"});
       if (promise.conflict == Conflict::kLww) {
         section.rows.push_back(
             {"conditional commands",
-             fmt::format("served on a side with {} of {}, whatever R and W are; else refused "
+             fmt::format("need {} of {} replicas, regardless of R and W; otherwise refused "
                          "(COT-1013)",
                          std::max(quorums.write, quorums.replicas / 2 + 1), quorums.replicas)});
       }
       section.rows.push_back(
           {"a node has no replica",
            quorums.ReadsMeetWrites()
-               ? "it asks one that has; of one that is late for 100 ms another is asked as well"
-               : "it asks one that has, and of one that is late for 100 ms another as well; a "
-                 "connection is shown what it wrote and was shown before, unless nobody who has "
-                 "that answers within 500 ms"});
-      section.rows.push_back({"a clock is wrong", fmt::format("stamps and {}", kExpiryClocks)});
+               ? "it forwards to a replica, and also to a second one after 100 ms"
+               : "it forwards to a replica, and also to a second one after 100 ms; a connection "
+                 "sees its own writes and earlier reads, unless no replica that has them responds "
+                 "within 500 ms"});
+      section.rows.push_back(
+          {"a clock is wrong",
+           fmt::format("timestamps use the same clock as expiry; {}", kExpiryClocks)});
       section.rows.push_back({"a node starts alone",
-                              "while it hears nobody it goes by its own clock; what it stamps more "
-                              "than 10 s ahead the others take when their clocks get there, and "
-                              "until then, once it hears them, it refuses writes (COT-1015)"});
+                              "it uses its own clock until it reaches other nodes; they accept a "
+                              "write stamped over 10 s ahead only when their clocks catch up, and "
+                              "until then the reconnected node refuses writes (COT-1015)"});
       break;
     case Replication::kPrimary:
       break;
@@ -306,13 +298,13 @@ Section Faults(const Promise& promise, const Quorums& quorums) {
 std::string WriteSyncs(const Promise& promise, const Quorums& quorums) {
   switch (promise.durability) {
     case Durability::kQuorumFsync:
-      if (quorums.write == 1) return "waits for 1 fsync; writes of one moment share it";
-      return fmt::format("waits for {} at the same time; writes of one moment share them",
+      if (quorums.write == 1) return "waits for 1 fsync; concurrent writes share it";
+      return fmt::format("waits for {} in parallel; concurrent writes share them",
                          fmt::format("{} fsyncs", quorums.write));
     case Durability::kOneFsync:
-      return "waits for 1 fsync; writes of one moment share it";
+      return "waits for 1 fsync; concurrent writes share it";
     case Durability::kInterval:
-      return "waits for none; about one a second and replica";
+      return "waits for none; each replica syncs about once a second";
     case Durability::kMemory:
       return "waits for none";
   }
@@ -329,12 +321,12 @@ Section Costs(const Promise& promise, const Quorums& quorums) {
                                                  "elsewhere"});
       section.rows.push_back({"a read", alone ? "no round trip between nodes"
                                               : "1 round trip between nodes at the leader, 2 "
-                                                "elsewhere; shared by reads of one moment"});
+                                                "elsewhere; shared by concurrent reads"});
       break;
     case Replication::kPaxos:
       section.rows.push_back({"a write", alone ? "no round trip between nodes"
                                                : "2 round trips between nodes: prepare, accept; "
-                                                 "more when writers of one key collide"});
+                                                 "more under contention for one key"});
       section.rows.push_back({"a read", alone ? "no round trip between nodes"
                                               : "1 round trip between nodes, 2 when replicas "
                                                 "differ"});
@@ -351,15 +343,15 @@ Section Costs(const Promise& promise, const Quorums& quorums) {
     case Replication::kPrimary:
       break;
   }
-  section.rows.push_back({"a write's fsyncs", promise.replication == Replication::kPaxos
-                                                  ? "one after each round trip, on each of the "
-                                                    "majority at the same time"
-                                                  : WriteSyncs(promise, quorums)});
-  section.rows.push_back({"space", Count(quorums.replicas, "copy", "copies") + " of each value" +
-                                       (promise.replication == Replication::kLeaderless
-                                            ? "; removed keys leave a tombstone until every "
-                                              "replica knows"
-                                            : "")});
+  section.rows.push_back(
+      {"a write's fsyncs", promise.replication == Replication::kPaxos
+                               ? "one per round trip, in parallel on a majority of replicas"
+                               : WriteSyncs(promise, quorums)});
+  section.rows.push_back(
+      {"space", Count(quorums.replicas, "copy", "copies") + " of each value" +
+                    (promise.replication == Replication::kLeaderless
+                         ? "; a deleted key leaves a tombstone until every replica has the deletion"
+                         : "")});
   return section;
 }
 
@@ -374,10 +366,10 @@ std::string LostInCrash(const Promise& promise, const Quorums& quorums) {
           : fmt::format("all {} replicas that have them crash at once", quorums.write);
   switch (promise.durability) {
     case Durability::kQuorumFsync:
-      return fmt::format("nothing; a write is lost with the {} of {}", one ? "disk" : "disks",
+      return fmt::format("nothing; a write is lost only with the {} of {}", one ? "disk" : "disks",
                          holders);
     case Durability::kOneFsync:
-      if (one) return fmt::format("nothing; a write is lost with the disk of {}", holders);
+      if (one) return fmt::format("nothing; a write is lost only with the disk of {}", holders);
       return fmt::format(
           "nothing, unless the coordinator's disk is lost and the other {} crash before they have "
           "written it",
@@ -395,26 +387,27 @@ Section Losses(const Promise& promise, const Quorums& quorums) {
   section.rows.push_back({"in crashes", LostInCrash(promise, quorums)});
   if (promise.replication != Replication::kLeaderless) {
     section.rows.push_back({"in partitions", "nothing that was acknowledged"});
-    section.rows.push_back({"counted",
-                            "an error says `not applied` or `outcome unknown`; there "
-                            "is nothing else to count"});
+    section.rows.push_back({"counted", "each error says `not applied` or `outcome unknown`"});
     return section;
   }
   if (promise.conflict == Conflict::kSiblings) {
     section.rows.push_back({"in races",
-                            "nothing: a write that would make the 101st sibling is "
+                            "nothing: a write that would create the 101st sibling is "
                             "refused (COT-4010)"});
-    section.rows.push_back({"counted", "what has not spread yet: `coterie status`"});
+    section.rows.push_back(
+        {"counted", "`coterie status` shows writes that have not replicated yet"});
     return section;
   }
   section.rows.push_back(
-      {"in races", promise.conflict == Conflict::kCrdt
-                       ? "of concurrent assignments to one string or field all but one; nothing "
-                         "of counters and sets"
-                       : "of concurrent assignments to one key or field all but one"});
-  section.rows.push_back({"counted", fmt::format("every loser, its value and its winner: `coterie "
-                                                 "keyspace conflicts {}`",
-                                                 promise.name)});
+      {"in races",
+       promise.conflict == Conflict::kCrdt
+           ? "all but one of the concurrent writes to a string or field; no counter or set updates"
+           : "all but one of the concurrent writes to a key or field"});
+  section.rows.push_back(
+      {"counted",
+       fmt::format(
+           "`coterie keyspace conflicts {}` lists each dropped write, its value and the winner",
+           promise.name)});
   return section;
 }
 
@@ -436,14 +429,14 @@ std::vector<std::string> NotesOn(const Promise& promise, const Quorums& quorums)
   }
   if (!majority && quorums.replicas > 1) {
     notes.push_back(
-        "Streams: XREAD skips no entry and so waits for news of every replica, also of one that is "
-        "down. After COTERIE FRESH <milliseconds> it waits no longer than that: an entry that "
-        "comes later still is missed by a reader who goes on from the last id (XRANGE has it).");
+        "Streams: XREAD skips no entry, so it waits for every replica, even one that is down. "
+        "COTERIE FRESH <milliseconds> limits that wait; a reader that continues from its last ID "
+        "then misses entries that arrive later (XRANGE returns them).");
   }
   if (promise.conflict == Conflict::kLww) {
     notes.push_back(
-        "lww drops acknowledged writes without telling their writers; crdt and "
-        "siblings do not where they can merge.");
+        "lww drops acknowledged writes without notifying the client; crdt and siblings keep the "
+        "writes that they can merge.");
   }
   return notes;
 }

@@ -10,15 +10,15 @@ Status CompletePbft(Promise& promise) {
   const std::uint32_t n = promise.replicas;
   if (n != 4 && n != 7 && n != 10) {
     return Fail(ErrorCode::kPromiseContradiction,
-                fmt::format("replicas {} against replication pbft: so that 1, 2 or 3 replicas may "
-                            "lie there must be 4, 7 or 10.",
+                fmt::format("replicas {} conflicts with replication pbft: use 4, 7 or 10 replicas "
+                            "to tolerate 1, 2 or 3 Byzantine faults.",
                             n));
   }
   if (promise.write == 0) promise.write = n;
   if (promise.write == 1 || promise.write == n) return Ok();
   return Fail(ErrorCode::kPromiseContradiction,
-              fmt::format("write {} against replication pbft: each replica is in a failure domain "
-                          "of its own, or (1) they may share them.",
+              fmt::format("write {} conflicts with replication pbft: omit it to give each replica "
+                          "its own failure domain, or use 1 to let replicas share domains.",
                           promise.write));
 }
 
@@ -30,65 +30,67 @@ std::vector<Explanation::Section> ExplainPbft(const Promise& promise) {
   return {
       {"What a reader may observe",
        {{"reads",
-         "linearizable: a read is ordered like a write, and answered from a state after it"},
-        {"proof",
-         fmt::format("every answer carries the signatures of {} replicas; `coterie bft` checks "
-                     "them, and keeps them in a file that anybody can check",
-                     quorum)},
+         "linearizable: a read is ordered like a write, and served from the state at that point"},
+        {"proof", fmt::format("every response carries the signatures of {} replicas; `coterie bft` "
+                              "verifies them, and can save them in a file for others to verify",
+                              quorum)},
         {"concurrent writes",
-         "one order for the whole keyspace; `coterie bft swap` compares, `txn` changes up to 64 "
-         "keys together"},
-        {"changes", "`coterie bft follow` tells them in order, from when somebody first asked"}}},
+         "one order for the whole keyspace; `coterie bft swap` is a compare-and-swap, and `txn` "
+         "changes up to 64 keys atomically"},
+        {"changes",
+         "`coterie bft follow` returns them in order, starting when a client first followed the "
+         "keyspace"}}},
       {"Who agrees before an answer",
        {{"a write, a read", fmt::format("{} of {} replicas, each with its signature", quorum, n)},
-        {"on disk", "what a replica signs, before anybody hears of it"},
+        {"on disk", "everything that a replica signs, before it is sent"},
         {"who may ask",
-         "clients by their keys: who claims the keyspace first owns it, and allows others"}}},
+         "clients are identified by their keys; the first to claim the keyspace owns it and grants "
+         "access to others"}}},
       {"What may lie",
        {{"replicas",
-         fmt::format("{} may do anything: forge, withhold, contradict themselves, give out false "
-                     "state; two signatures that contradict each other name one (`coterie bft "
+         fmt::format("{} may behave arbitrarily: forge, withhold, equivocate or serve false state; "
+                     "two conflicting signatures identify a faulty replica (`coterie bft "
                      "evidence`)",
                      may_lie)},
         {"the node that is asked",
-         "as any: it cannot change a request, nor an answer of `coterie bft`"},
+         "may be faulty too: it cannot alter a request or response of `coterie bft`"},
         {"Redis, `coterie kv`",
-         "they sign and check nothing: the node that they ask does it for them, and they trust "
-         "that it does not lie; the keyspace's owner allows it (`coterie bft allow NAME NODE`)"},
+         "these clients trust their node to sign and verify for them; the keyspace's owner must "
+         "allow that (`coterie bft allow NAME NODE`)"},
         {"not covered",
-         "who places replicas and drops keyspaces (the control keyspace, raft); the same mistake "
-         "in all replicas; reading along; a flood of requests"}}},
+         "the control keyspace (Raft), which places replicas and drops keyspaces; a bug shared by "
+         "all replicas; eavesdropping; request floods"}}},
       {"Under which faults it stops answering",
-       {{"it survives", fmt::format("{} replicas that lie or are lost, together", may_lie)},
-        {"the primary is silent", "a request waits for about a second, then another is primary"},
+       {{"it survives", fmt::format("{} replicas faulty or lost, in total", may_lie)},
+        {"the primary is silent",
+         "a request waits for about a second, until a view change replaces the primary"},
         {"the primary is unfair",
-         "or slow: others see how long requests wait, and replace it after some seconds: half of "
-         "what the keyspace does at its best is left"},
+         "the other replicas measure request delays and replace it after a few seconds; at least "
+         "half of the peak throughput remains"},
         {"a machine is drained",
-         "or removed: another one takes its replica's place: those who ordered until then sign who "
-         "comes next, and clients check that"},
+         "another node takes over its replica; the old members sign the new membership, and "
+         "clients verify it"},
         {"replicas are added",
-         "7 or 10 of them, by `coterie keyspace alter`: three join together, and writes wait for "
+         "`coterie keyspace alter` grows it to 7 or 10: three join at once, and writes wait for "
          "about a second"},
         {"a log is damaged",
-         "its replica may have forgotten what it signed: it signs nothing until the others know it "
-         "by another key, which takes seconds"},
+         "the replica may have lost what it signed, so it signs nothing until the others accept "
+         "its new key, which takes seconds"},
         {"a clock is wrong",
-         "a primary whose date is 10 s off is given up; nothing rests on dates"}}},
+         "a primary whose clock is 10 s off is replaced; safety does not depend on clocks"}}},
       {"What it costs",
        {{"a write, a read",
          "4 message delays between nodes (order, prepare, commit, sign the state), with 2 fsyncs "
-         "between them; requests of one moment share them"},
-        {"processor",
-         "70 us for each signature that is checked; each replica checks each request's"},
+         "between them; concurrent requests share them"},
+        {"processor", "70 us per signature check; every replica checks every request"},
         {"space",
          fmt::format("{} copies of each value, in memory and on disk; 64 MiB at most", n)}}},
       {"What is lost, and how it is counted",
-       {{"in crashes", fmt::format("nothing, while {} of {} disks are sound", quorum, n)},
-        {"in partitions", "nothing that was answered"},
+       {{"in crashes", fmt::format("nothing, while {} of {} disks are intact", quorum, n)},
+        {"in partitions", "nothing that was acknowledged"},
         {"counted",
-         "an error says `not applied` or `outcome unknown`; asking again is safe, since a request "
-         "counts once"}}}};
+         "each error says `not applied` or `outcome unknown`; retries are safe because requests "
+         "are deduplicated"}}}};
 }
 
 }  // namespace coterie::keyspace

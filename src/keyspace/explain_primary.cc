@@ -15,39 +15,38 @@ std::string Copies(std::uint32_t n) { return fmt::format("{} {}", n, n == 1 ? "c
 
 Section Observed(const Promise& promise) {
   const bool async = promise.ack == Ack::kAsync;
-  return {
-      "What a reader may observe",
-      {{"reads",
-        async ? "the newest acknowledged write, wherever it is read, until the primary is lost: "
-                "then what no copy had is gone, also for who has read it"
-              : "linearizable: the newest acknowledged write, wherever it was made; no reader "
-                "sees an older value after a newer one"},
-       {"several keys", "one order for the whole keyspace; transactions"},
-       {"concurrent writes", "the primary orders them before they are answered"},
-       {"what this rests on",
-        "clocks that differ in speed by less than a tenth: a primary answers reads alone while "
-        "the control keyspace confirms it, and its successor starts when that is over"}}};
+  return {"What a reader may observe",
+          {{"reads",
+            async ? "the latest acknowledged write, on any node; a failover loses writes that no "
+                    "copy had, even if clients have read them"
+                  : "linearizable: every read, on any node, returns the latest acknowledged write"},
+           {"several keys", "one order for the whole keyspace; transactions"},
+           {"concurrent writes", "the primary orders them before they are acknowledged"},
+           {"what this rests on",
+            "clock rates differ by less than 10%: the primary serves reads under a lease from the "
+            "control keyspace, and its successor starts after the lease expires"}}};
 }
 
 std::string WaitsFor(const Promise& promise) {
   switch (promise.ack) {
     case Ack::kSemiSync:
-      return fmt::format("the primary and {} have it", Copies(promise.copies));
+      return fmt::format("the primary and {} store it", Copies(promise.copies));
     case Ack::kAsync:
-      return "the primary alone has it; copies get it at the same time";
+      return "only the primary stores it first; copies receive it asynchronously";
     case Ack::kQuorum:
     case Ack::kSync:
       break;
   }
-  return "the primary and every copy that is in sync have it, two replicas at least";
+  return "the primary and every in-sync copy store it: at least two replicas";
 }
 
 Section Agreement(const Promise& promise) {
   return {"Who agrees before an answer",
           {{"a write", WaitsFor(promise)},
-           {"a read", "nobody but the primary; a copy asks it how far it must be"},
-           {"on disk", "on each of those before the answer"},
-           {"who leads", "the control keyspace decides, and who is in sync; never the replicas"}}};
+           {"a read", "only the primary; a copy gets the read position from it"},
+           {"on disk", "on each of those replicas before the acknowledgement"},
+           {"who leads",
+            "the control keyspace, not the replicas, chooses the primary and the in-sync set"}}};
 }
 
 /// Nobody but who is in sync leads next, and enough of them must say how far they are.
@@ -55,28 +54,27 @@ std::string Successor(const Promise& promise) {
   switch (promise.ack) {
     case Ack::kSemiSync:
       return fmt::format(
-          "the most complete copy leads once all that are in sync but {} have said how "
-          "far they are; until then nothing is answered",
+          "the most up-to-date copy is promoted once all but {} of the in-sync replicas have "
+          "reported their positions; unavailable until then",
           promise.copies);
     case Ack::kAsync:
-      return "the most complete copy that is in sync leads; if none is, nothing is answered until "
-             "the "
-             "primary is back";
+      return "the most up-to-date in-sync copy is promoted; without one, unavailable until the "
+             "primary returns";
     case Ack::kQuorum:
     case Ack::kSync:
       break;
   }
-  return "any copy that is in sync leads; if none is, nothing is answered until one is back";
+  return "any in-sync copy is promoted; without one, unavailable until one returns";
 }
 
 std::string CopyLost(const Promise& promise) {
-  constexpr const char* kWaits = "writes wait for about a second, until it no longer counts";
+  constexpr const char* kWaits = "writes wait for about a second, until it leaves the in-sync set";
   switch (promise.ack) {
     case Ack::kSemiSync:
       return Degrades(promise)
                  ? fmt::format(
-                       "with fewer than {} left, writes wait for about a second and go on "
-                       "with those there are; WAIT and `coterie status` tell it",
+                       "with fewer than {} left, writes wait for about a second and continue with "
+                       "the remaining copies; WAIT and `coterie status` report this",
                        Copies(promise.copies))
                  : fmt::format("no pause while {} are left; with fewer, writes wait for them",
                                Copies(promise.copies));
@@ -86,26 +84,25 @@ std::string CopyLost(const Promise& promise) {
     case Ack::kSync:
       break;
   }
-  return fmt::format("{}; the last copy that is in sync is waited for until one is back", kWaits);
+  return fmt::format("{}; if it was the last in-sync copy, writes wait until one returns", kWaits);
 }
 
 Section Faults(const Promise& promise) {
   const std::uint32_t lost = QuorumsOf(promise).ReadsSurvive();
   const std::string survives =
-      lost == 0 ? "none: the loss of any replica may stop them"
+      lost == 0 ? "no replica loss"
                 : fmt::format("{} lost at once", lost == 1 ? std::string("1 replica")
                                                            : fmt::format("{} replicas", lost));
-  return {
-      "Under which faults it stops answering",
-      {{"reads survive", survives},
-       {"writes survive", survives},
-       {"the primary is lost", "one to three seconds without an answer; " + Successor(promise)},
-       {"a copy is lost", CopyLost(promise)},
-       {"a partition",
-        "the side with a majority of the control keyspace goes on; a primary on the other answers "
-        "nothing any more before its successor starts"},
-       {"no control keyspace",
-        "nothing is answered: its majority confirms the primary every second"}}};
+  return {"Under which faults it stops answering",
+          {{"reads survive", survives},
+           {"writes survive", survives},
+           {"the primary is lost", "unavailable for one to three seconds; " + Successor(promise)},
+           {"a copy is lost", CopyLost(promise)},
+           {"a partition",
+            "the side with a majority of the control keyspace continues; a primary on the other "
+            "side stops serving before its successor starts"},
+           {"no control keyspace",
+            "unavailable: a majority of it renews the primary's lease every second"}}};
 }
 
 Section Costs(const Promise& promise) {
@@ -115,15 +112,14 @@ Section Costs(const Promise& promise) {
       {{"a write", alone ? "no round trip between nodes at the primary, 1 elsewhere"
                          : "1 round trip between nodes at the primary, 2 elsewhere"},
        {"a read", "no round trip between nodes at the primary, 1 elsewhere"},
-       {"a write's fsyncs", alone ? "waits for 1; writes of one moment share it"
-                                  : "waits for those of the copies and its own at the same time; "
-                                    "writes of one moment share them"},
+       {"a write's fsyncs", alone ? "waits for 1; concurrent writes share it"
+                                  : "waits for the primary's and the copies' in parallel; "
+                                    "concurrent writes share them"},
        {"space", Copies(promise.replicas) + " of each value"}}};
   if (promise.replicas > 2) {
-    costs.rows.push_back(
-        {"between sites",
-         "each site gets the log once from the primary; one copy there passes it on "
-         "to the others, and each says itself what it has on disk"});
+    costs.rows.push_back({"between sites",
+                          "the primary sends the log once per site; one copy there forwards it to "
+                          "the others, and each acknowledges directly"});
   }
   return costs;
 }
@@ -132,17 +128,17 @@ Section Losses(const Promise& promise) {
   const std::string list = fmt::format("`coterie keyspace lost {}`", promise.name);
   if (promise.ack == Ack::kAsync) {
     return {"What is lost, and how it is counted",
-            {{"in crashes", "what the primary had acknowledged and its successor had not got yet"},
+            {{"in crashes", "acknowledged writes that had not reached the new primary"},
              {"counted",
-              fmt::format("every such write, with its value, once the old primary is back: {}",
+              fmt::format("{} lists each such write and its value once the old primary returns",
                           list)}}};
   }
   return {
       "What is lost, and how it is counted",
-      {{"in crashes", "nothing; a write is lost with the disks of all replicas that have it"},
+      {{"in crashes", "nothing; a write is lost only with the disks of all replicas that have it"},
        {"in partitions", "nothing that was acknowledged"},
-       {"counted", fmt::format("an error says `not applied` or `outcome unknown`; what was never "
-                               "acknowledged and is gone with a primary: {}",
+       {"counted", fmt::format("each error says `not applied` or `outcome unknown`; {} lists "
+                               "unacknowledged writes lost in a failover",
                                list)}}};
 }
 

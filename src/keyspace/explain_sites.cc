@@ -16,13 +16,13 @@ std::string Of(std::uint32_t some, std::uint32_t all) {
 std::string Merged(Conflict conflict) {
   switch (conflict) {
     case Conflict::kSiblings:
-      return "both values stay, until a write that has seen them replaces them";
+      return "both values are kept until a write that has read them replaces them";
     case Conflict::kCrdt:
-      return "merged: counters add up, members added to sets stay; of assignments to one string or "
-             "field the greatest (time, dot) stays";
+      return "merged: counters add up, set additions are kept; for one string or field, the latest "
+             "timestamp wins";
     case Conflict::kLww:
     case Conflict::kNone:
-      return "of assignments to one key or field the greatest (time, dot) stays";
+      return "for one key or field, the latest timestamp wins";
   }
   return "?";
 }
@@ -31,15 +31,15 @@ std::string Lost(const Promise& promise) {
   const std::string list = fmt::format("`coterie keyspace conflicts {}`", promise.name);
   switch (promise.conflict) {
     case Conflict::kSiblings:
-      return "nothing: a write that would make the 101st sibling is refused (COT-4010)";
+      return "nothing: a write that would create the 101st sibling is refused (COT-4010)";
     case Conflict::kCrdt:
-      return "of assignments to one string or field that two sites make at the same time all but "
-             "one; each loser is listed: " +
+      return "all but one of the concurrent writes to a string or field in different sites; the "
+             "dropped writes are listed by " +
              list;
     case Conflict::kLww:
     case Conflict::kNone:
-      return "of assignments that two sites make at the same time all but one; each loser is "
-             "listed: " +
+      return "all but one of the concurrent writes to a key in different sites; the dropped writes "
+             "are listed by " +
              list;
   }
   return "?";
@@ -49,18 +49,19 @@ std::string InCrashes(const Promise& promise) {
   const std::uint32_t w = promise.write;
   switch (promise.durability) {
     case Durability::kQuorumFsync:
-      return w == 1 ? "nothing; what has not reached another site is lost with the disk"
-                    : fmt::format(
-                          "nothing; what has not reached another site is lost with {} "
-                          "disks of its own",
-                          w);
+      return w == 1
+                 ? "nothing; a write that has not reached another site is lost only with the disk"
+                 : fmt::format(
+                       "nothing; a write that has not reached another site is lost only with {} "
+                       "disks of its site",
+                       w);
     case Durability::kOneFsync:
     case Durability::kInterval:
     case Durability::kMemory:
       break;
   }
-  return "what is neither on disk nor in another site yet, if all copies of a site that have it "
-         "crash at once";
+  return "writes that are neither on disk nor in another site, if all copies that have them crash "
+         "at once";
 }
 
 }  // namespace
@@ -71,15 +72,14 @@ Result<Promise> CompleteSites(Promise promise) {
     if (chosen == 0 || chosen == majority) continue;
     return Fail(
         ErrorCode::kPromiseContradiction,
-        fmt::format("{} {} against replication multi-leader: whoever leads a site next must "
-                    "have what was answered there, so a majority of its copies ({}) has "
-                    "it.",
+        fmt::format("{} {} conflicts with replication multi-leader: a site always uses a majority "
+                    "of its copies ({}), so that its next leader has every acknowledged write.",
                     chosen == promise.read ? "read" : "write", chosen, majority));
   }
   if (promise.shards != 1) {
     return Fail(ErrorCode::kPromiseContradiction,
-                fmt::format("{} shards against replication multi-leader: what a write rests on is "
-                            "known within one.",
+                fmt::format("{} shards conflict with replication multi-leader: causal order is "
+                            "tracked within a single shard.",
                             promise.shards));
   }
   promise.read = promise.write = majority;
@@ -91,36 +91,37 @@ std::vector<Section> ExplainSites(const Promise& promise) {
   const std::uint32_t n = promise.replicas;
   const std::string majority = Of(promise.write, n);
   const std::string survives =
-      n == promise.write ? "the loss of no copy" : fmt::format("{} lost copies", n - promise.write);
+      n == promise.write ? "no lost copy" : fmt::format("{} lost copies", n - promise.write);
   return {
       {"What a reader may observe",
-       {{"reads in a site", "the newest write that was acknowledged there"},
+       {{"reads in a site", "the latest write acknowledged in that site"},
         {"of other sites",
-         "what has come from them, in causal order: nobody sees an effect before its cause, "
-         "whatever site asks"},
+         "writes received so far, in causal order: no site shows an effect before its cause"},
         {"two sites write a key", Merged(promise.conflict)},
-        {"several keys", "what one command changes becomes visible together"},
+        {"several keys", "one command's changes become visible atomically"},
         {"in the end", "all copies hold the same values (`coterie keyspace digest`)"}}},
       {"Who agrees before an answer",
-       {{"a site", "the nodes of one failure domain; a node without one is a site of its own"},
+       {{"a site", "the nodes of one failure domain; a node without a domain is its own site"},
         {"a write",
-         fmt::format("the site's leader orders it; {} have it; no other site is asked", majority)},
-        {"a read", fmt::format("the site's leader; {} have what it shows", majority)},
-        {"who leads", "the copies of the site decide among themselves, by a lease"}}},
+         fmt::format(
+             "the site's leader orders it; it is stored on {}; other sites are not involved",
+             majority)},
+        {"a read", fmt::format("the site's leader; it returns only data stored on {}", majority)},
+        {"who leads", "the site's copies elect a leader, which holds a lease"}}},
       {"Under which faults it stops answering",
-       {{"sites are cut off", "each goes on alone, and catches up when it hears the others"},
-        {"within a site", "it survives " + survives + "; with fewer left it refuses (COT-1013)"},
-        {"a leader is lost", "its site pauses for some two seconds; the others do not notice"},
+       {{"sites are cut off", "each continues alone, and catches up after reconnecting"},
+        {"within a site",
+         "it survives " + survives + "; beyond that it refuses requests (COT-1013)"},
+        {"a leader is lost", "its site pauses for about two seconds; other sites are unaffected"},
         {"a clock is wrong",
-         "a lease needs clocks that differ in speed by less than a tenth; a site whose date is 10 "
-         "s "
-         "ahead is refused by the others until it is right"}}},
+         "leases need clock rates that differ by less than 10%; other sites reject a site whose "
+         "clock is 10 s ahead until it is corrected"}}},
       {"What it costs",
-       {{"a write", n == 1 ? "no round trip between nodes; none between sites, ever"
-                           : "1 round trip within the site; none between sites, ever"},
+       {{"a write", n == 1 ? "no round trip between nodes; none between sites"
+                           : "1 round trip within the site; none between sites"},
         {"a read",
-         n == 1 ? "no round trip" : "none; 1 within the site where the key has just been written"},
-        {"between sites", "each write goes once to each copy"},
+         n == 1 ? "no round trip" : "none; 1 within the site if the key was just written"},
+        {"between sites", "each write is sent once to each copy"},
         {"space",
          fmt::format("up to {} {} of each value in each site", n, n == 1 ? "copy" : "copies")}}},
       {"What is lost, and how it is counted",

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "keyspace/labels.h"
+
 namespace coterie::keyspace {
 namespace {
 
@@ -140,7 +142,7 @@ TEST(Explain, NoRowIsEmpty) {
       for (const auto& row : section.rows) {
         EXPECT_FALSE(row.answer.empty()) << row.what;
         EXPECT_NE(row.answer, "?") << row.what;
-        EXPECT_LE(row.what.size(), 23u) << row.what;
+        EXPECT_LE(LabelOf(row.what).size(), 23u) << row.what;
       }
     }
   }
@@ -162,7 +164,7 @@ TEST(Explain, OverlapDecidesWhatAReaderSees) {
   promise.read = promise.write = 2;
   EXPECT_TRUE(AnswerTo(Explain(promise), "reads")
                   ->starts_with("R + W = 2 + 2 > N = 3: a read "
-                                "meets"));
+                                "overlaps"));
   EXPECT_EQ(*AnswerTo(Explain(promise), "writes survive"), "1 replica lost");
 }
 
@@ -179,7 +181,7 @@ TEST(Explain, ConditionalCommandsUnderLww) {
   const auto says = [&](std::string_view text) {
     return AnswerTo(Explain(promise), "conditional commands")->contains(text);
   };
-  EXPECT_TRUE(says("linearizable against each other"));
+  EXPECT_TRUE(says("linearizable with respect to each other"));
   EXPECT_TRUE(says("may miss one that was just acknowledged"));
   promise.write = 2;
   EXPECT_TRUE(says("were acknowledged before it began"));
@@ -229,9 +231,9 @@ TEST(Explain, TextFitsTheScreen) {
     const Explanation explanation = Explain(promise);
     const std::string text = ToText(explanation, 100);
     for (const auto& section : explanation.sections) {
-      EXPECT_NE(text.find("\n" + section.title + "\n"), std::string::npos);
+      EXPECT_NE(text.find("\n" + LabelOf(section.title) + "\n"), std::string::npos);
       for (const auto& row : section.rows) {
-        EXPECT_NE(text.find("\n  " + row.what + " "), std::string::npos) << row.what;
+        EXPECT_NE(text.find("\n  " + LabelOf(row.what) + " "), std::string::npos) << row.what;
       }
     }
     std::size_t start = 0;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/user_text.h"
 #include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
@@ -55,13 +56,14 @@ std::string_view TextOf(const Words& words, Value value) {
 
 template <class Value, class Words>
 Result<Value> Parse(const Words& words, std::string_view what, std::string_view text) {
+  const std::string lowercase = user_text::Lowercase(text);
   std::string known;
   for (const auto& word : words) {
-    if (word.text == text) return word.value;
+    if (word.text == lowercase) return word.value;
     known += (known.empty() ? "" : ", ") + std::string(word.text);
   }
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("{} '{}' is none of {}.", what, text, known));
+              fmt::format("Unknown {} '{}'; use one of {}.", what, text, known));
 }
 
 std::unexpected<Error> Contradiction(std::string message) {
@@ -74,9 +76,9 @@ Status CheckName(std::string_view name) {
       name.find_first_not_of(kAllowed) == std::string_view::npos) {
     return Ok();
   }
-  return Contradiction(fmt::format(
-      "The name '{}' against the rule for names: 1 to {} characters of a-z, 0-9, '_' and '-'.",
-      utf8::Prefix(name, kNameBytesMax), kNameBytesMax));
+  return Contradiction(
+      fmt::format("Invalid keyspace name '{}': use 1 to {} characters of a-z, 0-9, '_' and '-'.",
+                  utf8::Prefix(name, kNameBytesMax), kNameBytesMax));
 }
 
 /// A promise can come from an older or newer version's bytes.
@@ -93,15 +95,14 @@ Status CheckKnown(const Promise& promise) {
 
 Status CheckRanges(const Promise& promise) {
   if (promise.replicas < 1 || promise.replicas > kReplicasMax) {
-    return Contradiction(
-        fmt::format("{} replicas against the range of 1 to {}.", promise.replicas, kReplicasMax));
+    return Contradiction(fmt::format("{} replicas is outside the range of 1 to {}.",
+                                     promise.replicas, kReplicasMax));
   }
   const bool by_range = promise.partition == Partition::kRange;
   if ((!by_range && !std::has_single_bit(promise.shards)) || promise.shards > kShardsMax) {
-    return Contradiction(
-        fmt::format("{} shards against hashing: the top bits of a key's hash name its shard, so "
-                    "there must be a power of two of them, at most {}.",
-                    promise.shards, kShardsMax));
+    return Contradiction(fmt::format(
+        "{} shards is invalid: use at most {}, and a power of two for hash partitioning.",
+        promise.shards, kShardsMax));
   }
   if (promise.redis_database > kRedisDatabaseMax) {
     return Contradiction(fmt::format("redis database {} against the range of 0 to {}.",
@@ -116,27 +117,27 @@ Status CheckAgreed(const Promise& promise) {
   const bool writes = promise.write != 0 && promise.replication != kPbft;
   if (promise.read != 0 || writes) {
     return Contradiction(fmt::format(
-        "replication {} against {} {}: {}; R and W are for leaderless.", kind,
+        "replication {} conflicts with {} {}: {}; R and W are for leaderless.", kind,
         promise.read != 0 ? "read" : "write", promise.read != 0 ? promise.read : promise.write,
         TraitsOf(promise).appointed
-            ? std::string("whom a write waits for is chosen by ack")
+            ? std::string("ack sets which copies a write waits for")
             : fmt::format("a {} keyspace always waits for a majority", kind)));
   }
   if (promise.conflict != Conflict::kNone) {
-    return Contradiction(
-        fmt::format("replication {} against conflict {}: writes are ordered before they are "
-                    "answered, so none are concurrent.",
-                    kind, ToText(promise.conflict)));
+    return Contradiction(fmt::format(
+        "replication {} does not take conflict {}: it orders all writes, so they never conflict.",
+        kind, ToText(promise.conflict)));
   }
   if (promise.durability != Durability::kQuorumFsync) {
     return Contradiction(
-        fmt::format("replication {} against durability {}: replicas agree only if none of them "
-                    "can forget what it said; use quorum-fsync, or leaderless.",
+        fmt::format("replication {} conflicts with durability {}: consensus requires every vote to "
+                    "be on disk; use quorum-fsync, or leaderless.",
                     kind, ToText(promise.durability)));
   }
   if (TraitsOf(promise).sharding == Sharding::kOne && promise.shards != 1) {
-    return Contradiction(fmt::format("replication {} against {} shards: a {} keyspace is one log.",
-                                     kind, promise.shards, kind));
+    return Contradiction(
+        fmt::format("replication {} conflicts with {} shards: a {} keyspace is one log.", kind,
+                    promise.shards, kind));
   }
   return Ok();
 }
@@ -146,39 +147,39 @@ Status CheckPartition(Promise& promise) {
   const auto bytes_over = [](const std::string& key) { return key.size() > kSplitKeyBytesMax; };
   if (HoldsStreams(promise) && promise.replication != Replication::kRaft) {
     return Contradiction(
-        fmt::format("partition stream against replication {}: streams are logs of raft's.",
+        fmt::format("partition stream conflicts with replication {}: streams need raft.",
                     ToText(promise.replication)));
   }
   if (HoldsEvents(promise) && promise.replication != Replication::kRaft) {
     return Contradiction(
-        fmt::format("partition events against replication {}: all events are in one log of raft's.",
+        fmt::format("partition events conflicts with replication {}: events need raft.",
                     ToText(promise.replication)));
   }
   if (promise.partition != Partition::kRange) {
     if (promise.split_at.empty()) return Ok();
-    return Contradiction("Keys to split at against partition: only range shards begin at keys.");
+    return Contradiction("Split keys require partition range.");
   }
   if (promise.replication != Replication::kRaft) {
-    return Contradiction(
-        fmt::format("partition range against replication {}: transactions over ranges need raft.",
-                    ToText(promise.replication)));
+    return Contradiction(fmt::format(
+        "partition range conflicts with replication {}: transactions over ranges need raft.",
+        ToText(promise.replication)));
   }
   const std::size_t shards = promise.split_at.size() + 1;
   if (promise.shards != 0 && promise.shards != shards) {
-    return Contradiction(fmt::format(
-        "{} shards against {} keys to split at: those make {}, and more come as they grow.",
-        promise.shards, promise.split_at.size(), shards));
+    return Contradiction(
+        fmt::format("{} shards conflict with {} split keys, which create {} shards; shards split "
+                    "automatically as they grow.",
+                    promise.shards, promise.split_at.size(), shards));
   }
   promise.shards = static_cast<std::uint32_t>(std::min<std::size_t>(shards, kShardsMax + 1));
   const bool ascending = std::ranges::adjacent_find(promise.split_at, std::greater_equal<>()) ==
                          promise.split_at.end();
   if (!ascending || (!promise.split_at.empty() && promise.split_at.front().empty())) {
-    return Contradiction(
-        "The keys to split at against their order: each once, ascending, none empty.");
+    return Contradiction("Split keys must be unique, non-empty and in ascending order.");
   }
   if (std::ranges::any_of(promise.split_at, bytes_over)) {
     return Contradiction(
-        fmt::format("A key to split at against its bound of {} bytes.", kSplitKeyBytesMax));
+        fmt::format("A split key exceeds the limit of {} bytes.", kSplitKeyBytesMax));
   }
   return Ok();
 }
@@ -187,23 +188,26 @@ Status CheckPartition(Promise& promise) {
 Status CheckAck(const Promise& promise) {
   const bool semi_sync = promise.ack == Ack::kSemiSync;
   if (!TraitsOf(promise).appointed && promise.ack != Ack::kQuorum) {
-    return Contradiction(fmt::format("ack {} against replication {}: only a primary chooses.",
-                                     ToText(promise.ack), ToText(promise.replication)));
+    return Contradiction(
+        fmt::format("ack {} conflicts with replication {}: ack is for primary keyspaces.",
+                    ToText(promise.ack), ToText(promise.replication)));
   }
   if (!semi_sync && promise.copies != 0) {
-    return Contradiction(fmt::format("copies {} against ack {}: only semi-sync counts some.",
+    return Contradiction(fmt::format("copies {} conflicts with ack {}: copies is for semi-sync.",
                                      promise.copies, ToText(promise.ack)));
   }
   if (!semi_sync && promise.on_timeout != OnTimeout::kBlock) {
-    return Contradiction(fmt::format("on-timeout {} against ack {}: only semi-sync may degrade.",
-                                     ToText(promise.on_timeout), ToText(promise.ack)));
+    return Contradiction(
+        fmt::format("on-timeout {} conflicts with ack {}: only semi-sync may degrade.",
+                    ToText(promise.on_timeout), ToText(promise.ack)));
   }
   if (promise.ack == Ack::kSync && promise.replicas < 2) {
-    return Contradiction("ack sync against replicas 1: there is no copy to be in sync.");
+    return Contradiction("ack sync conflicts with replicas 1: it needs at least 2 replicas.");
   }
   if (semi_sync && promise.copies >= promise.replicas) {
     return Contradiction(
-        fmt::format("copies {} against replicas {}: the primary is one of them, so there are {}.",
+        fmt::format("copies {} conflicts with replicas {}: one replica is the primary, so copies "
+                    "is at most {}.",
                     promise.copies, promise.replicas, promise.replicas - 1));
   }
   return Ok();
@@ -211,12 +215,12 @@ Status CheckAck(const Promise& promise) {
 
 Status CheckQuorums(const Promise& promise) {
   if (promise.read > promise.replicas) {
-    return Contradiction(fmt::format("read {} against replicas {}: a read cannot wait for more.",
-                                     promise.read, promise.replicas));
+    return Contradiction(
+        fmt::format("read {} exceeds replicas {}.", promise.read, promise.replicas));
   }
   if (promise.write > promise.replicas) {
-    return Contradiction(fmt::format("write {} against replicas {}: a write cannot wait for more.",
-                                     promise.write, promise.replicas));
+    return Contradiction(
+        fmt::format("write {} exceeds replicas {}.", promise.write, promise.replicas));
   }
   return Ok();
 }

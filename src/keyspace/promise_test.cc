@@ -145,17 +145,17 @@ TEST(Promise, ShardsThatBeginAtKeys) {
   ExpectRefused(other, "partition range", "replication paxos");
   other = bank;
   other.partition = Partition::kUsual;
-  ExpectRefused(other, "split at", "partition");
+  ExpectRefused(other, "Split keys", "partition");
   other = bank;
   other.shards = 4;
-  ExpectRefused(other, "4 shards", "2 keys");
+  ExpectRefused(other, "4 shards", "2 split keys");
   for (const auto& keys : {std::vector<std::string>{"t", "b"}, {"b", "b"}, {"", "b"}}) {
     other.split_at = keys;
     other.shards = 0;
-    ExpectRefused(other, "keys to split at", "order");
+    ExpectRefused(other, "Split keys", "order");
   }
   other.split_at = {std::string(kSplitKeyBytesMax + 1, 'k')};
-  ExpectRefused(other, "key to split at", "bound");
+  ExpectRefused(other, "split key", "limit");
 }
 
 TEST(Promise, Names) {
@@ -171,7 +171,7 @@ TEST(Promise, Names) {
   for (const std::string& bad :
        {std::string(), std::string(65, 'x'), std::string("Main"), std::string("a b"),
         std::string("a/b"), std::string("ä"), std::string("a\0b", 3)}) {
-    ExpectRefused(with_name(bad), "name", "rule");
+    ExpectRefused(with_name(bad), "name", "characters");
   }
 }
 
@@ -199,12 +199,19 @@ TEST(Promise, Words) {
                              Durability::kMemory}) {
     EXPECT_EQ(ParseDurability(ToText(d)), d);
   }
-  const auto wrong = ParseReplication("Raft");
+  const auto wrong = ParseReplication("zab");
   ASSERT_FALSE(wrong.has_value());
   EXPECT_EQ(wrong.error().message,
-            "replication 'Raft' is none of raft, paxos, leaderless, primary, pbft, multi-leader.");
+            "Unknown replication 'zab'; use one of raft, paxos, leaderless, primary, pbft, "
+            "multi-leader.");
   EXPECT_FALSE(ParseConflict("").has_value());
   EXPECT_FALSE(ParseDurability("fsync").has_value());
+}
+
+TEST(Promise, NamesTakeAnyLetterCase) {
+  EXPECT_EQ(ParseReplication("RAFT").value(), Replication::kRaft);
+  EXPECT_EQ(ParseConflict("CRDT").value(), Conflict::kCrdt);
+  EXPECT_EQ(ParseAck("Semi-Sync").value(), Ack::kSemiSync);
 }
 
 }  // namespace

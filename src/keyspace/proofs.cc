@@ -1,5 +1,4 @@
-// Which test stands behind which line of an explanation: `coterie keyspace explain --tests`, and
-// the links of docs/guarantees.md.
+// Which test stands behind which line of an explanation: `coterie keyspace explain --tests`.
 #include "keyspace/proofs.h"
 
 #include <fmt/format.h>

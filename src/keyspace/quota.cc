@@ -11,30 +11,27 @@ namespace {
 constexpr Boundable kLed{.bytes = true,
                          .keys = true,
                          .writes_per_second = true,
-                         .how =
-                             "exactly, by the replica that leads; writes that are under way "
-                             "together may go over"};
+                         .how = "exactly, by the leader; concurrent writes may exceed the quota"};
 constexpr Boundable kByRange{.bytes = true,
                              .how =
-                                 "once a second, from what the leaders of all shards tell: what "
-                                 "is written meanwhile may go over"};
-constexpr Boundable kLogged{.bytes = true,
-                            .added_up = true,
-                            .how =
-                                "once a second, from what the replicas of all shards hold: what "
-                                "is written meanwhile may go over"};
+                                 "once a second, from the reports of all shard leaders; writes in "
+                                 "between may exceed the quota"};
+constexpr Boundable kLogged{
+    .bytes = true,
+    .added_up = true,
+    .how =
+        "once a second, from the replicas of all shards; writes in between may exceed the quota"};
 constexpr Boundable kWithoutLeader{
     .bytes = true,
     .keys = true,
     .writes_per_second = true,
     .added_up = true,
     .how =
-        "by every replica for itself, put together once a second: what is written meanwhile may "
-        "go over. writes_per_second holds at each node for what that one is asked"};
-constexpr Boundable kProven{
-    .how =
-        "Its replicas believe no node's word about what it holds; what they have agreed on is "
-        "that it takes 64 MiB at most."};
+        "by each replica, summed once a second; writes in between may exceed the quota. "
+        "writes_per_second applies to each node separately"};
+constexpr Boundable kProven{.how =
+                                "Its replicas do not trust a node's usage reports; a pbft keyspace "
+                                "has a fixed limit of 64 MiB."};
 
 }  // namespace
 

@@ -43,13 +43,12 @@ ReadOffer OfLog(const Promise& promise, ReadLevel level) {
       return {level, true, "as sequential"};
     case ReadLevel::kSequential:
       return {level, true,
-              fmt::format("{}: whoever has what the connection has seen answers, or waits for it",
+              fmt::format("{}; the replica first catches up with what the connection has seen",
                           kAtAnyReplica)};
     case ReadLevel::kBounded:
-      return {
-          level, true,
-          "as linearizable, but at a replica only once in that time: reads share it; bounded by "
-          "versions, each asks, and waits for none of the last ones"};
+      return {level, true,
+              "as linearizable, but once per replica and staleness interval; with a version bound, "
+              "every read contacts the leader but does not wait for the last versions"};
     case ReadLevel::kEventual:
       return {level, true, kAtAnyReplica};
   }
@@ -69,9 +68,9 @@ ReadOffer OfSites(ReadLevel level) {
   switch (level) {
     case ReadLevel::kLinearizable:
     case ReadLevel::kSequential:
-      return {level, false, "sites answer writes before they know of each other's"};
+      return {level, false, "sites acknowledge writes without coordinating"};
     case ReadLevel::kBounded:
-      return {level, false, "a site that does not hear the others would have to stop answering"};
+      return {level, false, "a partitioned site would have to stop serving reads"};
     case ReadLevel::kCausal:
       return {level, true, kAtLeader};
     case ReadLevel::kSession:
@@ -85,16 +84,16 @@ ReadOffer OfMerging(ReadLevel level) {
   switch (level) {
     case ReadLevel::kLinearizable:
     case ReadLevel::kSequential:
-      return {level, false, "writes are answered before anybody has put them in an order"};
+      return {level, false, "writes are acknowledged without a global order"};
     case ReadLevel::kCausal:
       return {level, false,
-              "a replica takes the writes of each other one in their order, and does not wait for "
-              "what those rest on"};
+              "a replica applies each peer's writes in order, but does not wait for their causal "
+              "dependencies"};
     case ReadLevel::kBounded:
-      return {level, false, "a replica that does not hear the others would have to stop answering"};
+      return {level, false, "a partitioned replica would have to stop serving reads"};
     case ReadLevel::kSession:
       return {level, true,
-              fmt::format("{}: one replica answers, which has what the connection has seen",
+              fmt::format("{}; served by a replica that has what the connection has seen",
                           kAtAnyReplica)};
     case ReadLevel::kEventual:
       return {level, true, kAtAnyReplica};
@@ -108,15 +107,17 @@ ReadOffer OfferOf(const Promise& promise, ReadLevel level) {
     return {level, false, "reads belong to transactions, which are serializable"};
   }
   if (kind.model == kEvents) {
-    return {level, level == ReadLevel::kLinearizable,
-            level == ReadLevel::kLinearizable
-                ? "a round trip to the leader, and any replica answers"
-                : "subscriptions are told what their node has, in order"};
+    return {
+        level, level == ReadLevel::kLinearizable,
+        level == ReadLevel::kLinearizable
+            ? "a round trip to the leader, then any replica serves it"
+            : "reads are always linearizable; subscriptions deliver their node's events in order"};
   }
   if (kind.model == kStreams) {
     return {level, level == ReadLevel::kLinearizable,
-            level == ReadLevel::kLinearizable ? "no round trip at the leader, who answers alone"
-                                              : "records are read where their log is led"};
+            level == ReadLevel::kLinearizable
+                ? "no round trip at the leader"
+                : "records are always read from the partition's leader"};
   }
   switch (kind.agreement) {
     case Agreement::kLog:
@@ -173,7 +174,7 @@ Result<ReadConsistency> ParseReadConsistency(std::string_view text) {
   }
   return Fail(
       ErrorCode::kInvalidArgument,
-      fmt::format("read level '{}' is none of linearizable, sequential, causal, session, "
+      fmt::format("Unknown read level '{}'; use one of linearizable, sequential, causal, session, "
                   "bounded(<milliseconds up to a day>), bounded(<number>versions), eventual.",
                   utf8::Prefix(text, 64)));
 }
@@ -191,7 +192,8 @@ Status CheckRead(const Promise& promise, ReadLevel level) {
   if (asked == offers.end()) return Fail(ErrorCode::kInvalidArgument, "read level");
   std::string why = fmt::format("`{}` is {}: {}", promise.name, Summary(promise), asked->how);
   const auto nearest = std::find_if(asked, offers.end(), [](const auto& o) { return o.kept; });
-  if (nearest != offers.end()) why += fmt::format("; it keeps {}", ToText(nearest->level));
+  if (nearest != offers.end())
+    why += fmt::format("; the nearest supported level is {}", ToText(nearest->level));
   return Fail(errors::kReadLevel, why);
 }
 

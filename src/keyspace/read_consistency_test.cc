@@ -71,10 +71,10 @@ TEST(ReadConsistency, RefusalsNameTheNearestLevel) {
   const Promise merging = OneOfEachKind()[2];
   for (const ReadLevel level :
        {ReadLevel::kLinearizable, ReadLevel::kSequential, ReadLevel::kCausal}) {
-    EXPECT_TRUE(CheckRead(merging, level).error().message.ends_with("it keeps session"));
+    EXPECT_TRUE(CheckRead(merging, level).error().message.ends_with("level is session"));
   }
   EXPECT_TRUE(
-      CheckRead(merging, ReadLevel::kBounded).error().message.ends_with("it keeps eventual"));
+      CheckRead(merging, ReadLevel::kBounded).error().message.ends_with("level is eventual"));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, 
   const std::uint32_t replicas = ReplicasOf(map, promise);
   if (replicas == 0 || occupancy.open_nodes().size() < replicas) {
     return Fail(ErrorCode::kTooFewNodes,
-                fmt::format("Keyspace '{}' wants {} replicas, and {} machines take any.",
+                fmt::format("Keyspace '{}' wants {} replicas, and {} nodes are available.",
                             promise.name, promise.replicas, occupancy.open_nodes().size()));
   }
   // In a site all copies share one.

@@ -1,7 +1,5 @@
 #include "sim/guarantees.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -46,60 +44,6 @@ bool AsksOthers(const Promise& promise, ReadLevel level) {
       break;
   }
   return false;
-}
-
-constexpr const char* kIntroduction = R"(# What reads are promised, whatever happens
-
-Every way to keep a keyspace, every level that a read may ask for (`COTERIE READ`, `coterie-read`,
-`coterie keyspace alter --read-level`), and what befalls the machines. Four machines have a replica
-each, and clients of every one of them write and read. Whatever is answered, anywhere and at any
-time, is as its level says: judges that know nothing of the implementation (`src/check/`) look at
-what the clients saw. The cells say where reads are answered while the trouble lasts:
-
-| | |
-|---|---|
-| all | on every machine that runs |
-| majority | on the machines that reach more than half of all |
-| none | nowhere until it is over: refused, or no answer in time |
-| kept | by the simulation of its own room, which has faults of its own |
-| refused | the level is not kept: `COT-1030`, exit code 6, with the reason and the nearest one |
-
-Each cell links to the test that holds it, by name in the link's title; this page is made from the
-same table (`src/sim/guarantees.cc`).
-
-| what befalls them | |
-|---|---|
-| minority cut | one machine is cut off, then another |
-| majority cut | every machine is cut off from every other |
-| one-way cut | nobody hears one machine, which hears all; then another |
-| leader killed | each machine loses its power and starts again, so whoever leads does |
-| site cut | one machine is elsewhere, 20 ms away, and the line there is cut |
-| clock skew | one machine's clock is an hour ahead and runs a twentieth too fast |
-| slow disk | one machine's disk takes up to 300 ms for one operation in five |
-)";
-
-std::string Cell(const Way& way, const keyspace::ReadOffer& offer, Trouble trouble) {
-  if (!offer.kept) return "[refused][refused]";
-  if (keyspace::OwnReadTrial(way.promise)) return fmt::format("[kept][{}]", way.title);
-  return fmt::format("[{}][{}]", ToText(AnsweredIn(way.promise, offer.level, trouble)),
-                     ToText(trouble));
-}
-
-std::string Section(const Way& way) {
-  std::string text = fmt::format("\n## {}\n\n| read level |", way.title);
-  for (const Trouble trouble : kTroubles) text += fmt::format(" {} |", ToText(trouble));
-  text += "\n|---|";
-  for (std::size_t i = 0; i < std::size(kTroubles); ++i) text += "---|";
-  text += '\n';
-  std::string reasons;
-  for (const keyspace::ReadOffer& offer : keyspace::ReadOffersOf(way.promise)) {
-    text += fmt::format("| {} |", ToText(offer.level));
-    for (const Trouble trouble : kTroubles) text += " " + Cell(way, offer, trouble) + " |";
-    text += '\n';
-    const std::string reason = fmt::format("Refused: {}.\n", offer.how);
-    if (!offer.kept && !reasons.contains(reason)) reasons += "\n" + reason;
-  }
-  return text + reasons;
 }
 
 }  // namespace
@@ -157,22 +101,6 @@ Answered AnsweredIn(const Promise& promise, ReadLevel level, Trouble trouble) {
       break;
   }
   return Answered::kEverywhere;
-}
-
-std::string GuaranteesPage() {
-  std::string page = kIntroduction;
-  for (const Way& way : Ways()) page += Section(way);
-  page += '\n';
-  const auto link = [&](std::string_view name, const keyspace::Proof& proof) {
-    page += fmt::format("[{}]: ../{} \"{}\"\n", name, proof.file, proof.test);
-  };
-  for (const keyspace::ReadTrial& trial : keyspace::ReadTrials()) link(trial.trouble, trial.proof);
-  link("refused", keyspace::ProofOfRefusals());
-  for (const Way& way : Ways()) {
-    if (const keyspace::Proof* const own = keyspace::OwnReadTrial(way.promise))
-      link(way.title, *own);
-  }
-  return page;
 }
 
 }  // namespace coterie::sim

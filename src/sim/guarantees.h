@@ -11,7 +11,7 @@
 namespace coterie::sim {
 
 // What every kind of keyspace keeps of every read level, whatever befalls its machines: the table
-// that guarantees_test.cc holds whole clusters to, and that docs/guarantees.md shows.
+// that guarantees_test.cc holds whole clusters to, and that docs/reference/guarantees.md shows.
 
 /// What befalls four machines, each with a replica of every keyspace.
 enum class Trouble : std::uint8_t {
@@ -49,8 +49,5 @@ enum class Answered : std::uint8_t {
 std::string_view ToText(Answered answered);
 /// Requires: the promise keeps the level.
 Answered AnsweredIn(const keyspace::Promise& promise, keyspace::ReadLevel level, Trouble trouble);
-
-/// docs/guarantees.md.
-std::string GuaranteesPage();
 
 }  // namespace coterie::sim

@@ -1,15 +1,16 @@
 // Claim: of every kind of keyspace every level of reading is kept, whatever befalls the machines,
-// or it is refused with the reason. Each test is a column of the table in docs/guarantees.md.
+// or it is refused with the reason. Each test is a fault listed in docs/reference/guarantees.md.
 
 #include "sim/guarantees.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cstdio>
-#include <cstdlib>
 #include <fstream>
 #include <sstream>
 
+#include "keyspace/proofs.h"
 #include "sim/guarantees_scenario.h"
 
 namespace coterie::sim {
@@ -46,13 +47,33 @@ TEST(Guarantees, RefusalsNameTheReason) {
   for (const std::string& refusal : refusals) EXPECT_TRUE(refusal.contains("COT-1030")) << refusal;
 }
 
-// The page is what the table says. COTERIE_WRITE_DOCS=1 writes it.
+// The manual's two tables (tools/doc_guarantees.py) state what the tests above verify.
 TEST(Guarantees, PageIsCurrent) {
-  const std::string path = "docs/guarantees.md";  // tests run at the root of the sources
-  if (std::getenv("COTERIE_WRITE_DOCS") != nullptr) std::ofstream(path) << GuaranteesPage();
-  std::stringstream page;
-  page << std::ifstream(path).rdbuf();
-  EXPECT_EQ(page.str(), GuaranteesPage()) << "run this test with COTERIE_WRITE_DOCS=1";
+  std::stringstream file;
+  file << std::ifstream("docs/reference/guarantees.md").rdbuf();  // tests run at the source root
+  const std::string page = file.str();
+  for (const Way& way : Ways()) {
+    std::string row = fmt::format("| {} |", way.title);
+    for (const auto& offer : keyspace::ReadOffersOf(way.promise)) {
+      if (!offer.kept) {
+        row += " refused |";
+      } else if (keyspace::OwnReadTrial(way.promise) != nullptr) {
+        row += " supported |";
+      } else {
+        const Answered cut_off = AnsweredIn(way.promise, offer.level, Trouble::kMajorityCut);
+        row += cut_off == Answered::kEverywhere ? " local |" : " quorum |";
+      }
+    }
+    EXPECT_TRUE(page.contains(row)) << row;
+  }
+  const keyspace::Promise& raft = Ways().front().promise;
+  for (const Trouble trouble : kTroubles) {
+    const std::string row =
+        fmt::format("| {} | {} | {} |", ToText(trouble),
+                    ToText(AnsweredIn(raft, keyspace::ReadLevel::kEventual, trouble)),
+                    ToText(AnsweredIn(raft, keyspace::ReadLevel::kLinearizable, trouble)));
+    EXPECT_TRUE(page.contains(row)) << row;
+  }
 }
 
 }  // namespace

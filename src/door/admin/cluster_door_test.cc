@@ -119,7 +119,8 @@ TEST_F(ClusterDoorTest, ContradictionsAreRefused) {
       Ask("POST", "/keyspaces", R"({"name":"x","replication":"raft","conflict":"crdt"})");
   EXPECT_EQ(refused.status, 400);
   const std::string message(std::string_view(Document(refused)["message"]));
-  EXPECT_NE(message.find("replication raft against conflict crdt"), std::string::npos) << message;
+  EXPECT_NE(message.find("replication raft does not take conflict crdt"), std::string::npos)
+      << message;
   EXPECT_EQ(Ask("POST", "/keyspaces", "not json").status, 400);
   const auto nameless = Ask("POST", "/keyspaces", "{}");
   EXPECT_EQ(nameless.status, 400);

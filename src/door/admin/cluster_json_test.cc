@@ -82,7 +82,7 @@ TEST(ParseDeclaration, RefusesWhatItCannotRead) {
       {R"({"name":"a","replicas":"3"})", "'replicas' must be a whole number"},
       {R"({"name":"a","read":-1})", "'read' must be a whole number"},
       {R"({"name":"a","shards":4294967296})", "'shards' must be a whole number"},
-      {R"({"name":"a","replication":"gossip"})", "'gossip' is none of"},
+      {R"({"name":"a","replication":"gossip"})", "replication 'gossip'; use one of"},
       {R"({"name":"a","quorum":2})", "no 'quorum'"},
   };
   for (const auto& [body, says] : cases) {

@@ -118,7 +118,7 @@ TEST_F(TwoReplicas, WhatCannotBeKeptIsRefused) {
   client.Ask("SELECT 1");
   const std::string refused = client.Ask("COTERIE READ causal");
   EXPECT_TRUE(refused.starts_with("-COT COT-1030")) << refused;
-  EXPECT_TRUE(refused.contains("it keeps session")) << refused;
+  EXPECT_TRUE(refused.contains("level is session")) << refused;
   EXPECT_TRUE(client.Ask("COTERIE TOKEN").starts_with("-ERR"));
   EXPECT_EQ(client.Ask("COTERIE READ session"), "+OK");
   EXPECT_TRUE(client.Ask("COTERIE TOKEN " + token).starts_with("-COT COT-0001"));
