@@ -178,7 +178,8 @@ def what_cannot_be_is_refused_with_the_reason(demo):
             ("a merge where none begins", "merge", {"at": "cc"}, "COT-0001", "No shard begins")):
         status, told = refusal(demo, path, body)
         claim(status >= 400 and told["code"] == code and text in told["message"] and told["outcome"] == "not applied"
-              and told["cause"] and told["hint"], f"{why} is refused", status, told)
+              and told["cause"] and (told["hint"] == "") == (code in ("COT-0001", "COT-3004", "COT-4008", "COT-4009")),
+              f"{why} is refused", status, told)
 
 
 def many_keys_go_together(demo):
@@ -255,7 +256,7 @@ def people_use_it_by_hand():
         claim(demo.coterie("kv", "scan", "bank").out == "alice ten euros\nzoe 2\n", "and nothing is left of them")
         for words, rule in ((("--replication", "paxos", "--partition", "range"), "need raft"),
                             (("--replication", "raft", "--partition", "range", "--split-at", "t,b"), "ascending"),
-                            (("--replication", "raft", "--split-at", "b"), "only range shards"),
+                            (("--replication", "raft", "--split-at", "b"), "require partition range"),
                             (("--replication", "raft", "--partition", "range", "--shards", "4"), "as they grow")):
             no = demo.coterie("keyspace", "create", "k", *words)
             claim(no.code != 0 and rule in no.err, f"{words} is refused", no)

@@ -20,7 +20,9 @@ LISTEN = [f"--etcd-listen={HOST}:2379", f"--admin-listen={HOST}:7070", f"--peer-
 
 def refused(result, code, error, *texts, outcome="not applied"):
     claim(result.code == code, f"the exit code is {code}", result)
-    for text in (error, f"({outcome})", "Hint:", *texts):
+    general = error in ("COT-0001", "COT-0002", "COT-0003", "COT-0009")
+    claim(("Hint:" in result.err) != general, "a hint is given unless the code is a general one", result)
+    for text in (error, f"({outcome})", *texts):
         claim(text in result.err, f"stderr says '{text}'", result)
     claim(len(result.err.strip().splitlines()) <= 3, "in few words", result)
     claim(result.out == "", "stdout stays empty", result)

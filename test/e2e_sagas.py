@@ -258,7 +258,7 @@ def a_service_speaks_grpc(demo):
     claim("g1 compensated" in undone.out and "too few lamps" in undone.out and stock == [5], "what is refused is undone", undone, stock)
     claim(asked[:2] == ['"sagas/g1/take/do"'] * 2 and "attempts" not in undone.out, "who is slow is asked twice in one attempt", asked, undone)
     claim((done := start("g2", 3)).code == 0 and demo.coterie("kv", "get", "sagas", "left").out == "3, 0\n", "answers are read", done)
-    for wrong, why in ((definition.replace("PutBack", "Burn"), "no unary method"), ("steps: [a", "line 2"), ("a: &a [*a]", "64 levels")):
+    for wrong, why in ((definition.replace("PutBack", "Burn"), "no unary method"), ("steps: [a", "<stdin>:2: "), ("a: &a [*a]", "64 levels")):
         claim((no := demo.coterie("saga", "apply", "-", stdin=wrong)).code in (1, 4) and why in no.err, f"refused: {why}", no)
     server.stop(None)
 
@@ -314,14 +314,49 @@ def people_use_it_by_hand():
 
         wait = {"id": "a", "wait": "1s"}
         step = lambda **more: {"saga": "bad", "steps": [{"id": "a", **more}]}
-        for definition, why in ((step(wait="1s", after=["a"]), "circle"), ({"saga": "hello", "steps": [{"id": "a", "saga": {"name": "parent"}}]}, "begin itself"),
+        for definition, why in ((step(wait="1s", after=["a"]), "cycle"), ({"saga": "hello", "steps": [{"id": "a", "saga": {"name": "parent"}}]}, "call itself"),
                                 (step(saga={"name": "nobody"}), "'nobody'"), (step(http={"url": "http://me:hunter2@127.0.0.1/"}), "password"),
                                 (step(http={"url": "http://127.0.0.1/?token=hunter2"}), "'token'"), (step(grpc={}), "no 'url'"),
-                                ({"saga": "bad", "steps": [wait, {**wait, "id": "b", "after": ["z"]}]}, "which there is not")):
+                                ({"saga": "bad", "steps": [wait, {**wait, "id": "b", "after": ["z"]}]}, "which does not exist"),
+                                (step(keys=[{"op": "append", "key": "k"}]), "Step 'a': Unknown operation 'append'"),
+                                (step(wait="1s", compensate={"keys": [{"op": "put", "key": "${input.k}"}]}), "'value' is missing"),
+                                (step(keys=[{"op": "add", "key": "k", "amount": "1"}]), "'amount' must be a whole number"),
+                                (step(http={"url": "http://127.0.0.1/", "headers": {"a": "x\ny"}}), "control character")):
             no = apply(demo, definition)
             claim(no.code in (1, 4) and why in no.err and "hunter2" not in no.err, f"refused: {why}", no)
     odd.shutdown()
 
 
+def files_are_read_as_people_save_them():
+    with DemoCluster(nodes=1) as demo:
+        path = demo.path / "order.json"
+
+        def run_with(text, *words):
+            path.write_text(text, encoding="utf-8-sig", newline="\r\n")
+            return demo.coterie(*words, path)
+
+        steps = [{"id": "a", "keys": [{"op": "PUT", "key": "${input.Key}", "value": "Mixed"}], "unknown": "Retry",
+                  "compensate": {"http": {"url": f"http://{NETWORK}.97:1/", "method": "delete"}}}]
+        for text in (json.dumps({"saga": "order", "steps": steps}, indent=1), f"saga: order\nsteps: {json.dumps(steps)}\n"):
+            applied = run_with(text, "saga", "apply")
+            claim(applied.out == "order version 1\n", "a BOM and any letter case are accepted", applied)
+        started = demo.coterie("saga", "start", "order", "--input", '{"Key": "K"}', "--wait", "60")
+        claim(started.code == 0 and demo.coterie("kv", "get", "sagas", "K").out == "Mixed\n", "keys and values keep their case", started)
+
+        transaction = {"protocol": "2PC", "participants": [{"url": f"http://{NETWORK}.97:1/"}], "vote_within_ms": 100}
+        begun = run_with(json.dumps(transaction), "txn", "begin", "sagas")
+        claim("(2pc," in begun.out, "also in a transaction file", begun)
+
+        for text, why in (('{\n"saga": "x",\n"steps": [],\n}', "3: invalid JSON: trailing comma"),
+                          ('{"saga": "x"\n"steps": []}', "2: invalid JSON: expected ',' or '}'"),
+                          ('{\n// note\n"saga": 1}', "2: invalid JSON: comments are not allowed"),
+                          ('{"saga": "x,\n"steps": []}', "1: invalid JSON: unterminated string"),
+                          ('{"steps": [1.5,\n01]}', "2: invalid JSON: expected a number, a quoted string, true, false or null"),
+                          ('{"steps": [', "1: invalid JSON: unexpected end of input")):
+            for words in (("saga", "apply"), ("txn", "begin", "sagas")):
+                refused = run_with(text, *words)
+                claim(refused.err == f"coterie: COT-3003 {path}:{why} (not applied)\n", "a syntax error has its line", refused)
+
+
 if __name__ == "__main__":
-    main(orders_while_everything_dies, people_use_it_by_hand)
+    main(orders_while_everything_dies, people_use_it_by_hand, files_are_read_as_people_save_them)

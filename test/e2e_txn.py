@@ -211,7 +211,7 @@ def people_use_it_by_hand():
         for wanted, why in (({"participants": []}, "1 to 32 participants"), ({"participants": [{"url": "ftp://127.0.0.1/"}]}, "http"),
                             ({**pay, "protocol": "4pc"}, "2pc, 3pc or paxos"), ({**pay, "protocol": "3pc"}, "Operations are done with 2pc"),
                             ({"participants": [{**ledgers.part(0, 1), "payload": "x" * 70000}]}, "65536 bytes"),
-                            ({**pay, "patience": 1}, "has no 'patience'")):
+                            ({**pay, "patience": 1}, "Unknown field 'patience'")):
             no = txn(wanted)
             claim(no.code in (1, 5, 4) and why in no.err, f"refused: {why}", no)
 

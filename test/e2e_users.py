@@ -168,7 +168,8 @@ def operators_are_asked(demo):
     bearer = f"authorization: Bearer {token.out.strip()}"
     claim(page("/status", "-H", bearer).endswith(" 200"), "which stands for her")
     refused = demo.coterie("keyspace", "drop", "cart", "--yes", *mine, stdin="pa:ss\n")
-    claim(refused.code == 3 and "COT-0008" in refused.err, "she may not drop what is not hers", refused)
+    claim(refused.code == 3 and "COT-0008 User 'alice' lacks admin permission on keyspace " in refused.err,
+          "she may not drop what is not hers", refused)
     guess = demo.coterie("status", *mine, stdin="guess\n")
     claim(guess.code != 0, "a guess is refused", guess)
 

@@ -20,7 +20,7 @@ TEST(ErrorTable, EveryRowIsWhole) {
     const ErrorInfo* info = FindError(CodeText(static_cast<ErrorCode>(number)));
     if (info == nullptr) continue;
     EXPECT_TRUE(numbers.insert(number).second);
-    EXPECT_FALSE(info->cause.empty());
+    EXPECT_TRUE(info->cause.ends_with('.')) << info->cause;
     EXPECT_FALSE(info->hint.empty());
   }
   EXPECT_GT(numbers.size(), 30U);
@@ -32,6 +32,24 @@ TEST(ErrorTable, DescribeNamesCodeOutcomeAndHint) {
   EXPECT_NE(text.find("COT-1005"), std::string::npos);
   EXPECT_NE(text.find("outcome unknown"), std::string::npos);
   EXPECT_NE(text.find("after 5 s"), std::string::npos);
+}
+
+// The specific cause comes first; the title and the hint appear only where they add to it.
+TEST(ErrorTable, DescribeStartsWithTheSpecificCause) {
+  const auto text = [](ErrorCode code, const char* message) {
+    return Describe(Error{code, Outcome::kNotApplied, message});
+  };
+  EXPECT_EQ(text(ErrorCode::kInvalidArgument, "5 demos are running; choose one with --dir."),
+            "COT-0001 5 demos are running; choose one with --dir. (not applied)");
+  EXPECT_EQ(text(ErrorCode::kMalformed, "order.json:3: invalid JSON: trailing comma"),
+            "COT-3003 order.json:3: invalid JSON: trailing comma (not applied)");
+  EXPECT_EQ(text(ErrorCode::kKeyspaceExists, "cart"),
+            "COT-0010 Keyspace already exists: cart (not applied). Hint: Choose another name, or "
+            "drop the keyspace first.");
+  EXPECT_TRUE(text(ErrorCode::kConnectFailed, "No node answers.").starts_with("COT-3001 No node"));
+  EXPECT_TRUE(text(ErrorCode::kNoKeyspace, "'a'. There are b, c.").contains("not found: 'a'"));
+  EXPECT_TRUE(text(ErrorCode::kKeyNotFound, "A key of mine.").contains("Key not found: A key"));
+  EXPECT_TRUE(text(ErrorCode::kPermissionDenied, "").contains("denied. (not applied). Hint: "));
 }
 
 TEST(Quote, EscapesOnlyWhatJsonCannotHold) {

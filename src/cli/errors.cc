@@ -113,8 +113,8 @@ int ShowOne(const ErrorsOptions& options) {
     return kExitOk;
   }
   fmt::print(
-      "{} {}\n\nCause: {}\nHint:  {}\nExit code of commands that meet it: {}; or {} when it "
-      "is unknown whether the request\ntook effect: then read before you write again.\n",
+      "{} {}\n\nCause: {}\nHint:  {}\nExit code: {}, or {} if the outcome is unknown (then read "
+      "before you write again).\n",
       CodeText(info->code), info->name.substr(1), info->cause, info->hint,
       static_cast<int>(ExitCodeFor(Error{info->code, Outcome::kNotApplied, {}})),
       static_cast<int>(kExitOutcomeUnknown));
@@ -124,13 +124,13 @@ int ShowOne(const ErrorsOptions& options) {
 }  // namespace
 
 void AddErrors(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("errors", "Explain an error code, or list all of them.");
+  Command* command = app.AddSubcommand("errors", "Explain an error code, or list all codes.");
   command->SetFooter(R"(Examples:
   coterie errors NoLeader
   coterie errors COT-1002 --output json)");
   const auto options = std::make_shared<ErrorsOptions>();
   command->AddOption("code", options->code,
-                     "such as COT-1002 or NoLeader; without it, all are listed");
+                     "code or name, such as COT-1002 or NoLeader (default: list all)");
   AddOutput(*command, options->format);
   command->OnChosen([&run, options] {
     run = [options] {

@@ -13,6 +13,7 @@
 #include "cli/cluster_nodes.h"
 #include "cli/command_line.h"
 #include "cli/exit_code.h"
+#include "cli/json_file.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
 #include "cli/process.h"
@@ -140,10 +141,10 @@ Status ResolveSteps(std::string& definition) {
 }
 
 int Apply(const SagaOptions& options) {
-  Result<std::string> definition = ReadTextFile(options.name == "-" ? "/dev/stdin" : options.name);
+  Result<std::string> definition = ReadDefinitionFile(options.name);
   if (!definition) return Complain(definition.error());
   const Status resolved = ResolveSteps(*definition);
-  if (!resolved) return Complain(resolved.error());
+  if (!resolved) return Complain(InFile(options.name, resolved.error()));
   const Result<Json> made = Ask(options, "POST", "saga-definitions", std::move(*definition));
   if (!made) return Complain(made.error());
   if (options.format == OutputFormat::kJson) {
@@ -167,7 +168,7 @@ int Definitions(const SagaOptions& options) {
 
 int Start(const SagaOptions& options) {
   const Result<Json> input = Json::Parse(options.value.empty() ? "{}" : options.value);
-  if (!input) return Complain(input.error());
+  if (!input) return Complain(InFile("--input", input.error()));
   Json request = Json::Object();
   request.Set("saga", options.name);
   // So that it is one saga although a node that does not answer is asked, and then another one.
@@ -233,11 +234,11 @@ int Skip(const SagaOptions& options) {
 
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
              int (*perform)(const SagaOptions&), const std::shared_ptr<SagaOptions>& options,
-             const char* about = "its id") {
+             const char* about = "saga ID") {
   Command* command = parent.AddSubcommand(name, help);
   if (about != nullptr) command->AddOption("name", options->name, about)->Required();
   command->AddOption("--keyspace", options->keyspace,
-                     "partitioned by range, where they are (default: sagas)");
+                     "range-partitioned keyspace that stores the sagas (default: sagas)");
   MakeClusterCommand(*command, run, options->cluster, options->format,
                      [options, perform] { return perform(*options); });
   return *command;
@@ -246,43 +247,45 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
 }  // namespace
 
 void AddSagas(Command& app, Run& run) {
-  Command* command = app.AddSubcommand(
-      "saga", "Carry out work of several steps, all of it or none: what fails is undone.");
+  Command* command =
+      app.AddSubcommand("saga", "Run multi-step workflows that are compensated on failure.");
   command->RequireSubcommand();
   const auto options = std::make_shared<SagaOptions>();
-  const auto step = [&options](Command& c) { return c.AddOption("step", options->word, "its id"); };
-  const auto wait = [&options](Command& c) {
-    c.AddOption("--wait", options->wait_s, "for its end, so many seconds (60 at most)");
+  const auto step = [&options](Command& c) {
+    return c.AddOption("step", options->word, "step ID");
   };
-  Add(*command, run, "apply", "Define a saga, or a new version of it.", Apply, options,
-      "a file with its definition, JSON or YAML (docs/sagas.md); -: standard input");
-  Add(*command, run, "definitions", "List what may be started.", Definitions, options, nullptr);
-  Command& start = Add(
-      *command, run, "start",
-      "Begin one; with --wait the exit code is 0 if it was completed, 4 if undone, 7 if neither "
-      "yet.",
-      Start, options, "of its definition");
-  start.AddOption("--id", options->id, "its own; with the same one it is begun once");
-  start.AddOption("--input", options->value, "JSON");
+  const auto wait = [&options](Command& c) {
+    c.AddOption("--wait", options->wait_s,
+                "seconds to wait for the saga to end, at most 60 (default: no wait)");
+  };
+  Add(*command, run, "apply", "Validate and store a saga definition, or a new version of one.",
+      Apply, options, "JSON or YAML definition file (docs/use/sagas.md), or - for standard input");
+  Add(*command, run, "definitions", "List saga definitions.", Definitions, options, nullptr);
+  Command& start = Add(*command, run, "start",
+                       "Start a saga. With --wait, the exit code is 0 if it completed, 4 if it was "
+                       "compensated, and 7 if it has not ended.",
+                       Start, options, "definition name");
+  start.AddOption("--id", options->id,
+                  "saga ID; a retry with the same ID starts no second saga (default: random)");
+  start.AddOption("--input", options->value, "JSON input (default: {})");
   wait(start);
-  Add(*command, run, "ls", "List sagas that are open, or ended within a day.", List, options,
+  Add(*command, run, "ls", "List open sagas and those that ended in the last day.", List, options,
       nullptr)
       .AddOption("--state", options->state,
-                 "only these: running, completed, compensating, compensated, stuck");
-  Command& show = Add(*command, run, "show", "Tell how far one has come.", Tell, options);
-  show.AddFlag("--graph", options->graph, "which steps follow which");
+                 "filter by state: running, completed, compensating, compensated, stuck");
+  Command& show = Add(*command, run, "show", "Show a saga's state and steps.", Tell, options);
+  show.AddFlag("--graph", options->graph, "show the dependencies between steps");
   wait(show);
-  Command& signal = Add(*command, run, "signal", "Tell one what it waits for.", Signal, options);
-  signal.AddOption("signal", options->word, "its name")->Required();
-  signal.AddOption("value", options->value, "JSON, for later steps");
-  Add(*command, run, "cancel", "Have one undone.", Cancel, options)
-      .AddOption("--reason", options->value, "why");
-  step(Add(*command, run, "retry", "Try again what is stuck: all of it, or one step.", Retry,
-           options));
+  Command& signal = Add(*command, run, "signal", "Send a signal to a saga.", Signal, options);
+  signal.AddOption("signal", options->word, "signal name")->Required();
+  signal.AddOption("value", options->value, "JSON value for later steps");
+  Add(*command, run, "cancel", "Cancel a saga and compensate its completed steps.", Cancel, options)
+      .AddOption("--reason", options->value, "reason to record");
+  step(Add(*command, run, "retry", "Retry one stuck step, or all of them.", Retry, options));
   Command& skip =
-      Add(*command, run, "skip", "Count a step as done that is stuck, or waits.", Skip, options);
+      Add(*command, run, "skip", "Mark a stuck or waiting step as done.", Skip, options);
   step(skip)->Required();
-  skip.AddOption("value", options->value, "JSON that it would have answered");
+  skip.AddOption("value", options->value, "JSON to use as the step's output");
 }
 
 }  // namespace coterie::cli

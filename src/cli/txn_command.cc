@@ -10,10 +10,10 @@
 #include "cli/cluster_nodes.h"
 #include "cli/command_line.h"
 #include "cli/exit_code.h"
+#include "cli/json_file.h"
 #include "cli/keyspace_request.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
-#include "cli/process.h"
 #include "cli/resolve_url.h"
 #include "security/scram.h"
 
@@ -67,10 +67,10 @@ int Show(const TxnOptions& options, const Json& transaction) {
 
 int Begin(TxnOptions options) {
   if (options.id.empty()) options.id = NewTransactionId();
-  Result<std::string> request = ReadTextFile(options.file == "-" ? "/dev/stdin" : options.file);
+  Result<std::string> request = ReadDefinitionFile(options.file);
   if (!request) return Complain(request.error());
   const Status resolved = ResolveParticipants(*request);
-  if (!resolved) return Complain(resolved.error());
+  if (!resolved) return Complain(InFile(options.file, resolved.error()));
   const Result<Json> begun = AskCluster(
       options.cluster, RequestAbout(options, "POST", std::move(*request)), kChangePatience);
   if (begun) return Show(options, *begun);
@@ -115,9 +115,10 @@ int List(const TxnOptions& options) {
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
              std::function<int(const TxnOptions&)> perform,
              const std::shared_ptr<TxnOptions>& options) {
-  return AddKeyspaceRequest(parent, run, name, help, *options,
-                            "where it is written down: one partitioned by range, or a paxos one",
-                            [options, perform = std::move(perform)] { return perform(*options); });
+  return AddKeyspaceRequest(
+      parent, run, name, help, *options,
+      "range-partitioned or paxos keyspace that stores the transaction record",
+      [options, perform = std::move(perform)] { return perform(*options); });
 }
 
 }  // namespace
@@ -131,34 +132,36 @@ std::string NewTransactionId() {
 }
 
 void SayHowToAsk(const std::string& keyspace, const std::string& id) {
-  fmt::print(
-      stderr,
-      "`coterie txn status {0} {1}` tells what has become of it; if there is none, `coterie txn "
-      "give-up {0} {1}` sees to it that there never is.\n",
-      keyspace, id);
+  fmt::print(stderr,
+             "`coterie txn status {0} {1}` shows the outcome. If the transaction is not found, "
+             "`coterie txn "
+             "give-up {0} {1}` ensures that it never commits.\n",
+             keyspace, id);
 }
 
 void AddTxn(Command& app, Run& run) {
-  Command* command = app.AddSubcommand(
-      "txn", "Commit transactions over services outside of the cluster, all of them or none.");
+  Command* command = app.AddSubcommand("txn", "Run atomic transactions across external services.");
   command->RequireSubcommand();
   const auto options = std::make_shared<TxnOptions>();
-  const auto id = [&options](Command& c) { c.AddOption("id", options->id)->Required(); };
-  Command& begin =
-      Add(*command, run, "begin",
-          "Carry one out: exit code 0 if it is committed, 4 if aborted, 7 if not decided yet.",
-          Begin, options);
+  const auto id = [&options](Command& c) {
+    c.AddOption("id", options->id, "transaction ID")->Required();
+  };
+  Command& begin = Add(*command, run, "begin",
+                       "Run a transaction. The exit code is 0 if it committed, 4 if it aborted, "
+                       "and 7 if it is undecided.",
+                       Begin, options);
   begin
-      .AddOption("file", options->file,
-                 "JSON with its participants (docs/transactions.md); -: standard input")
+      .AddOption(
+          "file", options->file,
+          "JSON file with the participants (docs/use/transactions.md), or - for standard input")
       ->Required();
   begin.AddOption("--id", options->id,
-                  "its name; with the same one the same request is carried out once");
-  id(Add(*command, run, "status", "Tell what has become of one.", Tell, options));
-  Add(*command, run, "list", "List those that are open.", List, options)
-      .AddFlag("--ended", options->ended, "those that ended within the last hour instead");
+                  "transaction ID; a retry with the same ID runs only once (default: random)");
+  id(Add(*command, run, "status", "Show a transaction's outcome.", Tell, options));
+  Add(*command, run, "list", "List open transactions.", List, options)
+      .AddFlag("--ended", options->ended, "list transactions that ended in the last hour instead");
   id(Add(*command, run, "give-up",
-         "End one without waiting for participants any longer, or before it began.", GiveUp,
+         "Stop waiting for a transaction's participants, or abort one that has not begun.", GiveUp,
          options));
 }
 

@@ -13,6 +13,8 @@
 #include <string>
 #include <utility>
 
+#include "base/user_text.h"
+
 namespace coterie::cli {
 
 namespace {
@@ -287,6 +289,7 @@ class YamlReader {
 }  // namespace
 
 Result<Json> ParseYaml(std::string_view text) {
+  text = user_text::WithoutBom(text);
   COT_TRY(CheckYamlSyntax(text));
   return YamlReader(text).ReadDocument();
 }

@@ -174,7 +174,11 @@ void Http1ServerConnection::Answer(HttpResponse response) {
 void Http1ServerConnection::Refuse(int status) {
   HttpResponse response;
   response.status = status;
-  response.body = fmt::format("{}\n", ReasonOf(status));
+  const std::size_t limit = status == 413   ? shared_.limits.body_bytes_max
+                            : status == 431 ? shared_.limits.header_bytes_max
+                                            : 0;
+  response.body = limit == 0 ? fmt::format("{}\n", ReasonOf(status))
+                             : fmt::format("{}: the limit is {} bytes\n", ReasonOf(status), limit);
   out_ += EncodeHttp1Response(response, false, false);
   last_ = true;
 }

@@ -76,7 +76,9 @@ void ServerCall::OnHead() {
   ++connection_.shared_.requests;
   if (head.path.empty() || head.path.front() != '/') return RefuseHttp(400, "bad path\n");
   if (IsGrpc(head.content_type)) return ClassifyGrpc();
-  if (head.too_large) return RefuseHttp(431, "request headers too large\n");
+  if (head.too_large)
+    return RefuseHttp(431, fmt::format("request headers too large: the limit is {} bytes\n",
+                                       connection_.shared_.limits.header_bytes_max));
   if (const auto& refusal = connection_.shared_.refusal) {
     return RefuseHttp(refusal->status, refusal->text + "\n");
   }
@@ -144,7 +146,8 @@ void ServerCall::OnBytes(std::string_view bytes) {
     Held(request_.size());
     connection_.session_.Consume(*this, unconsumed);
     if (request_.size() > connection_.shared_.limits.body_bytes_max)
-      RefuseHttp(413, "body too large\n");
+      RefuseHttp(413, fmt::format("body too large: the limit is {} bytes\n",
+                                  connection_.shared_.limits.body_bytes_max));
     return;
   }
   OnGrpcBytes(bytes);

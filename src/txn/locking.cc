@@ -1,5 +1,7 @@
 // A transaction locks keys, waits for others, and finds out if those wait for it.
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -22,7 +24,9 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   keys.erase(same.begin(), same.end());
   if (!keys.empty() && keys.front().empty()) return Fail(ErrorCode::kEmptyKey);
   if (keys.size() > kLocksAtOnceMax || locked_.size() + keys.size() > kLocksMax) {
-    return Fail(ErrorCode::kTooManyOperations, "too many keys are to be locked");
+    return Fail(ErrorCode::kTooManyOperations,
+                fmt::format("A transaction may lock at most {} keys, and {} in one request.",
+                            kLocksMax, kLocksAtOnceMax));
   }
   locking_ = {.keys = std::move(keys), .mode = mode, .if_locked = if_locked, .taken = {}};
   LockOn();

@@ -1,7 +1,10 @@
 // Who may ask for what, while users are asked for: every request passes here first.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "access/denial.h"
 #include "door/admin/admin_door.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/query.h"
@@ -22,6 +25,19 @@ struct Needed {
   std::string_view keyspace = {};
   access::Access also = access;
 };
+
+/// Names the missing permission. `rights` is null for a user who may not use this API at all.
+std::string DenialOf(std::string_view user, const Needed& needed, const access::Rights* rights) {
+  if (rights == nullptr) {
+    return fmt::format("User '{}' was removed, or is restricted to Redis by ACL rules.", user);
+  }
+  if (needed.what != Needed::What::kKeyspace) {
+    return fmt::format("User '{}' lacks admin permission on the cluster.", user);
+  }
+  const bool has_first = rights->AllowsAll(needed.access, needed.keyspace);
+  return access::LacksPermission(user, has_first ? needed.also : needed.access, "keyspace",
+                                 needed.keyspace);
+}
 
 bool IsRead(const net::HttpRequest& request) {
   return request.method == "GET" || request.method == "HEAD";
@@ -155,7 +171,7 @@ runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Refusal(const net::Ht
                              rights->AllowsAll(needed.also, needed.keyspace)));
   if (may) co_return std::nullopt;
   co_return Refuse(ErrorCode::kPermissionDenied,
-                   "The user '" + identity->user + "' may not do that.");
+                   DenialOf(identity->user, needed, here ? rights : nullptr));
 }
 
 runtime::Task<net::HttpResponse> AdminDoor::ServeUser(net::HttpRequest request) {

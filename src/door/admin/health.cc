@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/hint.h"
 #include "door/admin/admin_door.h"
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
@@ -67,8 +68,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Health() {
   // Nothing was asked for, so whether it happened is not said.
   const Error& error = able.error();
   co_return net::HttpResponse{.status = 503,
-                              .body = fmt::format("{} {} {}\n", CodeText(error.code),
-                                                  InfoOf(error.code).cause, error.message)};
+                              .body = fmt::format("{} {}\n", CodeText(error.code), CauseOf(error))};
 }
 
 /// What the doors would meet: a read barrier of every ordered keyspace with a replica here, and of

@@ -87,7 +87,8 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
 }  // namespace
 
 Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_view body) {
-  if (body.size() > kBodyBytesMax) return Bad("The body is too long.");
+  if (body.size() > kBodyBytesMax)
+    return Bad(fmt::format("The request body exceeds the limit of {} bytes.", kBodyBytesMax));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) {
@@ -102,7 +103,8 @@ Result<std::map<std::string, std::string, std::less<>>> ParseTexts(std::string_v
 }
 
 Result<Declaration> ParseDeclaration(std::string_view body, keyspace::Promise base) {
-  if (body.size() > kBodyBytesMax) return Bad("The declaration is too long.");
+  if (body.size() > kBodyBytesMax)
+    return Bad(fmt::format("The declaration is too long: the limit is {} bytes.", kBodyBytesMax));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS) {

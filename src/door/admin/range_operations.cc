@@ -51,12 +51,12 @@ Status SetMember(std::string_view name, const element& value, RangeOperation& op
     return Ok();
   }
   if (value.get(text) != simdjson::SUCCESS)
-    return Bad(fmt::format("'{:.64}' must be a text.", name));
+    return Bad(fmt::format("'{:.64}' must be a string.", name));
   if (name == "op") {
     const auto* word = std::ranges::find(kWords, text, &Word::op);
     if (word == kWords.end()) {
       return Bad(fmt::format(
-          "There is no operation '{:.64}': get, scan, put, delete, add and expect are.", text));
+          "Unknown operation '{:.64}'; use get, scan, put, delete, add or expect.", text));
     }
     operation.kind = word->kind;
   } else if (name == "key" || name == "from") {
@@ -66,7 +66,7 @@ Status SetMember(std::string_view name, const element& value, RangeOperation& op
   } else if (name == "value") {
     operation.value = text;
   } else {
-    return Bad(fmt::format("An operation has no '{:.64}'.", name));
+    return Bad(fmt::format("Unknown field '{:.64}' in an operation.", name));
   }
   return Ok();
 }
@@ -77,7 +77,7 @@ constexpr std::string_view kFirstKey = "\1";
 Status Check(RangeOperation& operation) {
   if (operation.kind == Kind::kScan && operation.key < kFirstKey) operation.key = kFirstKey;
   if (!operation.key.empty() && operation.key < kFirstKey) {
-    return Bad("Keys that begin with a zero byte are the cluster's own.");
+    return Bad("Keys that begin with a zero byte are reserved for the cluster.");
   }
   if (operation.kind != Kind::kScan && operation.key.empty()) {
     return Fail(ErrorCode::kEmptyKey, "'key' is missing.");
@@ -194,7 +194,8 @@ Result<std::vector<RangeOperation>> ParseOperations(std::string_view body) {
   std::vector<RangeOperation> operations;
   for (const element one : list) {
     if (operations.size() == kOperationsMax) {
-      return Fail(ErrorCode::kTooManyOperations, fmt::format("At most {}.", kOperationsMax));
+      return Fail(ErrorCode::kTooManyOperations,
+                  fmt::format("A transaction may have at most {} operations.", kOperationsMax));
     }
     simdjson::dom::object parts;
     if (one.get(parts) != simdjson::SUCCESS) return Bad("An operation must be a JSON object.");

@@ -9,9 +9,11 @@
 
 #include "base/masked_json.h"
 #include "base/utf8.h"
+#include "door/admin/canonical_names.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
 #include "door/admin/reply.h"
+#include "txn/saga/definition.h"
 #include "txn/saga/template.h"
 
 namespace coterie::door::admin {
@@ -201,12 +203,71 @@ Task<net::HttpResponse> One(SagasHost host, std::shared_ptr<SagaCoordinator> sag
   co_return told ? JsonReply(SagaJson(*told)) : Refuse(told.error());
 }
 
+/// The operations of a `keys` call, with a valid stand-in for each value that a template provides
+/// when the step runs.
+std::string WithStandIns(const std::string& keys) {
+  constexpr std::string_view kAnyOperation = R"({"op":"get","key":"k"})";
+  const auto is_template = [](const simdjson::dom::element& value) {
+    std::string_view text;
+    return value.get(text) == simdjson::SUCCESS && text.contains("${");
+  };
+  const MaskedJson json(keys);
+  simdjson::dom::parser parser;
+  simdjson::dom::array operations;
+  if (parser.parse(json.text()).get(operations) != simdjson::SUCCESS) return keys;
+  std::string list;
+  for (const simdjson::dom::element operation : operations) {
+    if (!list.empty()) list += ',';
+    if (!operation.is_object()) {
+      list += is_template(operation) ? std::string(kAnyOperation) : simdjson::minify(operation);
+      continue;
+    }
+    std::string members;
+    for (const auto& [name, value] : simdjson::dom::object(operation)) {
+      std::string text = simdjson::minify(value);
+      if (is_template(value)) {
+        if (name == "op") text = R"("scan")";  // requires no other field
+        if (name == "amount" || name == "limit") text = "1";
+        if (name == "reverse") text = "true";
+      }
+      members += fmt::format("{}{}:{}", members.empty() ? "" : ",", Quote(name), text);
+    }
+    list += "{" + members + "}";
+  }
+  return "[" + list + "]";
+}
+
+/// The definition as it is stored, once its `keys` operations are known to be valid. Stored
+/// definitions are not checked again, so those of older releases still load.
+Result<std::string> CheckedDefinition(std::string_view body) {
+  std::string json = CanonicalNames::Apply(body, {{"/steps/unknown"},
+                                                  {"/steps/keys/op"},
+                                                  {"/steps/compensate/keys/op"},
+                                                  {"/steps/http/method", true},
+                                                  {"/steps/compensate/http/method", true},
+                                                  {"/steps/probe/http/method", true}});
+  COT_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
+  for (const saga::StepDefinition& step : definition.steps) {
+    for (const saga::Call* const call : {&step.act, &step.undo}) {
+      if (call->kind != saga::Call::Kind::kKeys) continue;
+      const auto parsed =
+          ParseOperations(fmt::format(R"({{"operations":{}}})", WithStandIns(call->body)));
+      if (parsed) continue;
+      return Fail(ErrorCode::kInvalidArgument,
+                  fmt::format("Step '{}': {}", step.id, parsed.error().message));
+    }
+  }
+  return json;
+}
+
 Task<net::HttpResponse> Definitions(SagasHost host, std::string keyspace,
                                     net::HttpRequest request) {
   const Instant deadline = host.now + host.patience;
   if (request.method == "POST") {
+    Result<std::string> json = CheckedDefinition(request.body);
+    if (!json) co_return Refuse(json.error());
     const auto defined =
-        co_await host.sagas->Define(std::move(keyspace), std::move(request.body), deadline);
+        co_await host.sagas->Define(std::move(keyspace), std::move(*json), deadline);
     if (!defined) co_return Refuse(defined.error());
     co_return JsonReply(
         fmt::format("{{\"saga\":{},\"version\":{}}}\n", Quote(defined->name), defined->version));

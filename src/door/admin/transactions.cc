@@ -8,6 +8,7 @@
 
 #include "base/masked_json.h"
 #include "door/admin/admin_door.h"
+#include "door/admin/canonical_names.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
 #include "door/admin/reply.h"
@@ -37,8 +38,8 @@ Status SetParticipants(const element& value, const MaskedJson& json, Record& rec
       } else if (name == "url" && part.get(url) == simdjson::SUCCESS) {
         participant.set_url(std::string(url));
       } else {
-        return Bad(
-            fmt::format("A participant has a 'url', a text, and a 'payload', not '{:.64}'.", name));
+        return Bad(fmt::format(
+            "Invalid field '{:.64}': a participant has a string 'url' and a 'payload'.", name));
       }
     }
     if (participant.url().empty()) return Bad("A participant has no 'url'.");
@@ -53,7 +54,7 @@ Status SetOperations(const element& value, const MaskedJson& json, Record& recor
   COT_ASSIGN(const auto parsed, ParseOperations(operations));
   for (const RangeOperation& one : parsed) {
     if (one.kind == RangeOperation::Kind::kGet || one.kind == RangeOperation::Kind::kScan) {
-      return Bad("Operations change keys or expect something of them: put, delete, add, expect.");
+      return Bad("A transaction's operations must be put, delete, add or expect.");
     }
   }
   if (!parsed.empty()) record.set_operations(std::move(operations));
@@ -78,11 +79,11 @@ Status SetMember(std::string_view name, const element& value, const MaskedJson& 
     std::string_view text;
     const auto protocol =
         value.get(text) == simdjson::SUCCESS ? txn::ParseCommitProtocol(text) : std::nullopt;
-    if (!protocol) return Bad("'protocol' is 2pc, 3pc or paxos.");
+    if (!protocol) return Bad("'protocol' must be 2pc, 3pc or paxos.");
     wanted.record.set_protocol(static_cast<std::uint32_t>(*protocol));
     return Ok();
   }
-  return Bad(fmt::format("A transaction has no '{:.64}'.", name));
+  return Bad(fmt::format("Unknown field '{:.64}' in the transaction.", name));
 }
 
 std::string ParticipantJson(const Record& record, const commit::Participant& participant) {
@@ -99,7 +100,7 @@ std::string ParticipantJson(const Record& record, const commit::Participant& par
 }  // namespace
 
 Result<WantedTransaction> ParseTransaction(std::string_view body) {
-  const MaskedJson json(body);
+  const MaskedJson json(CanonicalNames::Apply(body, {{"/protocol"}, {"/operations/op"}}));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(json.text()).get(members) != simdjson::SUCCESS) {

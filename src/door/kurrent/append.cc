@@ -21,6 +21,11 @@
 namespace coterie::door::kurrent {
 namespace {
 
+GrpcStatus AppendTooLarge(std::size_t limit) {
+  return StatusOf(Error{ErrorCode::kTooLarge, Outcome::kNotApplied,
+                        fmt::format("The append exceeds the limit of {} bytes.", limit)});
+}
+
 using event_store::client::streams::AppendReq;
 using event_store::client::streams::AppendResp;
 using event_store::client::streams::BatchAppendReq;
@@ -126,7 +131,7 @@ Task<GrpcStatus> Append(Shared* shared, net::GrpcStream* stream) {
     if (!message) break;
     bytes += message->size();
     if (bytes > shared->options.append_bytes_max) {
-      co_return StatusOf(Error{ErrorCode::kTooLarge, Outcome::kNotApplied, "an append"});
+      co_return AppendTooLarge(shared->options.append_bytes_max);
     }
     if (!part.ParseFromString(*message) || !AddEvent(*part.mutable_proposed_message(), write)) {
       co_return Malformed("AppendReq with an event");
@@ -211,7 +216,8 @@ class Batches {
       const std::string id = part.correlation_id().SerializeAsString();
       Gathered& batch = gathered_[id];
       if (gathered_.size() > kBatchesAtOnce) {
-        co_return GrpcStatus{GrpcCode::kResourceExhausted, "too many batches that do not end"};
+        co_return GrpcStatus{GrpcCode::kResourceExhausted,
+                             fmt::format("more than {} unfinished batches", kBatchesAtOnce)};
       }
       Gather(part, batch);
       if (!part.is_final()) continue;
@@ -274,7 +280,7 @@ class Batches {
     const std::string name = batch->options.stream_identifier().stream_name();
     if (!batch->valid) co_return Malformed("event");
     if (batch->bytes > shared_.options.append_bytes_max) {
-      co_return StatusOf(Error{ErrorCode::kTooLarge, Outcome::kNotApplied, "a batch"});
+      co_return AppendTooLarge(shared_.options.append_bytes_max);
     }
     const auto user = co_await Permit(&shared_, &stream_.context(), access::kWrite, name);
     if (!user) co_return user.error();

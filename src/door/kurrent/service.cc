@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "access/denial.h"
 #include "access/rights.h"
 #include "base/coding.h"
 #include "base/more_errors.h"
@@ -85,8 +86,9 @@ std::optional<GrpcStatus> RefusalOf(Shared& shared, const net::GrpcContext& cont
                          .outcome = "refused",
                          .refused = true});
   return Named(GrpcCode::kPermissionDenied,
-               fmt::format("The user '{}' may not do that.", identity.user), "access-denied",
-               stream, "");
+               access::LacksPermission(identity.user, access, all ? "keyspace" : "stream",
+                                       all ? keyspace : name),
+               "access-denied", stream, "");
 }
 
 GrpcStatus Named(GrpcCode code, std::string message, std::string exception,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "access/denial.h"
 #include "access/rights.h"
 #include "base/json_quote.h"
 #include "clock/wall_interval.h"
@@ -117,7 +118,8 @@ Status Call::CheckMay(access::Access access, std::string_view name) const {
   const access::Rights* const rights = control.RightsOf(*identity);
   const bool here = rights != nullptr && control.RedisRulesOf(*identity).empty();
   if (here && rights->AllowsKey(access, keyspace::kStreamKeyspace, name)) return Ok();
-  return Fail(ErrorCode::kPermissionDenied, "The user '" + identity->user + "' may not do that.");
+  return Fail(ErrorCode::kPermissionDenied,
+              access::LacksPermission(identity->user, access, "queue", name));
 }
 
 void Call::Note(std::string_view action, std::string_view queue, const Status& done) const {

@@ -23,7 +23,7 @@ double WriteRate::Left(Instant now) {
 
 Status WriteRate::Check(Instant now) {
   if (a_second_ == 0 || Left(now) > 0) return Ok();
-  return Fail(errors::kWriteRate, fmt::format("It takes {}.", a_second_));
+  return Fail(errors::kWriteRate, fmt::format("It allows {} writes per second.", a_second_));
 }
 
 }  // namespace coterie::node

@@ -44,7 +44,8 @@ Result<net::OutgoingRequest> RequestFor(const saga::Call& call, const Lookup& lo
   request.method = call.method;
   for (const auto& [name, value] : call.headers) {
     COT_ASSIGN(std::string filled, saga::FillText(value, lookup));
-    if (!IsOneLine(filled)) return Fail(ErrorCode::kInvalidArgument, "a header of several lines");
+    if (!IsOneLine(filled))
+      return Fail(ErrorCode::kInvalidArgument, "a header value contains a control character");
     request.headers.emplace_back(name, std::move(filled));
   }
   request.grpc = !call.protoset.empty();
@@ -71,7 +72,9 @@ void Decode(const GrpcMethod& method, Result<net::HttpAnswer>& answer) {
   if (!json) {
     answer = FailUnknown(ErrorCode::kMalformed, json.error().message);
   } else if (json->size() > saga::Limits::kOutputBytesMax) {
-    answer = FailUnknown(ErrorCode::kTooLarge, "its answer");
+    answer = FailUnknown(
+        ErrorCode::kTooLarge,
+        fmt::format("The response exceeds the limit of {} bytes.", saga::Limits::kOutputBytesMax));
   } else {
     answer->body = std::move(*json);
   }
@@ -185,7 +188,15 @@ Status CheckCall(const saga::Call& call, bool speaks_tls) {
   if (url.tls && !speaks_tls) {
     return Fail(ErrorCode::kInvalidArgument, "this node has no certificate to speak https with.");
   }
-  if (!call.protoset.empty()) COT_TRY(GrpcMethod::Find(call.protoset, url.path));
+  for (const auto& [name, value] : call.headers) {
+    if (IsOneLine(value)) continue;
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("header '{:.64}' contains a control character.", name));
+  }
+  if (call.protoset.empty()) return Ok();
+  COT_ASSIGN(const auto method, GrpcMethod::Find(call.protoset, url.path));
+  // The types in a message with templates are known only when it is sent.
+  if (!call.body.empty() && !call.body.contains("${")) COT_TRY(method->RequestOf(call.body));
   return Ok();
 }
 

@@ -64,18 +64,20 @@ Task<Status> SagaStore::DoDefine(RangeTransaction* transaction, const saga::Defi
     const std::string next = std::move(called.back());
     called.pop_back();
     if (next == name) {
-      co_return Fail(ErrorCode::kInvalidArgument,
-                     fmt::format("'{}' would begin itself: a step of it is a saga that it is a "
-                                 "step of.",
-                                 name));
+      co_return Fail(
+          ErrorCode::kInvalidArgument,
+          fmt::format("Saga '{}' would call itself, directly or through another saga.", name));
     }
     if (!seen.insert(next).second) continue;
-    if (seen.size() > kCalledMax) co_return Fail(ErrorCode::kTooLarge, "It begins too many sagas.");
+    if (seen.size() > kCalledMax) {
+      co_return Fail(ErrorCode::kTooLarge,
+                     fmt::format("A saga may call at most {} other definitions.", kCalledMax));
+    }
     COT_CO_ASSIGN(const std::uint32_t version, co_await NewestVersion(transaction, next));
     if (version == 0) {
       co_return Fail(
           ErrorCode::kInvalidArgument,
-          fmt::format("A step is the saga '{}', which there is not: apply it first.", next));
+          fmt::format("A step calls the saga '{}', which does not exist: apply it first.", next));
     }
     COT_CO_ASSIGN(const auto other, co_await DefinitionOf(transaction, next, version));
     for (std::string& one : CalledBy(*other)) called.push_back(std::move(one));

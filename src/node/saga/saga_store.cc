@@ -251,9 +251,11 @@ Task<Result<std::optional<Answer>>> SagaStore::BeginChild(RangeTransaction* tran
   const bool deep = parent.depth() + 1 >= saga::Limits::kDepthMax;
   if (version == 0 || deep || input.size() > saga::Limits::kInputBytesMax) {
     answer.what = Answer::What::kRefused;
-    answer.trouble = deep           ? "Sagas are steps of each other too deep."
-                     : version == 0 ? fmt::format("There is no definition '{}'.", step.act.to)
-                                    : "Its input is too large.";
+    answer.trouble =
+        deep ? fmt::format("Sagas may be nested at most {} deep.", saga::Limits::kDepthMax)
+        : version == 0
+            ? fmt::format("There is no definition '{}'.", step.act.to)
+            : fmt::format("The input exceeds the limit of {} bytes.", saga::Limits::kInputBytesMax);
     co_return std::move(answer);
   }
   COT_CO_ASSIGN(const auto definition, co_await DefinitionOf(transaction, step.act.to, version));

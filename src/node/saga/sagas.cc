@@ -29,7 +29,7 @@ Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name) {
   if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kRanges ||
       ranges == nullptr) {
     return Fail(ErrorCode::kUnimplemented,
-                "Keyspace '" + name + "' has no sagas: one partitioned by range does.");
+                "Keyspace '" + name + "' cannot store sagas: it is not partitioned by range.");
   }
   std::shared_ptr<SagaCoordinator>& coordinator = coordinators_[name];
   const ShardId first = keyspace->shards.front().id;
@@ -69,7 +69,8 @@ Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string
   COT_CO_TRY(CheckCalls(definition, host_.speaks_tls));
   if (host_.directory.map()->active_version < kGrpcSince &&
       std::ranges::any_of(definition.steps, IsGrpcOrHedged)) {
-    co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
+    co_return Fail(ErrorCode::kUnimplemented,
+                   "Steps with 'grpc' or 'hedge' need all nodes to be upgraded.");
   }
   if (keyspace == kSagaKeyspace && host_.directory.map()->Find(keyspace) == nullptr) {
     COT_CO_TRY(co_await MakeRangeKeyspace(&host_.directory, &host_.control, keyspace, deadline));

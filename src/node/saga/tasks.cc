@@ -25,7 +25,7 @@ constexpr std::uint64_t kOverlapMs = 10'000;
 
 std::unexpected<Error> Lost() {
   return Fail(errors::kSagaState,
-              "Somebody else has the task by now, or it is not wanted any more.");
+              "The task was claimed by another worker, or is no longer needed.");
 }
 
 /// Whether its saga still waits for it.
@@ -105,7 +105,7 @@ Task<Status> DoRemove(RangeTransaction* transaction, const std::string* receipt)
 
 Result<std::uint64_t> LockedUntil(Duration lock, std::uint64_t now_ms) {
   if (lock < 100ms || lock > kLockMax) {
-    return Fail(ErrorCode::kInvalidArgument, "A task is had for 100 ms to 12 hours.");
+    return Fail(ErrorCode::kInvalidArgument, "A task lock must last from 100 ms to 12 hours.");
   }
   return now_ms + static_cast<std::uint64_t>(
                       std::chrono::duration_cast<std::chrono::milliseconds>(lock).count());
@@ -115,7 +115,9 @@ Result<std::uint64_t> LockedUntil(Duration lock, std::uint64_t now_ms) {
 
 Task<Result<std::vector<SagaCoordinator::Given>>> SagaCoordinator::TakeTasks(
     std::string queue, std::size_t max, Duration lock, Instant until, Instant deadline) {
-  if (!saga::IsName(queue)) co_return Fail(ErrorCode::kInvalidArgument, "A queue has a name.");
+  if (!saga::IsName(queue))
+    co_return Fail(ErrorCode::kInvalidArgument,
+                   "A queue name must have 1 to 64 letters, digits, '-', '_' and '.'.");
   runtime::World& world = host_.store.world;
   for (;;) {
     const std::uint64_t now_ms = store_.NowMs();

@@ -37,7 +37,7 @@ Result<Duration> ParseDuration(std::string_view text) {
                     number * unit->seconds <= kMost;
   if (good) return Duration(static_cast<std::int64_t>(number * unit->seconds * 1e9));
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("'{:.32}' is no duration: 200ms, 1.5s, 15m, 12h, 7d.", text));
+              fmt::format("'{:.32}' is not a duration such as 200ms, 1.5s, 15m, 12h or 7d", text));
 }
 
 }  // namespace coterie::saga

@@ -16,11 +16,14 @@ std::unexpected<Error> Not(std::string why) { return Fail(errors::kSagaState, st
 Status Fold::Signal(std::string name, std::string value) {
   if (instance_.ended_ms() != 0) return Not("It has ended.");
   if (instance_.undoing()) return Not("It is being undone.");
-  if (!IsName(name)) return coterie::Fail(ErrorCode::kInvalidArgument, "A signal has a name.");
+  if (!IsName(name))
+    return coterie::Fail(ErrorCode::kInvalidArgument,
+                         "A signal name must have 1 to 64 letters, digits, '-', '_' and '.'.");
   if (!HasRoom(value.size()) || instance_.signals_size() >= static_cast<int>(Limits::kSignalsMax)) {
-    return coterie::Fail(ErrorCode::kTooLarge,
-                         fmt::format("Signals have {} bytes at most, and no more than {} wait.",
-                                     Limits::kOutputBytesMax, Limits::kSignalsMax));
+    return coterie::Fail(
+        ErrorCode::kTooLarge,
+        fmt::format("A signal may have {} bytes at most, and at most {} signals may be pending.",
+                    Limits::kOutputBytesMax, Limits::kSignalsMax));
   }
   saga::Signal& signal = *instance_.add_signals();
   signal.set_name(std::move(name));
@@ -31,7 +34,7 @@ Status Fold::Signal(std::string name, std::string value) {
 Status Fold::Cancel(std::string reason) {
   if (instance_.ended_ms() != 0) return Not("It has ended.");
   if (instance_.undoing()) return Ok();
-  if (IsPastPivot()) return Not("It is past its pivot: `retry` or `skip` what is in its way.");
+  if (IsPastPivot()) return Not("It is past its pivot: `retry` or `skip` the step that blocks it.");
   if (instance_.reason().empty()) instance_.set_reason(std::move(reason));
   for (std::size_t i = 0; i < definition_.steps.size(); ++i) {
     Part& act = PartOf(i, false);
@@ -67,7 +70,7 @@ Status Fold::Retry(std::string_view name) {
       any = true;
     }
   }
-  return any ? Ok() : Status(Not("Nothing of that is stuck, or waits for its next attempt."));
+  return any ? Ok() : Status(Not("No such step is stuck or waiting for a retry."));
 }
 
 Status Fold::Skip(std::string_view name, std::string output) {
@@ -79,9 +82,14 @@ Status Fold::Skip(std::string_view name, std::string output) {
   Part& part = PartOf(place, undo);
   const bool waits = part.stage() == Part::CALLING && !IsOutside(place, undo);
   if (part.stage() != Part::STUCK && part.stage() != Part::WAITING && !waits) {
-    return Not("The step is not stuck, nor does it wait for anything.");
+    return Not("The step is neither stuck nor waiting.");
   }
-  if (!HasRoom(output.size())) return coterie::Fail(ErrorCode::kTooLarge, "the output");
+  if (!HasRoom(output.size())) {
+    return coterie::Fail(
+        ErrorCode::kTooLarge,
+        fmt::format("A step's output may have {} bytes at most, and a whole saga {}.",
+                    Limits::kOutputBytesMax, Limits::kInstanceBytesMax));
+  }
   part.set_stage(Part::SKIPPED);
   if (undo || output.empty()) return Ok();
   part.set_stage(Part::DONE);

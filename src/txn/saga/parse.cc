@@ -27,7 +27,7 @@ std::unexpected<Error> Bad(std::string why) {
 Status GetText(const element& value, std::string_view name, std::string& out) {
   std::string_view text;
   if (value.get(text) != simdjson::SUCCESS)
-    return Bad(fmt::format("'{:.64}' must be a text", name));
+    return Bad(fmt::format("'{:.64}' must be a string", name));
   out = text;
   return Ok();
 }
@@ -50,7 +50,7 @@ Status ParseHeaders(const element& value, Call& call) {
     COT_TRY(GetText(header, name, text));
     const bool plain = std::ranges::all_of(
         std::string_view(name), [](char c) { return c > ' ' && c < '\x7f' && c != ':'; });
-    if (!plain || name.empty()) return Bad("a header's name is none");
+    if (!plain || name.empty()) return Bad("invalid header name");
     call.headers.emplace_back(std::string(name), std::move(text));
   }
   return Ok();
@@ -83,7 +83,7 @@ Status ParseParts(const element& value, std::string_view kind, std::string_view 
     } else if (append && name == "key") {
       COT_TRY(GetText(member, name, call.key));
     } else {
-      return Bad(fmt::format("'{}' has no '{:.64}'", kind, name));
+      return Bad(fmt::format("unknown field '{:.64}' in '{}'", name, kind));
     }
   }
   if (call.to.empty()) return Bad(fmt::format("'{}' has no '{}'", kind, to));
@@ -91,7 +91,7 @@ Status ParseParts(const element& value, std::string_view kind, std::string_view 
   constexpr std::string_view kMethods = " GET POST PUT PATCH DELETE ";
   if (http && call.method.empty()) call.method = "POST";
   if (http && kMethods.find(" " + call.method + " ") == std::string_view::npos) {
-    return Bad("'method' is GET, POST, PUT, PATCH or DELETE");
+    return Bad("'method' must be GET, POST, PUT, PATCH or DELETE");
   }
   return Ok();
 }
@@ -110,7 +110,7 @@ Result<bool> ParseCall(std::string_view name, const element& value, Call& call) 
                                  Word{"signal", kSignal, ""},  Word{"grpc", kHttp, "url"}};
   const auto* const word = std::ranges::find(kWords, name, &Word::name);
   if (word == kWords.end()) return false;
-  if (call.kind != kNone) return Bad("a step does one thing: it has more than one call");
+  if (call.kind != kNone) return Bad("it has more than one action");
   call.kind = word->kind;
   if (!word->to.empty()) {
     COT_TRY(ParseParts(value, name, word->to, call));
@@ -123,7 +123,9 @@ Result<bool> ParseCall(std::string_view name, const element& value, Call& call) 
     COT_TRY(GetText(value, name, call.to));
   }
   const bool named = call.kind == kTask || call.kind == kSaga || call.kind == kSignal;
-  if (named && !IsName(call.to)) return Bad(fmt::format("'{:.64}' is no name", call.to));
+  if (named && !IsName(call.to))
+    return Bad(fmt::format("invalid name '{:.64}': use 1 to 64 letters, digits, '-', '_' and '.'",
+                           call.to));
   return true;
 }
 
@@ -133,15 +135,15 @@ Status ParseOnly(const element& value, std::string_view what, Call& call) {
     return Bad(fmt::format("'{}' must be an object", what));
   for (const auto& [name, member] : members) {
     COT_ASSIGN(const bool known, ParseCall(name, member, call));
-    if (!known) return Bad(fmt::format("'{}' has no '{:.64}'", what, name));
+    if (!known) return Bad(fmt::format("unknown field '{:.64}' in '{}'", name, what));
   }
   using enum Call::Kind;
   const bool probe = what == "probe";
   const bool good = call.kind == kHttp ||
                     (!probe && (call.kind == kKeys || call.kind == kAppend || call.kind == kTask));
   if (good) return Ok();
-  return Bad(probe ? "'probe' is an 'http' or 'grpc' call"
-                   : "'compensate' is http, grpc, keys, append or task");
+  return Bad(probe ? "'probe' must be an 'http' or 'grpc' call"
+                   : "'compensate' must be http, grpc, keys, append or task");
 }
 
 Status ParseRetry(const element& value, const MaskedJson& json, resilience::RetryPolicy& retry) {
@@ -165,10 +167,10 @@ Status ParseRetry(const element& value, const MaskedJson& json, resilience::Retr
       Duration& out = name == "maxBackoff" ? retry.max_backoff : retry.initial_backoff;
       COT_TRY(GetTime(member, name, 10ms, std::chrono::hours(24), out));
     } else {
-      return Bad(
-          fmt::format("'retry' has no '{:.64}': maxAttempts, initialBackoff, maxBackoff, "
-                      "backoffMultiplier",
-                      name));
+      return Bad(fmt::format(
+          "unknown field '{:.64}' in 'retry'; use maxAttempts, initialBackoff, maxBackoff, "
+          "backoffMultiplier",
+          name));
     }
   }
   return Ok();
@@ -193,14 +195,15 @@ Status ParseMember(std::string_view name, const element& value, const MaskedJson
   }
   if (name == "hedge") return GetTime(value, name, 1ms, kHttpTimeoutMax, step.hedge);
   if (name == "pivot") {
-    return value.get(step.pivot) == simdjson::SUCCESS ? Ok()
-                                                      : Status(Bad("'pivot' is true or false"));
+    return value.get(step.pivot) == simdjson::SUCCESS
+               ? Ok()
+               : Status(Bad("'pivot' must be true or false"));
   }
   if (name == "unknown") {
     std::string word;
     COT_TRY(GetText(value, name, word));
     if (word != "retry" && word != "probe" && word != "compensate") {
-      return Bad("'unknown' is retry, probe or compensate");
+      return Bad("'unknown' must be retry, probe or compensate");
     }
     step.unknown = word == "probe"   ? OnUnknown::kProbe
                    : word == "retry" ? OnUnknown::kRetry
@@ -215,7 +218,7 @@ Status ParseMember(std::string_view name, const element& value, const MaskedJson
     return Ok();
   }
   COT_ASSIGN(const bool known, ParseCall(name, value, step.act));
-  return known ? Ok() : Status(Bad(fmt::format("a step has no '{:.64}'", name)));
+  return known ? Ok() : Status(Bad(fmt::format("unknown field '{:.64}'", name)));
 }
 
 Status CheckStep(StepDefinition& step) {
@@ -225,19 +228,19 @@ Status CheckStep(StepDefinition& step) {
     return Bad("'id' must be 1 to 64 letters, digits, '-' and '_', and not 'input' or 'saga'");
   }
   if (step.act.kind == kNone) {
-    return Bad("it does nothing: http, grpc, keys, append, task, saga, wait or signal");
+    return Bad("it has no action; add http, grpc, keys, append, task, saga, wait or signal");
   }
   if (step.unknown == OnUnknown::kProbe && step.probe.kind == kNone) {
-    return Bad("'unknown' says probe, and there is no 'probe'");
+    return Bad("'unknown' is probe, but the step has no 'probe'");
   }
-  if (step.pivot && step.undo.kind != kNone) return Bad("what is undone is no pivot");
+  if (step.pivot && step.undo.kind != kNone) return Bad("a pivot cannot have 'compensate'");
   if (step.pivot && step.unknown == OnUnknown::kCompensate) {
-    return Bad("a pivot is never undone: 'unknown' is retry or probe");
+    return Bad("a pivot is never compensated, so 'unknown' must be retry or probe");
   }
   const bool http = step.act.is_outside() || step.undo.is_outside();
   if (http && step.timeout == Duration::zero()) step.timeout = kHttpTimeout;
   if (http && step.timeout > kHttpTimeoutMax)
-    return Bad("'timeout' of such a call is an hour at most");
+    return Bad("'timeout' of an http, grpc or append call must be at most 1h");
   return Ok();
 }
 
@@ -256,7 +259,7 @@ Status Order(Definition& definition) {
     if ((steps[i].before_it >> i & 1) != 0) circle += (circle.empty() ? "" : ", ") + steps[i].id;
   }
   if (circle.empty()) return Ok();
-  return Bad(fmt::format("Steps wait for each other in a circle: {}.", circle));
+  return Bad(fmt::format("The steps have a dependency cycle: {}.", circle));
 }
 
 /// A pivot is a moment of the whole saga: nothing may be under way beside it.
@@ -266,7 +269,7 @@ Status CheckPivots(const Definition& definition) {
     for (std::size_t j = 0; j < steps.size() && steps[i].pivot; ++j) {
       const bool apart = (steps[i].before_it >> j & 1) != 0 || (steps[j].before_it >> i & 1) != 0;
       if (i == j || apart) continue;
-      return Bad(fmt::format("Step '{}' is a pivot, and '{}' neither comes before nor after it.",
+      return Bad(fmt::format("Step '{}' is a pivot, so '{}' must come before or after it.",
                              steps[i].id, steps[j].id));
     }
   }
@@ -285,7 +288,8 @@ Status CheckNames(const Definition& definition, std::size_t at) {
       }
       const bool own = other == at && call == &step.undo;
       if (own || (step.before_it >> other & 1) != 0) return Ok();
-      return Bad(fmt::format("'${{{:.64}}}': that step need not be done by then", name));
+      return Bad(fmt::format(
+          "'${{{:.64}}}': this step does not run after that one; add it to 'after'", name));
     };
     for (const std::string* const text : {&call->to, &call->key, &call->body}) {
       COT_TRY(NamesIn(*text, seen));
@@ -294,9 +298,9 @@ Status CheckNames(const Definition& definition, std::size_t at) {
     // Who may start a saga does not choose whom nodes call.
     const std::size_t path = std::min(call->to.find('/', 8), call->to.size());
     const bool fixed = call->kind != Call::Kind::kHttp || call->to.find("${") >= path;
-    if (!fixed) return Bad("a URL says who is called: no values before its path");
+    if (!fixed) return Bad("a URL cannot use ${...} before its path");
     if (call->kind == Call::Kind::kAppend && call->to.find("${") != std::string::npos) {
-      return Bad("'stream' is a name");
+      return Bad("'stream' cannot use ${...}");
     }
   }
   return Ok();
@@ -325,14 +329,14 @@ Result<Draft> ParseStep(const element& value, const MaskedJson& json) {
 Status ParseSteps(const element& value, const MaskedJson& json, Definition& definition) {
   simdjson::dom::array list;
   if (value.get(list) != simdjson::SUCCESS || list.size() == 0 || list.size() > Limits::kStepsMax) {
-    return Bad(fmt::format("'steps' must be a list of 1 to {}.", Limits::kStepsMax));
+    return Bad(fmt::format("'steps' must be a list of 1 to {} steps.", Limits::kStepsMax));
   }
   std::vector<std::vector<std::string>> after;
   for (const element one : list) {
     COT_ASSIGN(Draft draft, ParseStep(one, json));
     const std::string id = draft.step.id;
     if (definition.Find(id) != definition.steps.size()) {
-      return Bad(fmt::format("There are two steps '{}'.", id));
+      return Bad(fmt::format("Duplicate step ID '{}'.", id));
     }
     if (!draft.says_after && !definition.steps.empty()) {
       draft.after = {definition.steps.back().id};
@@ -344,7 +348,7 @@ Status ParseSteps(const element& value, const MaskedJson& json, Definition& defi
     for (const std::string& name : after[i]) {
       const std::size_t other = definition.Find(name);
       if (other == definition.steps.size()) {
-        return Bad(fmt::format("Step '{}' comes after '{:.64}', which there is not.",
+        return Bad(fmt::format("Step '{}' comes after '{:.64}', which does not exist.",
                                definition.steps[i].id, name));
       }
       definition.steps[i].after.push_back(other);
@@ -357,8 +361,8 @@ Status ParseSteps(const element& value, const MaskedJson& json, Definition& defi
 
 Result<Definition> ParseDefinition(std::string_view json) {
   if (json.size() > Limits::kDefinitionBytesMax) {
-    return Fail(ErrorCode::kTooLarge,
-                fmt::format("A definition has {} bytes at most.", Limits::kDefinitionBytesMax));
+    return Fail(ErrorCode::kTooLarge, fmt::format("A saga definition may have {} bytes at most.",
+                                                  Limits::kDefinitionBytesMax));
   }
   const MaskedJson masked(json);
   simdjson::dom::parser parser;
@@ -375,13 +379,14 @@ Result<Definition> ParseDefinition(std::string_view json) {
     } else if (name == "steps") {
       COT_TRY(ParseSteps(value, masked, definition));
     } else {
-      return Bad(fmt::format("A definition has no '{:.64}': saga, deadline, steps.", name));
+      return Bad(fmt::format(
+          "Unknown field '{:.64}' in the definition; use saga, deadline and steps.", name));
     }
   }
   if (!IsName(definition.name)) {
-    return Bad("'saga' must be its name: 1 to 64 letters, digits, '-', '_' and '.'.");
+    return Bad("'saga' must be the definition's name: 1 to 64 letters, digits, '-', '_' and '.'.");
   }
-  if (definition.steps.empty()) return Bad("A definition has no 'steps'.");
+  if (definition.steps.empty()) return Bad("The definition has no 'steps'.");
   COT_TRY(Order(definition));
   COT_TRY(CheckPivots(definition));
   for (std::size_t i = 0; i < definition.steps.size(); ++i) {

@@ -34,7 +34,8 @@ Result<std::optional<Place>> NextPlace(std::string_view text, std::size_t from) 
   const std::size_t begin = text.find(kBegin, from);
   if (begin == std::string_view::npos) return std::nullopt;
   const std::size_t close = text.find('}', begin);
-  if (close == std::string_view::npos) return Bad(fmt::format("'{:.64}' does not end", text));
+  if (close == std::string_view::npos)
+    return Bad(fmt::format("'{:.64}' has no closing brace", text));
   const std::string_view path = text.substr(begin + kBegin.size(), close - begin - kBegin.size());
   if (path.empty() || path.front() == '.') return Bad("'${}' names nothing");
   return Place{begin, close + 1, path};
@@ -62,7 +63,7 @@ Result<std::string> PlainAt(std::string_view path, const Lookup& lookup) {
   std::string_view text;
   if (parsed.get(text) == simdjson::SUCCESS) return std::string(text);
   if (parsed.is_array() || parsed.is_object() || parsed.is_null()) {
-    return Bad(fmt::format("'${{{:.64}}}' is no text, number or truth", path));
+    return Bad(fmt::format("'${{{:.64}}}' is not a string, number or boolean", path));
   }
   return *value;
 }
