@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "door/postgres/door_state.h"
@@ -53,6 +54,16 @@ const sql::SqlError& Shutdown() {
   static const sql::SqlError error{
       .state = "57P01", .message = "terminating connection due to administrator command"};
   return error;
+}
+
+constexpr std::string_view kDefaultDatabase = "postgres";
+
+/// psql asks for a database named after the user unless it is given one. Other clients get no
+/// substitute: frameworks create their database when they see error 3D000.
+bool IsBarePsql(const sql::SessionStart& start) {
+  return start.database == start.user && std::ranges::any_of(start.settings, [](const auto& one) {
+           return one.first == "application_name" && one.second == "psql";
+         });
 }
 
 }  // namespace
@@ -173,12 +184,23 @@ Task<sql::SqlStatus> Connection::LogInAndOpen() {
     denied.detail = "A user needs a right to something in the keyspace of that name.";
     co_return std::unexpected(std::move(denied));
   }
-  auto session = co_await door_.new_session({.user = std::move(start->user),
-                                             .database = std::move(start->database),
-                                             .client_address = peer_,
-                                             .process = process_,
-                                             .settings = std::move(start->settings),
-                                             .rights = [this] { return RightsNow(); }});
+  sql::SessionStart wanted{.user = std::move(start->user),
+                           .database = std::move(start->database),
+                           .client_address = peer_,
+                           .process = process_,
+                           .settings = std::move(start->settings),
+                           .rights = [this] { return RightsNow(); }};
+  auto session = co_await door_.new_session(wanted);
+  if (!session && session.error().state == "3D000" && IsBarePsql(wanted) &&
+      RightsNow() == nullptr) {
+    const sql::SqlError notice{
+        .state = "00000",
+        .message = fmt::format("database \"{}\" does not exist; connected to \"{}\" instead",
+                               database_, kDefaultDatabase)};
+    database_ = wanted.database = kDefaultDatabase;
+    session = co_await door_.new_session(std::move(wanted));
+    if (session) AppendNotice(wire_.out().bytes(), "NOTICE", notice);
+  }
   if (!session) co_return std::unexpected(std::move(session.error()));
   session_ = std::move(*session);
   session_->OnTold([this] { OnTold(); });
