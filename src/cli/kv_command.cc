@@ -1,4 +1,4 @@
-// `coterie kv`: a keyspace that is partitioned by range, used without any client.
+// `coterie kv`: reads and writes keys without a client library.
 #include <fmt/format.h>
 
 #include <charconv>
@@ -162,8 +162,8 @@ int DeletePrefix(const KvOptions& options) {
 
 int Delete(const KvOptions& options) {
   if (options.key.empty() == options.prefix.empty()) {
-    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "Name one key, or what the keys begin with: --prefix."});
+    return Complain(
+        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "Give either a key or --prefix."});
   }
   return options.prefix.empty() ? One(options, Operation("delete", options.key))
                                 : DeletePrefix(options);
@@ -186,56 +186,70 @@ int Transact(KvOptions options) {
     if (!step) return Complain(step.error());
     operations.Push(std::move(*step));
   }
-  if (options.id.empty()) options.id = NewTransactionId();
+  // Only range keyspaces record transaction ids.
+  const Result<Json> keyspace =
+      AskCluster(options.cluster, {.method = "GET", .path = "/keyspaces/" + options.keyspace},
+                 kChangePatience);
+  if (!keyspace) return Complain(keyspace.error());
+  const bool has_ids = (*keyspace)["partition"].Text() == "range";
+  if (has_ids && options.id.empty()) options.id = NewTransactionId();
   const Result<Json> done = Ask(options, std::move(operations));
-  if (!done && done.error().outcome == Outcome::kUnknown) SayHowToAsk(options.keyspace, options.id);
+  if (has_ids && !done && done.error().outcome == Outcome::kUnknown) {
+    SayHowToAsk(options.keyspace, options.id);
+  }
   return Finish(options, done);
 }
 
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
              std::function<int(const KvOptions&)> perform,
              const std::shared_ptr<KvOptions>& options) {
-  return AddKeyspaceRequest(parent, run, name, help, *options, "partitioned by range, or pbft",
+  return AddKeyspaceRequest(parent, run, name, help, *options, "the keyspace",
                             [options, perform = std::move(perform)] { return perform(*options); });
 }
 
 }  // namespace
 
 void AddKv(Command& app, Run& run) {
-  Command* command =
-      app.AddSubcommand("kv", "Read and write keyspaces that are partitioned by range, or pbft.");
+  Command* command = app.AddSubcommand("kv", "Read and write the keys of a keyspace.");
   command->RequireSubcommand();
   const auto options = std::make_shared<KvOptions>();
-  const auto key = [&options](Command& c) { c.AddOption("key", options->key)->Required(); };
+  const auto key = [&options](Command& c) {
+    c.AddOption("key", options->key, "the key")->Required();
+  };
   const auto at = [&options](Command& c) {
-    c.AddOption("--at-ms", options->at_ms,
-                "as it was then, in milliseconds since 1970: up to ten minutes ago, or as long as "
-                "`coterie set history` says");
+    c.AddOption(
+        "--at-ms", options->at_ms,
+        "range keyspaces: read as of this Unix time in milliseconds, at most 10 minutes ago "
+        "unless `coterie set history` allows more");
   };
   Command& get = Add(*command, run, "get", "Print the value of a key.", Get, options);
   key(get);
   at(get);
   Command& put = Add(*command, run, "put", "Set the value of a key.", Put, options);
   key(put);
-  put.AddOption("value", options->value)->Required();
-  Command& remove = Add(*command, run, "delete", "Remove a key, or all that begin with something.",
-                        Delete, options);
-  remove.AddOption("key", options->key);
+  put.AddOption("value", options->value, "the new value")->Required();
+  Command& remove =
+      Add(*command, run, "delete", "Delete a key, or all keys with a prefix.", Delete, options);
+  remove.AddOption("key", options->key, "the key, unless --prefix is given");
   remove.AddOption("--prefix", options->prefix,
-                   "partitioned by range: all keys that begin so, 2,000 at a time");
-  Command& scan = Add(*command, run, "scan", "Print keys and values, in order.", Scan, options);
+                   "raft and primary keyspaces: delete all keys with this prefix, 2,000 at a time");
+  Command& scan =
+      Add(*command, run, "scan",
+          "Print keys and values in key order (raft, primary and pbft keyspaces).", Scan, options);
   scan.AddOption("--from", options->key, "the first key");
-  scan.AddOption("--to", options->end, "the key that it ends before");
-  scan.AddOption("--limit", options->limit, "at most so many")->ShowDefault();
-  scan.AddFlag("--reverse", options->reverse, "the last key first");
+  scan.AddOption("--to", options->end, "stop before this key");
+  scan.AddOption("--limit", options->limit, "the maximum number of keys")->ShowDefault();
+  scan.AddFlag("--reverse", options->reverse, "print in descending order");
   at(scan);
   Command& txn =
-      Add(*command, run, "txn", "Do several steps together, or none of them.", Transact, options);
+      Add(*command, run, "txn", "Run several steps atomically (raft, primary and pbft keyspaces).",
+          Transact, options);
   txn.AddOption("--id", options->id,
-                "its name, for `coterie txn status`; with the same one it is done once");
-  txn.AddOption("steps", options->steps,
-                "each in quotes: 'get K', 'scan FROM TO', 'put K VALUE', 'delete K', 'add K N', "
-                "'expect K VALUE' (or nothing is done; without a value: that there is none)")
+                "range keyspaces: an id for `coterie txn status`; a retry with it is applied once");
+  txn.AddOption(
+         "steps", options->steps,
+         "each in quotes: 'get K', 'scan FROM TO', 'put K VALUE', 'delete K', 'add K N', "
+         "'expect K VALUE' (aborts unless K has that value; without VALUE, unless K is absent)")
       ->Required();
 }
 

@@ -6,6 +6,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
 #include "door/admin/feeds.h"
+#include "door/admin/key_operations.h"
 #include "door/admin/proven.h"
 #include "door/admin/query.h"
 #include "door/admin/range_operations.h"
@@ -54,10 +55,10 @@ runtime::Task<net::HttpResponse> AdminDoor::Keyspaces(net::HttpRequest request) 
   const std::size_t slash = rest.find('/');
   std::string name(rest.substr(0, slash));
   const std::string_view what = slash == std::string_view::npos ? "" : rest.substr(slash + 1);
+  const ClusterMapPtr map = parts_.control->map();
+  const Keyspace* const keyspace = map->Find(name);
   if (slash == std::string_view::npos) {
     if (reads) {
-      const ClusterMapPtr map = parts_.control->map();
-      const Keyspace* const keyspace = map->Find(name);
       if (keyspace == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
       co_return JsonReply(DeclaredJson(by, *map, *keyspace) + "\n");
     }
@@ -80,6 +81,13 @@ runtime::Task<net::HttpResponse> AdminDoor::Keyspaces(net::HttpRequest request) 
     const FeedsHost host{parts_.feeds, &node_.world(), parts_.access};
     net::HttpResponse told = co_await ServeFeed(host, std::move(name), std::move(request));
     co_return told;
+  }
+  if ((what == "txn" || what == "remove") && request.method == "POST" && keyspace != nullptr &&
+      parts_.directory != nullptr && IsServedByKeyOperations(keyspace->promise)) {
+    const KeysHost host{&node_.world(), parts_.directory, parts_.doors, Deadline()};
+    const bool removes = what == "remove";
+    auto done = co_await ServeKeys(host, keyspace->promise, removes, std::move(request));
+    co_return done;
   }
   std::string part(what);
   net::HttpResponse answer =

@@ -18,8 +18,9 @@ namespace {
 /// Few enough to be done in time on a busy machine.
 constexpr std::size_t kRemovedAtOnce = 2000;
 
-/// Error kInvalidArgument.
-Result<access::Range> KeysIn(std::string_view body) {
+}  // namespace
+
+Result<access::Range> KeysToRemove(std::string_view body) {
   COT_ASSIGN(const auto parts, ParseTexts(body));
   const auto prefix = parts.find("prefix");
   if (prefix == parts.end() || parts.size() != 1 || prefix->second.empty()) {
@@ -34,14 +35,12 @@ Result<access::Range> KeysIn(std::string_view body) {
   return access::Prefix(prefix->second);
 }
 
-}  // namespace
-
 runtime::Task<net::HttpResponse> RemoveKeys(runtime::World* world, node::Ranges* ranges,
                                             std::string name, std::string body, Instant deadline) {
   if (ranges == nullptr) {
     co_return Refuse(ErrorCode::kUnimplemented, "This node serves no such keyspaces.");
   }
-  const auto keys = KeysIn(body);
+  const auto keys = KeysToRemove(body);
   if (!keys) co_return Refuse(keys.error());
   const Instant enough = world->Now() + (deadline - world->Now()) / 2;
   std::size_t removed = 0;

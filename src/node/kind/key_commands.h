@@ -23,10 +23,10 @@ class KeyCommands {
     std::vector<std::string> words;
     const access::Rights* rights = nullptr;  ///< null: all; not looked at after a suspension
   };
-  /// Its answer as a text, a list as JSON; nullopt: nil. `transaction` is serializable. Errors,
-  /// after which that must not be committed as it is: kUnimplemented (not such a command),
-  /// kPermissionDenied, kInvalidArgument (it is answered with an error, which is the message), and
-  /// those of RangeTransaction.
+  /// Its answer as a text, a list as JSON; nullopt: nil. `transaction` is serializable, or
+  /// null: the command runs alone, in any keyspace. Errors, after which that must not be committed
+  /// as it is: kUnimplemented (not such a command), kPermissionDenied, kInvalidArgument (it is
+  /// answered with an error, which is the message), and those of RangeTransaction.
   virtual runtime::Task<Result<std::optional<std::string>>> RunIn(RangeTransaction* transaction,
                                                                   Asked asked) = 0;
 
