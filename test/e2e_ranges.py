@@ -251,7 +251,8 @@ def people_use_it_by_hand():
             client.blpop("jobs", 1)
         except redis.ResponseError as error:
             refused = str(error)
-        claim("BLPOP is refused" in refused and "`main`" in refused, "what waits for changes says what serves it", refused)
+        claim("BLPOP is refused" in refused and "use a raft keyspace" in refused and "`main`" not in refused,
+              "what waits for changes says what serves it", refused)
         client.delete("basket", "scores", "jobs", "done", "a", "z", "carol")
         claim(demo.coterie("kv", "scan", "bank").out == "alice ten euros\nzoe 2\n", "and nothing is left of them")
         for words, rule in ((("--replication", "paxos", "--partition", "range"), "need raft"),
@@ -260,8 +261,8 @@ def people_use_it_by_hand():
                             (("--replication", "raft", "--partition", "range", "--shards", "4"), "as they grow")):
             no = demo.coterie("keyspace", "create", "k", *words)
             claim(no.code != 0 and rule in no.err, f"{words} is refused", no)
-        other = demo.coterie("kv", "get", "main", "k")
-        claim(other.code != 0 and "not partitioned by range" in other.err, "main is served by etcd clients", other)
+        other = demo.coterie("kv", "get", "main", "k", "--at-ms", 1)
+        claim(other.code != 0 and "not partitioned by range" in other.err, "main has no historical reads by time", other)
 
 
 def create_alone(demo):

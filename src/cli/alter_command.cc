@@ -15,6 +15,7 @@
 #include "cli/keyspace_request.h"
 #include "cli/keyspace_view.h"
 #include "cli/listed.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::cli {
 namespace {
@@ -76,7 +77,7 @@ std::vector<std::string> Unaware(const AlterOptions& options, const Json& altere
 int Alter(const AlterOptions& options) {
   if (options.given.empty()) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "Nothing is to change: --help names what can."});
+                          "No setting to change was given. --help lists them."});
   }
   AdminRequest request{
       .method = "POST", .path = "/keyspaces/" + options.keyspace, .body = BodyOf(options.given)};
@@ -89,13 +90,17 @@ int Alter(const AlterOptions& options) {
   const Result<keyspace::Promise> promise = PromiseFromJson(*altered);
   if (!promise) return Complain(promise.error());
   const Json& level = (*altered)["read_level"];
-  fmt::print("{}: {}{}.\n", options.keyspace, keyspace::Summary(*promise),
-             level.IsNull() ? "" : fmt::format("; reads {}", level.Text()));
+  const std::string database = keyspace::RedisDatabaseText(promise->redis_database);
+  fmt::print("{}: {}{}{}.\n", options.keyspace, keyspace::Summary(*promise),
+             level.IsNull() ? "" : fmt::format("; reads {}", level.Text()),
+             options.given.contains("redis_database") ? "; redis database " + database : "");
   for (const Json& note : (*altered)["notes"].items()) fmt::print("Note: {}\n", note.Text());
   const std::vector<std::string> unaware = Unaware(options, *altered);
   if (!unaware.empty()) {
-    fmt::print("Note: {} did not answer, and may go on as before until the cluster reaches it.\n",
-               Listed(unaware));
+    fmt::print(
+        "Note: {} did not confirm the change, and may use the old settings until reachable "
+        "again.\n",
+        Listed(unaware));
   }
   return kExitOk;
 }
@@ -132,16 +137,18 @@ void TakeAlteration(Command& command, AlterOptions& options) {
     const auto take = [&options, name](const std::string& value) { options.given[name] = value; };
     command.AddOptionFunction(flag, take, help);
   };
-  part("ack", "primary: whose copies a write waits for: sync, semi-sync or async");
-  part("copies", "primary, semi-sync: so many copies");
-  part("on_timeout", "primary, semi-sync: with fewer copies left, block or degrade");
-  part("read_level", std::string(kReadLevelHelp) + "; default: as its kind does");
-  part("read", "leaderless: copies that a read waits for (R)");
-  part("write", "leaderless: copies that a write waits for (W)");
+  part("ack", "primary: the replicas that a write waits for: sync, semi-sync or async");
+  part("copies", "primary with semi-sync: the number of followers that a write waits for");
+  part("on_timeout", "primary with semi-sync: block or degrade when too few followers respond");
+  part("read_level", std::string(kReadLevelHelp) + "; default: the replication protocol's own");
+  part("read", "leaderless: the number of replicas that a read waits for (R)");
+  part("write", "leaderless: the number of replicas that a write waits for (W)");
   part("durability", "leaderless: quorum-fsync, one-fsync, interval or memory");
-  part("replicas", "copies of each value (N); they move by themselves");
-  for (const char* kept : {"replication", "conflict", "shards", "partition", "redis_database"}) {
-    part(kept, "stays as it is: says why");
+  part("replicas", "the number of replicas (N); data moves automatically");
+  part("redis_database",
+       "the number that Redis clients SELECT, or none; closes connections to the old number");
+  for (const char* kept : {"replication", "conflict", "shards", "partition"}) {
+    part(kept, "cannot be changed; the error explains why");
   }
 }
 
@@ -149,15 +156,15 @@ void TakeAlteration(Command& command, AlterOptions& options) {
 
 void AddAlterations(Command& keyspace, Run& run) {
   const auto alter = std::make_shared<AlterOptions>();
-  TakeAlteration(AddKeyspaceRequest(
-                     keyspace, run, "alter", "Have a keyspace promise otherwise while it serves.",
-                     *alter, "of which the promise changes", [alter] { return Alter(*alter); }),
-                 *alter);
+  TakeAlteration(
+      AddKeyspaceRequest(keyspace, run, "alter", "Change a keyspace's settings online.", *alter,
+                         "the keyspace to change", [alter] { return Alter(*alter); }),
+      *alter);
   const auto lead = std::make_shared<AlterOptions>();
   AddKeyspaceRequest(keyspace, run, "lead",
-                     "Have another node lead a raft or primary keyspace; no request fails for it.",
-                     *lead, "that is to be led elsewhere", [lead] { return Lead(*lead); })
-      .AddOption("node", lead->node, "that leads it from then on")
+                     "Transfer the leadership of a raft or primary keyspace to another node.",
+                     *lead, "the keyspace", [lead] { return Lead(*lead); })
+      .AddOption("node", lead->node, "the new leader")
       ->Required();
 }
 

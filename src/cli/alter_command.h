@@ -5,7 +5,7 @@
 namespace coterie::cli {
 
 inline constexpr const char* kReadLevelHelp =
-    "what reads ask for whose client does not say: linearizable, sequential, causal, session, "
+    "the default consistency of reads: linearizable, sequential, causal, session, "
     "bounded(<ms>), bounded(<n>versions) or eventual";
 
 /// `coterie keyspace alter` and `lead`: keyspaces that change while they serve.

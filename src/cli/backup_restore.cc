@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <set>
+#include <string>
 #include <utility>
 
 #include "base/more_errors.h"
 #include "cli/backup_copy.h"
 #include "cli/keyspace_view.h"
 #include "cli/process.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::cli {
 namespace {
@@ -21,16 +23,40 @@ Result<std::uint32_t> ChooseRedisDatabase(const ClusterChoice& cluster,
                                           const BackupManifest& manifest,
                                           const BackedUpKeyspace& from) {
   COT_ASSIGN(const Json map, NewestMap(cluster, "/keyspaces", kChangePatience));
-  std::set<std::int64_t> taken;
-  for (const Json& each : map["keyspaces"].items()) taken.insert(each["redis_database"].Int());
-  std::int64_t number = from.declared["redis_database"].Int();
-  if (taken.contains(number)) {
+  std::set<std::uint32_t> taken;
+  for (const Json& each : map["keyspaces"].items()) taken.insert(RedisDatabaseOf(each));
+  std::uint32_t number = RedisDatabaseOf(from.declared);
+  if (number != keyspace::kNoRedisDatabase && taken.contains(number)) {
     for (const BackedUpKeyspace& each : manifest.keyspaces)
-      taken.insert(each.declared["redis_database"].Int());
+      taken.insert(RedisDatabaseOf(each.declared));
     number = 0;
     while (taken.contains(number)) ++number;
   }
-  return static_cast<std::uint32_t>(number);
+  return number;
+}
+
+Status SetRedisDatabase(const ClusterChoice& cluster, const std::string& name,
+                        std::uint32_t number) {
+  Json body = Json::Object();
+  body.Set("redis_database", number == keyspace::kNoRedisDatabase ? Json() : Json(number));
+  COT_TRY(AskCluster(cluster,
+                     {.method = "POST", .path = "/keyspaces/" + name, .body = body.ToText()},
+                     kChangePatience));
+  return Ok();
+}
+
+/// Gives a restored keyspace the Redis database that it had. The `redis` keyspace that every new
+/// cluster has gives its number up while it is empty; any other owner makes this fail.
+Status ReclaimRedisDatabase(const BackupCopy& copy, const std::string& name, std::uint32_t number) {
+  const Result<Json> stock = DeclaredKeyspace(copy.cluster, keyspace::kRedisKeyspace);
+  if (number != keyspace::kNoRedisDatabase && stock && RedisDatabaseOf(*stock) == number) {
+    COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *stock, nullptr));
+    if (held.digest().records + held.digest().passing != 0) return Fail(errors::kNotEmpty);
+    COT_TRY(SetRedisDatabase(copy.cluster, keyspace::kRedisKeyspace, keyspace::kNoRedisDatabase));
+    fmt::print(stderr, "Note: the empty keyspace '{}' gives Redis database {} to '{}'.\n",
+               keyspace::kRedisKeyspace, number, name);
+  }
+  return SetRedisDatabase(copy.cluster, name, number);
 }
 
 /// Makes the keyspace that a backup goes into, or finds it empty. Errors: kNotEmpty, and those of
@@ -71,7 +97,7 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
     promise.copies = std::min(promise.copies, promise.replicas - 1);
   }
   if (there) {  // clients of this cluster go on selecting the same number
-    promise.redis_database = static_cast<std::uint32_t>((*there)["redis_database"].Int());
+    promise.redis_database = RedisDatabaseOf(*there);
   } else if (name == from.name) {
     COT_ASSIGN(promise.redis_database, ChooseRedisDatabase(spec.cluster, backup.manifest, from));
   }
@@ -108,6 +134,11 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                         .cluster = spec.cluster,
                         .prefix = prefix,
                         .progress = TellProgress("Restoring")};
+  // A number that this cluster's clients may be using stays, unless it is only the default's.
+  const Result<Json> before = DeclaredKeyspace(spec.cluster, name);
+  const bool keeps_number =
+      before && (spec.replace || (RedisDatabaseOf(*before) != keyspace::kNoRedisDatabase &&
+                                  name != keyspace::kRedisKeyspace));
   COT_TRY(Prepare(spec, copy, backup, from, name));
   COT_ASSIGN(const Json declared, DeclaredKeyspace(spec.cluster, name));
   const BackupCopy reading{.session = session,
@@ -127,10 +158,13 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
   const Status copied = CopyIn(copy, backup, from, name, compare);
   EndProgress();
   COT_TRY(copied);
-  const std::int64_t database = declared["redis_database"].Int();
-  if (name == from.name && database != from.declared["redis_database"].Int()) {
-    fmt::print(stderr, "Warning: '{}' was Redis database {} and is database {} in this cluster.\n",
-               name, from.declared["redis_database"].Int(), database);
+  const std::uint32_t had = RedisDatabaseOf(from.declared), has = RedisDatabaseOf(declared);
+  if (name == from.name && has != had &&
+      (keeps_number || !ReclaimRedisDatabase(reading, name, had))) {
+    fmt::print(stderr,
+               "Warning: '{0}' was Redis database {1} and is database {2} in this cluster. "
+               "`coterie keyspace alter {0} --redis-database N` changes that.\n",
+               name, keyspace::RedisDatabaseText(had), keyspace::RedisDatabaseText(has));
   }
   return fmt::format(
       "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),

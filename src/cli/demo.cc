@@ -18,10 +18,15 @@ constexpr int kNodesMax = 9;
 constexpr Duration kStopGrace = 5s;
 constexpr Duration kCertificatesLast = std::chrono::days(365);
 
-/// What a demo comes with beside `main`.
+/// The keyspaces of a demo without --production-defaults.
 constexpr std::string_view kDefaultKeyspaces[] = {
+    "main:redis-database=1",
     "cart:replication=leaderless:replicas=3:read=1:write=1:conflict=crdt:redis-database=0",
     "lock:replication=paxos:replicas=3:redis-database=2"};
+/// They replace the examples of doors.inc, which use the keyspaces above.
+constexpr std::string_view kProductionRedisExamples =
+    "redis-cli{tls}{certs} -h {host} SET visits 1\n"
+    "redis-cli{tls}{certs} -h {host} INCR visits\n";
 
 /// "127.0.0.1" and 2 give "127.0.0.3". Error kInvalidArgument unless all of it is loopback.
 Result<std::string> AddressAfter(const std::string& first, int distance) {
@@ -70,6 +75,7 @@ Result<DemoState> PlanDemo(const DemoOptions& options) {
   state.executable = options.executable.empty() ? SelfExecutable() : options.executable;
   state.first_address = FirstAddressOf(options);
   state.tls = options.tls;
+  state.production_defaults = options.production_defaults;
   state.made = options.nodes;
   // Before anything is made on disk.
   COT_TRY(AddressAfter(state.first_address, 0));
@@ -105,6 +111,13 @@ Result<bool> TakeEarlierDemo(DemoState& state) {
                 fmt::format("{} holds the data of {} nodes, not of {}; name another directory.",
                             state.dir, earlier->nodes.size(), state.nodes.size()));
   }
+  if (state.production_defaults && !earlier->production_defaults) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("{} holds a demo that was created without --production-defaults. "
+                            "Omit the option, or choose another directory.",
+                            state.dir));
+  }
+  state.production_defaults = earlier->production_defaults;
   if (!earlier->Changed()) return false;
   state.tls = earlier->tls;
   state.first_address = earlier->first_address;
@@ -181,7 +194,7 @@ Status WriteConfigs(const DemoState& state, const DemoOptions& options) {
   for (const DemoNode& node : state.nodes) {
     node::NodeConfig config = ConfigOf(state, node);
     config.members = members;
-    config.default_keyspaces = keyspaces;
+    if (!state.production_defaults) config.default_keyspaces = keyspaces;
     config.log_level = options.log_level;
     COT_TRY(WriteConfig(node, config));
   }
@@ -242,6 +255,20 @@ Status WaitReady(const std::vector<DemoNode>& nodes, Duration limit,
                                                 late == nullptr ? "" : LastWords(late->log_path)));
 }
 
+/// A node is ready once `main` serves, but `redis` elects its leader separately. A cluster that
+/// stays unhealthy is still started, so that `coterie status` can say why.
+void WaitHealthy(const std::vector<DemoNode>& nodes, Duration limit,
+                 const std::function<bool()>& interrupted) {
+  std::vector<AdminRequest> requests;
+  requests.reserve(nodes.size());
+  for (const DemoNode& node : nodes) requests.push_back({node.admin(), "GET", "/healthz", "", ""});
+  const auto healthy = [](const Result<Json>& answer) { return answer.has_value(); };
+  for (const Instant until = MonotonicNow() + limit; MonotonicNow() < until && !interrupted();) {
+    if (std::ranges::all_of(CallAdmin(requests, 2s), healthy)) return;
+    SleepFor(25ms);
+  }
+}
+
 void StopProcesses(const DemoState& state) {
   // All of them get the signal before any is waited for.
   for (const DemoNode& node : state.nodes) (void)RequestStop(node.process);
@@ -273,6 +300,7 @@ Status LaunchAndWait(DemoState& state, const DemoOptions& options,
   }
   COT_TRY(SaveDemo(state));
   COT_TRY(WaitReady(state.nodes, options.ready_within, interrupted));
+  if (state.production_defaults) WaitHealthy(state.nodes, options.ready_within, interrupted);
   return RememberDemo(state.dir);
 }
 
@@ -409,7 +437,7 @@ std::string LastWords(const std::string& log_path) {
   }
   std::string words = with_code.empty() ? last : with_code;
   // Who quotes it has an outcome and a hint of its own.
-  for (const std::string_view end : {" (not applied). Hint:", " (outcome unknown). Hint:"}) {
+  for (const std::string_view end : {" (not applied)", " (outcome unknown)"}) {
     words.resize(std::min(words.find(end), words.size()));
   }
   return words;
@@ -424,11 +452,12 @@ std::string ExamplesOf(const door::DoorInfo& door, const DemoState& state) {
     all += (all.empty() ? "" : ",") + ToText(node.at(door.name));
   }
   const DemoNode& first = state.nodes.front();
-  const std::string filled =
-      fmt::format(fmt::runtime(door.examples), fmt::arg("host", first.host),
-                  fmt::arg("at", ToText(first.at(door.name))), fmt::arg("all", all),
-                  fmt::arg("tls", state.tls ? " --tls" : ""), fmt::arg("s", state.tls ? "s" : ""),
-                  fmt::arg("certs", state.tls ? " $CERTS" : ""));
+  const bool replaced = state.production_defaults && door.name == "redis";
+  const std::string filled = fmt::format(
+      fmt::runtime(replaced ? kProductionRedisExamples : door.examples),
+      fmt::arg("host", first.host), fmt::arg("at", ToText(first.at(door.name))),
+      fmt::arg("all", all), fmt::arg("tls", state.tls ? " --tls" : ""),
+      fmt::arg("s", state.tls ? "s" : ""), fmt::arg("certs", state.tls ? " $CERTS" : ""));
   std::string text;
   std::string_view rest = filled;
   while (!rest.empty()) {
@@ -460,9 +489,9 @@ std::string DemoBanner(const DemoState& state) {
   for (const door::DoorInfo& door : door::kDoors) text += ExamplesOf(door, state);
   text += fmt::format(
       "  look    {0} status\n"
-      "          {0} keyspace list                 (and: keyspace explain cart)\n"
+      "          {0} keyspace list                 (and: keyspace explain {2})\n"
       "  grow    {0} node add                      (then: node drain n{1} --wait)\n",
-      state.executable, state.made + 1);
+      state.executable, state.made + 1, state.production_defaults ? "redis" : "cart");
   if (state.nodes.size() > 1) {
     const std::string& last = state.nodes.back().name;
     text += fmt::format(

@@ -19,6 +19,7 @@ struct DemoOptions {
   std::string first_address;  ///< node i listens on the i-th from it; "": as before, or 127.0.0.1
   std::string executable;     ///< of the nodes; "" is this program
   bool tls = false;
+  bool production_defaults = false;  ///< the keyspaces of `coterie start`, not the demo's own
   int sites = 0;  ///< failure domains s1, s2, ... that the nodes are dealt to, in order; 0: none
   bool end_with_parent = false;
   Duration ready_within = 30s;

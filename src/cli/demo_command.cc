@@ -132,27 +132,30 @@ int StartCommand(const DemoCommandOptions& options) {
 }  // namespace
 
 void AddDemo(Command& app, Run& run) {
-  Command* command =
-      app.AddSubcommand("demo", "Run a cluster on this machine: real processes, own data.");
+  Command* command = app.AddSubcommand("demo", "Run a local cluster for trying Coterie.");
   const auto options = std::make_shared<DemoCommandOptions>();
-  command->AddOption("--nodes", options->demo.nodes, "how many nodes")
+  command->AddOption("--nodes", options->demo.nodes, "the number of nodes")
       ->ShowDefault()
       ->InRange(1, 9);
-  command->AddOption("--dir", options->dir,
-                     "keep configuration, data and logs there (default: a temporary directory)");
+  command->AddOption(
+      "--dir", options->dir,
+      "keep configuration, data and logs in this directory (default: a temporary directory)");
   command->AddOption(
       "--first-address", options->demo.first_address,
-      "node i listens on the i-th address from this one (default 127.0.0.1, or where it was)");
+      "the first node's address; the others follow it (default: as before, or 127.0.0.1)");
   command
       ->AddOption("--sites", options->demo.sites,
-                  "deal the nodes to so many sites (failure domains s1, s2 ...), for multi-leader "
-                  "and primary keyspaces")
+                  "spread the nodes over this many sites (failure domains s1, s2 ...), for "
+                  "multi-leader and primary keyspaces")
       ->InRange(1, 9);
   command->AddFlag("--tls", options->demo.tls,
-                   "with certificates: TLS at every port, and nobody else is served");
+                   "create certificates, and require TLS and a client certificate on every port");
+  command->AddFlag("--production-defaults", options->demo.production_defaults,
+                   "create the keyspaces that `coterie start` creates (Redis database 0 is a Raft "
+                   "keyspace) instead of the example keyspaces cart and lock");
   command->AddFlag("--detach", options->detach, "return when all nodes are ready");
   command->AddFlag("--stop", options->stop, "stop the running demo")->Excludes("--detach");
-  command->AddFlag("--list", options->list, "show the demos that were not stopped")
+  command->AddFlag("--list", options->list, "list the running demos")
       ->Excludes("--detach")
       ->Excludes("--stop");
   AddOutput(*command, options->format);

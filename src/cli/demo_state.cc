@@ -79,6 +79,7 @@ Json ToJson(const DemoState& state) {
       .Set("executable", state.executable)
       .Set("first_address", state.first_address)
       .Set("tls", state.tls)
+      .Set("production_defaults", state.production_defaults)
       .Set("certs", state.CertsOf(DemoState::kClientHolder))
       .Set("made", state.made)
       .Set("nodes", std::move(nodes));
@@ -98,6 +99,7 @@ Result<DemoState> DemoStateFromJson(const Json& document) {
   if (state.first_address.empty() && !state.nodes.empty()) {
     state.first_address = state.nodes.front().host;
   }
+  state.production_defaults = document["production_defaults"].Bool();
   state.made =
       std::max(static_cast<int>(document["made"].Int()), static_cast<int>(state.nodes.size()));
   if (state.dir.empty() || state.nodes.empty()) {
@@ -151,9 +153,9 @@ Result<DemoState> FindDemo(const std::optional<std::string>& dir) {
   if (demos.size() == 1) return std::move(demos.front());
   std::vector<std::string> dirs;
   for (const DemoState& demo : demos) dirs.push_back(demo.dir);
-  return Fail(
-      ErrorCode::kInvalidArgument,
-      fmt::format("There are {} demos: name one with --dir: {}.", dirs.size(), Listed(dirs)));
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("{} demos are running; choose one with --dir. They are in {}.",
+                          dirs.size(), Listed(dirs)));
 }
 
 Status RememberDemo(const std::string& dir) {

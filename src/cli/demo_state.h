@@ -38,9 +38,10 @@ struct DemoState {
   bool temporary = false;  ///< the directory goes when the demo is stopped
   bool stopped = false;    ///< as a whole, by `coterie demo --stop` or Ctrl-C
   std::string executable;
-  std::string first_address;  ///< of n1
-  bool tls = false;           ///< with an authority of its own, in `certs` below `dir`
-  int made = 0;               ///< nodes ever, those that have left included: names are not reused
+  std::string first_address;         ///< of n1
+  bool tls = false;                  ///< with an authority of its own, in `certs` below `dir`
+  bool production_defaults = false;  ///< as DemoOptions had it at the first start
+  int made = 0;  ///< nodes ever, those that have left included: names are not reused
   std::vector<DemoNode> nodes;
 
   const DemoNode* Find(std::string_view name) const;

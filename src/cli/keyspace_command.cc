@@ -16,6 +16,7 @@
 #include "cli/cluster_nodes.h"
 #include "cli/command.h"
 #include "cli/exit_code.h"
+#include "cli/keyspace_text.h"
 #include "cli/keyspace_view.h"
 #include "cli/listed.h"
 #include "cli/output_format.h"
@@ -27,6 +28,7 @@
 #include "keyspace/events.h"
 #include "keyspace/proofs.h"
 #include "keyspace/read_consistency.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/streams.h"
 
 namespace coterie::cli {
@@ -60,19 +62,18 @@ struct KeyspaceOptions {
   std::uint32_t write = 0;
   std::uint32_t shards = 0;
   bool colocated = false;
-  std::uint32_t redis_database = 0;
-  bool redis_database_given = false;
+  std::string redis_database;
+  bool replicas_given = false;
   bool yes = false;
 };
 
-/// The promise that the flags declare. Errors: kInvalidArgument, kPromiseContradiction.
-Result<keyspace::Promise> Declared(const KeyspaceOptions& options) {
+/// What the flags say, without the defaults. Error kInvalidArgument.
+Result<keyspace::Promise> FromFlags(const KeyspaceOptions& options) {
   keyspace::Promise promise{.name = options.name,
                             .replicas = options.replicas,
                             .read = options.read,
                             .write = options.write,
                             .shards = options.shards,
-                            .redis_database = options.redis_database,
                             .copies = options.copies,
                             .split_at = options.split_at};
   if (!options.replication.empty()) {
@@ -96,6 +97,15 @@ Result<keyspace::Promise> Declared(const KeyspaceOptions& options) {
   if (options.model == "stream") promise.partition = keyspace::kByStream;
   if (options.model == "events") promise.partition = keyspace::kByAggregate;
   if (options.colocated) promise.write = 1;
+  if (!options.redis_database.empty()) {
+    COT_ASSIGN(promise.redis_database, ParseRedisDatabase(options.redis_database));
+  }
+  return promise;
+}
+
+/// The promise that the flags declare. Errors: kInvalidArgument, kPromiseContradiction.
+Result<keyspace::Promise> Declared(const KeyspaceOptions& options) {
+  COT_ASSIGN(keyspace::Promise promise, FromFlags(options));
   return keyspace::Complete(std::move(promise));
 }
 
@@ -200,7 +210,10 @@ int Create(const KeyspaceOptions& options) {
   }
   const Result<keyspace::Promise> promise = Declared(options);
   if (!promise) return Complain(promise.error());
-  std::string declaration = DeclarationOf(*promise, options.redis_database_given);
+  // The default number of replicas, and the quorums with it, depend on the cluster's size.
+  keyspace::Promise asked = options.replicas_given ? *promise : *FromFlags(options);
+  if (!options.replicas_given) asked.replicas = 0;
+  std::string declaration = DeclarationOf(asked, !options.redis_database.empty());
   if (!options.read_level.empty()) {
     declaration.pop_back();
     declaration += fmt::format(",\"read_level\":{}}}", Json(options.read_level).ToText());
@@ -220,9 +233,10 @@ int Create(const KeyspaceOptions& options) {
     fmt::print("{}\n", created->ToText());
     return first_stream ? CreateFirstStream(options) : kExitOk;
   }
-  fmt::print("Created {}: {}; redis database {}.\n", promise->name, keyspace::Summary(*promise),
-             (*created)["redis_database"].Int());
-  for (const std::string& note : keyspace::Explain(*promise).notes) fmt::print("Note: {}\n", note);
+  const keyspace::Promise actual = PromiseFromJson(*created).value_or(*promise);
+  fmt::print("Created {}: {}; redis database {}.\n", actual.name, keyspace::Summary(actual),
+             keyspace::RedisDatabaseText(RedisDatabaseOf(*created)));
+  for (const std::string& note : keyspace::Explain(actual).notes) fmt::print("Note: {}\n", note);
   return first_stream ? CreateFirstStream(options) : kExitOk;
 }
 
@@ -385,8 +399,9 @@ void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
     Option* const option = command.AddOption(flag, field, help);
     return declares ? option : option->Needs(replication);
   };
-  part("--replicas", options.replicas, "copies of each value (N); multi-leader: in each site")
-      ->ShowDefault();
+  part("--replicas", options.replicas,
+       "number of replicas (N), for multi-leader in each site (default 3; 1 on a one-node cluster)")
+      ->OnValue([&options](const std::string&) { options.replicas_given = true; });
   part("--read", options.read, "leaderless: copies that a read waits for (R; default a majority)");
   part("--write", options.write,
        "leaderless: copies that a write waits for (W; default a majority)");
@@ -413,8 +428,8 @@ void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
   part("--split-at", options.split_at, "partition range: the keys at which further shards begin")
       ->Delimiter(',');
   part("--redis-database", options.redis_database,
-       "the number that Redis clients SELECT (default the lowest that is free)")
-      ->OnValue([&options](const std::string&) { options.redis_database_given = true; });
+       "the number that Redis clients SELECT, or none (default: the lowest free number)")
+      ->TypeName("N|none");
 }
 
 using Perform = int (*)(const KeyspaceOptions& options);

@@ -4,12 +4,18 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
+#include <vector>
 
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "node/host/config.h"
 
 namespace coterie::cli {
 namespace {
+
+constexpr char kEtcdKeyspaceName[] = "main";
 
 /// What stands before the next `separator`, taken off `rest` together with it.
 std::string_view Next(std::string_view& rest, char separator) {
@@ -49,7 +55,7 @@ Status SetPart(std::string name, std::string_view value, keyspace::Promise& prom
   } else if (name == "on_timeout") {
     COT_ASSIGN(promise.on_timeout, keyspace::ParseOnTimeout(value));
   } else if (name == "redis_database") {
-    COT_ASSIGN(promise.redis_database, ParseNumber(value));
+    COT_ASSIGN(promise.redis_database, ParseRedisDatabase(value));
   } else {
     return Fail(ErrorCode::kInvalidConfig, fmt::format("a keyspace has no '{}'", name));
   }
@@ -61,6 +67,7 @@ Status SetPart(std::string name, std::string_view value, keyspace::Promise& prom
 Result<keyspace::Promise> ParseKeyspace(std::string_view text) {
   keyspace::Promise promise;
   promise.name = Next(text, ':');
+  if (promise.name == kEtcdKeyspaceName) promise.redis_database = keyspace::kNoRedisDatabase;
   while (!text.empty()) {
     std::string_view part = Next(text, ':');
     const std::string_view name = Next(part, '=');
@@ -83,7 +90,34 @@ std::string KeyspaceText(const keyspace::Promise& promise) {
     text += fmt::format(":read={}:write={}:conflict={}:durability={}", promise.read, promise.write,
                         ToText(promise.conflict), ToText(promise.durability));
   }
-  return text + fmt::format(":shards={}:redis-database={}", promise.shards, promise.redis_database);
+  return text + fmt::format(":shards={}:redis-database={}", promise.shards,
+                            keyspace::RedisDatabaseText(promise.redis_database));
+}
+
+Result<std::uint32_t> ParseRedisDatabase(std::string_view text) {
+  if (text == "none") return keyspace::kNoRedisDatabase;
+  const Result<std::uint32_t> number = ParseNumber(text);
+  if (number && *number <= keyspace::kRedisDatabaseMax) return number;
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("Redis database '{}' is invalid: use a number from 0 to {}, or none.",
+                          text, keyspace::kRedisDatabaseMax));
+}
+
+void AddProductionKeyspaces(node::NodeConfig& config) {
+  if (!config.join.empty()) return;
+  std::vector<keyspace::Promise>& all = config.default_keyspaces;
+  const auto lists = [&all](std::string_view name) {
+    return std::ranges::find(all, name, &keyspace::Promise::name) != all.end();
+  };
+  const bool has_zero = std::ranges::find(all, 0U, &keyspace::Promise::redis_database) != all.end();
+  if (config.listen.contains("redis") && !has_zero && !lists(keyspace::kRedisKeyspace)) {
+    const auto replicas =
+        static_cast<std::uint32_t>(std::clamp<std::size_t>(config.members.size(), 1, 3));
+    all.push_back({.name = keyspace::kRedisKeyspace, .replicas = replicas});
+  }
+  if (!lists(kEtcdKeyspaceName)) {
+    all.push_back({.name = kEtcdKeyspaceName, .redis_database = keyspace::kNoRedisDatabase});
+  }
 }
 
 }  // namespace coterie::cli

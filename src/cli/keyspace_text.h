@@ -1,10 +1,15 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
 #include "keyspace/promise.h"
+
+namespace coterie::node {
+struct NodeConfig;
+}
 
 namespace coterie::cli {
 
@@ -14,5 +19,12 @@ namespace coterie::cli {
 Result<keyspace::Promise> ParseKeyspace(std::string_view text);
 /// The word that says `promise`. Parts that do not apply to its kind are left out.
 std::string KeyspaceText(const keyspace::Promise& promise);
+
+/// "3", or "none" for keyspace::kNoRedisDatabase. Error kInvalidArgument.
+Result<std::uint32_t> ParseRedisDatabase(std::string_view text);
+
+/// Completes the keyspaces of a new cluster, where `default_keyspaces` does not say otherwise:
+/// Redis database 0 is a Raft keyspace of its own, and `main` has no Redis database.
+void AddProductionKeyspaces(node::NodeConfig& config);
 
 }  // namespace coterie::cli

@@ -9,6 +9,7 @@
 
 #include "cli/listed.h"
 #include "keyspace/proofs.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 
 namespace coterie::cli {
@@ -73,7 +74,7 @@ std::string KeyspaceTable(const Json& keyspaces) {
                     promise["replicas"].Int(), promise["read"].Int(), promise["write"].Int(),
                     promise["conflict"].Text() == "none" ? "-" : promise["conflict"].Text(),
                     promise["durability"].Text(), keyspace["shards"].items().size(),
-                    keyspace["redis_database"].Int(),
+                    keyspace::RedisDatabaseText(RedisDatabaseOf(keyspace), "-"),
                     ReplicasText(keyspace["shards"]) + LeadershipText(keyspace["shards"]));
     text += Wrapped(line, kReplicasColumn) + "\n";
   }
@@ -84,10 +85,9 @@ std::string KeyspaceTable(const Json& keyspaces) {
 
 std::string DeclarationOf(const keyspace::Promise& promise, bool name_database) {
   Json body = Json::Object();
-  body.Set("name", promise.name)
-      .Set("replication", ToText(promise.replication))
-      .Set("replicas", promise.replicas)
-      .Set("read", promise.read)
+  body.Set("name", promise.name).Set("replication", ToText(promise.replication));
+  if (promise.replicas != 0) body.Set("replicas", promise.replicas);
+  body.Set("read", promise.read)
       .Set("write", promise.write)
       .Set("conflict", ToText(promise.conflict))
       .Set("durability", ToText(promise.durability))
@@ -102,8 +102,16 @@ std::string DeclarationOf(const keyspace::Promise& promise, bool name_database) 
     for (const std::string& key : promise.split_at) keys.Push(key);
     body.Set("partition", ToText(promise.partition)).Set("split_at", std::move(keys));
   }
-  if (name_database) body.Set("redis_database", promise.redis_database);
+  if (name_database) {
+    const bool none = promise.redis_database == keyspace::kNoRedisDatabase;
+    body.Set("redis_database", none ? Json() : Json(promise.redis_database));
+  }
   return body.ToText();
+}
+
+std::uint32_t RedisDatabaseOf(const Json& keyspace) {
+  const Json& number = keyspace["redis_database"];
+  return number.IsNull() ? keyspace::kNoRedisDatabase : static_cast<std::uint32_t>(number.Int());
 }
 
 Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
@@ -149,7 +157,7 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
       promise.shards = static_cast<std::uint32_t>(promise.split_at.size()) + 1;
     }
   }
-  promise.redis_database = number(keyspace["redis_database"]);
+  promise.redis_database = RedisDatabaseOf(keyspace);
   return keyspace::Complete(std::move(promise));
 }
 

@@ -19,7 +19,11 @@ std::string KeyspaceTable(const Json& keyspaces);
 Result<keyspace::Promise> PromiseFromJson(const Json& keyspace);
 /// The body of POST /keyspaces that declares it. A database that is not named is the lowest that is
 /// free.
+/// With 0 replicas, the cluster chooses their number.
 std::string DeclarationOf(const keyspace::Promise& promise, bool name_database);
+
+/// The Redis database of a keyspace as the admin API describes it, or keyspace::kNoRedisDatabase.
+std::uint32_t RedisDatabaseOf(const Json& keyspace);
 /// With the tests that stand behind its rows. Requires: it is of that promise.
 Json ToJson(const keyspace::Explanation& explanation, const keyspace::Promise& promise);
 

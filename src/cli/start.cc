@@ -12,6 +12,7 @@
 #include "cli/config.h"
 #include "cli/exit_code.h"
 #include "cli/json.h"
+#include "cli/keyspace_text.h"
 #include "cli/output_format.h"
 #include "cli/process.h"
 #include "cli/run_node.h"
@@ -100,6 +101,7 @@ int Start(const StartOptions& options) {
     if (kept) kept = WriteTextFile(config.data_dir + node::kJoinTokenFile, token);
     if (!kept) return Complain(kept.error());
   }
+  AddProductionKeyspaces(configuration->node);
   return RunNode(std::move(configuration->node), configuration->engine);
 }
 

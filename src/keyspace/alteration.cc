@@ -35,10 +35,6 @@ Status CheckKept(const Promise& before, const Promise& after) {
     return Stays("shards", before.shards, after.shards,
                  "keys are assigned to shards by hash; create another keyspace");
   }
-  if (after.redis_database != before.redis_database) {
-    return Stays("redis database", before.redis_database, after.redis_database,
-                 "clients are connected to it by that number");
-  }
   if (after.replicas < before.replicas && MovesSeldom(before)) {
     return Stays("replicas", before.replicas, after.replicas,
                  "the remaining replicas could include all faulty ones");

@@ -48,7 +48,7 @@ TEST(Altered, RefusesWhatKeysAreLaidOutBy) {
     after.shards *= 2;
     EXPECT_FALSE(Altered(before, after).has_value());
     after = before;
-    after.redis_database = 7;
+    after.redis_database = kRedisDatabaseMax + 1;
     EXPECT_FALSE(Altered(before, after).has_value());
   }
 }

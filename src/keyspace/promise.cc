@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -104,8 +105,8 @@ Status CheckRanges(const Promise& promise) {
         "{} shards is invalid: use at most {}, and a power of two for hash partitioning.",
         promise.shards, kShardsMax));
   }
-  if (promise.redis_database > kRedisDatabaseMax) {
-    return Contradiction(fmt::format("redis database {} against the range of 0 to {}.",
+  if (promise.redis_database > kRedisDatabaseMax && promise.redis_database != kNoRedisDatabase) {
+    return Contradiction(fmt::format("redis database {} is outside the range of 0 to {}.",
                                      promise.redis_database, kRedisDatabaseMax));
   }
   return Ok();

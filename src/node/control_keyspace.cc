@@ -1,15 +1,18 @@
 #include "node/control_keyspace.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
+#include "node/control/founding.h"
 #include "node/control/users_codec.h"
 #include "node/host/advertised.h"
 #include "node/host/join.h"
@@ -44,6 +47,28 @@ std::uint32_t SinceOf(const keyspace::Promise& promise) {
   if (keyspace::HasSites(promise)) return keyspace::kMultiLeaderSince;
   const auto* kind = keyspace::FindTraits(ToText(promise.replication));
   return kind != nullptr && kind->appointed ? kAppointedLeaders : 0;
+}
+
+/// The Redis database of `main` for AddMainEntry. nullopt: these keyspaces need no such entry.
+std::optional<std::uint32_t> MainEntryOf(const std::vector<keyspace::Promise>& keyspaces) {
+  const auto main = std::ranges::find(keyspaces, kMainKeyspace, &keyspace::Promise::name);
+  const std::uint32_t number = main == keyspaces.end() ? kLegacyMainDatabase : main->redis_database;
+  const bool unnumbered = std::ranges::any_of(keyspaces, [](const keyspace::Promise& promise) {
+    return promise.redis_database == keyspace::kNoRedisDatabase;
+  });
+  return unnumbered || number != kLegacyMainDatabase ? std::optional(number) : std::nullopt;
+}
+
+/// Whether a founder has reported a version that cannot apply AddMainEntry. One that is still down
+/// does not count: a majority must be able to start the cluster.
+bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
+                     const ControlKeyspace::KnownByAll& known_by_all) {
+  return std::ranges::any_of(founders, [&](const placement::NodeInfo& founder) {
+    placement::ClusterMap alone;
+    alone.nodes.emplace(founder.id, founder);
+    const std::uint32_t version = known_by_all(alone);
+    return version != 0 && version < keyspace::kOptionalRedisDatabaseSince;
+  });
 }
 }  // namespace
 
@@ -107,6 +132,10 @@ runtime::Task<Status> ControlKeyspace::AwaitVersion(std::uint32_t since, const c
 
 runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(SinceOf(promise), kOlderNodes, deadline));
+  if (promise.redis_database == keyspace::kNoRedisDatabase &&
+      state_.map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
+    promise.redis_database = 0;  // older nodes need a number: the lowest free one
+  }
   control::Command command;
   ToProto(promise, command.mutable_create_keyspace());
   auto done = co_await Propose(command.SerializeAsString(), deadline);
@@ -278,7 +307,14 @@ runtime::Task<Status> ControlKeyspace::Advance() {
       info.addresses = KnownAt(map->active_version, std::move(info.addresses));
       ToProto(info, command.mutable_bootstrap()->add_nodes());
     }
-    for (const auto& promise : config_.default_keyspaces) {
+    const std::optional<std::uint32_t> main_database = MainEntryOf(config_.default_keyspaces);
+    const bool has_entry = main_database && !HasOlderFounder(founders_, known_by_all_);
+    if (has_entry) AddMainEntry(*main_database, command.mutable_bootstrap());
+    for (keyspace::Promise promise : config_.default_keyspaces) {
+      if (promise.name == kMainKeyspace) continue;
+      if (!has_entry && promise.redis_database == keyspace::kNoRedisDatabase) {
+        promise.redis_database = 0;
+      }
       if (map->active_version >= SinceOf(promise)) {
         ToProto(promise, command.mutable_bootstrap()->add_keyspaces());
       } else {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::placement {
 
@@ -51,6 +52,7 @@ const Keyspace* ClusterMap::Find(std::string_view name) const {
 }
 
 const Keyspace* ClusterMap::FindDatabase(std::uint32_t redis_database) const {
+  if (redis_database == keyspace::kNoRedisDatabase) return nullptr;
   const auto found = std::ranges::find_if(keyspaces, [&](const auto& entry) {
     return entry.second.promise.redis_database == redis_database;
   });

@@ -10,6 +10,7 @@
 #include "door/admin/json_text.h"
 #include "door/admin/lost_records.h"
 #include "keyspace/explain.h"
+#include "keyspace/redis_database.h"
 #include "placement/drain.h"
 
 namespace coterie::door::admin {
@@ -149,7 +150,8 @@ std::string KeyspaceJson(const ClusterMap& map, const Keyspace& keyspace) {
   return fmt::format(
       R"({{"name":{},"replication":"{}","promise":{},"shards":[{}],"redis_database":{}{}}})",
       Quote(keyspace.promise.name), ToText(keyspace.promise.replication),
-      PromiseJson(keyspace.promise), shards, keyspace.promise.redis_database, partition);
+      PromiseJson(keyspace.promise), shards,
+      keyspace::RedisDatabaseText(keyspace.promise.redis_database, "null"), partition);
 }
 
 std::string KeyspacesJson(const ClusterMap& map) {

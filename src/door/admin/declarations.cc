@@ -3,12 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
 #include "door/admin/cluster_json.h"
 #include "door/admin/reply.h"
 #include "keyspace/alteration.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/control/alter_keyspace.h"
 #include "node/kind/kv_keyspace.h"
@@ -38,11 +40,34 @@ Task<Status> SetReadLevel(Declarer by, std::string name, std::string level) {
   return by.node->operators().Set({std::move(name), node::kReadLevelSetting}, std::move(level),
                                   by.deadline);
 }
+
+/// Error kUnimplemented if the cluster's version does not allow Redis databases to change or to be
+/// absent. It waits briefly, since the nodes of a new cluster have yet to report their versions.
+Task<Status> AwaitOptionalRedisDatabases(Declarer by) {
+  const Instant give_up = std::min(by.deadline, by.node->world().Now() + std::chrono::seconds(3));
+  while (by.control->map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
+    const bool notified = co_await by.control->changed().WaitUntil(give_up);
+    if (!notified) {
+      co_return Fail(ErrorCode::kUnimplemented,
+                     "Changing or omitting a Redis database number needs cluster version 10. "
+                     "`coterie status` names the nodes to upgrade.");
+    }
+  }
+  co_return Ok();
+}
 }  // namespace
 
 Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
-  Result<Declaration> declared = ParseDeclaration(body);
+  const bool one_node = by.control->map()->nodes.size() == 1;
+  keyspace::Promise defaults;
+  if (one_node) defaults.replicas = 1;
+  Result<Declaration> declared = ParseDeclaration(body, std::move(defaults));
   if (!declared) co_return Refuse(declared.error());
+  if (one_node && declared->promise.replicas == 1 &&
+      declared->promise.ack == keyspace::Ack::kQuorum &&
+      keyspace::TraitsOf(declared->promise).appointed) {
+    declared->promise.ack = keyspace::Ack::kAsync;  // there is no second replica to wait for
+  }
   if (declared->promise.name.empty()) {
     co_return Refuse(ErrorCode::kInvalidArgument, "'name' is missing.");
   }
@@ -51,7 +76,7 @@ Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
   const Keyspace* const owner = before->FindDatabase(declared->promise.redis_database);
   if (declared->names_database && owner != nullptr) {
     co_return Refuse(ErrorCode::kPromiseContradiction,
-                     fmt::format("redis database {} against keyspace '{}', which has it.",
+                     fmt::format("redis database {} conflicts with keyspace '{}', which has it.",
                                  declared->promise.redis_database, owner->promise.name));
   }
   // Refused here, a contradiction costs no round of agreement.
@@ -59,6 +84,10 @@ Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
   if (!promise) co_return Refuse(promise.error());
   const auto level = node::CheckedReadLevel(*promise, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
+  if (promise->redis_database == keyspace::kNoRedisDatabase) {
+    const Status allowed = co_await AwaitOptionalRedisDatabases(by);
+    if (!allowed) co_return Refuse(allowed.error());
+  }
   const std::string name = promise->name;
   const Status created = co_await by.control->CreateKeyspace(std::move(*promise), by.deadline);
   if (!created) co_return Refuse(created.error());
@@ -90,6 +119,10 @@ Task<net::HttpResponse> DeclareAnew(Declarer by, std::string name, std::string b
   if (!to) co_return Refuse(to.error());
   const auto level = node::CheckedReadLevel(*to, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
+  if (to->redis_database != before.redis_database) {
+    const Status allowed = co_await AwaitOptionalRedisDatabases(by);
+    if (!allowed) co_return Refuse(allowed.error());
+  }
   if (*to != before) {
     const Status altered =
         co_await node::AlterKeyspace(by.control, &by.node->operators(), *to, by.deadline);

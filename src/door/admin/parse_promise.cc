@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -37,12 +38,23 @@ Status SetNumber(const element& value, std::string_view name, std::uint32_t& fie
   return Ok();
 }
 
+Status SetRedisDatabase(const element& value, std::uint32_t& field) {
+  std::string_view text;
+  if (value.is_null() || (value.get(text) == simdjson::SUCCESS && text == "none")) {
+    field = keyspace::kNoRedisDatabase;
+    return Ok();
+  }
+  if (SetNumber(value, "redis_database", field) && field != keyspace::kNoRedisDatabase) return Ok();
+  return Bad(fmt::format("'redis_database' must be a number from 0 to {}, or none.",
+                         keyspace::kRedisDatabaseMax));
+}
+
 Status SetMember(std::string_view name, const element& value, keyspace::Promise& promise) {
   if (name == "replicas") return SetNumber(value, name, promise.replicas);
   if (name == "read") return SetNumber(value, name, promise.read);
   if (name == "write") return SetNumber(value, name, promise.write);
   if (name == "shards") return SetNumber(value, name, promise.shards);
-  if (name == "redis_database") return SetNumber(value, name, promise.redis_database);
+  if (name == "redis_database") return SetRedisDatabase(value, promise.redis_database);
   if (name == "copies") return SetNumber(value, name, promise.copies);
   if (name == "split_at") {
     simdjson::dom::array keys;

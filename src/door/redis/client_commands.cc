@@ -5,6 +5,7 @@
 
 #include "door/redis/door_state.h"
 #include "door/redis/wire/text.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -62,8 +63,9 @@ std::string Describe(const DoorState& door, Connection& client) {
       "qbuf-free={} omem={} tot-mem={} events=r cmd={} user={} redir={} resp={} lib-name={} "
       "lib-ver={}{}\n",
       client.id, client.peer, client.name, Seconds(now - client.since),
-      Seconds(now - client.last_command_at), FlagsOf(client), client.database,
-      client.channels.size(), client.patterns.size(), client.shard_channels.size(),
+      Seconds(now - client.last_command_at), FlagsOf(client),
+      keyspace::SignedRedisDatabase(client.database), client.channels.size(),
+      client.patterns.size(), client.shard_channels.size(),
       client.queueing() ? static_cast<std::int64_t>(client.queued()) : -1, client.input_bytes(),
       client.input_capacity() - client.input_bytes(), client.output_bytes(),
       sizeof(Connection) + client.input_capacity() + client.output_bytes(),

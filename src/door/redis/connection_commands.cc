@@ -11,6 +11,7 @@
 #include "door/redis/migration.h"
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/text.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -308,8 +309,9 @@ runtime::Task<std::string> Connection::WithLocals(std::string exec, std::vector<
 bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) {
   RefreshKeyspace();
   if (context_.keyspace == nullptr) {
-    reply.Error(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
-                      fmt::format("No keyspace has database {}.", database)});
+    reply.Error(Error{
+        ErrorCode::kNoKeyspace, Outcome::kNotApplied,
+        fmt::format("No keyspace has database {}.", keyspace::SignedRedisDatabase(database))});
     Refused(row);
     return false;
   }

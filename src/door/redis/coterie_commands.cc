@@ -6,6 +6,7 @@
 #include "door/redis/wire/text.h"
 #include "keyspace/explain.h"
 #include "keyspace/read_consistency.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "node/control/control.h"
 #include "node/route/client_session.h"
@@ -53,7 +54,8 @@ const placement::Keyspace* Current(Connection& connection, Reply& reply) {
   connection.RefreshKeyspace();
   if (connection.context().keyspace == nullptr)
     reply.Error(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
-                      fmt::format("No keyspace has database {}.", connection.database)});
+                      fmt::format("No keyspace has database {}.",
+                                  keyspace::SignedRedisDatabase(connection.database))});
   return connection.context().keyspace;
 }
 
@@ -137,7 +139,7 @@ void TellKeyspace(Connection& connection, Reply& reply) {
   reply.Bulk("name");
   reply.Bulk(keyspace->promise.name);
   reply.Bulk("database");
-  reply.Integer(keyspace->promise.redis_database);
+  reply.Integer(keyspace::SignedRedisDatabase(keyspace->promise.redis_database));
   reply.Bulk("promise");
   reply.Bulk(keyspace::Summary(keyspace->promise));
   reply.Bulk("shards");

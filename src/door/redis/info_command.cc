@@ -10,6 +10,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/range_kind.h"
+#include "keyspace/redis_database.h"
 #include "node/control/control.h"
 #include "node/kind/lanes.h"
 
@@ -79,8 +80,10 @@ std::uint64_t KeysOf(DoorState& door, const placement::ClusterMapPtr& map,
 std::string KeyspaceLines(DoorState& door) {
   const placement::ClusterMapPtr map = door.directory.map();
   std::map<std::uint32_t, std::uint64_t> keys;
-  for (const auto& [name, keyspace] : map->keyspaces)
-    keys[keyspace.promise.redis_database] += KeysOf(door, map, keyspace);
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    const std::uint32_t database = keyspace.promise.redis_database;
+    if (database != keyspace::kNoRedisDatabase) keys[database] += KeysOf(door, map, keyspace);
+  }
   std::string text;
   for (const auto& [database, count] : keys)
     if (count > 0) text += fmt::format("db{}:keys={},expires=0,avg_ttl=0\r\n", database, count);

@@ -21,6 +21,7 @@ namespace coterie::door::redis {
 namespace {
 
 constexpr std::size_t kRefusedBytesMax = 1u << 20;
+constexpr std::string_view kEtcdKeyspace = "main";
 
 /// Operators are told of slow commands on the first lane.
 CommandRecords::NoteSlow NoteSlowOf(const std::shared_ptr<const LanePlace>& place) {
@@ -45,6 +46,20 @@ bool IsConditional(const Command& command, Words words) {
   return words.size() > 3 && std::ranges::any_of(words.subspan(3), [](std::string_view word) {
            return IsWord(word, "nx") || IsWord(word, "xx") || IsWord(word, "get");
          });
+}
+
+/// Closes the connections that selected a number which their keyspace has given up. The number may
+/// go to another keyspace, where their watches, blocked commands and caches would be wrong.
+void CloseRenumbered(DoorState& door, const placement::ClusterMap& before,
+                     const placement::ClusterMap& now) {
+  for (const auto& [name, was] : before.keyspaces) {
+    const std::uint32_t number = was.promise.redis_database;
+    const placement::Keyspace* const is = now.Find(name);
+    if (is == nullptr || is->promise.redis_database == number) continue;
+    for (const auto& [id, client] : door.connections) {
+      if (client->keyspace_name.empty() && client->database == number) client->Close();
+    }
+  }
 }
 
 }  // namespace
@@ -120,8 +135,11 @@ void DoorState::Tell(MetricSamples& out) const {
 
 runtime::Task<void> DoorState::SweepKeyspaces() {
   std::set<std::string, std::less<>> swept;
+  placement::ClusterMapPtr before = directory.map();
   for (;;) {
     const placement::ClusterMapPtr map = directory.map();
+    CloseRenumbered(*this, *before, *map);
+    before = map;
     for (const auto& [name, keyspace] : map->keyspaces) {
       const bool stored = KindOf(keyspace.promise) == kKv;
       if (stored && swept.insert(name).second) ordered.SweepExpired(name);
@@ -150,6 +168,8 @@ std::string DoorState::HintFor(const Command& command, const placement::ClusterM
   const placement::Keyspace* best = nullptr;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if ((command.kinds & KindOf(keyspace.promise)) == 0) continue;
+    // An application that follows the hint may send FLUSHDB, which would erase etcd's data.
+    if (name == kEtcdKeyspace) continue;
     if (map.FindDatabase(keyspace.promise.redis_database) != &keyspace) continue;
     if (best == nullptr || keyspace.promise.redis_database < best->promise.redis_database)
       best = &keyspace;

@@ -8,6 +8,7 @@
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
 #include "door/redis/wire/text.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -49,8 +50,8 @@ bool IsHidden(const Command& command) {
 void DoorState::TellMonitors(const redis::Connection& from, const Command& command, Words words) {
   if (IsHidden(command)) return;
   const std::int64_t us = clock::MiddleUs(world.DateNow());
-  std::string line =
-      fmt::format("+{}.{:06} [{} {}]", us / 1'000'000, us % 1'000'000, from.database, from.peer);
+  std::string line = fmt::format("+{}.{:06} [{} {}]", us / 1'000'000, us % 1'000'000,
+                                 keyspace::SignedRedisDatabase(from.database), from.peer);
   for (const std::string_view word : words) {
     line += ' ';
     AppendQuoted(line, word);

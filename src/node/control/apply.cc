@@ -10,6 +10,7 @@
 #include "access/revoke.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -17,6 +18,7 @@
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/expected.h"
+#include "node/control/founding.h"
 #include "node/control/users_codec.h"
 #include "placement/plan.h"
 
@@ -79,11 +81,16 @@ void PlaceVoters(ClusterMap& map) {
 /// Gives the promise a Redis database of its own: the one it asks for, or, if it did not choose,
 /// the lowest that is free.
 Status ChooseDatabase(const ClusterMap& map, keyspace::Promise& promise) {
+  if (promise.redis_database == keyspace::kNoRedisDatabase &&
+      map.active_version < keyspace::kOptionalRedisDatabaseSince) {
+    return Fail(ErrorCode::kUnimplemented,
+                "A keyspace without a Redis database needs cluster version 10.");
+  }
   const Keyspace* const other = map.FindDatabase(promise.redis_database);
   if (other == nullptr) return Ok();
   if (promise.redis_database != 0) {
     return Fail(ErrorCode::kPromiseContradiction,
-                fmt::format("redis database {} against keyspace '{}', which has it.",
+                fmt::format("redis database {} conflicts with keyspace '{}', which has it.",
                             promise.redis_database, other->promise.name));
   }
   while (map.FindDatabase(promise.redis_database) != nullptr) ++promise.redis_database;
@@ -136,12 +143,17 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
   promise.name = kMainKeyspace;
   promise.replicas = 0;
   promise.shards = 1;
-  promise.redis_database = 1;
+  promise.redis_database = kLegacyMainDatabase;
+  if (const auto entry = std::ranges::find_if(command.keyspaces(), IsMainEntry);
+      entry != command.keyspaces().end()) {
+    promise.redis_database = entry->redis_database();
+    map.active_version = keyspace::kOptionalRedisDatabaseSince;
+  }
   map.keyspaces.emplace(promise.name, Keyspace{promise, {Shard{kMainShard, Epoch(0), {}}}});
   PlaceVoters(map);
   // One that does not fit this cluster is left out; its owner can declare another.
   for (const control::Promise& wanted : command.keyspaces()) {
-    (void)CreateKeyspace(data, FromProto(wanted));
+    if (!IsMainEntry(wanted)) (void)CreateKeyspace(data, FromProto(wanted));
   }
   return Changed();
 }
@@ -151,16 +163,17 @@ ControlOutcome DropKeepingGrants(ControlData& data, const std::string& name) {
   if (found == data.map.keyspaces.end()) return Refused(ErrorCode::kNoKeyspace, name);
   if (name == kMainKeyspace) {
     return Refused(ErrorCode::kPromiseContradiction,
-                   "Dropping 'main' against the etcd door, which serves it.");
+                   "'main' cannot be dropped: etcd clients use it.");
   }
   const bool lists =
       name == keyspace::kStreamKeyspace && keyspace::HoldsStreams(found->second.promise);
   for (const auto& [other, keyspace] : data.map.keyspaces) {
     if (!lists || other == name || !keyspace::HoldsStreams(keyspace.promise)) continue;
-    return Refused(ErrorCode::kPromiseContradiction,
-                   fmt::format("Dropping '{}' against keyspace '{}', whose streams are listed "
-                               "there: drop that one first.",
-                               name, other));
+    return Refused(
+        ErrorCode::kPromiseContradiction,
+        fmt::format("'{}' cannot be dropped before keyspace '{}', whose streams are listed "
+                    "in it.",
+                    name, other));
   }
   ForgetShards(data, found->second);
   ForgetSettings(data, name);
@@ -279,7 +292,7 @@ Status CanLeave(const ClusterMap& map, NodeId id) {
         continue;
       }
       return Fail(ErrorCode::kPromiseContradiction,
-                  fmt::format("Draining the node against keyspace '{}': replicas of a pbft "
+                  fmt::format("Keyspace '{}' prevents draining the node: replicas of a pbft "
                               "keyspace move once all nodes run this version.",
                               name));
     }
@@ -519,7 +532,8 @@ Status Understands(const control::Command& command, std::uint32_t version) {
                (version < 2 && command.operation_case() == control::Command::kRaiseVersion) ||
                HasUnknownKinds(command.create_keyspace());
   for (const control::Promise& promise : command.bootstrap().keyspaces()) {
-    newer = newer || HasUnknownKinds(promise);
+    newer = newer || (IsMainEntry(promise) ? version < keyspace::kOptionalRedisDatabaseSince
+                                           : HasUnknownKinds(promise));
   }
   if (version < kAppointedLeaders) {
     newer = newer || command.has_change_leadership() || IsAppointed(command.create_keyspace());

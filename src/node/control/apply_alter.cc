@@ -9,6 +9,7 @@
 
 #include "keyspace/alteration.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
@@ -48,9 +49,12 @@ constexpr Part kParts[] = {PartOf<&Promise::replicas>("replicas"),
                            PartOf<&Promise::copies>("copies"),
                            PartOf<&Promise::on_timeout>("on_timeout")};
 constexpr std::string_view kRevision = "as_of";
+/// Not among kParts, whose values are cut to a byte. Nodes before version 10 refuse the name.
+constexpr std::string_view kRedisDatabasePart = "redis_database";
 
-/// The inverse of AlterationText. False: it is none.
-bool Change(std::string_view text, Promise& promise, std::uint64_t& revision) {
+/// The inverse of AlterationText, as cluster `version` reads it. False: it is none.
+bool Change(std::string_view text, std::uint32_t version, Promise& promise,
+            std::uint64_t& revision) {
   while (!text.empty()) {
     const std::string_view word = text.substr(0, text.find(' '));
     text.remove_prefix(std::min(word.size() + 1, text.size()));
@@ -64,6 +68,9 @@ bool Change(std::string_view text, Promise& promise, std::uint64_t& revision) {
     const auto* const part = std::ranges::find(kParts, name, &Part::name);
     if (name == kRevision) {
       revision = value;
+    } else if (name == kRedisDatabasePart && version >= keyspace::kOptionalRedisDatabaseSince &&
+               value <= keyspace::kNoRedisDatabase) {
+      promise.redis_database = static_cast<std::uint32_t>(value);
     } else if (part != std::end(kParts)) {
       part->set(promise, static_cast<std::uint32_t>(std::min<std::uint64_t>(value, 255)));
     } else {
@@ -106,6 +113,7 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
   for (const Part& part : kParts) {
     if (part.get(from) != part.get(to)) add(part.name, part.get(to));
   }
+  if (from.redis_database != to.redis_database) add(kRedisDatabasePart, to.redis_database);
   if (revision > 0) add(kRevision, revision);
   return text;
 }
@@ -139,15 +147,28 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   placement::Keyspace& keyspace = found->second;
   Promise wanted = keyspace.promise;
   std::uint64_t revision = 0;
-  if (!Change(command.value(), wanted, revision)) {
+  if (!Change(command.value(), data.map.active_version, wanted, revision)) {
     return Refused({ErrorCode::kMalformed, Outcome::kNotApplied, command.value()});
   }
   auto to = keyspace::Altered(keyspace.promise, std::move(wanted));
   if (!to) return Refused(std::move(to.error()));
   if (*to == keyspace.promise) return {};
+  const placement::Keyspace* const owner = data.map.FindDatabase(to->redis_database);
+  if (owner != nullptr && owner != &keyspace) {
+    return Refused({ErrorCode::kPromiseContradiction, Outcome::kNotApplied,
+                    fmt::format("Redis database {0} belongs to keyspace '{1}'. Free it first with "
+                                "`coterie keyspace alter {1} --redis-database none`.",
+                                to->redis_database, owner->promise.name)});
+  }
+  Promise renumbered = keyspace.promise;
+  renumbered.redis_database = to->redis_database;
+  if (*to == renumbered) {  // no replica or shard is affected
+    keyspace.promise = std::move(renumbered);
+    return {.status = Ok(), .node = {}, .changed = true};
+  }
   if (to->name == kMainKeyspace) {
     return Refused({ErrorCode::kPromiseContradiction, Outcome::kNotApplied,
-                    "Replicas of 'main' against its rule: every machine has one, up to seven "
+                    "The replicas of 'main' are fixed: every node has one, and up to seven "
                     "vote."});
   }
   const bool grows = to->replicas != keyspace.promise.replicas && keyspace::MovesSeldom(*to);

@@ -5,7 +5,9 @@
 #include <gtest/gtest.h>
 
 #include "base/random.h"
+#include "node/control/apply_alter.h"
 #include "node/control/expected.h"
+#include "node/control/founding.h"
 
 namespace coterie::node {
 namespace {
@@ -106,6 +108,56 @@ TEST_F(ControlApply, RedisDatabases) {
   EXPECT_EQ(data_.map.FindDatabase(2)->promise.name, "b");
   EXPECT_EQ(CodeOf(Create("c", Replication::kPaxos, 3, 2)), ErrorCode::kPromiseContradiction);
   EXPECT_EQ(CodeOf(Create("control", Replication::kPaxos, 3, 3)), ErrorCode::kKeyspaceExists);
+}
+
+// A number is given up or changed only from version 10 on, and never to one that is taken.
+TEST_F(ControlApply, RedisDatabasesChangeFromVersion10) {
+  constexpr std::uint32_t kNone = keyspace::kNoRedisDatabase;
+  const auto renumber = [this](const std::string& name, std::uint32_t number) {
+    keyspace::Promise to = data_.map.Find(name)->promise;
+    to.redis_database = number;
+    control::Command command;
+    command.mutable_change_setting()->set_keyspace(name);
+    command.mutable_change_setting()->set_name(kPromiseSetting);
+    command.mutable_change_setting()->set_value(AlterationText(data_.map.Find(name)->promise, to));
+    return command;
+  };
+  control::Command raise;
+  raise.set_raise_version(9);
+  ASSERT_TRUE(Do(raise).changed);
+  ASSERT_TRUE(Do(Create("a", keyspace::Replication::kLeaderless, 3)).changed);
+  EXPECT_EQ(CodeOf(renumber("main", kNone)), ErrorCode::kMalformed);  // as version 9 answers
+  EXPECT_FALSE(Do(Create("b", keyspace::Replication::kRaft, 3, kNone)).changed);
+
+  raise.set_raise_version(10);
+  ASSERT_TRUE(Do(raise).changed);
+  EXPECT_EQ(data_.map.FindDatabase(1)->promise.name, "main");
+  EXPECT_EQ(CodeOf(renumber("a", 1)), ErrorCode::kPromiseContradiction);
+  EXPECT_EQ(CodeOf(renumber("a", 1024)), ErrorCode::kPromiseContradiction);
+  EXPECT_TRUE(Do(renumber("main", kNone)).changed);
+  EXPECT_TRUE(Do(Create("b", keyspace::Replication::kRaft, 3, kNone)).changed);
+  EXPECT_EQ(data_.map.FindDatabase(kNone), nullptr);
+  EXPECT_TRUE(Do(renumber("a", 1)).changed);
+  EXPECT_TRUE(Do(renumber("b", 1023)).changed);
+  EXPECT_EQ(data_.map.FindDatabase(0), nullptr);
+  EXPECT_EQ(data_.map.FindDatabase(1)->promise.name, "a");
+  EXPECT_EQ(data_.map.FindDatabase(1023)->promise.name, "b");
+}
+
+// A first map in which `main` has no number is of version 10, and an older node stops at it.
+TEST_F(ControlApply, BootstrapWithMainEntry) {
+  control::Command command;
+  *command.mutable_bootstrap()->add_nodes() = NodeNamed(1, "n1");
+  ToProto(keyspace::Promise{.name = "redis", .replicas = 1},
+          command.mutable_bootstrap()->add_keyspaces());
+  AddMainEntry(keyspace::kNoRedisDatabase, command.mutable_bootstrap());
+  EXPECT_FALSE(Understands(command, 9).has_value());
+  EXPECT_TRUE(Understands(command, 10).has_value());
+  data_ = ControlData();
+  ASSERT_TRUE(Do(command).changed);
+  EXPECT_EQ(data_.map.active_version, 10U);
+  EXPECT_EQ(data_.map.FindDatabase(0)->promise.name, "redis");
+  EXPECT_EQ(data_.map.Find("main")->promise.redis_database, keyspace::kNoRedisDatabase);
 }
 
 // Shard ids are never given twice; a raft keyspace's first replicas are remembered as long as it

@@ -1,4 +1,5 @@
 #include "node/control/needed_keyspace.h"
+#include "keyspace/redis_database.h"
 
 #include <algorithm>
 #include <cstdint>
@@ -19,6 +20,7 @@ bool MayCome(const Error& error) {
 
 runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* control,
                                          keyspace::Promise promise, Instant deadline) {
+  promise.redis_database = keyspace::kNoRedisDatabase;
   for (;;) {
     const placement::ClusterMapPtr map = control->map();
     if (map->Find(promise.name) != nullptr) co_return Ok();

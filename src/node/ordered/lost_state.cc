@@ -8,6 +8,7 @@
 #include "base/coding.h"
 #include "base/json_quote.h"
 #include "etcd/rpc.pb.h"
+#include "keyspace/redis_database.h"
 #include "model/kv/import.h"
 #include "model/kv/range_reader.h"
 #include "node/host/config.h"
@@ -76,12 +77,12 @@ std::string ManifestOf(runtime::World& world, const std::string& cluster,
   const keyspace::Promise& promise = keyspace.promise;
   const std::string name = Quote(promise.name);
   constexpr std::int64_t kSecond = 1'000'000'000;
-  const std::string declared =
-      fmt::format(R"({{"name":{},"replication":"{}","promise":{{"replicas":{},)"
-                  R"("conflict":"{}","durability":"{}"}},)"
-                  R"("shards":[{{}}],"redis_database":{}}})",
-                  name, ToText(promise.replication), promise.replicas, ToText(promise.conflict),
-                  ToText(promise.durability), promise.redis_database);
+  const std::string declared = fmt::format(
+      R"({{"name":{},"replication":"{}","promise":{{"replicas":{},)"
+      R"("conflict":"{}","durability":"{}"}},)"
+      R"("shards":[{{}}],"redis_database":{}}})",
+      name, ToText(promise.replication), promise.replicas, ToText(promise.conflict),
+      ToText(promise.durability), keyspace::RedisDatabaseText(promise.redis_database, "null"));
   const std::string part = fmt::format(
       R"({{"file":"{}","moment":"revision {}","revision":{},"bytes":{},"records":{},"passing":{},)"
       R"("sum":"{:016x}"}})",

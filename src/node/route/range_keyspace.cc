@@ -9,7 +9,8 @@ constexpr std::uint32_t kReplicas = 3;
 }  // namespace
 
 runtime::Task<Status> MakeRangeKeyspace(const Directory* directory, Control* control,
-                                        std::string name, Instant deadline) {
+                                        std::string name, Instant deadline,
+                                        std::uint32_t redis_database) {
   // Of a new cluster it is not known at once how many copies there can be.
   while (directory->map()->nodes.empty()) {
     const bool notified = co_await directory->changed().WaitUntil(deadline);
@@ -17,6 +18,7 @@ runtime::Task<Status> MakeRangeKeyspace(const Directory* directory, Control* con
   }
   const auto nodes = static_cast<std::uint32_t>(directory->map()->nodes.size());
   keyspace::Promise promise{.name = std::move(name), .partition = keyspace::Partition::kRange};
+  promise.redis_database = redis_database;
   promise.replicas = nodes >= kReplicas ? kReplicas : 1;
   const Status made = co_await control->CreateKeyspace(std::move(promise), deadline);
   co_return made || made.error().code == ErrorCode::kKeyspaceExists ? Ok() : made;

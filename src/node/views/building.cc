@@ -117,7 +117,9 @@ Task<Status> BeginView(ViewControl host, view::Definition definition, Instant de
     co_return Fail(ErrorCode::kUnimplemented, "views, before all nodes are upgraded");
   }
   const std::string building = BuildingNameOf(definition.name());
-  COT_CO_TRY(co_await MakeRangeKeyspace(&directory, host.control, building, deadline));
+  // Redis clients read views, so it takes the lowest free number.
+  COT_CO_TRY(co_await MakeRangeKeyspace(&directory, host.control, building, deadline,
+                                        /*redis_database=*/0));
   const placement::ClusterMapPtr map = directory.map();
   const placement::Keyspace* const made = map->Find(building);
   if (made == nullptr) co_return Fail(ErrorCode::kNoKeyspace, building);

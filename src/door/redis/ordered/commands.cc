@@ -19,6 +19,7 @@
 #include "door/redis/wire/reply_limits.h"
 #include "door/redis/words/command_keys.h"
 #include "door/redis/words/range_kind.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/route/client_session.h"
 #include "runtime/scope.h"
@@ -186,7 +187,7 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   const keyspace::Promise& promise = served.promise;
   RaftJobs& found = Jobs(promise.name);
   if (!served.shards.empty() && !found.ServeLog(served.shards.front().id)) return found;
-  found.database = promise.redis_database;
+  found.database = keyspace::SignedRedisDatabase(promise.redis_database);
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
   found.minitransactions =
@@ -203,7 +204,7 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
         world, cursors, scripting, [this] { return parts.ranges ? parts.ranges() : nullptr; },
         NameOf(context));
   }
-  slot->database = context.keyspace->promise.redis_database;
+  slot->database = keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database);
   return *slot;
 }
 

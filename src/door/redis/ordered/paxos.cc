@@ -18,6 +18,7 @@
 #include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -42,7 +43,8 @@ struct Round {
   std::size_t* pipeline_bytes = nullptr;     ///< of the replies to its pipeline so far; null: none
 
   View::Surroundings surroundings() {
-    return {DateMilliseconds(world), context.keyspace->promise.redis_database, world.random(),
+    return {DateMilliseconds(world),
+            keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database), world.random(),
             cursors, &scripting};
   }
 };
@@ -382,7 +384,8 @@ struct Pipeline {
                             const std::optional<Value>& current) {
     RegisterView view(
         key, current,
-        {DateMilliseconds(world), requests.front().context.keyspace->promise.redis_database,
+        {DateMilliseconds(world),
+         keyspace::SignedRedisDatabase(requests.front().context.keyspace->promise.redis_database),
          world.random(), cursors});
     for (const std::size_t place : chain) {
       const Request& request = requests[place];
