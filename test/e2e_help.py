@@ -81,6 +81,19 @@ def command_tree():
     return found
 
 
+def everything_is_described():
+    tree = command_tree()
+    missing = [command["path"] for command in tree if not command["description"].endswith(".")]
+    missing += [f"{command['path']} {option['synopsis']}"
+                for command in tree for option in command["options"] if not option["description"]]
+    claim(len(tree) > 100 and not missing, "every command and option has a description", missing)
+    overview = run(BINARY, "--help").out
+    absent = [command["path"] for command in tree[0]["commands"] if f"\n  {command['names'][0]} " not in overview]
+    claim("\nSecurity:\n  auth " in overview and not absent, "the overview groups all commands", absent, overview)
+    status = " ".join(run(BINARY, "status", "--help").out.split())
+    claim(re.search(r"--timeout, --patience DURATION [^(]*\(default: \w+\)", status), "defaults are shown", status)
+
+
 def standard_names():
     tree = command_tree()
     lone = [command["path"] for command in tree if ("list" in command["names"]) != ("ls" in command["names"])]
@@ -110,4 +123,4 @@ def usage_errors():
         claim(done.code == 1 and all(text in done.err for text in expected), f"{words} is a usage error that names the cause", done)
 
 
-main(completion, manual, standard_names, usage_errors, every_example)
+main(completion, manual, everything_is_described, standard_names, usage_errors, every_example)

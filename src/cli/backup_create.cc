@@ -31,14 +31,16 @@ Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, Back
   if (since.empty()) return needed;
   COT_ASSIGN(const BackupManifest earlier, ReadManifest(places, since, spec.key));
   if (!earlier.complete || earlier.cluster != cluster) {
-    return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("{} is {}: name another one, or none.", since,
-                            earlier.complete ? "of cluster " + earlier.cluster : "not complete"));
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The base backup {} is {}. Pass another backup to --since, or omit it.", since,
+                    earlier.complete ? "from cluster " + earlier.cluster : "not complete"));
   }
   if (earlier.salt.empty() != spec.key.secret.empty()) {
-    return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("{} is {}sealed: a backup since then is so, too.", since,
-                            earlier.salt.empty() ? "not " : ""));
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The base backup {} is {}encrypted, and an incremental backup must match it.",
+                    since, earlier.salt.empty() ? "not " : ""));
   }
   needed.push_back({earlier.id, FullPath(since), earlier.begun_s});
   needed.insert(needed.end(), earlier.since.begin(), earlier.since.end());
@@ -58,13 +60,15 @@ Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces
                       std::ranges::equal(there->since, needed, {}, &BackupManifest::Earlier::id,
                                          &BackupManifest::Earlier::id);
     if (same) return std::make_unique<OpenBackup>(places, dir, key, std::move(*there));
-    return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("{} was begun with another --since or --key-file.", dir));
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The partial backup in {} was started with a different --since or --key-file.",
+                    dir));
   }
   COT_ASSIGN(const std::vector<std::string> files, places.List(dir));
   if (there || !files.empty()) {
     return Fail(errors::kNotEmpty,
-                fmt::format("{} holds {}: name another directory.", dir,
+                fmt::format("{} already contains {}. Choose another directory.", dir,
                             BackupIdIn(places, dir) != 0 ? "a backup" : "other files"));
   }
   const std::string salt = fmt::format("{:016x}{:016x}", random.Next(), random.Next());
@@ -84,8 +88,8 @@ Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces
 std::string WhyLeftOut(const Json& keyspace) {
   if (keyspace["replication"].Text() != "pbft") return "";
   return fmt::format(
-      "Nodes may not read pbft keyspaces by themselves. One of its clients may: `coterie bft save "
-      "{0} FILE`, and `coterie bft load {0} FILE` brings it back.",
+      "Nodes cannot read pbft keyspaces on their own. Back it up as a client with `coterie bft "
+      "save {0} FILE`, and restore it with `coterie bft load {0} FILE`.",
       keyspace["name"].Text());
 }
 
@@ -103,14 +107,16 @@ Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Js
     if (why.empty()) {
       chosen.push_back(keyspace);
     } else if (named) {
-      return Fail(ErrorCode::kUnimplemented, fmt::format("A backup of '{}'. {}", name, why));
+      return Fail(ErrorCode::kUnimplemented,
+                  fmt::format("Cannot back up keyspace '{}'. {}", name, why));
     } else {
-      fmt::print(stderr, "Left out: {}. {}\n", name, why);
+      fmt::print(stderr, "Skipped {}: {}\n", name, why);
     }
   }
   for (const std::string& name : names) {
     if (std::ranges::find(there, name) != there.end()) continue;
-    return Fail(ErrorCode::kNoKeyspace, fmt::format("'{}'. There are {}.", name, Listed(there)));
+    return Fail(ErrorCode::kNoKeyspace,
+                fmt::format("Keyspace '{}' does not exist. Keyspaces: {}.", name, Listed(there)));
   }
   return chosen;
 }

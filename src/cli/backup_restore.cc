@@ -77,7 +77,8 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
       COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
       const storage::BackupDigest digest = held.digest();
       if (digest.records + digest.passing == 0) return Ok();
-      return Fail(errors::kNotEmpty, fmt::format("'{}' holds {} records.", name, digest.records));
+      return Fail(errors::kNotEmpty, fmt::format("Keyspace '{}' is not empty: it holds {} records.",
+                                                 name, digest.records));
     }
     // Nothing is dropped for what cannot come back.
     for (const BackupPart& part : from.parts) {
@@ -151,8 +152,8 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                CopyOut(reading, declared, nullptr, from.parts.front().revision));
     if (now.digest().SameAs(want)) return Ok();
     return Fail(errors::kDamagedBackup,
-                fmt::format("'{}' holds something else than the backup: {} instead of {}. Was it "
-                            "written to meanwhile?",
+                fmt::format("Restored keyspace '{}' differs from the backup: found {}, expected "
+                            "{}. A client may have written to it during the restore.",
                             name, now.digest().ToText(), want.ToText()));
   };
   const Status copied = CopyIn(copy, backup, from, name, compare);
@@ -168,7 +169,9 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
   }
   return fmt::format(
       "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),
-      want.passing == 0 ? "" : fmt::format("; {} more may end by themselves", want.passing));
+      want.passing == 0
+          ? ""
+          : fmt::format("; {} expiring or internal records were not compared", want.passing));
 }
 
 }  // namespace coterie::cli

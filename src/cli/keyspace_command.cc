@@ -144,8 +144,8 @@ Result<std::string> RetentionOf(const std::string& text) {
     }
   }
   return Fail(ErrorCode::kInvalidArgument,
-              fmt::format("--retention '{}': a time (90s, 30m, 12h, 7d) or a size of each "
-                          "partition (500MB, 10GB).",
+              fmt::format("Invalid --retention '{}': expected a duration (90s, 30m, 12h, 7d) or a "
+                          "size per partition (500MB, 10GB).",
                           text));
 }
 
@@ -205,8 +205,8 @@ void WaitUntilKnown(const KeyspaceOptions& options) {
 int Create(const KeyspaceOptions& options) {
   if (options.replication.empty() && options.model.empty()) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "--replication (raft, paxos, leaderless, primary, multi-leader or pbft) "
-                          "is needed, or --model stream or events."});
+                          "Pass --replication (raft, paxos, leaderless, primary, multi-leader or "
+                          "pbft), or --model (stream or events)."});
   }
   const Result<keyspace::Promise> promise = Declared(options);
   if (!promise) return Complain(promise.error());
@@ -222,7 +222,7 @@ int Create(const KeyspaceOptions& options) {
   const bool by_range = promise->partition == keyspace::Partition::kRange;
   if (!by_range && (options.strict || !options.history.empty())) {
     return Complain(Error{ErrorCode::kPromiseContradiction, Outcome::kNotApplied,
-                          "--history and --strict are of keyspaces with --partition range."});
+                          "--history and --strict require --partition range."});
   }
   const Result<Json> created = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!created) return Complain(created.error());
@@ -262,16 +262,17 @@ Result<keyspace::Promise> Existing(const KeyspaceOptions& options) {
 Status ConfirmDrop(const KeyspaceOptions& options) {
   if (options.yes) return Ok();
   if (!IsTerminal(STDIN_FILENO)) {
-    return Fail(ErrorCode::kInvalidArgument,
-                fmt::format("Dropping {} loses everything in it; nobody is here to be asked: say "
-                            "--yes.",
-                            options.name));
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format(
+            "Dropping {} deletes all its data, and there is no terminal to confirm it. Pass --yes.",
+            options.name));
   }
-  fmt::print(stderr, "Drop {} and everything in it, on every node? Type its name: ", options.name);
+  fmt::print(stderr, "Drop {} and all its data on every node? Type its name: ", options.name);
   std::string typed;
   std::getline(std::cin, typed);
   if (typed == options.name) return Ok();
-  return Fail(ErrorCode::kCancelled, "Something else was typed; nothing is dropped.");
+  return Fail(ErrorCode::kCancelled, "The confirmation did not match; nothing was dropped.");
 }
 
 int Drop(const KeyspaceOptions& options) {
@@ -318,8 +319,7 @@ int ExplainCommand(const KeyspaceOptions& options) {
     if (!read) return Complain(read.error());
     const Status kept = keyspace::CheckRead(*promise, read->level);
     if (!kept) return Complain(kept.error());
-    explanation.sections.push_back(
-        {"What a read asks for whose client does not say", {{"read level", ToText(*read)}}});
+    explanation.sections.push_back({"Default read consistency", {{"read level", ToText(*read)}}});
   }
   if (options.replication.empty()) {
     // Nodes of an earlier version have no quotas to tell of.
@@ -393,39 +393,41 @@ int Heat(const KeyspaceOptions& options) {
 
 /// `declares`: it is one that is made, and no question about one that may exist.
 void AddPromise(Command& command, KeyspaceOptions& options, bool declares) {
-  Option* replication = command.AddOption("--replication", options.replication,
-                                          "raft, paxos, leaderless, primary, multi-leader or pbft");
+  Option* replication = command.AddOption(
+      "--replication", options.replication,
+      "replication protocol: raft, paxos, leaderless, primary, multi-leader or pbft");
   const auto part = [&](const std::string& flag, auto& field, const std::string& help) {
     Option* const option = command.AddOption(flag, field, help);
     return declares ? option : option->Needs(replication);
   };
-  part("--replicas", options.replicas,
-       "number of replicas (N), for multi-leader in each site (default 3; 1 on a one-node cluster)")
+  part(
+      "--replicas", options.replicas,
+      "number of replicas (N), for multi-leader in each site (default: 3; 1 on a one-node cluster)")
       ->OnValue([&options](const std::string&) { options.replicas_given = true; });
-  part("--read", options.read, "leaderless: copies that a read waits for (R; default a majority)");
-  part("--write", options.write,
-       "leaderless: copies that a write waits for (W; default a majority)");
+  part("--read", options.read, "leaderless: read quorum R (default: a majority)");
+  part("--write", options.write, "leaderless: write quorum W (default: a majority)");
   part("--conflict", options.conflict,
-       "leaderless, multi-leader: lww, siblings or crdt (default crdt)");
+       "leaderless, multi-leader: conflict resolution; lww, siblings or crdt (default: crdt)");
   part("--durability", options.durability,
-       "leaderless, multi-leader: quorum-fsync, one-fsync, interval or memory (default "
-       "quorum-fsync)");
+       "leaderless, multi-leader: when a write is acknowledged; quorum-fsync, one-fsync, interval "
+       "or memory (default: quorum-fsync)");
   part("--ack", options.ack,
-       "primary: whose copies a write waits for: sync (all in sync), semi-sync or async (default "
-       "sync)");
-  part("--copies", options.copies, "primary, semi-sync: so many copies (default 1)");
+       "primary: replicas that a write waits for; sync (all in-sync replicas), semi-sync or async "
+       "(default: sync)");
+  part("--copies", options.copies,
+       "primary with semi-sync: number of copies that a write waits for (default: 1)");
   part("--on-timeout", options.on_timeout,
-       "primary, semi-sync: with fewer copies left, block or degrade (default block)");
+       "primary with semi-sync: block or degrade when too few copies respond (default: block)");
   command
       .AddFlag("--allow-colocated", options.colocated,
-               "pbft: replicas may share a failure domain, and so be lost together (demos)")
+               "pbft: allow replicas to share a failure domain, for demos")
       ->Needs(replication);
   part("--read-level", options.read_level, kReadLevelHelp);
-  part("--shards", options.shards, "a power of two (default 16; raft keyspaces have one)");
+  part("--shards", options.shards, "number of shards, a power of two (default: 16; 1 for raft)");
   part("--partition", options.partition,
-       "raft: range, for many shards, and transactions over all of them (`coterie kv`); stream, "
-       "for streams of records; events, for those of events");
-  part("--split-at", options.split_at, "partition range: the keys at which further shards begin")
+       "raft: range for automatic sharding with cross-shard transactions, stream for record "
+       "streams, or events for event streams");
+  part("--split-at", options.split_at, "with --partition range: keys at which to pre-split shards")
       ->Delimiter(',');
   part("--redis-database", options.redis_database,
        "the number that Redis clients SELECT, or none (default: the lowest free number)")
@@ -447,17 +449,20 @@ void Add(Command& parent, Run& run, const std::string& name, const std::string& 
 /// Names stand in paths of the admin door: what cannot be one is told here.
 std::string NameComplaint(const std::string& name) {
   const bool fits = keyspace::Complete({.name = name}).has_value();
-  return fits ? "" : fmt::format("'{}' is no name of a keyspace: [a-z0-9_-]{{1,64}}", name);
+  return fits ? ""
+              : fmt::format(
+                    "invalid keyspace name '{}': use 1 to 64 characters of a-z, 0-9, '_' and '-'",
+                    name);
 }
 
 void TakeName(Command& command, KeyspaceOptions& options) {
-  command.AddOption("name", options.name, "of the keyspace")->Required()->Validate(NameComplaint);
+  command.AddOption("name", options.name, "keyspace name")->Required()->Validate(NameComplaint);
 }
 
 }  // namespace
 
 void AddKeyspace(Command& app, Run& run) {
-  Command* command = app.AddSubcommand("keyspace", "Declare, explain, compare and drop keyspaces.");
+  Command* command = app.AddSubcommand("keyspace", "Create, change, inspect and drop keyspaces.");
   command->RequireSubcommand();
   command->SetFooter(R"(Examples:
   coterie keyspace list
@@ -466,47 +471,49 @@ void AddKeyspace(Command& app, Run& run) {
   coterie keyspace alter stock --ack sync --read-level session
   coterie keyspace explain stock
   coterie keyspace drop stock --yes)");
-  Add(*command, run, "create", "Declare a keyspace.", Create, [](Command& c, KeyspaceOptions& o) {
+  Add(*command, run, "create", "Create a keyspace.", Create, [](Command& c, KeyspaceOptions& o) {
     TakeName(c, o);
     AddPromise(c, o, /*declares=*/true);
     c.AddOption("--model", o.model,
-                "stream: logs of records, as Kafka's clients use them; events: a stream for each "
-                "thing that something happens to, all in one order (`coterie events`)")
+                "data model: stream for Kafka-style record logs, or events for an event store "
+                "(`coterie events`)")
         ->OneOf({"stream", "events"});
     c.AddOption("--partitions", o.stream.partitions,
-                "model stream: of the stream that it begins with (default 1)");
+                "with --model stream: partitions of the initial stream (default: 1)");
     c.AddOption("--retention", o.retention,
-                "model stream: what that one keeps: 7d, or 10GB of each partition");
+                "with --model stream: retention of the initial stream, as a duration (7d) or a "
+                "size per partition (10GB)");
     c.AddOption("--history", o.history,
-                "partition range: how long what was replaced can be read: 24h (default 10m)");
+                "with --partition range: how long old versions stay readable (default: 10m)");
     c.AddFlag("--strict", o.strict,
-              "partition range: transactions are ordered as in time, also those that share no key");
+              "with --partition range: strict serializability, which also orders transactions with "
+              "no common key in real time");
   });
   AddAlterations(*command, run);
-  Add(*command, run, "list", "Show every keyspace, and where its replicas are.", List,
+  Add(*command, run, "list", "List keyspaces and their replica placement.", List,
       [](Command&, KeyspaceOptions&) {});
-  Add(*command, run, "drop", "Drop a keyspace, everything in it and the grants on it; asks first.",
-      Drop, [](Command& c, KeyspaceOptions& o) {
+  Add(*command, run, "drop", "Drop a keyspace with its data and grants, after confirmation.", Drop,
+      [](Command& c, KeyspaceOptions& o) {
         TakeName(c, o);
-        c.AddFlag("--yes", o.yes, "do not ask");
+        c.AddFlag("--yes", o.yes, "do not ask for confirmation");
         c.AddFlag("--keep-grants", o.keep_grants,
-                  "keep the grants on it, for a later keyspace of the same name");
+                  "keep its grants for a later keyspace of the same name");
       });
   Add(*command, run, "explain",
-      "Say what a keyspace promises; with --replication, what one would that is not made yet.",
+      "Explain a keyspace's guarantees. With --replication, explain a keyspace before creating it.",
       ExplainCommand, [](Command& c, KeyspaceOptions& o) {
         TakeName(c, o);
         AddPromise(c, o, /*declares=*/false);
-        c.AddFlag("--tests", o.tests, "name the test that stands behind each line");
+        c.AddFlag("--tests", o.tests, "name the test that checks each guarantee");
       });
   Add(*command, run, "digest",
-      "Compare the replicas of a leaderless or multi-leader keyspace. Exit code 8: they differ.",
+      "Compare the replicas of a leaderless or multi-leader keyspace. Exits with 8 if they differ.",
       Digest, TakeName);
-  Add(*command, run, "conflicts", "Show acknowledged values that lost a last-writer-wins race.",
+  Add(*command, run, "conflicts", "Show acknowledged writes that lost a last-writer-wins conflict.",
       Conflicts, TakeName);
   Add(
       *command, run, "evidence",
-      "Show who has been caught lying in a pbft keyspace; each accusation is checked here.",
+      "Show and verify evidence of equivocating replicas in a pbft keyspace.",
       [](const KeyspaceOptions& options) {
         BftOptions bft;
         bft.cluster = options.cluster;
@@ -515,11 +522,10 @@ void AddKeyspace(Command& app, Run& run) {
         return ShowEvidence(bft);
       },
       TakeName);
-  Add(*command, run, "heat",
-      "Show over the keys of a keyspace that is partitioned by range where the load is.", Heat,
+  Add(*command, run, "heat", "Show the load on each shard of a range-partitioned keyspace.", Heat,
       TakeName);
   Add(*command, run, "lost",
-      "Show writes that went with a primary: what it had and no copy had got when it was replaced.",
+      "Show writes that a primary keyspace lost in a failover because no other replica had them.",
       Lost, TakeName);
 }
 

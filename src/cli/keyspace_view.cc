@@ -79,8 +79,8 @@ std::string KeyspaceTable(const Json& keyspaces) {
     text += Wrapped(line, kReplicasColumn) + "\n";
   }
   return text +
-         "N copies; a read waits for R of them, a write for W; redis: the database that clients\n"
-         "SELECT; n1:16: n1 has replicas of 16 shards\n";
+         "N: replicas; R, W: read and write quorums; redis: database number for SELECT\nn1:16 "
+         "means that node n1 has replicas of 16 shards\n";
 }
 
 std::string DeclarationOf(const keyspace::Promise& promise, bool name_database) {
@@ -122,7 +122,8 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
   const auto conflict = keyspace::ParseConflict(parts["conflict"].Text());
   const auto durability = keyspace::ParseDurability(parts["durability"].Text());
   if (!replication || !conflict || !durability) {
-    return Fail(ErrorCode::kMalformed, "The answer is not a keyspace of this version.");
+    return Fail(ErrorCode::kMalformed,
+                "The response does not describe a keyspace that this version understands.");
   }
   promise.replication = *replication;
   promise.conflict = *conflict;
@@ -132,7 +133,8 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
     const auto ack = keyspace::ParseAck(parts["ack"].Text());
     const auto on_timeout = keyspace::ParseOnTimeout(parts["on_timeout"].Text());
     if (!ack || !on_timeout) {
-      return Fail(ErrorCode::kMalformed, "The answer is not a keyspace of this version.");
+      return Fail(ErrorCode::kMalformed,
+                  "The response does not describe a keyspace that this version understands.");
     }
     promise.ack = *ack;
     promise.on_timeout = *on_timeout;
@@ -326,7 +328,7 @@ LostReport CollectLost(const std::string& keyspace,
     if (!implied && ++shown <= kShownMax) {
       const Json& value = write[record ? "change" : "value"];
       report.text += fmt::format("{:<24} {:<10} {}\n", write[record ? "redis_key" : "key"].Text(),
-                                 write["restored"].Bool() ? "the same" : "another",
+                                 write["restored"].Bool() ? "same" : "different",
                                  value.IsNull() ? "(removed)" : value.Text());
     }
     list.Push(write);
