@@ -240,12 +240,12 @@ std::string WithStandIns(const std::string& keys) {
 /// The definition as it is stored, once its `keys` operations are known to be valid. Stored
 /// definitions are not checked again, so those of older releases still load.
 Result<std::string> CheckedDefinition(std::string_view body) {
-  std::string json = CanonicalNames::Apply(body, {{"/steps/unknown"},
-                                                  {"/steps/keys/op"},
-                                                  {"/steps/compensate/keys/op"},
-                                                  {"/steps/http/method", true},
-                                                  {"/steps/compensate/http/method", true},
-                                                  {"/steps/probe/http/method", true}});
+  std::string json = WithCanonicalNames(body, {{"/steps/unknown"},
+                                               {"/steps/keys/op"},
+                                               {"/steps/compensate/keys/op"},
+                                               {"/steps/http/method", true},
+                                               {"/steps/compensate/http/method", true},
+                                               {"/steps/probe/http/method", true}});
   COT_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
   for (const saga::StepDefinition& step : definition.steps) {
     for (const saga::Call* const call : {&step.act, &step.undo}) {

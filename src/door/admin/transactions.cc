@@ -100,7 +100,7 @@ std::string ParticipantJson(const Record& record, const commit::Participant& par
 }  // namespace
 
 Result<WantedTransaction> ParseTransaction(std::string_view body) {
-  const MaskedJson json(CanonicalNames::Apply(body, {{"/protocol"}, {"/operations/op"}}));
+  const MaskedJson json(WithCanonicalNames(body, {{"/protocol"}, {"/operations/op"}}));
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (parser.parse(json.text()).get(members) != simdjson::SUCCESS) {

@@ -108,9 +108,9 @@ runtime::Task<Result<ShardId>> StreamKeyspaces::ListShard(Instant deadline) {
       co_return there->shards.front().id;
     }
     if (map->Find(keyspace::kStreamKeyspace) != nullptr) {
-      co_return Fail(ErrorCode::kPromiseContradiction,
-                     "Streams against keyspace 'streams', which is of another kind: the list of "
-                     "all streams would be in it.");
+      co_return Fail(
+          ErrorCode::kPromiseContradiction,
+          "Keyspace 'streams' must hold the stream catalog, but it is not a stream keyspace.");
     }
     keyspace::Promise promise{.name = std::string(keyspace::kStreamKeyspace),
                               .partition = keyspace::kByStream};

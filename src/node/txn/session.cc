@@ -92,7 +92,10 @@ runtime::Task<Result<std::vector<std::optional<std::string>>>> Session::GetMany(
 
 runtime::Task<Result<std::vector<ScanPage>>> Session::ScanMany(std::vector<ScanPart> parts) {
   COT_CO_TRY(Usable());
-  if (parts.size() > kPartsMax) co_return Fail(ErrorCode::kTooManyOperations, "parts of a scan");
+  if (parts.size() > kPartsMax) {
+    co_return Fail(ErrorCode::kTooManyOperations,
+                   "A scan may have at most " + std::to_string(kPartsMax) + " ranges.");
+  }
   if (std::ranges::any_of(parts, &ScanPart::reverse) && !owner_.AllKnowLocks()) {
     co_return Fail(ErrorCode::kUnimplemented, "scans in reverse, before all nodes are upgraded");
   }
@@ -137,7 +140,10 @@ runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, s
       all.push_back(std::move(item));
     }
     if (page.next.empty() || (limit > 0 && all.size() >= limit)) co_return all;
-    if (bytes > kScanBytesMax) co_return Fail(ErrorCode::kTooLarge, "scan it part by part");
+    if (bytes > kScanBytesMax) {
+      co_return Fail(ErrorCode::kTooLarge, "The scan exceeds " + std::to_string(kScanBytesMax) +
+                                               " bytes; read the range in pages.");
+    }
     part.begin = std::move(page.next);
     if (limit > 0) part.limit = limit - static_cast<std::uint32_t>(all.size());
   }

@@ -119,7 +119,10 @@ Task<Status> Joining::ApplySecond(std::string place, const std::optional<Row>* r
   auto changed = written_.lower_bound(part.begin);
   for (txn::ScanPage page = referring_.at(place);;) {
     for (txn::Item& item : page.items) all[item.key()] = std::move(*item.mutable_value());
-    if (all.size() > kReferringMax) co_return Fail(ErrorCode::kTooLarge, "rows that refer to one");
+    if (all.size() > kReferringMax) {
+      co_return Fail(ErrorCode::kTooLarge, "More than " + std::to_string(kReferringMax) +
+                                               " rows of the view's join refer to one row.");
+    }
     if (page.next.empty()) break;
     part.begin = std::move(page.next);
     COT_CO_ASSIGN(page, co_await kept_->ScanSome(part));

@@ -72,8 +72,8 @@ Task<Status> FoldAll(runtime::World* world, RowSource* rows, const std::string* 
       if (only == nullptr || page.changes[i].key == *only) (void)folding->Add(page.changes[i]);
     }
     if (folding->keys() > kKeysMax) {
-      co_return Fail(ErrorCode::kTooLarge,
-                     "There are too many groups to be folded for one answer.");
+      co_return Fail(ErrorCode::kTooLarge, "A live view's result may have at most " +
+                                               std::to_string(kKeysMax) + " groups.");
     }
     more = page.more;
   }

@@ -245,7 +245,11 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
     if (page.more && !full) continue;
     Cut cut = CutOf(batch, page);
     if (cut.count == 0 && !batch.changes.empty()) {
-      if (batch.changes.size() > kMomentMax) co_return Fail(ErrorCode::kTooLarge, "a transaction");
+      if (batch.changes.size() > kMomentMax) {
+        co_return Fail(
+            ErrorCode::kTooLarge,
+            fmt::format("A view can apply at most {} changes of one transaction.", kMomentMax));
+      }
       continue;
     }
     const bool all = cut.all;
