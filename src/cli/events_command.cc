@@ -297,6 +297,23 @@ int Verify(const EventOptions& options) {
   return sound ? kExitOk : kExitCheckFailed;
 }
 
+/// The options with which `read` and `subscribe` select events.
+void AddSelection(Command& command, EventOptions& options) {
+  command.AddOption("--category", options.category,
+                    "only events of the streams named CATEGORY-...");
+  command.AddOption("--type", options.type, "only events of this type");
+  command.AddOption("--correlation", options.correlation, "only events with this correlation id");
+  command.AddOption("--from", options.from,
+                    "start at this stream revision, or global position without a stream");
+  command.AddOption("--since-ms", options.since_ms, "start at this Unix time in milliseconds");
+  command.AddOption("--count", options.count, "maximum number of events");
+  command
+      .AddOption("--pace", options.pace,
+                 "replay at this multiple of the original speed: 1 is real time, 60 is a minute "
+                 "per second")
+      ->Positive();
+}
+
 Command& Add(Command& parent, Run& run, const std::string& name, const std::string& help,
              int (*perform)(const EventOptions&)) {
   Command* command = parent.AddSubcommand(name, help);
@@ -324,20 +341,7 @@ Command& Add(Command& parent, Run& run, const std::string& name, const std::stri
     command->AddOption("--id", options->id, "event UUID, which makes the append idempotent");
   } else if (name == "read" || name == "subscribe") {
     stream("stream name (default: all events)");
-    command->AddOption("--category", options->category,
-                       "only events of the streams named CATEGORY-...");
-    command->AddOption("--type", options->type, "only events of this type");
-    command->AddOption("--correlation", options->correlation,
-                       "only events with this correlation id");
-    command->AddOption("--from", options->from,
-                       "start at this stream revision, or global position without a stream");
-    command->AddOption("--since-ms", options->since_ms, "start at this Unix time in milliseconds");
-    command->AddOption("--count", options->count, "maximum number of events");
-    command
-        ->AddOption("--pace", options->pace,
-                    "replay at this multiple of the original speed: 1 is real time, 60 is a minute "
-                    "per second")
-        ->Positive();
+    AddSelection(*command, *options);
   }
   if (name == "read") {
     command->AddFlag("--backward", options->backward, "read the newest events first");

@@ -71,7 +71,7 @@ void AddFeed(Command& app, Run& run) {
   Command* command = app.AddSubcommand(
       "feed", "Follow a keyspace's change feed: position, operation, key, old value, new value.");
   command->SetFooter(
-      R"(The operation is c (created), u (updated), d (deleted) or r (existed when the feed started).
+      R"(The operation is c (created), u (updated), d (deleted) or r (existed at the start).
 Pass the position of the last processed change to --from to resume without gaps or duplicates.
 Examples:
   coterie feed main

@@ -160,10 +160,7 @@ runtime::Task<net::HttpResponse> AdminDoor::Serve(net::HttpRequest request) {
   }
   if (path == "/log") co_return net::HttpResponse{.body = runtime::RecentLog()};
   if (path == "/slow") co_return JsonReply(SlowJson(node_.world().slow()));
-  if (path == "/healthz") {
-    net::HttpResponse response = co_await Health();
-    co_return response;
-  }
+  if (path == "/healthz") co_return co_await Health();
   co_return net::HttpResponse{.status = 404,
                               .body =
                                   "/status /healthz /metrics /slow /breakers /keyspaces /nodes "
