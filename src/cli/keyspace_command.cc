@@ -319,7 +319,9 @@ int ExplainCommand(const KeyspaceOptions& options) {
     if (!read) return Complain(read.error());
     const Status kept = keyspace::CheckRead(*promise, read->level);
     if (!kept) return Complain(kept.error());
-    explanation.sections.push_back({"Default read consistency", {{"read level", ToText(*read)}}});
+    // The title is a released JSON key; the text output prints a label for it.
+    explanation.sections.push_back(
+        {"What a read asks for whose client does not say", {{"read level", ToText(*read)}}});
   }
   if (options.replication.empty()) {
     // Nodes of an earlier version have no quotas to tell of.

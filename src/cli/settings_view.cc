@@ -151,7 +151,7 @@ std::string AvailableSettingsText() {
 
 keyspace::Explanation::Section ExplainQuota(const std::vector<Json>& answers,
                                             const keyspace::Promise& promise) {
-  keyspace::Explanation::Section section{.title = "Settings", .rows = {}};
+  keyspace::Explanation::Section section{.title = "What it was told", .rows = {}};
   bool bounded = false;
   for (const QuotaRow& row : QuotasOf(answers)) {
     if (row.keyspace != promise.name) continue;
