@@ -1,8 +1,10 @@
 #include "node/control/needed_keyspace.h"
-#include "keyspace/redis_database.h"
 
 #include <algorithm>
 #include <cstdint>
+
+#include "keyspace/redis_database.h"
+#include "node/control/apply.h"
 
 namespace coterie::node {
 namespace {
@@ -16,11 +18,17 @@ bool MayCome(const Error& error) {
          error.code == ErrorCode::kTooFewNodes;
 }
 
+/// Clusters created before version 10, and a bare demo, have `main` as Redis database 1. Their
+/// clients expect every new keyspace to get the lowest free number, which 0 asks for.
+bool NumbersAllKeyspaces(const placement::ClusterMap& map) {
+  const placement::Keyspace* const main = map.Find(kMainKeyspace);
+  return main != nullptr && main->promise.redis_database == 1;
+}
+
 }  // namespace
 
 runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* control,
                                          keyspace::Promise promise, Instant deadline) {
-  promise.redis_database = keyspace::kNoRedisDatabase;
   for (;;) {
     const placement::ClusterMapPtr map = control->map();
     if (map->Find(promise.name) != nullptr) co_return Ok();
@@ -32,6 +40,7 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
     const auto stays = [](const auto& node) { return !node.second.draining; };
     const auto nodes = static_cast<std::uint32_t>(std::ranges::count_if(map->nodes, stays));
     promise.replicas = std::clamp(nodes, 1u, 3u);
+    promise.redis_database = NumbersAllKeyspaces(*map) ? 0 : keyspace::kNoRedisDatabase;
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;
     const Instant next = executor->Now() + kAskAgain;
