@@ -100,7 +100,8 @@ std::string ConditionsText(const ClusterView& view) {
       for (const ConditionReport& one : node.report->conditions) {
         if (one.severity != severity) continue;
         const std::string subject = one.subject.empty() ? "" : " (" + one.subject + ")";
-        const std::string particulars = one.text.empty() ? "" : " " + one.text;
+        const std::string particulars =
+            one.text.empty() ? "" : " Detail: " + one.text + (one.text.ends_with('.') ? "" : ".");
         text += "  " +
                 Wrapped(fmt::format("{}: {} {}{}: {}{} {}", node.name, one.severity, one.name,
                                     subject, one.meaning, particulars, one.hint),

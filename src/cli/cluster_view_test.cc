@@ -218,7 +218,7 @@ TEST(ClusterViewTest, ConditionsAreShown) {
   EXPECT_TRUE(view.AllServed());
   const std::string text = ClusterText(view);
   const std::string line =
-      "n1: critical disk_full (/data): The disk is full. 0 bytes left. Free space.";
+      "n1: critical disk_full (/data): The disk is full. Detail: 0 bytes left. Free space.";
   EXPECT_NE(text.find(line), std::string::npos) << text;
   EXPECT_LT(text.find(line), text.find("notice insecure"));
   const Json document = ClusterJson(view);

@@ -44,7 +44,7 @@ std::string_view ToText(DrainWait wait) {
     case DrainWait::kTurn:
       return "others move first";
     case DrainWait::kPlace:
-      return "no other machine has room: add one, or `coterie node undrain`";
+      return "no other node has room: add one, or `coterie node undrain`";
     case DrainWait::kNothing:
       return "they stay where they are: drop the keyspace, or `coterie node undrain`";
   }

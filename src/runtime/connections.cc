@@ -62,7 +62,7 @@ bool Connections::MayAcceptAfter(const Error& error, std::string_view door) {
 void Connections::Judge() {
   if (clients_ >= max_) {
     world_.Raise(ConditionKind::kDescriptors, kClients,
-                 fmt::format("{} clients, {} are taken", clients_, max_));
+                 fmt::format("{} clients are connected; the limit is {}", clients_, max_));
   } else if (clients_ <= max_ - max_ / 10 - 1) {
     world_.Clear(ConditionKind::kDescriptors, kClients);
   }

@@ -257,9 +257,8 @@ Status AdminDoor::CheckMayChange(const net::HttpRequest& request) const {
   const bool open = security.AnswersStrangers(address.host, /*nodes=*/false);
   if (node_.config().demo || security.insecure || !open) return Ok();
   return Fail(ErrorCode::kPermissionDenied,
-              fmt::format("Strangers may change nothing: changes are taken on a loopback address, "
-                          "or from holders of a certificate, and this node's admin door serves "
-                          "everybody at {}.",
+              fmt::format("Changes need a loopback address, a client certificate or "
+                          "authentication, and the admin listener at {} is open to anyone.",
                           ToText(address)));
 }
 

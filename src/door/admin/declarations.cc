@@ -133,7 +133,7 @@ Task<net::HttpResponse> DeclareAnew(Declarer by, std::string name, std::string b
     if (!told && *to == before) co_return Refuse(told.error());
     if (!told) {
       co_return Refuse({told.error().code, Outcome::kUnknown,
-                        fmt::format("'{}' promises what was asked, but for its read level: {}",
+                        fmt::format("Keyspace '{}' was changed, except its read level: {}",
                                     name, told.error().message)});
     }
   }

@@ -88,7 +88,7 @@ bool IsOpen(const Shared& shared) { return shared.options.strangers && !IsGuarde
 
 std::unexpected<net::GrpcStatus> NotHere(const std::string& method) {
   return NotServed(
-      method + ": strangers may not: on a loopback address, with certificates, or authentication");
+      method + " requires a loopback address, a client certificate or authentication");
 }
 
 Task<GrpcReply> MemberRemove(Shared& shared, const GrpcContext& context, std::string bytes) {
@@ -124,7 +124,7 @@ GrpcReply MemberUpdate(Shared& shared, const std::string& bytes) {
   etcdserverpb::MemberUpdateRequest request;
   if (!Decode(bytes, request)) return std::unexpected(MalformedRequest("MemberUpdateRequest"));
   if (!FindMember(shared, request.id())) return Refuse(EtcdError::kMemberNotFound);
-  return NotServed("MemberUpdate: a machine's address is that of its own configuration");
+  return NotServed("MemberUpdate: set a node's address in its own configuration");
 }
 
 // In etcd's words; no other method answers so.

@@ -31,7 +31,7 @@ Task<Status> LogInPlainly(Call* call, std::string_view words) {
   const std::string_view as = words.substr(0, name);
   const std::string user(words.substr(name + 1, password - name - 1));
   if (!as.empty() && as != user)
-    co_return Fail(ErrorCode::kPermissionDenied, "Nobody may log in as another.");
+    co_return Fail(ErrorCode::kPermissionDenied, "The authorization id must be the user name.");
   auto identity = co_await call->door.options.access->LogIn(
       user, std::string(words.substr(password + 1)), OriginOf(*call));
   co_return Finish(*call, std::move(identity));

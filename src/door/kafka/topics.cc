@@ -44,7 +44,7 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
   if (topic.replication_factor == 0 || topic.replication_factor < -1 ||
       topic.replication_factor > brokers)
     return {KafkaError::kInvalidReplicationFactor,
-            "As many as there are nodes at most; the keyspace's promise has the last word."};
+            "The replication factor must be between 1 and the number of nodes."};
   const Status settings = streams::CheckSettings(wanted.settings);
   if (!settings) return {KafkaError::kInvalidConfig, settings.error().message};
   const std::string letters = streams::QueueLimitsOf(wanted.settings).dead_letters;

@@ -99,8 +99,8 @@ Task<sql::SqlResult<std::optional<node::Identity>>> LogIn(node::AccessControl* a
     identity = std::move(*logged_in);
   }
   if (!access->RedisRulesOf(*identity).empty()) {
-    co_return sql::Refuse("28000", fmt::format("role \"{}\" is served by the Redis door alone: its "
-                                               "rules are about Redis's commands",
+    co_return sql::Refuse("28000", fmt::format("role \"{}\" is restricted by a Redis ACL and can "
+                                               "use only the Redis protocol",
                                                user));
   }
   Append(*wire, kOk);

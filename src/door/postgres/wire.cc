@@ -105,7 +105,7 @@ runtime::Task<bool> Wire::Fill() {
   if (!Account()) {
     problem_ = {.state = "53200",
                 .message = "out of memory",
-                .detail = "What all clients have sent and nobody has read is over its bound."};
+                .detail = "The unread input of all clients exceeds the node's limit."};
     co_return false;
   }
   const Result<std::size_t> got = co_await stream_->Read(room);

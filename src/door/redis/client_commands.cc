@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::string_view kSyntax = "ERR syntax error";
 constexpr std::string_view kNoUsers =
-    "ERR AUTH is refused: this node has no users and listens to its own machine only; connect "
+    "ERR AUTH is refused: this node has no users and listens only on loopback; connect "
     "without a password";
 
 bool IsPlainName(std::string_view name) {

@@ -139,7 +139,7 @@ Task<Result<CutPtr>> CutRanges(Place place, Instant deadline) {
   if (ranges == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
   if (place.alone) {
     co_return Fail(ErrorCode::kTooFewReplicas,
-                   "without a majority nobody knows which of its transactions are committed");
+                   "a majority is needed to tell which of its transactions are committed");
   }
   const auto look = [&place](RangeTransaction& transaction) {
     return LookAtAll(&transaction, &place);

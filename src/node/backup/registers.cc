@@ -113,7 +113,7 @@ class RegistersCut final : public Cut {
 Result<CutPtr> CutRegisters(Place place) {
   if (place.alone) {
     return Fail(ErrorCode::kTooFewReplicas,
-                "without a majority nobody knows what a paxos keyspace holds");
+                "a majority is needed to read a paxos keyspace");
   }
   if (place.directory.registers(place.keyspace) == nullptr) {
     return Fail(ErrorCode::kNoKeyspace, place.keyspace);

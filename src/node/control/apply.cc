@@ -277,7 +277,7 @@ Status CanSpare(const ClusterMap& map, const NodeInfo& node) {
     const bool fits = keyspace::HasSites(keyspace.promise) || keyspace.promise.replicas <= left;
     if (name == kMainKeyspace || fits) continue;
     return Fail(ErrorCode::kTooFewNodes,
-                fmt::format("{} would be left, keyspace '{}' promises {} replicas", left, name,
+                fmt::format("{} would be left, keyspace '{}' needs {} replicas", left, name,
                             keyspace.promise.replicas));
   }
   return Ok();

@@ -118,8 +118,8 @@ Status TakeJoinToken(ControlData& data, const control::AddNode& command) {
   if (command.join_token().empty()) {
     if (!required) return Ok();
     return Fail(ErrorCode::kPermissionDenied,
-                "New machines need a join token: `coterie node token` makes one, --join-token "
-                "shows it.");
+                "New nodes need a join token. Create one with `coterie node token`, and pass it "
+                "with --join-token.");
   }
   const auto found = data.policy->join_tokens.find(command.join_token());
   if (found == data.policy->join_tokens.end() || found->second <= command.now_s()) {

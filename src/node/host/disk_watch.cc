@@ -68,7 +68,7 @@ void DiskWatch::Judge(ConditionKind kind, bool& holds, std::uint64_t bound,
   holds = space.free < (holds ? bound + bound / 4 : bound);
   if (!holds) return world_.Clear(kind, dir_);
   world_.Raise(kind, dir_,
-               fmt::format("{} of {} MiB are free; the bound is {} MiB", space.free / kMiB,
+               fmt::format("{} of {} MiB are free; the limit is {} MiB", space.free / kMiB,
                            space.total / kMiB, bound / kMiB));
 }
 

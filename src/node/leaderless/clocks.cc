@@ -48,8 +48,8 @@ Status LeaderlessReplicas::State::CheckStamp(Slot& slot, HybridTime time) {
   return coterie::Fail(
       ErrorCode::kClockTooFarAhead,
       fmt::format(
-          "this machine's clock is {} ms ahead of those of {} of the other {} replicas, who "
-          "would not take what it stamps; the limit is {} ms",
+          "this node's clock is {} ms ahead of those of {} of the other {} replicas, which "
+          "would refuse its timestamps; the limit is {} ms",
           furthest, refusing, slot.others.size(), Ms(options.drift_max)));
 }
 
@@ -95,8 +95,8 @@ void LeaderlessReplicas::State::WatchClocks() {
   } else {
     world.Raise(
         ConditionKind::kClockUnsynchronized, {},
-        fmt::format("its error is not known; leaderless keyspaces take stamps of up to {} ms "
-                    "ahead of it",
+        fmt::format("the clock error is unknown; leaderless keyspaces accept timestamps up to "
+                    "{} ms ahead of this clock",
                     Ms(options.drift_max)));
   }
   (void)Turn();

@@ -27,7 +27,7 @@ void LeaderlessReplicas::State::Fail(std::string_view doing, const Error& error)
     return world.Crash(what);
   if (std::exchange(standing_still, true)) return;
   world.Raise(ConditionKind::kStateDamaged, "leaderless", Describe(error));
-  world.log().Error("leaderless", "{}; the replicas of this node stand still", what);
+  world.log().Error("leaderless", "{}; the replicas of this node have stopped", what);
   for (auto& [id, slot] : slots) slot->placed = false;
 }
 

@@ -159,7 +159,7 @@ void RaftReplica::OnDamage(const Error& error) {
   applied_changed_.NotifyAll();
   const std::string shard = std::to_string(options_.shard.value);
   world_.Raise(ConditionKind::kStateDamaged, shard, Describe(error));
-  world_.log().Error("raft", "shard {}: this replica stands still: {}", shard, Describe(error));
+  world_.log().Error("raft", "shard {}: this replica has stopped: {}", shard, Describe(error));
   Schedule();
 }
 

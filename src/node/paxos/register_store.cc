@@ -377,7 +377,7 @@ void RegisterStore::OnDamage(const Error& error) {
     return world_.Crash(what);
   if (std::exchange(damaged_, true)) return;
   world_.Raise(ConditionKind::kStateDamaged, "registers", Describe(error));
-  world_.log().Error("node", "{}; the acceptors of this node stand still", what);
+  world_.log().Error("node", "{}; the acceptors of this node have stopped", what);
 }
 
 }  // namespace coterie::node::registers

@@ -285,7 +285,7 @@ Task<Result<std::string>> Replica::Ask(std::shared_ptr<Replica> replica, std::st
   }
   if (self.ledger_.state().trie().size() == 0 && self.ledger_.state().IsSettled(*request)) {
     co_return Fail(ErrorCode::kPermissionDenied,
-                   "nobody owns the keyspace yet: `coterie bft claim` it first");
+                   "the keyspace has no owner yet: run `coterie bft claim` first");
   }
   // Who follows the changes waits here for the next one, a while.
   const Instant patient = std::min(deadline, world.Now() + kFollows);

@@ -138,7 +138,7 @@ runtime::Task<Status> LostTails::Keep(ShardId shard, LogIndex after,
   tails_[place] = changes;
   ++kept_;
   world_.log().Warn("primary",
-                    "shard {}: {} changes after {} were followed by nobody: they are lost",
+                    "shard {}: {} changes after {} reached no other replica and are lost",
                     shard.value, changes, after.value);
   const auto of_shard = [&](const auto& kept) { return kept.first.shard == shard; };
   if (std::ranges::count_if(tails_, of_shard) > static_cast<std::ptrdiff_t>(kTailsMax)) {

@@ -45,7 +45,7 @@ SqlStatus CheckStorageOption(const PgQuery__DefElem& option, char kind) {
       (name == "partition" || name == "history" || name == "replicas" || name == "strict")) {
     SqlError error{.state = "0A000"};
     error.message = fmt::format("\"{}\" is not a matter of one table", name);
-    error.hint = "Tables have what the keyspace of their database promises: coterie explain.";
+    error.hint = "Tables have the guarantees of their database; see coterie keyspace explain.";
     return std::unexpected(std::move(error));
   }
   if (kind == 'r' && name == "oids")

@@ -73,7 +73,7 @@ Task<SqlStatus> SqlSession::PrepareWork(std::string gid) {
   COT_CO_ASSIGN(const auto all, co_await ListPrepared(&reader, nullptr));
   if (all.size() >= kPreparedMax) {
     SqlError error{.state = "53200", .message = "maximum number of prepared transactions reached"};
-    error.hint = "pg_prepared_xacts lists those that nobody has ended.";
+    error.hint = "pg_prepared_xacts lists the open prepared transactions.";
     co_return std::unexpected(std::move(error));
   }
   std::string note = EncodePrepared(gid, state_.start.user, TimestampNow(database.world()));

@@ -315,7 +315,7 @@ TEST_F(RangeCommands, SayWhatServesTheOthers) {
     return RefusalOf(RowOf(id), KindOf({.partition = keyspace::Partition::kRange}), "use x");
   };
   EXPECT_EQ(refused(CommandId::kBlpop),
-            "NOTRANGE BLPOP is refused: a range keyspace tells nobody when a key changes; use x");
+            "NOTRANGE BLPOP is refused: a range keyspace does not signal changes of keys; use x");
   EXPECT_TRUE(DoOnRanges(*self, "XREAD BLOCK 5 STREAMS s $").starts_with("-NOTRANGE XREAD is"));
   ExpectHere("MULTI -> OK\n SET k 1 -> QUEUED\n FLUSHDB -> QUEUED");
   EXPECT_TRUE(DoOnRanges(*self, "EXEC").starts_with("-COT COT-0005"));

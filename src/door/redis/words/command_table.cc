@@ -98,9 +98,8 @@ std::string_view TextOf(Refusal refusal) {
     case kNotServed:
       return "is not served by this version";
     case kPromises:
-      return "is refused: a database is a keyspace with a promise of its own, which its keys "
-             "cannot "
-             "change";
+      return "is refused: a database is a keyspace with its own guarantees, so keys cannot move "
+             "between databases";
   }
   return "";
 }
@@ -116,7 +115,7 @@ std::string_view KindReason(std::uint8_t kind) {
     case kKv:
       return "has no use for it";
     case kRanges:
-      return "tells nobody when a key changes";
+      return "does not signal changes of keys";
     default:
       return "holds one value a key and nothing to address inside it";
   }
