@@ -70,6 +70,9 @@ bool OnlyLooks(Api api) {
     case Api::kDescribeConfigs:
     case Api::kDescribeLogDirs:
     case Api::kDescribeCluster:
+    case Api::kDescribeProducers:
+    case Api::kDescribeTransactions:
+    case Api::kListTransactions:
     case Api::kConsumerGroupDescribe:
     case Api::kShareGroupDescribe:
     case Api::kDescribeShareGroupOffsets:

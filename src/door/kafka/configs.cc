@@ -1,14 +1,19 @@
 // Settings of topics; those of nodes can be read.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "base/more_errors.h"
 #include "door/kafka/call.h"
+#include "door/kafka/topics.h"
 #include "model/streams/settings.h"
 
 namespace coterie::door::kafka {
 
 using runtime::Task;
+using streams::SettingType;
 
 namespace {
 
@@ -19,12 +24,18 @@ using Described = DescribeConfigsResponse::DescribeConfigsResourceResult;
 
 /// What is so for every topic that says nothing else, and tools look for.
 constexpr streams::SettingInfo kOfNodes[] = {
-    {"auto.create.topics.enable", "true", "topics are made by their use"},
-    {"delete.topic.enable", "true", "topics can be deleted"},
-    {"num.partitions", "1", "of topics that are made by their use"},
-    {"log.retention.ms", "604800000", "of topics that say nothing else"},
-    {"log.retention.bytes", "-1", "of topics that say nothing else"},
-    {"message.max.bytes", "1048588", "of topics that say nothing else"},
+    {"auto.create.topics.enable", "true", "Topics are created on first use", SettingType::kBoolean},
+    {"auto.leader.rebalance.enable", "true", "Leadership returns to the preferred replica",
+     SettingType::kBoolean},
+    {"delete.topic.enable", "true", "Topics can be deleted", SettingType::kBoolean},
+    {"num.partitions", "1", "Partitions of a topic that is created on first use",
+     SettingType::kInt},
+    {"log.cleanup.policy", "delete", "Default of cleanup.policy", SettingType::kList},
+    {"log.message.timestamp.type", "CreateTime", "Default of message.timestamp.type"},
+    {"log.retention.ms", "604800000", "Default of retention.ms", SettingType::kLong},
+    {"log.retention.bytes", "-1", "Default of retention.bytes", SettingType::kLong},
+    {"message.max.bytes", "1048588", "Default of max.message.bytes", SettingType::kInt},
+    {"min.insync.replicas", "1", "Default of min.insync.replicas", SettingType::kInt},
 };
 
 /// What is so for every share group. It can be set to that: tutorials begin with it.
@@ -51,20 +62,13 @@ Status CheckGroupSettings(const std::map<std::string, std::string>& settings) {
   return Ok();
 }
 
-/// Kafka's number for what a value is.
-std::int8_t TypeOf(std::string_view value) {
-  constexpr std::int8_t kBoolean = 1, kString = 2, kLong = 5;
-  if (value == "true" || value == "false") return kBoolean;
-  return value.find_first_not_of("-0123456789") == value.npos ? kLong : kString;
-}
-
 Described Show(const DescribeConfigsRequest& request, const streams::SettingInfo& setting,
                std::string value, Source source) {
   Described shown{.name = std::string(setting.name),
                   .value = std::move(value),
                   .read_only = source == kSetForNode,
                   .config_source = source,
-                  .config_type = TypeOf(setting.value)};
+                  .config_type = std::to_underlying(setting.type)};
   if (request.include_synonyms)
     shown.synonyms.push_back({shown.name, shown.value, shown.config_source});
   if (request.include_documentation) shown.documentation = setting.help;
@@ -127,6 +131,7 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
       if (!IsWanted(resource, setting.name)) continue;
       const auto set = stream->settings.find(std::string(setting.name));
       const bool is_set = set != stream->settings.end();
+      if (setting.obsolete && !is_set) continue;
       answer.configs.push_back(Show(request, setting,
                                     is_set ? set->second : std::string(setting.value),
                                     is_set ? kSetForTopic : kDefault));
@@ -146,7 +151,9 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
   if (!call->May(access::kAdmin, name)) co_return Fail(ErrorCode::kPermissionDenied);
   const node::StreamInfo* const stream = call->door.streams.Find(name);
   if (stream == nullptr) co_return Fail(errors::kNoStream, "There is no such topic.");
-  COT_CO_TRY(streams::CheckSettings(settings));
+  streams::Settings merged = settings;
+  merged.merge(streams::Settings(stream->settings));
+  COT_CO_TRY(streams::CheckSettings(merged));
   const std::string letters = streams::QueueLimitsOf(settings).dead_letters;
   if (!letters.empty() && !call->May(access::kWrite, letters))
     co_return Fail(ErrorCode::kPermissionDenied);
@@ -154,6 +161,54 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
   node::StreamInfo changed = *stream;
   changed.settings = std::move(settings);
   co_return co_await call->door.streams.Change(std::move(changed), call->Until());
+}
+
+enum ConfigOperation : std::int8_t { kSetConfig, kDeleteConfig, kAppendConfig, kSubtractConfig };
+
+/// A topic's list setting after items are appended or subtracted. `stream` may be null.
+Result<std::string> ChangedList(const node::StreamInfo* stream, std::string_view name,
+                                std::string_view items, bool appends) {
+  constexpr std::size_t kItemsMax = 1000;
+  const streams::SettingInfo* const setting = streams::FindSetting(name);
+  if (setting == nullptr || setting->type != SettingType::kList) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("'{:.128}' is not a list; set or delete the whole value.", name));
+  }
+  std::string_view old = setting->value;
+  if (stream != nullptr && stream->settings.contains(std::string(name)))
+    old = stream->settings.at(std::string(name));
+  std::vector<std::string_view> list = streams::ListItems(old);
+  const std::vector<std::string_view> changed = streams::ListItems(items);
+  if (changed.size() > kItemsMax) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("At most {} items can be appended or subtracted at once.", kItemsMax));
+  }
+  for (const std::string_view item : changed) {
+    if (!appends) std::erase(list, item);
+    if (appends && std::ranges::find(list, item) == list.end()) list.push_back(item);
+  }
+  return fmt::format("{}", fmt::join(list, ","));
+}
+
+/// The new values; "" restores a default. Errors: kInvalidArgument (INVALID_CONFIG), kUnimplemented
+/// (INVALID_REQUEST).
+Result<streams::Settings> ChangesOf(
+    const Call& call, const IncrementalAlterConfigsRequest::AlterConfigsResource& resource) {
+  streams::Settings settings;
+  for (const auto& config : resource.configs) {
+    const std::int8_t operation = config.config_operation;
+    if (operation < kSetConfig || operation > kSubtractConfig)
+      return Fail(ErrorCode::kUnimplemented, fmt::format("Unknown operation {}.", operation));
+    std::string value(operation == kDeleteConfig ? "" : config.value.value_or(""));
+    if (operation >= kAppendConfig) {
+      COT_ASSIGN(value, ChangedList(call.door.streams.Find(resource.resource_name), config.name,
+                                    config.value.value_or(""), operation == kAppendConfig));
+    }
+    if (operation != kDeleteConfig && config.value) COT_TRY(CheckNotEmpty(config.name, value));
+    if (!settings.emplace(config.name, std::move(value)).second)
+      return Fail(ErrorCode::kUnimplemented, fmt::format("'{:.128}' is named twice.", config.name));
+  }
+  return settings;
 }
 
 template <class Answer>
@@ -180,13 +235,19 @@ Task<AlterConfigsResponse> Handle(Call* call, AlterConfigsRequest request) {
     std::map<std::string, std::string> settings;
     const node::StreamInfo* const stream = call->door.streams.Find(resource.resource_name);
     if (stream != nullptr && resource.resource_type == kTopic) {
-      for (const auto& [name, value] : stream->settings) settings[name] = "";
+      for (const auto& [name, value] : stream->settings) {
+        if (streams::FindSetting(name) != nullptr) settings[name] = "";  // SQS's tags stay
+      }
     }
-    for (const auto& config : resource.configs)
+    Status status = Ok();
+    for (const auto& config : resource.configs) {
       settings[std::string(config.name)] = config.value.value_or("");
-    const Status status =
-        co_await Alter(call, resource.resource_type, std::string(resource.resource_name),
-                       std::move(settings), request.validate_only);
+      if (status) status = CheckNotEmpty(config.name, config.value);
+    }
+    if (status) {
+      status = co_await Alter(call, resource.resource_type, std::string(resource.resource_name),
+                              std::move(settings), request.validate_only);
+    }
     Show(*call, resource.resource_type, resource.resource_name, status,
          response.responses.emplace_back());
   }
@@ -194,21 +255,15 @@ Task<AlterConfigsResponse> Handle(Call* call, AlterConfigsRequest request) {
 }
 
 Task<IncrementalAlterConfigsResponse> Handle(Call* call, IncrementalAlterConfigsRequest request) {
-  enum Operation : std::int8_t { kSet, kDelete };
   IncrementalAlterConfigsResponse response;
   for (const auto& resource : request.resources) {
-    std::map<std::string, std::string> settings;
+    auto settings = ChangesOf(*call, resource);
     Status status = Ok();
-    for (const auto& config : resource.configs) {
-      const bool sets = config.config_operation == kSet;
-      // Lists grow and shrink by parts in Kafka; the only one here has one part.
-      if (!sets && config.config_operation != kDelete)
-        status = Fail(ErrorCode::kInvalidArgument, "Set or delete the whole value.");
-      settings[std::string(config.name)] = sets ? config.value.value_or("") : "";
-    }
-    if (status) {
+    if (settings) {
       status = co_await Alter(call, resource.resource_type, std::string(resource.resource_name),
-                              std::move(settings), request.validate_only);
+                              std::move(*settings), request.validate_only);
+    } else {
+      status = std::unexpected(std::move(settings.error()));
     }
     Show(*call, resource.resource_type, resource.resource_name, status,
          response.responses.emplace_back());

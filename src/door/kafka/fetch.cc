@@ -155,29 +155,60 @@ Task<FetchResponse> Handle(Call* call, FetchRequest request) {
 
 namespace {
 
+/// The first record with the greatest timestamp, by bisection: timestamps need not grow.
+Task<Result<node::Streams::Timed>> FindNewest(Call* call, node::StreamPartition of,
+                                              Instant deadline) {
+  node::Streams::Timed newest;
+  std::int64_t low = 0;
+  std::int64_t high = INT64_MAX;
+  // Every other probe tries the next millisecond, which often ends the search.
+  for (bool halves = false;; halves = !halves) {
+    const std::int64_t probe = halves ? low + (high - low) / 2 : low;
+    COT_CO_ASSIGN(const auto found, co_await call->door.streams.FindTime(of, probe, deadline));
+    const std::int64_t reached = std::max(found.time_ms, probe);
+    if (found.offset >= 0) newest = found;
+    if (found.offset >= 0 ? reached >= high : probe == low) co_return newest;
+    if (found.offset >= 0) {
+      low = reached + 1;
+    } else {
+      high = probe - 1;
+    }
+  }
+}
+
 /// Where a partition begins or ends, or has a time.
 Task<KafkaError> FindOffset(Call* call, const ListOffsetsRequest* request, node::StreamPartition of,
                             const ListOffsetsRequest::ListOffsetsPartition* wanted,
                             ListOffsetsResponse::ListOffsetsPartitionResponse* answer) {
   constexpr std::int64_t kEnd = -1;
   constexpr std::int64_t kStart = -2;
-  const auto extent = co_await call->door.streams.ExtentOf(of, call->Until());
+  constexpr std::int64_t kMaxTimestamp = -3;  // since version 7
+  constexpr std::int64_t kLocalStart = -4;    // since 8
+  constexpr std::int64_t kTieredEnd = -5;     // since 9; nothing is tiered here
+  const std::int64_t time_ms = wanted->timestamp;
+  if (time_ms < std::clamp<std::int64_t>(4 - call->version, kTieredEnd, kStart))
+    co_return KafkaError::kUnsupportedVersion;
+  const Instant deadline = call->Until(request->timeout_ms);
+  const auto extent = co_await call->door.streams.ExtentOf(of, deadline);
   if (!extent) co_return ReadErrorOf(extent.error());
   const KafkaError stale = CheckEpoch(wanted->current_leader_epoch, extent->epoch);
   if (stale != KafkaError::kNone) co_return stale;
-  if (wanted->timestamp < kStart) co_return KafkaError::kUnsupportedVersion;
-  if (wanted->timestamp == kEnd) {
-    answer->offset = request->isolation_level == kReadCommitted ? extent->stable : extent->end;
-  } else if (wanted->timestamp == kStart) {
+  const bool committed_only = request->isolation_level == kReadCommitted;
+  if (time_ms == kEnd) {
+    answer->offset = committed_only ? extent->stable : extent->end;
+  } else if (time_ms == kStart || time_ms == kLocalStart) {
     answer->offset = extent->start;
-  } else {
-    const auto found =
-        co_await call->door.streams.FindTime(std::move(of), wanted->timestamp, call->Until());
+  } else if (time_ms != kTieredEnd) {
+    auto search = time_ms == kMaxTimestamp
+                      ? FindNewest(call, std::move(of), deadline)
+                      : call->door.streams.FindTime(std::move(of), time_ms, deadline);
+    const auto found = co_await std::move(search);
     if (!found) co_return ReadErrorOf(found.error());
+    if (committed_only && found->offset >= extent->stable) co_return KafkaError::kNone;
     answer->offset = found->offset;
     answer->timestamp = found->time_ms;
   }
-  answer->leader_epoch = EpochOf(extent->epoch);
+  if (answer->offset >= 0) answer->leader_epoch = EpochOf(extent->epoch);
   co_return KafkaError::kNone;
 }
 

@@ -10,6 +10,7 @@
 #include "door/kafka/door_state.h"
 #include "node/host/transport.h"
 #include "node/kind/kv_keyspace.h"
+#include "node/kind/partition_admin.h"
 #include "node/kind/stream_lag.h"
 #include "node/route/router.h"
 
@@ -122,6 +123,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
     return directory.map()->active_version >= kSharesRecordsSince;
   };
   options.lag = dynamic_cast<node::StreamLag*>(host.streams);
+  options.admin = dynamic_cast<node::PartitionAdmin*>(host.streams);
   options.self = directory.self();
   options.cluster_id = fmt::format("{:016x}", host.main.cluster_id());
   options.data_dir = host.config.data_dir;

@@ -14,6 +14,7 @@
 
 namespace coterie::node {
 class AccessControl;
+class PartitionAdmin;
 class Queues;
 class StreamLag;
 class Streams;
@@ -59,6 +60,7 @@ struct KafkaDoorOptions {
   node::Streams* streams = nullptr;              ///< never null
   node::Queues* queues = nullptr;                ///< on the same streams; never null
   node::StreamLag* lag = nullptr;                ///< null: no replica is ever behind
+  node::PartitionAdmin* admin = nullptr;         ///< null: its requests are refused
   std::function<std::vector<Broker>()> brokers;  ///< nodes with such a door, by their numbers
   NodeId self;
   std::string cluster_id;

@@ -4,6 +4,7 @@
 
 #include "door/kafka/door_state.h"
 #include "door/kafka/epochs.h"
+#include "node/kind/stream_lag.h"
 
 namespace coterie::door::kafka {
 namespace {
@@ -23,6 +24,19 @@ std::vector<Broker> ReachedBrokers(const DoorState& door) {
 
 std::int32_t LeaderOf(const std::vector<Broker>& reached, const node::StreamPlace& place) {
   return Has(reached, place.leader) ? static_cast<std::int32_t>(place.leader.value) : -1;
+}
+
+std::vector<std::int32_t> InSyncReplicas(const DoorState& door, const std::vector<Broker>& reached,
+                                         const node::StreamPartition& partition,
+                                         const node::StreamPlace& place) {
+  std::vector<NodeId> lagging;
+  if (door.options.lag != nullptr) lagging = door.options.lag->LaggingOf(partition);
+  std::vector<std::int32_t> in_sync;
+  for (const NodeId node : place.replicas) {
+    const bool behind = node != place.leader && std::ranges::find(lagging, node) != lagging.end();
+    if (!behind && Has(reached, node)) in_sync.push_back(static_cast<std::int32_t>(node.value));
+  }
+  return in_sync;
 }
 
 Leader LeaderElsewhere(const DoorState& door, const node::StreamPartition& partition) {

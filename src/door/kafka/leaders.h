@@ -17,6 +17,11 @@ std::vector<Broker> ReachedBrokers(const DoorState& door);
 /// Who leads a partition; -1: nobody that is there.
 std::int32_t LeaderOf(const std::vector<Broker>& reached, const node::StreamPlace& place);
 
+/// The replicas that are reached, and not behind by the last StreamLag::RefreshLag.
+std::vector<std::int32_t> InSyncReplicas(const DoorState& door, const std::vector<Broker>& reached,
+                                         const node::StreamPartition& partition,
+                                         const node::StreamPlace& place);
+
 /// As the answers to Produce and Fetch have it.
 struct Leader {
   std::int32_t id = -1;

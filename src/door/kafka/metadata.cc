@@ -8,6 +8,7 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
+#include "node/kind/partition_admin.h"
 #include "node/kind/stream_lag.h"
 
 namespace coterie::door::kafka {
@@ -36,22 +37,24 @@ Topic Describe(const Call& call, const std::vector<Broker>& brokers, const node:
                bool with_operations) {
   Topic topic{.name = stream.name, .topic_id = stream.id};
   for (std::uint32_t number = 0; number < stream.partitions; ++number) {
-    const node::StreamPlace place = call.door.streams.PlaceOf({stream.name, number});
+    const node::StreamPartition which{stream.name, number};
+    node::StreamPlace place = call.door.streams.PlaceOf(which);
+    if (const node::PartitionAdmin* const admin = call.door.options.admin) {
+      // Tools take the first replica for the preferred leader.
+      std::ranges::rotate(place.replicas,
+                          std::ranges::find(place.replicas, admin->PreferredLeaderOf(which)));
+    }
     auto& partition = topic.partitions.emplace_back();
     partition.partition_index = static_cast<std::int32_t>(number);
     partition.leader_id = LeaderOf(brokers, place);
     partition.leader_epoch = EpochOf(place.epoch);
     if (partition.leader_id < 0) partition.error_code = Code(KafkaError::kLeaderNotAvailable);
-    std::vector<NodeId> lagging;
-    if (call.door.options.lag != nullptr)
-      lagging = call.door.options.lag->LaggingOf({stream.name, number});
+    partition.isr_nodes = InSyncReplicas(call.door, brokers, which, place);
     for (const NodeId node : place.replicas) {
       const auto replica = static_cast<std::int32_t>(node.value);
       const bool there = std::ranges::find(brokers, replica, &Broker::id) != brokers.end();
       partition.replica_nodes.push_back(replica);
-      const bool behind = node != place.leader && std::ranges::find(lagging, node) != lagging.end();
       if (!there) partition.offline_replicas.push_back(replica);
-      if (there && !behind) partition.isr_nodes.push_back(replica);
     }
   }
   if (with_operations) topic.topic_authorized_operations = call.OperationsOn(stream.name);

@@ -169,6 +169,37 @@ void HoldBack(const Call& call, const Known& known, Topics& topics) {
   }
 }
 
+using GroupRequest = OffsetFetchRequest::OffsetFetchRequestGroup;
+using GroupTopic = OffsetFetchResponse::OffsetFetchResponseTopics;
+using GroupPartition = OffsetFetchResponse::OffsetFetchResponsePartitions;
+
+/// From version 10 on, topics have IDs instead of names.
+std::vector<GroupTopic> TopicsById(Call& call, const GroupRequest& asked, const Known& known) {
+  const node::Streams& streams = call.door.streams;
+  if (!asked.topics) {
+    auto topics = TopicsOf<GroupTopic, GroupPartition>(call, std::nullopt, known.positions);
+    HoldBack(call, known, topics);
+    std::erase_if(topics, [&](const GroupTopic& one) { return streams.Find(one.name) == nullptr; });
+    for (GroupTopic& topic : topics) topic.topic_id = streams.Find(topic.name)->id;
+    return topics;
+  }
+  std::vector<std::string> names;
+  names.reserve(asked.topics->size());  // `wanted` has views of them
+  std::vector<Wanted> wanted;
+  for (const auto& topic : *asked.topics)
+    wanted.push_back(
+        {names.emplace_back(streams.NameOf(topic.topic_id)), &topic.partition_indexes});
+  auto topics = TopicsOf<GroupTopic, GroupPartition>(call, wanted, known.positions);
+  HoldBack(call, known, topics);
+  for (std::size_t i = 0; i < topics.size(); ++i) {
+    topics[i].topic_id = (*asked.topics)[i].topic_id;
+    if (!names[i].empty()) continue;
+    for (GroupPartition& partition : topics[i].partitions)
+      partition.error_code = call.Tell(KafkaError::kUnknownTopicId);
+  }
+  return topics;
+}
+
 }  // namespace
 
 Task<OffsetFetchResponse> Handle(Call* call, OffsetFetchRequest request) {
@@ -179,10 +210,11 @@ Task<OffsetFetchResponse> Handle(Call* call, OffsetFetchRequest request) {
     auto& group = response.groups.emplace_back();
     group.group_id = asked.group_id;
     const auto known = co_await PositionsOf(call, asked.group_id, request.require_stable);
-    if (known) {
+    if (known && call->version >= 10) {
+      group.topics = TopicsById(*call, asked, *known);
+    } else if (known) {
       group.topics =
-          TopicsOf<Response::OffsetFetchResponseTopics, Response::OffsetFetchResponsePartitions>(
-              *call, WantedOf(asked.topics), known->positions);
+          TopicsOf<GroupTopic, GroupPartition>(*call, WantedOf(asked.topics), known->positions);
       HoldBack(*call, *known, group.topics);
     } else {
       group.error_code = TellReader(*call, known.error());

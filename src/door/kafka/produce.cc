@@ -1,14 +1,16 @@
 // Records on their way into the log. Whatever `acks` says, an answer means a quorum's disks.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "base/more_errors.h"
+#include "door/kafka/batch_validation.h"
 #include "door/kafka/call.h"
 #include "door/kafka/leaders.h"
 #include "model/streams/batch.h"
-#include "model/streams/compression.h"
-#include "model/streams/records.h"
+#include "node/kind/stream_lag.h"
 #include "runtime/scope.h"
 
 namespace coterie::door::kafka {
@@ -19,7 +21,6 @@ namespace {
 
 using Answered = ProduceResponse::PartitionProduceResponse;
 
-constexpr std::uint16_t kCompressionBits = 7;
 constexpr int kZstd = 4;
 constexpr int kZstdSince = 7;
 /// What inflates to more than that is looked into off the reactor.
@@ -30,6 +31,7 @@ struct Part {
   node::StreamPartition partition;
   std::string batch;
   Answered* answer;
+  std::size_t in_sync_min = 1;
 };
 
 /// The transaction that a request is of; nullopt: it is of none.
@@ -55,48 +57,83 @@ struct Gathering {
   runtime::Notification all;
 };
 
-/// Whether a compressed batch holds the records that it tells of. Nothing of them is kept.
-Status CheckInside(const std::string& batch, std::size_t bytes_max) {
-  COT_ASSIGN(const std::string plain, streams::Decompressed(batch, bytes_max));
-  const auto head = streams::ReadHead(plain);
-  streams::RecordReader records(plain);
-  std::int32_t seen = 0;
-  while (const auto record = records.Next()) {
-    if (record->offset_delta != seen++) break;
+Task<BatchVerdict> Validate(Call* call, std::string* batch, streams::Limits limits) {
+  struct Work {
+    std::string batch;
+    BatchVerdict verdict{};
+  };
+  const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
+  if (!limits.codec || *limits.codec == streams::ReadHead(*batch)->codec()) {
+    BatchVerdict verdict = ValidateBatch(*batch, limits, now_ms, kInflatedHere);
+    if (verdict.inflates) co_return verdict;
   }
-  if (records.whole() && seen == head->records) return Ok();
-  return Fail(errors::kBadBatch, "the compressed records are not those that the batch tells of");
+  const auto work = std::make_shared<Work>(std::move(*batch));
+  const std::size_t most = call->door.options.limits.inflated_bytes_max;
+  co_await call->door.world.Offload([=] {
+    work->verdict = ValidateBatch(work->batch, limits, now_ms, most);
+    // The log would refuse it, and a request must not hold many batches that have grown.
+    if (work->batch.size() <= limits.batch_bytes_max) return;
+    work->batch = std::string();
+    work->batch.shrink_to_fit();
+    work->verdict = {KafkaError::kMessageTooLarge,
+                     "In the topic's compression.type, the batch exceeds max.message.bytes."};
+  });
+  *batch = std::move(work->batch);
+  co_return std::move(work->verdict);
 }
 
-Task<Status> CheckCompressed(Call* call, std::string* batch) {
-  struct Checking {
-    std::string batch;
-    Status status = Ok();
-  };
-  if (CheckInside(*batch, kInflatedHere)) co_return Ok();
-  const auto work = std::make_shared<Checking>(std::move(*batch));
-  const std::size_t most = call->door.options.limits.inflated_bytes_max;
-  co_await call->door.world.Offload([=] { work->status = CheckInside(work->batch, most); });
-  *batch = std::move(work->batch);
-  co_return std::move(work->status);
+/// Checks the batch against its topic's settings, and converts it to the topic's codec.
+Task<KafkaError> ApplySettings(Call* call, Part* part, bool all_acks) {
+  const node::StreamInfo* const stream = call->door.streams.Find(part->partition.stream);
+  static const streams::Limits kDefaults = streams::LimitsOf({});
+  const bool plain = stream == nullptr || stream->settings.empty();
+  const streams::Limits limits = plain ? kDefaults : streams::LimitsOf(stream->settings);
+  const std::size_t bytes = part->batch.size();
+  if (stream != nullptr && bytes > limits.batch_bytes_max) {
+    part->answer->error_message = fmt::format("A batch of {} bytes; max.message.bytes allows {}.",
+                                              bytes, limits.batch_bytes_max);
+    co_return KafkaError::kMessageTooLarge;
+  }
+  if (all_acks) part->in_sync_min = limits.in_sync_min;
+  const BatchVerdict verdict = co_await Validate(call, &part->batch, limits);
+  const std::size_t grown = part->batch.size() - std::min(part->batch.size(), bytes);
+  if (grown > 0 && !call->Reserve(grown)) co_return KafkaError::kMessageTooLarge;
+  if (verdict.error == KafkaError::kNone) co_return verdict.error;
+  part->answer->error_message = std::string(verdict.message);
+  for (const std::int32_t index : verdict.records) part->answer->record_errors.push_back({index});
+  co_return verdict.error;
+}
+
+/// Raft itself needs a majority. As in Kafka, a minimum above the number of replicas means all.
+bool NeedsMoreThanMajority(const Part& part, const node::StreamPlace& place) {
+  return std::min(part.in_sync_min, place.replicas.size()) > place.replicas.size() / 2 + 1;
+}
+
+bool LacksReplicas(const DoorState& door, const Part& part, const node::StreamPlace& place) {
+  return NeedsMoreThanMajority(part, place) &&
+         InSyncReplicas(door, ReachedBrokers(door), part.partition, place).size() <
+             std::min(part.in_sync_min, place.replicas.size());
 }
 
 /// Whether the batch may go to its partition; what is damaged is found there.
-Task<KafkaError> Check(Call* call, const OfTransaction* transaction, Part* part) {
+Task<KafkaError> Check(Call* call, const OfTransaction* transaction, Part* part, bool all_acks) {
   if (!call->May(access::kWrite, part->partition.stream))
     co_return KafkaError::kTopicAuthorizationFailed;
   if (part->answer->index < 0) co_return KafkaError::kUnknownTopicOrPartition;
   const auto head = streams::ReadHead(part->batch);
   if (!head) co_return KafkaError::kCorruptMessage;
   if (head->bytes != part->batch.size()) co_return KafkaError::kInvalidRecord;
-  const int compression = head->attributes & kCompressionBits;
+  const int compression = head->codec();
   if (compression > kZstd || (compression == kZstd && call->version < kZstdSince))
     co_return KafkaError::kUnsupportedCompressionType;
   const KafkaError open = CheckTransaction(*head, *transaction, part->partition);
   if (open != KafkaError::kNone) co_return open;
-  if (!head->compressed()) co_return KafkaError::kNone;
-  const Status sound = co_await CheckCompressed(call, &part->batch);
-  co_return sound ? KafkaError::kNone : KafkaError::kInvalidRecord;
+  const KafkaError error = co_await ApplySettings(call, part, all_acks);
+  DoorState& door = call->door;
+  if (door.options.lag != nullptr && part->in_sync_min > 1 &&
+      NeedsMoreThanMajority(*part, door.streams.PlaceOf(part->partition)))
+    co_await door.options.lag->RefreshLag(door.world.Now());  // a leader need not wait for it
+  co_return error;
 }
 
 /// Whether clients send a batch again that was refused so.
@@ -127,6 +164,8 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
   const node::StreamPlace place = streams.PlaceOf(part->partition);
   if (!place.replicas.empty() && place.leader != call->door.options.self)
     co_return Fail(ErrorCode::kNotLeader);
+  if (LacksReplicas(call->door, *part, place))
+    co_return Fail(ErrorCode::kTooFewReplicas, "Fewer than min.insync.replicas are in sync.");
   auto appended = co_await streams.Append(part->partition, std::move(part->batch), deadline);
   const bool lacks_earlier = !appended && appended.error().code == errors::kOutOfSequence &&
                              refused.Precede(part->partition, head, call->place);
@@ -203,7 +242,7 @@ Task<ProduceResponse> Handle(Call* call, ProduceRequest request) {
   }
   for (Part& part : parts) {
     KafkaError error = KafkaError::kInvalidRequiredAcks;
-    if (known_acks) error = co_await Check(call, &transaction, &part);
+    if (known_acks) error = co_await Check(call, &transaction, &part, request.acks == -1);
     if (error == KafkaError::kNone) continue;
     part.answer->error_code = call->Tell(error);
     part.answer->base_offset = -1;

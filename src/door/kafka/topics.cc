@@ -26,7 +26,10 @@ struct Refusal {
   std::string why{};
 };
 
-Refusal RefusalOf(const Error& error) { return {ErrorOf(error), error.message}; }
+Refusal RefusalOf(const Error& error) {
+  const bool too_new = error.code == ErrorCode::kUnimplemented;  // for the cluster's version
+  return {too_new ? KafkaError::kInvalidConfig : ErrorOf(error), error.message};
+}
 
 Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& topic,
                  const node::StreamInfo& wanted) {
@@ -45,7 +48,10 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
       topic.replication_factor > brokers)
     return {KafkaError::kInvalidReplicationFactor,
             "The replication factor must be between 1 and the number of nodes."};
-  const Status settings = streams::CheckSettings(wanted.settings);
+  Status settings = streams::CheckSettings(wanted.settings);
+  for (const auto& config : topic.configs) {
+    if (settings) settings = CheckNotEmpty(config.name, config.value);
+  }
   if (!settings) return {KafkaError::kInvalidConfig, settings.error().message};
   const std::string letters = streams::QueueLimitsOf(wanted.settings).dead_letters;
   if (!letters.empty() && !call.May(access::kWrite, letters))
@@ -64,10 +70,12 @@ void Show(const Call& call, const node::StreamInfo& stream,
   for (const streams::SettingInfo& setting : streams::AllSettings()) {
     const auto set = stream.settings.find(std::string(setting.name));
     const bool is_set = set != stream.settings.end();
-    answer.configs->push_back({std::string(setting.name),
-                               is_set ? set->second : std::string(setting.value),
-                               /*read_only=*/false, is_set ? kSetForTopic : kDefault,
-                               /*is_sensitive=*/false});
+    if (setting.obsolete && !is_set) continue;
+    answer.configs->push_back(
+        {std::string(setting.name),
+         is_set ? streams::CanonicalSetting(setting.name, set->second) : std::string(setting.value),
+         /*read_only=*/false, is_set ? kSetForTopic : kDefault,
+         /*is_sensitive=*/false});
   }
 }
 

@@ -62,6 +62,12 @@ bool NamesUnknownTopic(DoorState& door, const Request& request) {
     if constexpr (requires { request.subscribed_topic_names; })
       unknown = AnyUnknown(door, request.subscribed_topic_names);
   }
+  if constexpr (std::same_as<Request, OffsetFetchRequest>) {
+    // Consumers ask about one group, and only they name topics that may just have been created.
+    if (!request.groups.empty()) unknown = AnyUnknown(door, request.groups.front().topics);
+  }
+  if constexpr (std::same_as<Request, ElectLeadersRequest>)
+    unknown = AnyUnknown(door, request.topic_partitions);
   return unknown;
 }
 

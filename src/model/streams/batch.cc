@@ -123,7 +123,11 @@ std::string WithRecords(std::string_view batch, std::string_view records, std::i
 void StampBatch(std::string& batch, std::int64_t at_ms) {
   const auto attributes = Load<std::uint16_t>(batch, kAttributes);
   Store(batch, kAttributes, static_cast<std::uint16_t>(attributes | kStampedBit));
-  Store(batch, kNewestMs, at_ms);
+  SetNewestTime(batch, at_ms);
+}
+
+void SetNewestTime(std::string& batch, std::int64_t newest_ms) {
+  Store(batch, kNewestMs, newest_ms);
   Store(batch, kSum, Crc32c(std::string_view(batch).substr(kAttributes)));
 }
 

@@ -29,7 +29,14 @@ struct BatchHead {
   std::int32_t records = 0;
 
   std::int64_t next() const { return base + last_delta + 1; }
-  bool compressed() const { return (attributes & 0x07) != 0; }
+  /// 0: none; 1 to 4: gzip, snappy, lz4 and zstd.
+  int codec() const { return attributes & 0x07; }
+  bool compressed() const { return codec() != 0; }
+  /// Of a record. It wraps around, as in Kafka.
+  std::int64_t TimeAt(std::int64_t delta_ms) const {
+    return static_cast<std::int64_t>(static_cast<std::uint64_t>(first_ms) +
+                                     static_cast<std::uint64_t>(delta_ms));
+  }
   /// The time of all its records is `newest_ms`, when it was appended.
   bool stamped() const { return (attributes & 0x08) != 0; }
   bool transactional() const { return (attributes & 0x10) != 0; }
@@ -51,6 +58,8 @@ Result<BatchHead> CheckBatch(std::string_view batch);
 void PlaceBatch(std::string& batch, std::int64_t base, std::int32_t epoch);
 /// All its records have this time from now on.
 void StampBatch(std::string& batch, std::int64_t at_ms);
+/// Replaces `newest_ms`, and the checksum with it.
+void SetNewestTime(std::string& batch, std::int64_t newest_ms);
 
 /// A batch with the head of `batch`, but so many records, which are compressed by that codec (0:
 /// not). Its last offset stays what it was, whichever of them are left.

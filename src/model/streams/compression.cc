@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/more_errors.h"
@@ -125,7 +126,7 @@ Result<std::string> Decompressed(std::string_view batch, std::size_t bytes_max) 
   const std::string_view records = batch.substr(kBatchHeadBytes);
   std::string plain;
   const Output out(plain, bytes_max);
-  const int codec = head->attributes & 0x07;
+  const int codec = head->codec();
   const bool whole = codec == kGzip     ? Gunzip(records, out)
                      : codec == kSnappy ? Unsnappy(records, plain, bytes_max)
                      : codec == kLz4    ? Unlz4(records, out)
@@ -137,12 +138,11 @@ Result<std::string> Decompressed(std::string_view batch, std::size_t bytes_max) 
 
 namespace {
 
-std::string Gzipped(std::string_view in) {
+std::string Gzipped(std::string_view in, int level) {
   z_stream stream{};
   constexpr int kGzip15 = 15 + 16;
   constexpr int kMemory = 8;
-  const int begun = deflateInit2(&stream, Z_DEFAULT_COMPRESSION, Z_DEFLATED, kGzip15, kMemory,
-                                 Z_DEFAULT_STRATEGY);
+  const int begun = deflateInit2(&stream, level, Z_DEFLATED, kGzip15, kMemory, Z_DEFAULT_STRATEGY);
   COT_ASSERT(begun == Z_OK);
   std::string out(deflateBound(&stream, in.size()), '\0');
   stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(in.data()));
@@ -156,20 +156,24 @@ std::string Gzipped(std::string_view in) {
   return out;
 }
 
-std::string Compressed(int codec, std::string_view in) {
+std::string Compressed(int codec, int level, std::string_view in) {
   std::string out;
-  if (codec == kGzip) return Gzipped(in);
+  if (codec == kGzip) return Gzipped(in, level);
   if (codec == kSnappy) {
     snappy::Compress(in.data(), in.size(), &out);
     return out;
   }
+  LZ4F_preferences_t lz4{};
+  lz4.frameInfo.blockMode = LZ4F_blockIndependent;  // the Java client reads no linked blocks
+  lz4.compressionLevel = level;
   const std::size_t bound =
-      codec == kZstd ? ZSTD_compressBound(in.size()) : LZ4F_compressFrameBound(in.size(), nullptr);
+      codec == kZstd ? ZSTD_compressBound(in.size()) : LZ4F_compressFrameBound(in.size(), &lz4);
   out.resize(bound);
-  constexpr int kLevel = 3;
+  constexpr int kZstdLevelMax = 12;  // higher ones take up to 700 MB for a large batch
   const std::size_t size =
-      codec == kZstd ? ZSTD_compress(out.data(), bound, in.data(), in.size(), kLevel)
-                     : LZ4F_compressFrame(out.data(), bound, in.data(), in.size(), nullptr);
+      codec == kZstd
+          ? ZSTD_compress(out.data(), bound, in.data(), in.size(), std::min(level, kZstdLevelMax))
+          : LZ4F_compressFrame(out.data(), bound, in.data(), in.size(), &lz4);
   COT_ASSERT(!(codec == kZstd ? ZSTD_isError(size) : LZ4F_isError(size)));
   out.resize(size);
   return out;
@@ -179,12 +183,18 @@ std::string Compressed(int codec, std::string_view in) {
 
 std::string CompressedAs(std::string_view as, std::string batch) {
   const auto wanted = ReadHead(as);
+  COT_ASSERT(wanted.has_value());
+  const int codec = wanted->codec();
+  const int level = codec == kGzip ? Z_DEFAULT_COMPRESSION : 0;  // for the others, 0 is the default
+  return CompressedBy(codec, level, std::move(batch));
+}
+
+std::string CompressedBy(int codec, int level, std::string batch) {
   const auto head = ReadHead(batch);
-  COT_ASSERT(wanted && head && !head->compressed());
-  if (!wanted->compressed()) return batch;
-  const int codec = wanted->attributes & 0x07;
+  COT_ASSERT(head && !head->compressed());
+  if (codec == kNone) return batch;
   const std::string_view records = std::string_view(batch).substr(kBatchHeadBytes);
-  return WithRecords(batch, Compressed(codec, records), head->records, codec);
+  return WithRecords(batch, Compressed(codec, level, records), head->records, codec);
 }
 
 }  // namespace coterie::streams

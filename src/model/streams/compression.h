@@ -16,4 +16,8 @@ Result<std::string> Decompressed(std::string_view batch, std::size_t bytes_max);
 /// `batch`, which is not compressed, compressed as `as` is. Requires: ReadHead knows both.
 std::string CompressedAs(std::string_view as, std::string batch);
 
+/// `batch`, which is not compressed, compressed by `codec` (0: not at all). Requires: ReadHead
+/// knows it, and `level` is one that the codec's setting allows.
+std::string CompressedBy(int codec, int level, std::string batch);
+
 }  // namespace coterie::streams

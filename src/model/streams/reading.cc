@@ -2,7 +2,9 @@
 #include <algorithm>
 
 #include "base/more_errors.h"
+#include "model/streams/compression.h"
 #include "model/streams/layout.h"
+#include "model/streams/once.h"
 #include "model/streams/records.h"
 #include "model/streams/store.h"
 
@@ -24,17 +26,20 @@ Result<BatchHead> HeadAt(const storage::Iterator& at) {
   return *head;
 }
 
-/// The first record of `batch` from `start` on that is of `time_ms` or later. Those of a compressed
-/// one are not looked at: it may be a later one of them.
+/// The first record of `batch` from `start` on that is of `time_ms` or later. A compressed batch
+/// that is too large to inflate on the reactor gives its start.
 Reply FirstIn(std::string_view batch, const BatchHead& head, std::int64_t time_ms,
               std::int64_t start) {
   Reply reply;
   reply.set_offset(std::max(head.base, start));
   reply.set_time_ms(head.stamped() || head.first_ms < time_ms ? head.newest_ms : head.first_ms);
-  if (head.compressed() || head.stamped()) return reply;
-  RecordReader records(batch);
+  if (head.stamped()) return reply;
+  constexpr std::size_t kSearchedBytesMax = 8u << 20;
+  const auto plain = Decompressed(batch, kSearchedBytesMax);
+  if (!plain) return reply;
+  RecordReader records(*plain);
   while (const auto record = records.Next()) {
-    const std::int64_t at_ms = head.first_ms + record->time_delta;
+    const std::int64_t at_ms = head.TimeAt(record->time_delta);
     if (at_ms < time_ms || head.base + record->offset_delta < start) continue;
     reply.set_offset(head.base + record->offset_delta);
     reply.set_time_ms(at_ms);
@@ -188,6 +193,23 @@ Result<bool> Store::IsSilent(const Partition& which, std::int64_t producer,
   ProducerRecord known;
   if (bytes && !known.ParseFromString(*bytes)) return Corrupt("streams: producer");
   return bytes && known.seen_ms() < before_ms;
+}
+
+Result<std::vector<std::pair<std::int64_t, ProducerRecord>>> Store::Producers(
+    const PartitionRecord& partition, std::int64_t from, std::size_t count) const {
+  std::vector<std::pair<std::int64_t, ProducerRecord>> producers;
+  if (from < 0 || from >= kOnceProducers) return producers;
+  const auto at = engine_->Iterate(SlotKey(layout::kProducers, partition.slot(), from),
+                                   SlotKey(layout::kProducers, partition.slot(), kOnceProducers));
+  for (at->SeekToFirst(); at->Valid() && producers.size() < count; at->Next()) {
+    ProducerRecord producer;
+    if (!producer.ParseFromArray(at->value().data(), static_cast<int>(at->value().size()))) {
+      return Corrupt("streams: producer");
+    }
+    producers.emplace_back(layout::PlaceOf(at->key()), std::move(producer));
+  }
+  COT_TRY(at->status());
+  return producers;
 }
 
 Result<std::vector<std::int64_t>> Store::SilentProducers(const PartitionRecord& partition,

@@ -1,113 +1,241 @@
 #include "model/streams/settings.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
+#include <cctype>
 #include <charconv>
-#include <limits>
+#include <utility>
 
 namespace coterie::streams {
 
 namespace {
 
-constexpr std::array kSettings = {
-    SettingInfo{"cleanup.policy", "delete",
-                "delete; compact: of each key the newest record stays; or compact,delete"},
-    SettingInfo{"compression.type", "producer", "producer: batches stay as they were sent"},
-    SettingInfo{"delete.retention.ms", "86400000",
-                "a compacted stream says for so long that a key is gone"},
-    SettingInfo{"max.message.bytes", "1048588", "of one batch; up to 4000000"},
-    SettingInfo{"message.timestamp.type", "CreateTime",
-                "CreateTime; or LogAppendTime: the cluster stamps records as they come"},
-    SettingInfo{"queue.dead.letters", "",
-                "the stream that gets what queues could not deliver; without one they keep it"},
-    SettingInfo{"queue.deduplication", "id",
-                "id: a message that names itself is stored once within five minutes; content: one "
-                "that does not is named by its body, where queues keep an order"},
-    SettingInfo{"queue.delay.ms", "0", "nobody is given a record before it is so old"},
-    SettingInfo{"queue.deliveries.max", "5",
-                "a record that was given so often is a dead letter; 0: none is"},
-    SettingInfo{"queue.lock.ms", "30000", "who is given a record has it for so long"},
-    SettingInfo{"queue.message.bytes", "1048576", "of one message that a queue's door takes"},
-    SettingInfo{"queue.priorities", "1",
-                "so many levels of priority, up to 10: partitions are dealt out to them in turn"},
-    SettingInfo{"queue.wait.ms", "0", "who asks for records waits so long until there are some"},
-    SettingInfo{"retention.bytes", "-1", "so much of each partition is kept; -1: all"},
-    SettingInfo{"retention.ms", "604800000", "records are kept for so long; -1: for ever"}};
-
 constexpr std::int64_t kBatchBytesMax = 4'000'000;
-constexpr std::int64_t kLockMsMax = 12ll * 60 * 60 * 1000;
+constexpr std::size_t kSettingBytesMax = 32'767;  // what Kafka's protocol can show
+/// Consumers at the end of a compacted partition see every record: younger ones stay.
+constexpr std::int64_t kUncompactedMs = 60'000;
+/// Settings with this prefix hold what only SQS knows of a queue, such as its tags.
+constexpr std::string_view kSqsPrefix = "sqs.";
+constexpr std::ptrdiff_t kSqsSettingsMax = 100;
+constexpr std::size_t kSqsNameBytesMax = 600;
+constexpr std::size_t kSqsValueBytesMax = 20'480;
+/// Of the cluster's versions: that prefix, and the wider values that NeedsVersion lists.
+constexpr std::uint32_t kWiderValuesSince = 10;
 
-const SettingInfo* InfoOf(std::string_view name) {
-  const auto* const found = std::ranges::find(kSettings, name, &SettingInfo::name);
-  return found == kSettings.end() ? nullptr : found;
-}
-
-std::int64_t NumberOf(std::string_view text, bool* whole) {
-  std::int64_t number = 0;
+template <class Number = std::int64_t>
+Number NumberOf(std::string_view text, bool* whole) {
+  Number number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   *whole = error == std::errc() && end == text.data() + text.size();
   return number;
 }
 
-std::string_view ValueOf(const Settings& settings, std::string_view name) {
-  const auto found = settings.find(std::string(name));
-  return found == settings.end() || found->second.empty() ? InfoOf(name)->value
-                                                          : std::string_view(found->second);
+std::string_view WithoutSpaces(std::string_view text) {
+  constexpr std::string_view kSpaces = " \t\r\n";
+  text.remove_prefix(std::min(text.find_first_not_of(kSpaces), text.size()));
+  return text.substr(0, text.find_last_not_of(kSpaces) + 1);
 }
 
-bool IsGood(std::string_view name, std::string_view value) {
-  if (name == "cleanup.policy") {
-    return value == "delete" || value == "compact" || value == "compact,delete" ||
-           value == "delete,compact";
+/// Empty if it is not set.
+std::string_view SetValueOf(const Settings& settings, std::string_view name) {
+  for (const auto& [key, value] : settings) {  // there are few, and `find` would copy the name
+    if (key == name) return value;
   }
-  if (name == "queue.dead.letters") return true;  // whether there is such a stream may change
-  if (name == "queue.deduplication") return value == "id" || value == "content";
-  if (name == "compression.type") return value == InfoOf(name)->value;
-  if (name == "message.timestamp.type") return value == "CreateTime" || value == "LogAppendTime";
+  return {};
+}
+
+std::string_view ValueOf(const Settings& settings, std::string_view name) {
+  const std::string_view value = SetValueOf(settings, name);
+  return value.empty() ? FindSetting(name)->value : value;
+}
+
+/// "partition:broker"
+bool IsReplicaName(std::string_view item) {
+  return std::ranges::count(item, ':') == 1 && item.find_first_not_of("0123456789:") == item.npos;
+}
+
+/// `value` is canonical.
+bool IsGood(const SettingInfo& info, std::string_view value) {
+  const std::vector<std::string_view> choices = ListItems(info.choices);
+  const auto is_choice = [&](std::string_view item) {
+    return choices.empty() || std::ranges::find(choices, item) != choices.end();
+  };
   bool whole = false;
-  const std::int64_t number = NumberOf(value, &whole);
-  if (name == "max.message.bytes") return whole && number > 0 && number <= kBatchBytesMax;
-  if (name == "queue.lock.ms") return whole && number >= 0 && number <= kLockMsMax;
-  if (name == "queue.priorities") return whole && number >= 1 && number <= 10;
-  if (name.starts_with("queue.")) return whole && number >= 0;
-  return whole && number >= -1;
+  switch (info.type) {
+    case SettingType::kBoolean:
+    case SettingType::kString:
+      return is_choice(value);
+    case SettingType::kList:
+      if (info.name.ends_with(".throttled.replicas"))
+        return value == "*" || std::ranges::all_of(ListItems(value), IsReplicaName);
+      return std::ranges::all_of(ListItems(value), is_choice);
+    case SettingType::kDouble: {
+      const auto number = NumberOf<double>(value, &whole);
+      return whole && number >= static_cast<double>(info.min) &&
+             number <= static_cast<double>(info.max);
+    }
+    case SettingType::kInt:
+    case SettingType::kLong: {
+      const std::int64_t number = NumberOf(value, &whole);
+      if (info.name == "compression.gzip.level" && number == 0) return false;
+      return whole && number >= info.min && number <= info.max;
+    }
+  }
+  return false;
+}
+
+std::string ExpectedValues(const SettingInfo& info) {
+  if (info.name.ends_with(".throttled.replicas")) return "'*' or a list of partition:broker";
+  if (info.name == "compression.gzip.level") return "-1, or 1 to 9";
+  if (!info.choices.empty()) {
+    return fmt::format("{} of {}", info.type == SettingType::kList ? "a list" : "one",
+                       fmt::join(ListItems(info.choices), ", "));
+  }
+  if (info.type == SettingType::kString) return "a text";
+  return fmt::format("a number from {} to {}", info.min, info.max);
+}
+
+std::uint32_t NeedsVersion(std::string_view name, std::string_view value) {
+  bool whole = false;
+  const bool wider = name.starts_with(kSqsPrefix) ||
+                     (name == "compression.type" && value != "producer") ||
+                     (name == "max.message.bytes" && NumberOf(value, &whole) > kBatchBytesMax);
+  return wider ? kWiderValuesSince : FindSetting(name)->since;
 }
 
 }  // namespace
 
-std::span<const SettingInfo> AllSettings() { return kSettings; }
+std::vector<std::string_view> ListItems(std::string_view list) {
+  std::vector<std::string_view> items;
+  if (WithoutSpaces(list).empty()) return items;
+  for (;;) {
+    const std::size_t comma = list.find(',');
+    items.push_back(WithoutSpaces(list.substr(0, comma)));
+    if (comma == std::string_view::npos) return items;
+    list.remove_prefix(comma + 1);
+  }
+}
+
+std::string CanonicalSetting(std::string_view name, std::string_view value) {
+  const SettingInfo* const info = FindSetting(name);
+  if (info == nullptr || (info->type == SettingType::kString && info->choices.empty()))
+    return std::string(value);
+  std::string text(WithoutSpaces(value));
+  bool whole = false;
+  if (info->type == SettingType::kList) return fmt::format("{}", fmt::join(ListItems(value), ","));
+  if (info->type == SettingType::kBoolean) {
+    for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  } else if (info->type == SettingType::kDouble) {
+    const auto number = NumberOf<double>(text, &whole);
+    if (whole) text = fmt::format("{}", number);
+    if (whole && text.find_first_of(".en") == std::string::npos) text += ".0";
+  } else if (info->type != SettingType::kString) {
+    const std::int64_t number = NumberOf(text, &whole);
+    if (whole) text = std::to_string(number);
+  }
+  return text;
+}
 
 Status CheckSettings(const Settings& settings) {
+  const auto is_of_sqs = [](const auto& one) {
+    return one.first.starts_with(kSqsPrefix) && !one.second.empty();
+  };
+  if (std::ranges::count_if(settings, is_of_sqs) > kSqsSettingsMax) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("A stream has at most {} sqs.* settings.", kSqsSettingsMax));
+  }
+  Settings canonical;
   for (const auto& [name, value] : settings) {
-    const SettingInfo* const info = InfoOf(name);
+    if (name.starts_with(kSqsPrefix)) {
+      if (name.size() <= kSqsNameBytesMax && value.size() <= kSqsValueBytesMax) continue;
+      return Fail(ErrorCode::kInvalidArgument,
+                  fmt::format("'{:.128}': the name may have {} bytes, and the value {}.", name,
+                              kSqsNameBytesMax, kSqsValueBytesMax));
+    }
+    const SettingInfo* const info = FindSetting(name);
     if (info == nullptr) {
-      std::string known;
-      for (const SettingInfo& one : kSettings) {
-        known += fmt::format("{}{}", known.empty() ? "" : ", ", one.name);
-      }
+      std::vector<std::string_view> known;
+      for (const SettingInfo& one : AllSettings()) known.push_back(one.name);
       return Fail(ErrorCode::kInvalidArgument,
-                  fmt::format("Streams have no setting '{:.128}'; there are {}.", name, known));
+                  fmt::format("Streams have no setting '{:.128}'; there are {}.", name,
+                              fmt::join(known, ", ")));
     }
-    if (!value.empty() && !IsGood(name, value)) {
+    if (value.empty()) continue;
+    if (value.size() > kSettingBytesMax) {
       return Fail(ErrorCode::kInvalidArgument,
-                  fmt::format("{} '{:.128}': {}.", name, value, info->help));
+                  fmt::format("The value of {} is over {} bytes.", name, kSettingBytesMax));
     }
+    const std::string& text = canonical[name] = CanonicalSetting(name, value);
+    if (text.empty() || !IsGood(*info, text)) {
+      return Fail(ErrorCode::kInvalidArgument,
+                  fmt::format("{} '{:.128}': it must be {}.", name, value, ExpectedValues(*info)));
+    }
+  }
+  const Limits limits = LimitsOf(canonical);
+  bool whole = false;
+  if (NumberOf(ValueOf(canonical, "min.compaction.lag.ms"), &whole) >
+      limits.compaction_lag_max_ms) {
+    return Fail(ErrorCode::kInvalidArgument,
+                "min.compaction.lag.ms must not exceed max.compaction.lag.ms.");
+  }
+  return Ok();
+}
+
+Status CheckSettingsVersion(const Settings& settings, std::uint32_t active_version) {
+  for (const auto& [name, value] : settings) {
+    const std::uint32_t needed = NeedsVersion(name, CanonicalSetting(name, value));
+    if (value.empty() || needed <= active_version) continue;
+    return Fail(ErrorCode::kUnimplemented,
+                fmt::format("{} '{:.128}' needs cluster version {}; upgrade all nodes first.", name,
+                            value, needed));
   }
   return Ok();
 }
 
 Limits LimitsOf(const Settings& settings) {
   bool whole = false;
-  return {.keep_ms = NumberOf(ValueOf(settings, "retention.ms"), &whole),
-          .keep_bytes = NumberOf(ValueOf(settings, "retention.bytes"), &whole),
-          .batch_bytes_max =
-              static_cast<std::size_t>(NumberOf(ValueOf(settings, "max.message.bytes"), &whole)),
-          .deletes = ValueOf(settings, "cleanup.policy").contains("delete"),
-          .compacts = ValueOf(settings, "cleanup.policy").contains("compact"),
-          .keep_removals_ms = NumberOf(ValueOf(settings, "delete.retention.ms"), &whole),
-          .stamps = ValueOf(settings, "message.timestamp.type") == "LogAppendTime"};
+  const auto number = [&](std::string_view name) {
+    return NumberOf(ValueOf(settings, name), &whole);
+  };
+  const auto timestamp_bound = [&](std::string_view name) {
+    return number(SetValueOf(settings, name).empty() ? "message.timestamp.difference.max.ms"
+                                                     : name);
+  };
+  const std::int64_t lag_max_ms = number("max.compaction.lag.ms");
+  Limits limits{
+      .keep_ms = number("retention.ms"),
+      .keep_bytes = std::max<std::int64_t>(number("retention.bytes"), -1),
+      .batch_bytes_max =
+          static_cast<std::size_t>(std::min(number("max.message.bytes"), kBatchBytesMax)),
+      .deletes = ValueOf(settings, "cleanup.policy").contains("delete"),
+      .compacts = ValueOf(settings, "cleanup.policy").contains("compact"),
+      .keep_removals_ms = number("delete.retention.ms"),
+      .stamps = ValueOf(settings, "message.timestamp.type") == "LogAppendTime",
+      .timestamp_before_max_ms = timestamp_bound("message.timestamp.before.max.ms"),
+      .timestamp_after_max_ms = timestamp_bound("message.timestamp.after.max.ms"),
+      .compaction_lag_min_ms =
+          std::max(number("min.compaction.lag.ms"),
+                   std::min({kUncompactedMs, number("segment.ms"), lag_max_ms})),
+      .compaction_lag_max_ms = lag_max_ms,
+      .dirty_ratio_min = NumberOf<double>(ValueOf(settings, "min.cleanable.dirty.ratio"), &whole),
+      .in_sync_min = static_cast<std::size_t>(number("min.insync.replicas"))};
+  constexpr std::pair<std::string_view, std::string_view> kCodecsAndLevels[] = {
+      {"uncompressed", ""},
+      {"gzip", "compression.gzip.level"},
+      {"snappy", ""},
+      {"lz4", "compression.lz4.level"},
+      {"zstd", "compression.zstd.level"}};
+  const std::string_view compression = ValueOf(settings, "compression.type");
+  for (int codec = 0; const auto& [name, level] : kCodecsAndLevels) {
+    if (name == compression) {
+      limits.codec = codec;
+      if (!level.empty()) limits.compression_level = static_cast<int>(number(level));
+    }
+    ++codec;
+  }
+  return limits;
 }
 
 QueueLimits QueueLimitsOf(const Settings& settings) {

@@ -2,9 +2,11 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 
@@ -13,17 +15,42 @@ namespace coterie::streams {
 /// A stream's settings by the names that Kafka's clients know.
 using Settings = std::map<std::string, std::string>;
 
+/// Numbered as in Kafka's DescribeConfigs.
+enum class SettingType : std::int8_t {
+  kBoolean = 1,
+  kString = 2,
+  kInt = 3,
+  kLong = 5,
+  kDouble = 6,
+  kList = 7,  ///< separated by commas
+};
+
 struct SettingInfo {
   std::string_view name;
   std::string_view value;  ///< unless it is set
   std::string_view help;
+  SettingType type = SettingType::kString;
+  std::int64_t min = 0;  ///< of a number
+  std::int64_t max = INT64_MAX;
+  std::string_view choices{};  ///< of a string or a list's items, separated by commas; empty: any
+  std::uint32_t since = 0;     ///< the cluster version from which it may be set
+  bool obsolete = false;       ///< removed in Kafka 4.0, and listed only where it is set
 };
-/// Those that there are, by name. Others that Kafka's topics have are refused: they would promise
-/// what is not kept.
+/// Sorted by name.
 std::span<const SettingInfo> AllSettings();
+/// Null if there is no such setting.
+const SettingInfo* FindSetting(std::string_view name);
 
 /// An empty value stands for the default. Errors: kInvalidArgument.
 Status CheckSettings(const Settings& settings);
+/// Whether every node of a cluster of that version understands them. Requires: CheckSettings
+/// accepts them. Errors: kUnimplemented.
+Status CheckSettingsVersion(const Settings& settings, std::uint32_t active_version);
+/// The form in which a value is stored and shown: no spaces around numbers and list items, and
+/// booleans in lower case.
+std::string CanonicalSetting(std::string_view name, std::string_view value);
+/// The items of a list, without the spaces around them.
+std::vector<std::string_view> ListItems(std::string_view list);
 
 /// What they mean.
 struct Limits {
@@ -34,6 +61,14 @@ struct Limits {
   bool compacts = false;              ///< the newest record of each key stays, others go
   std::int64_t keep_removals_ms = 0;  ///< that a key is gone is said for so long
   bool stamps = false;                ///< records have the time at which they come
+  std::int64_t timestamp_before_max_ms = INT64_MAX;  ///< how far a timestamp may be in the past
+  std::int64_t timestamp_after_max_ms = INT64_MAX;
+  std::int64_t compaction_lag_min_ms = 0;          ///< younger records are not compacted
+  std::int64_t compaction_lag_max_ms = INT64_MAX;  ///< older ones are, whatever the dirty ratio
+  double dirty_ratio_min = 0.5;  ///< the share of uncompacted bytes that starts a compaction
+  std::size_t in_sync_min = 1;
+  std::optional<int> codec{};  ///< as batches number it; nullopt: the producer's
+  int compression_level = 0;
 };
 /// Requires: CheckSettings has nothing against them.
 Limits LimitsOf(const Settings& settings);

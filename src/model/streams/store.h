@@ -86,6 +86,10 @@ class Store final : public model::StateMachine {
                                                     std::uint64_t before_ms,
                                                     std::int64_t& after) const;
 
+  /// Up to `count` of a partition's Kafka producers, by id, beginning with `from`.
+  Result<std::vector<std::pair<std::int64_t, ProducerRecord>>> Producers(
+      const PartitionRecord& partition, std::int64_t from, std::size_t count) const;
+
   /// Every transaction that ends from now on is added to the result, for as long as that is held.
   std::shared_ptr<const TransactionEnds> RecordEnds() const;
 

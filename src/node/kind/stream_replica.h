@@ -22,6 +22,8 @@ namespace coterie::node {
 inline constexpr Method kStreamCall{40};
 /// To a stream shard's leader, since version 10: StreamReplica::Lagging, as varints.
 inline constexpr Method kStreamLagCall{41};
+/// To a stream shard's leader, since version 10: StreamReplica::HandOver to a node, as a varint.
+inline constexpr Method kStreamHandOverCall{42};
 
 /// Is told that a partition which it watches may have more than before.
 class StreamWatcher {

@@ -32,6 +32,16 @@ Result<Reply> Checked(Reply reply) {
   if (reply.error() == 0) return reply;
   return Fail(ErrorCode(reply.error()), std::move(*reply.mutable_message()));
 }
+
+runtime::Task<Result<std::string>> OnStreamHandOver(StreamReplica* here, std::string body,
+                                                    Instant deadline) {
+  std::string_view bytes = body;
+  const auto to = GetVarint(bytes);
+  if (!to) co_return Fail(ErrorCode::kMalformed, "stream leadership transfer");
+  if (!here->replica().status().leading) co_return Fail(ErrorCode::kNotLeader);
+  co_await here->HandOver(NodeId(*to), deadline);
+  co_return std::string();
+}
 }  // namespace
 
 StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
@@ -66,6 +76,10 @@ void StreamGroup::Start() {
                               });
   host_.transport.OnShardCall(shard_, kStreamLagCall,
                               [this](NodeId, std::string, Instant) { return OnAskForLag(); });
+  host_.transport.OnShardCall(shard_, kStreamHandOverCall,
+                              [this](NodeId, std::string body, Instant deadline) {
+                                return OnStreamHandOver(this, std::move(body), deadline);
+                              });
   scope_.Spawn(FollowLeadership());
   scope_.Spawn(ReclaimLoop());
 }

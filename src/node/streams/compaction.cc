@@ -1,6 +1,7 @@
 // Streams that keep the newest record of each key: their leaders find out which others may go, and
 // replace batches through the log.
 #include <algorithm>
+#include <cmath>
 #include <limits>
 #include <utility>
 
@@ -20,8 +21,6 @@ using streams::Request;
 namespace {
 constexpr Duration kWithin = 5s;
 constexpr std::size_t kBytesInTurn = 256u << 10;
-/// Readers who are at the end see all records: what is younger stays.
-constexpr std::uint64_t kYoungMs = 60'000;
 }  // namespace
 
 runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard, std::string name,
@@ -69,22 +68,35 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
   const std::int64_t last = partition.end();
   const Compacted before = compacted_[name];
   const std::uint64_t fresh = written - before.written;
-  // Reading all of it pays when much is new.
-  const bool pays = fresh > 0 && 2 * fresh >= written - partition.dropped();
-  if (!pays && !before.more) co_return Ok();
-  const std::uint64_t old_ms = now_ms - std::min(now_ms, kYoungMs);
-  COT_CO_ASSIGN(
-      const std::int64_t old,
-      here->store().OffsetToKeep(partition, old_ms, std::numeric_limits<std::uint64_t>::max()));
-  if (old <= partition.start()) co_return Ok();
+  if (fresh == 0 && !before.more) co_return Ok();
   const Catalog::Entry* const stream =
       catalog_.FindId(streams::layout::ParsePartitionName(name).stream());
   if (stream == nullptr) co_return Ok();
-  // By when a tombstone was appended: its own timestamp is whatever its producer chose.
-  const auto keep_removals_ms = static_cast<std::uint64_t>(stream->limits.keep_removals_ms);
-  COT_CO_ASSIGN(const std::int64_t removals_end,
-                here->store().OffsetToKeep(partition, now_ms - std::min(now_ms, keep_removals_ms),
-                                           std::numeric_limits<std::uint64_t>::max()));
+  const streams::Limits limits = stream->limits;
+  // Ages count from the append: a record's own timestamp is whatever its producer chose.
+  const auto end_of_older = [&](std::int64_t age_ms) {
+    const std::uint64_t since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(age_ms));
+    return here->store().OffsetToKeep(partition, since_ms,
+                                      std::numeric_limits<std::uint64_t>::max());
+  };
+  const std::int64_t first = std::max(before.next, partition.start());
+  COT_CO_ASSIGN(std::int64_t old, end_of_older(limits.compaction_lag_min_ms));
+  old = std::min(old, streams::StableOf(partition));
+  if (old <= first) co_return Ok();
+  // The bytes that are new since the last pass are taken to be spread evenly over their offsets.
+  const auto fresh_bytes_before = [&](std::int64_t offset) {
+    return static_cast<double>(fresh) * static_cast<double>(std::max(offset, first) - first) /
+           static_cast<double>(last - first);
+  };
+  // Reading all of it pays when much is new.
+  const std::uint64_t stored = written - partition.dropped();
+  const double dirty = fresh_bytes_before(old);
+  const auto cleaned = static_cast<double>(stored - std::min(stored, fresh));
+  if (!before.more && dirty < limits.dirty_ratio_min * (cleaned + dirty)) {
+    COT_CO_ASSIGN(const std::int64_t overdue, end_of_older(limits.compaction_lag_max_ms));
+    if (overdue <= first) co_return Ok();
+  }
+  COT_CO_ASSIGN(const std::int64_t removals_end, end_of_older(limits.keep_removals_ms));
   streams::Cleaner cleaner;
   bool more = false;
   const OnBatch note = [&](std::string_view batch, const streams::BatchHead&,
@@ -105,12 +117,14 @@ runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
     replace.set_offset(head.base);
     replace.set_sum(head.sum);
     replace.set_batch(std::move(*rest));
-    const Instant deadline = host_.world.Now() + kWithin;
-    COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));
+    COT_CO_TRY(co_await AskHere(shard, std::move(request), host_.world.Now() + kWithin));
     co_return true;
   };
   COT_CO_TRY(co_await ForEachBatch(shard, name, 0, end, clean));
-  compacted_[name] = {written, end, more};
+  // What was too young counts toward the next pass.
+  const std::uint64_t done =
+      std::min(fresh - 1, static_cast<std::uint64_t>(fresh_bytes_before(end)));
+  compacted_[name] = {end >= last || fresh == 0 ? written : before.written + done, end, more};
   co_return Ok();
 }
 

@@ -53,7 +53,7 @@ void AddSettings(const streams::Settings& settings,
   for (const auto& [name, value] : settings) {
     streams::Setting& one = *out.Add();
     one.set_name(name);
-    one.set_value(value);
+    one.set_value(streams::CanonicalSetting(name, value));
   }
 }
 
@@ -125,6 +125,7 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   COT_CO_TRY(CheckPartitions(wanted.partitions));
   COT_CO_TRY(streams::CheckSettings(wanted.settings));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
+  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
   if (keyspace.empty()) keyspace = keyspace::kStreamKeyspace;
   const placement::ClusterMapPtr map = host_.control.map();
   const placement::Keyspace* const home = map->Find(keyspace);
@@ -178,7 +179,10 @@ runtime::Task<Status> StreamKeyspaces::Remove(std::string name, Instant deadline
 
 runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadline) {
   if (Find(wanted.name) == nullptr) co_return Fail(errors::kNoStream, std::move(wanted.name));
-  COT_CO_TRY(streams::CheckSettings(wanted.settings));
+  streams::Settings merged = wanted.settings;
+  merged.merge(streams::Settings(Find(wanted.name)->settings));
+  COT_CO_TRY(streams::CheckSettings(merged));
+  COT_CO_TRY(streams::CheckSettingsVersion(wanted.settings, host_.control.map()->active_version));
   if (wanted.partitions > 1) COT_CO_TRY(CheckPartitions(wanted.partitions));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
   Request request;
@@ -256,8 +260,9 @@ runtime::Task<Result<Streams::Appended>> StreamKeyspaces::Append(StreamPartition
   COT_CO_ASSIGN(Place place, Locate(partition));
   const streams::Limits& limits = place.stream->limits;
   if (batch.size() > limits.batch_bytes_max) {
-    co_return Fail(ErrorCode::kTooLarge, fmt::format("a batch of {} bytes; max.message.bytes is {}",
-                                                     batch.size(), limits.batch_bytes_max));
+    co_return Fail(ErrorCode::kTooLarge,
+                   fmt::format("a batch of {} bytes; max.message.bytes allows {}", batch.size(),
+                               limits.batch_bytes_max));
   }
   Appended appended;
   if (limits.stamps) {

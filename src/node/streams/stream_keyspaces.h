@@ -12,6 +12,7 @@
 #include "model/streams/batch.h"
 #include "node/control/control.h"
 #include "node/host/transport.h"
+#include "node/kind/partition_admin.h"
 #include "node/kind/queues.h"
 #include "node/kind/stream_lag.h"
 #include "node/kind/stream_places.h"
@@ -28,7 +29,11 @@ class BacklogMetrics;
 
 /// The streams of all keyspaces that hold such, on a node: who is asked for what. What is in them
 /// is their shards' (node/ordered/stream_group.h).
-class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces, public StreamLag {
+class StreamKeyspaces final : public Streams,
+                              public Queues,
+                              public StreamPlaces,
+                              public StreamLag,
+                              public PartitionAdmin {
  public:
   /// All outlive it.
   struct Host {
@@ -111,7 +116,19 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
   runtime::Task<void> RefreshLag(Instant until) override;
   std::vector<NodeId> LaggingOf(const StreamPartition& partition) const override;
 
+  // PartitionAdmin (partition_admin.cc)
+  runtime::Task<Result<std::vector<ProducerState>>> ProducersOf(StreamPartition partition,
+                                                                std::int64_t from,
+                                                                std::size_t count,
+                                                                Instant deadline) override;
+  NodeId PreferredLeaderOf(const StreamPartition& partition) const override;
+  runtime::Task<Status> ElectPreferredLeader(StreamPartition partition, Instant deadline) override;
+
  private:
+  /// Of a keyspace's shard with that index: leaders are spread over the replicas.
+  static NodeId PreferredLeader(const placement::Shard& shard, std::size_t index) {
+    return shard.replicas[index % shard.replicas.size()].node;
+  }
   std::string IdOf(const std::string& stream) const;
   std::string NameOf(std::string_view id) const;
   using Reply = streams::Reply;
@@ -216,7 +233,7 @@ class StreamKeyspaces final : public Streams, public Queues, public StreamPlaces
   std::map<NodeId, Presence> presences_;
   /// How far a partition is compacted.
   struct Compacted {
-    std::uint64_t written = 0;  // bytes that there had been when it was begun last
+    std::uint64_t written = 0;  // of all bytes ever written, about those that were compacted
     std::int64_t next = 0;      // keys of what is before have no older records
     bool more = false;          // there were too many keys for one time
   };

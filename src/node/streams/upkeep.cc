@@ -70,7 +70,7 @@ runtime::Task<void> StreamKeyspaces::UpkeepLoop() {
         const placement::Shard& shard = keyspace.shards[i];
         StreamReplica* const here = host_.replica(shard.id);
         if (here == nullptr || !here->replica().status().leading) continue;
-        const NodeId preferred = shard.replicas[i % shard.replicas.size()].node;
+        const NodeId preferred = PreferredLeader(shard, i);
         const bool moves = preferred != host_.self && HasClients(preferred);
         const Instant deadline = host_.world.Now() + kWithin;
         if (moves) {

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "door/kafka/protocol/errors.h"
+#include "model/streams/settings.h"
+
+namespace coterie::door::kafka {
+
+struct BatchVerdict {
+  KafkaError error = KafkaError::kNone;
+  std::string_view message{};           ///< a constant
+  std::vector<std::int32_t> records{};  ///< the indexes of the first 100 that are at fault
+  bool inflates = true;                 ///< false: it is damaged, or over `inflated_bytes_max`
+};
+
+/// Checks a producer's batch against its topic's settings. An accepted batch is left as the topic
+/// stores it: in the topic's codec, and with the newest timestamp of its records in its head. An
+/// uncompressed batch whose records are damaged is left for the log to refuse. May run on any
+/// thread. Requires: `batch` is exactly one batch that streams::ReadHead knows.
+BatchVerdict ValidateBatch(std::string& batch, const streams::Limits& limits, std::int64_t now_ms,
+                           std::size_t inflated_bytes_max);
+
+}  // namespace coterie::door::kafka
