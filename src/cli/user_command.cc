@@ -23,6 +23,7 @@
 #include "cli/process_terminal.h"
 #include "cli/settings.h"
 #include "security/base64.h"
+#include "security/saslprep.h"
 #include "security/scram.h"
 
 namespace coterie::cli {
@@ -73,7 +74,7 @@ Result<std::string> NewVerifier(const UserOptions& options) {
   }
   if (!password) return std::unexpected(std::move(password.error()));
   if (password->empty()) return Fail(ErrorCode::kInvalidArgument, "The password is empty.");
-  return security::ToText(security::MakePassword(*password));
+  return security::ToText(security::MakeSaslPassword(*password));
 }
 
 int SetPassword(const UserOptions& options, const char* how, const std::string& text) {

@@ -151,9 +151,11 @@ std::optional<std::size_t> FindPassword(const access::Password& of, std::string_
 
 std::string ToText(const access::Password& password) {
   if (password.keys.empty()) return "";
-  const access::Password::Keys& keys = password.keys.front();
-  return fmt::format("{}${}:{}${}:{}", kMechanism, password.iterations, ToBase64(password.salt),
-                     ToBase64(keys.stored), ToBase64(keys.server));
+  std::string text =
+      fmt::format("{}${}:{}", kMechanism, password.iterations, ToBase64(password.salt));
+  for (const access::Password::Keys& keys : password.keys)
+    text += fmt::format("${}:{}", ToBase64(keys.stored), ToBase64(keys.server));
+  return text;
 }
 
 std::optional<access::Password> ParsePassword(std::string_view text) {
@@ -166,13 +168,18 @@ std::optional<access::Password> ParsePassword(std::string_view text) {
   if (take('$') != kMechanism) return std::nullopt;
   const auto iterations = Iterations(take(':'));
   const auto salt = FromBase64(take('$'));
-  const auto stored = FromBase64(take(':'));
-  const auto server = FromBase64(text);
-  const bool whole = iterations && salt && stored && server && !salt->empty() &&
-                     salt->size() <= 64 && stored->size() == SHA256_DIGEST_LENGTH &&
-                     server->size() == SHA256_DIGEST_LENGTH;
-  if (!whole) return std::nullopt;
-  return access::Password{*salt, *iterations, {{*stored, *server}}};
+  if (!iterations || !salt || salt->empty() || salt->size() > 64) return std::nullopt;
+  access::Password password{*salt, *iterations, {}};
+  // A second pair is that of another spelling of the password (saslprep.h).
+  do {
+    const auto stored = FromBase64(take(':'));
+    const auto server = FromBase64(take('$'));
+    const bool whole = stored && server && stored->size() == SHA256_DIGEST_LENGTH &&
+                       server->size() == SHA256_DIGEST_LENGTH;
+    if (!whole || password.keys.size() == 2) return std::nullopt;
+    password.keys.push_back({*stored, *server});
+  } while (!text.empty());
+  return password;
 }
 
 Result<ScramServer> ScramServer::Begin(std::string_view client_first) {

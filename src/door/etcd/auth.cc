@@ -6,6 +6,7 @@
 #include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "etcd/auth.pb.h"
+#include "security/saslprep.h"
 #include "security/scram.h"
 
 namespace coterie::door::etcd {
@@ -71,7 +72,7 @@ Task<GrpcReply> ChangeWithPassword(
   const auto made = std::make_shared<access::Password>();
   if (!password.empty()) {
     co_await shared->keyspace.world().Offload(
-        [made, password = std::move(password)] { *made = security::MakePassword(password); });
+        [made, password = std::move(password)] { *made = security::MakeSaslPassword(password); });
   }
   GrpcReply reply =
       co_await Change(shared, context, [made, edit](Users& users) { return edit(users, *made); });

@@ -10,6 +10,7 @@
 
 #include "access/change.h"
 #include "door/redis/wire/text.h"
+#include "security/saslprep.h"
 #include "security/scram.h"
 
 namespace coterie::door::redis {
@@ -130,9 +131,15 @@ std::string AddPassword(access::User& user, std::string_view password) {
 }
 
 std::string RemovePassword(access::User& user, std::string_view password) {
-  const auto found = security::FindPassword(user.password, password);
-  if (!found) return "The password you are trying to remove from the user does not exist";
-  user.password.keys.erase(user.password.keys.begin() + static_cast<std::ptrdiff_t>(*found));
+  const auto remove = [&user](std::string_view text) {
+    const auto found = security::FindPassword(user.password, text);
+    if (found)
+      user.password.keys.erase(user.password.keys.begin() + static_cast<std::ptrdiff_t>(*found));
+    return found.has_value();
+  };
+  if (!remove(password))
+    return "The password you are trying to remove from the user does not exist";
+  if (const std::string normal = security::SaslPrep(password); normal != password) remove(normal);
   return "";
 }
 
