@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "access/mutants.h"
+#include "access/public_role.h"
 
 namespace coterie::access {
 namespace {
@@ -42,6 +43,8 @@ Rights::Rights(const Users& users, const User& user) : root_(user.roles.contains
     for (const Grant& grant : of) grants.push_back(&grant);
   };
   collect(user.grants);
+  if (const auto all = users.roles.find(kPublicRole); all != users.roles.end())
+    collect(all->second.grants);
   for (const std::string& name : user.roles) {
     const auto role = users.roles.find(name);
     if (role != users.roles.end()) collect(role->second.grants);

@@ -4,16 +4,16 @@ coterie_library(coterie_sql
           plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
           bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/windows.cc bind/with.cc bind/write.cc
-          run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/foreign_keys.cc
+          run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
           run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc
           run/pushed_fold.cc run/rows.cc run/scan.cc run/sequences.cc run/session_functions.cc run/session_state.cc run/set_operation.cc run/settings.cc run/shared.cc
           run/shared_functions.cc run/sort.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
           run/uniqueness.cc run/window.cc run/work.cc
-          define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/filling.cc
-          define/functions.cc define/indexes.cc define/inline_views.cc define/rename.cc define/sequences.cc define/types.cc
+          define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
+          define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/types.cc
           follow/row_feed.cc
-          serve/commands.cc serve/copy.cc serve/cursors.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
-          serve/temporary.cc serve/transact.cc
+          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
+          serve/table_locks.cc serve/temporary.cc serve/transact.cc
           views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_proto_coterie fmt::fmt pg_query)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)

@@ -35,7 +35,10 @@ struct Prepared {
   virtual ~Prepared() = default;
   std::string text;
   std::vector<Oid> parameters;
-  std::vector<Column> columns;  ///< empty: it returns no rows
+  std::vector<Column> columns;
+  bool selects = false;  ///< it returns rows even if it has no columns: SELECT FROM t
+
+  bool returns_rows() const { return selects || !columns.empty(); }
 };
 
 /// COPY, seen from the session: the door does formats and the conversation.

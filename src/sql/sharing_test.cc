@@ -140,7 +140,7 @@ TEST(Rights, AreTheClustersGrants) {
   EXPECT_EQ(db.Ask("GRANT staff TO reader").tag, "GRANT ROLE");
   EXPECT_EQ(db.Ask("GRANT SELECT ON t TO staff").tag, "GRANT");
   EXPECT_EQ(db.Ask("GRANT SELECT ON t TO nobody").state, "42704");
-  EXPECT_EQ(db.Ask("GRANT INSERT ON t TO reader").state, "0A000");
+  EXPECT_EQ(db.Ask("GRANT INSERT (n) ON t TO reader").state, "0A000");
   db.Ask("BEGIN; CREATE USER gone; ROLLBACK");
   EXPECT_EQ(db.Line("SELECT rolname, rolcanlogin FROM pg_roles ORDER BY 1"),
             "postgres,t;reader,t;staff,f");

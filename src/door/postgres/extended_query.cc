@@ -105,7 +105,7 @@ Task<void> Connection::Execute(std::string_view body) {
   if (!fields.problem().empty()) co_return Failed(Violation(fields.problem()));
   OpenPortal* const open = statements_.FindPortal(name);
   if (open == nullptr) co_return Failed(NoPortal(name));
-  const bool returns_rows = !open->portal->columns().empty();
+  const bool returns_rows = open->statement->selects || !open->portal->columns().empty();
   if (open->ended && !returns_rows) {
     co_return Failed(
         {.state = "55000", .message = fmt::format("portal \"{}\" cannot be run", name)});
@@ -141,6 +141,8 @@ Task<void> Connection::Describe(std::string_view body) {
   std::string& out = wire_.out().bytes();
   if (target == Target::kPortal) {
     if (const OpenPortal* const open = statements_.FindPortal(name)) {
+      if (!open->statement->selects && open->portal->columns().empty())
+        co_return AppendMessage(out, 'n');
       co_return AppendDescription(out, open->portal->columns(), open->formats);
     }
     // What DECLARE made is a portal, too.
@@ -159,6 +161,7 @@ Task<void> Connection::Describe(std::string_view body) {
     message.Int16(parameters.size());
     for (const sql::Oid type : parameters) message.Int32(type);
   }
+  if (!(*statement)->returns_rows()) co_return AppendMessage(out, 'n');
   AppendDescription(out, (*statement)->columns, {});
 }
 

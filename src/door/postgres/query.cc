@@ -75,7 +75,7 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
   if (alone) session_->Alone();
   OpenPortal open{.statement = std::move(*prepared), .portal = std::move(*bound)};
   const std::vector<sql::Column>& columns = open.portal->columns();
-  if (!columns.empty() && open.portal->copy() == nullptr) {
+  if ((open.statement->selects || !columns.empty()) && open.portal->copy() == nullptr) {
     AppendDescription(wire_.out().bytes(), columns, open.formats);
   }
   const Ran ran = co_await Send(&open, /*limit=*/0);

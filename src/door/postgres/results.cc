@@ -72,7 +72,8 @@ Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
     if (!taken) co_return Ran::kFailed;
   }
   // Rows of this turn alone are counted.
-  const bool counts = !columns.empty() && open->tag.starts_with("SELECT ");
+  const bool counts =
+      (open->statement->selects || !columns.empty()) && open->tag.starts_with("SELECT ");
   if (counts) open->tag = fmt::format("SELECT {}", sent);
   co_return Ran::kDone;
 }

@@ -92,7 +92,6 @@ void RowWriter::Append(std::string& out, const sql::Row& row, ClientStyle& style
 
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
                        const Formats& formats) {
-  if (columns.empty()) return AppendMessage(out, 'n');
   MessageWriter message(out, 'T');
   message.Int16(columns.size());
   for (std::size_t i = 0; i < columns.size(); ++i) {

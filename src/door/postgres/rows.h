@@ -44,7 +44,7 @@ class RowWriter {
   std::vector<Way> ways_;
 };
 
-/// Appends a RowDescription, or NoData if there are no columns.
+/// Appends a RowDescription.
 void AppendDescription(std::string& out, std::span<const sql::Column> columns,
                        const Formats& formats);
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "sql/bind/scope.h"
+#include "sql/catalog/privileges.h"
 #include "sql/parse/tree.h"
 #include "sql/plan/write.h"
 #include "sql/run/session_state.h"
@@ -35,8 +36,8 @@ class Binder {
   bool calls_redis() const { return calls_redis_; }
   /// Whether it says so that it locks rows.
   bool locks() const { return locks_; }
-  /// Tables and views that its user needs rights to; true: to change them, too.
-  const std::map<Oid, bool>& uses() const { return uses_; }
+  /// The tables and views that it uses, and the privileges that its user needs on each.
+  const TableUses& uses() const { return uses_; }
 
   // For statements about the catalog.
 
@@ -52,13 +53,17 @@ class Binder {
   };
   /// Errors: 42704, 0A000.
   SqlResult<TypeRef> FindTypeOf(const PgQuery__TypeName& name);
-  SqlResult<TablePtr> FindTable(const PgQuery__RangeVar& name);
+  SqlResult<TablePtr> FindTable(const PgQuery__RangeVar& name,
+                                Privileges needed = privilege::kSelect);
+  /// The stored query of a view or a materialized view.
+  SqlResult<Query> BindView(const Table& view);
   /// What COPY FROM puts into columns of a table.
   SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns);
   /// All rows of a table, by some of its columns.
   SqlResult<PlanPtr> BindReading(const TablePtr& table, std::vector<int> columns);
   /// A table that may be changed. Errors: 42P01, 42501, 42809.
-  SqlResult<TablePtr> FindWritten(const PgQuery__RangeVar& name);
+  SqlResult<TablePtr> FindWritten(const PgQuery__RangeVar& name,
+                                  Privileges needed = privilege::kInsert);
   /// Columns by their names; none: all. Errors: 42703, 42701.
   SqlResult<std::vector<int>> ColumnsOf(Nodes names, const Table& table);
   /// An expression over a row of the table; `type` 0: whatever it is of.
@@ -208,7 +213,6 @@ class Binder {
   SqlStatus Enter(Source source);
   void AddForms(Source* source);
   const SharedName* FindShared(std::string_view name) const;
-  SqlResult<Query> BindView(const Table& view);
 
   // select.cc
   struct Groups;
@@ -348,7 +352,7 @@ class Binder {
   QueryLevel* level_ = nullptr;
   const SharedScope* shared_ = nullptr;
   std::map<Oid, int> reads_;  // how often the statement names each table
-  std::map<Oid, bool> uses_;
+  TableUses uses_;
   Oid view_schema_ = 0;        // of the view whose query it binds; 0: of none
   bool in_function_ = false;   // parameters are its arguments
   bool takes_sets_ = false;    // a function that gives rows may be called here

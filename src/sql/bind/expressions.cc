@@ -411,6 +411,8 @@ SqlResult<ExprPtr> Binder::BindValueFunction(const PgQuery__SQLValueFunction& fu
       return BindFunction("current_database", {}, function.location);
     case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_CURRENT_SCHEMA:
       return BindFunction("current_schema", {}, function.location);
+    case PG_QUERY__SQLVALUE_FUNCTION_OP__SVFOP_SESSION_USER:
+      return BindFunction("session_user", {}, function.location);
     default:
       return BindFunction("current_user", {}, function.location);
   }

@@ -64,7 +64,7 @@ SqlResult<FromItemPtr> Binder::BindItem(const Node* node) {
   }
 }
 
-SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name) {
+SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name, Privileges needed) {
   if (*name.catalogname != '\0' && name.catalogname != session_.start.database) {
     return Refuse("0A000",
                   fmt::format("cross-database references are not implemented: \"{}.{}.{}\"",
@@ -82,8 +82,8 @@ SqlResult<TablePtr> Binder::FindTable(const PgQuery__RangeVar& name) {
     // others along another search path.
     const bool of_view =
         in_view && (bound || *name.schemaname != '\0' || table->stored.schema() == view_schema_);
-    if (!of_view && !table->is_system() && table->oid() >= kFirstUserOid)
-      uses_.try_emplace(table->oid());
+    if (!table->is_system() && table->oid() >= kFirstUserOid)
+      uses_[table->oid()] |= of_view ? needed & privilege::kChanges : needed;
     return table;
   }
   const std::string_view schema = name.schemaname;

@@ -9,6 +9,7 @@
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/binding_scope.h"
+#include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -128,7 +129,7 @@ void Binder::AddNeeds(const Binder& other) {
   queries_ += other.queries_;
   volatiles_ += other.volatiles_;
   calls_redis_ = calls_redis_ || other.calls_redis_;
-  for (const auto& [table, writes] : other.uses_) uses_[table] = uses_[table] || writes;
+  for (const auto& [table, needed] : other.uses_) uses_[table] |= needed;
   for (const auto& [table, times] : other.reads_) reads_[table] += times;
 }
 
@@ -214,6 +215,18 @@ SqlStatus Binder::CheckFunction(const catalog::Function& function) {
 
 SqlResult<ExprPtr> Binder::BindOwnCall(const catalog::Function& function, Exprs arguments,
                                        int location) {
+  if (function.extension() != 0) {
+    const SessionFunction* const built_in = FindExtensionFunction(function.name());
+    if (built_in == nullptr) return BindFunction("gen_random_uuid", {}, location);
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+      COT_ASSIGN(arguments[i], Coerce(std::move(arguments[i]), built_in->arguments[i], -1,
+                                      CastContext::kImplicit));
+    }
+    ExprPtr call = Expr::Make(Kind::kSession, built_in->result, std::move(arguments));
+    call->session = built_in;
+    if (IsVolatile(*call)) ++volatiles_;
+    return call;
+  }
   const std::size_t volatiles = volatiles_;
   const bool varies =
       std::ranges::any_of(arguments, [](const ExprPtr& e) { return IsVolatile(*e); });
@@ -265,7 +278,7 @@ SqlResult<FromItemPtr> Binder::BindOwnRows(const PgQuery__RangeFunction& range) 
   COT_ASSIGN(Exprs arguments, BindAll(COT_NODES(&call, args)));
   level_->clause = clause;
   COT_ASSIGN(const FunctionPtr own, FindOwnFunction(name, arguments, call.location));
-  if (own == nullptr) return FromItemPtr();
+  if (own == nullptr || own->extension() != 0) return FromItemPtr();
   COT_ASSIGN(Query query, BindOwnQuery(*own, std::move(arguments)));
   if (!own->set()) query.plan = OneRowOf(query);
   // A function of one column has it under the alias, unless an OUT parameter names it.

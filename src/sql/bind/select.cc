@@ -232,7 +232,9 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   PlanPtr plan = PlanFrom(level, std::move(from), std::move(conditions), session_.database);
   if (groups.sets.empty() && level.computed.empty())
     plan = ReadInOrder(std::move(plan), select, targets, &order);
-  const auto is_read_too = [&](const auto& use) { return use.second && reads_[use.first] > 1; };
+  const auto is_read_too = [&](const auto& use) {
+    return (use.second & privilege::kChanges) != 0 && reads_[use.first] > 1;
+  };
   if (writes_ && std::ranges::any_of(uses_, is_read_too)) plan = ReadAhead(std::move(plan));
   writes_ = writes_ || wrote;
   plan = FilteredLazily(std::move(plan), std::move(volatiles));

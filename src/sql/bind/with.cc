@@ -168,7 +168,7 @@ SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, 
         body->node_case == COT_NODE(INSERT_STMT)   ? body->insert_stmt->relation
         : body->node_case == COT_NODE(UPDATE_STMT) ? body->update_stmt->relation
                                                    : body->delete_stmt->relation;
-    COT_ASSIGN(const TablePtr table, FindTable(*name));
+    COT_ASSIGN(const TablePtr table, FindTable(*name, /*needed=*/0));
     out.changes = table->oid();
   }
   out.columns = std::move(bound.columns);

@@ -21,16 +21,30 @@ bool IsDefault(const Node& source) {
          IsDefault(*part.source->row_expr->args[part.colno - 1]);
 }
 
+/// A written row is read whole. Returns whether the statement itself has named any of its columns.
+bool UseAllColumns(Source* written) {
+  const bool named = !written->used.empty();
+  for (int i = 0; i < written->places.count; ++i) written->used.insert(i);
+  return named;
+}
+
+/// What ON CONFLICT needs beside INSERT [PG15 INSERT].
+Privileges PrivilegesFor(const PgQuery__OnConflictClause* conflict) {
+  if (conflict == nullptr || conflict->infer == nullptr) return 0;
+  const bool updates = conflict->action == PG_QUERY__ON_CONFLICT_ACTION__ONCONFLICT_UPDATE;
+  return updates ? privilege::kSelect | privilege::kUpdate : privilege::kSelect;
+}
+
 }  // namespace
 
-SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name) {
-  COT_ASSIGN(TablePtr table, FindTable(name));
+SqlResult<TablePtr> Binder::FindWritten(const PgQuery__RangeVar& name, Privileges needed) {
+  COT_ASSIGN(TablePtr table, FindTable(name, needed));
   if (table->is_system())
     return Refuse("42501", fmt::format("permission denied for table {}", table->name()),
                   name.location);
-  writes_ = uses_[table->oid()] = true;
+  writes_ = true;
   ++volatiles_;
-  if (table->is_inline_view()) {
+  if (table->kind() == 'm') {
     return Refuse("42809", fmt::format("cannot change materialized view \"{}\"", table->name()),
                   name.location);
   }
@@ -48,8 +62,8 @@ SqlResult<FromItemPtr> Binder::EnterWritten(const TablePtr& table, const PgQuery
   FromItemPtr item = AddTable(table, name.relname);
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
-  for (int i = 0; i < source.places.count; ++i) source.used.insert(i);
   AddForms(&source);
+  source.used.clear();  // until UseAllColumns, it tells whether the statement reads a column
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
   return item;
@@ -85,6 +99,7 @@ SqlResult<std::vector<int>> Binder::ColumnsOf(Nodes names, const Table& table) {
 SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLevel* outer) {
   return BindWith(insert.with_clause, outer, [&]() -> SqlResult<Query> {
     COT_ASSIGN(const TablePtr table, FindWritten(*insert.relation));
+    uses_[table->oid()] |= PrivilegesFor(insert.on_conflict_clause);
     auto plan = std::make_shared<Insert>();
     COT_ASSIGN(plan->rules, RulesOf(table));
     plan->counts = counts_;
@@ -100,6 +115,7 @@ SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLeve
       COT_TRY(BindConflict(*insert.on_conflict_clause, plan.get()));
     Query out;
     COT_ASSIGN(out.columns, BindReturning(COT_NODES(&insert, returning_list), &plan->returning));
+    if (UseAllColumns(&level.sources[0])) uses_[table->oid()] |= privilege::kSelect;
     auto whole = std::make_shared<Level>();
     whole->inner = std::move(plan);
     whole->width = level.width;
@@ -315,7 +331,8 @@ SqlResult<Query> Binder::BindDelete(const PgQuery__DeleteStmt& remove, QueryLeve
 SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery__RangeVar& name,
                                     Nodes others, const Node* where, Nodes targets, Nodes returning,
                                     QueryLevel* outer) {
-  COT_ASSIGN(const TablePtr table, FindWritten(name));
+  COT_ASSIGN(const TablePtr table,
+             FindWritten(name, plan->remove ? privilege::kDelete : privilege::kUpdate));
   COT_ASSIGN(plan->rules, RulesOf(table));
   plan->counts = counts_;
   writes_ = false;  // until it is known whether its expressions write, too
@@ -343,6 +360,7 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   COT_ASSIGN(plan->assignments, BindAssignments(targets, *table));
   Query out;
   COT_ASSIGN(out.columns, BindReturning(returning, &plan->returning));
+  if (UseAllColumns(&level.sources[0])) uses_[table->oid()] |= privilege::kSelect;
   plan->calls_writers = std::exchange(writes_, true);
   auto lock = std::make_shared<LockRows>();
   lock->targets.push_back(

@@ -102,6 +102,8 @@ SqlResult<std::shared_ptr<const Catalog>> Catalog::Read(std::string_view version
       out->Put(std::move(*entry.mutable_enumeration()));
     } else if (entry.has_function()) {
       out->Put(std::move(*entry.mutable_function()));
+    } else if (entry.has_extension()) {
+      out->Put(std::move(*entry.mutable_extension()));
     }
   }
   if (!sound) return Refuse("XX001", "the database's catalog cannot be read");
@@ -202,6 +204,14 @@ std::string Catalog::Put(catalog::Function function) {
   return entry.SerializeAsString();
 }
 
+std::string Catalog::Put(catalog::Extension extension) {
+  catalog::Entry entry;
+  *entry.mutable_extension() = extension;
+  const Oid oid = extension.oid();
+  extensions_[oid] = std::move(extension);
+  return entry.SerializeAsString();
+}
+
 std::string Catalog::Put(catalog::Relation relation) {
   catalog::Entry entry;
   *entry.mutable_relation() = relation;
@@ -223,6 +233,7 @@ void Catalog::Remove(Oid oid) {
   schemas_.erase(oid);
   enums_.erase(oid);
   functions_.erase(oid);
+  extensions_.erase(oid);
 }
 
 Oid Catalog::NewOid() {

@@ -42,7 +42,7 @@ struct Table {
   /// A table whose rows are what a SELECT gives of another's (views/inline_views.h).
   bool is_inline_view() const { return stored.source() != 0; }
   /// As pg_class has it.
-  char kind() const { return is_inline_view() ? 'm' : stored.kind()[0]; }
+  char kind() const { return is_inline_view() || stored.materialized() ? 'm' : stored.kind()[0]; }
   bool is_temporary() const { return stored.schema() == kTemporary; }
   /// It is computed from the catalog.
   bool is_system() const { return is_table() && stored.storage() == 0; }
@@ -89,6 +89,7 @@ class Catalog {
   EnumPtr FindEnum(Oid schema, std::string_view name) const;
   const std::map<Oid, EnumPtr>& enums() const { return enums_; }
   const std::map<Oid, FunctionPtr>& functions() const { return functions_; }
+  const std::map<Oid, catalog::Extension>& extensions() const { return extensions_; }
   /// The same with a session's own tables, or without any.
   std::shared_ptr<Catalog> With(const std::vector<TablePtr>& temporary) const;
 
@@ -98,6 +99,7 @@ class Catalog {
   std::string Put(catalog::Schema schema);
   std::string Put(catalog::Enum type);
   std::string Put(catalog::Function function);
+  std::string Put(catalog::Extension extension);
   void Remove(Oid oid);
   Oid NewOid();
   /// From now on they are a session's own, from `next` on; null: everybody's.
@@ -115,6 +117,7 @@ class Catalog {
   std::map<Oid, catalog::Schema> schemas_;
   std::map<Oid, EnumPtr> enums_;
   std::map<Oid, FunctionPtr> functions_;
+  std::map<Oid, catalog::Extension> extensions_;
   Oid* own_oids_ = nullptr;
   std::map<std::pair<Oid, std::string>, Oid, std::less<>> names_;  // of tables and indexes
   std::map<Oid, Oid> index_tables_;

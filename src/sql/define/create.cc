@@ -7,6 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/materialized_views.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/inserter.h"
@@ -171,23 +172,32 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(co_await Place(&table));
   const Oid oid = table.oid();
   COT_CO_TRY(Save(std::move(table)));
-  // The query must not see the table, nor what it puts there.
-  std::vector<int> columns(query.columns.size());
+  tag_ = "CREATE TABLE AS";
+  if (s->into->skip_data) co_return SqlStatus();
+  COT_CO_TRY(CheckPopulated(*catalog_, binder.uses()));
+  COT_CO_ASSIGN(const std::uint64_t count, co_await InsertAll(std::move(query.plan), oid));
+  tag_ = fmt::format("SELECT {}", count);
+  co_return SqlStatus();
+}
+
+Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
+  const TablePtr table = catalog_->Find(oid);
+  std::vector<int> columns(table->types.size());
   for (std::size_t i = 0; i < columns.size(); ++i) columns[i] = static_cast<int>(i);
-  COT_CO_ASSIGN(const auto plan, binder.BindCopy(catalog_->Find(oid), std::move(columns)));
+  COT_CO_ASSIGN(const auto plan, NewBinder().BindCopy(table, std::move(columns)));
   const Row none;
   Execution x({.world = session_.database.world(), .work = work_, .session = session_}, none,
               session_.MakeContext());
   const Frame frame{.row = &none};
   Inserter inserter(*plan, x, frame);
-  const std::unique_ptr<Cursor> cursor = query.plan->Open(x, frame);
-  for (Batch unused; !s->into->skip_data;) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
-    if (rows.empty()) break;
-    COT_CO_TRY(co_await inserter.Add(std::move(rows), &unused));
+  const std::unique_ptr<Cursor> cursor = rows->Open(x, frame);
+  for (Batch unused;;) {
+    COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows));
+    if (batch.empty()) break;
+    COT_CO_TRY(co_await inserter.Add(std::move(batch), &unused));
   }
-  tag_ = s->into->skip_data ? "CREATE TABLE AS" : fmt::format("SELECT {}", inserter.count());
-  co_return SqlStatus();
+  COT_CO_TRY(co_await inserter.Finish());
+  co_return inserter.count();
 }
 
 namespace {
@@ -207,6 +217,20 @@ SqlStatus CheckViewClauses(const PgQuery__ViewStmt& s) {
 
 }  // namespace
 
+SqlStatus Definer::SetQuery(const Node* query, Relation* view) {
+  COT_ASSIGN(const std::string text, TextOfStatement(query));
+  view->set_query(text);
+  // The stored text is what is bound, since the offsets are kept.
+  const auto bind = [&text](Binder& binder) -> SqlStatus {
+    COT_ASSIGN(const Parsed parsed, Parse(text));
+    COT_TRY(binder.BindStatement(parsed.statement));
+    return RefuseParameters(binder);
+  };
+  COT_ASSIGN(std::optional<catalog::Bindings> bound, Record(*view, text, bind));
+  if (bound) *view->mutable_bindings() = std::move(*bound);
+  return {};
+}
+
 Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
   if (IsTemporary(*s->view)) co_return Refuse("0A000", "temporary views are not supported");
@@ -215,7 +239,6 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   }
   COT_CO_TRY(CheckViewClauses(*s));
   COT_CO_ASSIGN(const Query query, NewBinder().BindStatement(s->query));
-  COT_CO_ASSIGN(const std::string text, TextOfStatement(s->query));
   COT_CO_ASSIGN(const Oid schema, SchemaFor(*s->view));
   const TablePtr old = catalog_->Find(schema, s->view->relname);
   Relation view;
@@ -227,15 +250,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   } else {
     COT_CO_ASSIGN(view, NewRelation(*s->view, "v"));
   }
-  view.set_query(text);
-  // The stored text is what is bound, since the offsets are kept.
-  const auto bind = [&text](Binder& binder) -> SqlStatus {
-    COT_ASSIGN(const Parsed parsed, Parse(text));
-    COT_TRY(binder.BindStatement(parsed.statement));
-    return RefuseParameters(binder);
-  };
-  COT_CO_ASSIGN(std::optional<catalog::Bindings> bound, Record(view, text, bind));
-  if (bound) *view.mutable_bindings() = std::move(*bound);
+  COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
@@ -257,7 +272,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
     co_return Refuse("0A000", "CREATE SCHEMA with elements is not supported");
   std::string name = s->schemaname;
   if (name.empty() && s->authrole != nullptr) name = s->authrole->rolename;
-  if (name.empty()) name = session_.start.user;  // AUTHORIZATION CURRENT_USER
+  if (name.empty()) name = session_.CurrentUser();  // AUTHORIZATION CURRENT_USER
   if (catalog_->SchemaOf(name) != 0) {
     const std::string message = fmt::format("schema \"{}\" already exists", name);
     if (!s->if_not_exists) co_return Refuse("42P06", message);

@@ -7,7 +7,6 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
-#include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/prepared.h"
 #include "sql/run/rights.h"
@@ -43,6 +42,8 @@ bool Definer::Takes(const Node* statement) {
     case COT_NODE(CREATE_ENUM_STMT):
     case COT_NODE(ALTER_ENUM_STMT):
     case COT_NODE(CREATE_FUNCTION_STMT):
+    case COT_NODE(CREATE_EXTENSION_STMT):
+    case COT_NODE(ALTER_OWNER_STMT):
       return true;
     default:
       return false;
@@ -57,13 +58,11 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
       break;
     case COT_NODE(CREATE_TABLE_AS_STMT):
       done = statement->create_table_as_stmt->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_MATVIEW
-                 ? CreateInlineView(statement->create_table_as_stmt)
+                 ? CreateMaterializedView(statement->create_table_as_stmt)
                  : CreateTableAs(statement->create_table_as_stmt);
       break;
-    case COT_NODE(REFRESH_MAT_VIEW_STMT):  // none is ever behind
-      tag_ = "REFRESH MATERIALIZED VIEW";
-      COT_CO_TRY(CheckFields(statement->refresh_mat_view_stmt->base, "relation concurrent"));
-      COT_CO_TRY(Find(*statement->refresh_mat_view_stmt->relation, "m"));
+    case COT_NODE(REFRESH_MAT_VIEW_STMT):
+      done = Refresh(statement->refresh_mat_view_stmt);
       break;
     case COT_NODE(VIEW_STMT):
       done = CreateView(statement->view_stmt);
@@ -77,33 +76,17 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
     case COT_NODE(ALTER_TABLE_STMT):
       done = AlterTable(statement->alter_table_stmt);
       break;
-    case COT_NODE(RENAME_STMT):
-      COT_CO_TRY(Rename(*statement->rename_stmt));
-      break;
     case COT_NODE(DROP_STMT):
       done = Drop(statement->drop_stmt);
       break;
     case COT_NODE(TRUNCATE_STMT):
       done = Truncate(statement->truncate_stmt);
       break;
-    case COT_NODE(CREATE_SEQ_STMT):
-      tag_ = "CREATE SEQUENCE";
-      COT_CO_TRY(CreateSequence(*statement->create_seq_stmt));
-      break;
     case COT_NODE(ALTER_SEQ_STMT):
       done = AlterSequence(statement->alter_seq_stmt);
       break;
-    case COT_NODE(CREATE_ENUM_STMT):
-      COT_CO_TRY(CreateEnum(*statement->create_enum_stmt));
-      break;
-    case COT_NODE(ALTER_ENUM_STMT):
-      COT_CO_TRY(AddValue(*statement->alter_enum_stmt));
-      break;
-    case COT_NODE(CREATE_FUNCTION_STMT):
-      COT_CO_TRY(CreateFunction(*statement->create_function_stmt));
-      break;
     default:
-      done = Comment(statement->comment_stmt);
+      COT_CO_TRY(RunWithoutRows(statement));
       break;
   }
   if (done) COT_CO_TRY(co_await std::move(done));
@@ -112,6 +95,57 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
   if (touched_) COT_CO_TRY(co_await SparePrepared());
   COT_CO_TRY(NoteVersion());
   co_return std::move(tag_);
+}
+
+SqlStatus Definer::RunWithoutRows(const Node* statement) {
+  switch (statement->node_case) {
+    case COT_NODE(RENAME_STMT):
+      return Rename(*statement->rename_stmt);
+    case COT_NODE(CREATE_SEQ_STMT):
+      tag_ = "CREATE SEQUENCE";
+      return CreateSequence(*statement->create_seq_stmt);
+    case COT_NODE(CREATE_ENUM_STMT):
+      return CreateEnum(*statement->create_enum_stmt);
+    case COT_NODE(ALTER_ENUM_STMT):
+      return AddValue(*statement->alter_enum_stmt);
+    case COT_NODE(CREATE_FUNCTION_STMT):
+      return CreateFunction(*statement->create_function_stmt);
+    case COT_NODE(CREATE_EXTENSION_STMT):
+      return CreateExtension(*statement->create_extension_stmt);
+    case COT_NODE(ALTER_OWNER_STMT):
+      return AlterOwner(*statement->alter_owner_stmt);
+    default:
+      return Comment(*statement->comment_stmt);
+  }
+}
+
+SqlStatus Definer::AlterOwner(const PgQuery__AlterOwnerStmt& s) {
+  if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA) {
+    tag_ = "ALTER SCHEMA";
+    if (catalog_->SchemaOf(WordOf(s.object)) == 0)
+      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(s.object)));
+  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE) {
+    tag_ = "ALTER TYPE";
+    COT_TRY(FindEnum(COT_NODES(s.object->list, items)));
+  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION) {
+    tag_ = "ALTER FUNCTION";
+    COT_TRY(FindFunction(*s.object->object_with_args));
+  } else if (s.object_type == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE) {
+    tag_ = "ALTER DATABASE";
+    const std::string name(WordOf(s.object));
+    if (name != session_.start.database &&
+        std::ranges::count(session_.database.host.databases(), name) == 0) {
+      return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+    }
+  } else {
+    return Refuse("0A000", "OWNER TO is not supported for this kind of object");
+  }
+  return CheckMayDefine(session_);
+}
+
+SqlStatus Definer::CheckUpgraded(std::string_view feature) const {
+  if (session_.database.host.knows_bindings()) return {};
+  return Refuse("0A000", fmt::format("{} is not supported before all nodes are upgraded", feature));
 }
 
 SqlStatus Definer::NoteVersion() {
@@ -146,7 +180,7 @@ Task<SqlStatus> Definer::SparePrepared() {
 }
 
 SqlStatus Definer::Touch() {
-  COT_TRY(CheckMayDefine(session_));
+  COT_TRY(granted_ ? CheckMayChange(session_) : CheckMayDefine(session_));
   touched_ = true;
   if (!std::exchange(session_.catalog_changed, true)) catalog_->NextVersion();
   return {};
@@ -207,50 +241,6 @@ bool Definer::SkipsMissing(const SqlResult<TablePtr>& found) {
   if (found || found.error().state != "42P01") return false;
   session_.Notice("NOTICE", {.state = "00000", .message = found.error().message + ", skipping"});
   return true;
-}
-
-Task<SqlStatus> Definer::Comment(const PgQuery__CommentStmt* statement) {
-  tag_ = "COMMENT";
-  const bool column = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_COLUMN;
-  const bool whole = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
-                     statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW;
-  if (statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE) {
-    COT_CO_ASSIGN(const EnumPtr type, FindEnum(COT_NODES(statement->object->type_name, names)));
-    catalog::Enum changed = *type;
-    changed.set_comment(statement->comment);
-    co_return Store(std::move(changed));
-  }
-  if (!column && !whole)
-    co_return Refuse("0A000", "comments are supported on tables, views, columns and types only");
-  std::vector<std::string> name;
-  for (const Node* node : COT_NODES(statement->object->list, items))
-    name.emplace_back(WordOf(node));
-  const std::string last = column ? name.back() : "";
-  if (column) name.pop_back();
-  if (name.empty()) co_return Refuse("42601", "column name must be qualified");
-  COT_CO_TRY(CheckObjectName(name, session_.start.database));
-  const TablePtr table =
-      session_.FindTable(name.size() > 1 ? name[name.size() - 2] : "", name.back());
-  if (table == nullptr || table->oid() < kFirstUserOid) {
-    co_return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.back()));
-  }
-  const bool view = statement->objtype == PG_QUERY__OBJECT_TYPE__OBJECT_VIEW;
-  if (whole && table->kind() != (view ? 'v' : 'r') && !table->is_inline_view()) {
-    co_return Refuse("42809",
-                     fmt::format("\"{}\" is not a {}", table->name(), view ? "view" : "table"));
-  }
-  Relation changed = table->stored;
-  if (column) {
-    const int at = table->ColumnOf(last);
-    if (at < 0) {
-      co_return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", last,
-                                            table->name()));
-    }
-    changed.mutable_columns(at)->set_comment(statement->comment);
-  } else {
-    changed.set_comment(statement->comment);
-  }
-  co_return Save(std::move(changed));
 }
 
 }  // namespace coterie::sql

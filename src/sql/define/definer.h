@@ -88,8 +88,29 @@ class Definer {
   SqlStatus SetAtCommit(PgQuery__OnCommitAction action, const PgQuery__RangeVar& name);
   /// Those of a query, the first of them by other `names`. Errors: 42601, 42701.
   static SqlStatus AddColumns(const std::vector<Column>& columns, Nodes names, Relation* relation);
+  /// Stores the query of a view or materialized view, and what its names mean.
+  SqlStatus SetQuery(const Node* query, Relation* view);
   /// What is made from now on is the session's own (kTemporary).
   void BeTemporary();
+
+  /// Inserts the rows of a query into a table whose storage is new, and returns their number.
+  runtime::Task<SqlResult<std::uint64_t>> InsertAll(PlanPtr rows, Oid table);
+
+  // materialized_views.cc
+  Done CreateMaterializedView(const PgQuery__CreateTableAsStmt* statement);
+  Done Refresh(const PgQuery__RefreshMatViewStmt* statement);
+  runtime::Task<SqlResult<std::uint64_t>> Populate(Oid view);
+
+  // extensions.cc
+  SqlStatus CreateExtension(const PgQuery__CreateExtensionStmt& statement);
+  SqlStatus DropExtension(std::string_view name, bool missing_ok);
+  /// Error: 42704.
+  SqlResult<catalog::Extension> FindExtension(std::string_view name) const;
+
+  // comments.cc
+  SqlStatus Comment(const PgQuery__CommentStmt& statement);
+  SqlStatus CommentOnRelation(const PgQuery__CommentStmt& statement);
+  SqlStatus CommentOnIndex(const std::vector<std::string>& name, const char* comment);
 
   // inline_views.cc
   Done CreateInlineView(const PgQuery__CreateTableAsStmt* statement);
@@ -189,6 +210,8 @@ class Definer {
   // functions.cc
   SqlStatus CreateFunction(const PgQuery__CreateFunctionStmt& statement);
   SqlStatus ReadSignature(const PgQuery__CreateFunctionStmt& statement, catalog::Function* out);
+  /// Errors: 42883, 42725.
+  SqlResult<FunctionPtr> FindFunction(const PgQuery__ObjectWithArgs& named);
   SqlStatus DropFunction(const PgQuery__ObjectWithArgs& named, bool missing_ok);
 
   // drop.cc
@@ -244,7 +267,12 @@ class Definer {
   Done Verify(const std::vector<Violation>* checks);
 
   // definer.cc
-  Done Comment(const PgQuery__CommentStmt* statement);
+  /// Roles own nothing, so it only checks that the object exists.
+  SqlStatus AlterOwner(const PgQuery__AlterOwnerStmt& statement);
+  /// Statements that read and write no rows.
+  SqlStatus RunWithoutRows(const Node* statement);
+  /// Error: 0A000, some node does not have format version 10 yet.
+  SqlStatus CheckUpgraded(std::string_view feature) const;
   SqlStatus Save(Relation relation);
   SqlStatus Forget(Oid oid);
   /// The same for what is no relation.
@@ -283,6 +311,7 @@ class Definer {
   const CatalogPtr before_;
   std::shared_ptr<Catalog> catalog_;
   bool touched_ = false;
+  bool granted_ = false;  // the user's privileges on single tables suffice for the statement
   bool online_ = false;
   Oid building_ = 0;
   SessionState::Temporary::AtCommit at_commit_{};

@@ -7,6 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/run/rights.h"
 
 namespace coterie::sql {
 
@@ -83,6 +84,12 @@ Task<SqlStatus> Definer::Drop(const PgQuery__DropStmt* s) {
 }
 
 SqlStatus Definer::DropOther(const PgQuery__DropStmt& s) {
+  if (s.remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_EXTENSION) {
+    tag_ = "DROP EXTENSION";
+    for (const Node* node : COT_NODES(&s, objects))
+      COT_TRY(DropExtension(WordOf(node), s.missing_ok));
+    return {};
+  }
   const bool types = s.remove_type == PG_QUERY__OBJECT_TYPE__OBJECT_TYPE;
   if (!types && s.remove_type != PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION)
     return Refuse("0A000", "dropping this kind of object is not supported");
@@ -169,6 +176,9 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   for (const auto& [oid, function] : catalog_->functions()) {
     if (function->schema() == schema) others[oid] = "function " + function->name();
   }
+  for (const auto& [oid, extension] : catalog_->extensions()) {
+    if (extension.schema() == schema) others[oid] = "extension " + extension.name();
+  }
   for (const auto& [oid, what] : others) {
     if (!cascade) co_return Depended("schema " + name, what);
     COT_CO_TRY(Forget(oid));
@@ -201,6 +211,9 @@ Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {
       }
     }
   }
+  granted_ = !s->restart_seqs && std::ranges::all_of(tables, [this](Oid oid) {
+    return HasAnyPrivilege(session_, *catalog_->Find(oid), privilege::kTruncate);
+  });
   for (const Oid oid : tables) {
     Relation table = catalog_->Find(oid)->stored;
     COT_CO_TRY(co_await PlaceAnew(&table));

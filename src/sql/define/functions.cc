@@ -160,6 +160,7 @@ SqlStatus Definer::CreateFunction(const PgQuery__CreateFunctionStmt& s) {
   }
   COT_TRY(CheckReplacement(old, function));
   function.set_oid(old.oid());
+  function.set_comment(old.comment());
   return Store(std::move(function));
 }
 
@@ -229,7 +230,7 @@ SqlStatus Definer::ReadSignature(const PgQuery__CreateFunctionStmt& s, catalog::
   return {};
 }
 
-SqlStatus Definer::DropFunction(const PgQuery__ObjectWithArgs& named, bool missing_ok) {
+SqlResult<FunctionPtr> Definer::FindFunction(const PgQuery__ObjectWithArgs& named) {
   const Nodes name = COT_NODES(&named, objname);
   std::vector<Oid> types;
   for (const Node* node : COT_NODES(&named, objargs)) {
@@ -238,15 +239,15 @@ SqlStatus Definer::DropFunction(const PgQuery__ObjectWithArgs& named, bool missi
   }
   std::vector<Oid> schemas = session_.SearchPath();
   if (name.size() > 1) schemas = {catalog_->SchemaOf(WordOf(name[name.size() - 2]))};
-  std::vector<Oid> found;
+  std::vector<FunctionPtr> found;
   for (const auto& [oid, function] : catalog_->functions()) {
     const bool fits = function->name() == LastWord(name) &&
                       std::ranges::find(schemas, function->schema()) != schemas.end() &&
                       (named.args_unspecified || std::ranges::equal(function->arguments(), types,
                                                                     {}, &catalog::Argument::type));
-    if (fits) found.push_back(oid);
+    if (fits) found.push_back(function);
   }
-  if (found.size() == 1) return Forget(found[0]);
+  if (found.size() == 1) return found[0];
   if (found.size() > 1)
     return Refuse("42725", fmt::format("function name \"{}\" is not unique", LastWord(name)));
   std::string shown;
@@ -254,9 +255,20 @@ SqlStatus Definer::DropFunction(const PgQuery__ObjectWithArgs& named, bool missi
   const std::string message =
       named.args_unspecified ? fmt::format("could not find a function named \"{}\"", LastWord(name))
                              : fmt::format("function {}({}) does not exist", LastWord(name), shown);
-  if (!missing_ok) return Refuse("42883", message);
-  session_.Notice("NOTICE", {.state = "00000", .message = message + ", skipping"});
-  return {};
+  return Refuse("42883", message);
+}
+
+SqlStatus Definer::DropFunction(const PgQuery__ObjectWithArgs& named, bool missing_ok) {
+  const SqlResult<FunctionPtr> found = FindFunction(named);
+  if (!found && missing_ok && found.error().state == "42883") {
+    session_.Notice("NOTICE", {.state = "00000", .message = found.error().message + ", skipping"});
+    return {};
+  }
+  COT_ASSIGN(const FunctionPtr function, found);
+  const auto extension = catalog_->extensions().find(function->extension());
+  if (extension == catalog_->extensions().end()) return Forget(function->oid());
+  return Refuse("2BP01", fmt::format("cannot drop function {} because extension {} requires it",
+                                     function->name(), extension->second.name()));
 }
 
 }  // namespace coterie::sql

@@ -16,7 +16,6 @@ using runtime::Task;
 
 namespace {
 
-/// PostgreSQL's own stay as they are until REFRESH: nobody is to get another kind unasked.
 SqlStatus CheckInline(const PgQuery__IntoClause& into) {
   const auto says_so = [](const Node* node) {
     const PgQuery__DefElem& option = *node->def_elem;
@@ -27,9 +26,7 @@ SqlStatus CheckInline(const PgQuery__IntoClause& into) {
   };
   const Nodes options = COT_NODES(&into, options);
   if (!options.empty() && std::ranges::all_of(options, says_so)) return {};
-  SqlError error{.state = "0A000", .message = "materialized views are not supported but inline"};
-  error.hint = "CREATE MATERIALIZED VIEW name WITH (inline) AS ... changes with its table.";
-  return std::unexpected(std::move(error));
+  return Refuse("0A000", "an inline view takes no option but inline = true");
 }
 
 }  // namespace
@@ -37,7 +34,8 @@ SqlStatus CheckInline(const PgQuery__IntoClause& into) {
 Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   tag_ = "CREATE MATERIALIZED VIEW";
   COT_CO_TRY(CheckInline(*s->into));
-  COT_CO_TRY(CheckFields(s->into->base, "rel col_names options"));
+  // pg_dump writes WITH NO DATA, but an inline view always has its rows.
+  COT_CO_TRY(CheckFields(s->into->base, "rel col_names options skip_data"));
   if (!session_.database.host.knows_inline_views()) {
     co_return Refuse("0A000", "materialized views are not supported before all nodes are upgraded");
   }

@@ -56,6 +56,12 @@ class Database {
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
+    /// The names of the cluster's databases.
+    std::function<std::vector<std::string>()> databases = [] { return std::vector<std::string>(); };
+    /// Empty: the node has no cluster. Errors: 42P04, 42602, 57P03.
+    std::function<runtime::Task<SqlStatus>(std::string name)> create_database{};
+    /// `force`: also if it has sessions on this node. Errors: 3D000, 55006, 57P03.
+    std::function<runtime::Task<SqlStatus>(std::string name, bool force)> drop_database{};
   };
   Host host;
 

@@ -3,20 +3,49 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <memory>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
 #include "sql/catalog/layout.h"
+#include "sql/types/reals.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {
 
 namespace {
 
-const access::Rights* RightsOf(const SessionState& session) {
+/// The catalog shows it as the owner of everything, whether or not there is such a user.
+constexpr std::string_view kOwnerRole = "postgres";
+/// What the key of a table does not stand for.
+constexpr Privileges kRarePrivileges =
+    privilege::kAll & ~(privilege::kSelect | privilege::kChanges);
+
+const access::Rights* LoginRights(const SessionState& session) {
   return session.start.rights ? session.start.rights() : nullptr;
+}
+
+/// Nullopt: there is no user or role of that name.
+std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name) {
+  if (const access::User* const user = users.Find(name)) return access::Rights(users, *user);
+  if (!users.roles.contains(name)) return std::nullopt;
+  access::User member;
+  member.roles.emplace(name);
+  return access::Rights(users, member);
+}
+
+bool MayBecome(const SessionState& session, std::string_view role) {
+  const access::Rights* const own = LoginRights(session);
+  if (own == nullptr || own->root()) return true;
+  const node::AccessControl* const access = session.database.host.access;
+  const access::User* const user =
+      access == nullptr ? nullptr : access->users().Find(session.start.user);
+  // A user of the same name as the role would be taken in its place.
+  return user != nullptr && !user->disabled && user->roles.contains(role) &&
+         access->users().Find(role) == nullptr;
 }
 
 bool HasAll(const access::Rights& rights, const std::string& keyspace) {
@@ -27,18 +56,33 @@ std::string GrantKey(const Table& relation) {
   return EntryKey(relation.oid()) + relation.stored.identity();
 }
 
-bool May(const access::Rights& rights, const SessionState& session, Oid oid, bool writes) {
-  const std::string& keyspace = session.database.keyspace();
-  const TablePtr relation = session.catalog->Find(oid);
-  const std::string entry = relation == nullptr ? EntryKey(oid) : GrantKey(*relation);
-  return rights.AllowsKey(access::kRead, keyspace, entry) &&
-         (!writes || rights.AllowsKey(access::kWrite, keyspace, entry));
+/// Outside the catalog, so that a write to it through another protocol does no harm.
+std::string PrivilegePrefix(const Table& relation) { return TurnKey() + GrantKey(relation) + '/'; }
+
+std::string PrivilegeKey(const Table& relation, std::size_t bit) {
+  return PrivilegePrefix(relation) + privilege::kLetters[bit];
+}
+
+/// Those among `wanted` that `rights` has.
+Privileges Allowed(const access::Rights& rights, const std::string& keyspace, const Table& relation,
+                   Privileges wanted) {
+  if (HasAll(rights, keyspace)) return wanted;
+  const std::string key = GrantKey(relation);
+  Privileges has = 0;
+  if (rights.AllowsKey(access::kRead, keyspace, key)) has |= privilege::kSelect;
+  if (rights.AllowsKey(access::kWrite, keyspace, key)) has |= privilege::kChanges;
+  if ((wanted & ~has) == 0) return wanted;
+  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
+    if (rights.AllowsKey(access::kWrite, keyspace, PrivilegeKey(relation, bit))) has |= 1U << bit;
+  }
+  return has & wanted;
 }
 
 /// Temporary tables are the session's own.
-bool Changes(const SessionState& session, const std::map<Oid, bool>& uses, bool locks) {
+bool Changes(const SessionState& session, const TableUses& uses, bool locks) {
   return std::ranges::any_of(uses, [&](const auto& use) {
-    const TablePtr table = use.second || locks ? session.catalog->Find(use.first) : nullptr;
+    const bool changes = locks || (use.second & privilege::kChanges) != 0;
+    const TablePtr table = changes ? session.catalog->Find(use.first) : nullptr;
     return table != nullptr && !table->is_temporary();
   });
 }
@@ -52,20 +96,118 @@ SqlStatus CheckMayChange(const SessionState& session) {
   return Refuse("57P03", current.error().message);
 }
 
+const access::Rights* CurrentRights(const SessionState& session) {
+  static const access::Rights kNoRights;
+  const std::string& role = session.CurrentUser();
+  const node::AccessControl* const access = session.database.host.access;
+  if (role == session.start.user || access == nullptr) return LoginRights(session);
+  if (!MayBecome(session, role)) return &kNoRights;  // the membership was revoked
+  const access::Users& users = access->users();
+  const bool known = users.Find(role) != nullptr || users.roles.contains(role);
+  if (role == kOwnerRole && (!known || !users.enabled)) return LoginRights(session);
+  SessionState::RoleRights& cached = session.role_rights;
+  if (cached.role != role || cached.revision != users.revision) {
+    cached = {.role = role,
+              .revision = users.revision,
+              .rights = std::make_shared<const access::Rights>(
+                  RightsNamed(users, role).value_or(access::Rights()))};
+  }
+  return cached.rights.get();
+}
+
+SqlStatus CheckMaySetRole(const SessionState& session, std::string_view role) {
+  if (role == session.start.user) return {};
+  const node::AccessControl* const access = session.database.host.access;
+  if (role != kOwnerRole && (access == nullptr || !RightsNamed(access->users(), role)))
+    return Refuse("22023", fmt::format("role \"{}\" does not exist", role));
+  if (MayBecome(session, role)) return {};
+  return Refuse("42501", fmt::format("permission denied to set role \"{}\"", role));
+}
+
 access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access) {
   return {.keyspace = keyspace, .keys = access::OneKey(GrantKey(relation)), .access = access};
 }
 
-SqlStatus CheckRights(const SessionState& session, const std::map<Oid, bool>& uses, bool locks) {
+std::vector<access::Grant> GrantsFor(const std::string& keyspace, const Table& relation,
+                                     Privileges privileges) {
+  std::vector<access::Grant> out;
+  std::uint8_t whole = 0;
+  if ((privileges & privilege::kSelect) != 0) whole |= access::kRead;
+  if ((privileges & privilege::kChanges) == privilege::kChanges) whole |= access::kWrite;
+  if (whole != 0) out.push_back(GrantOn(keyspace, relation, whole));
+  const auto add = [&](access::Range keys) {
+    out.push_back({.keyspace = keyspace, .keys = std::move(keys), .access = access::kWrite});
+  };
+  if (privileges == privilege::kAll) {  // one grant for the rest, since all grants share 1 MiB
+    add(access::Prefix(PrivilegePrefix(relation)));
+    return out;
+  }
+  const Privileges single =
+      privileges & ((whole & access::kWrite) != 0 ? kRarePrivileges : ~privilege::kSelect);
+  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
+    if ((single & (1U << bit)) != 0) add(access::OneKey(PrivilegeKey(relation, bit)));
+  }
+  return out;
+}
+
+Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
+                        const Table& relation) {
+  const std::string key = GrantKey(relation);
+  const std::string prefix = PrivilegePrefix(relation);
+  Privileges out = 0;
+  for (const access::Grant& grant : grants) {
+    if (grant.keyspace != keyspace) continue;
+    if (grant.keys.begin == key && grant.keys == access::OneKey(key)) {
+      if ((grant.access & access::kRead) != 0) out |= privilege::kSelect;
+      if ((grant.access & access::kWrite) != 0) out |= privilege::kChanges;
+    }
+    if ((grant.access & access::kWrite) == 0 || !grant.keys.begin.starts_with(prefix)) continue;
+    if (grant.keys == access::Prefix(prefix)) out |= privilege::kAll;
+    for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
+      if (grant.keys == access::OneKey(PrivilegeKey(relation, bit))) out |= 1U << bit;
+    }
+  }
+  return out;
+}
+
+std::string AclLetters(std::span<const access::Grant> grants, const std::string& keyspace,
+                       const Table& relation) {
+  const Privileges held = PrivilegesIn(grants, keyspace, relation);
+  std::string letters;
+  if (relation.kind() == 'S') {
+    if ((held & privilege::kSelect) != 0) letters += "r";
+    if ((held & privilege::kUpdate) != 0) letters += "wU";
+    return letters;
+  }
+  for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
+    if ((held & (1U << bit)) != 0) letters += privilege::kLetters[bit];
+  }
+  return letters;
+}
+
+access::Grant DatabaseGrant(std::string keyspace) {
+  return {.keyspace = std::move(keyspace),
+          .keys = access::AllKeys(),
+          .access = access::kRead | access::kWrite};
+}
+
+access::Grant ConnectGrant(std::string keyspace) {
+  return {
+      .keyspace = std::move(keyspace), .keys = access::OneKey(TurnKey()), .access = access::kRead};
+}
+
+SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks) {
   if (SqlStatus known = CheckMayChange(session); !known && Changes(session, uses, locks))
     return known;
-  const access::Rights* const rights = uses.empty() ? nullptr : RightsOf(session);
+  const access::Rights* const rights = uses.empty() ? nullptr : CurrentRights(session);
   const std::string& keyspace = session.database.keyspace();
   if (rights == nullptr || HasAll(*rights, keyspace)) return {};
-  for (const auto& [oid, writes] : uses) {
+  for (const auto& [oid, used] : uses) {
     const TablePtr table = session.catalog->Find(oid);
-    if (table == nullptr || table->is_temporary() || May(*rights, session, oid, writes || locks))
-      continue;
+    if (table == nullptr || table->is_temporary()) continue;
+    const Privileges needed =
+        locks && used == privilege::kSelect ? used | privilege::kUpdate : used;
+    if (Allowed(*rights, keyspace, *table, needed) == needed) continue;
     return Refuse("42501",
                   fmt::format("permission denied for {} {}",
                               table->stored.kind() == "v" ? "view" : "table", table->name()));
@@ -73,42 +215,52 @@ SqlStatus CheckRights(const SessionState& session, const std::map<Oid, bool>& us
   return {};
 }
 
+bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges) {
+  const access::Rights* const rights = CurrentRights(session);
+  return rights == nullptr || relation.is_temporary() ||
+         Allowed(*rights, session.database.keyspace(), relation, privileges) != 0;
+}
+
 SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence) {
   if (!sequence.is_temporary()) COT_TRY(CheckMayChange(session));
-  const access::Rights* const rights = RightsOf(session);
-  const std::string& keyspace = session.database.keyspace();
-  const Oid owner = sequence.stored.sequence().owner_table();
-  if (rights == nullptr || sequence.is_temporary() || HasAll(*rights, keyspace) ||
-      May(*rights, session, sequence.oid(), true) ||
-      (owner != 0 && May(*rights, session, owner, true))) {
+  if (HasAnyPrivilege(session, sequence, privilege::kUpdate)) return {};
+  const TablePtr owner = session.catalog->Find(sequence.stored.sequence().owner_table());
+  if (owner != nullptr && HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate))
     return {};
-  }
   return Refuse("42501", fmt::format("permission denied for sequence {}", sequence.name()));
 }
 
 SqlStatus CheckMayDefine(const SessionState& session) {
   COT_TRY(CheckMayChange(session));
-  const access::Rights* const rights = RightsOf(session);
+  const access::Rights* const rights = CurrentRights(session);
   if (rights == nullptr || HasAll(*rights, session.database.keyspace())) return {};
   SqlError error{
       .state = "42501",
       .message = fmt::format("permission denied for database {}", session.database.keyspace())};
-  error.detail = "Who may read and write all of it makes, changes and drops what is in it.";
+  error.detail = "Creating, altering and dropping objects needs ALL on the database.";
   return std::unexpected(std::move(error));
 }
 
 bool HasPrivilege(const SessionState& session, std::string_view user, Oid table,
                   std::string_view privilege) {
-  const std::string wanted = ToLower(privilege);
-  const bool writes = !wanted.starts_with("select") && !wanted.starts_with("references");
-  const access::Rights* rights = RightsOf(session);
+  const std::string list = ToLower(privilege);
+  Privileges wanted = 0;
+  for (const auto part : std::views::split(list, ',')) {
+    const std::string_view words = Trimmed(std::string_view(part));
+    wanted |= privilege::Named(words.substr(0, words.find(' ')));
+  }
+  const access::Rights* rights = CurrentRights(session);
   std::optional<access::Rights> other;
   if (!user.empty() && session.database.host.access != nullptr) {
     const access::Users& users = session.database.host.access->users();
-    const access::User* const known = users.Find(user);
-    if (known != nullptr) rights = &other.emplace(users, *known);
+    other = user == "public" ? access::Rights(users, access::User()) : RightsNamed(users, user);
+    if (other) rights = &*other;
   }
-  return rights == nullptr || May(*rights, session, table, writes);
+  const TablePtr relation = session.catalog->Find(table);
+  if (rights == nullptr) return true;
+  if (relation == nullptr) return HasAll(*rights, session.database.keyspace());
+  return relation->is_temporary() ||
+         Allowed(*rights, session.database.keyspace(), *relation, wanted) != 0;
 }
 
 }  // namespace coterie::sql

@@ -1,27 +1,52 @@
 #pragma once
 
-#include <map>
+#include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "access/users.h"
+#include "sql/catalog/privileges.h"
 #include "sql/run/session_state.h"
 
 namespace coterie::sql {
 
 // What users may do with tables, in the cluster's own model of grants (src/access): the right to a
 // table is the right to a key of the database's keyspace, that of its entry in the catalog followed
-// by its identity. Who may read and write all of that has every table, and makes and drops them.
+// by its identity. Reading that key stands for SELECT, and writing it for INSERT, UPDATE and DELETE
+// together. Any other privilege is the right to write a key that ends in that key and its letter.
+// Who may read and write all of the keyspace has every table, and makes and drops them.
 
 /// Whether this node knows who may change what: one that has been cut off for too long serves who
 /// only looks. Error: 57P03.
 SqlStatus CheckMayChange(const SessionState& session);
 
-access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access);
+/// The rights of current_user, until the next call; null: it may do everything.
+const access::Rights* CurrentRights(const SessionState& session);
+/// For SET ROLE. Errors: 22023, 42501.
+SqlStatus CheckMaySetRole(const SessionState& session, std::string_view role);
 
-/// `uses`: Binder::uses. Who changes rows, or locks them, needs to read them, too. Errors: 42501,
-/// and as CheckMayChange.
-SqlStatus CheckRights(const SessionState& session, const std::map<Oid, bool>& uses, bool locks);
-/// Of a sequence: those of the table whose column it fills will do. Error: 42501.
+access::Grant GrantOn(const std::string& keyspace, const Table& relation, std::uint8_t access);
+/// The grants that stand for exactly these privileges.
+std::vector<access::Grant> GrantsFor(const std::string& keyspace, const Table& relation,
+                                     Privileges privileges);
+/// The inverse; other grants are skipped.
+Privileges PrivilegesIn(std::span<const access::Grant> grants, const std::string& keyspace,
+                        const Table& relation);
+/// The same as an ACL entry shows them: "arw"; "": none.
+std::string AclLetters(std::span<const access::Grant> grants, const std::string& keyspace,
+                       const Table& relation);
+/// ALL on a database: every table, and the right to create and drop them.
+access::Grant DatabaseGrant(std::string keyspace);
+/// CONNECT: any grant in the keyspace allows that, and this one allows nothing else.
+access::Grant ConnectGrant(std::string keyspace);
+
+/// `uses`: Binder::uses. `locks`: it locks rows, which needs UPDATE. Errors: 42501, and as
+/// CheckMayChange.
+SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks);
+/// Whether current_user has at least one of the privileges.
+bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges);
+/// Of a sequence: INSERT or UPDATE on the table whose column it fills will do. Error: 42501.
 SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence);
 /// Whether it may change the catalog. Error: 42501.
 SqlStatus CheckMayDefine(const SessionState& session);

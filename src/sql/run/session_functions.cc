@@ -27,7 +27,10 @@ SqlResult<Datum> Version(Arguments, Execution& x) {
 SqlResult<Datum> CurrentDatabase(Arguments, Execution& x) {
   return Datum::Text(x.session.start.database);
 }
-SqlResult<Datum> CurrentUser(Arguments, Execution& x) { return Datum::Text(x.session.start.user); }
+SqlResult<Datum> CurrentUser(Arguments, Execution& x) {
+  return Datum::Text(x.session.CurrentUser());
+}
+SqlResult<Datum> SessionUser(Arguments, Execution& x) { return Datum::Text(x.session.start.user); }
 SqlResult<Datum> BackendPid(Arguments, Execution& x) {
   return Datum(std::int64_t{x.session.start.process});
 }
@@ -125,7 +128,7 @@ std::span<const SessionFunction> SessionFunctions() {
       {.name = "current_schema", .arguments = {}, .result = kName, .call = CurrentSchema},
       {.name = "current_schemas", .arguments = {kBool}, .result = kNames, .call = CurrentSchemas},
       {.name = "current_user", .arguments = {}, .result = kName, .call = CurrentUser},
-      {.name = "session_user", .arguments = {}, .result = kName, .call = CurrentUser},
+      {.name = "session_user", .arguments = {}, .result = kName, .call = SessionUser},
       {.name = "pg_backend_pid", .arguments = {}, .result = kInt4, .call = BackendPid},
       {.name = "pg_is_in_recovery", .arguments = {}, .result = kBool, .call = No},
       {.name = "current_setting",

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "sql/run/rights.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -18,6 +19,16 @@ std::int64_t TimestampNow(runtime::World& world) {
   const WallInterval now = world.DateNow();
   const std::int64_t middle_ns = now.earliest_ns + (now.latest_ns - now.earliest_ns) / 2;
   return middle_ns / 1000 - kTimestampEpoch * 1'000'000;
+}
+
+SessionState::SessionState(Database& its_database, SessionStart how)
+    : database(its_database), start(std::move(how)) {
+  settings.check_role = [this](std::string_view role) { return CheckMaySetRole(*this, role); };
+}
+
+const std::string& SessionState::CurrentUser() const {
+  const std::string& role = settings.Get("role");
+  return role == "none" ? start.user : role;
 }
 
 std::shared_ptr<const Context> SessionState::MakeContext() const {
@@ -80,9 +91,10 @@ SqlStatus SessionState::CheckRunning() {
 
 const SessionState::Path& SessionState::PathNow() const {
   const std::string& text = settings.Get("search_path");
+  const std::string& user = CurrentUser();
   const bool own = !temporary.empty();
   if (path_.catalog == catalog && path_.text == text && path_.temporary == own &&
-      path_.names != nullptr) {
+      path_.user == user && path_.names != nullptr) {
     return path_;
   }
   std::vector<Oid> out;
@@ -92,13 +104,14 @@ const SessionState::Path& SessionState::PathNow() const {
     const auto word = SplitName(rest.substr(0, comma));
     rest.remove_prefix(std::min(comma + 1, rest.size()));
     if (!word) continue;
-    const std::string name = word->back() == "$user" ? start.user : word->back();
+    const std::string name = word->back() == "$user" ? user : word->back();
     if (const Oid schema = catalog->SchemaOf(name)) out.push_back(schema);
   }
   if (std::ranges::find(out, kPgCatalog) == out.end()) out.insert(out.begin(), kPgCatalog);
   if (own && std::ranges::count(out, kTemporary) == 0) out.insert(out.begin(), kTemporary);
   path_ = {.catalog = catalog,
            .text = text,
+           .user = user,
            .temporary = own,
            .schemas = out,
            .names = std::make_shared<const CatalogNames>(catalog, std::move(out))};

@@ -24,12 +24,20 @@ struct Plan;
 
 /// What the statements of a session share.
 struct SessionState {
-  SessionState(Database& its_database, SessionStart how)
-      : database(its_database), start(std::move(how)) {}
+  SessionState(Database& its_database, SessionStart how);
+  SessionState(const SessionState&) = delete;
+  SessionState& operator=(const SessionState&) = delete;
 
   Database& database;
   const SessionStart start;
   Settings settings;
+  /// The rights of the role that SET ROLE chose, as of one revision of the users (rights.h).
+  struct RoleRights {
+    std::string role;
+    std::uint64_t revision = 0;
+    std::shared_ptr<const access::Rights> rights;
+  };
+  mutable RoleRights role_rights;
   /// That the transaction sees; outside of one: as it was last seen. With its own tables.
   CatalogPtr catalog;
   bool catalog_changed = false;  ///< by the transaction itself
@@ -131,6 +139,9 @@ struct SessionState {
   /// It cannot go on, and its client is told so.
   void End(SqlError why);
 
+  /// The role that SET ROLE chose, or else the user who logged in.
+  const std::string& CurrentUser() const;
+
   /// As of now; it stays as it is.
   std::shared_ptr<const Context> MakeContext() const;
   /// Error: 57014.
@@ -152,6 +163,7 @@ struct SessionState {
   struct Path {
     CatalogPtr catalog;
     std::string text;
+    std::string user;
     bool temporary = false;
     std::vector<Oid> schemas;
     std::shared_ptr<const CatalogNames> names;

@@ -13,6 +13,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/status.h"
 #include "sql/types/reals.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/type.h"
@@ -251,11 +252,11 @@ bool IsEnglish(std::string_view locale) {
 /// Error 0A000: in PostgreSQL the value changes results or permissions, and here it would not.
 SqlStatus CheckHonored(const SettingInfo& info, const std::string& value) {
   const std::string_view name = info.name;
-  if (name == "role" && value != "none") return Refuse("0A000", "SET ROLE is not supported");
   if (name == "client_encoding") {
-    const std::string encoding = Lower(value);
-    if (encoding != "utf8" && encoding != "utf-8" && encoding != "unicode" &&
-        encoding != "sql_ascii") {
+    // PostgreSQL compares only letters and digits, and asyncpg sends the name in quotes.
+    std::string encoding = Lower(value);
+    std::erase_if(encoding, [](char c) { return !ascii::IsLetter(c) && !ascii::IsDigit(c); });
+    if (encoding != "utf8" && encoding != "unicode" && encoding != "sqlascii") {
       return Refuse("0A000", fmt::format("client encoding \"{}\" is not supported", value));
     }
   }
@@ -385,6 +386,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     }
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
+    if (key == "role" && value != "none" && check_role) COT_TRY(check_role(value));
     if (key == "client_encoding") value = "UTF8";
     if (key == "coterie.as_of" && !value.empty() && !IsPointInTime(value, Get("TimeZone"))) {
       return Refuse("22023",
@@ -422,6 +424,7 @@ SqlStatus Settings::Reset(std::string_view name, bool local) {
 
 void Settings::ResetAll() {
   for (const auto& [key, value] : Values(values_)) {
+    if (key == "role") continue;
     if (!key.starts_with("transaction_") || key.contains('.')) static_cast<void>(Reset(key));
   }
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <span>
@@ -34,9 +35,13 @@ class Settings {
   SqlStatus Set(std::string_view name, std::string value, bool local = false);
   /// To what it was when the session started.
   SqlStatus Reset(std::string_view name, bool local = false);
+  /// All but `role`.
   void ResetAll();
   /// What the session starts with becomes what Reset gives.
   void Settle() { initial_ = values_; }
+
+  /// Decides whether `role` may be set to a name, by whichever statement or function.
+  std::function<SqlStatus(std::string_view)> check_role;
 
   void BeginTransaction() { in_transaction_ = true; }
   void EndTransaction(bool committed);

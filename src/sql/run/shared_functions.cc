@@ -87,7 +87,7 @@ Task<SqlResult<Datum>> CallRedis(Row arguments, Execution* x) {
     command.words.push_back(word.text());
   }
   COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await x->work.Lend());
-  command.rights = session.start.rights ? session.start.rights() : nullptr;
+  command.rights = CurrentRights(session);
   const auto answer = co_await commands->RunIn(transaction, std::move(command));
   if (answer && *answer) COT_CO_TRY(CheckText(**answer));
   if (answer) co_return *answer ? Datum::Text(**answer) : Datum();

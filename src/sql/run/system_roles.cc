@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "access/public_role.h"
 #include "node/access/access_control.h"
 #include "sql/run/execution.h"
 #include "sql/run/rights.h"
@@ -60,7 +61,8 @@ void FillRoles(const Catalog&, Execution& x, Rows& rows) {
     if (name != "postgres") AddRole(name, !user.disabled, user.roles.contains(access::kRoot), rows);
   }
   for (const auto& [name, role] : users->roles) {
-    if (users->Find(name) == nullptr) AddRole(name, false, false, rows);
+    if (users->Find(name) == nullptr && name != access::kPublicRole)
+      AddRole(name, false, false, rows);
   }
 }
 
@@ -80,19 +82,13 @@ void FillMembers(const Catalog&, Execution& x, Rows& rows) {
 Datum AclOf(const Table& table, const Execution& x) {
   const access::Users* const users = UsersOf(x);
   if (users == nullptr || table.is_system()) return Datum();
-  const access::Grant wanted = GrantOn(x.session.database.keyspace(), table, 0);
   const bool sequence = table.stored.kind() == "S";
   Array out{.element = type_oid::kText};
   const auto add = [&](const std::string& name, const std::vector<access::Grant>& grants) {
-    for (const access::Grant& grant : grants) {
-      if (grant.keyspace != wanted.keyspace || grant.keys != wanted.keys) continue;
-      const bool reads = (grant.access & access::kRead) != 0;
-      const bool writes = (grant.access & access::kWrite) != 0;
-      const std::string_view changes = !writes ? "" : sequence ? "wU" : "awd";
-      std::string letters(changes);
-      if (reads) letters.insert(letters.starts_with('a') ? 1 : 0, "r");
-      out.elements.push_back(Text(fmt::format("{}={}/postgres", name, letters)));
-    }
+    const std::string letters = AclLetters(grants, x.session.database.keyspace(), table);
+    const std::string grantee = name == access::kPublicRole ? "" : Quoted(name);
+    if (!letters.empty())
+      out.elements.push_back(Text(fmt::format("{}={}/postgres", grantee, letters)));
   };
   for (const auto& [name, user] : users->users) add(name, user.grants);
   for (const auto& [name, role] : users->roles) add(name, role.grants);

@@ -8,12 +8,15 @@
 
 #include "sql/bind/binder.h"
 #include "sql/define/definer.h"
+#include "sql/define/materialized_views.h"
 #include "sql/plan/explain.h"
 #include "sql/run/advisory_locks.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/rights.h"
 #include "sql/serve/cursors.h"
+#include "sql/serve/databases.h"
+#include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
@@ -71,6 +74,8 @@ SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::st
 
 SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
+  if (std::string_view(s.name) == "session_authorization")
+    COT_TRY(settings.Set("role", "none", s.is_local));
   switch (s.kind) {
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE: {
       COT_ASSIGN(std::string value, ValueOf(s.name, COT_NODES(&s, args)));
@@ -152,6 +157,7 @@ Answer RunExplain(SqlSession* session, StatementPtr statement, Row parameters) {
   for (const std::string& line : Explain(*query.plan))
     out.rows.push_back({Datum(context->names->WithNames(line))});
   if (!analyze) co_return out;
+  COT_CO_TRY(CheckPopulated(*state.catalog, binder.uses()));
   COT_CO_ASSIGN(Work* const work, co_await session->Enter());
   runtime::World& world = state.database.world();
   Execution x({.world = world, .work = *work, .session = state}, parameters, state.MakeContext());
@@ -253,6 +259,7 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
     state.cursors.clear();
     session->prepared.clear();
     state.settings.ResetAll();
+    COT_CO_TRY(state.settings.Reset("role"));
     state.listening.changes.emplace_back("", false);
     co_await state.database.locks().GiveAll(&state, false);
   }
@@ -332,8 +339,6 @@ Answer RunVacuum(SqlSession* session, StatementPtr statement) {
 
 std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
   switch (kind) {
-    case COT_NODE(LOCK_STMT):
-      return Refuse("0A000", "LOCK TABLE is not supported");
     case COT_NODE(ALTER_ROLE_SET_STMT):
       return Refuse("0A000", "settings of roles are not supported");
     case COT_NODE(ALTER_DEFAULT_PRIVILEGES_STMT):
@@ -346,11 +351,6 @@ std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
     case COT_NODE(CREATE_DOMAIN_STMT):
     case COT_NODE(COMPOSITE_TYPE_STMT):
       return Refuse("0A000", "domains and composite types are not supported: there are enums");
-    case COT_NODE(CREATE_EXTENSION_STMT):
-      return Refuse("0A000", "extensions are not supported");
-    case COT_NODE(CREATEDB_STMT):
-    case COT_NODE(DROPDB_STMT):
-      return Refuse("0A000", "a database is a keyspace: coterie keyspace create");
     default:
       return Refuse("0A000", "this statement is not supported");
   }
@@ -407,6 +407,29 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 
+/// Statements about roles and databases, which belong to the whole cluster.
+Answer RunClusterCommand(SqlSession* session, StatementPtr statement) {
+  const Node* const node = statement->node();
+  switch (node->node_case) {
+    case COT_NODE(CREATEDB_STMT):
+      COT_CO_TRY(co_await CreateDatabase(session, node->createdb_stmt));
+      co_return CommandAnswer{.tag = "CREATE DATABASE"};
+    case COT_NODE(DROPDB_STMT):
+      COT_CO_TRY(co_await DropDatabase(session, node->dropdb_stmt));
+      co_return CommandAnswer{.tag = "DROP DATABASE"};
+    case COT_NODE(GRANT_STMT):
+    case COT_NODE(GRANT_ROLE_STMT):
+    case COT_NODE(CREATE_ROLE_STMT):
+    case COT_NODE(ALTER_ROLE_STMT):
+    case COT_NODE(DROP_ROLE_STMT): {
+      COT_CO_ASSIGN(std::string tag, co_await ChangeRoles(session, statement));
+      co_return CommandAnswer{.tag = std::move(tag)};
+    }
+    default:
+      co_return NotThere(node->node_case);
+  }
+}
+
 }  // namespace
 
 bool EndsTransaction(const Node* statement) {
@@ -423,7 +446,12 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   const auto kind = node->node_case;
   statement->writes = Definer::Takes(node) || kind == COT_NODE(GRANT_STMT) ||
                       kind == COT_NODE(GRANT_ROLE_STMT) || kind == COT_NODE(CREATE_ROLE_STMT) ||
-                      kind == COT_NODE(ALTER_ROLE_STMT) || kind == COT_NODE(DROP_ROLE_STMT);
+                      kind == COT_NODE(ALTER_ROLE_STMT) || kind == COT_NODE(DROP_ROLE_STMT) ||
+                      kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT);
+  if (kind == COT_NODE(EXECUTE_STMT)) {
+    COT_ASSIGN(const StatementPtr inner, FindPrepared(session, node->execute_stmt->name));
+    statement->selects = inner->selects;
+  }
   const bool explains = kind == COT_NODE(EXPLAIN_STMT);
   if (!explains && kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
   Binder binder(session.state(), statement->text, statement->parameters);
@@ -517,16 +545,11 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
       COT_CO_TRY(
           Notify(&session->state(), node->notify_stmt->conditionname, node->notify_stmt->payload));
       co_return CommandAnswer{.tag = "NOTIFY"};
-    case COT_NODE(GRANT_STMT):
-    case COT_NODE(GRANT_ROLE_STMT):
-    case COT_NODE(CREATE_ROLE_STMT):
-    case COT_NODE(ALTER_ROLE_STMT):
-    case COT_NODE(DROP_ROLE_STMT): {
-      COT_CO_ASSIGN(std::string tag, co_await ChangeRoles(session, statement));
-      co_return CommandAnswer{.tag = std::move(tag)};
-    }
+    case COT_NODE(LOCK_STMT):
+      COT_CO_TRY(co_await LockTable(session, statement));
+      co_return CommandAnswer{.tag = "LOCK TABLE"};
     default:
-      co_return NotThere(node->node_case);
+      co_return co_await RunClusterCommand(session, statement);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/define/materialized_views.h"
 #include "sql/run/rights.h"
 #include "sql/run/sequences.h"
 #include "sql/serve/commands.h"
@@ -81,9 +82,11 @@ void StatementPortal::StartClock() {
 
 Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
+  const bool table_locks = NeedsTableLocks(state, *statement_);
+  if (table_locks) COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   // Who copies has rows only once, and who locks them wants no others to: they wait rather than
   // begin anew, as who has already had to begin anew does.
-  const bool waits = statement_->locks || (contended_ && statement_->writes);
+  const bool waits = statement_->locks || table_locks || (contended_ && statement_->writes);
   const bool at_once = session_.is_alone() && statement_->copy_plan == nullptr &&
                        (!waits || statement_->calls_redis);  // which needs it to be serializable
   COT_CO_ASSIGN(Work* const work, co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce
@@ -93,6 +96,10 @@ Task<SqlStatus> StatementPortal::Start() {
   COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
   COT_CO_TRY(CheckMayWrite(state, *statement_));
   COT_CO_TRY(CheckRights(state, statement_->uses, statement_->locks));
+  COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
+  // Enter may have found a newer catalog.
+  if (!table_locks && NeedsTableLocks(state, *statement_))
+    COT_CO_TRY(co_await session_.LockTablesOf(statement_.get()));
   execution_.emplace(
       Execution::Surroundings{.world = state.database.world(), .work = *work, .session = state},
       values_, state.MakeContext());

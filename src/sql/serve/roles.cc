@@ -8,8 +8,10 @@
 #include <vector>
 
 #include "access/change.h"
+#include "access/public_role.h"
 #include "access/rights.h"
 #include "node/access/access_control.h"
+#include "security/saslprep.h"
 #include "security/scram.h"
 #include "sql/bind/binder.h"
 #include "sql/run/rights.h"
@@ -24,7 +26,6 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 10s;
-constexpr std::uint8_t kReadWrite = access::kRead | access::kWrite;
 
 using Edit = decltype(RoleChange::make);
 using Names = std::vector<std::string>;
@@ -38,9 +39,11 @@ SqlResult<std::string> NameOf(const PgQuery__RoleSpec& role, const SessionState&
     case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING:
       return std::string(role.rolename);
     case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC:
-      return NotSupported("grants to PUBLIC are");
-    default:
+      return Refuse("42704", "role \"public\" does not exist");
+    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_SESSION_USER:
       return session.start.user;
+    default:
+      return session.CurrentUser();
   }
 }
 
@@ -91,7 +94,7 @@ SqlResult<Options> ReadOptions(Nodes options, const SessionState& session) {
 access::Password PasswordOf(const std::string& text) {
   if (text.empty()) return {};
   if (auto made = security::ParsePassword(text)) return *made;
-  return security::MakePassword(text);
+  return security::MakeSaslPassword(text);
 }
 
 Refusal First(std::initializer_list<Refusal> all) {
@@ -114,6 +117,8 @@ Refusal Join(Users& users, const Options& options, const std::string& name) {
 SqlResult<Edit> EditOf(const PgQuery__CreateRoleStmt& s, const SessionState& session) {
   COT_ASSIGN(const Options options, ReadOptions(COT_NODES(&s, options), session));
   const std::string name = s.role;
+  if (name == access::kPublicRole)
+    return Refuse("42939", fmt::format("role name \"{}\" is reserved", name));
   const bool logs_in =
       options.login.value_or(s.stmt_type == PG_QUERY__ROLE_STMT_TYPE__ROLESTMT_USER);
   if (!logs_in) {
@@ -205,24 +210,22 @@ SqlResult<Edit> EditOf(const PgQuery__GrantRoleStmt& s, const SessionState& sess
   };
 }
 
-/// Which rights the privileges are. The model has one to change rows, whichever way.
-SqlResult<std::uint8_t> AccessOf(Nodes privileges, bool table) {
-  if (privileges.empty()) return kReadWrite;
-  std::set<std::string_view> named;
-  for (const Node* node : privileges) {
+/// The privileges that are named; ALL if there are none. A sequence has SELECT, and kChanges for
+/// USAGE or UPDATE.
+SqlResult<Privileges> PrivilegesNamed(Nodes names, bool table) {
+  constexpr Privileges kOfSequence = privilege::kSelect | privilege::kChanges;
+  if (names.empty()) return table ? privilege::kAll : kOfSequence;
+  Privileges out = 0;
+  for (const Node* node : names) {
     if (node->access_priv->n_cols > 0) return NotSupported("privileges on columns are");
-    named.insert(node->access_priv->priv_name);
-  }
-  std::uint8_t out = named.contains("select") ? std::uint8_t{access::kRead} : std::uint8_t{0};
-  if (!table) return named.contains("usage") || named.contains("update") ? kReadWrite : out;
-  const int changes = static_cast<int>(named.contains("insert")) +
-                      static_cast<int>(named.contains("update")) +
-                      static_cast<int>(named.contains("delete"));
-  if (changes == 3) out |= access::kWrite;
-  if (changes == 1 || changes == 2 || out == 0) {
-    SqlError error{.state = "0A000"};
-    error.message = "INSERT, UPDATE and DELETE are granted together, and nothing beside SELECT";
-    return std::unexpected(std::move(error));
+    const std::string_view name = node->access_priv->priv_name;
+    const bool draws = !table && (name == "usage" || name == "update");
+    const Privileges one = draws ? kOfSequence : privilege::Named(name);
+    if (one == 0 || (!table && !draws && one != privilege::kSelect)) {
+      return Refuse("0LP01", fmt::format("invalid privilege type {} for {}", name,
+                                         table ? "table" : "sequence"));
+    }
+    out |= one;
   }
   return out;
 }
@@ -252,42 +255,109 @@ SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const Session
   return out;
 }
 
-SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session) {
-  if (s.grant_option) return NotSupported("WITH GRANT OPTION is");
-  std::vector<access::Grant> grants;
+/// What a GRANT or REVOKE does to the grants of one user or role.
+using HolderEdit = std::function<Refusal(Users&, const access::Holder&)>;
+
+SqlResult<HolderEdit> EditOfRelations(const PgQuery__GrantStmt& s, const SessionState& session) {
   const bool table = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
-  const Nodes privileges = COT_NODES(&s, privileges);
-  if (table || s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE) {
-    COT_ASSIGN(const std::uint8_t access, AccessOf(privileges, table));
-    COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(s, session));
-    for (const Oid oid : objects)
-      grants.push_back(GrantOn(session.database.keyspace(), *session.catalog->Find(oid), access));
-  } else if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE && privileges.empty()) {
-    // Who may do everything with a database may do so with what is in it.
-    for (const Node* node : COT_NODES(&s, objects)) {
-      grants.push_back(
-          {.keyspace = std::string(WordOf(node)), .keys = access::AllKeys(), .access = kReadWrite});
+  COT_ASSIGN(Privileges named, PrivilegesNamed(COT_NODES(&s, privileges), table));
+  if (!session.database.host.knows_bindings()) {
+    // Older nodes know only SELECT, and the three changes together.
+    named &= privilege::kSelect | privilege::kChanges;
+    const Privileges changes = named & privilege::kChanges;
+    if (named == 0 || (changes != 0 && changes != privilege::kChanges))
+      return NotSupported("before all nodes are upgraded, single privileges are");
+  }
+  COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(s, session));
+  std::vector<TablePtr> relations;
+  relations.reserve(objects.size());
+  for (const Oid oid : objects) relations.push_back(session.catalog->Find(oid));
+  return [relations, named, keyspace = session.database.keyspace(), grants = s.is_grant != 0](
+             Users& users, const access::Holder& holder) {
+    for (const TablePtr& relation : relations) {
+      const std::vector<access::Grant>& held = holder.role
+                                                   ? users.roles.find(holder.name)->second.grants
+                                                   : users.Find(holder.name)->grants;
+      const Privileges had = PrivilegesIn(held, keyspace, *relation);
+      const auto has = static_cast<Privileges>(grants ? had | named : had & ~named);
+      for (const access::Grant& grant : GrantsFor(keyspace, *relation, had))
+        RemoveGrant(users, holder, grant);
+      for (access::Grant& grant : GrantsFor(keyspace, *relation, has)) {
+        const Refusal refusal = AddGrant(users, holder, std::move(grant));
+        if (refusal != Refusal::kNone) return refusal;
+      }
     }
-  } else if (!s.is_grant || std::ranges::any_of(privileges, [](const Node* node) {
-               const std::string_view name = node->access_priv->priv_name;
-               return name == "create";
-             })) {
+    return Refusal::kNone;
+  };
+}
+
+/// Of databases, schemas, functions and types. `to_public`: PUBLIC is the only grantee.
+SqlResult<HolderEdit> EditOfOthers(const PgQuery__GrantStmt& s, bool to_public) {
+  const Nodes privileges = COT_NODES(&s, privileges);
+  const auto names = [privileges](std::string_view word) {
+    return std::ranges::any_of(
+        privileges, [word](const Node* node) { return node->access_priv->priv_name == word; });
+  };
+  const bool database = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
+  std::vector<access::Grant> grants;
+  if (database && (privileges.empty() || names("connect")) && !names("create")) {
+    for (const Node* node : COT_NODES(&s, objects)) {
+      const std::string name(WordOf(node));
+      if (!privileges.empty() || !s.is_grant) grants.push_back(ConnectGrant(name));
+      if (privileges.empty()) grants.push_back(DatabaseGrant(name));
+    }
+  } else if (s.is_grant
+                 ? names("create")
+                 : !to_public || (!database && s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA) ||
+                       names("usage")) {
+    // Whoever may connect may use all schemas, functions and types; PUBLIC can create nothing.
     return NotSupported("this privilege is");
   }
-  // Everybody who may use something of a database may use its schemas, functions and types.
-  COT_ASSIGN(const Names grantees, NamesOf(COT_NODES(&s, grantees), session));
-  const bool is_grant = s.is_grant;
+  return [grants, is_grant = s.is_grant != 0](Users& users, const access::Holder& holder) {
+    for (const access::Grant& grant : grants) {
+      const Refusal refusal =
+          is_grant ? AddGrant(users, holder, grant) : RemoveGrant(users, holder, grant);
+      if (refusal != Refusal::kNone && refusal != Refusal::kNotGranted) return refusal;
+    }
+    return Refusal::kNone;
+  };
+}
+
+SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session) {
+  if (s.grant_option) return NotSupported("WITH GRANT OPTION is");
+  Names grantees;
+  bool to_public = false;
+  for (const Node* node : COT_NODES(&s, grantees)) {
+    if (node->role_spec->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC) {
+      to_public = true;
+      continue;
+    }
+    COT_ASSIGN(std::string name, NameOf(*node->role_spec, session));
+    grantees.push_back(std::move(name));
+  }
+  if (to_public && !session.database.host.knows_bindings())
+    return NotSupported("before all nodes are upgraded, grants to PUBLIC are");
+  // Here that is the right to all tables; in PostgreSQL it is much less.
+  if (to_public && s.is_grant && s.n_privileges == 0 &&
+      s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE) {
+    return NotSupported("GRANT ALL ON DATABASE to PUBLIC is");
+  }
+  const bool relations = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
+                         s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE;
+  COT_ASSIGN(const HolderEdit edit, relations ? EditOfRelations(s, session)
+                                              : EditOfOthers(s, to_public && grantees.empty()));
   return [=](Users& users) {
     for (const std::string& name : grantees) {
       const access::Holder holder{.role = users.Find(name) == nullptr, .name = name};
       if (holder.role && !users.roles.contains(name)) return Refusal::kNoRole;
-      for (const access::Grant& grant : grants) {
-        const Refusal refusal =
-            is_grant ? AddGrant(users, holder, grant) : RemoveGrant(users, holder, grant);
-        if (refusal != Refusal::kNone && refusal != Refusal::kNotGranted) return refusal;
-      }
+      if (const Refusal refusal = edit(users, holder); refusal != Refusal::kNone) return refusal;
     }
-    return Refusal::kNone;
+    if (!to_public) return Refusal::kNone;
+    const std::string everybody(access::kPublicRole);
+    const access::Role& role = users.roles[everybody];
+    const Refusal refusal = edit(users, {.role = true, .name = everybody});
+    if (role.grants.empty()) RemoveRole(users, everybody);
+    return refusal;
   };
 }
 
@@ -338,7 +408,7 @@ Task<SqlResult<std::string>> ChangeRoles(SqlSession* session, StatementPtr state
   SessionState& state = session->state();
   node::AccessControl* const access = state.database.host.access;
   if (access == nullptr) co_return NotSupported("without the other nodes, users are");
-  const access::Rights* const rights = state.start.rights ? state.start.rights() : nullptr;
+  const access::Rights* const rights = CurrentRights(state);
   if (rights != nullptr && !rights->administers()) {
     SqlError error{.state = "42501", .message = "permission denied to change roles"};
     error.detail = "Whoever does so needs the right to administer the cluster.";

@@ -19,6 +19,22 @@ constexpr Duration kPatience = 10s;
 constexpr std::uint32_t kTypesSince = 8;
 constexpr std::uint32_t kInlineViewsSince = 9;
 constexpr std::uint32_t kBindingsSince = 10;
+constexpr Duration kSessionsEndWithin = 5s;  ///< as long as PostgreSQL's DROP DATABASE waits
+
+bool IsDatabase(const placement::Keyspace* keyspace) {
+  return keyspace != nullptr && keyspace->promise.partition == keyspace::Partition::kRange;
+}
+
+std::unexpected<SqlError> RefuseForControl(std::string_view what, const Error& error) {
+  const bool bad_name =
+      error.code == ErrorCode::kPromiseContradiction || error.code == ErrorCode::kInvalidArgument;
+  const bool unknown = error.outcome == Outcome::kUnknown;
+  return Refuse(
+      bad_name  ? "42602"
+      : unknown ? "40003"
+                : "57P03",
+      fmt::format("cannot {} the database: {}", what, bad_name ? error.message : Describe(error)));
+}
 }  // namespace
 
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
@@ -74,6 +90,11 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     return now == nullptr || now->shards.front().id != identity;
   };
   database->host.key_commands = key_commands_;
+  database->host.databases = [this] { return DatabaseNames(); };
+  database->host.create_database = [this](std::string other) { return Create(std::move(other)); };
+  database->host.drop_database = [this](std::string other, bool force) {
+    return Drop(std::move(other), force);
+  };
   if (notifier_) {
     database->channels().OnNotify(
         [this, name](std::span<const Notifier::Notification> all) { notifier_->Tell(name, all); });
@@ -90,15 +111,59 @@ Task<SqlStatus> Server::MakeKeyspace(std::string name) {
   co_return std::unexpected(std::move(error));
 }
 
+std::vector<std::string> Server::DatabaseNames() const {
+  std::vector<std::string> names;
+  const placement::ClusterMapPtr map = directory_.map();
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    if (IsDatabase(&keyspace)) names.push_back(name);
+  }
+  return names;
+}
+
+Task<SqlStatus> Server::Create(std::string name) {
+  const Instant deadline = world_.Now() + kPatience;
+  Status done = co_await control_.Newest(deadline);
+  if (done && control_.map()->Find(name) != nullptr)
+    co_return Refuse("42P04", fmt::format("database \"{}\" already exists", name));
+  if (done) done = co_await node::MakeRangeKeyspace(&directory_, &control_, name, deadline);
+  if (!done) co_return RefuseForControl("create", done.error());
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> Server::Drop(std::string name, bool force) {
+  const auto is_in_use = [&] {
+    const auto found = databases_.find(name);
+    return found != databases_.end() && found->second.use_count() > 1;
+  };
+  ForgetDropped();
+  // A client that has just closed its connection may still have a session.
+  const Instant until = world_.Now() + kSessionsEndWithin;
+  while (!force && is_in_use()) {
+    if (world_.Now() >= until) {
+      co_return Refuse("55006",
+                       fmt::format("database \"{}\" is being accessed by other users", name));
+    }
+    co_await runtime::Sleep(world_.executor(), 50ms);
+  }
+  const Instant deadline = world_.Now() + kPatience;
+  Status done = co_await control_.Newest(deadline);
+  if (done && !IsDatabase(control_.map()->Find(name)))
+    co_return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
+  if (done) done = co_await control_.DropKeyspace(name, deadline);
+  if (!done) co_return RefuseForControl("drop", done.error());
+  co_return SqlStatus();
+}
+
 Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   const std::string name = start.database;
   if (name == kDefault && directory_.map()->Find(name) == nullptr)
     COT_CO_TRY(co_await MakeKeyspace(name));
+  // CREATE DATABASE may just have returned on another node.
+  if (directory_.map()->Find(name) == nullptr) (void)co_await control_.Newest(world_.Now() + 1s);
   const placement::ClusterMapPtr map = directory_.map();
   const placement::Keyspace* const keyspace = map->Find(name);
   node::Ranges* const ranges = directory_.ranges();
-  if (keyspace == nullptr || ranges == nullptr ||
-      keyspace->promise.partition != keyspace::Partition::kRange) {
+  if (!IsDatabase(keyspace) || ranges == nullptr) {
     SqlError error{.state = "3D000",
                    .message = fmt::format("database \"{}\" does not exist", name)};
     error.hint = "A database is a keyspace that is partitioned by range.";

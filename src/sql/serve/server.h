@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "node/control/control.h"
 #include "node/route/directory.h"
@@ -32,6 +33,10 @@ class Server {
 
  private:
   runtime::Task<SqlStatus> MakeKeyspace(std::string name);
+  /// See Database::Host.
+  runtime::Task<SqlStatus> Create(std::string name);
+  runtime::Task<SqlStatus> Drop(std::string name, bool force);
+  std::vector<std::string> DatabaseNames() const;
   /// `identity`: the keyspace's first shard, which no other keyspace ever has.
   std::shared_ptr<Database> DatabaseOf(const std::string& name, ShardId identity,
                                        node::Ranges& ranges);

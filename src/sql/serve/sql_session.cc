@@ -129,10 +129,12 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
   const Node* const node = statement->node();
   statement->catalog = state_.catalog;
   statement->search_path = state_.settings.Get("search_path");
+  statement->user = state_.CurrentUser();
   if (node == nullptr) return {};
   switch (node->node_case) {
     case COT_NODE(SELECT_STMT):
       statement->tag = "SELECT";
+      statement->selects = true;
       break;
     case COT_NODE(INSERT_STMT):
       statement->tag = "INSERT 0";
@@ -210,7 +212,7 @@ void SqlSession::KeepPlan(std::string key, const StatementPtr& statement) {
 /// Whether it would be planned so now. What has no plan means the same always.
 bool SqlSession::IsCurrent(const Statement& statement) const {
   if (statement.plan == nullptr && statement.copy == nullptr) return true;
-  return statement.catalog == state_.catalog &&
+  return statement.catalog == state_.catalog && statement.user == state_.CurrentUser() &&
          (statement.search_path == state_.settings.Get("search_path") ||
           COT_SQL_MUTANT(kOneSearchPath));
 }
@@ -388,6 +390,12 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const Statement* stateme
   co_return work_.get();
 }
 
+Task<SqlStatus> SqlSession::LockTablesOf(const Statement* statement) {
+  COT_CO_TRY(CheckFailed(nullptr));
+  planned_ = false;  // it must see what the previous holder has committed
+  co_return co_await table_locks_.TakeFor(statement);
+}
+
 Task<SqlStatus> SqlSession::CheckTables(Work* work) {
   const Instant until = state_.database.world().Now() + kPatience;
   const bool reads_all = work->isolation() == txn::Isolation::kSerializable;
@@ -424,6 +432,7 @@ void SqlSession::Close(bool committed) {
   });
   ++generation_;
   turn_.reset();
+  table_locks_.Release();
   replaced_work_.reset();
   savepoints_.clear();
   state_.deferred.clear();
@@ -452,6 +461,7 @@ Task<SqlStatus> SqlSession::Commit() {
   if (const std::unique_ptr<Work> work = std::move(work_)) {
     done = co_await CheckDeferredKeys(&state_, work.get(), /*all=*/true);
     if (done && !state_.temporary.empty()) done = co_await SettleTemporary(work.get());
+    if (done && work->has_written()) done = co_await table_locks_.PrepareCommit(work.get());
     if (done) done = co_await CheckTables(work.get());
     if (done) done = state_.database.locks().Check(state_);
     if (done) done = co_await work->Commit();
@@ -503,6 +513,7 @@ void SqlSession::Fail() {
   if (!savepoints_.empty()) return;
   if (work_ != nullptr) work_->Abandon();
   turn_.reset();
+  table_locks_.Release();
 }
 
 SqlStatus SqlSession::Set(std::string_view name, std::string value) {

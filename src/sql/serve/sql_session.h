@@ -14,6 +14,7 @@
 #include "sql/run/session_state.h"
 #include "sql/run/work.h"
 #include "sql/serve/plan_cache.h"
+#include "sql/serve/table_locks.h"
 
 namespace coterie::sql {
 
@@ -76,6 +77,9 @@ class SqlSession final : public Session {
   /// its catalog is certain.
   runtime::Task<SqlResult<Work*>> Enter(Manner manner = Manner::kAsTold,
                                         const Statement* statement = nullptr);
+  TableLocks& table_locks() { return table_locks_; }
+  /// Takes the table locks of a statement, best before Enter.
+  runtime::Task<SqlStatus> LockTablesOf(const Statement* statement);
   /// The statement that is entered next goes by the catalog as it is now.
   runtime::Task<SqlStatus> ReadCatalog();
   /// Whether its level can still be chosen: no statement has run in it.
@@ -163,6 +167,7 @@ class SqlSession final : public Session {
 
   SessionState state_;
   PlanCache plans_;
+  TableLocks table_locks_{state_};
   std::unique_ptr<Work> work_;
   /// What `work_` was until DDL made the transaction serializable. Open portals read on through it.
   std::unique_ptr<Work> replaced_work_;

@@ -1,9 +1,9 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <string>
 
+#include "sql/catalog/privileges.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/write.h"
 #include "sql/session.h"
@@ -19,8 +19,9 @@ struct Statement final : Prepared {
   bool writes = false;
   bool calls_redis = false;
   bool locks = false;              ///< FOR UPDATE and its like
-  std::map<Oid, bool> uses{};      ///< Binder::uses
+  TableUses uses{};                ///< Binder::uses
   std::string search_path{};       ///< along which its names were looked up
+  std::string user{};              ///< what "$user" meant in that path
   bool begins_by_key = false;      ///< see plan/by_key.h
   bool changes_one_table = false;  ///< see there
   /// A column that clients are given as text: regclass and its like are names to people.

@@ -142,7 +142,7 @@ TEST_F(Inline, RefusesWhatWouldMakeItAnother) {
            {"ALTER TABLE t RENAME city TO town", "2BP01"},
            {"ALTER TABLE t RENAME TO u", "2BP01"},
            {"UPDATE t SET paid = 2000000000", "22003"},
-           {"CREATE MATERIALIZED VIEW w AS TABLE t", "0A000"},
+           {"CREATE MATERIALIZED VIEW w WITH (inline = off) AS TABLE t", "0A000"},
            {fmt::format("{}SELECT id, now() FROM t", kMake), "0A000"},
            {fmt::format("{}SELECT t.id FROM t JOIN v2 USING (id)", kMake), "0A000"},
            {fmt::format("{}SELECT n FROM v1", kMake), "42809"},

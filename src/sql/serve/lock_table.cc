@@ -1,0 +1,124 @@
+#include "sql/serve/lock_table.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "sql/bind/binder.h"
+#include "sql/catalog/layout.h"
+#include "sql/run/rights.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+constexpr int kMarkAttempts = 10;
+constexpr Duration kMarkTimeout = 30s;
+
+/// The tables that the statement names, and those that its views read.
+SqlResult<std::vector<TablePtr>> TablesToLock(SessionState& session, const Statement& statement) {
+  const PgQuery__LockStmt& s = *statement.node()->lock_stmt;
+  const auto mode = static_cast<TableLockMode>(s.mode);
+  Privileges sufficient = privilege::kUpdate | privilege::kDelete | privilege::kTruncate;
+  if (mode == TableLockMode::kAccessShare) sufficient = privilege::kSelect;
+  if (mode == TableLockMode::kRowExclusive) sufficient |= privilege::kInsert;
+  std::vector<TablePtr> out;
+  for (const Node* node : COT_NODES(&s, relations)) {
+    Binder binder(session, statement.text, {});
+    COT_ASSIGN(const TablePtr named, binder.FindTable(*node->range_var));
+    if (named->kind() != 'r' && named->kind() != 'v')
+      return Refuse("42809", fmt::format("cannot lock relation \"{}\"", named->name()));
+    if (named->oid() < kFirstUserOid || !HasAnyPrivilege(session, *named, sufficient))
+      return Refuse("42501", fmt::format("permission denied for table {}", named->name()));
+    if (named->kind() == 'v') COT_TRY(binder.BindView(*named));
+    for (const auto& [oid, needed] : binder.uses()) {
+      TablePtr table = session.catalog->Find(oid);
+      if (table->is_table() && !table->is_temporary()) out.push_back(std::move(table));
+    }
+  }
+  return out;
+}
+
+/// Marks the table as lockable in a transaction of its own, unless it is marked or not committed.
+/// Returns whether it did. A transaction that has written to the table without a lock then fails at
+/// its commit, as after any change of the table.
+Task<SqlResult<bool>> TryMarkLockable(Database* database, Oid oid) {
+  Work work(*database);
+  COT_CO_ASSIGN(const CatalogPtr before, co_await database->CatalogOf(&work));
+  const TablePtr table = before->Find(oid);
+  if (table == nullptr || table->stored.lockable()) co_return false;
+  catalog::Relation marked = table->stored;
+  marked.set_lockable(true);
+  const auto after = std::make_shared<Catalog>(*before);
+  after->NextVersion();
+  COT_CO_TRY(work.Put(EntryKey(oid), after->Put(std::move(marked))));
+  COT_CO_TRY(work.Put(VersionKey(), after->VersionRecord()));
+  std::vector<std::string> version(1, VersionKey());
+  COT_CO_TRY(co_await work.Lock(std::move(version), txn::LockMode::kExclusive, txn::IfLocked::kWait,
+                                database->world().Now() + kMarkTimeout));
+  COT_CO_TRY(co_await work.Commit());
+  database->NoteCatalog(after);
+  co_return true;
+}
+
+Task<SqlStatus> MarkLockable(SessionState* session, TablePtr table) {
+  if (!session->database.host.knows_bindings())
+    co_return Refuse("0A000", "this lock mode is not supported before all nodes are upgraded");
+  // Others cannot see a table that this transaction has created, and the oid may be another's.
+  if (session->catalog_changed && session->database.catalog()->Find(table->oid()) == nullptr)
+    co_return SqlStatus();
+  SqlResult<bool> marked = false;
+  for (int attempt = 0; attempt < kMarkAttempts; ++attempt) {
+    marked = co_await TryMarkLockable(&session->database, table->oid());
+    if (marked || marked.error().state != "40001") break;
+  }
+  COT_CO_TRY(marked);
+  if (!*marked || !session->catalog_changed) co_return SqlStatus();
+  SqlError error{.state = "40001"};
+  error.message =
+      fmt::format("could not serialize access: the first lock on \"{}\" followed a schema change",
+                  table->name());
+  error.hint = "Retry the transaction.";
+  co_return std::unexpected(std::move(error));
+}
+
+}  // namespace
+
+Task<SqlStatus> LockTable(SqlSession* session, StatementPtr statement) {
+  const PgQuery__LockStmt& s = *statement->node()->lock_stmt;
+  if (session->is_alone())
+    co_return Refuse("25P01", "LOCK TABLE can only be used in transaction blocks");
+  SessionState& state = session->state();
+  SqlResult<std::vector<TablePtr>> tables;
+  if (session->is_untouched()) {
+    // The transaction's snapshot must not be taken before the lock is granted.
+    Work reader(state.database);
+    COT_CO_ASSIGN(CatalogPtr shared, co_await state.database.CatalogOf(&reader));
+    CatalogPtr seen = std::exchange(state.catalog, state.WithTemporary(std::move(shared)));
+    tables = TablesToLock(state, *statement);
+    state.catalog = std::move(seen);
+  } else {
+    COT_CO_TRY(co_await session->Enter());
+    tables = TablesToLock(state, *statement);
+  }
+  COT_CO_TRY(tables);
+  const auto mode = static_cast<TableLockMode>(s.mode);
+  const txn::IfLocked if_locked = s.nowait ? txn::IfLocked::kFail : txn::IfLocked::kWait;
+  for (const TablePtr& table : *tables) {
+    if (mode >= TableLockMode::kShare && !table->stored.lockable())
+      COT_CO_TRY(co_await MarkLockable(&state, table));
+    SqlStatus locked = co_await session->table_locks().Take(table->oid(), mode, if_locked);
+    if (!locked && s.nowait && locked.error().state == "55P03") {
+      locked.error().message =
+          fmt::format("could not obtain lock on relation \"{}\"", table->name());
+    }
+    COT_CO_TRY(locked);
+  }
+  co_return SqlStatus();
+}
+
+}  // namespace coterie::sql
