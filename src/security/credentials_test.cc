@@ -223,7 +223,7 @@ TEST_F(CredentialsTest, WhoIsRefusedAndWhy) {
           "It shows no certificate.", "It asks for a certificate");
   nodes_only_ = true;
   refused(AskAs(ours_.For("alice", Role::kClient)), "\"alice\", is a client's",
-          "a node certificate is needed");
+          "where a node's is needed");
   const Outcome node = AskAs(ours_.For("n2", Role::kNode));
   EXPECT_EQ(node.got, "hello") << known_;
 }

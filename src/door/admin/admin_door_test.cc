@@ -133,8 +133,8 @@ TEST(ErrorJson, NamesTheCondition) {
   EXPECT_EQ(told(ErrorCode::kNoLeader, "a \",\"cause\":"), "a \",\"cause\":");
   conditions.Raise(ConditionKind::kNoControl, "", "for 40 s", Instant());
   EXPECT_TRUE(told(ErrorCode::kNoLeader, "a \",\"cause\":")
-                  .starts_with("a \",\"cause\": (no_control: A majority"));
-  EXPECT_TRUE(told(ErrorCode::kTimedOut, "").starts_with(" (no_control: A majority"));
+                  .starts_with("a \",\"cause\": (no_control: This node"));
+  EXPECT_TRUE(told(ErrorCode::kTimedOut, "").starts_with(" (no_control: This node"));
   EXPECT_EQ(told(ErrorCode::kNoKeyspace, "x"), "x");
 }
 

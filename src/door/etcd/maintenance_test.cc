@@ -77,7 +77,7 @@ TEST_F(MaintenanceDoor, CriticalConditionsShowInStatusAndHealth) {
     return response ? net::GrpcStatus() : response.error();
   };
   EXPECT_EQ(refusal().code, GrpcCode::kUnavailable);
-  EXPECT_TRUE(refusal().message.starts_with("etcdserver: no leader (no_control: A majority"))
+  EXPECT_TRUE(refusal().message.starts_with("etcdserver: no leader (no_control: This node"))
       << refusal().message;
   read.set_key("");
   EXPECT_EQ(refusal().message, "etcdserver: key is not provided");

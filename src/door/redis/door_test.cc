@@ -68,7 +68,7 @@ TEST_F(OneNode, CriticalConditionsShowInRefusalsAndInfo) {
   world.Raise(ConditionKind::kNoControl, "", "for 40 s");
   const std::string refusal = client.Ask("SET a 1");
   EXPECT_TRUE(refusal.starts_with("-CLUSTERDOWN COT-1013")) << refusal;
-  EXPECT_NE(refusal.find(" no_control: A majority"), std::string::npos) << refusal;
+  EXPECT_NE(refusal.find(" no_control: This node"), std::string::npos) << refusal;
   EXPECT_NE(client.Ask("INFO coterie").find("healthy:0\r\nconditions:no_control\r\n"),
             std::string::npos);
   EXPECT_EQ(client.Ask("PING"), "+PONG");
