@@ -18,6 +18,8 @@ namespace {
 constexpr Duration kToAnswer = 100ms;  // of a request's time
 /// Longer than a consumer waits for an answer before it asks again.
 constexpr Duration kConsumerGone = 15s;
+/// The consumer whose turn it is has been woken as well, and needs no longer to begin.
+constexpr Duration kTurnPause = 1ms;
 }  // namespace
 
 /// How many there are with the one that asks. Error errors::kTooManyConsumers.
@@ -25,7 +27,7 @@ Result<std::size_t> EventGroup::Admit(const events::Group& group, const events::
   COT_ASSIGN(const auto subscription, Checked(store_.SubscriptionOf(group)));
   Consumers& consumers = consumers_[events::layout::GroupKey(group.stream(), group.group())];
   const Instant now = world_.Now();
-  std::erase_if(consumers, [&](const auto& one) { return one.second + kConsumerGone < now; });
+  std::erase_if(consumers, [&](const auto& one) { return one.second.asked + kConsumerGone < now; });
   if (receive.leaves()) {
     consumers.erase(receive.consumer());
     return consumers.size();
@@ -35,7 +37,7 @@ Result<std::size_t> EventGroup::Admit(const events::Group& group, const events::
   if (!known && max != 0 && consumers.size() >= max) {
     return Fail(errors::kTooManyConsumers, std::to_string(max));
   }
-  if (!receive.consumer().empty()) consumers[receive.consumer()] = now;
+  if (!receive.consumer().empty()) consumers[receive.consumer()].asked = now;
   return consumers.size();
 }
 
@@ -43,6 +45,26 @@ bool EventGroup::HasLeft(const events::Group& group, const events::Receive& rece
   if (receive.consumer().empty()) return false;
   const auto found = consumers_.find(events::layout::GroupKey(group.stream(), group.group()));
   return found == consumers_.end() || !found->second.contains(receive.consumer());
+}
+
+EventGroup::Consumer* EventGroup::FindConsumer(const Request& request) {
+  const events::Group& group = request.group();
+  const auto all = consumers_.find(events::layout::GroupKey(group.stream(), group.group()));
+  if (all == consumers_.end()) return nullptr;
+  const auto found = all->second.find(request.receive().consumer());
+  return found == all->second.end() ? nullptr : &found->second;
+}
+
+/// Round robin: of the consumers that wait, the one that was served least recently goes first.
+bool EventGroup::HasTurn(const Request& request) {
+  const Consumer* const own = FindConsumer(request);
+  if (own == nullptr) return true;
+  const events::Group& group = request.group();
+  const Instant now = world_.Now();
+  return std::ranges::none_of(
+      consumers_.at(events::layout::GroupKey(group.stream(), group.group())), [&](const auto& one) {
+        return one.second.waits_until > now && one.second.served < own->served;
+      });
 }
 
 void EventGroup::CountConsumers(Reply& reply) {
@@ -69,6 +91,21 @@ runtime::Task<Result<bool>> EventGroup::AwaitGivable(events::Group group, Instan
   }
 }
 
+/// As AwaitGivable, but lets the consumers whose turn it is propose first.
+runtime::Task<Result<bool>> EventGroup::AwaitTurn(const Request* request, Instant until) {
+  const bool takes = request->receive().max() > 0;
+  if (Consumer* const own = FindConsumer(*request); own != nullptr && takes)
+    own->waits_until = until;
+  for (;;) {
+    Result<bool> givable = co_await AwaitGivable(request->group(), until);
+    if (!givable || !*givable || !takes || world_.Now() >= until || HasTurn(*request)) {
+      if (Consumer* const own = FindConsumer(*request)) own->waits_until = Instant();
+      co_return givable;
+    }
+    co_await runtime::Sleep(world_.executor(), kTurnPause);
+  }
+}
+
 runtime::Task<Result<Reply>> EventGroup::Give(Request request, Term term, Instant deadline) {
   const events::Receive& receive = request.receive();
   COT_CO_ASSIGN(const std::size_t consumers, Admit(request.group(), receive));
@@ -80,7 +117,7 @@ runtime::Task<Result<Reply>> EventGroup::Give(Request request, Term term, Instan
     co_return given;
   }
   for (;;) {
-    COT_CO_ASSIGN(const bool givable, co_await AwaitGivable(request.group(), until));
+    COT_CO_ASSIGN(const bool givable, co_await AwaitTurn(&request, until));
     Reply given;
     given.set_more(givable);
     // Nobody else would have until its time is over what is given to one that has gone meanwhile.
@@ -89,6 +126,8 @@ runtime::Task<Result<Reply>> EventGroup::Give(Request request, Term term, Instan
     COT_CO_ASSIGN(const std::uint32_t span,
                   Checked(store_.SpanOf(request.group(), receive.max(), consumers, now_ms)));
     COT_CO_ASSIGN(given, co_await Take(request.group(), span, term, deadline));
+    Consumer* const own = FindConsumer(request);
+    if (own != nullptr && !given.found().empty()) own->served = ++deliveries_;
     if (!given.found().empty() || world_.Now() >= until) co_return given;
   }
 }

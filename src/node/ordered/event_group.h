@@ -35,8 +35,13 @@ class EventGroup final : public EventReplica, public ModelGroup {
  private:
   using Reply = events::Reply;
   using Request = events::Request;
-  /// Who consumes by a subscription, and when it asked last.
-  using Consumers = std::map<std::string, Instant>;
+  struct Consumer {
+    Instant asked{};           ///< last
+    Instant waits_until{};     ///< it has room for events, and waits for some until then
+    std::uint64_t served = 0;  ///< the value of `deliveries_` when it last got events
+  };
+  /// Of one subscription, by name.
+  using Consumers = std::map<std::string, Consumer>;
 
   EventGroup(const GroupHost& host, ShardId shard);
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
@@ -61,6 +66,10 @@ class EventGroup final : public EventReplica, public ModelGroup {
                                     Instant deadline);
   Result<std::size_t> Admit(const events::Group& group, const events::Receive& receive);
   bool HasLeft(const events::Group& group, const events::Receive& receive) const;
+  /// Null: it has left, or has no name. Valid until the next suspension.
+  Consumer* FindConsumer(const Request& request);
+  bool HasTurn(const Request& request);
+  runtime::Task<Result<bool>> AwaitTurn(const Request* request, Instant until);
   void CountConsumers(Reply& reply);
 
   // event_in_order.cc
@@ -98,6 +107,7 @@ class EventGroup final : public EventReplica, public ModelGroup {
   runtime::Notification changed_;
   std::size_t waiting_ = 0;
   bool stopped_ = false;
+  std::uint64_t deliveries_ = 0;                // replies with events, to any consumer
   std::map<std::string, Consumers> consumers_;  // by subscription; of the term that it leads in
   std::map<std::string, std::shared_ptr<Ordered>> ordered_;  // the same
   std::unique_ptr<RaftGroup> group_;
