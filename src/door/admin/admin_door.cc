@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "access/denial.h"
 #include "clock/wall_interval.h"
 #include "door/admin/events.h"
 #include "door/admin/json_text.h"
@@ -16,9 +17,11 @@
 #include "door/admin/streams.h"
 #include "door/admin/views.h"
 #include "door/common/host.h"
+#include "keyspace/streams.h"
 #include "node/access/logins.h"
 #include "node/backup/backups.h"
 #include "node/host/transport.h"
+#include "node/kind/change_topics.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/router.h"
 #include "runtime/real/recent_log.h"
@@ -36,6 +39,36 @@ constexpr Duration kLoadTime = 1s;
 
 net::HttpResponse RefusedWith(int status, const Error& error) {
   return {.status = status, .body = Describe(error) + "\n"};
+}
+
+/// As StreamsHost::permit. Streams, groups and queues are keys of the keyspace `streams`.
+Status PermitOnStreams(node::AccessControl& control, const node::Identity& user,
+                       access::Access access, std::string_view type, std::string_view name) {
+  if (const access::Rights* const rights = control.RightsOf(user)) {
+    bool allowed = rights->AllowsKey(access, keyspace::kStreamKeyspace, name);
+    // A change feed's topic can only be read, with the permission on the keyspace that it follows.
+    if (const std::string_view followed = node::KeyspaceOfChanges(name); !followed.empty())
+      allowed = access == access::kRead && rights->AllowsAll(access, followed);
+    if (type == "keyspace") allowed = rights->AllowsAll(access, name);
+    if (allowed || rights->administers()) return Ok();
+  }
+  return Fail(ErrorCode::kPermissionDenied, access::LacksPermission(user.user, access, type, name));
+}
+
+/// As EventsHost::permit. A stream's metadata belongs to it. Other system streams, such as the
+/// indexes, can show any stream, so they need the whole keyspace.
+Status PermitOnEvents(node::AccessControl& control, const node::Identity& user,
+                      access::Access access, std::string_view keyspace, std::string_view stream) {
+  if (stream.starts_with("$$")) stream.remove_prefix(2);
+  const bool all = stream.empty() || stream.starts_with('$');
+  if (const access::Rights* const rights = control.RightsOf(user)) {
+    const bool allowed =
+        all ? rights->AllowsAll(access, keyspace) : rights->AllowsKey(access, keyspace, stream);
+    if (allowed || rights->administers()) return Ok();
+  }
+  return Fail(ErrorCode::kPermissionDenied,
+              access::LacksPermission(user.user, access, all ? "keyspace" : "stream",
+                                      all ? keyspace : stream));
 }
 
 }  // namespace
@@ -169,9 +202,22 @@ runtime::Task<net::HttpResponse> AdminDoor::Serve(net::HttpRequest request) {
 }
 
 runtime::Task<net::HttpResponse> AdminDoor::Streams(net::HttpRequest request) {
-  const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(node_.world().WallNow()));
-  const StreamsHost host{parts_.streams,      parts_.queues, parts_.control,
-                         node_.world().Now(), now_ms,        Deadline()};
+  std::optional<node::Identity> user;
+  if (parts_.access != nullptr && parts_.access->on()) {
+    auto identity = co_await Identify(&request);
+    if (!identity) co_return Refuse(identity.error());
+    user = std::move(*identity);
+  }
+  const StreamsHost host{
+      .streams = parts_.streams,
+      .queues = parts_.queues,
+      .control = parts_.control,
+      .now = node_.world().Now(),
+      .now_ms = static_cast<std::int64_t>(clock::MiddleMs(node_.world().WallNow())),
+      .deadline = Deadline(),
+      .permit = [this, &user](access::Access access, std::string_view type, std::string_view name) {
+        return user ? PermitOnStreams(*parts_.access, *user, access, type, name) : Ok();
+      }};
   auto served = request.path.starts_with("/queues/") ? ServeQueues(host, std::move(request))
                                                      : ServeStreams(host, std::move(request));
   net::HttpResponse response = co_await std::move(served);
@@ -180,13 +226,22 @@ runtime::Task<net::HttpResponse> AdminDoor::Streams(net::HttpRequest request) {
 
 runtime::Task<net::HttpResponse> AdminDoor::Events(net::HttpRequest request) {
   if (parts_.events == nullptr) co_return Refuse(ErrorCode::kUnimplemented, "events");
-  const bool open = parts_.access == nullptr || !parts_.access->on();
-  std::string user;
-  if (!open) {
-    const auto identity = co_await Identify(&request);
-    if (identity) user = identity->user;
+  std::optional<node::Identity> user;
+  if (parts_.access != nullptr && parts_.access->on()) {
+    auto identity = co_await Identify(&request);
+    if (!identity) co_return Refuse(identity.error());
+    user = std::move(*identity);
   }
-  const EventsHost host{parts_.events, &node_.world(), Deadline(), std::move(user), parts_.access};
+  const EventsHost host{
+      .events = parts_.events,
+      .world = &node_.world(),
+      .deadline = Deadline(),
+      .user = user ? user->user : "",
+      .access = parts_.access,
+      .permit = [this, &user](access::Access access, std::string_view keyspace,
+                              std::string_view stream) {
+        return user ? PermitOnEvents(*parts_.access, *user, access, keyspace, stream) : Ok();
+      }};
   net::HttpResponse response = co_await ServeEvents(host, std::move(request));
   co_return response;
 }

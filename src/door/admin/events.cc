@@ -188,6 +188,11 @@ Error ErrorOf(const events::Conflict& conflict) {
 runtime::Task<net::HttpResponse> Propose(EventsHost host, std::string keyspace, Request request) {
   events::Append& append =
       request.has_snapshot() ? *request.mutable_snapshot() : *request.mutable_append();
+  Status may = append.writes().empty() ? host.permit(access::kWrite, keyspace, "") : Ok();
+  for (const events::Write& write : append.writes()) {
+    if (may) may = host.permit(access::kWrite, keyspace, write.stream());
+  }
+  if (!may) co_return Refuse(may.error());
   append.set_door("admin");
   append.set_user(host.user);
   const auto reply =
@@ -248,6 +253,7 @@ runtime::Task<Result<events::Read>> ParseRead(EventsHost host, std::string keysp
                                               std::string query) {
   events::Read read;
   read.set_stream(Decoded(query, "stream"));
+  COT_CO_TRY(host.permit(access::kRead, keyspace, read.stream()));
   read.set_backward(Parameter(query, "backward") == "1");
   read.set_from_snapshot(Parameter(query, "snapshot") == "1");
   read.set_from(Number(Parameter(query, "from")).value_or(read.backward() ? kEnd : 0));

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <functional>
 #include <string>
+#include <string_view>
 
 #include "net/http.h"
 #include "node/access/access_control.h"
@@ -16,6 +18,9 @@ struct EventsHost {
   Instant deadline;
   std::string user;                             ///< "": nobody was asked
   const node::AccessControl* access = nullptr;  ///< null: there are no users
+  /// Whether the client has that permission on a stream of a keyspace, by the rules of KurrentDB's
+  /// protocol; "" is all streams. Error: kPermissionDenied.
+  std::function<Status(access::Access, std::string_view keyspace, std::string_view stream)> permit;
 };
 /// "/events/KEYSPACE/...":
 ///   POST append         {"writes":[{"stream":..,"expected":"any|none|exists|N","events":[

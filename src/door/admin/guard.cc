@@ -19,7 +19,13 @@ constexpr std::string_view kBearer = "Bearer ";
 constexpr std::string_view kOwner = "(owner of the data directory)";
 
 struct Needed {
-  enum class What : std::uint8_t { kNothing, kUser, kKeyspace, kCluster };
+  enum class What : std::uint8_t {
+    kNothing,
+    kUser,
+    kPerObject,  ///< any user; the handler checks the permission on each object that it touches
+    kKeyspace,
+    kCluster
+  };
   What what = What::kCluster;
   access::Access access = access::kAdmin;
   std::string_view keyspace = {};
@@ -54,12 +60,19 @@ Needed NeededFor(const net::HttpRequest& request, bool closed_metrics) {
   if (constexpr std::string_view kEvents = "/events/"; path.starts_with(kEvents)) {
     const std::string_view rest = path.substr(kEvents.size());
     const std::string_view name = rest.substr(0, rest.find('/'));
+    const std::string_view what = rest.substr(name.size());
+    if (what == "/append" || what == "/end" || what == "/read" || what == "/follow")
+      return {kPerObject};
     if (rest.ends_with("/encrypt")) return {kKeyspace, access::kAdmin, name};
     return {kKeyspace, reads ? access::kRead : access::kWrite, name};
   }
   if (constexpr std::string_view kViews = "/views/"; reads && path.starts_with(kViews)) {
     const std::string_view rest = path.substr(kViews.size());
     return {kKeyspace, access::kRead, rest.substr(0, rest.find('/'))};
+  }
+  if (path == "/streams" || path.starts_with("/streams/") || path == "/groups" ||
+      path.starts_with("/groups/") || path.starts_with("/queues/")) {
+    return {kPerObject};
   }
   if (path.starts_with(kKeyspaces)) {
     const std::string_view rest = path.substr(kKeyspaces.size());
@@ -165,7 +178,8 @@ runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Refusal(const net::Ht
   }
   const access::Rights* const rights = access.RightsOf(*identity);
   const bool here = rights != nullptr && access.RedisRulesOf(*identity).empty();
-  const bool may = here && (needed.what == Needed::What::kUser || rights->administers() ||
+  const bool may = here && (needed.what == Needed::What::kUser ||
+                            needed.what == Needed::What::kPerObject || rights->administers() ||
                             (needed.what == Needed::What::kKeyspace &&
                              rights->AllowsAll(needed.access, needed.keyspace) &&
                              rights->AllowsAll(needed.also, needed.keyspace)));
@@ -180,12 +194,13 @@ runtime::Task<net::HttpResponse> AdminDoor::ServeUser(net::HttpRequest request) 
   const std::string action = request.method + " " + request.path;
   const std::string client = request.client;
   const bool noted = !IsRead(request) && request.path != "/login";
-  if (!refusal && !noted) {
-    net::HttpResponse response = co_await Serve(std::move(request));
-    co_return response;
+  const bool per_object = NeededFor(request, false).what == Needed::What::kPerObject;
+  bool refused = refusal.has_value();
+  if (!refused) {
+    refusal = co_await Serve(std::move(request));
+    refused = per_object && refusal->status == 403;
   }
-  const bool refused = refusal.has_value();
-  if (!refused) refusal = co_await Serve(std::move(request));
+  if (!refused && !noted) co_return std::move(*refusal);
   parts_.access->audit().Note({.door = "admin",
                                .client = client,
                                .user = user,

@@ -11,6 +11,7 @@
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
 #include "door/admin/streams.h"
+#include "model/streams/in_order.h"
 
 namespace coterie::door::admin {
 
@@ -102,11 +103,18 @@ Result<std::vector<Queues::Settlement>> ParseSettlements(std::string_view body) 
   return all;
 }
 
+/// The default queue belongs to its stream. Any other is a Kafka share group, with its own grants.
+Status PermitQueue(const StreamsHost& host, std::string_view stream, std::string_view queue) {
+  if (queue == (streams::IsInOrder(stream) ? "default.fifo" : "default")) return Ok();
+  return host.permit(access::kRead, "queue", queue);
+}
+
 runtime::Task<net::HttpResponse> List(StreamsHost host, std::string stream) {
-  const auto all = co_await host.queues->All(std::move(stream), host.deadline, "");
+  const auto all = co_await host.queues->All(stream, host.deadline, "");
   if (!all) co_return Refuse(all.error());
   std::string list;
   for (const Queues::State& one : *all) {
+    if (!PermitQueue(host, stream, one.name)) continue;
     list += fmt::format(R"({}{{"name":{},"waiting":{},"given":{},"dead":{},"postponed":{}}})",
                         list.empty() ? "" : ",", Quote(one.name), one.waiting, one.given, one.dead,
                         one.postponed);
@@ -165,6 +173,9 @@ runtime::Task<net::HttpResponse> ServeQueues(StreamsHost host, net::HttpRequest 
     words.emplace_back(rest.substr(0, end));
     rest.remove_prefix(std::min(end + 1, rest.size()));
   }
+  Status may = host.permit(access::kRead, "stream", words[0]);
+  if (may && !words[1].empty()) may = PermitQueue(host, words[0], words[1]);
+  if (!may) co_return Refuse(may.error());
   const bool reads = request.method == "GET";
   if (words[1].empty()) {
     if (!reads) co_return WrongMethod("GET");

@@ -13,10 +13,12 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
+#include "keyspace/streams.h"
 #include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "model/streams/records.h"
+#include "model/streams/settings.h"
 
 namespace coterie::door::admin {
 
@@ -42,9 +44,10 @@ std::string InfoJson(const StreamInfo& info) {
                      info.partitions, settings);
 }
 
-std::string AllJson(const Streams& streams) {
+std::string AllJson(const StreamsHost& host) {
   std::string list;
-  for (const StreamInfo& info : streams.All()) {
+  for (const StreamInfo& info : host.streams->All()) {
+    if (!host.permit(access::kRead, "stream", info.name)) continue;
     list += fmt::format("{}{{{}}}", list.empty() ? "" : ",", InfoJson(info));
   }
   return fmt::format("{{\"streams\":[{}]}}\n", list);
@@ -239,9 +242,23 @@ runtime::Task<net::HttpResponse> Trim(StreamsHost host, StreamInfo info, std::st
   co_return JsonReply(fmt::format("{{\"partition\":{},\"start\":{}}}\n", *number, *start));
 }
 
+/// Naming a dead-letter stream causes writes to it.
+Status PermitDeadLetters(const StreamsHost& host, const StreamInfo& info) {
+  const std::string target = streams::QueueLimitsOf(info.settings).dead_letters;
+  return target.empty() ? Ok() : host.permit(access::kWrite, "stream", target);
+}
+
+Status PermitCreation(const StreamsHost& host, const Wanted& wanted) {
+  COT_TRY(host.permit(access::kAdmin, "stream", wanted.info.name));
+  if (!wanted.keyspace.empty() && wanted.keyspace != keyspace::kStreamKeyspace)
+    COT_TRY(host.permit(access::kAdmin, "keyspace", wanted.keyspace));
+  return PermitDeadLetters(host, wanted.info);
+}
+
 runtime::Task<net::HttpResponse> Make(StreamsHost host, std::string body) {
   auto wanted = ParseWanted(body);
   if (!wanted) co_return Refuse(wanted.error());
+  if (const Status may = PermitCreation(host, *wanted); !may) co_return Refuse(may.error());
   const auto made = co_await host.streams->Create(std::move(wanted->info),
                                                   std::move(wanted->keyspace), host.deadline);
   if (!made) co_return Refuse(made.error());
@@ -252,6 +269,7 @@ runtime::Task<net::HttpResponse> Change(StreamsHost host, std::string name, std:
   auto wanted = ParseWanted(body);
   if (!wanted) co_return Refuse(wanted.error());
   wanted->info.name = name;
+  if (const Status may = PermitDeadLetters(host, wanted->info); !may) co_return Refuse(may.error());
   const Status changed = co_await host.streams->Change(std::move(wanted->info), host.deadline);
   if (!changed) co_return Refuse(changed.error());
   const StreamInfo* const info = host.streams->Find(name);
@@ -271,13 +289,20 @@ runtime::Task<net::HttpResponse> Groups(StreamsHost host, std::string name) {
     const auto groups = co_await host.streams->Groups(host.deadline);
     if (!groups) co_return Refuse(groups.error());
     std::string list;
-    for (const std::string& group : *groups) list += (list.empty() ? "" : ",") + Quote(group);
+    for (const std::string& group : *groups) {
+      // Names that begin with NUL are the transaction coordinator's rows, and no groups.
+      if (!group.starts_with('\0') && host.permit(access::kRead, "group", group))
+        list += (list.empty() ? "" : ",") + Quote(group);
+    }
     co_return JsonReply(fmt::format("{{\"groups\":[{}]}}\n", list));
   }
+  if (const Status may = host.permit(access::kRead, "group", name); !may)
+    co_return Refuse(may.error());
   const auto positions = co_await host.streams->PositionsOf(name, host.deadline);
   if (!positions) co_return Refuse(positions.error());
   std::string list;
   for (const auto& [partition, position] : *positions) {
+    if (!host.permit(access::kRead, "stream", partition.stream)) continue;
     list += fmt::format(R"({}{{"stream":{},"partition":{},"offset":{},"committed_ms":{}}})",
                         list.empty() ? "" : ",", Quote(partition.stream), partition.number,
                         position.offset, position.committed_ms);
@@ -303,11 +328,15 @@ runtime::Task<net::HttpResponse> ServeStreams(StreamsHost host, net::HttpRequest
     co_return answer;
   }
   if (name.empty()) {
-    if (reads) co_return JsonReply(AllJson(*host.streams));
+    if (reads) co_return JsonReply(AllJson(host));
     if (request.method != "POST") co_return WrongMethod("GET, POST");
     net::HttpResponse answer = co_await Make(host, std::move(request.body));
     co_return answer;
   }
+  const access::Access needed = reads               ? access::kRead
+                                : what == "records" ? access::kWrite
+                                                    : access::kAdmin;
+  if (const Status may = host.permit(needed, "stream", name); !may) co_return Refuse(may.error());
   const StreamInfo* const found = host.streams->Find(name);
   if (found == nullptr) co_return Refuse(errors::kNoStream, std::move(name));
   StreamInfo info = *found;

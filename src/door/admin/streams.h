@@ -1,5 +1,9 @@
 #pragma once
 
+#include <functional>
+#include <string_view>
+
+#include "access/grant.h"
 #include "door/common/record_json.h"
 #include "net/http.h"
 #include "node/control/control.h"
@@ -16,6 +20,9 @@ struct StreamsHost {
   Instant now;
   std::int64_t now_ms;  ///< the date
   Instant deadline;
+  /// Whether the client has that permission on a stream, consumer group or queue, by the rules of
+  /// the Kafka and queue protocols. Error: kPermissionDenied.
+  std::function<Status(access::Access, std::string_view type, std::string_view name)> permit;
 };
 /// "/streams..." and "/groups...".
 runtime::Task<net::HttpResponse> ServeStreams(StreamsHost host, net::HttpRequest request);
