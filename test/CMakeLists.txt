@@ -49,3 +49,8 @@ coterie_script_test(sagas_long e2e_sagas.py LABEL long ARGS ${binary} ENVIRONMEN
 coterie_script_test(kafka_kills_long kafka_kills.py LABEL long ARGS ${binary})
 coterie_script_test(franz_go_long franz_go_tests.py LABEL long ARGS ${binary})
 set_tests_properties(kafka_kills_long franz_go_long PROPERTIES FIXTURES_REQUIRED kafka_clients)
+coterie_script_test(spring_cloud_aws_packages redis_software/packages.py LABEL long
+                    ARGS ${CMAKE_BINARY_DIR}/spring_cloud_aws ${CMAKE_CURRENT_SOURCE_DIR}/spring_cloud_aws)
+set_tests_properties(spring_cloud_aws_packages PROPERTIES FIXTURES_SETUP spring_cloud_aws)
+coterie_script_test(spring_cloud_aws_long spring_cloud_aws.py LABEL long ARGS ${binary})
+set_tests_properties(spring_cloud_aws_long PROPERTIES FIXTURES_REQUIRED spring_cloud_aws)

@@ -5,30 +5,13 @@ that dies loses nothing, and what nobody can do ends where it was told to."""
 import json
 import socket
 import subprocess
-import sys
 import threading
 import time
 import urllib.error
 import urllib.request
 
-from demo_cluster import BINARY, DemoCluster, claim, main, run, wait_for
-from software import fetched
-
-PACKAGES = BINARY.parent / "kafka_clients/python"
-fetched(["python"], PACKAGES.parent)
-sys.path.insert(0, str(PACKAGES / "lib"))
-
-import boto3  # noqa: E402
-from botocore.config import Config  # noqa: E402
-from botocore.exceptions import ClientError  # noqa: E402
-
-PORT = 7072
-
-
-def sqs(demo, node, **credentials):
-    return boto3.client("sqs", region_name="coterie", endpoint_url=f"http://{demo.nodes[node]['address']}:{PORT}",
-                        config=Config(retries={"mode": "standard", "max_attempts": 10}),
-                        **(credentials or {"aws_access_key_id": "any", "aws_secret_access_key": "any"}))
+from demo_cluster import DemoCluster, claim, main, run, wait_for
+from sqs_client import PORT, ClientError, sqs
 
 
 def http(demo, node, path, body=None, method="POST", **headers):

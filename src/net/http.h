@@ -51,6 +51,7 @@ struct HttpResponse {
   std::string content_type = "text/plain; charset=utf-8";
   std::string body;
   std::string challenge = {};  ///< with 401: how to say who one is (`www-authenticate`)
+  Headers headers = {};        ///< others to send, with names in lower case; never a client's text
 };
 using HttpHandler = std::function<runtime::Task<HttpResponse>(HttpRequest)>;
 

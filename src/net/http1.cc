@@ -377,6 +377,9 @@ std::string EncodeHttp1Response(const HttpResponse& response, bool keep_alive, b
   if (!response.challenge.empty()) {
     fmt::format_to(std::back_inserter(out), "www-authenticate: {}\r\n", response.challenge);
   }
+  for (const auto& [name, value] : response.headers) {
+    fmt::format_to(std::back_inserter(out), "{}: {}\r\n", name, value);
+  }
   if (!keep_alive) out += "connection: close\r\n";
   out += "\r\n";
   if (!head_only && !bodiless) out += response.body;

@@ -462,11 +462,10 @@ void ServerCall::FinishHttp(HttpResponse response) {
   const int status_code = response.status >= 200 && response.status <= 599 ? response.status : 500;
   const std::string status = fmt::format("{}", status_code);
   const std::string length = fmt::format("{}", response.body.size());
-  const HeaderField all[] = {{":status", status},
-                             {"content-type", response.content_type},
-                             {"content-length", length},
-                             {"www-authenticate", response.challenge}};
-  const auto fields = std::span(all).first(response.challenge.empty() ? 3 : 4);
+  std::vector<HeaderField> fields = {
+      {":status", status}, {"content-type", response.content_type}, {"content-length", length}};
+  if (!response.challenge.empty()) fields.push_back({"www-authenticate", response.challenge});
+  for (const auto& [name, value] : response.headers) fields.push_back({name, value});
   const bool body = !response.body.empty() && head.method != "HEAD";
   if (body) out.PushRaw(std::move(response.body));
   Account();

@@ -114,6 +114,11 @@ std::vector<Message> ReadAll(const std::vector<Queues::Message>& given) {
 
 }  // namespace
 
+bool IsReceipt(std::string_view receipt, std::uint32_t partitions) {
+  const auto read = ReadReceipt(receipt);
+  return read && read->partition < partitions;
+}
+
 std::string OwnQueueOf(std::string_view stream) {
   std::string own = "default";
   if (streams::IsInOrder(stream)) own += streams::kInOrderSuffix;
@@ -147,6 +152,19 @@ Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
   co_return ids;
 }
 
+Task<Result<bool>> Messages::Renew(std::string queue, const std::vector<Message>* messages,
+                                   Duration lock, Instant deadline) {
+  std::vector<Queues::Settlement> renewals;
+  for (const Message& message : *messages) {
+    Queues::Settlement& renewal = renewals.emplace_back(*ReadReceipt(message.receipt));
+    renewal.what = Queues::Do::kRenew;
+    renewal.time = lock;
+  }
+  COT_CO_ASSIGN(const auto refused,
+                co_await queues_.Settle(OwnQueue(std::move(queue)), std::move(renewals), deadline));
+  co_return refused.empty();
+}
+
 Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wish,
                                                      Instant deadline) {
   const node::StreamInfo* const stream = streams_.Find(queue);
@@ -156,6 +174,11 @@ Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wis
                          .lock = wish.lock.value_or(std::chrono::milliseconds(limits.lock_ms)),
                          .deliveries_max = limits.deliveries_max,
                          .delay = std::chrono::milliseconds(limits.delay_ms)};
+  const node::StreamId id = stream->id;
+  if (auto earlier = attempts_.Find(id, wish.attempt, world_.Now()); !earlier.empty()) {
+    COT_CO_ASSIGN(const bool renewed, co_await Renew(queue, &earlier, all.lock, deadline));
+    if (renewed) co_return earlier;
+  }
   const Duration wait = wish.wait.value_or(std::chrono::milliseconds(limits.wait_ms));
   const Instant until = world_.Now() + wait;
   const Queues::Queue own = OwnQueue(std::move(queue));
@@ -173,14 +196,18 @@ Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wis
   });
   // If this fails, they come again once their lock has expired.
   if (!rejected.empty()) (void)co_await queues_.Settle(own, std::move(rejected), deadline);
-  co_return ReadAll(given);
+  std::vector<Message> messages = ReadAll(given);
+  if (!wish.attempt.empty()) attempts_.Remember(id, wish.attempt, messages, world_.Now());
+  co_return messages;
 }
 
 Task<Result<std::vector<std::string>>> Messages::Settle(std::string queue,
                                                         std::vector<Settlement> all,
                                                         Instant deadline) {
+  const node::StreamInfo* const stream = streams_.Find(queue);
   std::vector<Queues::Settlement> settlements;
   for (Settlement& one : all) {
+    if (stream != nullptr) attempts_.Invalidate(stream->id, one.receipt);
     auto read = ReadReceipt(one.receipt);
     if (!read) co_return Fail(ErrorCode::kInvalidArgument, "A receipt is none.");
     read->what = one.what;

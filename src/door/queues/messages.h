@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "door/queues/message.h"
+#include "door/queues/receive_attempts.h"
 #include "model/streams/records.h"
 #include "node/kind/queues.h"
 #include "node/kind/streams.h"
@@ -31,17 +33,8 @@ struct NewMessage {
   std::uint32_t priority = 0;  ///< the greater the sooner, where a stream has several
 };
 
-/// Somebody has it, until it is settled or the time for that is over.
-struct Message {
-  std::string id;       ///< "PARTITION-OFFSET"
-  std::string receipt;  ///< "PARTITION-OFFSET-NUMBER": another one each time it is given
-  std::uint32_t deliveries = 0;
-  std::int64_t sent_ms = 0;
-  std::string reason;  ///< of a dead letter
-  std::optional<std::string> key;
-  std::string body;
-  std::vector<std::pair<std::string, std::string>> headers;
-};
+/// Whether a queue with so many partitions can have issued the receipt.
+bool IsReceipt(std::string_view receipt, std::uint32_t partitions);
 
 /// What both protocols of the door do with queues. Errors: of node::Streams and node::Queues.
 class Messages {
@@ -64,6 +57,9 @@ class Messages {
     std::uint32_t max = 1;
     std::optional<Duration> lock;
     std::optional<Duration> wait;
+    /// A receive that repeats this ID at the same node within five minutes gets the same messages
+    /// with renewed locks, unless one of them was settled or delivered again. "": none.
+    std::string attempt{};
   };
   runtime::Task<Result<std::vector<Message>>> Receive(std::string queue, Wish wish,
                                                       Instant deadline);
@@ -85,9 +81,14 @@ class Messages {
   runtime::Task<Result<node::Queues::State>> StateOf(std::string queue, Instant deadline);
 
  private:
+  /// Renews the locks; false if one of the receipts is void.
+  runtime::Task<Result<bool>> Renew(std::string queue, const std::vector<Message>* messages,
+                                    Duration lock, Instant deadline);
+
   runtime::World& world_;
   node::Streams& streams_;
   node::Queues& queues_;
+  ReceiveAttempts attempts_;
   std::uint32_t next_ = 0;  // which partition has its turn
 };
 

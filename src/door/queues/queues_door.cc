@@ -5,7 +5,6 @@
 
 #include "access/denial.h"
 #include "access/rights.h"
-#include "base/json_quote.h"
 #include "clock/wall_interval.h"
 #include "door/common/host.h"
 #include "door/queues/http_reply.h"
@@ -22,6 +21,9 @@ constexpr std::string_view kName = "queues";
 constexpr std::string_view kBasic = "Basic ";
 /// Amazon's clients and servers agree to so much between their clocks.
 constexpr std::int64_t kSkewMaxMs = 15ll * 60 * 1000;
+constexpr std::size_t kPlainBodyBytesMax = 2u << 20;
+/// A message of 1 MiB takes up to six times as much as a JSON string.
+constexpr std::size_t kSqsBodyBytesMax = 7u << 20;
 
 std::unexpected<Error> Stranger(const char* why) { return Fail(ErrorCode::kPermissionDenied, why); }
 
@@ -54,7 +56,7 @@ QueuesDoor::QueuesDoor(runtime::World& world, QueuesDoorOptions options)
       logins_(options.access == nullptr
                   ? nullptr
                   : std::make_unique<node::Logins>(world, *options.access, std::string(kName))),
-      server_(world, {.door = kName}, no_methods_,
+      server_(world, {.body_bytes_max = kSqsBodyBytesMax, .door = kName}, no_methods_,
               [this](net::HttpRequest request) { return Handle(std::move(request)); }),
       acceptor_(world, kName, server_) {}
 QueuesDoor::~QueuesDoor() = default;
@@ -65,16 +67,13 @@ Task<net::HttpResponse> QueuesDoor::Handle(net::HttpRequest request) {
   const bool users = options_.access != nullptr && options_.access->on();
   if (IsStrangePage(call.request, users))
     co_return Refuse(ErrorCode::kPermissionDenied, "Web pages may not change anything.");
+  if (!sqs && call.request.body.size() > kPlainBodyBytesMax)
+    co_return Refuse(ErrorCode::kTooLarge, "The request body exceeds the limit of 2 MiB.");
   if (Receives(call.request)) call.request.events->EndWithClient();
   if (users) {
     auto identity = co_await Identify(&call.request);
-    if (!identity) {
-      net::HttpResponse refusal = Refuse(identity.error());
-      if (sqs)
-        refusal.body = R"({"__type":"com.amazonaws.sqs#InvalidSecurity","message":)" +
-                       Quote(identity.error().message) + "}";
-      co_return refusal;
-    }
+    if (!identity)
+      co_return sqs ? RefuseSqsClient(call, identity.error()) : Refuse(identity.error());
     call.identity = std::move(*identity);
   }
   auto served = sqs ? ServeSqs(&call) : ServePlain(&call);
@@ -138,6 +137,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   return std::make_unique<QueuesDoor>(
       host.world, QueuesDoorOptions{.streams = host.streams,
                                     .queues = host.queues,
+                                    .control = &host.control,
                                     .access = &host.access,
                                     .request_timeout = host.config.request_timeout,
                                     .tls = host.config.credentials != nullptr});

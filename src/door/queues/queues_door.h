@@ -12,12 +12,17 @@
 #include "node/access/access_control.h"
 #include "node/access/logins.h"
 
+namespace coterie::node {
+class Control;
+}
+
 namespace coterie::door::queues {
 
 /// What the door stands on. All outlive it.
 struct QueuesDoorOptions {
   node::Streams* streams = nullptr;       ///< never null
   node::Queues* queues = nullptr;         ///< never null
+  node::Control* control = nullptr;       ///< never null
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
   Duration request_timeout = 5s;
   bool tls = false;  ///< its clients speak that
@@ -69,6 +74,8 @@ runtime::Task<net::HttpResponse> ServePlain(Call* call);
 runtime::Task<net::HttpResponse> ServeEvents(Call* call, std::string stream);
 /// Requests with an `x-amz-target` (sqs.cc)
 runtime::Task<net::HttpResponse> ServeSqs(Call* call);
+/// The response to such a request whose client could not be authenticated.
+net::HttpResponse RefuseSqsClient(const Call& call, const Error& error);
 
 std::string_view HeaderOf(const net::HttpRequest& request, std::string_view name);
 

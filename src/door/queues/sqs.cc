@@ -8,6 +8,8 @@
 
 #include "base/json_quote.h"
 #include "base/more_errors.h"
+#include "door/queues/http_reply.h"
+#include "security/aws_signature.h"
 
 namespace coterie::door::queues {
 
@@ -17,8 +19,6 @@ namespace {
 
 constexpr std::string_view kTarget = "AmazonSQS.";
 constexpr std::string_view kJson = "application/x-amz-json-1.0";
-/// Accounts are Amazon's; there is one here.
-constexpr std::string_view kAccount = "000000000000";
 
 constexpr std::array kActions = {
     SqsAction{"AddPermission", access::kAdmin, nullptr},
@@ -33,7 +33,7 @@ constexpr std::array kActions = {
     SqsAction{"GetQueueUrl", access::kRead, GetQueueUrl},
     SqsAction{"ListDeadLetterSourceQueues", access::kRead, ListDeadLetterSourceQueues},
     SqsAction{"ListMessageMoveTasks", access::kRead, nullptr},
-    SqsAction{"ListQueueTags", access::kRead, nullptr},
+    SqsAction{"ListQueueTags", access::kRead, ListQueueTags},
     SqsAction{"ListQueues", access::kRead, ListQueues},
     SqsAction{"PurgeQueue", access::kAdmin, PurgeQueue},
     SqsAction{"ReceiveMessage", access::kRead, ReceiveMessage},
@@ -42,18 +42,34 @@ constexpr std::array kActions = {
     SqsAction{"SendMessageBatch", access::kWrite, SendMessage},
     SqsAction{"SetQueueAttributes", access::kAdmin, SetQueueAttributes},
     SqsAction{"StartMessageMoveTask", access::kAdmin, nullptr},
-    SqsAction{"TagQueue", access::kAdmin, nullptr},
-    SqsAction{"UntagQueue", access::kAdmin, nullptr},
+    SqsAction{"TagQueue", access::kAdmin, TagQueue},
+    SqsAction{"UntagQueue", access::kAdmin, UntagQueue},
 };
 
-net::HttpResponse Say(const SqsAnswer& answer) {
+/// The error's code in the older query protocol, which SDKs still report and programs compare.
+std::string LegacyCodeOf(std::string_view type) {
+  constexpr std::array<std::string_view, 7> kPrefixed = {
+      "BatchEntryIdsNotDistinct", "BatchRequestTooLong", "EmptyBatchRequest",
+      "InvalidBatchEntryId",      "MessageNotInflight",  "TooManyEntriesInBatchRequest",
+      "UnsupportedOperation"};
+  if (type == "QueueDoesNotExist") return "AWS.SimpleQueueService.NonExistentQueue";
+  if (type == "QueueNameExists") return "QueueAlreadyExists";
+  const bool prefixed = std::ranges::find(kPrefixed, type) != kPrefixed.end();
+  return fmt::format("{}{}", prefixed ? "AWS.SimpleQueueService." : "", type);
+}
+
+net::HttpResponse Say(const Call& call, const SqsAnswer& answer) {
   net::HttpResponse response{.content_type = std::string(kJson)};
+  response.headers.emplace_back("x-amzn-requestid",
+                                UuidOf(fmt::to_string(call.world.random().Below(UINT64_MAX))));
   if (answer) {
     response.body = *answer;
     return response;
   }
   const SqsRefusal& why = answer.error();
   response.status = why.status;
+  response.headers.emplace_back(
+      "x-amzn-query-error", LegacyCodeOf(why.type) + (why.status < 500 ? ";Sender" : ";Receiver"));
   response.body = fmt::format(R"({{"__type":"com.amazonaws.sqs#{}","message":{}}})", why.type,
                               Quote(why.message));
   return response;
@@ -81,6 +97,13 @@ Task<SqsAnswer> Serve(Call* call) {
       action->serve == ListQueues ? Ok() : call->CheckMay(action->access, served.in.queue);
   if (!may) co_return std::unexpected(RefusalOf(may.error()));
   if (!served.in.queue.empty()) co_await call->Learn(served.in.queue);
+  if (const node::StreamInfo* const queue = call->options.streams->Find(served.in.queue)) {
+    served.queue = *queue;
+  } else if (action->serve != CreateQueue && action->serve != ListQueues) {
+    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
+  }
+  // A batch action without a list of entries is an empty batch.
+  if (name.ends_with("Batch") && !served.in.entries) served.in.entries.emplace();
   SqsAnswer answer = co_await action->serve(&served);
   co_return answer;
 }
@@ -112,14 +135,34 @@ SqsRefusal RefusalOf(const Error& error) {
   }
 }
 
-std::string SqsCall::UrlOf(std::string_view queue) const {
+SqsRefusal MissingParameter(std::string_view name) {
+  return {"MissingParameter", fmt::format("The request must contain the parameter {}.", name)};
+}
+
+std::string ArnOf(std::string_view queue) {
+  return fmt::format("arn:aws:sqs:coterie:{}:{}", kSqsAccount, queue);
+}
+
+std::string UuidOf(std::string_view seed) {
+  const std::string sum = security::Sha256(seed);
+  const std::string_view hex = sum;
+  return fmt::format("{}-{}-4{}-8{}-{}", hex.substr(0, 8), hex.substr(8, 4), hex.substr(12, 3),
+                     hex.substr(15, 3), hex.substr(18, 12));
+}
+
+std::string SqsCall::UrlOf(std::string_view name) const {
   return fmt::format("http{}://{}/{}/{}", call.options.tls ? "s" : "",
-                     HeaderOf(call.request, "host"), kAccount, queue);
+                     HeaderOf(call.request, "host"), kSqsAccount, name);
 }
 
 Task<net::HttpResponse> ServeSqs(Call* call) {
   const SqsAnswer answer = co_await Serve(call);
-  co_return Say(answer);
+  co_return Say(*call, answer);
+}
+
+net::HttpResponse RefuseSqsClient(const Call& call, const Error& error) {
+  return Say(call,
+             std::unexpected(SqsRefusal{"InvalidSecurity", error.message, Refuse(error).status}));
 }
 
 }  // namespace coterie::door::queues

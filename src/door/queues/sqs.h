@@ -18,14 +18,23 @@ struct SqsRefusal {
   int status = 400;  ///< from 500 on clients try again by themselves
 };
 SqsRefusal RefusalOf(const Error& error);
+SqsRefusal MissingParameter(std::string_view name);
 using SqsAnswer = std::expected<std::string, SqsRefusal>;  // JSON; "": nothing is to be said
 
 /// One request of an Amazon client.
 struct SqsCall {
   Call& call;
   SqsRequest in;
-  std::string UrlOf(std::string_view queue) const;
+  /// As it was when the request came. Only CreateQueue and ListQueues are served without one.
+  node::StreamInfo queue{};
+  std::string UrlOf(std::string_view name) const;
 };
+
+/// Accounts are Amazon's; there is one here.
+inline constexpr std::string_view kSqsAccount = "000000000000";
+std::string ArnOf(std::string_view queue);
+/// A UUID in the format of version 4, which is the same for the same `seed`.
+std::string UuidOf(std::string_view seed);
 
 /// Whether the queue of that name is a FIFO queue.
 inline bool IsFifo(std::string_view queue) { return streams::IsInOrder(queue); }
@@ -47,6 +56,10 @@ runtime::Task<SqsAnswer> ListDeadLetterSourceQueues(SqsCall* call);
 runtime::Task<SqsAnswer> ListQueues(SqsCall* call);
 runtime::Task<SqsAnswer> PurgeQueue(SqsCall* call);
 runtime::Task<SqsAnswer> SetQueueAttributes(SqsCall* call);
+// sqs_metadata.cc
+runtime::Task<SqsAnswer> ListQueueTags(SqsCall* call);
+runtime::Task<SqsAnswer> TagQueue(SqsCall* call);
+runtime::Task<SqsAnswer> UntagQueue(SqsCall* call);
 // sqs_messages.cc
 runtime::Task<SqsAnswer> ChangeMessageVisibility(SqsCall* call);
 runtime::Task<SqsAnswer> DeleteMessage(SqsCall* call);

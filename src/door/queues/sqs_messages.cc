@@ -7,9 +7,10 @@
 #include <set>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "base/utf8.h"
+#include "clock/wall_interval.h"
 #include "door/queues/sqs.h"
+#include "model/streams/due.h"
 #include "model/streams/settings.h"
 #include "security/aws_signature.h"
 #include "security/base64.h"
@@ -34,6 +35,13 @@ constexpr std::string_view kString = "String";
 /// In a FIFO queue: the name by which a message is stored once.
 constexpr std::string_view kOnce = "coterie.once";
 constexpr std::size_t kNameBytesMax = 128;
+/// Of all messages of a batch, with their attributes.
+constexpr std::size_t kBatchPayloadBytesMax = 1u << 20;
+constexpr std::string_view kTraceAttribute = "AWSTraceHeader";
+constexpr std::string_view kTraceHeader = "coterie.trace";
+constexpr std::size_t kTraceBytesMax = 4096;
+/// Of a dead letter: "QUEUE/PARTITION/OFFSET" of the original (node/streams/dead_letters.cc).
+constexpr std::string_view kDeadFrom = "coterie.dead.from";
 
 std::unexpected<SqsRefusal> BadBatch(std::string_view type, std::string message) {
   return std::unexpected(SqsRefusal{type, std::move(message)});
@@ -76,11 +84,29 @@ std::string BatchJson(const std::vector<std::string>& done,
   return fmt::format(R"({{"Successful":[{}],"Failed":[{}]}})", List(done), List(failed));
 }
 
-/// The message as it is stored; it views `entry`.
-NewMessage MessageOf(const SqsEntry& entry, std::vector<std::string>& names) {
+/// `position`: "PARTITION-OFFSET". Nothing is stored for the ID, so every record has one, whichever
+/// protocol or release wrote it.
+std::string MessageIdOf(const node::StreamInfo& queue, std::string_view position) {
+  return UuidOf(std::string(queue.id.begin(), queue.id.end()).append(position));
+}
+
+/// What counts toward the size limits: the body, and the names, types and values of attributes.
+std::size_t PayloadBytesOf(const SqsEntry& entry) {
+  std::size_t bytes = entry.body.size();
+  for (const auto& [name, attribute] : entry.attributes)
+    bytes += name.size() + attribute.type.size() + attribute.value.size();
+  return bytes;
+}
+
+/// The message as it is stored; it views `entry`. `overrides`: a delay of the entry replaces one of
+/// the queue.
+NewMessage MessageOf(const SqsEntry& entry, bool overrides, std::vector<std::string>& names) {
   NewMessage message{.body = entry.body};
   if (!entry.group.empty()) message.key = entry.group;
   if (entry.delay_s) message.delay = std::chrono::seconds(*entry.delay_s);
+  if (entry.delay_s && overrides) message.headers.emplace_back(streams::kOwnDelayHeader, "1");
+  for (const auto& trace : entry.system_attributes)
+    message.headers.emplace_back(kTraceHeader, trace.second.value);
   for (const auto& [name, attribute] : entry.attributes) {
     message.headers.emplace_back(name, attribute.value);
     if (attribute.type == kString) continue;
@@ -126,15 +152,24 @@ std::string AttributesJson(const SqsAttributes& attributes) {
 }
 
 /// What Amazon tells of a message, as far as it is known here.
-std::string SystemAttributesJson(const Message& message, bool fifo,
-                                 const std::vector<std::string>& wanted) {
+std::string SystemAttributesJson(const Message& message, const SqsCall& call) {
+  const std::vector<std::string>& wanted = call.in.wanted_of_queue;
+  // The time of the first delivery is not stored. It was not before the message was sent.
+  const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(call.call.world.WallNow()));
+  const std::int64_t first_ms = message.deliveries == 1 ? now_ms : message.sent_ms;
   std::vector<std::pair<std::string_view, std::string>> all = {
+      {"ApproximateFirstReceiveTimestamp", fmt::to_string(first_ms)},
+      {"SenderId", std::string(kSqsAccount)},
       {"ApproximateReceiveCount", fmt::format("{}", message.deliveries)},
       {"SentTimestamp", fmt::format("{}", message.sent_ms)}};
   if (message.key) all.emplace_back("MessageGroupId", *message.key);
-  if (fifo) all.emplace_back("SequenceNumber", SequenceOf(message.id));
-  for (const auto& [name, value] : message.headers)
+  if (IsFifo(call.in.queue)) all.emplace_back("SequenceNumber", SequenceOf(message.id));
+  for (const auto& [name, value] : message.headers) {
     if (name == kOnce) all.emplace_back("MessageDeduplicationId", value);
+    if (name == kTraceHeader) all.emplace_back(kTraceAttribute, value);
+    if (name == kDeadFrom)
+      all.emplace_back("DeadLetterQueueSourceArn", ArnOf(value.substr(0, value.find('/'))));
+  }
   std::vector<std::string> parts;
   for (const auto& [name, value] : all) {
     const bool shown = std::ranges::any_of(
@@ -156,15 +191,29 @@ std::string AsText(std::string_view bytes) {
   return text;
 }
 
-std::string MessageJson(const Message& message, const SqsRequest& request) {
-  const SqsAttributes attributes = AttributesOf(message, request.wanted_of_messages);
+/// A dead letter keeps its ID while the queue that it came from exists.
+std::string MessageIdOf(const Message& message, const SqsCall& call) {
+  for (const auto& [name, value] : message.headers) {
+    const std::size_t slash = name == kDeadFrom ? value.find('/') : std::string::npos;
+    if (slash == std::string::npos) continue;
+    const node::StreamInfo* const source = call.call.options.streams->Find(value.substr(0, slash));
+    if (source == nullptr) continue;
+    std::string position = value.substr(slash + 1);
+    std::ranges::replace(position, '/', '-');
+    return MessageIdOf(*source, position);
+  }
+  return MessageIdOf(call.queue, message.id);
+}
+
+std::string MessageJson(const Message& message, const SqsCall& call) {
+  const SqsAttributes attributes = AttributesOf(message, call.in.wanted_of_messages);
   // Clients check the sum against the text that they get, and drop all messages if it differs.
   const std::string body = AsText(message.body);
-  std::string json = fmt::format(R"({{"MessageId":"{}","ReceiptHandle":"{}","MD5OfBody":"{}",)"
-                                 R"("Body":{})",
-                                 message.id, message.receipt, security::Md5(body), Quote(body));
-  const std::string known =
-      SystemAttributesJson(message, IsFifo(request.queue), request.wanted_of_queue);
+  std::string json =
+      fmt::format(R"({{"MessageId":"{}","ReceiptHandle":"{}","MD5OfBody":"{}",)"
+                  R"("Body":{})",
+                  MessageIdOf(message, call), message.receipt, security::Md5(body), Quote(body));
+  const std::string known = SystemAttributesJson(message, call);
   if (!known.empty()) json += fmt::format(R"(,"Attributes":{{{}}})", known);
   if (!attributes.empty()) {
     json += fmt::format(R"(,"MD5OfMessageAttributes":"{}","MessageAttributes":{{{}}})",
@@ -174,11 +223,17 @@ std::string MessageJson(const Message& message, const SqsRequest& request) {
 }
 
 std::optional<SqsRefusal> RefusalFor(const SqsEntry& entry, std::size_t bytes_max) {
-  if (entry.body.empty())
-    return SqsRefusal{"MissingParameter", "The request must contain the parameter MessageBody."};
-  if (entry.body.size() > bytes_max) {
+  if (entry.body.empty()) return MissingParameter("MessageBody");
+  if (const std::size_t bytes = PayloadBytesOf(entry); bytes > bytes_max) {
     return SqsRefusal{"InvalidParameterValue",
-                      fmt::format("A message has up to {} bytes.", bytes_max)};
+                      fmt::format("The message and its attributes have {} bytes; the limit is {}.",
+                                  bytes, bytes_max)};
+  }
+  for (const auto& [name, trace] : entry.system_attributes) {
+    if (name == kTraceAttribute && trace.type == kString && trace.value.size() <= kTraceBytesMax)
+      continue;
+    return SqsRefusal{"InvalidParameterValue",
+                      "The only system attribute is AWSTraceHeader, a String of up to 4096 bytes."};
   }
   if (entry.delay_s.value_or(0) < 0 || entry.delay_s.value_or(0) > kDelayMaxS)
     return SqsRefusal{"InvalidParameterValue", "DelaySeconds is from 0 to 900."};
@@ -188,9 +243,7 @@ std::optional<SqsRefusal> RefusalFor(const SqsEntry& entry, std::size_t bytes_ma
 /// The same of what has a meaning in FIFO queues alone, or in none of them. `names`: whether bodies
 /// name their messages.
 std::optional<SqsRefusal> RefusalForKind(const SqsEntry& entry, bool fifo, bool names) {
-  if (fifo && entry.group.empty()) {
-    return SqsRefusal{"MissingParameter", "The request must contain the parameter MessageGroupId."};
-  }
+  if (fifo && entry.group.empty()) return MissingParameter("MessageGroupId");
   if (entry.group.size() > kNameBytesMax || entry.once.size() > kNameBytesMax) {
     return SqsRefusal{"InvalidParameterValue",
                       "MessageGroupId and MessageDeduplicationId have up to 128 characters."};
@@ -200,7 +253,7 @@ std::optional<SqsRefusal> RefusalForKind(const SqsEntry& entry, bool fifo, bool 
                       "The queue should either have ContentBasedDeduplication enabled or "
                       "MessageDeduplicationId provided explicitly"};
   }
-  if ((fifo && entry.delay_s) || (!fifo && !entry.once.empty())) {
+  if ((fifo && entry.delay_s.value_or(0) != 0) || (!fifo && !entry.once.empty())) {
     return SqsRefusal{"InvalidParameterValue",
                       fmt::format("{} is not valid for this queue type.",
                                   fifo ? "DelaySeconds" : "MessageDeduplicationId")};
@@ -227,32 +280,65 @@ Task<std::vector<std::string>> SendInOrder(SqsCall* call, std::vector<NewMessage
   co_return ids;
 }
 
-/// Settles what the entries are about; answers those that are not their client's any more.
-Task<std::expected<std::set<std::string>, SqsRefusal>> Settle(SqsCall* call,
-                                                              std::vector<SqsEntry> entries,
-                                                              bool deletes) {
-  std::vector<Messages::Settlement> all;
-  for (const SqsEntry& entry : entries) {
-    const std::int64_t lock_s = entry.lock_s.value_or(-1);
-    if (!deletes && (lock_s < 0 || lock_s > kLockMaxS)) {
-      co_return std::unexpected(
-          SqsRefusal{"InvalidParameterValue", "VisibilityTimeout is from 0 to 43200."});
-    }
+std::string SentJson(const SqsCall& call, const SqsEntry& entry, std::string_view position) {
+  std::string json = fmt::format(R"({{"MessageId":"{}","MD5OfMessageBody":"{}")",
+                                 MessageIdOf(call.queue, position), security::Md5(entry.body));
+  if (!entry.attributes.empty())
+    json += fmt::format(R"(,"MD5OfMessageAttributes":"{}")", SumOf(entry.attributes));
+  if (!entry.system_attributes.empty())
+    json += fmt::format(R"(,"MD5OfMessageSystemAttributes":"{}")", SumOf(entry.system_attributes));
+  if (IsFifo(call.in.queue)) json += fmt::format(R"(,"SequenceNumber":"{}")", SequenceOf(position));
+  if (!entry.id.empty()) json += fmt::format(R"(,"Id":{})", Quote(entry.id));
+  return json + "}";
+}
+
+std::optional<SqsRefusal> RefusalForBatch(const std::vector<SqsEntry>& entries) {
+  std::size_t bytes = 0;
+  for (const SqsEntry& entry : entries) bytes += PayloadBytesOf(entry);
+  if (bytes <= kBatchPayloadBytesMax) return std::nullopt;
+  return SqsRefusal{"BatchRequestTooLong",
+                    fmt::format("The messages of the batch have {} bytes; the limit is {}.", bytes,
+                                kBatchPayloadBytesMax)};
+}
+
+std::optional<SqsRefusal> RefusalToSettle(const SqsCall& call, const SqsEntry& entry,
+                                          bool deletes) {
+  if (!IsReceipt(entry.receipt, call.queue.partitions))
+    return SqsRefusal{"ReceiptHandleIsInvalid", "The input receipt handle is invalid."};
+  const std::int64_t lock_s = entry.lock_s.value_or(-1);
+  if (!deletes && (lock_s < 0 || lock_s > kLockMaxS))
+    return SqsRefusal{"InvalidParameterValue", "VisibilityTimeout is from 0 to 43200."};
+  return std::nullopt;
+}
+
+/// Deletes messages or changes their visibility. An invalid entry of a batch fails alone.
+Task<SqsAnswer> Settle(SqsCall* call, bool deletes) {
+  const auto entries = EntriesOf(call->in);
+  if (!entries) co_return std::unexpected(entries.error());
+  std::vector<Messages::Settlement> valid;
+  for (const SqsEntry& entry : *entries) {
+    if (RefusalToSettle(*call, entry, deletes)) continue;
+    const std::int64_t lock_s = deletes ? 0 : *entry.lock_s;
     const auto what = deletes       ? Queues::Do::kAccept
                       : lock_s == 0 ? Queues::Do::kRelease
                                     : Queues::Do::kRenew;
-    all.push_back({.receipt = entry.receipt,
-                   .what = what,
-                   .time = std::chrono::seconds(std::max<std::int64_t>(lock_s, 0))});
+    valid.push_back({.receipt = entry.receipt, .what = what, .time = std::chrono::seconds(lock_s)});
   }
-  const auto refused =
-      co_await call->call.messages.Settle(call->in.queue, std::move(all), call->call.Deadline());
-  if (!refused && refused.error().code == ErrorCode::kInvalidArgument) {
-    co_return std::unexpected(
-        SqsRefusal{"ReceiptHandleIsInvalid", "The input receipt handle is invalid."});
+  const auto stale =
+      co_await call->call.messages.Settle(call->in.queue, std::move(valid), call->call.Deadline());
+  if (!stale) co_return std::unexpected(RefusalOf(stale.error()));
+  std::vector<std::string> done;
+  std::vector<std::string> failed;
+  for (const SqsEntry& entry : *entries) {
+    auto why = RefusalToSettle(*call, entry, deletes);
+    // A stale receipt deletes nothing, and Amazon does not report that either.
+    if (!why && !deletes && std::ranges::find(*stale, entry.receipt) != stale->end())
+      why = SqsRefusal{"MessageNotInflight", "The message is not in flight."};
+    if (why && !call->in.entries) co_return std::unexpected(*why);
+    if (why) failed.push_back(FailureOf(entry, *why));
+    if (!why) done.push_back(fmt::format(R"({{"Id":{}}})", Quote(entry.id)));
   }
-  if (!refused) co_return std::unexpected(RefusalOf(refused.error()));
-  co_return std::set<std::string>(refused->begin(), refused->end());
+  co_return call->in.entries ? BatchJson(done, failed) : "";
 }
 
 }  // namespace
@@ -260,14 +346,14 @@ Task<std::expected<std::set<std::string>, SqsRefusal>> Settle(SqsCall* call,
 Task<SqsAnswer> SendMessage(SqsCall* call) {
   const auto entries = EntriesOf(call->in);
   if (!entries) co_return std::unexpected(entries.error());
-  const node::StreamInfo* const stream = call->call.options.streams->Find(call->in.queue);
-  if (stream == nullptr)
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
-  const std::size_t most = streams::QueueLimitsOf(stream->settings).message_bytes_max;
+  if (const auto why = RefusalForBatch(*entries); why && call->in.entries)
+    co_return std::unexpected(*why);
+  const node::StreamInfo& stream = call->queue;
+  const streams::QueueLimits limits = streams::QueueLimitsOf(stream.settings);
   const bool fifo = IsFifo(call->in.queue);
-  const auto deduplication = stream->settings.find("queue.deduplication");
+  const auto deduplication = stream.settings.find("queue.deduplication");
   const bool by_content =
-      deduplication != stream->settings.end() && deduplication->second == "content";
+      deduplication != stream.settings.end() && deduplication->second == "content";
   std::vector<const SqsEntry*> taken;
   std::vector<std::string> failed;
   std::vector<NewMessage> messages;
@@ -276,7 +362,7 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   for (const SqsEntry& entry : *entries) attributes += entry.attributes.size();
   names.reserve(attributes);
   for (const SqsEntry& entry : *entries) {
-    auto why = RefusalFor(entry, most);
+    auto why = RefusalFor(entry, limits.message_bytes_max);
     if (!why) why = RefusalForKind(entry, fifo, by_content);
     if (why) {
       if (!call->in.entries) co_return std::unexpected(*why);
@@ -284,7 +370,7 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
       continue;
     }
     taken.push_back(&entry);
-    messages.push_back(MessageOf(entry, names));
+    messages.push_back(MessageOf(entry, !fifo && limits.delay_ms > 0, names));
     if (!fifo) continue;
     names.push_back(entry.once.empty() ? security::Sha256(entry.body) : entry.once);
     messages.back().headers.emplace_back(kOnce, names.back());
@@ -292,7 +378,7 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   std::vector<std::string> ids;
   std::optional<SqsRefusal> refusal;
   if (fifo) {
-    ids = co_await SendInOrder(call, &messages, stream->partitions > 1, &refusal);
+    ids = co_await SendInOrder(call, &messages, stream.partitions > 1, &refusal);
   } else if (!messages.empty()) {
     auto sent = co_await call->call.messages.Send(call->in.queue, messages, call->call.Deadline());
     if (!sent) co_return std::unexpected(RefusalOf(sent.error()));
@@ -302,16 +388,7 @@ Task<SqsAnswer> SendMessage(SqsCall* call) {
   for (std::size_t i = ids.size(); i < taken.size(); ++i)
     failed.push_back(FailureOf(*taken[i], *refusal));
   std::vector<std::string> done;
-  for (std::size_t i = 0; i < ids.size(); ++i) {
-    const SqsEntry& entry = *taken[i];
-    std::string json = fmt::format(R"({{"MessageId":"{}","MD5OfMessageBody":"{}")", ids[i],
-                                   security::Md5(entry.body));
-    if (!entry.attributes.empty())
-      json += fmt::format(R"(,"MD5OfMessageAttributes":"{}")", SumOf(entry.attributes));
-    if (fifo) json += fmt::format(R"(,"SequenceNumber":"{}")", SequenceOf(ids[i]));
-    if (!entry.id.empty()) json += fmt::format(R"(,"Id":{})", Quote(entry.id));
-    done.push_back(json + "}");
-  }
+  for (std::size_t i = 0; i < ids.size(); ++i) done.push_back(SentJson(*call, *taken[i], ids[i]));
   co_return call->in.entries ? BatchJson(done, failed) : done.front();
 }
 
@@ -330,49 +407,23 @@ Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
         SqsRefusal{"InvalidParameterValue", "A request names up to 1000 attributes."});
   }
   Messages::Wish wish{.max = static_cast<std::uint32_t>(max)};
+  if (call->in.attempt.size() > kNameBytesMax) {
+    co_return std::unexpected(
+        SqsRefusal{"InvalidParameterValue", "ReceiveRequestAttemptId has up to 128 characters."});
+  }
+  if (IsFifo(call->in.queue)) wish.attempt = call->in.attempt;
   if (call->in.wait_s) wish.wait = std::chrono::seconds(wait_s);
   if (call->in.one.lock_s) wish.lock = std::chrono::seconds(lock_s);
   const auto messages =
       co_await call->call.messages.Receive(call->in.queue, wish, call->call.Deadline());
   if (!messages) co_return std::unexpected(RefusalOf(messages.error()));
   std::vector<std::string> list;
-  for (const Message& message : *messages) list.push_back(MessageJson(message, call->in));
+  for (const Message& message : *messages) list.push_back(MessageJson(message, *call));
   co_return list.empty() ? "{}" : fmt::format(R"({{"Messages":[{}]}})", List(list));
 }
 
-// What somebody else has by now is not deleted, and Amazon does not say so either.
-Task<SqsAnswer> DeleteMessage(SqsCall* call) {
-  const auto entries = EntriesOf(call->in);
-  if (!entries) co_return std::unexpected(entries.error());
-  const auto refused = co_await Settle(call, *entries, /*deletes=*/true);
-  if (!refused) co_return std::unexpected(refused.error());
-  if (!call->in.entries) co_return "";
-  std::vector<std::string> done;
-  for (const SqsEntry& entry : *entries)
-    done.push_back(fmt::format(R"({{"Id":{}}})", Quote(entry.id)));
-  co_return BatchJson(done, {});
-}
+Task<SqsAnswer> DeleteMessage(SqsCall* call) { return Settle(call, /*deletes=*/true); }
 
-Task<SqsAnswer> ChangeMessageVisibility(SqsCall* call) {
-  const auto entries = EntriesOf(call->in);
-  if (!entries) co_return std::unexpected(entries.error());
-  const auto refused = co_await Settle(call, *entries, /*deletes=*/false);
-  if (!refused) co_return std::unexpected(refused.error());
-  const SqsRefusal late{"MessageNotInflight", "The message is not in flight."};
-  if (!call->in.entries) {
-    if (!refused->empty()) co_return std::unexpected(late);
-    co_return "";
-  }
-  std::vector<std::string> done;
-  std::vector<std::string> failed;
-  for (const SqsEntry& entry : *entries) {
-    if (refused->contains(entry.receipt)) {
-      failed.push_back(FailureOf(entry, late));
-    } else {
-      done.push_back(fmt::format(R"({{"Id":{}}})", Quote(entry.id)));
-    }
-  }
-  co_return BatchJson(done, failed);
-}
+Task<SqsAnswer> ChangeMessageVisibility(SqsCall* call) { return Settle(call, /*deletes=*/false); }
 
 }  // namespace coterie::door::queues

@@ -8,6 +8,7 @@
 #include "base/json_quote.h"
 #include "base/more_errors.h"
 #include "door/queues/sqs.h"
+#include "door/queues/sqs_metadata.h"
 #include "model/streams/settings.h"
 
 namespace coterie::door::queues {
@@ -16,13 +17,30 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::string_view kArn = "arn:aws:sqs:coterie:000000000000:";
 constexpr std::string_view kRedrivePolicy = "RedrivePolicy";
 constexpr std::string_view kDeadLetters = "queue.dead.letters";
 constexpr std::string_view kDeliveriesMax = "queue.deliveries.max";
 constexpr std::int64_t kListedMax = 1000;
 /// Ten messages of together as many bytes as Amazon takes, and what is around them.
 constexpr std::string_view kBatchBytesMax = "2000000";
+constexpr std::string_view kUsualRetentionMs = "345600000";
+
+constexpr std::string_view kAvailable = "ApproximateNumberOfMessages";
+constexpr std::string_view kInFlight = "ApproximateNumberOfMessagesNotVisible";
+constexpr std::string_view kDelayed = "ApproximateNumberOfMessagesDelayed";
+/// Names that are valid in GetQueueAttributes though not every queue has a value for them.
+constexpr std::array<std::string_view, 12> kOptionalAttributes = {"All",
+                                                                  "ContentBasedDeduplication",
+                                                                  "CreatedTimestamp",
+                                                                  "DeduplicationScope",
+                                                                  "FifoQueue",
+                                                                  "FifoThroughputLimit",
+                                                                  "KmsDataKeyReusePeriodSeconds",
+                                                                  "KmsMasterKeyId",
+                                                                  "LastModifiedTimestamp",
+                                                                  "Policy",
+                                                                  "RedriveAllowPolicy",
+                                                                  "RedrivePolicy"};
 
 /// An attribute that is a setting, in other units.
 struct AttributeInfo {
@@ -43,6 +61,11 @@ constexpr std::array kAttributes = {
 std::unexpected<SqsRefusal> BadValue(std::string_view name) {
   return std::unexpected(SqsRefusal{"InvalidAttributeValue",
                                     fmt::format("Invalid value for the parameter {}.", name)});
+}
+
+std::unexpected<SqsRefusal> UnknownAttribute(std::string_view name) {
+  return std::unexpected(
+      SqsRefusal{"InvalidAttributeName", fmt::format("Unknown Attribute {:.64}.", name)});
 }
 
 /// Attributes that FIFO queues have, and no others.
@@ -85,8 +108,8 @@ std::expected<std::uint32_t, SqsRefusal> TakeKind(std::string_view queue, std::u
   const std::string scope = take(kScope, now.at(std::string(kScope)));
   if (scope != "queue" && scope != "messageGroup") return BadValue(kScope);
   const std::uint32_t wanted = scope == "queue" ? 1 : partitions > 1 ? partitions : kPartitions;
-  const std::string most = FifoAttributesOf(wanted).at(std::string(kThroughput));
-  if (take(kThroughput, most) != most) return BadValue(kThroughput);
+  // With several partitions either limit is valid, and it is stored as metadata.
+  if (wanted == 1 && take(kThroughput, "perQueue") != "perQueue") return BadValue(kThroughput);
   if (partitions != 0 && wanted != partitions) {
     return std::unexpected(SqsRefusal{"InvalidAttributeValue",
                                       "DeduplicationScope stays what it was when it was made."});
@@ -100,7 +123,7 @@ std::expected<streams::Settings, SqsRefusal> SettingsOf(
   streams::Settings settings;
   for (const auto& [name, value] : attributes) {
     if (name == kRedrivePolicy) {
-      const auto policy = ReadRedrivePolicy(value);
+      const auto policy = value.empty() ? RedrivePolicy() : ReadRedrivePolicy(value);
       if (!policy) return BadValue(name);
       settings[std::string(kDeadLetters)] = policy->queue;
       settings[std::string(kDeliveriesMax)] = fmt::format("{}", policy->deliveries_max);
@@ -112,10 +135,7 @@ std::expected<streams::Settings, SqsRefusal> SettingsOf(
       continue;
     }
     const auto* const info = std::ranges::find(kAttributes, name, &AttributeInfo::name);
-    if (info == kAttributes.end()) {
-      return std::unexpected(
-          SqsRefusal{"InvalidAttributeName", fmt::format("Unknown Attribute {:.64}.", name)});
-    }
+    if (info == kAttributes.end()) return UnknownAttribute(name);
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(value.data(), value.data() + value.size(), number);
     const bool whole = error == std::errc() && end == value.data() + value.size();
@@ -132,14 +152,63 @@ Status CheckDeadLetters(const SqsCall& call, const streams::Settings& settings) 
     return Fail(ErrorCode::kInvalidArgument,
                 "Dead letters of a FIFO queue go to a FIFO queue, and others to no such.");
   }
-  return queue.empty() ? Ok() : call.call.CheckMay(access::kWrite, queue);
+  if (queue.empty()) return Ok();
+  COT_TRY(call.call.CheckMay(access::kWrite, queue));
+  const node::StreamInfo* const target = call.call.options.streams->Find(queue);
+  if (target == nullptr || AcceptsDeadLetters(target->settings, call.in.queue)) return Ok();
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("The RedriveAllowPolicy of '{}' does not allow this queue.", queue));
+}
+
+/// The partitions and settings that the request asks for. An empty value restores the default.
+/// `partitions`: those of the existing queue, or 0.
+std::expected<node::StreamInfo, SqsRefusal> RequestedQueue(SqsCall& call,
+                                                           std::uint32_t partitions) {
+  const auto wanted = TakeKind(call.in.queue, partitions, call.in.attributes);
+  if (!wanted) return std::unexpected(wanted.error());
+  auto metadata = TakeMetadata(call, /*creates=*/partitions == 0);
+  if (!metadata) return std::unexpected(metadata.error());
+  auto settings = SettingsOf(call.in.attributes);
+  if (!settings) return std::unexpected(settings.error());
+  const Status may = CheckDeadLetters(call, *settings);
+  if (!may) return std::unexpected(RefusalOf(may.error()));
+  settings->merge(*metadata);
+  return node::StreamInfo{
+      .name = call.in.queue, .partitions = *wanted, .settings = std::move(*settings)};
 }
 
 std::string SettingOf(const node::StreamInfo& stream, std::string_view name) {
   const auto set = stream.settings.find(std::string(name));
-  if (set != stream.settings.end()) return set->second;
+  if (set != stream.settings.end() && !set->second.empty()) return set->second;
   const auto all = streams::AllSettings();
   return std::string(std::ranges::find(all, name, &streams::SettingInfo::name)->value);
+}
+
+/// All but the counts of messages.
+SqsTexts AttributesOfQueue(const node::StreamInfo& stream) {
+  SqsTexts all;
+  all["QueueArn"] = ArnOf(stream.name);
+  for (const AttributeInfo& info : kAttributes) {
+    const std::string value = SettingOf(stream, info.setting);
+    std::int64_t number = 0;
+    std::from_chars(value.data(), value.data() + value.size(), number);
+    // A negative value means that there is no limit.
+    all[std::string(info.name)] =
+        fmt::to_string(number < 0 ? info.most : std::min(number / info.unit, info.most));
+  }
+  if (IsFifo(stream.name)) {
+    all.merge(FifoAttributesOf(stream.partitions));
+    all[std::string(kByContent)] =
+        SettingOf(stream, kDeduplication) == "content" ? "true" : "false";
+  }
+  const std::string dead_letters = SettingOf(stream, kDeadLetters);
+  if (!dead_letters.empty()) {
+    all[std::string(kRedrivePolicy)] =
+        fmt::format(R"({{"deadLetterTargetArn":{},"maxReceiveCount":{}}})",
+                    Quote(ArnOf(dead_letters)), SettingOf(stream, kDeliveriesMax));
+  }
+  AddMetadata(stream.settings, all);
+  return all;
 }
 
 std::string ListOf(const SqsCall& call, const std::vector<std::string>& names) {
@@ -179,24 +248,19 @@ Task<SqsAnswer> CreateQueue(SqsCall* call) {
   const std::string& name = call->in.queue;
   node::Streams& streams = *call->call.options.streams;
   const node::StreamInfo* const there = streams.Find(name);
-  const auto partitions =
-      TakeKind(name, there == nullptr ? 0 : there->partitions, call->in.attributes);
-  if (!partitions) co_return std::unexpected(partitions.error());
-  const auto settings = SettingsOf(call->in.attributes);
-  if (!settings) co_return std::unexpected(settings.error());
-  const Status may = CheckDeadLetters(*call, *settings);
-  if (!may) co_return std::unexpected(RefusalOf(may.error()));
+  auto wanted = RequestedQueue(*call, there == nullptr ? 0 : there->partitions);
+  if (!wanted) co_return std::unexpected(wanted.error());
   if (there != nullptr) {
-    const bool same = std::ranges::all_of(*settings, [&](const auto& setting) {
-      return SettingOf(*there, setting.first) == setting.second;
-    });
-    if (same) co_return UrlJson(*call);
+    wanted->settings.insert(there->settings.begin(), there->settings.end());
+    if (AttributesOfQueue(*wanted) == AttributesOfQueue(*there)) co_return UrlJson(*call);
     co_return std::unexpected(RefusalOf({errors::kStreamExists, Outcome::kNotApplied, name}));
   }
-  node::StreamInfo wanted{.name = name, .partitions = *partitions, .settings = *settings};
-  wanted.settings.emplace(kDeliveriesMax, "0");  // without a policy they are given for ever
-  wanted.settings.emplace("max.message.bytes", kBatchBytesMax);
-  const auto made = co_await streams.Create(std::move(wanted), "", call->call.Deadline());
+  std::erase_if(wanted->settings, [](const auto& setting) { return setting.second.empty(); });
+  wanted->settings.emplace(kDeliveriesMax, "0");  // without a policy they are given for ever
+  wanted->settings.emplace("max.message.bytes", kBatchBytesMax);
+  wanted->settings.emplace("retention.ms", kUsualRetentionMs);
+  AddTimestamps(*call, /*creates=*/true, wanted->settings);
+  const auto made = co_await streams.Create(std::move(*wanted), "", call->call.Deadline());
   const bool exists = made || made.error().code == errors::kStreamExists;
   call->call.Note("create queue", name, exists ? Ok() : std::unexpected(made.error()));
   if (!exists) co_return std::unexpected(RefusalOf(made.error()));
@@ -211,11 +275,7 @@ Task<SqsAnswer> DeleteQueue(SqsCall* call) {
   co_return "";
 }
 
-Task<SqsAnswer> GetQueueUrl(SqsCall* call) {
-  if (call->call.options.streams->Find(call->in.queue) == nullptr)
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
-  co_return UrlJson(*call);
-}
+Task<SqsAnswer> GetQueueUrl(SqsCall* call) { co_return UrlJson(*call); }
 
 Task<SqsAnswer> ListQueues(SqsCall* call) {
   co_return Page(*call, "QueueUrls", [&](const node::StreamInfo& one) {
@@ -230,16 +290,10 @@ Task<SqsAnswer> ListDeadLetterSourceQueues(SqsCall* call) {
 }
 
 Task<SqsAnswer> SetQueueAttributes(SqsCall* call) {
-  const node::StreamInfo* const there = call->call.options.streams->Find(call->in.queue);
-  if (there == nullptr)
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
-  const auto partitions = TakeKind(call->in.queue, there->partitions, call->in.attributes);
-  if (!partitions) co_return std::unexpected(partitions.error());
-  auto settings = SettingsOf(call->in.attributes);
-  if (!settings) co_return std::unexpected(settings.error());
-  const Status may = CheckDeadLetters(*call, *settings);
-  if (!may) co_return std::unexpected(RefusalOf(may.error()));
-  node::StreamInfo wanted{.name = call->in.queue, .settings = std::move(*settings)};
+  auto requested = RequestedQueue(*call, call->queue.partitions);
+  if (!requested) co_return std::unexpected(requested.error());
+  node::StreamInfo wanted{.name = call->in.queue, .settings = std::move(requested->settings)};
+  AddTimestamps(*call, /*creates=*/false, wanted.settings);
   const Status changed =
       co_await call->call.options.streams->Change(std::move(wanted), call->call.Deadline());
   call->call.Note("change queue", call->in.queue, changed);
@@ -247,52 +301,33 @@ Task<SqsAnswer> SetQueueAttributes(SqsCall* call) {
   co_return "";
 }
 
-// Amazon tells what it knows of everything; here is what there is.
 Task<SqsAnswer> GetQueueAttributes(SqsCall* call) {
-  const node::StreamInfo* const found = call->call.options.streams->Find(call->in.queue);
-  if (found == nullptr)
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
-  const node::StreamInfo stream = *found;
-  std::map<std::string, std::string> all;
-  all["QueueArn"] = fmt::format("{}{}", kArn, stream.name);
-  for (const AttributeInfo& info : kAttributes) {
-    const std::string value = SettingOf(stream, info.setting);
-    std::int64_t number = 0;
-    std::from_chars(value.data(), value.data() + value.size(), number);
-    all[std::string(info.name)] = fmt::format("{}", std::min(number / info.unit, info.most));
-  }
-  if (IsFifo(stream.name)) {
-    all.merge(FifoAttributesOf(stream.partitions));
-    all[std::string(kByContent)] =
-        SettingOf(stream, kDeduplication) == "content" ? "true" : "false";
-  }
-  const std::string dead_letters = SettingOf(stream, kDeadLetters);
-  if (!dead_letters.empty()) {
-    all[std::string(kRedrivePolicy)] =
-        fmt::format(R"({{"deadLetterTargetArn":"{}{}","maxReceiveCount":{}}})", kArn, dead_letters,
-                    SettingOf(stream, kDeliveriesMax));
-  }
-  const auto state = co_await call->call.messages.StateOf(stream.name, call->call.Deadline());
-  if (!state) co_return std::unexpected(RefusalOf(state.error()));
-  all["ApproximateNumberOfMessages"] = fmt::format("{}", state->waiting);
-  all["ApproximateNumberOfMessagesNotVisible"] = fmt::format("{}", state->given);
-  all["ApproximateNumberOfMessagesDelayed"] = fmt::format("{}", state->postponed);
+  SqsTexts all = AttributesOfQueue(call->queue);
   const std::vector<std::string>& wanted = call->in.wanted_of_queue;
-  const bool everything = std::ranges::find(wanted, "All") != wanted.end();
-  std::string list;
-  for (const auto& [name, value] : all) {
-    if (!everything && std::ranges::find(wanted, name) == wanted.end()) continue;
-    list += fmt::format("{}{}:{}", list.empty() ? "" : ",", Quote(name), Quote(value));
+  bool counts = false;
+  for (const std::string& name : wanted) {
+    const bool is_count = name == kAvailable || name == kInFlight || name == kDelayed;
+    counts = counts || is_count || name == "All";
+    if (!is_count && !all.contains(name) &&
+        std::ranges::find(kOptionalAttributes, name) == kOptionalAttributes.end())
+      co_return UnknownAttribute(name);
   }
-  co_return fmt::format(R"({{"Attributes":{{{}}}}})", list);
+  if (counts) {
+    const auto state = co_await call->call.messages.StateOf(call->in.queue, call->call.Deadline());
+    if (!state) co_return std::unexpected(RefusalOf(state.error()));
+    all[std::string(kAvailable)] = fmt::to_string(state->waiting);
+    all[std::string(kInFlight)] = fmt::to_string(state->given);
+    all[std::string(kDelayed)] = fmt::to_string(state->postponed);
+  }
+  if (std::ranges::find(wanted, "All") == wanted.end()) {
+    std::erase_if(
+        all, [&](const auto& one) { return std::ranges::find(wanted, one.first) == wanted.end(); });
+  }
+  co_return fmt::format(R"({{"Attributes":{}}})", TextsToJson(all));
 }
 
 Task<SqsAnswer> PurgeQueue(SqsCall* call) {
-  const node::StreamInfo* const stream = call->call.options.streams->Find(call->in.queue);
-  if (stream == nullptr)
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
-  const std::uint32_t partitions = stream->partitions;
-  for (std::uint32_t number = 0; number < partitions; ++number) {
+  for (std::uint32_t number = 0; number < call->queue.partitions; ++number) {
     const auto trimmed = co_await call->call.options.streams->Trim(
         {call->in.queue, number}, /*offset=*/-1, call->call.Deadline());
     if (!trimmed) co_return std::unexpected(RefusalOf(trimmed.error()));

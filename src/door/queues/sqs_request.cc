@@ -52,6 +52,7 @@ Status Take(std::string_view name, const element& value, SqsAttributes& out) {
     if (one.get(parts) != simdjson::SUCCESS) return Bad(key);
     SqsAttribute& attribute = out[std::string(key)];
     for (const auto& [part, text] : parts) {
+      if (text.is_null()) continue;
       if (part == "DataType") COT_TRY(Take(part, text, attribute.type));
       if (part == "StringValue") COT_TRY(Take(part, text, attribute.value));
       if (part != "BinaryValue") continue;
@@ -74,6 +75,7 @@ Status TakeMember(std::string_view name, const element& value, SqsEntry& out) {
   if (name == "MessageDeduplicationId") return Take(name, value, out.once);
   if (name == "ReceiptHandle") return Take(name, value, out.receipt);
   if (name == "MessageAttributes") return Take(name, value, out.attributes);
+  if (name == "MessageSystemAttributes") return Take(name, value, out.system_attributes);
   if (name == "DelaySeconds") return Take(name, value, out.delay_s);
   if (name == "VisibilityTimeout") return Take(name, value, out.lock_s);
   return Ok();
@@ -86,7 +88,9 @@ Status Take(std::string_view name, const element& value, std::vector<SqsEntry>& 
     object members;
     if (one.get(members) != simdjson::SUCCESS) return Bad(name);
     SqsEntry& entry = out.emplace_back();
-    for (const auto& [part, content] : members) COT_TRY(TakeMember(part, content, entry));
+    for (const auto& [part, content] : members) {
+      if (!content.is_null()) COT_TRY(TakeMember(part, content, entry));
+    }
   }
   return Ok();
 }
@@ -103,6 +107,9 @@ Status TakeMember(std::string_view name, const element& value, SqsRequest& out) 
   if (name == "AttributeNames" || name == "MessageSystemAttributeNames")
     return Take(name, value, out.wanted_of_queue);
   if (name == "MessageAttributeNames") return Take(name, value, out.wanted_of_messages);
+  if (name == "Tags" || name == "tags") return Take(name, value, out.tags);
+  if (name == "TagKeys") return Take(name, value, out.tag_keys);
+  if (name == "ReceiveRequestAttemptId") return Take(name, value, out.attempt);
   if (name == "QueueNamePrefix") return Take(name, value, out.prefix);
   if (name == "NextToken") return Take(name, value, out.after);
   if (name == "MaxNumberOfMessages" || name == "MaxResults") return Take(name, value, out.max);
@@ -148,6 +155,45 @@ std::optional<RedrivePolicy> ReadRedrivePolicy(std::string_view json) {
   const std::string_view queue = target.substr(target.rfind(':') + 1);
   if (queue.empty() || count < 1 || count > 1000) return std::nullopt;
   return RedrivePolicy{std::string(queue), static_cast<std::uint32_t>(count)};
+}
+
+std::optional<RedriveAllowPolicy> ReadRedriveAllowPolicy(std::string_view json) {
+  constexpr std::size_t kSourcesMax = 10;
+  simdjson::dom::parser parser;
+  object members;
+  std::string_view permission;
+  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS ||
+      members["redrivePermission"].get(permission) != simdjson::SUCCESS)
+    return std::nullopt;
+  RedriveAllowPolicy policy;
+  policy.all = permission == "allowAll";
+  element sources;
+  if (members["sourceQueueArns"].get(sources) == simdjson::SUCCESS && !sources.is_null() &&
+      !Take("sourceQueueArns", sources, policy.queues))
+    return std::nullopt;
+  for (std::string& arn : policy.queues) arn.erase(0, arn.rfind(':') + 1);
+  const bool valid = policy.queues.empty()
+                         ? policy.all || permission == "denyAll"
+                         : permission == "byQueue" && policy.queues.size() <= kSourcesMax;
+  return valid ? std::optional(std::move(policy)) : std::nullopt;
+}
+
+bool IsAllowOnlyPolicy(std::string_view json) {
+  const auto allows = [](const element& statement) {
+    std::string_view effect;
+    return statement["Effect"].get(effect) == simdjson::SUCCESS && effect == "Allow";
+  };
+  simdjson::dom::parser parser;
+  object members;
+  if (parser.parse(json.data(), json.size()).get(members) != simdjson::SUCCESS) return false;
+  element statements;
+  if (members["Statement"].get(statements) != simdjson::SUCCESS) return true;
+  array list;
+  if (statements.get(list) != simdjson::SUCCESS) return allows(statements);
+  for (const element statement : list) {
+    if (!allows(statement)) return false;
+  }
+  return true;
 }
 
 std::string SumOf(const SqsAttributes& attributes) {

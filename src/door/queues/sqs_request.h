@@ -27,6 +27,7 @@ struct SqsEntry {
   std::string once;  ///< MessageDeduplicationId
   std::string receipt;
   SqsAttributes attributes;
+  SqsAttributes system_attributes;
   std::optional<std::int64_t> delay_s;
   std::optional<std::int64_t> lock_s;  ///< VisibilityTimeout
 };
@@ -39,6 +40,9 @@ struct SqsRequest {
   std::map<std::string, std::string> attributes;  ///< of the queue
   std::vector<std::string> wanted_of_queue;       ///< and of messages: what Amazon knows of them
   std::vector<std::string> wanted_of_messages;
+  std::map<std::string, std::string> tags;
+  std::vector<std::string> tag_keys;
+  std::string attempt;  ///< ReceiveRequestAttemptId
   std::string prefix;
   std::string after;  ///< NextToken
   std::optional<std::int64_t> max;
@@ -54,6 +58,17 @@ struct RedrivePolicy {
 };
 /// nullopt: it is damaged.
 std::optional<RedrivePolicy> ReadRedrivePolicy(std::string_view json);
+
+/// Which queues may use a queue for their dead letters.
+struct RedriveAllowPolicy {
+  bool all = false;
+  std::vector<std::string> queues;
+};
+/// nullopt: it is invalid.
+std::optional<RedriveAllowPolicy> ReadRedriveAllowPolicy(std::string_view json);
+
+/// Whether it is an IAM policy document whose statements all have the effect "Allow".
+bool IsAllowOnlyPolicy(std::string_view json);
 
 /// The sum by which clients check attributes; "": there are none.
 std::string SumOf(const SqsAttributes& attributes);

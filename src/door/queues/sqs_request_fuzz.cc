@@ -10,5 +10,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto request = coterie::door::queues::ReadSqsRequest(bytes);
   if (request) (void)coterie::door::queues::SumOf(request->one.attributes);
   (void)coterie::door::queues::ReadRedrivePolicy(bytes);
+  (void)coterie::door::queues::ReadRedriveAllowPolicy(bytes);
+  (void)coterie::door::queues::IsAllowOnlyPolicy(bytes);
   return 0;
 }

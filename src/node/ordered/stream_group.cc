@@ -12,6 +12,7 @@
 #include "model/streams/command.h"
 #include "model/streams/in_order.h"
 #include "model/streams/once.h"
+#include "model/streams/queue_depth.h"
 
 namespace coterie::node {
 
@@ -114,7 +115,8 @@ runtime::Task<Result<Reply>> StreamGroup::Ask(Request request, Instant deadline)
 }
 
 runtime::Task<Result<Reply>> StreamGroup::Lead(Request request, Term term, Instant deadline) {
-  if (streams::Store::IsRead(request)) return Read(std::move(request), deadline);
+  if (streams::Store::IsRead(request) || streams::AsksForDepth(request))
+    return Read(std::move(request), deadline);
   const bool in_order =
       streams::IsInOrder(request.receive().queue()) || streams::IsInOrder(request.settle().queue());
   if (in_order && request.has_receive()) return GiveInOrder(std::move(request), term, deadline);
@@ -176,7 +178,10 @@ runtime::Task<Result<Reply>> StreamGroup::Read(Request request, Instant deadline
 }
 
 Result<Reply> StreamGroup::Look(const Request& request) {
-  Result<Reply> reply = store_.Read(request);
+  Result<Reply> reply = streams::AsksForDepth(request)
+                            ? streams::ReadQueueDepth(store_, *group_->replica().shared_engine(),
+                                                      request, clock::MiddleMs(world_.WallNow()))
+                            : store_.Read(request);
   if (!reply && reply.error().code != ErrorCode::kUnimplemented) {
     group_->replica().OnDamage(reply.error());
   }

@@ -30,11 +30,7 @@ std::uint64_t DueOf(std::string_view batch, std::uint64_t delay_ms) {
   if (!head) return 0;
   streams::RecordReader reader(batch);
   const auto record = reader.Next();
-  if (!record) return 0;
-  std::uint64_t due_ms = 0;
-  if (delay_ms > 0)
-    due_ms = static_cast<std::uint64_t>(std::max<std::int64_t>(head->newest_ms, 0)) + delay_ms;
-  return std::max(due_ms, streams::DueByHeader(*record));
+  return record ? streams::DueOf(*head, *record, delay_ms) : 0;
 }
 
 /// A receive on its way through the log. Others need not follow it there for the same records: of

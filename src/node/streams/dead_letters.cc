@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "model/streams/due.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
 #include "model/streams/settings.h"
@@ -66,8 +67,8 @@ Letters LettersOf(const Reply& dead, std::string_view from, std::size_t bytes_ma
                               .headers = streams::HeadersOf(*record).value_or(streams::Headers()),
                               .time_ms = now_ms};
     std::erase_if(letter.headers, [](const auto& header) {
-      return header.first == streams::kDueHeader || header.first == kReason ||
-             header.first == kFrom;
+      return header.first == streams::kDueHeader || header.first == streams::kOwnDelayHeader ||
+             header.first == kReason || header.first == kFrom;
     });
     letter.headers.emplace_back(kReason, one.reason());
     letter.headers.emplace_back(kFrom,

@@ -31,6 +31,7 @@ constexpr std::size_t kAtOnce = 16;
 /// Of so many who receive one is given whatever there is, or some of it would wait for ever.
 constexpr std::uint64_t kAnythingOf = 8;
 constexpr std::uint32_t kMoveSince = 9;  // of the cluster's versions
+constexpr std::uint32_t kDepthSince = 10;
 
 std::uint64_t MsOf(Duration time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(
@@ -50,6 +51,26 @@ std::size_t Take(Reply& reply, std::uint32_t partition, std::vector<Queues::Mess
                         .record = std::move(*given.mutable_record())});
   }
   return bytes;
+}
+
+/// Whether the queue is the one that HTTP and SQS clients receive from.
+bool IsDefaultQueue(std::string_view name) { return name == "default" || name == "default.fifo"; }
+
+/// Adds a partition to a queue's state, by the reply to ReadQueues.
+void AddPartition(const Reply& reply, Queues::State& state) {
+  // In a partition that it has not begun with everything waits.
+  const auto known = std::ranges::find(reply.queues(), state.name, &streams::QueueState::queue);
+  const bool begun = known != reply.queues().end();
+  const std::int64_t next = begun ? std::max(known->next(), reply.start()) : reply.start();
+  Queues::State::Part& part =
+      state.parts.emplace_back(next, std::max<std::int64_t>(reply.end() - next, 0));
+  state.waiting += part.left;
+  if (!begun) return;
+  state.given += known->given();
+  state.dead += known->dead();
+  state.postponed += known->postponed();
+  part.first = std::max(known->next() - static_cast<std::int64_t>(known->behind()), reply.start());
+  part.left += static_cast<std::int64_t>(known->given() + known->postponed());
 }
 
 }  // namespace
@@ -267,6 +288,7 @@ runtime::Task<Result<std::vector<Queues::State>>> StreamKeyspaces::All(std::stri
                                                                        Instant deadline,
                                                                        std::string_view also) {
   COT_CO_ASSIGN(const std::vector<Place> places, PlacesOf(stream));
+  const std::uint64_t delay_ms = streams::QueueLimitsOf(Find(stream)->settings).delay_ms;
   std::map<std::string, State, std::less<>> all;
   if (!also.empty()) all[std::string(also)];
   std::vector<Reply> replies;
@@ -281,21 +303,25 @@ runtime::Task<Result<std::vector<Queues::State>>> StreamKeyspaces::All(std::stri
   std::vector<State> list;
   for (auto& [name, state] : all) {
     state.name = name;
-    for (const Reply& reply : replies) {
-      // In a partition that it has not begun with everything waits.
-      const auto known = std::ranges::find(reply.queues(), name, &streams::QueueState::queue);
-      const bool begun = known != reply.queues().end();
-      const std::int64_t next = begun ? std::max(known->next(), reply.start()) : reply.start();
-      state.waiting += std::max<std::int64_t>(reply.end() - next, 0);
-      if (begun) state.given += known->given();
-      if (begun) state.dead += known->dead();
-      if (begun) state.postponed += known->postponed();
-      State::Part& part =
-          state.parts.emplace_back(next, std::max<std::int64_t>(reply.end() - next, 0));
-      if (!begun) continue;
-      part.first =
-          std::max(known->next() - static_cast<std::int64_t>(known->behind()), reply.start());
-      part.left += static_cast<std::int64_t>(known->given() + known->postponed());
+    for (const Reply& reply : replies) AddPartition(reply, state);
+    if (IsDefaultQueue(name) && host_.control.map()->active_version >= kDepthSince) {
+      // The stored counts miss the delays and locks that began or ended since the last receive.
+      state.waiting = 0;
+      state.given = state.postponed = 0;
+      for (std::size_t i = 0; i < places.size(); ++i) {
+        if (state.parts[i].left == 0) continue;
+        Request request;
+        *request.mutable_partition() = places[i].partition;
+        request.mutable_receive()->set_queue(name);
+        request.mutable_receive()->set_delay_ms(delay_ms);
+        COT_CO_ASSIGN(const Reply depth,
+                      co_await AskFirmly(places[i].shard, std::move(request), deadline));
+        for (const streams::QueueState& one : depth.queues()) {
+          state.waiting += depth.end() - one.next();
+          state.given += one.given();
+          state.postponed += one.postponed();
+        }
+      }
     }
     list.push_back(std::move(state));
   }

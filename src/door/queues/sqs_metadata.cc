@@ -1,0 +1,198 @@
+#include "door/queues/sqs_metadata.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+
+#include "base/json_quote.h"
+#include "clock/wall_interval.h"
+#include "node/control/control.h"
+
+namespace coterie::door::queues {
+
+using runtime::Task;
+
+namespace {
+
+constexpr std::uint32_t kMetadataSince = 10;  // of the cluster's versions
+constexpr std::string_view kAttributePrefix = "sqs.attribute.";
+/// The value is stored behind a '=', because a tag may be empty and a setting may not.
+constexpr std::string_view kTagPrefix = "sqs.tag.";
+constexpr std::size_t kTagsMax = 50;
+constexpr std::size_t kTagKeyCharactersMax = 128;
+constexpr std::size_t kTagValueCharactersMax = 256;
+constexpr std::size_t kStoredAttributeBytesMax = 8192;
+
+bool IsKeyReusePeriod(std::string_view text) {
+  std::uint32_t seconds = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
+  return error == std::errc() && end == text.data() + text.size() && seconds >= 60 &&
+         seconds <= 86'400;
+}
+
+struct StoredAttribute {
+  std::string_view name;
+  std::string_view usual;  ///< the value that needs no storing
+  bool (*is_valid)(std::string_view value);
+  std::string_view expected;
+};
+constexpr std::array kStoredAttributes = {
+    StoredAttribute{"FifoThroughputLimit", "perMessageGroupId",
+                    [](std::string_view value) { return value == "perQueue"; },
+                    "perQueue or perMessageGroupId"},
+    StoredAttribute{"KmsDataKeyReusePeriodSeconds", "", IsKeyReusePeriod, "60 to 86400"},
+    StoredAttribute{"KmsMasterKeyId", "", [](std::string_view) { return true; }, "a key ID"},
+    StoredAttribute{"Policy", "", IsAllowOnlyPolicy,
+                    "a JSON policy with only Allow statements, since policies are not enforced; "
+                    "restrict access with grants"},
+    StoredAttribute{
+        "RedriveAllowPolicy", "",
+        [](std::string_view value) { return ReadRedriveAllowPolicy(value).has_value(); },
+        "redrivePermission allowAll, denyAll, or byQueue with 1 to 10 sourceQueueArns"},
+    StoredAttribute{"SqsManagedSseEnabled", "false",
+                    [](std::string_view value) { return value == "true"; }, "true or false"},
+};
+
+bool CanStoreMetadata(const SqsCall& call) {
+  return call.call.options.control->map()->active_version >= kMetadataSince;
+}
+
+/// Before the cluster can store metadata, there is none to remove, and none can be set.
+std::expected<streams::Settings, SqsRefusal> Storable(const SqsCall& call,
+                                                      streams::Settings settings) {
+  if (CanStoreMetadata(call)) return settings;
+  if (std::ranges::all_of(settings, [](const auto& one) { return one.second.empty(); }))
+    return streams::Settings();
+  return std::unexpected(SqsRefusal{
+      "UnsupportedOperation",
+      "Tags, policies and encryption attributes are available once all nodes are upgraded."});
+}
+
+SqsTexts WithPrefix(const streams::Settings& settings, std::string_view prefix) {
+  SqsTexts found;
+  for (const auto& [name, value] : settings) {
+    if (name.starts_with(prefix) && !value.empty()) found[name.substr(prefix.size())] = value;
+  }
+  return found;
+}
+
+/// Requires: `text` is UTF-8.
+std::size_t CharactersIn(std::string_view text) {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(text, [](char byte) { return (byte & 0xc0) != 0x80; }));
+}
+
+bool IsTagKey(std::string_view key) {
+  return !key.empty() && CharactersIn(key) <= kTagKeyCharactersMax;
+}
+
+/// The settings that add `tags` to a queue with the settings `before`.
+std::expected<streams::Settings, SqsRefusal> TagSettings(const SqsTexts& tags,
+                                                         const streams::Settings& before) {
+  SqsTexts all = WithPrefix(before, kTagPrefix);
+  streams::Settings settings;
+  for (const auto& [key, value] : tags) {
+    if (!IsTagKey(key) || CharactersIn(value) > kTagValueCharactersMax) {
+      return std::unexpected(
+          SqsRefusal{"InvalidParameterValue",
+                     "A tag's key must have 1 to 128 characters, and its value at most 256."});
+    }
+    all.try_emplace(key);
+    if (all.size() > kTagsMax)
+      return std::unexpected(SqsRefusal{"InvalidParameterValue", "A queue has at most 50 tags."});
+    settings[std::string(kTagPrefix) + key] = "=" + value;
+  }
+  return settings;
+}
+
+Task<SqsAnswer> ChangeTags(SqsCall* call, streams::Settings changes) {
+  auto settings = Storable(*call, std::move(changes));
+  if (!settings) co_return std::unexpected(settings.error());
+  node::StreamInfo wanted{.name = call->in.queue, .settings = std::move(*settings)};
+  const Status changed =
+      co_await call->call.options.streams->Change(std::move(wanted), call->call.Deadline());
+  call->call.Note("tag queue", call->in.queue, changed);
+  if (!changed) co_return std::unexpected(RefusalOf(changed.error()));
+  co_return "";
+}
+
+}  // namespace
+
+std::expected<streams::Settings, SqsRefusal> TakeMetadata(SqsCall& call, bool creates) {
+  auto settings = TagSettings(creates ? call.in.tags : SqsTexts(), {});
+  if (!settings) return settings;
+  for (const StoredAttribute& attribute : kStoredAttributes) {
+    const auto given = call.in.attributes.extract(std::string(attribute.name));
+    if (given.empty()) continue;
+    const std::string value = given.mapped() == attribute.usual ? "" : given.mapped();
+    if (value.size() > kStoredAttributeBytesMax || (!value.empty() && !attribute.is_valid(value))) {
+      return std::unexpected(
+          SqsRefusal{"InvalidAttributeValue",
+                     fmt::format("Invalid value for the parameter {}: expected {}.", attribute.name,
+                                 value.size() > kStoredAttributeBytesMax ? "at most 8192 bytes"
+                                                                         : attribute.expected)});
+    }
+    (*settings)[std::string(kAttributePrefix) + given.key()] = value;
+  }
+  return Storable(call, std::move(*settings));
+}
+
+void AddMetadata(const streams::Settings& settings, SqsTexts& attributes) {
+  for (auto& [name, value] : WithPrefix(settings, kAttributePrefix))
+    attributes[name] = std::move(value);
+  attributes.try_emplace("SqsManagedSseEnabled", "false");
+  if (attributes.contains("KmsMasterKeyId"))
+    attributes.try_emplace("KmsDataKeyReusePeriodSeconds", "300");
+}
+
+void AddTimestamps(const SqsCall& call, bool creates, streams::Settings& settings) {
+  if (!CanStoreMetadata(call)) return;
+  const std::string now = fmt::to_string(clock::MiddleMs(call.call.world.WallNow()) / 1000);
+  settings[std::string(kAttributePrefix) + "LastModifiedTimestamp"] = now;
+  if (creates) settings[std::string(kAttributePrefix) + "CreatedTimestamp"] = now;
+}
+
+bool AcceptsDeadLetters(const streams::Settings& settings, std::string_view source) {
+  const auto stored = settings.find(std::string(kAttributePrefix) + "RedriveAllowPolicy");
+  if (stored == settings.end()) return true;
+  const auto policy = ReadRedriveAllowPolicy(stored->second);
+  return policy &&
+         (policy->all || std::ranges::find(policy->queues, source) != policy->queues.end());
+}
+
+std::string TextsToJson(const SqsTexts& texts) {
+  std::string list;
+  for (const auto& [name, value] : texts)
+    list += fmt::format("{}{}:{}", list.empty() ? "" : ",", Quote(name), Quote(value));
+  return "{" + list + "}";
+}
+
+Task<SqsAnswer> ListQueueTags(SqsCall* call) {
+  SqsTexts tags = WithPrefix(call->queue.settings, kTagPrefix);
+  for (auto& tag : tags) tag.second.erase(0, 1);
+  co_return tags.empty() ? "{}" : fmt::format(R"({{"Tags":{}}})", TextsToJson(tags));
+}
+
+Task<SqsAnswer> TagQueue(SqsCall* call) {
+  if (call->in.tags.empty()) co_return std::unexpected(MissingParameter("Tags"));
+  auto settings = TagSettings(call->in.tags, call->queue.settings);
+  if (!settings) co_return std::unexpected(settings.error());
+  SqsAnswer answer = co_await ChangeTags(call, std::move(*settings));
+  co_return answer;
+}
+
+Task<SqsAnswer> UntagQueue(SqsCall* call) {
+  if (call->in.tag_keys.empty()) co_return std::unexpected(MissingParameter("TagKeys"));
+  if (call->in.tag_keys.size() > kTagsMax || !std::ranges::all_of(call->in.tag_keys, IsTagKey)) {
+    co_return std::unexpected(SqsRefusal{
+        "InvalidParameterValue", "TagKeys must be at most 50 keys of 1 to 128 characters."});
+  }
+  streams::Settings settings;
+  for (const std::string& key : call->in.tag_keys) settings[std::string(kTagPrefix) + key] = "";
+  SqsAnswer answer = co_await ChangeTags(call, std::move(settings));
+  co_return answer;
+}
+
+}  // namespace coterie::door::queues
