@@ -256,7 +256,12 @@ runtime::Task<Result<std::vector<Queues::Settlement>>> StreamKeyspaces::Settle(
   std::set<std::pair<std::uint32_t, std::int64_t>> late;
   const auto settle = [&](std::size_t i) -> runtime::Task<void> {
     const std::uint32_t number = parts[i]->partition().number();
-    const auto reply = co_await AskFirmly(shards[i], std::move(*parts[i]), deadline);
+    const auto reply = co_await AskFirmly(shards[i], *parts[i], deadline);
+    if (!reply && reply.error().code == errors::kNoStream && Find(queue.stream) != nullptr) {
+      // The partition has never had a record, so none of its receipts is valid.
+      for (const auto& one : parts[i]->settle().all()) late.emplace(number, one.offset());
+      co_return;
+    }
     if (!reply) failed = reply.error();
     if (!reply) co_return;
     for (const std::int64_t offset : reply->refused()) late.emplace(number, offset);
