@@ -98,6 +98,7 @@ SqlResult<std::shared_ptr<const Catalog>> Catalog::Read(std::string_view version
     } else if (entry.has_schema()) {
       const Oid oid = entry.schema().oid();
       out->schemas_[oid] = std::move(*entry.mutable_schema());
+      if (out->schemas_[oid].name().empty()) out->schemas_.erase(oid);  // `public` was dropped
     } else if (entry.has_enumeration()) {
       out->Put(std::move(*entry.mutable_enumeration()));
     } else if (entry.has_function()) {

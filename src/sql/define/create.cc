@@ -282,7 +282,7 @@ Task<SqlStatus> Definer::CreateSchema(const PgQuery__CreateSchemaStmt* s) {
   if (name.starts_with("pg_"))
     co_return Refuse("42939", fmt::format("unacceptable schema name \"{}\"", name));
   catalog::Schema schema;
-  schema.set_oid(catalog_->NewOid());
+  schema.set_oid(name == "public" ? kPublic : catalog_->NewOid());
   schema.set_name(std::move(name));
   schema.set_owner(kPostgresRole);
   co_return Store(std::move(schema));

@@ -162,7 +162,7 @@ SqlStatus Definer::ForgetSequence(const Table& sequence) {
 Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
   const Oid schema = catalog_->SchemaOf(name);
   if (schema == 0) co_return SqlStatus();
-  if (schema == kPublic) co_return Refuse("0A000", "schema \"public\" cannot be dropped");
+  if (schema == kPublic) COT_CO_TRY(CheckUpgraded("DROP SCHEMA public"));
   const std::map<Oid, TablePtr> all = catalog_->tables();
   for (const auto& [oid, table] : all) {
     if (table->stored.schema() != schema) continue;
@@ -183,7 +183,12 @@ Task<SqlStatus> Definer::DropSchema(std::string name, bool cascade) {
     if (!cascade) co_return Depended("schema " + name, what);
     COT_CO_TRY(Forget(oid));
   }
-  co_return Forget(schema);
+  COT_CO_TRY(Forget(schema));
+  if (schema != kPublic) co_return SqlStatus();
+  // It exists without an entry, so an entry without a name says that it is gone.
+  catalog::Entry gone;
+  gone.mutable_schema()->set_oid(kPublic);
+  co_return work_.Put(EntryKey(kPublic), gone.SerializeAsString());
 }
 
 Task<SqlStatus> Definer::Truncate(const PgQuery__TruncateStmt* s) {

@@ -16,6 +16,7 @@
 #include "sql/run/rights.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/databases.h"
+#include "sql/serve/do_block.h"
 #include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
 #include "sql/serve/portal.h"
@@ -343,8 +344,6 @@ std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
       return Refuse("0A000", "settings of roles are not supported");
     case COT_NODE(ALTER_DEFAULT_PRIVILEGES_STMT):
       return Refuse("0A000", "default privileges are not supported: GRANT ... ON ALL TABLES");
-    case COT_NODE(DO_STMT):
-      return Refuse("0A000", "DO is not supported: there is no procedural language");
     case COT_NODE(CALL_STMT):
     case COT_NODE(CREATE_TRIG_STMT):
       return Refuse("0A000", "procedures and triggers are not supported");
@@ -395,6 +394,7 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
       session->transaction() != Session::Transaction::kIdle) {
     co_return Refuse("25001", "DROP INDEX CONCURRENTLY cannot run inside a transaction block");
   }
+  COT_CO_TRY(co_await LockAlteredTable(session, node));
   const auto manner =
       Definer::MakesTemporary(node) ? SqlSession::Manner::kAsTold : SqlSession::Manner::kDefines;
   COT_CO_ASSIGN(Work* const work, co_await session->Enter(manner));
@@ -447,7 +447,8 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
   statement->writes = Definer::Takes(node) || kind == COT_NODE(GRANT_STMT) ||
                       kind == COT_NODE(GRANT_ROLE_STMT) || kind == COT_NODE(CREATE_ROLE_STMT) ||
                       kind == COT_NODE(ALTER_ROLE_STMT) || kind == COT_NODE(DROP_ROLE_STMT) ||
-                      kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT);
+                      kind == COT_NODE(CREATEDB_STMT) || kind == COT_NODE(DROPDB_STMT) ||
+                      kind == COT_NODE(DO_STMT);
   if (kind == COT_NODE(EXECUTE_STMT)) {
     COT_ASSIGN(const StatementPtr inner, FindPrepared(session, node->execute_stmt->name));
     statement->selects = inner->selects;
@@ -545,6 +546,9 @@ Answer RunCommand(SqlSession* session, StatementPtr statement, Row parameters) {
       COT_CO_TRY(
           Notify(&session->state(), node->notify_stmt->conditionname, node->notify_stmt->payload));
       co_return CommandAnswer{.tag = "NOTIFY"};
+    case COT_NODE(DO_STMT):
+      COT_CO_TRY(co_await RunDoBlock(session, node->do_stmt));
+      co_return CommandAnswer{.tag = "DO"};
     case COT_NODE(LOCK_STMT):
       COT_CO_TRY(co_await LockTable(session, statement));
       co_return CommandAnswer{.tag = "LOCK TABLE"};

@@ -88,6 +88,23 @@ Task<SqlStatus> MarkLockable(SessionState* session, TablePtr table) {
 
 }  // namespace
 
+Task<SqlStatus> LockAlteredTable(SqlSession* session, const Node* statement) {
+  const PgQuery__RangeVar* name = nullptr;
+  if (statement->node_case == COT_NODE(ALTER_TABLE_STMT))
+    name = statement->alter_table_stmt->relation;
+  if (statement->node_case == COT_NODE(INDEX_STMT)) name = statement->index_stmt->relation;
+  if (name == nullptr) co_return SqlStatus();
+  SessionState& state = session->state();
+  CatalogPtr latest =
+      state.catalog_changed ? state.catalog : state.WithTemporary(state.database.catalog());
+  std::swap(state.catalog, latest);
+  const TablePtr table = state.FindTable(name->schemaname, name->relname);
+  std::swap(state.catalog, latest);
+  if (table == nullptr || !table->stored.lockable()) co_return SqlStatus();
+  COT_CO_TRY(CheckMayDefine(state));
+  co_return co_await session->table_locks().Take(table->oid(), TableLockMode::kAccessExclusive);
+}
+
 Task<SqlStatus> LockTable(SqlSession* session, StatementPtr statement) {
   const PgQuery__LockStmt& s = *statement->node()->lock_stmt;
   if (session->is_alone())

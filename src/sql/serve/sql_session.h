@@ -95,6 +95,9 @@ class SqlSession final : public Session {
   bool is_alone() const { return alone_ && transaction_ == Transaction::kIdle; }
   /// BEGIN and its like; they answer a tag.
   runtime::Task<SqlResult<std::string>> Transact(const PgQuery__TransactionStmt* statement);
+  /// SAVEPOINT, ROLLBACK TO or RELEASE within one statement, also outside a transaction block.
+  /// Requires: the statement has entered its transaction.
+  runtime::Task<SqlStatus> MoveInternalSavepoint(PgQuery__TransactionStmtKind kind);
 
   std::map<std::string, StatementPtr, std::less<>> prepared;  ///< PREPARE
   std::vector<RoleChange> role_changes;                       ///< of the transaction

@@ -113,6 +113,18 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
   co_return "ROLLBACK";
 }
 
+Task<SqlStatus> SqlSession::MoveInternalSavepoint(PgQuery__TransactionStmtKind kind) {
+  std::string name;  // no client can write an empty one
+  PgQuery__TransactionStmt statement{};
+  statement.kind = kind;
+  statement.savepoint_name = name.data();
+  const Transaction was = std::exchange(transaction_, Transaction::kOpen);
+  const SqlResult<std::string> moved = co_await MoveSavepoint(&statement);
+  transaction_ = was;
+  COT_CO_TRY(moved);
+  co_return SqlStatus();
+}
+
 /// COMMIT AND CHAIN: another begins at once, and is as this one was.
 Task<SqlResult<std::string>> SqlSession::Chain(PgQuery__TransactionStmt statement) {
   static constexpr std::string_view kModes[] = {"transaction_isolation", "transaction_read_only",
