@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
-"""psycopg 3, SQLAlchemy and Django, unmodified: orders are taken until the standard input ends. e2e_postgres_software.py runs it.
+"""psycopg 3, asyncpg, SQLAlchemy and Django, unmodified: orders are taken until the standard input ends. e2e_postgres_software.py runs it.
 
 usage: python_software.py HERE THERE SECTION...   (each a node's address)
 
 Prints `ready SECTION` once its first work is done, at the end `ok SECTION what` or `FAILED SECTION why`."""
 
+import asyncio
 import datetime
 import decimal
 import sys
+import tempfile
 import threading
 import time
 import traceback
+import uuid
 
+import asyncpg
 import psycopg
 import sqlalchemy
 from sqlalchemy import orm
@@ -66,6 +70,40 @@ def psycopg3():
         done, refused = work("psycopg3", lambda i: here.execute("INSERT INTO orders3 (id) VALUES (%s)", (i + 2,), prepare=True))
     with connect(THERE) as there:
         count = there.execute("SELECT count(*) FROM orders3 WHERE id > 1").fetchone()[0]
+    assert done <= count <= done + len(refused), (done, count, refused)
+    return f"{done} done, refused: {refused[:2]}"
+
+
+async def asyncpg_tour(here):
+    await here.execute("""CREATE TYPE parcel_state AS ENUM ('packed', 'sent');
+        CREATE TABLE parcel (id int PRIMARY KEY, code uuid, state parcel_state, states parcel_state[],
+                             weights numeric[], at timestamptz, facts jsonb)""")
+    row = (-1, uuid.UUID(int=7), "sent", ["packed", "sent"], [decimal.Decimal("1.50"), None],
+           datetime.datetime(2024, 2, 29, 12, tzinfo=datetime.UTC), '{"a": 1}')
+    found = await here.fetchrow("INSERT INTO parcel VALUES ($1, $2, $3, $4, $5, $6, $7) RETURNING *", *row)
+    assert tuple(found) == row, found
+    await here.executemany("INSERT INTO parcel (id) VALUES ($1)", [(i,) for i in range(-20, -1)])
+    await here.copy_records_to_table("parcel", records=[(i, "packed") for i in range(-50, -20)], columns=["id", "state"])
+    async with here.transaction(isolation="repeatable_read", readonly=True):
+        ids = [record["id"] async for record in here.cursor("SELECT id FROM parcel ORDER BY id", prefetch=7)]
+    assert ids == list(range(-50, 0)), ids
+    assert len(await here.fetch("SELECT FROM parcel WHERE id = ANY($1::int[])", [-1, -2])) == 2
+    heard = asyncio.Queue()
+    await here.add_listener("parcels", lambda *arguments: heard.put_nowait(arguments[-1]))
+    async with asyncpg.create_pool(host=HERE, user="postgres", min_size=1, max_size=2) as pool:
+        await pool.execute("NOTIFY parcels, 'sent'")
+    assert await asyncio.wait_for(heard.get(), 60) == "sent"
+    await here.reset()
+
+
+def asyncpg_driver():
+    with asyncio.Runner() as runner:
+        here, there = (runner.run(asyncpg.connect(host=host, user="postgres")) for host in (HERE, THERE))
+        runner.run(asyncpg_tour(here))
+        done, refused = work("asyncpg_driver", lambda i: runner.run(here.execute("INSERT INTO parcel (id) VALUES ($1)", i)))
+        count = runner.run(there.fetchval("SELECT count(*) FROM parcel WHERE id >= 0"))
+        runner.run(here.close())
+        runner.run(there.close())
     assert done <= count <= done + len(refused), (done, count, refused)
     return f"{done} done, refused: {refused[:2]}"
 
@@ -128,6 +166,14 @@ def django_orm():
     from django.db.migrations.state import ProjectState
 
     call_command("migrate", verbosity=0)
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as fixture:
+        # The user comes before the group that it refers to.
+        fixture.write("""[{"model": "auth.user", "pk": 500, "fields": {"username": "loaded", "password": "!", "groups": [40]}},
+                          {"model": "auth.group", "pk": 40, "fields": {"name": "loaded"}}]""")
+        fixture.flush()
+        call_command("loaddata", fixture.name, verbosity=0)
+    assert User.objects.get(groups__name="loaded").pk == 500
+    assert Group.objects.create(name="after loaddata").pk == 41
     state, price = ProjectState(), models.DecimalField(max_digits=8, decimal_places=2, default=0)
     for operation in [
         migrations.CreateModel("Item", [("id", models.BigAutoField(primary_key=True)), ("name", models.CharField(max_length=20, null=True)),
