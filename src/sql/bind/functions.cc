@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/binding_scope.h"
@@ -203,12 +204,11 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
 
 SqlStatus Binder::CheckFunction(const catalog::Function& function) {
   QueryLevel level;
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   Exprs arguments;
   for (const catalog::Argument& argument : function.arguments())
     arguments.push_back(Expr::Constant(argument.type(), Datum()));
   const auto bound = BindOwnQuery(function, std::move(arguments));
-  level_ = before;
   if (!bound) return std::unexpected(bound.error());
   return {};
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/plan/ordered.h"
 #include "sql/types/type.h"
 
@@ -283,7 +284,7 @@ SqlResult<PlanPtr> Binder::PlanOutput(PlanPtr plan, std::vector<Target> targets,
 SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& select,
                                      QueryLevel* outer) {
   QueryLevel level;
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   std::vector<Target> targets;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& column = query.columns[i];
@@ -306,7 +307,6 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
   if (outer != nullptr) level_ = outer;
   COT_TRY(BindLimit(select, &order, &query.captures));
   query.plan = PlanLimit(PlanSort(std::move(query.plan), order, true), order);
-  level_ = before;
   return query;
 }
 

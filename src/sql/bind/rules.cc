@@ -6,6 +6,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/bind/no_parameters.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/definitions.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
@@ -35,10 +36,9 @@ SqlResult<ExprPtr> BindContained(SessionState& session, Bind bind) {
 SqlResult<ExprPtr> Binder::BindAlone(const Node* expression, Oid type) {
   COT_TRY(CheckQueryFields(*expression));
   QueryLevel level{.clause = "this expression"};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return Bind(expression); }));
   COT_TRY(RefuseParameters(*this));
-  level_ = before;
   if (type == 0) return Settle(std::move(value));
   return Coerce(std::move(value), type, -1, CastContext::kAssignment);
 }
@@ -75,11 +75,10 @@ SqlResult<PlanPtr> Binder::BindReading(const TablePtr& table, std::vector<int> c
 
 SqlResult<ExprPtr> Binder::BindDefault(const Node* expression, const catalog::Column& column) {
   QueryLevel level{.clause = "DEFAULT expressions"};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   COT_ASSIGN(ExprPtr value, BindContained(session_, [&] { return Bind(expression); }));
   COT_TRY(RefuseParameters(*this));
   if (HasSubquery(*value)) return Refuse("0A000", "cannot use subquery in DEFAULT expression");
-  level_ = before;
   return CoerceColumn(std::move(value), column);
 }
 

@@ -5,6 +5,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/column_name.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/plan/access.h"
@@ -199,7 +200,7 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
                                     std::span<const Oid> wanted) {
   const bool keeps_unknown = std::exchange(keeps_unknown_, false);
   QueryLevel level{.outer = outer, .shared = shared_};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   COT_ASSIGN(FromItemPtr from, BindFrom(COT_NODES(&select, from_clause)));
   const bool wrote = std::exchange(writes_, false);
   Exprs conditions;
@@ -249,7 +250,6 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   auto whole = std::make_shared<Level>();
   whole->inner = std::move(plan);
   whole->width = level.width;
-  level_ = before;
   return Query{.plan = std::move(whole),
                .columns = std::move(columns),
                .captures = std::move(level.captures)};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/parse/fields.h"
 #include "sql/types/type.h"
 
@@ -26,7 +27,7 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
                                     std::span<const Oid> wanted) {
   keeps_unknown_ = false;
   QueryLevel level{.outer = outer, .clause = "VALUES", .shared = shared_};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   auto values = std::make_shared<Values>();
   for (const Node* node : COT_NODES(&select, values_lists)) {
     Exprs row;
@@ -63,7 +64,6 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
   whole->width = level.width;
   out.plan = std::move(whole);
   out.captures = std::move(level.captures);
-  level_ = before;
   return OrderOutput(std::move(out), select, outer);
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/type.h"
@@ -47,7 +48,7 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   if (with == nullptr) return inner();
   const bool keeps_unknown = std::exchange(keeps_unknown_, false);
   SharedScope scope{.outer = shared_};
-  const SharedScope* const before = std::exchange(shared_, &scope);
+  const ScopedAssign current(shared_, &scope);
   auto plan = std::make_shared<With>();
   std::set<Place> captures;
   QueriesByName by_name;
@@ -80,7 +81,6 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   }
   keeps_unknown_ = keeps_unknown;
   COT_ASSIGN(Query out, inner());
-  shared_ = before;
   for (const SharedName& shared : scope.names) {
     // All parts of a statement see what was there before it [PG15 §7.8.4]; ours run one by one.
     if (shared.changes == 0 || reads_[shared.changes] <= 1) continue;
@@ -201,11 +201,12 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   SharedScope step{.outer = shared_, .names = {out}};
   step.names[0].in_step = true;
   step.names[0].sublinks = sublinks_;
-  const SharedScope* const before = std::exchange(shared_, &step);
-  const bool in_step = std::exchange(in_step_, true);
-  COT_ASSIGN(Query next, BindSelect(*select.rarg, outer, out.query->types));
-  shared_ = before;
-  in_step_ = in_step;
+  const auto bind_step = [&] {
+    const ScopedAssign current(shared_, &step);
+    const ScopedAssign in_step(in_step_, true);
+    return BindSelect(*select.rarg, outer, out.query->types);
+  };
+  COT_ASSIGN(Query next, bind_step());
   if (step.names[0].references == 0) return BindShared(query, outer, captures);  // a plain union
   if (select.n_sort_clause > 0 || select.limit_count != nullptr || select.limit_offset != nullptr ||
       select.n_locking_clause > 0) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
@@ -109,7 +110,7 @@ SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLeve
     COT_TRY(FillDefaults(plan.get()));
 
     QueryLevel level{.outer = outer};
-    QueryLevel* const before = std::exchange(level_, &level);
+    const ScopedAssign current(level_, &level);
     COT_TRY(EnterWritten(table, *insert.relation));
     if (insert.on_conflict_clause != nullptr)
       COT_TRY(BindConflict(*insert.on_conflict_clause, plan.get()));
@@ -120,7 +121,6 @@ SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLeve
     whole->inner = std::move(plan);
     whole->width = level.width;
     out.plan = std::move(whole);
-    level_ = before;
     return out;
   });
 }
@@ -166,7 +166,7 @@ SqlStatus Binder::BindSource(const PgQuery__InsertStmt& insert, Insert* plan, Qu
 SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer) {
   const Table& table = *plan->rules->table;
   QueryLevel level{.outer = outer, .clause = "VALUES"};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   auto values = std::make_shared<Values>();
   for (const Node* node : COT_NODES(insert.select_stmt->select_stmt, values_lists)) {
     const Nodes items = COT_NODES(node->list, items);
@@ -197,7 +197,6 @@ SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, Quer
   whole->inner = std::move(values);
   whole->width = level.width;
   plan->source = std::move(whole);
-  level_ = before;
   return {};
 }
 
@@ -337,7 +336,7 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   plan->counts = counts_;
   writes_ = false;  // until it is known whether its expressions write, too
   QueryLevel level{.outer = outer};
-  QueryLevel* const before = std::exchange(level_, &level);
+  const ScopedAssign current(level_, &level);
   COT_ASSIGN(FromItemPtr from, EnterWritten(table, name));
   plan->places = level.sources[0].places;
   plan->key_place = from->key_place = level.NewPlace();
@@ -376,7 +375,6 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   whole->inner = std::move(plan);
   whole->width = level.width;
   out.plan = std::move(whole);
-  level_ = before;
   return out;
 }
 
