@@ -112,6 +112,23 @@ def tables_and_events(demo):
     claim(json.loads(shown.out) == {"aisle": 1, "total": 3.75}, "follows both of its tables", shown)
     claim(demo.coterie("view", "get", "aisles", "2").code != 0, "and leaves nothing behind")
 
+    psql("CREATE TABLE fruit (id int PRIMARY KEY, item text, price int)")
+    made = demo.coterie("view", "create", "doubled", "--from", "postgres", "--as", "SELECT item, price * 2 AS twice FROM fruit")
+    claim(made.code == 0, "a view whose table will change", made)
+    stopped = lambda: demo.coterie("view", "show", "doubled", "--output", "json").json()[0]["stopped"]
+    has = lambda key: demo.coterie("view", "get", "doubled", key, "--after", "now", "--wait", "2")
+    psql("ALTER TABLE fruit RENAME COLUMN price TO cost", "INSERT INTO fruit VALUES (6, 'fig', 3)")
+    claim('"price"' in stopped() and "stopped: " in demo.coterie("view", "show", "doubled").out, "a view says which column it lacks", stopped())
+    claim('"price"' in (late := has("6")).err, "also to a reader that waits for it", late)
+    rebuilt = demo.coterie("view", "rebuild", "doubled", "--as", "SELECT item, cost * 2 AS twice FROM fruit")
+    claim(rebuilt.code == 0, "it is given the new name", rebuilt)
+    wait_for("and goes on", lambda: has("6").code == 0 and stopped() is None)
+    psql("ALTER TABLE fruit RENAME COLUMN id TO number", "INSERT INTO fruit VALUES (7, 'fig', 3)")
+    wait_for("a column that its SELECT does not name may be renamed", lambda: has("7").code == 0)
+    psql("ALTER TABLE fruit RENAME TO sales")
+    claim("'fruit' was renamed" in stopped(), "it says that its table is gone", stopped())
+    psql("ALTER TABLE sales RENAME TO fruit")
+
     wait_for("events can be kept", lambda: demo.coterie("keyspace", "create", "shop", "--model", "events").code == 0)
     opened = "events", "append", "shop", "account-7", "Opened", '{"by": "alice"}', "--id", "11111111-2222-4333-8444-000000000001"
     wait_for("Opened", lambda: demo.coterie(*opened).code == 0)

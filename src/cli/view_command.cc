@@ -49,6 +49,10 @@ void Print(const Json& view) {
   const std::string mode(view["mode"].Text());
   fmt::print("{} {}{}\n  {}\n", view["name"].Text(), view["state"].Text(),
              mode.empty() || mode == "async" ? "" : " (" + mode + ")", view["select"].Text());
+  if (!view["stopped"].IsNull()) {
+    fmt::print("  stopped: {}\n  Undo that change, or run `coterie view rebuild {} --as SELECT`.\n",
+               view["stopped"].Text(), view["name"].Text());
+  }
   for (const Json& one : view["from"].items()) {
     if (mode == "live") {
       fmt::print("  from {}, computed on each read\n", one["keyspace"].Text());

@@ -92,14 +92,15 @@ Result<node::ViewNeed> NeedIn(std::string_view after, std::uint64_t cluster) {
 
 /// `keyspace` "": it is live, and has none.
 std::string JsonOf(const view::Definition& definition, const std::string& keyspace,
-                   std::string_view sources) {
+                   std::string_view sources, const std::string& stopped = "") {
   const bool built = keyspace.empty() || keyspace == definition.name();
   const auto mode = static_cast<std::size_t>(definition.mode());
   return fmt::format(
-      R"({{"name":{},"keyspace":{},"mode":"{}","state":"{}","select":{},"from":[{}]}})",
+      R"({{"name":{},"keyspace":{},"mode":"{}","state":"{}","select":{},"from":[{}],)"
+      R"("stopped":{}}})",
       Quote(definition.name()), keyspace.empty() ? "null" : Quote(keyspace),
       mode < std::size(kModes) ? kModes[mode] : "unknown", built ? "built" : "building",
-      Quote(definition.select()), sources);
+      Quote(definition.select()), sources, stopped.empty() ? "null" : Quote(stopped));
 }
 
 std::string LiveJson(const view::Definition& definition) {
@@ -124,7 +125,8 @@ Task<std::string> ViewJson(node::ViewHost host, const node::ViewState* view, std
         sources.empty() ? "" : ",", Quote(definition.from(static_cast<int>(i))), one.at(), behind,
         one.changes(), one.failed(), one.failure().empty() ? "null" : Quote(one.failure()));
   }
-  co_return JsonOf(definition, keyspace, sources);
+  const Result<std::string> stopped = co_await sql::WhyViewStopped(host, definition);
+  co_return JsonOf(definition, keyspace, sources, stopped.value_or(""));
 }
 
 /// The view of that name and what is being built in its place, whichever there are.
@@ -226,8 +228,13 @@ Task<Status> Await(ViewsHost* host, std::string name, std::string query) {
       std::min(Number(Parameter(query, "wait_ms")).value_or(kWaitUsualMs), kWaitMaxMs));
   COT_CO_ASSIGN(node::ViewNeed need, NeedIn(*after, host->cluster));
   const Instant began = views.world->Now();
-  Status there = co_await node::AwaitView(views, std::move(name), std::move(need), began + wait);
+  Status there = co_await node::AwaitView(views, name, std::move(need), began + wait);
   host->deadline += views.world->Now() - began;
+  if (there || there.error().code != errors::kViewBehind) co_return there;
+  auto view = co_await node::FindView(views, std::move(name), host->deadline);
+  if (!view) co_return there;
+  const Result<std::string> why = co_await sql::WhyViewStopped(views, std::move(view->definition));
+  if (why && !why->empty()) there.error().message += fmt::format(" It has stopped: {}.", *why);
   co_return there;
 }
 

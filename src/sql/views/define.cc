@@ -196,4 +196,21 @@ Task<Result<Definition>> RedefineView(node::ViewHost host, Definition definition
   co_return definition;
 }
 
+Task<Result<std::string>> WhyViewStopped(node::ViewHost host, Definition definition) {
+  if (definition.rows() != Definition::TABLE) co_return "";
+  std::vector<Definition*> tables(1, &definition);
+  if (definition.has_joined()) tables.push_back(definition.mutable_joined());
+  for (Definition* const table : tables) {
+    COT_CO_ASSIGN(const bool there, co_await LookUpColumns(host, &definition.from(0), table));
+    if (!there) co_return fmt::format("table '{}' was renamed or dropped", table->table());
+  }
+  const Result<Definition> redefined = co_await RedefineView(host, definition);
+  if (redefined) co_return "";
+  const ErrorCode code = redefined.error().code;
+  if (code != ErrorCode::kInvalidArgument && code != ErrorCode::kUnimplemented) {
+    co_return std::unexpected(redefined.error());
+  }
+  co_return "its SELECT no longer fits the table: " + redefined.error().message;
+}
+
 }  // namespace coterie::sql

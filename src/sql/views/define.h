@@ -18,4 +18,7 @@ runtime::Task<Result<view::Definition>> DefineView(node::ViewHost host, std::str
 runtime::Task<Result<view::Definition>> RedefineView(node::ViewHost host,
                                                      view::Definition definition);
 
+/// Why the view cannot follow its tables as they are now; "" if it can. Errors: those of a read.
+runtime::Task<Result<std::string>> WhyViewStopped(node::ViewHost host, view::Definition definition);
+
 }  // namespace coterie::sql
