@@ -8,7 +8,7 @@ coterie_library(coterie_cli
           fault_plan.cc group_command.cc import_command.cc import_etcd.cc json.cc keyspace_command.cc keyspace_judge.cc keyspace_request.cc
           keyspace_text.cc keyspace_view.cc kv_command.cc latency_histogram.cc log_line.cc member_answers.cc node_command.cc node_view.cc
           output_format.cc primary_judge.cc process.cc process_notify.cc process_terminal.cc queue_command.cc events_command.cc raft_judge.cc
-          rdb_file.cc recover_command.cc redis_changes.cc redis_follow.cc redis_import.cc redis_source.cc redis_target.cc resolve_url.cc s3_place.cc s3_requests.cc saga_command.cc settings.cc
+          rdb_file.cc recover_command.cc redis_changes.cc redis_follow.cc redis_import.cc redis_source.cc redis_stream_commands.cc redis_target.cc s3_place.cc s3_requests.cc saga_command.cc settings.cc
           settings_command.cc settings_view.cc shard_command.cc status_command.cc stream_command.cc toml_file.cc txn_command.cc
           user_command.cc version.cc view_command.cc yaml.cc debug_command.cc command_groups.cc command_help.cc
   DEPS coterie_base coterie_storage coterie_keyspace coterie_replication_primary coterie_net coterie_security coterie_runtime_real

@@ -23,6 +23,8 @@ namespace {
 
 struct ImportOptions {
   std::string source;
+  bool source_tls = false;
+  std::string source_certs;
   ImportSpec spec;
   FollowSpec follow;
   std::vector<std::string> to = {"127.0.0.1:6379"};
@@ -66,6 +68,20 @@ void TellProgress(runtime::World& world, ImportOptions& options) {
   };
 }
 
+Status LoadSourceTls(runtime::RealWorld& world, const ImportOptions& options,
+                     RedisSource::Login& login) {
+  using security::Credentials;
+  if (!options.source_certs.empty()) {
+    auto load = Credentials::Load(&world, {.certs = options.source_certs}, security::Role::kClient);
+    COT_ASSIGN(login.tls, runtime::BlockOn(world, std::move(load)));
+  } else if (options.source_tls) {
+    COT_ASSIGN(login.tls, Credentials::ForServices(world, ""));
+  }
+  COT_ASSIGN(const runtime::Address named, runtime::ParseAddress(options.source));
+  login.tls_host = named.host;
+  return Ok();
+}
+
 /// A file, or else a running server.
 Result<ImportResult> ImportFrom(runtime::RealWorld& world, const ImportOptions& options) {
   const Result<bool> file = runtime::BlockOn(world, world.disk().Exists(options.source));
@@ -75,6 +91,7 @@ Result<ImportResult> ImportFrom(runtime::RealWorld& world, const ImportOptions& 
   Result<runtime::Address> from = ResolveEndpoint(options.source);
   if (!from) return std::unexpected(std::move(from.error()));
   follow.from.at = std::move(*from);
+  COT_TRY(LoadSourceTls(world, options, follow.from));
   follow.from.password = Environment("REDISCLI_AUTH").value_or("");
   return runtime::BlockOn(world, ImportRedisServer(&world, options.spec, std::move(follow)));
 }
@@ -119,7 +136,7 @@ void AddImport(Command& app, Run& run) {
   command->RequireSubcommand();
   AddImportEtcd(*command, run);
   Command* redis = command->AddSubcommand(
-      "redis", "Import an RDB file of Redis 6.0 to 7.4, or a running Redis server.");
+      "redis", "Import an RDB file or a running server of Redis 6 to 8 or Valkey.");
   const auto options = std::make_shared<ImportOptions>();
   redis
       ->AddOption(
@@ -129,6 +146,13 @@ void AddImport(Command& app, Run& run) {
   redis->AddFlag("--follow", options->follow.follow,
                  "keep replicating the server's changes until interrupted");
   redis->AddOption("--source-user", options->follow.from.user, "user name on the source server");
+  redis->AddFlag("--source-tls", options->source_tls,
+                 "connect to the source server with TLS, trusting the system's CAs");
+  redis
+      ->AddOption("--source-certs", options->source_certs,
+                  "connect to the source server with TLS; the directory has ca.crt and, for a "
+                  "client certificate, tls.crt and tls.key")
+      ->TypeName("DIRECTORY");
   redis
       ->AddOption("--scratch", options->follow.directory,
                   "directory for a temporary copy of the server's RDB file")

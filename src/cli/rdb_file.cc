@@ -1,12 +1,10 @@
 #include "cli/rdb_file.h"
 
-#include <algorithm>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include "door/redis/rdb/input.h"
-#include "door/redis/rdb/types.h"
 
 namespace coterie::cli {
 namespace {
@@ -17,6 +15,7 @@ namespace rdb = door::redis::rdb;
 enum : std::uint8_t {
   kSlotInfo = 244,
   kLibrary = 245,
+  kModuleAuxiliary = 247,
   kIdle = 248,
   kFrequency = 249,
   kAuxiliary = 250,
@@ -27,19 +26,34 @@ enum : std::uint8_t {
   kEnd = 255,
 };
 
-/// Not those of modules, zipmaps, and what only candidates for the release of 7.4 wrote.
-bool IsRead(std::uint8_t type) {
-  constexpr std::uint8_t kOthers[] = {6, 7, 9, 22, 23};
-  return type <= static_cast<std::uint8_t>(rdb::Type::kExpiringHashListpack) &&
-         std::ranges::find(kOthers, type) == std::end(kOthers);
+/// What the compressed parts of one value may expand to.
+constexpr std::size_t kExpandedBytesMax = std::size_t{4} << 30;
+
+/// A module's own state, which is no key. Redis 8 loads modules by default, and they write this
+/// even if they are not used. Each item has a tag.
+void SkipModuleAuxiliary(rdb::Input& in) {
+  enum Tag : std::uint8_t { kLast, kSigned, kUnsigned, kFloat, kDouble, kString };
+  in.Length();  // the module's id
+  for (std::uint64_t tag = in.Length(); tag != kLast; tag = in.Length()) {
+    if (tag == kSigned || tag == kUnsigned) {
+      in.Length();
+    } else if (tag == kFloat || tag == kDouble) {
+      in.Take(tag == kFloat ? 4 : 8);
+    } else if (tag == kString) {
+      in.String();
+    } else {
+      in.Refuse();
+    }
+  }
 }
 
 /// The value behind a key, `at` its first byte; nullopt: it is damaged, or not all there.
-std::optional<rdb::Value> TakeValue(std::uint8_t type, std::string& bytes, std::size_t& at) {
+std::optional<rdb::Value> TakeValue(std::uint8_t type, std::string& bytes, std::size_t& at,
+                                    rdb::Dialect dialect) {
   // Decode wants the type right in front: in the place of the key's last byte, which is copied.
   const char last = std::exchange(bytes[at - 1], static_cast<char>(type));
   std::string_view rest = std::string_view(bytes).substr(at - 1);
-  auto value = rdb::Decode(rest);
+  auto value = rdb::Decode(rest, dialect, kExpandedBytesMax);
   const std::size_t size = rest.size();
   bytes[at - 1] = last;
   if (value) at = bytes.size() - size;
@@ -49,18 +63,20 @@ std::optional<rdb::Value> TakeValue(std::uint8_t type, std::string& bytes, std::
 }  // namespace
 
 int RdbVersionOf(std::string_view head) {
-  constexpr std::string_view kMagic = "REDIS";
-  if (head.size() != kRdbHeadBytes || !head.starts_with(kMagic)) return 0;
+  const bool valkey = head.starts_with("VALKEY");
+  const std::string_view magic = valkey ? "VALKEY" : "REDIS";
+  if (head.size() != kRdbHeadBytes || !head.starts_with(magic)) return 0;
   int version = 0;
-  for (const char digit : head.substr(kMagic.size())) {
+  for (const char digit : head.substr(magic.size())) {
     if (digit < '0' || digit > '9') return 0;
     version = 10 * version + (digit - '0');
   }
-  return version <= int{rdb::kNewestVersion} ? version : 0;
+  const auto dialect = rdb::DialectOfVersion(static_cast<std::uint64_t>(version));
+  return dialect == (valkey ? rdb::Dialect::kValkey : rdb::Dialect::kRedis) ? version : 0;
 }
 
-RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
-                   RdbRecord& record) {
+RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database, RdbRecord& record,
+                   rdb::Dialect dialect) {
   record = {};
   std::uint64_t selected = database;
   rdb::Input in(std::string_view(bytes).substr(at));
@@ -81,6 +97,9 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
       case kAuxiliary:
         in.String();
         in.String();
+        continue;
+      case kModuleAuxiliary:
+        SkipModuleAuxiliary(in);
         continue;
       case kSlotInfo:
         for (int i = 0; i < 3; ++i) in.Length();
@@ -106,11 +125,11 @@ RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database,
       default:
         break;
     }
-    if (!IsRead(type)) return RdbStep::kUnsupported;
+    if (!rdb::IsKnownType(type, dialect)) return RdbStep::kUnsupported;
     record.key = in.String();
     if (in.damaged()) break;
     std::size_t value_at = bytes.size() - in.rest().size();
-    auto value = TakeValue(type, bytes, value_at);
+    auto value = TakeValue(type, bytes, value_at, dialect);
     if (!value) break;
     record.value = std::move(*value);
     record.database = database = selected;

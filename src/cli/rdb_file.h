@@ -9,7 +9,7 @@
 
 namespace coterie::cli {
 
-/// One thing that a Redis file holds [RDB versions 6 to 11].
+/// One thing that a Redis file holds [RDB versions 6 to 14, 80 and 81].
 struct RdbRecord {
   std::uint64_t database = 0;
   std::string key;
@@ -27,9 +27,10 @@ enum class RdbStep : std::uint8_t {
 
 /// Takes the next record from `bytes` at `at`, which goes behind it. `database` is the one that was
 /// selected last. Total on any input. Bytes before `at` may have changed.
-RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database, RdbRecord& record);
+RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database, RdbRecord& record,
+                   door::redis::rdb::Dialect dialect = door::redis::rdb::Dialect::kRedis);
 
-/// "REDIS0009" and its like.
+/// "REDIS0009" or "VALKEY080".
 inline constexpr std::size_t kRdbHeadBytes = 9;
 inline constexpr std::size_t kRdbSumBytes = 8;
 /// The version; 0: it is no such file, or a newer one.

@@ -69,7 +69,10 @@ TEST(RdbFile, RecordsAreTakenOneByOne) {
 TEST(RdbFile, VersionsAreKnown) {
   EXPECT_EQ(RdbVersionOf("REDIS0009"), 9);
   EXPECT_EQ(RdbVersionOf("REDIS0012"), 12);
-  EXPECT_EQ(RdbVersionOf("REDIS0013"), 0);
+  EXPECT_EQ(RdbVersionOf("REDIS0014"), 14);
+  EXPECT_EQ(RdbVersionOf("REDIS0015"), 0);
+  EXPECT_EQ(RdbVersionOf("VALKEY080"), 80);
+  EXPECT_EQ(RdbVersionOf("REDIS0080"), 0);
   EXPECT_EQ(RdbVersionOf("RADIS0009"), 0);
   EXPECT_EQ(RdbVersionOf("REDIS00"), 0);
   std::string module = "\x07\x01k";

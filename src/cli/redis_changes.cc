@@ -30,6 +30,11 @@ std::vector<std::string> WrittenKeys(std::string_view name, const std::vector<st
   std::vector<std::string> keys;
   if (IsAnyOf(name, {"mset", "msetnx"})) {
     for (std::size_t i = 1; i < words.size(); i += 2) keys.push_back(words[i]);
+  } else if (name == "msetex") {
+    std::size_t count = 0;
+    std::from_chars(words[1].data(), words[1].data() + words[1].size(), count);
+    for (std::size_t i = 2; i < words.size() && keys.size() < count; i += 2)
+      keys.push_back(words[i]);
   } else if (IsAnyOf(name, {"sort", "georadius", "georadiusbymember"})) {
     for (std::size_t i = 2; i + 1 < words.size(); ++i) {
       if (IsAnyOf(LowerCase(words[i]), {"store", "storedist"})) keys.push_back(words[i + 1]);
@@ -52,12 +57,22 @@ std::uint64_t DeadlineOf(std::string_view form, std::string_view amount, std::ui
   return 0;
 }
 
+/// Whether the target refused a command or an option that Redis 8 or Valkey added. Its effect is
+/// copied from the server instead.
+bool IsNewerThanTarget(std::string_view name, const RedisChange& change) {
+  return change.error.starts_with("-ERR ") &&
+         IsAnyOf(name, {"bitop", "hgetdel", "hgetex", "hsetex", "msetex", "set", "xackdel", "xadd",
+                        "xdelex", "xnack", "xtrim"});
+}
+
 }  // namespace
 
 Status ChangeSelection::Add(std::span<const std::string_view> words) {
   const std::string name = LowerCase(words.empty() ? "" : words.front());
   // Messages reach the subscribers of the server that they were sent to.
   if (IsAnyOf(name, {"", "ping", "replconf", "publish", "spublish"})) return Ok();
+  // These only concern XADD IDMP, which the target does not have.
+  if (IsAnyOf(name, {"xcfgset", "xidmprecord"})) return Ok();
   if (name == "select" && words.size() == 2) {
     selected_ = words[1] == wanted_;
   } else if (name == "multi" || name == "exec") {
@@ -132,7 +147,8 @@ bool StaleKeys::Observe(const RedisChange& change, std::uint64_t now_ms, std::ui
     return MayBeWrong(word, now_ms + skew_ms);
   };
   const bool deletes = name == "del" || name == "unlink";
-  const bool suspect = change.recopy || (!deletes && std::ranges::any_of(arguments, may_be_wrong));
+  const bool suspect = change.recopy || IsNewerThanTarget(name, change) ||
+                       (!deletes && std::ranges::any_of(arguments, may_be_wrong));
   UpdateDeadlines(name, change.words, now_ms);
   if (!suspect) return false;
   const std::vector<std::string> written = WrittenKeys(name, change.words);

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cli/rdb_file.h"
+#include "cli/redis_stream_commands.h"
 #include "cli/redis_target.h"
 #include "runtime/disk.h"
 
@@ -50,6 +51,15 @@ void AddElements(Batch& batch, std::string_view command, const std::string& key,
   }
 }
 
+/// What RESTORE would write for the stream.
+std::size_t RecordsIn(const door::redis::rdb::Stream& stream) {
+  std::size_t records = stream.entries.size() + stream.groups.size();
+  for (const auto& group : stream.groups) {
+    for (const auto& consumer : group.consumers) records += 1 + consumer.pending.size();
+  }
+  return records;
+}
+
 void AddValue(Batch& batch, const RdbRecord& record) {
   const Value& value = record.value;
   const std::string expires = std::to_string(record.expires_at_ms);
@@ -59,12 +69,18 @@ void AddValue(Batch& batch, const RdbRecord& record) {
     if (ends) words.insert(words.end(), {"PXAT", expires});
     return batch.Add(record.key, words);
   }
-  if (value.type == Value::Type::kStream) {
+  if (value.type == Value::Type::kStream && RecordsIn(value.stream) <= kPartElements) {
     const std::string payload = door::redis::rdb::Seal(door::redis::rdb::Encode(value));
-    return batch.Add(record.key, {"RESTORE", record.key, expires, payload, "REPLACE", "ABSTTL"});
+    if (payload.size() <= kPartBytes) {
+      return batch.Add(record.key, {"RESTORE", record.key, expires, payload, "REPLACE", "ABSTTL"});
+    }
   }
   batch.Add(record.key, {"DEL", record.key});
-  if (value.type == Value::Type::kSortedSet) {
+  if (value.type == Value::Type::kStream) {
+    EmitStreamCommands(record.key, value.stream, [&](const std::vector<std::string_view>& words) {
+      batch.Add(record.key, words);
+    });
+  } else if (value.type == Value::Type::kSortedSet) {
     std::vector<std::string> words;
     for (const auto& [member, score] : value.scored) {
       words.push_back(fmt::format("{:.17g}", score));
@@ -97,11 +113,12 @@ Task<Status> Send(RedisTarget* target, Batch* batch, ImportResult* result) {
   co_return Ok();
 }
 
-/// Errors: kMalformed.
-Task<Status> Prove(runtime::File* file, std::uint64_t size) {
+/// Checks the header and the checksum. Errors: kMalformed.
+Task<Result<door::redis::rdb::Dialect>> Prove(runtime::File* file, std::uint64_t size) {
   COT_CO_ASSIGN(const std::string head, co_await file->Read(0, kRdbHeadBytes));
   if (RdbVersionOf(head) == 0 || size < kRdbHeadBytes + 1 + kRdbSumBytes)
-    co_return Fail(ErrorCode::kMalformed, "The file is not an RDB file of Redis 7.4 or older.");
+    co_return Fail(ErrorCode::kMalformed,
+                   "The file is not an RDB file of Redis up to 8.8 or Valkey up to 9.");
   const std::uint64_t end = size - kRdbSumBytes;
   std::uint64_t sum = 0;
   for (std::uint64_t at = 0; at < end;) {
@@ -120,7 +137,7 @@ Task<Status> Prove(runtime::File* file, std::uint64_t size) {
   if (expected != 0 && expected != sum)
     co_return Fail(ErrorCode::kMalformed,
                    "The file is damaged or truncated: its checksum is wrong.");
-  co_return Ok();
+  co_return *door::redis::rdb::DialectOfVersion(static_cast<std::uint64_t>(RdbVersionOf(head)));
 }
 
 }  // namespace
@@ -147,7 +164,7 @@ Task<Result<ImportResult>> ImportRedisFile(runtime::World* world, ImportSpec spe
   COT_CO_ASSIGN(const std::unique_ptr<runtime::File> file,
                 co_await world->disk().Open(spec.file, runtime::Disk::Mode::kOpenExisting));
   COT_CO_ASSIGN(const std::uint64_t size, co_await file->Size());
-  COT_CO_TRY(co_await Prove(file.get(), size));
+  COT_CO_ASSIGN(const auto dialect, co_await Prove(file.get(), size));
   ImportResult result;
   RedisTarget target(world, spec.to, spec.certs, spec.keyspace);
   Batch batch;
@@ -156,12 +173,12 @@ Task<Result<ImportResult>> ImportRedisFile(runtime::World* world, ImportSpec spe
   std::uint64_t read = kRdbHeadBytes, database = 0;
   RdbRecord record;
   for (;;) {
-    const RdbStep step = TakeRecord(window, at, database, record);
+    const RdbStep step = TakeRecord(window, at, database, record, dialect);
     if (step == RdbStep::kEnd) break;
     const std::uint64_t place = read - (window.size() - at);
     if (step == RdbStep::kUnsupported)
       co_return Fail(ErrorCode::kUnimplemented,
-                     fmt::format("Unsupported value at byte {}, from a module or a newer Redis. "
+                     fmt::format("Unsupported value at byte {}, from a module or of a newer type. "
                                  "The keys before it were imported.",
                                  place));
     if (step == RdbStep::kMore) {

@@ -59,8 +59,9 @@ Result<RedisSource::Dump> ParseDump(const std::vector<std::string_view>& replies
       dump.missing.push_back(keys[i]);
       continue;
     }
-    std::optional<std::string_view> encoded = rdb::Open(BulkContent(reply[0]));
-    std::optional<rdb::Value> value = encoded ? rdb::Decode(*encoded) : std::nullopt;
+    rdb::Dialect dialect{};
+    std::optional<std::string_view> encoded = rdb::Open(BulkContent(reply[0]), &dialect);
+    std::optional<rdb::Value> value = encoded ? rdb::Decode(*encoded, dialect) : std::nullopt;
     if (!value) {
       return Fail(
           ErrorCode::kUnimplemented,
@@ -127,7 +128,8 @@ Task<Result<std::vector<std::string>>> RedisSource::Connection::Exchange(std::st
 
 Task<Result<RedisSource::Connection>> RedisSource::Connect() {
   Connection made;
-  COT_CO_ASSIGN(made.stream, co_await world_->network().Connect(login_.at, Duration(5s)));
+  COT_CO_ASSIGN(made.stream, co_await security::Connect(world_, login_.at, Duration(5s),
+                                                        login_.tls.get(), {}, login_.tls_host));
   if (!login_.password.empty()) {
     std::vector<std::string_view> words = {"AUTH", login_.password};
     if (!login_.user.empty()) words.insert(words.begin() + 1, login_.user);
@@ -138,6 +140,9 @@ Task<Result<RedisSource::Connection>> RedisSource::Connect() {
   COT_CO_ASSIGN(const std::string answer, co_await made.Ask({"REPLCONF", "capa", "psync2"}));
   if (answer.starts_with("-NOAUTH") || answer.starts_with("-NOPERM"))
     co_return Fail(ErrorCode::kPermissionDenied, answer);
+  // Valkey sends no expiring hash fields to a replica that does not claim version 9. Redis responds
+  // with an error, which does not matter.
+  COT_CO_TRY(co_await made.Ask({"REPLCONF", "version", "9.0.0"}));
   co_return made;
 }
 

@@ -16,6 +16,7 @@
 #include "runtime/sync.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
+#include "security/credentials.h"
 
 namespace coterie::cli {
 
@@ -28,6 +29,8 @@ class RedisSource {
     runtime::Address at;
     std::string user;  ///< "": the default one
     std::string password;
+    std::shared_ptr<security::Credentials> tls;  ///< null: plain text
+    std::string tls_host;  ///< the name or address that the certificate must have
   };
   /// Changes of so many bytes wait; then the server has to keep them.
   static constexpr std::size_t kPendingBytesMax = 1u << 30;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -15,7 +16,8 @@ namespace {
 
 using runtime::Task;
 
-constexpr Duration kPatience = 20s;  // for the replies to what is sent together
+constexpr Duration kPatience = 20s;  // for the replies to one slice
+constexpr std::size_t kSliceBytes = 256u << 10;
 constexpr Duration kPause = 1s;
 constexpr int kTriesMax = 60;
 
@@ -66,12 +68,25 @@ bool MayPass(std::string_view reply) {
 
 Task<Result<std::vector<std::string>>> RedisTarget::Ask(std::string commands, std::size_t replies) {
   if (stream_ == nullptr) COT_CO_TRY(co_await Connect());
-  std::optional<Result<std::vector<std::string>>> got = co_await runtime::WithDeadline(
-      world_->executor(), Exchange(std::move(commands), replies), world_->Now() + kPatience);
-  if (got && *got) co_return std::move(*got);
-  stream_.reset();
-  if (got) co_return std::move(*got);
-  co_return Fail(ErrorCode::kTimedOut, "The node did not respond.");
+  std::vector<std::string> all;
+  // The commands of a large key go in slices, so that the timeout does not limit its size.
+  for (std::size_t at = 0; all.size() < replies;) {
+    const std::size_t begin = at;
+    std::size_t count = 0;
+    for (; all.size() + count < replies && at - begin < kSliceBytes; ++count) {
+      at = ReplyEnd(commands, at);
+    }
+    std::optional<Result<std::vector<std::string>>> got = co_await runtime::WithDeadline(
+        world_->executor(), Exchange(commands.substr(begin, at - begin), count),
+        world_->Now() + kPatience);
+    if (!got || !*got) {
+      stream_.reset();
+      if (got) co_return std::move(*got);
+      co_return Fail(ErrorCode::kTimedOut, "The node did not respond.");
+    }
+    std::ranges::move(**got, std::back_inserter(all));
+  }
+  co_return all;
 }
 
 Task<Result<std::vector<std::string>>> RedisTarget::AskForGood(std::string commands,

@@ -17,7 +17,6 @@
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
 #include "cli/process.h"
-#include "cli/resolve_url.h"
 #include "cli/yaml.h"
 #include "security/base64.h"
 
@@ -122,7 +121,7 @@ Status ReadProtoset(const std::string& protoset, std::string& definition) {
   return Ok();
 }
 
-/// YAML becomes JSON, and names of machines in URLs become addresses.
+/// YAML becomes JSON, and protoset files are included.
 Status ResolveSteps(std::string& definition) {
   const std::size_t first = definition.find_first_not_of(" \t\r\n");
   if (first != std::string::npos && definition[first] != '{') {
@@ -132,8 +131,6 @@ Status ResolveSteps(std::string& definition) {
   COT_ASSIGN(const Json parsed, Json::Parse(definition));
   for (const Json& step : parsed["steps"].items()) {
     for (const Json* const call : {&step, &step["compensate"], &step["probe"]}) {
-      COT_TRY(ResolveUrl((*call)["http"]["url"].Text(), definition));
-      COT_TRY(ResolveUrl((*call)["grpc"]["url"].Text(), definition));
       COT_TRY(ReadProtoset((*call)["grpc"]["protoset"].Text(), definition));
     }
   }

@@ -14,7 +14,6 @@
 #include "cli/keyspace_request.h"
 #include "cli/operator_commands.h"
 #include "cli/output_format.h"
-#include "cli/resolve_url.h"
 #include "security/scram.h"
 
 namespace coterie::cli {
@@ -25,14 +24,6 @@ struct TxnOptions : KeyspaceRequest {
   std::string file;
   bool ended = false;
 };
-
-Status ResolveParticipants(std::string& request) {
-  COT_ASSIGN(const Json document, Json::Parse(request));
-  for (const Json& participant : document["participants"].items()) {
-    COT_TRY(ResolveUrl(participant["url"].Text(), request));
-  }
-  return Ok();
-}
 
 AdminRequest RequestAbout(const TxnOptions& options, std::string method, std::string body = {}) {
   std::string path = fmt::format("/keyspaces/{}/transactions", options.keyspace);
@@ -69,8 +60,8 @@ int Begin(TxnOptions options) {
   if (options.id.empty()) options.id = NewTransactionId();
   Result<std::string> request = ReadDefinitionFile(options.file);
   if (!request) return Complain(request.error());
-  const Status resolved = ResolveParticipants(*request);
-  if (!resolved) return Complain(InFile(options.file, resolved.error()));
+  const Result<Json> parsed = Json::Parse(*request);
+  if (!parsed) return Complain(InFile(options.file, parsed.error()));
   const Result<Json> begun = AskCluster(
       options.cluster, RequestAbout(options, "POST", std::move(*request)), kChangePatience);
   if (begun) return Show(options, *begun);

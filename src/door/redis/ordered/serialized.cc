@@ -143,9 +143,10 @@ void Restore(const Call& call) {
   auto ttl = ParseInteger(call[2]);
   if (!ttl) return call.NotInteger();
   if (*ttl < 0) return call.reply.Error("ERR Invalid TTL value, must be >= 0");
-  auto payload = rdb::Open(call[3]);
+  rdb::Dialect dialect{};
+  auto payload = rdb::Open(call[3], &dialect);
   if (!payload) return call.reply.Error("ERR DUMP payload version or checksum are wrong");
-  const auto value = rdb::Decode(*payload);
+  const auto value = rdb::Decode(*payload, dialect);
   if (!value) return call.reply.Error("ERR Bad data format");
   call.reply.Ok();
   call.view.Remove(call[1]);

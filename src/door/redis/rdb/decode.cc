@@ -79,6 +79,17 @@ void ReadExpiringHash(Input& in, Value& value) {
   }
 }
 
+/// Field, value and deadline in turn; -1 is no deadline.
+void ReadValkeyExpiringHash(Input& in, Value& value) {
+  for (std::size_t left = in.Count(); left > 0 && !in.damaged(); --left) {
+    value.elements.push_back(in.String());
+    value.elements.push_back(in.String());
+    const auto at_ms = static_cast<std::int64_t>(in.LittleEndian(8));
+    value.deadlines.push_back(
+        at_ms == -1 ? 0 : static_cast<std::uint64_t>(std::max<std::int64_t>(at_ms, 1)));
+  }
+}
+
 /// Behind the first of all deadlines: field, value and deadline in turn.
 void ReadExpiringPiece(Input& in, Value& value) {
   in.LittleEndian(8);
@@ -167,12 +178,13 @@ void Read(Input& in, Type type, Value& value) {
       break;
     case Type::kExpiringHash:
       is(Value::Type::kHash);
-      ReadExpiringHash(in, value);
-      break;
+      return ReadExpiringHash(in, value);
+    case Type::kValkeyExpiringHash:
+      is(Value::Type::kHash);
+      return ReadValkeyExpiringHash(in, value);
     case Type::kExpiringHashListpack:
       is(Value::Type::kHash);
-      ReadExpiringPiece(in, value);
-      break;
+      return ReadExpiringPiece(in, value);
     case Type::kHashZiplist:
     case Type::kHashListpack:
       is(Value::Type::kHash);
@@ -191,6 +203,8 @@ void Read(Input& in, Type type, Value& value) {
     case Type::kStream:
     case Type::kStream2:
     case Type::kStream3:
+    case Type::kStream4:
+    case Type::kStream5:
       is(Value::Type::kStream);
       ReadStream(in, type, value.stream);
       break;
@@ -201,11 +215,26 @@ void Read(Input& in, Type type, Value& value) {
 
 }  // namespace
 
-std::optional<Value> Decode(std::string_view& in) {
-  Input input(in);
+std::optional<Dialect> DialectOfVersion(std::uint64_t version) {
+  if (version <= 14) return Dialect::kRedis;
+  if (version == 80 || version == 81) return Dialect::kValkey;
+  return std::nullopt;
+}
+
+bool IsKnownType(std::uint8_t type, Dialect dialect) {
+  if (type >= 6 && type <= 9) return false;  // modules and zipmaps
+  const auto known = static_cast<Type>(type);
+  if (dialect == Dialect::kValkey) return known <= Type::kValkeyExpiringHash;
+  // Only release candidates of Redis 7.4 wrote the two types between these.
+  return known <= Type::kStream3 || (known >= Type::kExpiringHash && known <= Type::kStream5);
+}
+
+std::optional<Value> Decode(std::string_view& in, Dialect dialect, std::size_t bytes_max) {
+  Input input(in, bytes_max);
   Value value;
-  const auto type = static_cast<Type>(input.Byte());
-  Read(input, type, value);
+  const std::uint8_t type = input.Byte();
+  if (!IsKnownType(type, dialect)) return std::nullopt;
+  Read(input, static_cast<Type>(type), value);
   if (input.damaged() || !IsSound(value)) return std::nullopt;
   in = input.rest();
   return value;

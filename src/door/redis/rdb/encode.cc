@@ -224,19 +224,21 @@ std::uint64_t Crc64(std::string_view bytes, std::uint64_t seed) {
 std::string Seal(std::string value) {
   Output end;
   const bool newer = value.starts_with(static_cast<char>(Type::kExpiringHash));
-  end.Fixed(newer ? kNewestVersion : kVersion, 2);
+  end.Fixed(newer ? kFieldExpiryVersion : kVersion, 2);
   value += end.Take();
   end.Fixed(Crc64(value), 8);
   return value + end.Take();
 }
 
-std::optional<std::string_view> Open(std::string_view sealed) {
+std::optional<std::string_view> Open(std::string_view sealed, Dialect* dialect) {
   constexpr std::size_t kVersionBytes = 2, kSumBytes = 8;
   if (sealed.size() < kVersionBytes + kSumBytes) return std::nullopt;
   const std::string_view summed = sealed.substr(0, sealed.size() - kSumBytes);
   Input sum(sealed.substr(summed.size()));
   Input version(summed.substr(summed.size() - kVersionBytes));
-  if (version.LittleEndian(kVersionBytes) > kNewestVersion) return std::nullopt;
+  const std::optional<Dialect> known = DialectOfVersion(version.LittleEndian(kVersionBytes));
+  if (!known) return std::nullopt;
+  if (dialect != nullptr) *dialect = *known;
   if (sum.LittleEndian(kSumBytes) != Crc64(summed)) return std::nullopt;
   return summed.substr(0, summed.size() - kVersionBytes);
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "door/redis/rdb/value.h"
-
 namespace coterie::door::redis::rdb {
 namespace {
 
@@ -77,8 +75,8 @@ std::size_t Input::Count() {
 std::string Input::Compressed() {
   const std::uint64_t compressed = Length(), size = Length();
   const std::string_view bytes = Take(compressed);
-  made_ += std::min<std::uint64_t>(size, kValueBytesMax + 1);
-  if (made_ <= kValueBytesMax) {
+  made_ += std::min<std::uint64_t>(size, made_max_ + 1);
+  if (made_ <= made_max_) {
     auto text = Decompress(bytes, size);
     if (text) return std::move(*text);
   }

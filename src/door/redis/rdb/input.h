@@ -7,12 +7,16 @@
 #include <string_view>
 #include <vector>
 
+#include "door/redis/rdb/value.h"
+
 namespace coterie::door::redis::rdb {
 
 /// Reads the parts of a value. After the first one that is damaged all are empty, and `damaged`.
 class Input {
  public:
-  explicit Input(std::string_view bytes) : rest_(bytes) {}
+  /// `made_max` bounds what compressed strings may expand to.
+  explicit Input(std::string_view bytes, std::size_t made_max = kValueBytesMax)
+      : rest_(bytes), made_max_(made_max) {}
 
   bool damaged() const { return damaged_; }
   /// The value cannot be right.
@@ -38,6 +42,7 @@ class Input {
   std::uint64_t LengthBehind(std::uint8_t head);
 
   std::string_view rest_;
+  std::size_t made_max_;
   bool damaged_ = false;
   std::size_t made_ = 0;  ///< bytes out of compressed ones
 };

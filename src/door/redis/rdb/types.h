@@ -6,8 +6,8 @@ namespace coterie::door::redis::rdb {
 
 /// The version of what is written; what is read may be as old as any.
 inline constexpr std::uint64_t kVersion = 10;
-/// Of Redis 7.4: the newest that is read, and that of a hash whose fields expire.
-inline constexpr std::uint64_t kNewestVersion = 12;
+/// Of Redis 7.4, and of a hash whose fields expire.
+inline constexpr std::uint64_t kFieldExpiryVersion = 12;
 
 /// What stands in front of a value.
 enum class Type : std::uint8_t {
@@ -29,8 +29,11 @@ enum class Type : std::uint8_t {
   kStream2 = 19,
   kSetListpack = 20,
   kStream3 = 21,
+  kValkeyExpiringHash = 22,  ///< in Valkey's versions only
   kExpiringHash = 24,
   kExpiringHashListpack = 25,
+  kStream4 = 26,  ///< Redis 8.6: with the state of idempotent producers
+  kStream5 = 27,  ///< Redis 8.8: and with pending entries that no consumer owns
 };
 
 }  // namespace coterie::door::redis::rdb

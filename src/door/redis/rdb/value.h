@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-// Values as Redis writes them into its files and answers them to DUMP [RDB version 12].
+// Values as Redis writes them into its files and answers them to DUMP [RDB version 14].
 namespace coterie::door::redis::rdb {
 
 struct StreamId {
@@ -62,14 +62,21 @@ inline constexpr std::uint64_t kDeadlineMax = (std::uint64_t{1} << 46) - 1;
 
 /// Type and value.
 std::string Encode(const Value& value);
-/// Takes type and value from the front of `in`, whichever version from 2.6 to 7.4 wrote them.
+/// Valkey 9 numbers its versions from 80, and gives types from 22 on other meanings than Redis.
+enum class Dialect : std::uint8_t { kRedis, kValkey };
+/// nullopt: this RDB version cannot be read.
+std::optional<Dialect> DialectOfVersion(std::uint64_t version);
+/// Whether Decode reads values that start with this byte.
+bool IsKnownType(std::uint8_t type, Dialect dialect);
+/// Takes type and value from the front of `in`, as Redis 2.6 to 8.8 or Valkey wrote them.
 /// nullopt: they are damaged, or of a module; `in` is in an unspecified state then.
-std::optional<Value> Decode(std::string_view& in);
+std::optional<Value> Decode(std::string_view& in, Dialect dialect = Dialect::kRedis,
+                            std::size_t bytes_max = kValueBytesMax);
 
 /// Adds version and checksum.
 std::string Seal(std::string value);
 /// What they were added to; nullopt: it is damaged, or of a newer version.
-std::optional<std::string_view> Open(std::string_view sealed);
+std::optional<std::string_view> Open(std::string_view sealed, Dialect* dialect = nullptr);
 
 /// CRC-64 with Jones' polynomial, least significant bits first.
 std::uint64_t Crc64(std::string_view bytes, std::uint64_t seed = 0);
