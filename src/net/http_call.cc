@@ -79,16 +79,8 @@ int HttpStatusOf(GrpcCode code) {
 runtime::Task<Result<HttpResponse>> HttpCall(runtime::World& world, runtime::Address to,
                                              HttpRequest request, Instant deadline,
                                              security::Credentials* credentials) {
-  return HttpCallWithin(world, std::move(to), std::move(request), deadline, credentials,
-                        kAnswerBodyBytesMax);
-}
-
-runtime::Task<Result<HttpResponse>> HttpCallWithin(runtime::World& world, runtime::Address to,
-                                                   HttpRequest request, Instant deadline,
-                                                   security::Credentials* credentials,
-                                                   std::size_t answer_bytes_max) {
   COT_CO_ASSIGN(HttpAnswer answer, co_await AskHttp(world, std::move(to), std::move(request),
-                                                    deadline, credentials, answer_bytes_max));
+                                                    deadline, credentials, kAnswerBodyBytesMax));
   co_return ToResponse(std::move(answer));
 }
 
@@ -103,23 +95,26 @@ runtime::Task<Result<HttpAnswer>> AskHttp(runtime::World& world, runtime::Addres
   Result<std::unique_ptr<runtime::Stream>> stream = co_await security::Connect(
       &world, std::move(to), left, credentials, "\x08http/1.1", std::move(name));
   if (!stream) co_return std::unexpected(std::move(stream.error()));
+  auto answer = co_await ExchangeHttp(world, std::move(*stream), std::move(request), deadline,
+                                      answer_bytes_max, std::move(host));
+  co_return answer;
+}
+
+runtime::Task<Result<HttpAnswer>> ExchangeHttp(runtime::World& world,
+                                               std::unique_ptr<runtime::Stream> stream,
+                                               HttpRequest request, Instant deadline,
+                                               std::size_t answer_bytes_max, std::string host) {
   std::optional<Result<HttpAnswer>> answer = co_await runtime::WithDeadline(
       world.executor(),
-      Exchange(std::move(*stream), std::move(request), std::move(host), answer_bytes_max),
-      deadline);
+      Exchange(std::move(stream), std::move(request), std::move(host), answer_bytes_max), deadline);
   if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer before the deadline");
   co_return std::move(*answer);
 }
 
-runtime::Task<Result<HttpAnswer>> AskGrpc(runtime::World& world, runtime::Address to,
-                                          HttpRequest request, Instant deadline,
-                                          security::Credentials* credentials,
-                                          std::size_t answer_bytes_max, std::string host) {
-  std::string name = NameIn(host);
-  if (host.empty()) host = ToText(to);
-  COT_CO_ASSIGN(auto stream,
-                co_await security::Connect(&world, std::move(to), deadline - world.Now(),
-                                           credentials, "\x02h2", std::move(name)));
+runtime::Task<Result<HttpAnswer>> ExchangeGrpc(runtime::World& world,
+                                               std::unique_ptr<runtime::Stream> stream,
+                                               HttpRequest request, Instant deadline,
+                                               std::size_t answer_bytes_max, std::string host) {
   Http2ClientChannel channel(world, std::move(stream), std::move(host));
   channel.SetAnswerBytesMax(answer_bytes_max);
   channel.SetMetadata(std::move(request.headers));

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <string>
 
 #include "net/http.h"
@@ -19,16 +20,16 @@ runtime::Task<Result<HttpAnswer>> AskHttp(runtime::World& world, runtime::Addres
                                           HttpRequest request, Instant deadline,
                                           security::Credentials* credentials,
                                           std::size_t answer_bytes_max, std::string host = {});
-/// The same, of an answer only what HttpResponse has.
-runtime::Task<Result<HttpResponse>> HttpCallWithin(runtime::World& world, runtime::Address to,
-                                                   HttpRequest request, Instant deadline,
-                                                   security::Credentials* credentials,
-                                                   std::size_t answer_bytes_max);
 
+/// The same request on a connection that is open already. `host` is the Host header.
+runtime::Task<Result<HttpAnswer>> ExchangeHttp(runtime::World& world,
+                                               std::unique_ptr<runtime::Stream> stream,
+                                               HttpRequest request, Instant deadline,
+                                               std::size_t answer_bytes_max, std::string host);
 /// The same of a unary call by gRPC, whose message is the body: see OutgoingRequest::grpc.
-runtime::Task<Result<HttpAnswer>> AskGrpc(runtime::World& world, runtime::Address to,
-                                          HttpRequest request, Instant deadline,
-                                          security::Credentials* credentials,
-                                          std::size_t answer_bytes_max, std::string host);
+runtime::Task<Result<HttpAnswer>> ExchangeGrpc(runtime::World& world,
+                                               std::unique_ptr<runtime::Stream> stream,
+                                               HttpRequest request, Instant deadline,
+                                               std::size_t answer_bytes_max, std::string host);
 
 }  // namespace coterie::net

@@ -1,19 +1,29 @@
 #include "net/http_url.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <utility>
+
+#include "net/resolver.h"
 
 namespace coterie::net {
 namespace {
 
-bool IsAddress(const std::string& host) {
-  in6_addr bytes;
-  return inet_pton(AF_INET, host.c_str(), &bytes) == 1 ||
-         inet_pton(AF_INET6, host.c_str(), &bytes) == 1;
+/// Labels of letters, digits, '-' and '_'. The last may not be a number, because resolvers
+/// read "127.1" and "0x7f000001" as addresses.
+bool IsHostName(std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  const bool characters = std::ranges::all_of(host, [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.';
+  });
+  const std::string_view last = host.substr(host.rfind('.') + 1);
+  const bool number =
+      last.starts_with("0x") || last.find_first_not_of("0123456789") == std::string_view::npos;
+  return characters && !number && host.size() <= 253 && !host.starts_with('.') &&
+         !host.contains("..");
 }
 
 /// The name of a parameter whose value nobody should see; "": there is none.
@@ -67,8 +77,8 @@ Result<HttpUrl> ParseHttpUrl(std::string_view url) {
   if (authority.find(':', after) == std::string::npos) authority += tls ? ":443" : ":80";
   auto address = runtime::ParseAddress(authority);
   if (!address || address->port == 0) return bad("names no machine and port");
-  if (!IsAddress(address->host)) {
-    return bad("has a machine's name, which nodes do not look up: give its address");
+  if (!IsIpAddress(address->host) && (authority.starts_with('[') || !IsHostName(address->host))) {
+    return bad("has an invalid host name");
   }
   std::string path(rest.substr(slash));
   if (!path.starts_with('/')) path.insert(0, "/");

@@ -11,14 +11,13 @@ namespace coterie::net {
 /// Where a service is called: "http://127.0.0.1:8080/accounts".
 struct HttpUrl {
   bool tls = false;
-  runtime::Address address;
+  runtime::Address address;  ///< its host may be a name
   std::string path;  ///< and query, as it is sent
-  /// What the service is asked as, "store.example:9000", and whose its certificate must be: one
-  /// that is not of this cluster. "": it is asked as its address, and shows a node's certificate.
+  /// Set by a caller that has resolved `address` itself and brings its own CAs: the Host header,
+  /// "store.example:9000", and the name that the certificate must have.
   std::string host{};
 };
-/// Errors: kInvalidArgument, which says what is wrong: names of machines are, which nodes do not
-/// look up, and so is a user or a password, which everybody on the way would write down.
+/// Error kInvalidArgument, also for a user, password or token in the URL: URLs are logged.
 Result<HttpUrl> ParseHttpUrl(std::string_view url);
 
 }  // namespace coterie::net

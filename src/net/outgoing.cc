@@ -77,6 +77,7 @@ class Outgoing::UnderWay {
 Outgoing::Outgoing(runtime::World& world, security::Credentials* credentials)
     : world_(world),
       credentials_(credentials),
+      client_(world, credentials),
       told_(world.metrics().AddSource([this](MetricSamples& samples) {
         for (const Breaker& one : breakers()) {
           const double open = one.state == CircuitBreaker::State::kClosed ? 0 : 1;
@@ -98,7 +99,7 @@ Outgoing::Service& Outgoing::ServiceAt(const runtime::Address& address) {
 }
 
 Task<Result<HttpAnswer>> Outgoing::Once(OutgoingRequest request, Instant deadline) {
-  if (request.to.tls && credentials_ == nullptr) {
+  if (request.to.tls && !request.to.host.empty() && credentials_ == nullptr) {
     co_return Fail(ErrorCode::kNeedsTls, "This node has no certificate to speak https with.");
   }
   if (under_way_ + 1 >= kCallsMax) {
@@ -136,9 +137,14 @@ Task<Result<HttpAnswer>> Outgoing::Send(const OutgoingRequest* request, Instant 
                    .body = request->body};
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - world_.Now());
   http.headers.emplace_back("coterie-timeout-ms", std::to_string(left.count()));
-  const auto ask = request->grpc ? AskGrpc : AskHttp;
-  return ask(world_, request->to.address, std::move(http), deadline,
-             request->to.tls ? credentials_ : nullptr, request->answer_bytes_max, request->to.host);
+  if (request->to.host.empty()) {
+    using enum ServiceClient::Protocol;
+    return client_.Call(request->to, request->grpc ? kGrpc : kHttp1, std::move(http), deadline,
+                        request->answer_bytes_max);
+  }
+  return AskHttp(world_, request->to.address, std::move(http), deadline,
+                 request->to.tls ? credentials_ : nullptr, request->answer_bytes_max,
+                 request->to.host);
 }
 
 /// The first that succeeds counts. A refusal does only once the other is known not to have

@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "net/http_call.h"
 #include "net/http_url.h"
+#include "net/service_client.h"
 #include "resilience/circuit_breaker.h"
 #include "resilience/retry.h"
 #include "runtime/world.h"
@@ -43,12 +44,12 @@ class Outgoing {
   static constexpr std::size_t kCallsMax = 1000;     ///< under way at once
   static constexpr std::size_t kServicesMax = 1000;  ///< remembered: those called last
 
-  /// Both outlive it. `credentials`: for https; null: it is refused.
+  /// Both outlive it. `credentials`: the cluster's, for https; null: it has none.
   Outgoing(runtime::World& world, security::Credentials* credentials);
 
   /// One attempt. Whatever the service answers is an answer, its refusals, too. Errors: those of
-  /// AskHttp; errors::kLeftAlone: the service has failed too often (not applied); kOverloaded: more
-  /// than kCallsMax; kNeedsTls.
+  /// ServiceClient::Call; errors::kLeftAlone: the service has failed too often (not applied);
+  /// kOverloaded: more than kCallsMax.
   runtime::Task<Result<HttpAnswer>> Once(OutgoingRequest request, Instant deadline);
 
   /// As often as `policy` says, while the service has a budget and there is time: after what did
@@ -87,6 +88,7 @@ class Outgoing {
 
   runtime::World& world_;
   security::Credentials* const credentials_;
+  ServiceClient client_;
   std::map<runtime::Address, Service> services_;
   std::size_t under_way_ = 0;
   const std::shared_ptr<const Metrics::Source> told_;

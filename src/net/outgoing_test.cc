@@ -157,10 +157,12 @@ TEST(HttpUrl, NamesAMachineAndNoSecrets) {
   EXPECT_TRUE(good->tls);
   EXPECT_EQ(good->address, (runtime::Address{"::1", 8443}));
   EXPECT_EQ(good->path, "/a?b=c");
+  EXPECT_EQ(ParseHttpUrl("https://shop/").value().address, (runtime::Address{"shop", 443}));
   EXPECT_EQ(ParseHttpUrl("http://127.0.0.1").value().address.port, 80);
   for (const std::string url :
-       {"ftp://127.0.0.1/", "http://", "http://shop/", "http://127.0.0.1:0/", "http://127.0.0.1/ x",
-        "http://me:hunter2@127.0.0.1/", "http://127.0.0.1/?a=1&Token=hunter2"}) {
+       {"ftp://127.0.0.1/", "http://", "http://sh%op/", "http://127.1/", "http://.shop/",
+        "http://127.0.0.1:0/", "http://127.0.0.1/ x", "http://me:hunter2@127.0.0.1/",
+        "http://127.0.0.1/?a=1&Token=hunter2"}) {
     const auto bad = ParseHttpUrl(url);
     ASSERT_FALSE(bad) << url;
     EXPECT_EQ(bad.error().message.find("hunter2"), std::string::npos) << bad.error().message;

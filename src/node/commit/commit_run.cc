@@ -140,9 +140,8 @@ Task<void> CommitRun::Ask(atomic_commit::Order order) {
   const commit::Participant& participant = record_.participants(static_cast<int>(order.to));
   ParticipantCall call{
       .transaction = host_.transaction, .payload = participant.payload(), .ask = host_.ask};
-  const auto report =
-      co_await AskParticipant(&host_.world, participant.url(), order.request, std::move(call),
-                              Now() + kAnswerWithin, host_.credentials);
+  const auto report = co_await AskParticipant(host_.client, participant.url(), order.request,
+                                              std::move(call), Now() + kAnswerWithin);
   trouble_[order.to] = report ? "" : Short(report.error());
   if (report) {
     core_->Step(order.to, *report, Now());

@@ -29,7 +29,7 @@ class CommitRun {
                                                       const std::string& operations)>;
   struct Host {
     runtime::World& world;
-    security::Credentials* credentials = nullptr;
+    net::ServiceClient* client = nullptr;
     const Operate& operate;
     std::shared_ptr<CommitRecords> records;
     std::string transaction;       ///< "KEYSPACE/ID", as participants know it

@@ -70,9 +70,8 @@ Result<std::shared_ptr<CommitRecords>> Commits::Check(const std::string& keyspac
   }
   for (const commit::Participant& participant : wanted.participants()) {
     COT_ASSIGN(const net::HttpUrl url, net::ParseHttpUrl(participant.url()));
-    if (url.tls && host_.credentials == nullptr) {
-      return Bad(participant.url() + ": this node has no certificate to speak https with.");
-    }
+    COT_TRY(net::CheckCallable(url, host_.credentials != nullptr,
+                               host_.directory.map()->active_version));
   }
   if (vote_within < 100ms || vote_within > CommitLimits::kVoteWithinMax) {
     return Bad("Votes are waited for between 100 ms and an hour.");
@@ -126,7 +125,7 @@ std::shared_ptr<CommitRun> Commits::Run(const std::string& keyspace,
                                         std::shared_ptr<CommitRecords> records, Record record) {
   const Name name(keyspace, record.id());
   CommitRun::Host host{.world = host_.world,
-                       .credentials = host_.credentials,
+                       .client = &client_,
                        .operate = host_.operate,
                        .records = std::move(records),
                        .transaction = keyspace + "/" + record.id(),

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "net/service_client.h"
 #include "node/commit/commit_run.h"
 #include "node/host/failure_detector.h"
 #include "node/route/directory.h"
@@ -41,7 +42,7 @@ class Commits {
     security::Credentials* credentials = nullptr;
     CommitRun::Operate operate;
   };
-  explicit Commits(Host host) : host_(std::move(host)) {}
+  explicit Commits(Host host) : host_(std::move(host)), client_(host_.world, host_.credentials) {}
   ~Commits() { scope_.Cancel(); }
 
   /// From now on it looks for transactions that nobody coordinates.
@@ -88,6 +89,7 @@ class Commits {
   runtime::Task<Status> ForgetOld(std::string keyspace);
 
   const Host host_;
+  net::ServiceClient client_;
   std::map<Name, std::shared_ptr<CommitRun>> running_;
   std::multiset<Name> beginning_;
   std::size_t calls_ = 0;  // to participants, under way

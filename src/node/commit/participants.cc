@@ -11,6 +11,7 @@
 #include "base/utf8.h"
 #include "net/http_call.h"
 #include "net/http_url.h"
+#include "net/service_client.h"
 
 namespace coterie::node {
 
@@ -60,20 +61,16 @@ Result<Report> ParseReport(std::string_view body) {
   return bad();
 }
 
-runtime::Task<Result<Report>> AskParticipant(runtime::World* world, std::string url,
+runtime::Task<Result<Report>> AskParticipant(net::ServiceClient* client, std::string url,
                                              atomic_commit::Request request, ParticipantCall call,
-                                             Instant deadline, security::Credentials* credentials) {
+                                             Instant deadline) {
   COT_CO_ASSIGN(net::HttpUrl to, net::ParseHttpUrl(url));
-  if (to.tls && credentials == nullptr) {
-    co_return Fail(ErrorCode::kNeedsTls, "This node has no certificate to show.");
-  }
-  net::HttpRequest http{.method = "POST", .path = std::move(to.path), .query = {}};
+  net::HttpRequest http{.method = "POST", .path = to.path, .query = {}};
   http.headers.emplace_back("content-type", "application/json");
   http.body = BodyOf(request, call);
-  COT_CO_ASSIGN(
-      const net::HttpResponse answer,
-      co_await net::HttpCallWithin(*world, std::move(to.address), std::move(http), deadline,
-                                   to.tls ? credentials : nullptr, kAnswerBytesMax));
+  COT_CO_ASSIGN(const net::HttpAnswer answer,
+                co_await client->Call(std::move(to), net::ServiceClient::Protocol::kHttp1,
+                                      std::move(http), deadline, kAnswerBytesMax));
   if (answer.status != 200) {
     co_return FailUnknown(
         ErrorCode::kMalformed,

@@ -11,8 +11,8 @@
 #include "runtime/world.h"
 #include "txn/atomic_commit/messages.h"
 
-namespace coterie::security {
-class Credentials;
+namespace coterie::net {
+class ServiceClient;
 }
 
 namespace coterie::node {
@@ -24,15 +24,11 @@ struct ParticipantCall {
   std::vector<std::string> ask = {};  ///< URLs that tell what has become of it; the same
 };
 
-/// Asks a participant once (docs/use/transactions.md). `credentials`: for https. Errors: those of
-/// net::HttpCall; kMalformed for an answer that says nothing of where it stands; kNeedsTls: https,
-/// and this node has no certificate.
-runtime::Task<Result<atomic_commit::Report>> AskParticipant(runtime::World* world, std::string url,
+/// Asks a participant once (docs/use/transactions.md). Errors: those of net::ServiceClient::Call;
+/// kMalformed for an answer that says nothing of where it stands.
+runtime::Task<Result<atomic_commit::Report>> AskParticipant(net::ServiceClient* client,
+                                                            std::string url,
                                                             atomic_commit::Request request,
-                                                            ParticipantCall call, Instant deadline,
-                                                            security::Credentials* credentials);
-
-/// {"state":"prepared","elected":0,"attempt":0}, the last two optional. Error kMalformed.
-Result<atomic_commit::Report> ParseReport(std::string_view body);
+                                                            ParticipantCall call, Instant deadline);
 
 }  // namespace coterie::node

@@ -183,11 +183,9 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   co_return answer;
 }
 
-Status CheckCall(const saga::Call& call, bool speaks_tls) {
+Status CheckCall(const saga::Call& call, bool speaks_tls, std::uint32_t active_version) {
   COT_ASSIGN(const net::HttpUrl url, net::ParseHttpUrl(call.to));
-  if (url.tls && !speaks_tls) {
-    return Fail(ErrorCode::kInvalidArgument, "this node has no certificate to speak https with.");
-  }
+  COT_TRY(net::CheckCallable(url, speaks_tls, active_version));
   for (const auto& [name, value] : call.headers) {
     if (IsOneLine(value)) continue;
     return Fail(ErrorCode::kInvalidArgument,
@@ -245,11 +243,12 @@ Task<Answer> AskOutside(SagaCallers callers, std::string keyspace, const saga::I
                  std::move(answer));
 }
 
-Status CheckCalls(const saga::Definition& definition, bool speaks_tls) {
+Status CheckCalls(const saga::Definition& definition, bool speaks_tls,
+                  std::uint32_t active_version) {
   for (const saga::StepDefinition& step : definition.steps) {
     for (const saga::Call* const call : {&step.act, &step.undo, &step.probe}) {
       if (call->kind != saga::Call::Kind::kHttp) continue;
-      const Status good = CheckCall(*call, speaks_tls);
+      const Status good = CheckCall(*call, speaks_tls, active_version);
       if (good) continue;
       return Fail(ErrorCode::kInvalidArgument,
                   fmt::format("Step '{}': {}", step.id, good.error().message));

@@ -25,6 +25,7 @@ runtime::Task<saga::Answer> AskOutside(SagaCallers callers, std::string keyspace
                                        const saga::Definition& definition, saga::Order order);
 
 /// Errors: kInvalidArgument: a URL that nodes cannot call, or with a secret in it.
-Status CheckCalls(const saga::Definition& definition, bool speaks_tls);
+Status CheckCalls(const saga::Definition& definition, bool speaks_tls,
+                  std::uint32_t active_version);
 
 }  // namespace coterie::node

@@ -66,7 +66,7 @@ Task<void> Sagas::FollowMap() {
 Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string json,
                                                Instant deadline) {
   COT_CO_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
-  COT_CO_TRY(CheckCalls(definition, host_.speaks_tls));
+  COT_CO_TRY(CheckCalls(definition, host_.speaks_tls, host_.directory.map()->active_version));
   if (host_.directory.map()->active_version < kGrpcSince &&
       std::ranges::any_of(definition.steps, IsGrpcOrHedged)) {
     co_return Fail(ErrorCode::kUnimplemented,
