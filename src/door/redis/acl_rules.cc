@@ -48,6 +48,7 @@ constexpr SubcommandGroup kSubcommandGroups[] = {
     {CommandId::kFunction, "delete flush load restore", "write slow scripting"},
     {CommandId::kLatency, "doctor graph histogram history latest reset", "admin slow dangerous"},
     {CommandId::kMemory, "usage", "read slow"},
+    {CommandId::kModule, "list load loadex unload", "admin slow dangerous"},
     {CommandId::kObject, "encoding freq idletime refcount", "keyspace read slow"},
     {CommandId::kObject, "help", "keyspace slow"},
     {CommandId::kPubsub, "channels numpat numsub shardchannels shardnumsub", "pubsub slow"},

@@ -307,7 +307,7 @@ void RunHello(DoorState& door, Connection& connection, Words words, Reply& reply
   answer.Bulk("mode");
   answer.Bulk("standalone");
   answer.Bulk("role");
-  answer.Bulk("master");
+  answer.Bulk(door.sentinel.cut_off() ? "replica" : "master");
   answer.Bulk("modules");
   answer.Array(0);
 }

@@ -7,6 +7,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/ordered/notifications.h"
 #include "door/redis/wire/text.h"
+#include "keyspace/redis_database.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -91,6 +92,16 @@ constexpr std::pair<std::string_view, std::string_view> kFixed[] = {
 /// is so until the node ends.
 constexpr std::string_view kSlowerThan = "slowlog-log-slower-than";
 
+/// Redis's default, or enough to cover every keyspace. Monitoring tools report on each number.
+std::uint32_t DatabaseCount(const placement::ClusterMap& map) {
+  std::uint32_t count = 16;
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    const std::uint32_t number = keyspace.promise.redis_database;
+    if (number != keyspace::kNoRedisDatabase) count = std::max(count, number + 1);
+  }
+  return count;
+}
+
 bool IsHint(std::string_view name) {
   return std::ranges::any_of(kHints, [&](const auto& hint) { return hint.first == name; });
 }
@@ -138,6 +149,7 @@ void ConfigSet(DoorState& door, Words words, Reply& reply) {
     if (name == kSlowerThan) SetSlowerThan(door.world.slow(), *ParseInteger(words[i + 1]));
     door.config[name] = words[i + 1];
   }
+  door.tracking.EnforceKeyLimit();
   door.Recall();
   reply.Ok();
 }
@@ -171,7 +183,7 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
   std::map<std::string, std::string, std::less<>> config = {
       {"appendonly", "yes"},
       {"save", ""},
-      {"databases", "16384"},
+      {"databases", ""},
       {"maxclients", ""},
       {"maxmemory", "0"},
       {"maxmemory-policy", "noeviction"},
@@ -192,6 +204,7 @@ std::map<std::string, std::string, std::less<>> InitialConfig(const RedisDoorOpt
 
 void RunConfig(DoorState& door, Words words, Reply& reply) {
   door.config["maxclients"] = Number(door.world.connections().max());
+  door.config["databases"] = Number(DatabaseCount(*door.directory.map()));
   door.config[std::string(kSlowerThan)] = SlowerThan(door.world.slow());
   if (IsWord(words[1], "get")) return ConfigGet(door, words, reply);
   if (IsWord(words[1], "set")) return ConfigSet(door, words, reply);

@@ -281,7 +281,9 @@ runtime::Task<void> Connection::RunSuspended() {
     run.WorkFor(&waits);
     std::string reply;
     if ((command.flags & kBlocking) != 0) {
+      in_blocking_command_ = true;
       reply = co_await RunWhileThere(std::move(run));
+      in_blocking_command_ = false;
     } else {
       reply = co_await std::move(run);
     }

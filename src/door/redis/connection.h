@@ -45,7 +45,8 @@ class Connection final : public net::StreamServer::Connection {
   /// disconnected at push_bytes_max.
   void Push(std::string_view message);
   /// The same, but behind the replies to the commands that are under way.
-  void PushBehind(std::string_view message);
+  /// A blocking command may never reply, so it holds back only a message about its `own_write`.
+  void PushBehind(std::string_view message, bool own_write = false);
 
   /// Follows the connection's database to the newest map; `context().keyspace` is null when no
   /// keyspace has that number.
@@ -141,6 +142,7 @@ class Connection final : public net::StreamServer::Connection {
   /// The door's own checks: false, and the error in `reply`, if the command is refused.
   bool Admits(const Command* row, Words words, Reply& reply);
   bool BeginOnKeyspace(const Command& row, Words words, Reply& reply);
+  void InvalidateIfFlushing(const Command& row);
   /// One of the connection's own; true: it must be Run.
   bool BeginOnDoor(const Command& row, Words words, Reply& reply);
   void BeginPublish(const Command& row, Words words, Reply& reply);
@@ -223,6 +225,8 @@ class Connection final : public net::StreamServer::Connection {
   const Command* begun_ = nullptr;  // the last that came; null: it is none
   std::vector<Local> locals_;
   std::size_t locals_bytes_ = 0;
+  bool flush_queued_ = false;  // in the open transaction
+  bool in_blocking_command_ = false;
   bool reads_chosen_ = false;  // by the client: a level, or R
   bool discarding_ = false;    // MULTI was refused, and neither EXEC nor DISCARD has come
   std::shared_ptr<const placement::Keyspace> adjusted_;  // with the connection's own R and W

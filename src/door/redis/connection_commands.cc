@@ -100,6 +100,7 @@ bool AsksSubscribers(Words words) {
 
 Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
   if (row.id == CommandId::kPubsub && AsksSubscribers(words)) return &door_.subscribers;
+  if (row.id == CommandId::kInfo) return StartKeyCounts(door_, words) ? &door_.waiting : nullptr;
   if (SessionCommands::IsOne(row, words)) {
     RefreshKeyspace();
     return context_.keyspace != nullptr ? &door_.sessions : nullptr;
@@ -306,6 +307,15 @@ runtime::Task<std::string> Connection::WithLocals(std::string exec, std::vector<
   co_return out;
 }
 
+// Clients that read again before the flush is applied are sent their keys one by one.
+void Connection::InvalidateIfFlushing(const Command& row) {
+  const bool flush = row.id == CommandId::kFlushdb || row.id == CommandId::kFlushall;
+  const bool queueing = transaction_.queueing();
+  const bool runs = queueing ? flush_queued_ && row.id == CommandId::kExec : flush;
+  flush_queued_ = queueing && (flush_queued_ || flush);
+  if (runs) door_.tracking.InvalidateAll(context_.keyspace->promise.name);
+}
+
 bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) {
   RefreshKeyspace();
   if (context_.keyspace == nullptr) {
@@ -326,6 +336,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     Refused(row);
     return false;
   }
+  if (kind == kKv) InvalidateIfFlushing(row);
   const std::size_t begin = out_.size();
   // What waits already is run before what crosses later; and a reply that is left out has no place.
   const bool may_cross =

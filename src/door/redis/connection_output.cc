@@ -173,8 +173,8 @@ void Connection::Push(std::string_view message) {
   writers_.Spawn(FlushPushes());
 }
 
-void Connection::PushBehind(std::string_view message) {
-  const bool waits = running_ || !suspended_.empty();
+void Connection::PushBehind(std::string_view message, bool own_write) {
+  const bool waits = running_ || !suspended_.empty() || (own_write && in_blocking_command_);
   if (!waits || behind_.size() + message.size() > door_.options.limits.push_bytes_max)
     return Push(message);
   behind_ += message;

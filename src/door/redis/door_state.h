@@ -20,6 +20,7 @@
 #include "door/redis/publish.h"
 #include "door/redis/redis_door.h"
 #include "door/redis/route/forward.h"
+#include "door/redis/sentinel.h"
 #include "door/redis/session_commands.h"
 #include "door/redis/tracking.h"
 #include "door/redis/waiting_commands.h"
@@ -45,7 +46,7 @@ struct Pause {
 /// each.
 struct KeyCount {
   std::uint64_t keys = 0;
-  bool known = false;
+  ordered::ExpiringKeys expiring;
   Instant again{};  ///< they are counted anew when they are asked for from then on
 };
 
@@ -112,6 +113,8 @@ struct DoorState final : net::StreamServer {
   WaitingCommands waiting;
   SessionCommands sessions;
   Tracking tracking;
+  Sentinel sentinel;
+  runtime::Notification keys_counted;
   std::map<std::string, KeyCount> key_counts;     // by keyspace
   std::unique_ptr<const LaneDoors> lanes;         // of the first of several
   std::shared_ptr<const LanePlace> place;         // null: the node has one lane
@@ -131,6 +134,10 @@ void RunClient(DoorState& door, Connection& connection, Words words, Reply& repl
 void RunConfig(DoorState& door, Words words, Reply& reply);
 void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id);
 void RunInfo(DoorState& door, Words words, Reply& reply);
+/// Starts the key counts that an INFO with these arguments needs. False if none was due.
+bool StartKeyCounts(DoorState& door, Words words);
+/// Waits for them, but briefly: health checks send INFO too.
+runtime::Task<void> AwaitKeyCounts(DoorState* door);
 void RunMemory(DoorState& door, Words words, Reply& reply);
 void RunLatency(DoorState& door, Words words, Reply& reply);
 void RunDebug(Words words, Reply& reply);

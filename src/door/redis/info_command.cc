@@ -44,49 +44,93 @@ std::uint64_t CellKeysHere(const DoorState& door, const placement::Keyspace& key
   return keys;
 }
 
+/// Counting takes at most a hundredth of the time, however often INFO is sent.
+Instant NextCountAfter(DoorState& door, Instant begun) {
+  const Instant now = door.world.Now();
+  return now + Duration(1s) + 100 * (now - begun);
+}
+
 runtime::Task<void> CountKeys(DoorState* door, placement::ClusterMapPtr map, std::string keyspace) {
-  constexpr Duration kPause = 10s;
-  constexpr int kTimes = 100;  // as long as counting took
+  constexpr Duration kPauseAfterError = 10s;
   const Instant begun = door->world.Now();
   Context context{.command = &RowOf(CommandId::kDbsize),
                   .keyspace = map->Find(keyspace),
                   .map = map,
                   .deadline = begun + door->options.RequestTimeout()};
   OwnedWords words = {"DBSIZE"};
-  const std::string reply = co_await door->ordered.Run(std::move(context), std::move(words));
+  const std::string reply = co_await door->ordered.Run(context, std::move(words));
+  const bool counted = reply.starts_with(':');
+  std::optional<ordered::ExpiringKeys> expiring;
+  if (counted) {
+    context.deadline = door->world.Now() + door->options.RequestTimeout();
+    expiring = co_await door->ordered.CountExpiring(std::move(context));
+  }
   KeyCount& count = door->key_counts[keyspace];
-  const Instant now = door->world.Now();
-  count.again = now + kPause + kTimes * (now - begun);
-  if (!reply.starts_with(':')) co_return;
+  count.again = counted ? NextCountAfter(*door, begun) : door->world.Now() + kPauseAfterError;
+  door->keys_counted.NotifyAll();
+  if (!counted) co_return;
   const std::string_view number = std::string_view(reply).substr(1, reply.size() - 3);
   count.keys = static_cast<std::uint64_t>(ParseInteger(number).value_or(0));
-  count.known = true;
+  if (expiring) count.expiring = *expiring;
 }
 
-/// As it was counted last, while it is counted anew now and then.
-std::uint64_t KeysOf(DoorState& door, const placement::ClusterMapPtr& map,
-                     const placement::Keyspace& keyspace) {
-  const std::uint8_t kind = KindOf(keyspace.promise);
-  if ((kind & kCells) != 0) return CellKeysHere(door, keyspace);
-  if (kind != kKv && kind != kRanges) return 0;
-  KeyCount& count = door.key_counts[keyspace.promise.name];
-  if (count.again <= door.world.Now()) {
-    count.again = Instant::max();
-    door.upkeep.Spawn(CountKeys(&door, map, keyspace.promise.name));
+/// Scans the shards of a leaderless keyspace that this reactor has.
+runtime::Task<void> CountExpiringCells(DoorState* door, placement::ClusterMapPtr map,
+                                       std::string keyspace) {
+  constexpr std::size_t kKeysPerTurn = 200;
+  const Instant begun = door->world.Now();
+  node::Cells& replicas = *door->directory.cells();
+  ordered::ExpiringKeys found;
+  for (const placement::Shard& shard : map->Find(keyspace)->shards) {
+    for (std::string after; replicas.Serves(shard);) {
+      cells::Store& store = replicas.store();
+      const std::vector<std::string> keys = store.Keys(shard.id, after, kKeysPerTurn);
+      const auto now_ms = static_cast<std::int64_t>(store.wall_ms());
+      for (const std::string& key : keys) {
+        found.Add(store.ExpiresAt(shard.id, key).value_or(0), now_ms);
+      }
+      if (keys.size() < kKeysPerTurn) break;
+      after = keys.back();
+      co_await runtime::Yield(door->world.executor());
+    }
   }
-  return count.keys;
+  door->key_counts[keyspace] = {.expiring = found, .again = NextCountAfter(*door, begun)};
+  door->keys_counted.NotifyAll();
+}
+
+bool StartDueCounts(DoorState& door) {
+  const placement::ClusterMapPtr map = door.directory.map();
+  bool started = false;
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    const std::uint8_t kind = KindOf(keyspace.promise);
+    const bool leaderless = (kind & kCells) != 0 && CellKeysHere(door, keyspace) > 0;
+    if (kind != kKv && kind != kRanges && !leaderless) continue;
+    if (keyspace.promise.redis_database == keyspace::kNoRedisDatabase) continue;
+    KeyCount& count = door.key_counts[name];
+    if (count.again > door.world.Now()) continue;
+    count.again = Instant::max();
+    door.upkeep.Spawn((leaderless ? CountExpiringCells : CountKeys)(&door, map, name));
+    started = true;
+  }
+  return started;
 }
 
 std::string KeyspaceLines(DoorState& door) {
+  StartDueCounts(door);
   const placement::ClusterMapPtr map = door.directory.map();
-  std::map<std::uint32_t, std::uint64_t> keys;
+  std::map<std::uint32_t, KeyCount> counts;
   for (const auto& [name, keyspace] : map->keyspaces) {
     const std::uint32_t database = keyspace.promise.redis_database;
-    if (database != keyspace::kNoRedisDatabase) keys[database] += KeysOf(door, map, keyspace);
+    if (database == keyspace::kNoRedisDatabase) continue;
+    KeyCount& count = counts[database] = door.key_counts[name];
+    if ((KindOf(keyspace.promise) & kCells) != 0) count.keys = CellKeysHere(door, keyspace);
   }
   std::string text;
-  for (const auto& [database, count] : keys)
-    if (count > 0) text += fmt::format("db{}:keys={},expires=0,avg_ttl=0\r\n", database, count);
+  for (const auto& [database, count] : counts) {
+    if (count.keys == 0) continue;
+    text += fmt::format("db{}:keys={},expires={},avg_ttl={}\r\n", database, count.keys,
+                        std::min(count.expiring.count, count.keys), count.expiring.mean_ttl_ms());
+  }
   return text;
 }
 
@@ -163,13 +207,14 @@ std::string StatLines(DoorState& door) {
       "total_connections_received:{}\r\ntotal_commands_processed:{}\r\n"
       "instantaneous_ops_per_sec:{:.0f}\r\ntotal_net_input_bytes:{}\r\n"
       "total_net_output_bytes:{}\r\ninstantaneous_input_kbps:{:.2f}\r\n"
-      "instantaneous_output_kbps:{:.2f}\r\nrejected_connections:{}\r\nevicted_keys:0\r\n"
+      "instantaneous_output_kbps:{:.2f}\r\nrejected_connections:{}\r\n"
+      "expired_keys:{}\r\nevicted_keys:0\r\n"
       "keyspace_hits:{}\r\nkeyspace_misses:{}\r\npubsub_channels:{}\r\npubsub_patterns:{}\r\n"
       "published_messages:{}\r\ntracking_total_keys:{}\r\ntracking_total_items:{}\r\n"
       "tracking_total_prefixes:{}\r\ntotal_error_replies:{}\r\nforwarded_commands:{}\r\n",
       door.acceptor.accepted(), stats.commands, door.rates.commands_per_s, stats.input_bytes,
       stats.output_bytes, door.rates.input_kbps, door.rates.output_kbps, door.acceptor.refused(),
-      door.records.hits(), door.records.misses(), door.publisher.channels(),
+      stats.expired_keys, door.records.hits(), door.records.misses(), door.publisher.channels(),
       door.publisher.patterns(), door.publisher.messages(), door.tracking.keys(),
       door.tracking.items(), door.tracking.prefixes(), stats.errors,
       door.options.router->passed_on());
@@ -245,8 +290,8 @@ std::string ConditionLines(const DoorState& door) {
     if (holding.ends_with(name)) continue;  // of another subject
     holding += fmt::format("{}{}", holding.empty() ? "" : ",", name);
   }
-  return fmt::format("healthy:{}\r\nconditions:{}\r\n",
-                     door.world.conditions().critical() == nullptr ? 1 : 0, holding);
+  const bool healthy = door.world.conditions().critical() == nullptr && !door.sentinel.cut_off();
+  return fmt::format("healthy:{}\r\nconditions:{}\r\n", healthy ? 1 : 0, holding);
 }
 
 struct Section {
@@ -263,8 +308,8 @@ constexpr Section kSections[] = {
     {"stats", "Stats", true, StatLines},
     {"replication", "Replication", true,
      [](DoorState& door) {
-       return "role:master\r\nconnected_slaves:0\r\nmaster_failover_state:no-failover\r\n" +
-              StreamLines(door);
+       return door.sentinel.InfoLines() +
+              "connected_slaves:0\r\nmaster_failover_state:no-failover\r\n" + StreamLines(door);
      }},
     {"cpu", "CPU", true, CpuLines},
     {"modules", "Modules", true, [](DoorState&) { return std::string(); }},
@@ -278,7 +323,28 @@ constexpr Section kSections[] = {
     {"keyspace", "Keyspace", true, KeyspaceLines},
 };
 
+bool IsWanted(const Section& section, Words words) {
+  const auto asks = [&](std::string_view word) {
+    return IsWord(word, section.name) || IsWord(word, "all") || IsWord(word, "everything") ||
+           (section.usual && IsWord(word, "default"));
+  };
+  return words.size() == 1 ? section.usual : std::ranges::any_of(words.subspan(1), asks);
+}
+
 }  // namespace
+
+bool StartKeyCounts(DoorState& door, Words words) {
+  const auto* const section = std::ranges::find(kSections, &KeyspaceLines, &Section::lines);
+  return IsWanted(*section, words) && StartDueCounts(door);
+}
+
+runtime::Task<void> AwaitKeyCounts(DoorState* door) {
+  const Instant until = door->world.Now() + Duration(100ms);
+  const auto counting = [](const auto& one) { return one.second.again == Instant::max(); };
+  for (bool in_time = true; in_time && std::ranges::any_of(door->key_counts, counting);) {
+    in_time = co_await door->keys_counted.WaitUntil(until);
+  }
+}
 
 std::uint64_t MemoryOf(DoorState& door) {
   const std::uint64_t used = door.world.Usage().resident_bytes;
@@ -290,13 +356,7 @@ void RunInfo(DoorState& door, Words words, Reply& reply) {
   for (const auto& [id, client] : door.connections) client->HearOfIt();
   std::string text;
   for (const Section& section : kSections) {
-    const auto asks = [&](std::string_view word) {
-      return IsWord(word, section.name) || IsWord(word, "all") || IsWord(word, "everything") ||
-             (section.usual && IsWord(word, "default"));
-    };
-    const bool wanted =
-        words.size() == 1 ? section.usual : std::ranges::any_of(words.subspan(1), asks);
-    if (!wanted) continue;
+    if (!IsWanted(section, words)) continue;
     if (!text.empty()) text += "\r\n";
     text += fmt::format("# {}\r\n{}", section.title, section.lines(door));
   }

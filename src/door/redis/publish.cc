@@ -98,6 +98,7 @@ std::size_t Publisher::DeliverToShard(std::string_view channel, std::string_view
 
 std::size_t Publisher::Deliver(std::string_view channel, std::string_view message) {
   ++messages_;
+  if (channel == Sentinel::kHelloChannel) sentinel_hello_seen_ = true;
   std::size_t receivers = 0;
   if (const auto found = channels_.find(channel); found != channels_.end()) {
     for (const auto& [id, connection] : found->second) {

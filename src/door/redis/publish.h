@@ -40,11 +40,14 @@ class Publisher {
   std::size_t patterns() const { return patterns_.size(); }
   std::size_t channels() const { return channels_.size(); }
   std::uint64_t messages() const { return messages_; }
+  /// Sends a message to the subscribers of this node only, and returns their number.
+  std::size_t Deliver(std::string_view channel, std::string_view message);
+  /// Whether any node has published on Sentinel::kHelloChannel.
+  bool sentinel_hello_seen() const { return sentinel_hello_seen_; }
 
  private:
   using Subscribed = std::map<std::string, std::map<std::uint64_t, Connection*>, std::less<>>;
   Subscribed& Of(Topic topic);
-  std::size_t Deliver(std::string_view channel, std::string_view message);
   std::size_t DeliverToShard(std::string_view channel, std::string_view message);
 
   NodeId self_;
@@ -52,6 +55,7 @@ class Publisher {
   std::function<std::vector<NodeId>()> other_nodes_;
   Subscribed channels_, patterns_, shards_;
   std::uint64_t messages_ = 0;
+  bool sentinel_hello_seen_ = false;
 };
 
 }  // namespace coterie::door::redis

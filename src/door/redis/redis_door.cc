@@ -68,6 +68,7 @@ RedisDoorStats& RedisDoorStats::operator+=(const RedisDoorStats& other) {
   untaken += other.untaken;
   commands += other.commands;
   errors += other.errors;
+  expired_keys += other.expired_keys;
   input_bytes += other.input_bytes;
   output_bytes += other.output_bytes;
   messages += other.messages;
@@ -101,17 +102,21 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
            .publishing = {.publish = [this](auto channel,
                                             auto message) { publisher.Publish(channel, message); },
                           .receivers =
-                              [this](auto channel) { return publisher.Receivers(channel); }},
+                              [this](auto channel) { return publisher.Receivers(channel); },
+                          .expired = [this](std::uint64_t keys) { stats.expired_keys += keys; }},
            .history = options.history,
            .ranges = [this] { return directory.ranges(); },
            .map = [this] { return directory.map(); }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),
+      sentinel(*this),
+      keys_counted(world.executor()),
       place(options.place),
       told(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })),
       acceptor(world, "redis", *this) {
   if (options.transport != nullptr || options.peers == nullptr) upkeep.Spawn(SweepKeyspaces());
+  if (options.leader && options.transport != nullptr) upkeep.Spawn(sentinel.Monitor());
   if (directory.cells() == nullptr) return;
   cells = std::make_unique<CellCommands>(world, *directory.cells(), forwarder);
   conditional = std::make_unique<ConditionalCommands>(forwarder, ordered);
@@ -251,6 +256,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.read_default = [&node = host.node](const std::string& keyspace) {
     return node::ReadDefaultOf(*node.operators().policy(), keyspace);
   };
+  options.leader = [&control = host.control] { return control.leader().node; };
   options.history = {.kept = host.config.redis_history_kept,
                      .revisions_max = host.config.redis_history_revisions};
   return std::make_unique<RedisDoor>(host.world, std::move(options));

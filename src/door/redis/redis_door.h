@@ -64,6 +64,8 @@ struct RedisDoorOptions {
   }
   /// What reads of a keyspace ask for whose client does not say; empty: what its kind does.
   std::function<std::optional<keyspace::ReadConsistency>(const std::string& keyspace)> read_default;
+  /// The leader of the control keyspace, or 0. Empty: this node never counts as cut off.
+  std::function<NodeId()> leader;
   ordered::HistoryBound history;
   std::string version = "7.0.15";  ///< of Redis, as INFO and HELLO tell it: clients switch by it
 };
@@ -73,6 +75,7 @@ struct RedisDoorStats {
   std::uint64_t untaken = 0;  ///< connections ended because their output was not taken
   std::uint64_t commands = 0;
   std::uint64_t errors = 0;  ///< error replies
+  std::uint64_t expired_keys = 0;
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;
   std::uint64_t messages = 0;   ///< PUBLISH, here and from other nodes

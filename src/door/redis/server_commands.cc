@@ -88,10 +88,12 @@ void RunServerCommand(DoorState& door, Words words, Reply& reply, CommandId id) 
     case CommandId::kLatency:
       return RunLatency(door, words, reply);
     case CommandId::kRole:
-      reply.Array(3);
-      reply.Bulk("master");
-      reply.Integer(0);
-      return reply.Array(0);
+      return door.sentinel.RunRole(reply);
+    case CommandId::kSentinel:
+      return door.sentinel.Run(words, reply);
+    case CommandId::kModule:
+      if (IsWord(words[1], "list")) return reply.Array(0);
+      return reply.Error("ERR Modules are not supported");
     case CommandId::kAcl:
       if (IsWord(words[1], "whoami")) return reply.Bulk("default");
       return reply.Error("ERR ACL is refused: this node has no users");

@@ -263,9 +263,22 @@ void Tracking::Remember(const std::string& keyspace, std::string_view key, std::
   if (std::ranges::find(found->second, client) != found->second.end()) return;
   found->second.push_back(client);
   ++items_;
+  while (OverKeyLimit() && followed.readers.size() > 1) DropOne(followed, key);
+}
+
+bool Tracking::OverKeyLimit() const {
   const auto max = ParseInteger(door_.config.at(std::string(kMaxSetting))).value_or(kKeysMax);
-  while (max > 0 && keys_ > static_cast<std::size_t>(max) && followed.readers.size() > 1)
-    DropOne(followed, key);
+  return max > 0 && keys_ > static_cast<std::size_t>(max);
+}
+
+void Tracking::EnforceKeyLimit() {
+  for (auto& [name, followed] : keyspaces_) {
+    while (OverKeyLimit() && !followed.readers.empty()) DropOne(followed, {});
+  }
+}
+
+void Tracking::InvalidateAll(const std::string& keyspace) {
+  if (keyspaces_.contains(keyspace)) TellLost(keyspace, /*flushed=*/true);
 }
 
 void Tracking::Erase(Followed& followed, std::map<std::string, Readers, std::less<>>::iterator at) {
@@ -301,7 +314,7 @@ void Tracking::Take(const std::string& keyspace, const ordered::Changes& changes
       Connection* const client = Find(id);
       if (client == nullptr || client->tracking->broadcast) continue;
       if (client->tracking->no_loop && writer == id) continue;
-      Tell(*client, &keys);
+      Tell(*client, &keys, writer == id);
     }
     Erase(followed, found);
   }
@@ -326,7 +339,7 @@ void Tracking::TellPrefixes(const std::string& keyspace, const ordered::Changes&
   }
 }
 
-void Tracking::TellLost(const std::string& keyspace) {
+void Tracking::TellLost(const std::string& keyspace, bool flushed) {
   Followed& followed = keyspaces_.at(keyspace);
   std::set<std::uint64_t> readers;
   while (!followed.readers.empty()) {
@@ -337,13 +350,13 @@ void Tracking::TellLost(const std::string& keyspace) {
   for (const std::uint64_t id : clients_) {
     Connection* const client = Find(id);
     if (client == nullptr) continue;
-    const bool broadcast =
-        client->tracking->broadcast && client->tracking->reads && IsIn(*client, keyspace);
-    if (broadcast || readers.contains(id)) Tell(*client, nullptr);
+    const bool broadcast = client->tracking->broadcast && client->tracking->reads;
+    if (((flushed || broadcast) && IsIn(*client, keyspace)) || readers.contains(id))
+      Tell(*client, nullptr);
   }
 }
 
-void Tracking::Tell(Connection& client, const std::vector<std::string_view>* keys) {
+void Tracking::Tell(Connection& client, const std::vector<std::string_view>* keys, bool own_write) {
   TrackingOptions& options = *client.tracking;
   Connection* told = &client;
   std::string out;
@@ -373,7 +386,7 @@ void Tracking::Tell(Connection& client, const std::vector<std::string_view>* key
     reply.Array(keys->size());
     for (const std::string_view key : *keys) reply.Bulk(key);
   }
-  told->PushBehind(out);
+  told->PushBehind(out, own_write && told == &client);
 }
 
 }  // namespace coterie::door::redis

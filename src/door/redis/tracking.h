@@ -47,6 +47,10 @@ class Tracking {
   /// Before a command of a connection that tracks begins on its keyspace. False, with the error
   /// written: nobody would tell of what it reads there.
   bool OnCommand(Connection& connection, const Command& command, Words words, Reply& reply);
+  /// FLUSHDB: tells the keyspace's clients to drop their whole caches.
+  void InvalidateAll(const std::string& keyspace);
+  /// Invalidates keys until no more are tracked than kMaxSetting allows.
+  void EnforceKeyLimit();
   /// RESET, or its end.
   void Forget(Connection& connection);
 
@@ -72,10 +76,11 @@ class Tracking {
   Connection* Find(std::uint64_t client) const;
 
   void Take(const std::string& keyspace, const ordered::Changes& changes);
-  void TellLost(const std::string& keyspace);
+  void TellLost(const std::string& keyspace, bool flushed = false);
+  bool OverKeyLimit() const;
   void TellPrefixes(const std::string& keyspace, const ordered::Changes& changes);
   /// `keys` null: everything.
-  void Tell(Connection& client, const std::vector<std::string_view>* keys);
+  void Tell(Connection& client, const std::vector<std::string_view>* keys, bool own_write = false);
 
   DoorState& door_;
   std::set<std::uint64_t> clients_;

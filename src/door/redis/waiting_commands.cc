@@ -43,6 +43,10 @@ Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
   std::string reply;
   if (CountsCopies(*context.command)) {
     reply = co_await CountCopies(std::move(context), std::move(words));
+  } else if (context.command->id == CommandId::kInfo) {
+    co_await AwaitKeyCounts(&door_);
+    Reply out(reply, context.protocol);
+    RunInfo(door_, ViewsOf(words), out);
   } else if (context.command->id == CommandId::kDebug) {
     reply = co_await Sleep(std::move(words[2]));
   } else if (IsWord(words[1], "get")) {

@@ -9,8 +9,8 @@ namespace coterie::door::redis {
 struct DoorState;
 
 /// Commands of the connection that wait all the same: CONFIG where it concerns
-/// `notify-keyspace-events`, which is the setting of a keyspace and not of a node, DEBUG SLEEP, and
-/// WAIT where somebody leads who knows how far each copy is.
+/// `notify-keyspace-events`, which is the setting of a keyspace and not of a node, DEBUG SLEEP,
+/// WAIT where somebody leads who knows how far each copy is, and INFO while keys are counted.
 class WaitingCommands final : public Executor {
  public:
   explicit WaitingCommands(DoorState& door) : door_(door) {}

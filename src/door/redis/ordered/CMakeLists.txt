@@ -1,5 +1,5 @@
 coterie_library(coterie_door_redis_ordered
-  SOURCES all_keys.cc bit_fields.cc bits.cc blocked_clients.cc commands.cc common_subsequence.cc counts.cc cursors.cc encodings.cc
+  SOURCES all_keys.cc bit_fields.cc bits.cc blocked_clients.cc commands.cc common_subsequence.cc counts.cc cursors.cc encodings.cc expiring_keys.cc
           field_expiry.cc following.cc functions.cc garbage.cc geo.cc geo_search.cc hashes.cc history.cc hyperloglogs.cc keys.cc known.cc kv.cc large_reads.cc large_removals.cc layout.cc list.cc
           list_searches.cc lists.cc notifications.cc objects.cc other_database.cc paxos.cc pick.cc places.cc pops.cc queues.cc raft.cc
           range_jobs.cc range_keys.cc range_lines.cc ranks.cc read_records.cc register_view.cc scan.cc scripting.cc serialized.cc sets.cc sorted_sets.cc sorting.cc stream.cc

@@ -154,6 +154,16 @@ std::string_view QueueOf(const Command& command, const OwnedWords& words) {
   return words[static_cast<std::size_t>(command.first)];
 }
 
+/// KEYS, DBSIZE, or the count of keys with a TTL.
+Task<std::string> ScanAllKeys(RaftJobs& jobs, const Context& context, const OwnedWords& words) {
+  if (context.operation == ordered::ExpiringKeys::kOperation) {
+    return ordered::EncodeExpiring(jobs.CountExpiring(context.deadline));
+  }
+  std::optional<std::string> pattern;
+  if (context.command->id == CommandId::kKeys) pattern = words[1];
+  return jobs.AllKeys(std::move(pattern), context.protocol, context.deadline);
+}
+
 /// The payload of one bulk string; nullopt if `reply` is anything else.
 std::optional<std::string_view> BulkOf(std::string_view reply) {
   const std::size_t head = reply.find("\r\n");
@@ -374,9 +384,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
     co_return reply;
   }
   if (id == CommandId::kKeys || id == CommandId::kDbsize) {
-    std::optional<std::string> pattern;
-    if (id == CommandId::kKeys) pattern = words[1];
-    reply = co_await Jobs(context).AllKeys(std::move(pattern), context.protocol, context.deadline);
+    reply = co_await ScanAllKeys(Jobs(context), context, words);
     NoteHere(context);
     co_return reply;
   }
@@ -527,6 +535,16 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
     one_by_one.Add(std::move(reply));
   }
   co_return one_by_one.Take();
+}
+
+Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Context context) {
+  const bool here = IsByRange(context) || state_->parts.kv(NameOf(context)) != nullptr;
+  if (!here && context.map->active_version < ordered::ExpiringKeys::kOperationSince)
+    co_return std::nullopt;
+  context.operation = ordered::ExpiringKeys::kOperation;
+  OwnedWords words = {"DBSIZE"};
+  const std::string reply = co_await state_->RunOnRaft(std::move(context), std::move(words));
+  co_return ordered::DecodeExpiring(reply);
 }
 
 void OrderedCommands::SweepExpired(std::string keyspace) {

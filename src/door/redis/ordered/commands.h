@@ -2,9 +2,11 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "door/redis/ordered/expiring_keys.h"
 #include "door/redis/ordered/following.h"
 #include "door/redis/ordered/history.h"
 #include "door/redis/ordered/scripting.h"
@@ -65,6 +67,9 @@ class OrderedCommands final : public Executor {
   /// As RangeJobs::RunIn, on a keyspace that is partitioned by range.
   runtime::Task<Result<std::string>> RunIn(node::RangeTransaction* transaction,
                                            const Context& context, OwnedWords words);
+
+  /// Scans the TTLs of a raft or range keyspace. `context` is that of a DBSIZE. nullopt: it failed.
+  runtime::Task<std::optional<ordered::ExpiringKeys>> CountExpiring(Context context);
 
   /// Removes what has expired in a raft keyspace while this node leads it, a bounded number of keys
   /// at a time; what nobody reads would stay forever. So it does with the elements of large deleted

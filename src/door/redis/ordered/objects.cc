@@ -62,6 +62,7 @@ View::Object Objects::LoadStored(const std::string& key, bool guarded) {
   if (!Past(expiry->at_ms)) return object;
   if (!guarded) return Find(key);
   Erase(key);
+  ++expired_keys;
   TellExpired(*this, key);
   return {};
 }

@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "door/redis/ordered/counts.h"
 #include "door/redis/ordered/cursors.h"
+#include "door/redis/ordered/expiring_keys.h"
 #include "door/redis/ordered/history.h"
 #include "door/redis/ordered/objects.h"
 #include "door/redis/ordered/scripting.h"
@@ -131,6 +132,8 @@ class RaftJobs {
   /// KEYS, or DBSIZE if there is no pattern, at one revision and in short turns.
   runtime::Task<std::string> AllKeys(std::optional<std::string> pattern, int protocol,
                                      Instant deadline);
+  /// Scans in short turns, and not at one revision.
+  runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);
   /// WATCH.
   runtime::Task<Result<std::vector<Watched>>> Watch(std::vector<std::string> keys,
                                                     Instant deadline);

@@ -128,6 +128,7 @@ Result<RangeJobs::Decided> RangeJobs::Execute(const Records& records, const std:
     decided.expires_at_ms = std::min(decided.expires_at_ms, expiry->due_ms());
   }));
   decided.messages = std::move(objects.messages);
+  decided.expired_keys = objects.expired_keys;
   return decided;
 }
 
@@ -219,6 +220,7 @@ Task<Result<RangeJobs::Done>> RangeJobs::DecideOnce(const std::vector<Job>* jobs
     if (!at) co_return std::unexpected(std::move(at.error()));
     expires_at_ms_ = std::min(expires_at_ms_, decided.expires_at_ms);
     SendMessages(scripting_, std::move(decided.messages));
+    if (scripting_.publishing.expired) scripting_.publishing.expired(decided.expired_keys);
     if (!decided.overdue) co_return Done{std::move(decided.replies), *at};
   }
 }

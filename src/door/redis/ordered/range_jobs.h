@@ -43,12 +43,14 @@ class RangeJobs {
                                                     Instant deadline);
   /// The keyspace's number; another one's if it is made anew.
   std::int64_t database = 0;
+  runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);
 
  private:
   struct Decided {
     std::vector<std::string> replies;
     std::vector<std::pair<std::string, std::optional<std::string>>> writes;  ///< by place
     std::vector<View::Message> messages;
+    std::uint64_t expired_keys = 0;
     std::int64_t expires_at_ms = kNever;  ///< the first key that it has given a time to live
     /// No job was done: fields that have expired go first, of these hashes too.
     std::optional<std::set<std::string>> overdue;

@@ -58,6 +58,19 @@ Task<Status> FindAll(RangeTransaction* transaction, const std::optional<std::str
   co_return Ok();
 }
 
+Task<Status> FindExpiring(RangeTransaction* transaction, std::int64_t now_ms, ExpiringKeys* found) {
+  *found = {};
+  KeyReader reader("", "");
+  while (!reader.done()) {
+    COT_CO_ASSIGN(const auto records, co_await reader.Next(transaction, 0));
+    for (const KeyReader::Record& one : records) {
+      if (one.record != ExpiryRecord(one.key)) continue;
+      if (const auto expiry = DecodeExpiry(one.value)) found->Add(expiry->at_ms, now_ms);
+    }
+  }
+  co_return Ok();
+}
+
 /// `reader` is moved on once that is sure.
 Task<Status> ReadSome(RangeTransaction* transaction, KeyReader reader, KeyReader* moved,
                       std::vector<KeyReader::Record>* records) {
@@ -76,6 +89,8 @@ Task<std::string> RangeJobs::RunOne(Context context, OwnedWords words) {
         .Error(RefusalOf(command, kRanges, "without BLOCK it is served, and with it by raft ones"));
   } else if (command.id == CommandId::kKeys) {
     reply = co_await AllKeys(std::move(words[1]), context.protocol, context.deadline);
+  } else if (command.id == CommandId::kDbsize && context.operation == ExpiringKeys::kOperation) {
+    reply = co_await EncodeExpiring(CountExpiring(context.deadline));
   } else if (command.id == CommandId::kDbsize) {
     reply = co_await AllKeys(std::nullopt, context.protocol, context.deadline);
   } else if (Flushes(command, words)) {
@@ -120,6 +135,16 @@ Task<std::string> RangeJobs::AllKeys(std::optional<std::string> pattern, int pro
   reply.Array(found.keys.size());
   for (const std::string& key : found.keys) reply.Bulk(key);
   co_return out;
+}
+
+Task<Result<ExpiringKeys>> RangeJobs::CountExpiring(Instant deadline) {
+  ExpiringKeys found;
+  const std::int64_t now_ms = DateMilliseconds(world_);
+  const auto body = [&](RangeTransaction& transaction) {
+    return FindExpiring(&transaction, now_ms, &found);
+  };
+  COT_CO_TRY(co_await Transact(body, deadline));
+  co_return found;
 }
 
 Task<Status> RangeJobs::FlushSome(std::string* from, Instant deadline) {

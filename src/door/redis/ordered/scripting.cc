@@ -296,6 +296,10 @@ void LibraryReader::Log(int level, std::string_view text) {
 }
 
 void SendMessages(View& view) {
+  const std::uint64_t expired = std::exchange(view.expired_keys, 0);
+  if (expired > 0 && view.scripting() != nullptr && view.scripting()->publishing.expired) {
+    view.scripting()->publishing.expired(expired);
+  }
   if (!view.messages.empty()) SendMessages(*view.scripting(), std::exchange(view.messages, {}));
 }
 

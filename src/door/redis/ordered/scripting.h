@@ -18,6 +18,8 @@ struct Publishing {
   std::function<void(std::string_view channel, std::string_view message)> publish;
   /// Who would take a message on this node.
   std::function<std::size_t(std::string_view channel)> receivers;
+  /// Called with the number of expired keys that a committed transaction removed. May be empty.
+  std::function<void(std::uint64_t keys)> expired = {};
 };
 
 /// What the scripts of one node share.

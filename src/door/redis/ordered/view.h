@@ -91,6 +91,7 @@ class View : public KeyView {
     std::string channel, text;
   };
   std::vector<Message> messages;
+  std::uint64_t expired_keys = 0;  ///< removed by this transaction
   std::uint64_t script_steps = 0;  ///< that scripts have taken
 
   /// Milliseconds since the Unix epoch; the same for all of a transaction.

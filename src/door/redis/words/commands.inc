@@ -1,4 +1,4 @@
-// Every command of Redis 7.0, WAITAOF, the times to live of fields of 7.4, and COTERIE:
+// Every command of Redis 7.0, WAITAOF, the times to live of fields of 7.4, SENTINEL and COTERIE:
 // COT_COMMAND(id, name, arity, flags, first key, last key, key step, group, kinds that serve it,
 //             why leaderless keyspaces do not).
 
@@ -31,7 +31,7 @@ COT_COMMAND(kLastsave, "lastsave", 1, kFast, 0, 0, 0, "server", kNobody, kRedisO
 COT_COMMAND(kLatency, "latency", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kLolwut, "lolwut", -1, kRead | kFast, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kMemory, "memory", -2, 0, 0, 0, 0, "server", kDoor | kOrdered, kPlain)
-COT_COMMAND(kModule, "module", -2, 0, 0, 0, 0, "server", kNobody, kRedisOnly)
+COT_COMMAND(kModule, "module", -2, 0, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kMonitor, "monitor", 1, kAdmin | kNoScript, 0, 0, 0, "server", kDoor, kPlain)
 COT_COMMAND(kPsync, "psync", -3, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
 COT_COMMAND(kReplconf, "replconf", -1, kAdmin | kNoScript, 0, 0, 0, "server", kNobody, kRedisOnly)
@@ -330,3 +330,6 @@ COT_COMMAND(kAsking, "asking", 1, kFast, 0, 0, 0, "cluster", kDoor, kPlain)
 COT_COMMAND(kCluster, "cluster", -2, 0, 0, 0, 0, "cluster", kDoor, kPlain)
 COT_COMMAND(kReadonly, "readonly", 1, kFast, 0, 0, 0, "cluster", kDoor, kPlain)
 COT_COMMAND(kReadwrite, "readwrite", 1, kFast, 0, 0, 0, "cluster", kDoor, kPlain)
+
+// -- sentinel
+COT_COMMAND(kSentinel, "sentinel", -2, kNoScript, 0, 0, 0, "server", kDoor, kPlain)
