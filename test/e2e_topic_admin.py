@@ -117,6 +117,21 @@ def offsets_are_found_by_time(demo):
         equal((found["offset"], found["timestamp"]), expected, f"the offset of time {timestamp}")
 
 
+def a_wrong_deletion_deletes_nothing(demo):
+    for topic, policy, offset, error in [("log", "delete", -2, "OFFSET_OUT_OF_RANGE"), ("table", "compact", 1, "POLICY_VIOLATION")]:
+        create(demo, topic, {"cleanup.policy": policy})
+        produce(demo, topic, batch([(1, b"k", b"v")]))
+        response = node(demo).ask("DeleteRecords", topics=[{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}])
+        equal((response["topics"][0]["partitions"][0]["error_code"], offsets(demo, topic)), (error, [0]), f"{policy} at {offset}")
+
+
+def topics_are_found_by_id_and_invalid_names_refused(demo):
+    topic_id = create(demo, "by-id").metadata("by-id")["topic_id"]
+    for name in (None, ""):  # the Java client sends the second
+        equal(node(demo).ask("Metadata", topics=[{"topic_id": topic_id, "name": name}])["topics"][0]["name"], "by-id", "it is found")
+    equal([node(demo).metadata(name)["error_code"] for name in ("", "no/name")], ["INVALID_TOPIC"] * 2, "invalid names")
+
+
 def compaction_follows_its_settings(demo):
     topics = {"held": {"segment.ms": "1", "min.compaction.lag.ms": "3600000"},
               "overdue": {"max.compaction.lag.ms": "1", "min.cleanable.dirty.ratio": "1"},
@@ -229,4 +244,5 @@ def a_lost_node_stops_strict_topics_and_is_elected_again(demo):
 if __name__ == "__main__":
     main(settings_are_validated_and_shown, batches_are_stored_in_the_topics_codec, records_are_checked_against_the_settings,
          offsets_are_found_by_time, committed_offsets_are_fetched_by_topic_id, transactions_are_listed_described_and_aborted,
+         a_wrong_deletion_deletes_nothing, topics_are_found_by_id_and_invalid_names_refused,
          compaction_follows_its_settings, a_lost_node_stops_strict_topics_and_is_elected_again, cluster=DemoCluster())

@@ -122,7 +122,7 @@ TEST_P(Compressed, IsRefusedIfItIsDamaged) {
 
 TEST_P(Compressed, IsRefusedIfItIsABomb) {
   EXPECT_EQ(Send(Make(1, 1000u << 10)), "NONE");
-  EXPECT_EQ(Send(Make(1, 64u << 20)), "INVALID_RECORD");
+  EXPECT_EQ(Send(Make(1, 16u << 20)), "INVALID_RECORD");  // compressed, within max.message.bytes
 }
 
 INSTANTIATE_TEST_SUITE_P(All, Compressed,

@@ -123,7 +123,8 @@ Task<DescribeConfigsResponse> Handle(Call* call, DescribeConfigsRequest request)
     } else if (!call->May(access::kRead, resource.resource_name)) {
       error = KafkaError::kTopicAuthorizationFailed;
     } else if (stream == nullptr) {
-      error = KafkaError::kUnknownTopicOrPartition;
+      error = IsTopicName(resource.resource_name) ? KafkaError::kUnknownTopicOrPartition
+                                                  : KafkaError::kInvalidTopic;
     }
     answer.error_code = call->Tell(error);
     if (error != KafkaError::kNone) continue;
@@ -196,6 +197,10 @@ Result<streams::Settings> ChangesOf(
     const Call& call, const IncrementalAlterConfigsRequest::AlterConfigsResource& resource) {
   streams::Settings settings;
   for (const auto& config : resource.configs) {
+    if (!settings.emplace(config.name, "").second)
+      return Fail(ErrorCode::kUnimplemented, fmt::format("'{:.128}' is named twice.", config.name));
+  }
+  for (const auto& config : resource.configs) {
     const std::int8_t operation = config.config_operation;
     if (operation < kSetConfig || operation > kSubtractConfig)
       return Fail(ErrorCode::kUnimplemented, fmt::format("Unknown operation {}.", operation));
@@ -205,8 +210,7 @@ Result<streams::Settings> ChangesOf(
                                     config.value.value_or(""), operation == kAppendConfig));
     }
     if (operation != kDeleteConfig && config.value) COT_TRY(CheckNotEmpty(config.name, value));
-    if (!settings.emplace(config.name, std::move(value)).second)
-      return Fail(ErrorCode::kUnimplemented, fmt::format("'{:.128}' is named twice.", config.name));
+    settings[std::string(config.name)] = std::move(value);
   }
   return settings;
 }

@@ -66,8 +66,8 @@ Task<std::expected<node::StreamInfo, KafkaError>> FindOrMake(const Call* call, s
                                                              bool may_make) {
   const node::StreamInfo* const known = call->door.streams.Find(name);
   if (known != nullptr) co_return *known;
-  if (!may_make) co_return std::unexpected(KafkaError::kUnknownTopicOrPartition);
   if (!IsTopicName(name)) co_return std::unexpected(KafkaError::kInvalidTopic);
+  if (!may_make) co_return std::unexpected(KafkaError::kUnknownTopicOrPartition);
   if (call->IsCutOff()) co_return std::unexpected(KafkaError::kLeaderNotAvailable);
   if (!call->May(access::kAdmin, name))
     co_return std::unexpected(KafkaError::kTopicAuthorizationFailed);
@@ -128,9 +128,11 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   for (std::size_t i = 0; i < request.topics->size(); ++i) {
     if (i % kTopicsOfTurn == kTopicsOfTurn - 1) co_await runtime::Yield(door.world.executor());
     const auto& wanted = (*request.topics)[i];
-    std::string name =
-        wanted.name ? std::string(*wanted.name) : door.streams.NameOf(wanted.topic_id);
-    if (name.empty()) {  // without a name Java's consumers would send heartbeats without end
+    // The Java client sends an empty name with a topic ID.
+    const bool by_id = !wanted.name || (wanted.name->empty() && wanted.topic_id != Uuid());
+    std::string name = by_id ? door.streams.NameOf(wanted.topic_id) : std::string(*wanted.name);
+    if (by_id && name.empty()) {
+      // Without a name in the response, Java's consumers would send heartbeats without end.
       response.topics.push_back(Refused(*call, name, KafkaError::kUnknownTopicId));
       response.topics.back().topic_id = wanted.topic_id;
       continue;

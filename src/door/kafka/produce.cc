@@ -83,18 +83,13 @@ Task<BatchVerdict> Validate(Call* call, std::string* batch, streams::Limits limi
 }
 
 /// Checks the batch against its topic's settings, and converts it to the topic's codec.
-Task<KafkaError> ApplySettings(Call* call, Part* part, bool all_acks) {
-  const node::StreamInfo* const stream = call->door.streams.Find(part->partition.stream);
-  static const streams::Limits kDefaults = streams::LimitsOf({});
-  const bool plain = stream == nullptr || stream->settings.empty();
-  const streams::Limits limits = plain ? kDefaults : streams::LimitsOf(stream->settings);
+Task<KafkaError> ApplySettings(Call* call, Part* part, streams::Limits limits) {
   const std::size_t bytes = part->batch.size();
-  if (stream != nullptr && bytes > limits.batch_bytes_max) {
+  if (bytes > limits.batch_bytes_max) {
     part->answer->error_message = fmt::format("A batch of {} bytes; max.message.bytes allows {}.",
                                               bytes, limits.batch_bytes_max);
     co_return KafkaError::kMessageTooLarge;
   }
-  if (all_acks) part->in_sync_min = limits.in_sync_min;
   const BatchVerdict verdict = co_await Validate(call, &part->batch, limits);
   const std::size_t grown = part->batch.size() - std::min(part->batch.size(), bytes);
   if (grown > 0 && !call->Reserve(grown)) co_return KafkaError::kMessageTooLarge;
@@ -116,19 +111,31 @@ bool LacksReplicas(const DoorState& door, const Part& part, const node::StreamPl
 }
 
 /// Whether the batch may go to its partition; what is damaged is found there.
-Task<KafkaError> Check(Call* call, const OfTransaction* transaction, Part* part, bool all_acks) {
+Task<KafkaError> Check(Call* call, const OfTransaction* transaction, Part* part,
+                       std::int16_t acks) {
   if (!call->May(access::kWrite, part->partition.stream))
     co_return KafkaError::kTopicAuthorizationFailed;
+  const node::StreamInfo* const stream = call->door.streams.Find(part->partition.stream);
+  const bool exists = stream != nullptr && part->partition.number < stream->partitions;
   if (part->answer->index < 0) co_return KafkaError::kUnknownTopicOrPartition;
   const auto head = streams::ReadHead(part->batch);
   if (!head) co_return KafkaError::kCorruptMessage;
-  if (head->bytes != part->batch.size()) co_return KafkaError::kInvalidRecord;
   const int compression = head->codec();
   if (compression > kZstd || (compression == kZstd && call->version < kZstdSince))
-    co_return KafkaError::kUnsupportedCompressionType;
+    co_return exists ? KafkaError::kUnsupportedCompressionType
+                     : KafkaError::kUnknownTopicOrPartition;
+  if (head->bytes != part->batch.size())
+    co_return exists ? KafkaError::kInvalidRecord : KafkaError::kUnknownTopicOrPartition;
+  if (acks < -1 || acks > 1) co_return KafkaError::kInvalidRequiredAcks;
   const KafkaError open = CheckTransaction(*head, *transaction, part->partition);
   if (open != KafkaError::kNone) co_return open;
-  const KafkaError error = co_await ApplySettings(call, part, all_acks);
+  static const streams::Limits kDefaults = streams::LimitsOf({});
+  streams::Limits limits =
+      exists && !stream->settings.empty() ? streams::LimitsOf(stream->settings) : kDefaults;
+  // Store refuses it, and the batches that follow it, unless the topic appears meanwhile.
+  if (!exists) limits.batch_bytes_max = SIZE_MAX;
+  if (acks == -1) part->in_sync_min = limits.in_sync_min;
+  const KafkaError error = co_await ApplySettings(call, part, limits);
   DoorState& door = call->door;
   if (door.options.lag != nullptr && part->in_sync_min > 1 &&
       NeedsMoreThanMajority(*part, door.streams.PlaceOf(part->partition)))
@@ -233,7 +240,6 @@ Task<ProduceResponse> Handle(Call* call, ProduceRequest request) {
     co_return response;
   }
   const Instant deadline = call->Until(request.timeout_ms);
-  const bool known_acks = request.acks >= -1 && request.acks <= 1;
   std::vector<Part> parts = PartsOf(request, response);
   OfTransaction transaction;
   if (request.transactional_id) {
@@ -241,8 +247,7 @@ Task<ProduceResponse> Handle(Call* call, ProduceRequest request) {
         co_await call->door.transactions.Find(std::string(*request.transactional_id), deadline);
   }
   for (Part& part : parts) {
-    KafkaError error = KafkaError::kInvalidRequiredAcks;
-    if (known_acks) error = co_await Check(call, &transaction, &part, request.acks == -1);
+    const KafkaError error = co_await Check(call, &transaction, &part, request.acks);
     if (error == KafkaError::kNone) continue;
     part.answer->error_code = call->Tell(error);
     part.answer->base_offset = -1;

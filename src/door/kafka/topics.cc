@@ -59,6 +59,17 @@ Refusal CheckNew(const Call& call, const CreateTopicsRequest::CreatableTopic& to
   return {};
 }
 
+KafkaError CheckDeletion(const Call& call, std::string_view topic,
+                         const DeleteRecordsRequest::DeleteRecordsPartition& partition) {
+  const node::StreamInfo* const stream = call.door.streams.Find(topic);
+  if (stream == nullptr ||
+      static_cast<std::uint32_t>(partition.partition_index) >= stream->partitions)
+    return KafkaError::kUnknownTopicOrPartition;
+  if (!streams::LimitsOf(stream->settings).deletes) return KafkaError::kPolicyViolation;
+  // Only -1 stands for the end.
+  return partition.offset < -1 ? KafkaError::kOffsetOutOfRange : KafkaError::kNone;
+}
+
 /// What came of it, with all that was set and all that was not.
 void Show(const Call& call, const node::StreamInfo& stream,
           CreateTopicsResponse::CreatableTopicResult& answer) {
@@ -71,11 +82,10 @@ void Show(const Call& call, const node::StreamInfo& stream,
     const auto set = stream.settings.find(std::string(setting.name));
     const bool is_set = set != stream.settings.end();
     if (setting.obsolete && !is_set) continue;
-    answer.configs->push_back(
-        {std::string(setting.name),
-         is_set ? streams::CanonicalSetting(setting.name, set->second) : std::string(setting.value),
-         /*read_only=*/false, is_set ? kSetForTopic : kDefault,
-         /*is_sensitive=*/false});
+    answer.configs->push_back({std::string(setting.name),
+                               is_set ? set->second : std::string(setting.value),
+                               /*read_only=*/false, is_set ? kSetForTopic : kDefault,
+                               /*is_sensitive=*/false});
   }
 }
 
@@ -106,7 +116,7 @@ Task<CreateTopicsResponse> Handle(Call* call, CreateTopicsRequest request) {
     if (refusal.error == KafkaError::kNone && !request.validate_only) {
       const auto made = co_await call->door.streams.Create(wanted, "", deadline);
       if (made) {
-        wanted = *made;
+        wanted.id = made->id;  // the response repeats the settings as they were sent
       } else {
         refusal = RefusalOf(made.error());
       }
@@ -138,7 +148,7 @@ Task<DeleteTopicsResponse> Handle(Call* call, DeleteTopicsRequest request) {
     KafkaError error = KafkaError::kNone;
     const node::StreamInfo* const stream = call->door.streams.Find(name);
     if (name.empty()) {
-      error = KafkaError::kUnknownTopicId;
+      error = topic.name ? KafkaError::kUnknownTopicOrPartition : KafkaError::kUnknownTopicId;
     } else if (!call->May(access::kAdmin, name)) {
       error = KafkaError::kTopicAuthorizationFailed;
     } else {
@@ -151,7 +161,7 @@ Task<DeleteTopicsResponse> Handle(Call* call, DeleteTopicsRequest request) {
     }
     answer.error_code = call->Tell(error);
     call->Note("delete topic", name, answer.error_code);
-    if (!name.empty()) answer.name = std::move(name);
+    if (topic.name || !name.empty()) answer.name = std::move(name);
   };
   co_await runtime::ForEachAtOnce(&call->door.world.executor(), request.topics.size(), kAtOnce,
                                   &remove);
@@ -200,9 +210,10 @@ Task<DeleteRecordsResponse> Handle(Call* call, DeleteRecordsRequest request) {
     const bool allowed = call->May(access::kAdmin, topic.name);
     for (const auto& partition : topic.partitions) {
       auto& answer = answered.partitions.emplace_back(partition.partition_index, std::int64_t{-1});
-      if (!allowed || partition.partition_index < 0) {
-        answer.error_code = call->Tell(allowed ? KafkaError::kUnknownTopicOrPartition
-                                               : KafkaError::kTopicAuthorizationFailed);
+      const KafkaError error = allowed ? CheckDeletion(*call, topic.name, partition)
+                                       : KafkaError::kTopicAuthorizationFailed;
+      if (error != KafkaError::kNone) {
+        answer.error_code = call->Tell(error);
         continue;
       }
       const auto start = co_await call->door.streams.Trim(
