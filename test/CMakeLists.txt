@@ -54,3 +54,9 @@ coterie_script_test(spring_cloud_aws_packages redis_software/packages.py LABEL l
 set_tests_properties(spring_cloud_aws_packages PROPERTIES FIXTURES_SETUP spring_cloud_aws)
 coterie_script_test(spring_cloud_aws_long spring_cloud_aws.py LABEL long ARGS ${binary})
 set_tests_properties(spring_cloud_aws_long PROPERTIES FIXTURES_REQUIRED spring_cloud_aws)
+coterie_script_test(kafka_software_fetch_long redis_software/packages.py LABEL long
+                    ARGS ${CMAKE_BINARY_DIR}/kafka_software ${CMAKE_CURRENT_SOURCE_DIR}/kafka_software)
+set_tests_properties(kafka_software_fetch_long PROPERTIES FIXTURES_SETUP kafka_software)
+coterie_script_test(kafka_applications_long kafka_applications.py LABEL long ARGS ${binary})
+coterie_script_test(kafka_peer_long kafka_peer.py LABEL long ARGS ${binary})
+set_tests_properties(kafka_applications_long kafka_peer_long PROPERTIES FIXTURES_REQUIRED kafka_software)
