@@ -1,13 +1,15 @@
 coterie_library(coterie_sql
   SOURCES guard.cc parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
-          catalog/bindings.cc catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/layout.cc catalog/names.cc catalog/shown_text.cc catalog/system_tables.cc
+          catalog/bindings.cc catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/function_definitions.cc
+          catalog/inferred_bindings.cc catalog/layout.cc catalog/names.cc catalog/set_functions.cc catalog/shown_text.cc catalog/system_tables.cc
           plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
-          bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/windows.cc bind/with.cc bind/write.cc
+          bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
           run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
           run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc
           run/pushed_fold.cc run/rows.cc run/scan.cc run/sequences.cc run/session_functions.cc run/session_state.cc run/set_operation.cc run/settings.cc run/shared.cc
           run/shared_functions.cc run/sort.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
+          run/system_dependencies.cc run/system_descriptions.cc run/system_functions.cc run/system_scan.cc run/view_definitions.cc
           run/uniqueness.cc run/window.cc run/work.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
           define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/types.cc

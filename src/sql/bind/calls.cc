@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/set_functions.h"
 #include "sql/run/session_functions.h"
 #include "sql/types/type.h"
 
@@ -86,6 +87,7 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
   std::vector<Oid> types;
   for (const ExprPtr& argument : arguments) types.push_back(TypeOf(*argument));
   auto call = ResolveFunction(name, types);
+  if (auto of_catalog = ResolveCatalogSetFunction(name, types)) call = std::move(*of_catalog);
   if (!call) return std::unexpected(At(std::move(call.error()), location));
   if (call->cast && types[0] == type_oid::kRecord)
     return Refuse("42883", fmt::format("function {}(record) does not exist", name), location);
@@ -96,6 +98,7 @@ SqlResult<ExprPtr> Binder::BindFunction(std::string_view name, Exprs arguments, 
                Coerce(std::move(arguments[i]), call->arguments[i], -1, CastContext::kImplicit));
   }
   ExprPtr out = Expr::Make(Kind::kCall, call->result, std::move(arguments));
+  out->modifier = RecordModifierOf(*call);
   out->call = std::move(*call);
   out->location = location;
   return out;
@@ -105,7 +108,9 @@ SqlResult<ExprPtr> Binder::BindCall(const PgQuery__FuncCall& call) {
   const bool takes_sets = std::exchange(takes_sets_, false);
   const Nodes names = COT_NODES(&call, funcname);
   const std::string_view name = LastWord(names);
-  const bool qualified = names.size() > 1 && WordOf(names[0]) != "pg_catalog";
+  const std::string_view built_in_schema =
+      name == "_pg_expandarray" ? "information_schema" : "pg_catalog";
+  const bool qualified = names.size() > 1 && WordOf(names[0]) != built_in_schema;
   if (qualified && session_.catalog->functions().empty()) {
     return Refuse("42883", fmt::format("function {}.{} does not exist", WordOf(names[0]), name),
                   call.location);
@@ -170,7 +175,7 @@ SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {
     const int place = level_->NewPlace(QueryLevel::Computed::kSet);
     known = sets.insert(known, {std::move(text), call, place, rank});
   }
-  return Expr::Slot(known->place, call->type, -1, name);
+  return Expr::Slot(known->place, call->type, call->modifier, name);
 }
 
 SqlStatus Binder::CheckNoSets(std::span<const ExprPtr> values, std::string_view construct) const {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/catalog/set_functions.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
 #include "sql/types/arrays.h"
@@ -26,6 +27,34 @@ SqlStatus CheckCollatable(Oid type) {
   if (scalar == type_oid::kUnknown || CategoryOf(scalar) == 'S') return {};
   return Refuse("42804",
                 fmt::format("collations are not supported by type {}", FormatType(type, -1)));
+}
+
+COT_SQL(NameSubscript, "raw_array_subscript_handler") {
+  const std::string& name = a[0].text();
+  const std::int64_t at = a[1].integer();
+  if (at < 0 || at >= FindType(type_oid::kName)->length) return Datum();
+  const auto byte = static_cast<std::size_t>(at);
+  return Integer(byte < name.size() ? static_cast<std::int8_t>(name[byte]) : 0);
+}
+
+/// name[i]: a name is an array of "char" from 0, padded with zeros.
+ExprPtr ByteOfName(std::vector<ExprPtr> arguments) {
+  static constexpr Oid kArguments[] = {type_oid::kName, type_oid::kInt4};
+  static constexpr Function kSubscript = {.oid = 0,
+                                          .name = "name_subscript",
+                                          .arguments = kArguments,
+                                          .result = type_oid::kChar,
+                                          .defaults = 0,
+                                          .variadic = false,
+                                          .strict = true,
+                                          .set = false,
+                                          .volatility = 'i',
+                                          .call = NameSubscript};
+  ExprPtr out = Expr::Make(Kind::kCall, type_oid::kChar, std::move(arguments));
+  out->call = {.function = &kSubscript,
+               .arguments = {type_oid::kName, type_oid::kInt4},
+               .result = type_oid::kChar};
+  return out;
 }
 
 }  // namespace
@@ -355,6 +384,13 @@ SqlResult<ExprPtr> Binder::FieldOf(const Expr& record, std::string_view name, in
         record.names == nullptr ? fmt::format("f{}", i + 1) : (*record.names)[i];
     if (own == name) return record.arguments[i];
   }
+  const std::vector<RecordField> fields = RecordFieldsOf(record.type, record.modifier);
+  if (const auto field = std::ranges::find(fields, name, &RecordField::name);
+      field != fields.end()) {
+    ExprPtr out = Expr::Make(Kind::kField, field->type, {std::make_shared<Expr>(record)});
+    out->place.slot = static_cast<int>(field - fields.begin());
+    return out;
+  }
   return Refuse("42703", fmt::format("could not identify column \"{}\" in record data type", name),
                 location);
 }
@@ -379,6 +415,7 @@ SqlResult<ExprPtr> Binder::BindIndirection(const PgQuery__AIndirection& indirect
     COT_ASSIGN(index, Coerce(std::move(index), type_oid::kInt4, -1, CastContext::kAssignment));
     arguments.push_back(std::move(index));
   }
+  if (array->type == type_oid::kName && steps.size() == 1) return ByteOfName(std::move(arguments));
   if (element == 0) {
     return Refuse("42804", fmt::format("cannot subscript type {} because it does not support "
                                        "subscripting",

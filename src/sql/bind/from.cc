@@ -10,6 +10,7 @@
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/binding_scope.h"
+#include "sql/run/sequences.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -150,13 +151,11 @@ SqlResult<FromItemPtr> Binder::BindTable(const PgQuery__RangeVar& name) {
       return BindSharedScan(*shared, name);
   }
   COT_ASSIGN(const TablePtr table, FindTable(name));
-  if (table->kind() == 'S')
-    return Refuse("0A000", "reading a sequence as a table is not supported", name.location);
   if (table->stored.kind() == "v") {
     COT_ASSIGN(Query view, BindView(*table));
     return AddQuery(std::move(view), name.alias, name.relname);
   }
-  FromItemPtr item = AddTable(table, name.relname);
+  FromItemPtr item = AddTable(table->kind() == 'S' ? SequenceAsTable(*table) : table, name.relname);
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
   AddForms(&source);

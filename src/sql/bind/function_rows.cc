@@ -7,6 +7,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/column_name.h"
+#include "sql/catalog/set_functions.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -40,20 +41,13 @@ class CallsInFrom {
   std::vector<const Node*> all_;
 };
 
-/// json_array_elements and its like have an OUT parameter, whose name an alias does not replace.
-bool NamesItsColumn(const Expr& call) {
-  return call.kind == Expr::Kind::kCall && call.call.function->name.contains("_array_elements");
-}
-
-/// What json_each and its like give.
-std::vector<VisibleColumn> PairOf(const Expr& call, QueryLevel& level) {
-  const bool text = call.call.function->name.ends_with("_text");
-  std::vector<VisibleColumn> out;
-  for (const std::string name : {"key", "value"}) {
-    const Oid type = out.empty() || text ? Oid{type_oid::kText} : call.call.arguments[0];
-    out.push_back({.name = name, .value = Expr::Slot(level.NewPlace(), type, -1, name)});
-  }
-  return out;
+/// The name of a function's only OUT parameter, which an alias does not replace; "": it has none.
+std::string OutParameterOf(const Expr& call) {
+  if (call.kind != Expr::Kind::kCall) return "";
+  const std::string_view name = call.call.function->name;
+  return name.contains("_array_elements")   ? "value"
+         : name == "pg_partition_ancestors" ? "relid"
+                                            : "";
 }
 
 }  // namespace
@@ -72,17 +66,20 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
     takes_sets_ = true;
     COT_ASSIGN(ExprPtr value, Bind(call));
     COT_ASSIGN(value, Settle(std::move(value)));
-    const bool pairs = value->kind == Expr::Kind::kCall && value->type == type_oid::kRecord &&
-                       value->call.function->name.contains("_each");
-    if (value->type == type_oid::kRecord && !pairs) {
+    const std::vector<RecordField> fields = RecordFieldsOf(value->type, value->modifier);
+    if (value->type == type_oid::kRecord && fields.empty()) {
       return Refuse("0A000", "a record is not supported in FROM: write its fields");
     }
     const std::string name = NameFor(call);
     if (source.name.empty()) source.name = name;
-    if (pairs) {
-      std::ranges::move(PairOf(*value, *level_), std::back_inserter(source.columns));
-    } else {
-      source.columns.push_back({.name = NamesItsColumn(*value) ? "value" : name,
+    for (const RecordField& field : fields) {
+      const std::string column(field.name);
+      source.columns.push_back(
+          {.name = column, .value = Expr::Slot(level_->NewPlace(), field.type, -1, column)});
+    }
+    if (fields.empty()) {
+      const std::string out = OutParameterOf(*value);
+      source.columns.push_back({.name = out.empty() ? name : out,
                                 .value = Expr::Slot(level_->NewPlace(), value->type, -1, name)});
     }
     ForEachPlace(*value, [&](Place place) {
@@ -99,7 +96,7 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
   source.places.count = level_->width - source.places.first;
   // A function of one column has it under the alias.
   const bool one = item->calls.size() == 1 && item->calls[0]->type != type_oid::kRecord;
-  if (range.alias != nullptr && one && !NamesItsColumn(*item->calls[0]))
+  if (range.alias != nullptr && one && OutParameterOf(*item->calls[0]).empty())
     source.columns[0].name = range.alias->aliasname;
   source.scalar = one && !range.ordinality;
   COT_TRY(Rename(&source, range.alias));

@@ -7,6 +7,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
+#include "sql/bind/unbound_body.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
 #include "sql/run/binding_scope.h"
@@ -175,7 +176,9 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   inner.counts_ = false;
   inner.level_ = &around;
   COT_TRY(inner.Enter(std::move(source)));
-  COT_ASSIGN(Query body, inner.BindStatement(parsed.statement, &around));
+  SqlResult<Query> bound = inner.BindStatement(parsed.statement, &around);
+  if (!bound) bound = DeferBodyError(f, std::move(bound.error()), session_);
+  COT_ASSIGN(Query body, std::move(bound));
   AddNeeds(inner);
 
   std::vector<Oid> types;

@@ -8,6 +8,39 @@
 
 namespace coterie::sql {
 
+namespace {
+
+/// The table whose system column `table.tableoid`, or `tableoid` alone, names; null: there is no
+/// such table in the query. Error: 42702.
+SqlResult<const Source*> FindTableSource(const QueryLevel& level, std::string_view table) {
+  const Source* found = nullptr;
+  for (const Source& source : std::span(level.sources).subspan(level.first_source)) {
+    if (source.table == nullptr || source.table->oid() == 0 || source.hidden) continue;
+    if (!table.empty() && source.name != table) continue;
+    if (std::exchange(found, &source) != nullptr)
+      return Refuse("42702", "column reference \"tableoid\" is ambiguous");
+  }
+  return found;
+}
+
+/// No table has children, so tableoid is a constant, except where an outer join found no row. A
+/// NOT NULL column shows that. Error: 0A000, the table has none.
+SqlResult<ExprPtr> TableOidOf(const Source& source) {
+  ExprPtr oid = Expr::Constant(type_oid::kOid, Datum(std::int64_t{source.table->oid()}));
+  if (!source.nullable) return oid;
+  for (const VisibleColumn& column : source.columns) {
+    if (!source.table->stored.columns(column.value->place.slot - source.places.first).not_null())
+      continue;
+    ExprPtr found = Expr::Make(Expr::Kind::kIsNotNull, type_oid::kBool,
+                               {std::make_shared<Expr>(*column.value)});
+    return Expr::Make(Expr::Kind::kCase, type_oid::kOid,
+                      {std::move(found), std::move(oid), Expr::Constant(type_oid::kOid, Datum())});
+  }
+  return Refuse("0A000", "tableoid in an outer join is supported only with a NOT NULL column");
+}
+
+}  // namespace
+
 bool QueryLevel::Has(const Expr& expression, Computed what) const {
   if (computed.empty()) return false;
   bool has = false;
@@ -54,6 +87,14 @@ SqlResult<ExprPtr> Binder::BindColumn(const PgQuery__ColumnRef& reference) {
   const std::string_view table = fields.size() > 1 ? WordOf(fields[fields.size() - 2]) : "";
   COT_ASSIGN(ExprPtr found, FindVisible(table, name, reference.location));
   if (found != nullptr) return found;
+  if (name == "tableoid" && level_ != nullptr && !level_->hidden) {
+    COT_ASSIGN(const Source* const source, FindTableSource(*level_, table));
+    if (source != nullptr) {
+      COT_ASSIGN(ExprPtr oid, TableOidOf(*source));
+      Use(*level_, *oid);
+      return oid;
+    }
+  }
   if (table.empty()) {
     if (ExprPtr row = FindRow(name, reference.location, true)) return row;
     return Refuse("42703", fmt::format("column \"{}\" does not exist", name), reference.location);

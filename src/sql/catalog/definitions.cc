@@ -4,6 +4,7 @@
 
 #include "sql/catalog/building.h"
 #include "sql/catalog/names.h"
+#include "sql/define/definer.h"
 #include "sql/parse/parser.h"
 
 namespace coterie::sql {
@@ -40,14 +41,36 @@ std::string_view ActionOf(std::string_view letter) {
                          : "RESTRICT";
 }
 
+/// AT TIME ZONE and its like are calls in the tree, but not in the text.
+bool IsInfixCall(const Node& node) {
+  if (node.node_case != COT_NODE(FUNC_CALL) ||
+      node.func_call->funcformat != PG_QUERY__COERCION_FORM__COERCE_SQL_SYNTAX) {
+    return false;
+  }
+  const std::string_view name = LastWord(COT_NODES(node.func_call, funcname));
+  return name == "timezone" || name == "overlaps" || name == "is_normalized";
+}
+
 /// A call stands alone, as PostgreSQL shows it; other expressions have parentheses around them.
 std::string InParentheses(const std::string& expression) {
   const SqlResult<Parsed> parsed = ParseExpression(expression);
   const bool call = parsed && parsed->statement->node_case == COT_NODE(FUNC_CALL);
-  return call ? expression : "(" + expression + ")";
+  return call && !IsInfixCall(*parsed->statement) ? expression : "(" + expression + ")";
 }
 
 }  // namespace
+
+std::string AsOperand(const std::string& expression) {
+  const SqlResult<Parsed> parsed = ParseExpression(expression);
+  if (!parsed) return expression;
+  const Node& node = *parsed->statement;
+  const bool operation =
+      (node.node_case == COT_NODE(A_EXPR) &&
+       node.a_expr->kind != PG_QUERY__A__EXPR__KIND__AEXPR_NULLIF) ||
+      node.node_case == COT_NODE(BOOL_EXPR) || node.node_case == COT_NODE(NULL_TEST) ||
+      node.node_case == COT_NODE(BOOLEAN_TEST) || node.node_case == COT_NODE(COLLATE_CLAUSE);
+  return operation || IsInfixCall(node) ? "(" + expression + ")" : expression;
+}
 
 std::string PartOf(const Table& table, const catalog::IndexPart& part) {
   std::string out = part.column() == 0
@@ -79,13 +102,10 @@ std::string ConstraintOf(const catalog::Check& check, bool pretty) {
   return check.not_valid() ? out + " NOT VALID" : out;
 }
 
-std::string ConstraintOf(const Catalog& catalog, const Table& table,
-                         const catalog::ForeignKey& key) {
+std::string ConstraintOf(const Catalog& catalog, const Table& table, const catalog::ForeignKey& key,
+                         const CatalogNames& names) {
   const TablePtr parent = catalog.Find(key.table());
-  std::string name = Quoted(parent->name());
-  if (parent->stored.schema() != kPublic) {
-    name = Quoted(catalog.SchemaName(parent->stored.schema())) + "." + name;
-  }
+  const std::string name = names.NameOf(type_oid::kRegclass, key.table());
   std::string out = fmt::format("FOREIGN KEY ({}) REFERENCES {}({})", NamesOf(table, key.columns()),
                                 name, NamesOf(*parent, key.references()));
   if (key.on_update() != "a") out += fmt::format(" ON UPDATE {}", ActionOf(key.on_update()));
@@ -95,6 +115,14 @@ std::string ConstraintOf(const Catalog& catalog, const Table& table,
   if (key.deferred()) out += " INITIALLY DEFERRED";
   if (key.not_valid()) out += " NOT VALID";
   return out;
+}
+
+Oid ReferencedIndexOf(const Catalog& catalog, const catalog::ForeignKey& key) {
+  const TablePtr parent = catalog.Find(key.table());
+  if (parent == nullptr) return 0;
+  const catalog::Index* const index =
+      Definer::UniqueIndexOver(parent->stored, {key.references().begin(), key.references().end()});
+  return index == nullptr ? 0 : index->oid();
 }
 
 std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence) {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "sql/catalog/catalog.h"
+#include "sql/catalog/names.h"
 
 namespace coterie::sql {
 
@@ -17,8 +17,12 @@ std::string PartOf(const Table& table, const catalog::IndexPart& part);
 /// "PRIMARY KEY (a, b)".
 std::string ConstraintOf(const Table& table, const catalog::Index& index);
 std::string ConstraintOf(const catalog::Check& check, bool pretty = false);
-std::string ConstraintOf(const Catalog& catalog, const Table& table,
-                         const catalog::ForeignKey& key);
+std::string ConstraintOf(const Catalog& catalog, const Table& table, const catalog::ForeignKey& key,
+                         const CatalogNames& names);
+/// The unique index that a foreign key rests on; 0: there is none.
+Oid ReferencedIndexOf(const Catalog& catalog, const catalog::ForeignKey& key);
+/// The expression in parentheses if it is written with an operator, so that it can follow DEFAULT.
+std::string AsOperand(const std::string& expression);
 /// "nextval('s'::regclass)": what a column has by default whose values are a sequence's.
 std::string NextOf(const Catalog& catalog, const catalog::Relation& sequence);
 /// Whether a column has that of the sequence that is its own.

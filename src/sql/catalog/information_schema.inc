@@ -90,3 +90,16 @@ COT_INFORMATION_VIEW(sequences,
   "seqrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid NOT IN "
   "(SELECT to_regclass(pg_get_serial_sequence(attrelid::regclass::text, attname::text))::oid "
   "FROM pg_catalog.pg_attribute WHERE attidentity IN ('a', 'd'))")
+COT_INFORMATION_VIEW(constraint_column_usage,
+  "SELECT current_database() AS table_catalog, n.nspname AS table_schema, c.relname AS "
+  "table_name, a.attname AS column_name, current_database() AS constraint_catalog, o.nspname "
+  "AS constraint_schema, k.conname AS constraint_name FROM pg_catalog.pg_constraint k JOIN "
+  "pg_catalog.pg_namespace o ON o.oid = k.connamespace JOIN pg_catalog.pg_class c ON c.oid = "
+  "CASE k.contype WHEN 'f' THEN k.confrelid ELSE k.conrelid END JOIN pg_catalog.pg_namespace "
+  "n ON n.oid = c.relnamespace JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND "
+  "a.attnum = ANY (CASE k.contype WHEN 'f' THEN k.confkey ELSE k.conkey END)")
+COT_INFORMATION_VIEW(check_constraints,
+  "SELECT current_database() AS constraint_catalog, n.nspname AS constraint_schema, k.conname "
+  "AS constraint_name, substr(pg_get_constraintdef(k.oid), 7)::varchar AS check_clause FROM "
+  "pg_catalog.pg_constraint k JOIN pg_catalog.pg_namespace n ON n.oid = k.connamespace WHERE "
+  "k.contype = 'c'")

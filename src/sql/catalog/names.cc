@@ -108,6 +108,31 @@ std::string CatalogNames::WithNames(std::string text) const {
 
 namespace {
 
+/// As regproc shows it; regprocedure adds the types of its arguments.
+std::string FunctionName(Oid reg_type, const catalog::Function& function, const Catalog& catalog,
+                         const CatalogNames& names) {
+  std::string out = Quoted(function.name());
+  if (!names.MayMean({function.name()}, function))
+    out = Quoted(catalog.SchemaName(function.schema())) + "." + out;
+  if (reg_type == type_oid::kRegproc) return out;
+  std::vector<std::string> types;
+  for (const catalog::Argument& argument : function.arguments())
+    types.push_back(names.TypeName(argument.type()));
+  return fmt::format("{}({})", out, fmt::join(types, ","));
+}
+
+SqlResult<Oid> FindUserFunction(const std::vector<std::string>& name, const Catalog& catalog,
+                                const CatalogNames& names) {
+  Oid found = 0;
+  for (const auto& [oid, function] : catalog.functions()) {
+    if (!names.MayMean(name, *function)) continue;
+    if (std::exchange(found, oid) != 0)
+      return Refuse("42725", fmt::format("more than one function named \"{}\"", Joined(name)));
+  }
+  if (found != 0) return found;
+  return Refuse("42883", fmt::format("function \"{}\" does not exist", Joined(name)));
+}
+
 SqlResult<Oid> FindValue(const catalog::Enum& type, std::string_view label) {
   const auto found = std::ranges::find(type.values(), label, &catalog::EnumValue::label);
   if (found != type.values().end()) return static_cast<Oid>(found - type.values().begin()) + 1;
@@ -139,6 +164,11 @@ std::string CatalogNames::NameOf(Oid reg_type, Oid object) const {
       if (table->stored.row_type() == object) return NameOf(type_oid::kRegclass, oid);
     }
     return {};
+  }
+  if (reg_type == type_oid::kRegproc || reg_type == type_oid::kRegprocedure) {
+    const auto function = catalog_->functions().find(object);
+    if (function == catalog_->functions().end()) return {};
+    return FunctionName(reg_type, *function->second, *catalog_, *this);
   }
   if (reg_type != type_oid::kRegclass) return {};
   const Name name = Of(object);
@@ -183,6 +213,7 @@ SqlResult<Oid> CatalogNames::LookUp(Oid reg_type, std::string_view text) const {
     if (const Oid own = LookUpType(name)) return own;
     return Refuse("42704", fmt::format("type \"{}\" does not exist", text));
   }
+  if (reg_type == type_oid::kRegproc) return FindUserFunction(name, *catalog_, *this);
   if (reg_type != type_oid::kRegclass) {
     return Refuse("42883", fmt::format("\"{}\" does not exist", text));
   }

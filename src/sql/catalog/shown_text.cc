@@ -9,6 +9,9 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/catalog/building.h"
+#include "sql/catalog/definitions.h"
+#include "sql/catalog/inferred_bindings.h"
 #include "sql/types/enums.h"
 #include "sql/types/texts.h"
 
@@ -71,6 +74,33 @@ std::string ShownRelation(const TextToken& token, const catalog::Bindings::Name&
   return out + " " + Quoted(words.back());
 }
 
+/// The date or timestamp type that the text after a literal casts it to; 0: none.
+Oid TimeCastIn(std::string_view after) {
+  constexpr std::pair<std::string_view, Oid> kCasts[] = {
+      {"::timestamp with time zone", type_oid::kTimestamptz},
+      {"::timestamptz", type_oid::kTimestamptz},
+      {"::timestamp", type_oid::kTimestamp},
+      {"::date", type_oid::kDate}};
+  for (const auto& [cast, type] : kCasts) {
+    if (!after.starts_with(cast)) continue;
+    const std::string_view rest = after.substr(cast.size());
+    const bool longer = !rest.empty() && (IsInWord(rest[0]) || rest[0] == '.' || rest[0] == '(');
+    return longer || rest.starts_with(" (") ? 0 : type;
+  }
+  return 0;
+}
+
+/// A date or timestamp was read with the settings of the session that wrote it. It is shown in a
+/// form that every session reads as the same value.
+std::string ShownTime(const TextToken& token, const catalog::Bindings& bound) {
+  const Oid type = bound.time_zone().empty() ? 0 : TimeCastIn(token.after);
+  if (type == 0) return std::string(token.text);
+  const TextStyle written{
+      .time_zone = bound.time_zone(), .date_style = bound.date_style(), .now = bound.now()};
+  const auto value = FromText(type, -1, token.text.substr(1, token.text.size() - 2), written);
+  return value ? QuoteLiteral(ToText(type, *value, {})) : std::string(token.text);
+}
+
 std::string ShownLiteral(const TextToken& token, const catalog::Bindings& bound,
                          const CatalogNames& names) {
   const bool names_object = token.after.starts_with("::reg") || token.before.ends_with("val(");
@@ -79,7 +109,7 @@ std::string ShownLiteral(const TextToken& token, const catalog::Bindings& bound,
     const std::string now = names.NameOf(literal.type(), literal.oid());
     if (!now.empty()) return QuoteLiteral(now);
   }
-  return std::string(token.text);
+  return ShownTime(token, bound);
 }
 
 std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
@@ -109,7 +139,7 @@ std::string ShownToken(const TextToken& token, const catalog::Bindings& bound,
 
 std::string ShownText(const std::string& text, const catalog::Bindings& bound,
                       const Catalog& catalog, const CatalogNames& names) {
-  if (bound.names().empty() && bound.literals().empty()) return text;
+  if (bound.names().empty() && bound.literals().empty() && bound.time_zone().empty()) return text;
   const std::string_view all = text;
   std::string out;
   for (std::size_t at = 0; at < all.size();) {
@@ -122,10 +152,26 @@ std::string ShownText(const std::string& text, const catalog::Bindings& bound,
   return out;
 }
 
-catalog::Index ShownIndex(catalog::Index index, const Catalog& catalog, const CatalogNames& names) {
-  index.set_predicate(ShownText(index.predicate(), index.bindings(), catalog, names));
+std::string ShownDefault(const Table& table, const catalog::Column& column, const Catalog& catalog,
+                         const CatalogNames& names) {
+  if (IsSerial(catalog, column)) {
+    return fmt::format("nextval({}::regclass)",
+                       QuoteLiteral(names.NameOf(type_oid::kRegclass, column.sequence())));
+  }
+  const std::string& text = column.default_text();
+  return AsOperand(
+      ShownText(text, ExpressionBindings(column, text, table, catalog, names), catalog, names));
+}
+
+catalog::Index ShownIndex(const Table& table, catalog::Index index, const Catalog& catalog,
+                          const CatalogNames& names) {
+  const auto shown = [&](const std::string& text) {
+    if (text.empty()) return text;
+    return ShownText(text, ExpressionBindings(index, text, table, catalog, names), catalog, names);
+  };
+  index.set_predicate(shown(PredicateOf(index)));
   for (catalog::IndexPart& part : *index.mutable_parts())
-    part.set_expression(ShownText(part.expression(), index.bindings(), catalog, names));
+    part.set_expression(shown(part.expression()));
   return index;
 }
 

@@ -11,7 +11,12 @@ namespace coterie::sql {
 std::string ShownText(const std::string& text, const catalog::Bindings& bound,
                       const Catalog& catalog, const CatalogNames& names);
 
-/// The same of all texts of an index.
-catalog::Index ShownIndex(catalog::Index index, const Catalog& catalog, const CatalogNames& names);
+/// The same of a column's default or generation expression, as it can follow DEFAULT.
+std::string ShownDefault(const Table& table, const catalog::Column& column, const Catalog& catalog,
+                         const CatalogNames& names);
+
+/// The same of all texts of an index. A build in progress does not show in its predicate.
+catalog::Index ShownIndex(const Table& table, catalog::Index index, const Catalog& catalog,
+                          const CatalogNames& names);
 
 }  // namespace coterie::sql

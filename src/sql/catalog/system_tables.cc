@@ -29,9 +29,8 @@ void AddColumn(std::string_view text, catalog::Relation* relation) {
   std::from_chars(text.data() + colon + 1, text.data() + text.size(), type);
   // Rights are told as text, and lists of them as arrays.
   constexpr Oid kAclitems = 1034;
-  column.set_type(type == kAclitems           ? Oid{type_oid::kTextArray}
-                  : FindType(type) == nullptr ? Oid{type_oid::kText}
-                                              : type);
+  if (type == kAclitems || type == type_oid::kAnyarray) type = type_oid::kTextArray;
+  column.set_type(FindType(type) == nullptr ? Oid{type_oid::kText} : type);
 }
 
 TablePtr Make(const SystemTable& table) {

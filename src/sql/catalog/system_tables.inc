@@ -11,6 +11,8 @@ COT_SYSTEM_TABLE(pg_am, 2601,
 COT_SYSTEM_TABLE(pg_amop, 2602,
   "oid:26! amopfamily:26! amoplefttype:26! amoprighttype:26! amopstrategy:21! "
   "amoppurpose:18! amopopr:26! amopmethod:26! amopsortfamily:26!")
+COT_SYSTEM_TABLE(pg_amproc, 2603,
+  "oid:26! amprocfamily:26! amproclefttype:26! amprocrighttype:26! amprocnum:21! amproc:24!")
 COT_SYSTEM_TABLE(pg_attrdef, 2604,
   "oid:26! adrelid:26! adnum:21! adbin:194!")
 COT_SYSTEM_TABLE(pg_attribute, 1249,
@@ -45,6 +47,9 @@ COT_SYSTEM_TABLE(pg_constraint, 2606,
   "confupdtype:18! confdeltype:18! confmatchtype:18! conislocal:16! coninhcount:23! "
   "connoinherit:16! conkey:1005 confkey:1005 conpfeqop:1028 conppeqop:1028 conffeqop:1028 "
   "confdelsetcols:1005 conexclop:1028 conbin:194")
+COT_SYSTEM_TABLE(pg_conversion, 2607,
+  "oid:26! conname:19! connamespace:26! conowner:26! conforencoding:23! contoencoding:23! "
+  "conproc:24! condefault:16!")
 COT_SYSTEM_TABLE(pg_cursors, 12077,
   "name:25 statement:25 is_holdable:16 is_binary:16 is_scrollable:16 creation_time:1184")
 COT_SYSTEM_TABLE(pg_database, 1262,
@@ -86,9 +91,15 @@ COT_SYSTEM_TABLE(pg_indexes, 12043,
   "schemaname:19 tablename:19 indexname:19 tablespace:19 indexdef:25")
 COT_SYSTEM_TABLE(pg_inherits, 2611,
   "inhrelid:26! inhparent:26! inhseqno:23! inhdetachpending:16!")
+COT_SYSTEM_TABLE(pg_init_privs, 3394,
+  "objoid:26! classoid:26! objsubid:23! privtype:18! initprivs:1034!")
 COT_SYSTEM_TABLE(pg_language, 2612,
   "oid:26! lanname:19! lanowner:26! lanispl:16! lanpltrusted:16! lanplcallfoid:26! "
   "laninline:26! lanvalidator:26! lanacl:1034")
+COT_SYSTEM_TABLE(pg_largeobject, 2613,
+  "loid:26! pageno:23! data:17!")
+COT_SYSTEM_TABLE(pg_largeobject_metadata, 2995,
+  "oid:26! lomowner:26! lomacl:1034")
 COT_SYSTEM_TABLE(pg_matviews, 12038,
   "schemaname:19 matviewname:19 matviewowner:19 tablespace:19 hasindexes:16 ispopulated:16 "
   "definition:25")
@@ -103,9 +114,14 @@ COT_SYSTEM_TABLE(pg_operator, 2617,
   "oprcode:24! oprrest:24! oprjoin:24!")
 COT_SYSTEM_TABLE(pg_opfamily, 2753,
   "oid:26! opfmethod:26! opfname:19! opfnamespace:26! opfowner:26!")
+COT_SYSTEM_TABLE(pg_parameter_acl, 6243,
+  "oid:26! parname:25! paracl:1034")
 COT_SYSTEM_TABLE(pg_partitioned_table, 3350,
   "partrelid:26! partstrat:18! partnatts:21! partdefid:26! partattrs:22! partclass:30! "
   "partcollation:30! partexprs:194")
+COT_SYSTEM_TABLE(pg_policies, 12018,
+  "schemaname:19 tablename:19 policyname:19 permissive:25 roles:1003 cmd:25 qual:25 "
+  "with_check:25")
 COT_SYSTEM_TABLE(pg_policy, 3256,
   "oid:26! polname:19! polrelid:26! polcmd:18! polpermissive:16! polroles:1028! polqual:194 "
   "polwithcheck:194")
@@ -135,6 +151,13 @@ COT_SYSTEM_TABLE(pg_roles, 12000,
   "rolname:19 rolsuper:16 rolinherit:16 rolcreaterole:16 rolcreatedb:16 rolcanlogin:16 "
   "rolreplication:16 rolconnlimit:23 rolpassword:25 rolvaliduntil:1184 rolbypassrls:16 "
   "rolconfig:1009 oid:26")
+COT_SYSTEM_TABLE(pg_rules, 12023,
+  "schemaname:19 tablename:19 rulename:19 definition:25")
+COT_SYSTEM_TABLE(pg_seclabel, 3596,
+  "objoid:26! classoid:26! objsubid:23! provider:25! label:25!")
+COT_SYSTEM_TABLE(pg_seclabels, 12099,
+  "objoid:26 classoid:26 objsubid:23 objtype:25 objnamespace:26 objname:25 provider:25 "
+  "label:25")
 COT_SYSTEM_TABLE(pg_sequence, 2224,
   "seqrelid:26! seqtypid:26! seqstart:20! seqincrement:20! seqmax:20! seqmin:20! "
   "seqcache:20! seqcycle:16!")
@@ -148,8 +171,12 @@ COT_SYSTEM_TABLE(pg_settings, 12104,
 COT_SYSTEM_TABLE(pg_shadow, 12005,
   "usename:19 usesysid:26 usecreatedb:16 usesuper:16 userepl:16 usebypassrls:16 passwd:25 "
   "valuntil:1184 useconfig:1009")
+COT_SYSTEM_TABLE(pg_shdepend, 1214,
+  "dbid:26! classid:26! objid:26! objsubid:23! refclassid:26! refobjid:26! deptype:18!")
 COT_SYSTEM_TABLE(pg_shdescription, 2396,
   "objoid:26! classoid:26! description:25!")
+COT_SYSTEM_TABLE(pg_shseclabel, 3592,
+  "objoid:26! classoid:26! provider:25! label:25!")
 COT_SYSTEM_TABLE(pg_stat_activity, 12222,
   "datid:26 datname:19 pid:23 leader_pid:23 usesysid:26 usename:19 application_name:25 "
   "client_addr:869 client_hostname:25 client_port:23 backend_start:1184 xact_start:1184 "
@@ -169,6 +196,8 @@ COT_SYSTEM_TABLE(pg_tables, 12033,
   "hastriggers:16 rowsecurity:16")
 COT_SYSTEM_TABLE(pg_tablespace, 1213,
   "oid:26! spcname:19! spcowner:26! spcacl:1034 spcoptions:1009")
+COT_SYSTEM_TABLE(pg_transform, 3576,
+  "oid:26! trftype:26! trflang:26! trffromsql:24! trftosql:24!")
 COT_SYSTEM_TABLE(pg_trigger, 2620,
   "oid:26! tgrelid:26! tgparentid:26! tgname:19! tgfoid:26! tgtype:21! tgenabled:18! "
   "tgisinternal:16! tgconstrrelid:26! tgconstrindid:26! tgconstraint:26! tgdeferrable:16! "
@@ -176,8 +205,15 @@ COT_SYSTEM_TABLE(pg_trigger, 2620,
   "tgnewtable:19")
 COT_SYSTEM_TABLE(pg_ts_config, 3602,
   "oid:26! cfgname:19! cfgnamespace:26! cfgowner:26! cfgparser:26!")
+COT_SYSTEM_TABLE(pg_ts_config_map, 3603,
+  "mapcfg:26! maptokentype:23! mapseqno:23! mapdict:26!")
 COT_SYSTEM_TABLE(pg_ts_dict, 3600,
   "oid:26! dictname:19! dictnamespace:26! dictowner:26! dicttemplate:26! dictinitoption:25")
+COT_SYSTEM_TABLE(pg_ts_parser, 3601,
+  "oid:26! prsname:19! prsnamespace:26! prsstart:24! prstoken:24! prsend:24! prsheadline:24! "
+  "prslextype:24!")
+COT_SYSTEM_TABLE(pg_ts_template, 3764,
+  "oid:26! tmplname:19! tmplnamespace:26! tmplinit:24! tmpllexize:24!")
 COT_SYSTEM_TABLE(pg_type, 1247,
   "oid:26! typname:19! typnamespace:26! typowner:26! typlen:21! typbyval:16! typtype:18! "
   "typcategory:18! typispreferred:16! typisdefined:16! typdelim:18! typrelid:26! "
@@ -190,5 +226,7 @@ COT_SYSTEM_TABLE(pg_user, 12014,
   "valuntil:1184 useconfig:1009")
 COT_SYSTEM_TABLE(pg_user_mapping, 1418,
   "oid:26! umuser:26! umserver:26! umoptions:1009")
+COT_SYSTEM_TABLE(pg_user_mappings, 12327,
+  "umid:26 srvid:26 srvname:19 umuser:26 usename:19 umoptions:1009")
 COT_SYSTEM_TABLE(pg_views, 12028,
   "schemaname:19 viewname:19 viewowner:19 definition:25")

@@ -229,6 +229,18 @@ std::set<std::string_view> NamesReadBy(const Node& root) {
   return read;
 }
 
+std::vector<const ProtobufCMessage*> NodesBelow(const Node& root) {
+  std::vector<const ProtobufCMessage*> out, pending = {&root.base};
+  while (!pending.empty()) {
+    const ProtobufCMessage* const node = Unwrapped(pending.back());
+    pending.pop_back();
+    if (node == nullptr) continue;
+    out.push_back(node);
+    PushChildren(*node, &pending);
+  }
+  return out;
+}
+
 SqlStatus CheckCollation(Nodes name) {
   const std::string_view word = LastWord(name);
   if (name.empty() || word == "C" || word == "POSIX" || word == "default" || word == "ucs_basic") {

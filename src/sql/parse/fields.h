@@ -2,6 +2,7 @@
 
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include "sql/error.h"
 #include "sql/parse/tree.h"
@@ -25,6 +26,9 @@ SqlStatus CheckQueryFields(const Node& root);
 /// The unqualified names that the FROM clauses below `root` read, but for those that a WITH below
 /// it defines.
 std::set<std::string_view> NamesReadBy(const Node& root);
+
+/// `root` and all nodes below it, without their Node wrappers, in no particular order.
+std::vector<const ProtobufCMessage*> NodesBelow(const Node& root);
 
 /// Accepts an absent COLLATE clause and the collations that sort by bytes. Error: 0A000.
 SqlStatus CheckCollation(Nodes name);

@@ -5,17 +5,20 @@
 #include <utility>
 
 #include "sql/catalog/definitions.h"
+#include "sql/catalog/function_definitions.h"
+#include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
 #include "sql/run/session_state.h"
+#include "sql/run/system_rows.h"
+#include "sql/run/view_definitions.h"
+#include "sql/types/arrays.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
 
 namespace {
-
-using Arguments = std::span<const Datum>;
 
 Oid OidOf(const Datum& value) { return static_cast<Oid>(value.integer()); }
 
@@ -41,7 +44,28 @@ SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
 /// What is not kept, or not known: there are no triggers, and nobody counts bytes by table.
 SqlResult<Datum> Nothing(Arguments, Execution&) { return Datum(); }
 
-SqlResult<Datum> ExpressionText(Arguments arguments, Execution&) { return arguments[0]; }
+/// Whether the text ends with the parenthesis that closes its first character.
+bool IsInParentheses(std::string_view text) {
+  if (!text.starts_with('(')) return false;
+  int depth = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '\'' || text[at] == '"') at = text.find(text[at], at + 1);
+    if (at == text.npos) return false;
+    if (text[at] == '(') ++depth;
+    if (text[at] == ')' && --depth == 0) return at + 1 == text.size();
+  }
+  return false;
+}
+
+/// The catalogs hold expressions as text. The pretty form has no outer parentheses.
+SqlResult<Datum> ExpressionText(Arguments arguments, Execution&) {
+  const std::string_view text = arguments[0].text();
+  const bool pretty = arguments.size() > 2 && arguments[2].boolean();
+  return pretty && IsInParentheses(text) ? Text(text.substr(1, text.size() - 2)) : arguments[0];
+}
+
+/// The only tablespace is the default one, which has no location of its own.
+SqlResult<Datum> TablespaceLocation(Arguments, Execution&) { return Text(""); }
 
 SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
@@ -49,9 +73,13 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
   if (found.index == nullptr) return Datum();
   const std::int64_t column = arguments.size() > 1 ? arguments[1].integer() : 0;
   const bool pretty = arguments.size() > 2 && arguments[2].boolean();
-  const catalog::Index index = ShownIndex(*found.index, catalog, *x.context()->names);
+  const catalog::Index index = ShownIndex(*found.table, *found.index, catalog, *x.context()->names);
   if (column == 0) return Datum::Text(DefinitionOf(catalog, *found.table, index, pretty));
-  if (column < 0 || column > index.parts_size()) return Datum();
+  if (column < 0 || column > index.parts_size() + index.include_size()) return Datum();
+  if (column > index.parts_size()) {
+    const std::uint32_t included = index.include(static_cast<int>(column) - index.parts_size() - 1);
+    return Datum(Quoted(found.table->stored.columns(static_cast<int>(included) - 1).name()));
+  }
   catalog::IndexPart part = index.parts(static_cast<int>(column) - 1);
   part.set_descending(false);
   return Datum::Text(PartOf(*found.table, part));
@@ -59,6 +87,7 @@ SqlResult<Datum> IndexText(Arguments arguments, Execution& x) {
 
 SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
   const Catalog& catalog = *x.session.catalog;
+  const CatalogNames& names = *x.context()->names;
   const Oid oid = OidOf(arguments[0]);
   for (const auto& [number, table] : catalog.tables()) {
     for (const catalog::Index& index : table->stored.indexes()) {
@@ -68,23 +97,26 @@ SqlResult<Datum> ConstraintText(Arguments arguments, Execution& x) {
     for (const catalog::Check& check : table->stored.checks()) {
       if (check.oid() != oid) continue;
       catalog::Check shown = check;
+      const std::string& text = check.expression();
       shown.set_expression(
-          ShownText(check.expression(), check.bindings(), catalog, *x.context()->names));
+          ShownText(text, ExpressionBindings(check, text, *table, catalog, names), catalog, names));
       return Datum::Text(ConstraintOf(shown, arguments.size() > 1 && arguments[1].boolean()));
     }
     for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
-      if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key));
+      if (key.oid() == oid) return Datum::Text(ConstraintOf(catalog, *table, key, names));
     }
   }
   return Datum();
 }
 
+/// The view is given by its number, or by its name as text.
 SqlResult<Datum> ViewText(Arguments arguments, Execution& x) {
-  const TablePtr view = x.session.catalog->Find(OidOf(arguments[0]));
+  COT_ASSIGN(const Oid oid, arguments[0].is_text()
+                                ? x.call.style.names->Find(type_oid::kRegclass, arguments[0].text())
+                                : SqlResult<Oid>(OidOf(arguments[0])));
+  const TablePtr view = x.session.catalog->Find(oid);
   if (view == nullptr || view->stored.query().empty()) return Datum();
-  const std::string query = ShownText(view->stored.query(), view->stored.bindings(),
-                                      *x.session.catalog, *x.context()->names);
-  return Datum::Text(" " + query + ";");
+  return Datum(ViewDefinition(*view, x.session));
 }
 
 FunctionPtr OwnFunction(const Datum& oid, const Execution& x) {
@@ -92,40 +124,37 @@ FunctionPtr OwnFunction(const Datum& oid, const Execution& x) {
   return found == x.session.catalog->functions().end() ? nullptr : found->second;
 }
 
-/// "a integer, b text DEFAULT 'x'"; of functions that every database has: their types.
+/// Of a built-in function only the types are known.
+template <bool kWithDefaults>
 SqlResult<Datum> FunctionArguments(Arguments arguments, Execution& x) {
-  const CatalogNames& names = *static_cast<const CatalogNames*>(x.call.style.names);
-  std::string out;
-  const auto add = [&out](const std::string& one) { out += (out.empty() ? "" : ", ") + one; };
   if (const FunctionPtr own = OwnFunction(arguments[0], x)) {
-    for (const catalog::Argument& argument : own->arguments()) {
-      const std::string name = argument.name().empty() ? "" : Quoted(argument.name()) + " ";
-      const std::string& text = argument.default_text();
-      add(name + names.TypeName(argument.type()) + (text.empty() ? "" : " DEFAULT " + text));
-    }
-    return Datum(std::move(out));
+    return Datum(
+        FunctionArgumentsText(*own, kWithDefaults, *x.session.catalog, *x.context()->names));
   }
   for (const Function& function : AllFunctions()) {
     if (function.oid != OidOf(arguments[0])) continue;
-    for (const Oid type : function.arguments) add(FormatType(type, -1));
+    std::string out;
+    for (const Oid type : function.arguments)
+      out += (out.empty() ? "" : ", ") + FormatType(type, -1);
     return Datum(std::move(out));
   }
   return Datum();
 }
 
+SqlResult<Datum> FunctionText(Arguments arguments, Execution& x) {
+  const FunctionPtr own = OwnFunction(arguments[0], x);
+  if (own == nullptr) return Datum();
+  return Datum(FunctionDefinitionText(*own, *x.session.catalog, *x.context()->names));
+}
+
+SqlResult<Datum> IsFunctionVisible(Arguments arguments, Execution& x) {
+  const FunctionPtr own = OwnFunction(arguments[0], x);
+  return Datum(own == nullptr || x.context()->names->MayMean({own->name()}, *own));
+}
+
 SqlResult<Datum> FunctionResult(Arguments arguments, Execution& x) {
-  const CatalogNames& names = *static_cast<const CatalogNames*>(x.call.style.names);
-  if (const FunctionPtr own = OwnFunction(arguments[0], x)) {
-    const std::string row = names.NameOf(type_oid::kRegtype, own->result());
-    if (!own->columns().empty() && !row.empty()) return Datum((own->set() ? "SETOF " : "") + row);
-    if (own->columns().empty())
-      return Datum((own->set() ? "SETOF " : "") + names.TypeName(own->result()));
-    std::string out;
-    for (const catalog::Argument& column : own->columns())
-      out +=
-          (out.empty() ? "" : ", ") + Quoted(column.name()) + " " + names.TypeName(column.type());
-    return Datum("TABLE(" + out + ")");
-  }
+  if (const FunctionPtr own = OwnFunction(arguments[0], x))
+    return Datum(FunctionResultText(*own, *x.context()->names));
   for (const Function& function : AllFunctions()) {
     if (function.oid == OidOf(arguments[0]))
       return Datum((function.set ? "SETOF " : "") + FormatType(function.result, -1));
@@ -138,14 +167,38 @@ SqlResult<Datum> UserName(Arguments arguments, Execution&) {
   return Datum::Text(role == kPostgresRole ? "postgres" : fmt::format("unknown (OID={})", role));
 }
 
+/// The privileges that an object of a kind has until somebody changes them [PG15 §5.7].
+SqlResult<Datum> DefaultAcl(Arguments arguments, Execution& x) {
+  struct Privileges {
+    char kind;
+    std::string_view of_owner;
+    std::string_view of_public{};
+  };
+  constexpr Privileges kDefaults[] = {
+      {'c', ""},       {'r', "arwdDxt"}, {'s', "rwU"},   {'d', "CTc", "Tc"}, {'f', "X", "X"},
+      {'l', "U", "U"}, {'L', "rw"},      {'n', "UC"},    {'p', "sA"},        {'t', "C"},
+      {'F', "U"},      {'S', "U"},       {'T', "U", "U"}};
+  const auto kind = static_cast<char>(arguments[0].integer());
+  const auto* const found = std::ranges::find(kDefaults, kind, &Privileges::kind);
+  if (found == std::end(kDefaults)) return Refuse("22023", "unrecognized object type abbreviation");
+  COT_ASSIGN(const Datum name, UserName(arguments.subspan(1), x));
+  const std::string& owner = name.text();
+  Row items;
+  if (!found->of_public.empty()) items.emplace_back(fmt::format("={}/{}", found->of_public, owner));
+  if (!found->of_owner.empty())
+    items.emplace_back(fmt::format("{0}={1}/{0}", owner, found->of_owner));
+  return ArrayOf(type_oid::kText, std::move(items));
+}
+
+SqlResult<Datum> TemporarySchema(Arguments, Execution& x) {
+  return Number(x.session.catalog->SchemaName(kTemporary).empty() ? 0 : kTemporary);
+}
+
+/// A session's catalog has no temporary schema but its own.
+SqlResult<Datum> IsOtherTemporarySchema(Arguments, Execution&) { return Datum(false); }
+
 SqlResult<Datum> Comment(Arguments arguments, Execution& x) {
-  const Oid object = OidOf(arguments[0]);
-  const TablePtr table = x.session.catalog->Find(object);
-  const EnumPtr type = x.session.catalog->FindEnum(object);
-  const std::string comment = table != nullptr  ? table->stored.comment()
-                              : type != nullptr ? type->comment()
-                                                : std::string();
-  return comment.empty() ? Datum() : Datum::Text(comment);
+  return DescriptionOf(*x.session.catalog, OidOf(arguments[0]));
 }
 
 SqlResult<Datum> ColumnComment(Arguments arguments, Execution& x) {
@@ -194,9 +247,6 @@ std::vector<SessionFunction> Definitions() {
        .call = FormatTypeOf},
       {.name = "pg_table_is_visible", .arguments = {kOid}, .result = kBool, .call = IsTableVisible},
       {.name = "pg_type_is_visible", .arguments = {kOid}, .result = kBool, .call = IsTypeVisible},
-      {.name = "pg_function_is_visible", .arguments = {kOid}, .result = kBool, .call = Yes},
-      {.name = "pg_collation_is_visible", .arguments = {kOid}, .result = kBool, .call = Yes},
-      {.name = "pg_operator_is_visible", .arguments = {kOid}, .result = kBool, .call = Yes},
       {.name = "pg_get_expr",
        .arguments = {kText, kOid, kBool},
        .result = kText,
@@ -213,18 +263,16 @@ std::vector<SessionFunction> Definitions() {
        .defaults = 1,
        .call = ConstraintText},
       {.name = "pg_get_viewdef",
+       .arguments = {kText, kBool},
+       .result = kText,
+       .defaults = 1,
+       .call = ViewText},
+      {.name = "pg_get_viewdef",
        .arguments = {kOid, kBool},
        .result = kText,
        .defaults = 1,
        .call = ViewText},
-      {.name = "pg_get_function_arguments",
-       .arguments = {kOid},
-       .result = kText,
-       .call = FunctionArguments},
-      {.name = "pg_get_function_result",
-       .arguments = {kOid},
-       .result = kText,
-       .call = FunctionResult},
+      {.name = "pg_get_viewdef", .arguments = {kOid, kInt4}, .result = kText, .call = ViewText},
       {.name = "pg_get_userbyid", .arguments = {kOid}, .result = kName, .call = UserName},
       {.name = "pg_get_serial_sequence",
        .arguments = {kText, kText},
@@ -233,8 +281,36 @@ std::vector<SessionFunction> Definitions() {
   };
 }
 
+std::vector<SessionFunction> FunctionDefinitions() {
+  const auto text_of = [](std::string_view name, decltype(SessionFunction::call) call) {
+    return SessionFunction{.name = name, .arguments = {kOid}, .result = kText, .call = call};
+  };
+  return {
+      text_of("pg_get_function_arguments", FunctionArguments<true>),
+      text_of("pg_get_function_identity_arguments", FunctionArguments<false>),
+      text_of("pg_get_function_result", FunctionResult),
+      text_of("pg_get_functiondef", FunctionText),
+      text_of("pg_get_function_sqlbody", Nothing),  // every body is kept as text, in prosrc
+      {.name = "pg_function_is_visible",
+       .arguments = {kOid},
+       .result = kBool,
+       .call = IsFunctionVisible},
+  };
+}
+
 std::vector<SessionFunction> Particulars() {
   return {
+      {.name = "acldefault", .arguments = {kChar, kOid}, .result = kTextArray, .call = DefaultAcl},
+      {.name = "pg_my_temp_schema", .arguments = {}, .result = kOid, .call = TemporarySchema},
+      {.name = "pg_is_other_temp_schema",
+       .arguments = {kOid},
+       .result = kBool,
+       .call = IsOtherTemporarySchema},
+      {.name = "pg_tablespace_location",
+       .arguments = {kOid},
+       .result = kText,
+       .call = TablespaceLocation},
+      {.name = "pg_partition_root", .arguments = {kRegclass}, .result = kRegclass, .call = Nothing},
       {.name = "pg_get_partkeydef", .arguments = {kOid}, .result = kText, .call = Nothing},
       {.name = "pg_get_statisticsobjdef_columns",
        .arguments = {kOid},
@@ -285,7 +361,16 @@ std::vector<SessionFunction> Particulars() {
 std::span<const SessionFunction> CatalogFunctions() {
   static const std::vector<SessionFunction> kAll = [] {
     std::vector<SessionFunction> all = Definitions();
+    std::ranges::move(FunctionDefinitions(), std::back_inserter(all));
     std::ranges::move(Particulars(), std::back_inserter(all));
+    // Users cannot create objects of these kinds, and pg_catalog is always searched.
+    for (const char* const name :
+         {"pg_collation_is_visible", "pg_conversion_is_visible", "pg_opclass_is_visible",
+          "pg_operator_is_visible", "pg_opfamily_is_visible", "pg_statistics_obj_is_visible",
+          "pg_ts_config_is_visible", "pg_ts_dict_is_visible", "pg_ts_parser_is_visible",
+          "pg_ts_template_is_visible"}) {
+      all.push_back({.name = name, .arguments = {kOid}, .result = kBool, .call = Yes});
+    }
     return all;
   }();
   return kAll;

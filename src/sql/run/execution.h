@@ -126,6 +126,8 @@ class Execution {
 
   /// Rows that a WITH query has given, for those that refer to it.
   std::map<const void*, void*> shared;
+  /// The rows of the system tables that the statement has read, by table.
+  std::map<Oid, Batch> system_rows;
 
  private:
   friend class Memory;

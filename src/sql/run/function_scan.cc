@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/catalog/set_functions.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/types/type.h"
@@ -113,8 +114,11 @@ class FunctionCursor final : public Cursor {
         (*row)[static_cast<std::size_t>(plan_.slots[i])] = std::move(value);
       } else if (plan_.calls[i]->type != type_oid::kRecord) {
         (*row)[place++] = std::move(value);
-      } else {  // json_each and its like give pairs
-        for (std::size_t field = 0; field < 2; ++field)
+      } else {
+        const Expr& call = *plan_.calls[i];
+        const std::size_t fields = value.is_null() ? RecordFieldsOf(call.type, call.modifier).size()
+                                                   : value.array().elements.size();
+        for (std::size_t field = 0; field < fields; ++field)
           (*row)[place++] = value.is_null() ? Datum() : value.array().elements[field];
       }
     }

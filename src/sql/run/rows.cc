@@ -4,9 +4,6 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
-#include "sql/run/prepared.h"
-#include "sql/run/sequences.h"
-#include "sql/run/system_tables.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -15,56 +12,25 @@ using runtime::Task;
 
 namespace {
 
-/// Rows that are there from the start, in the places of a wide row.
-class ReadyCursor final : public Cursor {
+/// The only row of a query without FROM.
+class OneRowCursor final : public Cursor {
  public:
-  ReadyCursor(Batch rows, Places places, const Condition& condition, Execution& x,
-              const Frame& frame)
-      : rows_(std::move(rows)), places_(places), condition_(condition), x_(x), frame_(frame) {}
+  OneRowCursor(const Condition& condition, Execution& x, const Frame& frame)
+      : condition_(condition), x_(x), frame_(frame) {}
 
   Task<SqlResult<Batch>> Next(std::size_t) override {
-    while (at_ < rows_.size()) {
-      Batch out;
-      for (; at_ < rows_.size() && out.size() < kBatchRows; ++at_) {
-        Row& row = out.emplace_back(*frame_.row);
-        std::ranges::move(rows_[at_], row.begin() + places_.first);
-      }
-      COT_CO_TRY(co_await x_.Filter(&condition_, frame_.outer, &out));
-      if (!out.empty()) co_return out;
-    }
-    co_return Batch();
+    Batch out;
+    if (std::exchange(done_, true)) co_return out;
+    out.push_back(*frame_.row);
+    COT_CO_TRY(co_await x_.Filter(&condition_, frame_.outer, &out));
+    co_return out;
   }
 
  private:
-  Batch rows_;
-  const Places places_;
   const Condition& condition_;
   Execution& x_;
   const Frame frame_;
-  std::size_t at_ = 0;
-};
-
-/// Of pg_prepared_xacts and pg_sequences, which are asked for.
-class PreparedCursor final : public Cursor {
- public:
-  PreparedCursor(const SystemScan& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame) {}
-
-  Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (ready_ == nullptr) {
-      const auto read = plan_.table->name() == "pg_sequences" ? SequenceRows : PreparedRows;
-      COT_CO_ASSIGN(Batch rows, co_await read(plan_.table.get(), &x_));
-      ready_ =
-          std::make_unique<ReadyCursor>(std::move(rows), plan_.places, plan_.condition, x_, frame_);
-    }
-    co_return co_await ready_->Next(want);
-  }
-
- private:
-  const SystemScan& plan_;
-  Execution& x_;
-  const Frame frame_;
-  std::unique_ptr<ReadyCursor> ready_;
+  bool done_ = false;
 };
 
 class QueryCursor final : public Cursor {
@@ -295,12 +261,7 @@ class TrimCursor final : public Cursor {
 }  // namespace
 
 std::unique_ptr<Cursor> OneRow::Open(Execution& x, const Frame& frame) const {
-  return std::make_unique<ReadyCursor>(Batch(1), Places(), condition, x, frame);
-}
-std::unique_ptr<Cursor> SystemScan::Open(Execution& x, const Frame& frame) const {
-  if (table->name() == "pg_prepared_xacts" || table->name() == "pg_sequences")
-    return std::make_unique<PreparedCursor>(*this, x, frame);
-  return std::make_unique<ReadyCursor>(SystemRows(*table, x), places, condition, x, frame);
+  return std::make_unique<OneRowCursor>(condition, x, frame);
 }
 std::unique_ptr<Cursor> QueryScan::Open(Execution& x, const Frame& frame) const {
   return std::make_unique<QueryCursor>(*this, x, frame);

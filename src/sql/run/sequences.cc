@@ -176,6 +176,14 @@ SqlResult<Datum> LastValue(std::span<const Datum>, Execution& x) {
   return Datum(x.session.sequence_values[x.session.last_sequence]);
 }
 
+/// pg_sequence_last_value: NULL until the first nextval.
+Task<SqlResult<Datum>> StoredValue(Row arguments, Execution* x) {
+  COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
+  COT_CO_TRY(CheckMayDraw(x->session, *sequence));
+  COT_CO_ASSIGN(const Batch state, co_await SequenceStateRow(sequence.get(), x));
+  co_return state[0][2].boolean() ? state[0][0] : Datum();
+}
+
 }  // namespace
 
 Task<SqlStatus> StoreSequence(Database* database, std::string key, std::string state) {
@@ -219,6 +227,40 @@ Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution) {
   co_return rows;
 }
 
+TablePtr SequenceAsTable(const Table& sequence) {
+  catalog::Relation relation;
+  relation.set_name(sequence.name());
+  relation.set_schema(sequence.stored.schema());
+  relation.set_kind("r");
+  *relation.mutable_sequence() = sequence.stored.sequence();
+  for (const auto& [name, type] :
+       {std::pair("last_value", type_oid::kInt8), std::pair("log_cnt", type_oid::kInt8),
+        std::pair("is_called", type_oid::kBool)}) {
+    catalog::Column& column = *relation.add_columns();
+    column.set_name(name);
+    column.set_type(type);
+    column.set_modifier(-1);
+    column.set_not_null(true);
+  }
+  auto table = std::make_shared<Table>(std::move(relation));
+  table->prefix = sequence.prefix;
+  return table;
+}
+
+Task<SqlResult<Batch>> SequenceStateRow(const Table* table, Execution* execution) {
+  Work reader(execution->session.database, txn::Isolation::kReadCommitted);
+  std::vector<std::string> keys(1, table->prefix);
+  COT_CO_ASSIGN(const auto stored, co_await reader.GetMany(std::move(keys)));
+  catalog::SequenceState state;
+  state.set_last(table->stored.sequence().start());
+  if (stored[0] && !state.ParseFromString(*stored[0]))
+    co_return Refuse("XX001", fmt::format("sequence \"{}\" cannot be read", table->name()));
+  // No values are logged ahead, so log_cnt is 0.
+  Batch rows(1);
+  rows[0] = {Datum(std::int64_t{state.last()}), Datum(std::int64_t{0}), Datum(state.called())};
+  co_return rows;
+}
+
 Task<void> ReturnSequenceNumbers(SessionState* session) {
   for (auto& [oid, ours] : session->drawn) {
     ours.given = 0;
@@ -238,6 +280,10 @@ std::span<const SessionFunction> SequenceFunctions() {
   static const std::vector<SessionFunction> kAll = {
       {.name = "nextval", .arguments = {kRegclass}, .result = kInt8, .ask = NextValue},
       {.name = "currval", .arguments = {kRegclass}, .result = kInt8, .call = CurrentValue},
+      {.name = "pg_sequence_last_value",
+       .arguments = {kRegclass},
+       .result = kInt8,
+       .ask = StoredValue},
       {.name = "lastval", .arguments = {}, .result = kInt8, .call = LastValue},
       {.name = "setval",
        .arguments = {kRegclass, kInt8, kBool},

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "runtime/task.h"
@@ -23,6 +24,11 @@ runtime::Task<SqlResult<std::int64_t>> PinSequence(Database* database, const Tab
 
 /// The rows of pg_sequences. Errors: as ErrorOf.
 runtime::Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution);
+
+/// A sequence as FROM sees it: a system table of one row, without an oid.
+std::shared_ptr<const Table> SequenceAsTable(const Table& sequence);
+/// The row of such a table. Errors: as ErrorOf.
+runtime::Task<SqlResult<Batch>> SequenceStateRow(const Table* table, Execution* execution);
 
 /// A statement has ended: numbers that it took ahead of its rows are the next ones again, if nobody
 /// else has taken any since. Otherwise they are never given, as those of a failed statement are.

@@ -12,6 +12,30 @@ namespace coterie::sql {
 
 inline Datum Number(std::int64_t value) { return Datum(value); }
 inline Datum Text(std::string_view value) { return Datum::Text(value); }
+inline Datum Letter(char value) { return Datum(std::int64_t{value}); }
+
+/// An array whose first index is `lower`.
+template <class Numbers>
+Datum NumberArray(Oid element, const Numbers& numbers, int lower = 1) {
+  Array out{.element = element};
+  for (const auto number : numbers)
+    out.elements.push_back(Number(static_cast<std::int64_t>(number)));
+  out.dimensions.push_back(
+      {.length = static_cast<std::int32_t>(out.elements.size()), .lower = lower});
+  return Datum(std::move(out));
+}
+/// An int2vector or an oidvector.
+template <class Numbers>
+Datum NumberVector(Oid element, const Numbers& numbers) {
+  return NumberArray(element, numbers, 0);
+}
+
+/// The system tables by which pg_depend and pg_description say what kind an object is of.
+inline constexpr Oid kPgType = 1247, kPgProc = 1255, kPgClass = 1259, kPgAttrdef = 2604,
+                     kPgConstraint = 2606, kPgNamespace = 2615, kPgRewrite = 2618,
+                     kPgExtension = 3079;
+/// The number of a column's default in pg_attrdef. `column`: from 0.
+inline Oid DefaultOid(Oid table, int column) { return table * 2000 + static_cast<Oid>(column); }
 
 /// Rows of a table of pg_catalog, of which each names what matters. Columns that must have
 /// something have 0, false or nothing written.
@@ -28,6 +52,18 @@ class Rows {
   const Table& table_;
   Row empty_;
 };
+
+// system_dependencies.cc
+void FillDepend(const Catalog& catalog, Execution& execution, Rows& rows);
+void FillRewrite(const Catalog& catalog, Execution& execution, Rows& rows);
+
+// system_descriptions.cc
+void FillDescription(const Catalog& catalog, Execution& execution, Rows& rows);
+/// What obj_description returns: the comment of a whole object, or NULL.
+Datum DescriptionOf(const Catalog& catalog, Oid object);
+
+// system_functions.cc
+void FillProc(const Catalog& catalog, Execution& execution, Rows& rows);
 
 // system_roles.cc
 void FillRoles(const Catalog& catalog, Execution& execution, Rows& rows);

@@ -6,6 +6,7 @@
 #include <array>
 #include <functional>
 #include <initializer_list>
+#include <set>
 #include <utility>
 
 #include "sql/catalog/building.h"
@@ -15,8 +16,11 @@
 #include "sql/run/execution.h"
 #include "sql/run/session_state.h"
 #include "sql/run/system_rows.h"
+#include "sql/run/view_definitions.h"
+#include "sql/types/arrays.h"
 #include "sql/types/enums.h"
 #include "sql/types/type.h"
+#include "sql/types/type_io.h"
 
 namespace coterie::sql {
 
@@ -44,23 +48,6 @@ void Rows::Add(std::initializer_list<Setting> settings) {
 
 namespace {
 
-Datum Letter(char value) { return Datum(std::int64_t{value}); }
-
-/// An array as SQL makes them; int2vector and oidvector begin at 0.
-template <class Numbers>
-Datum FromOne(Oid element, const Numbers& numbers, int lower = 1) {
-  Array out{.element = element};
-  for (const auto number : numbers)
-    out.elements.push_back(Number(static_cast<std::int64_t>(number)));
-  out.dimensions.push_back(
-      {.length = static_cast<std::int32_t>(out.elements.size()), .lower = lower});
-  return Datum(std::move(out));
-}
-template <class Numbers>
-Datum Vector(Oid element, const Numbers& numbers) {
-  return FromOne(element, numbers, 0);
-}
-
 std::vector<TablePtr> AllTables(const Catalog& catalog) {
   std::vector<TablePtr> out;
   for (const auto& [name, table] : SystemTables()) out.push_back(table);
@@ -76,6 +63,13 @@ Datum OptionsOf(const Table& table) {
 }
 
 void FillClass(const Catalog& catalog, Execution& x, Rows& rows) {
+  // PostgreSQL enforces foreign keys by triggers. psql and pg_dump look for a table's foreign keys
+  // only if it says that it has triggers.
+  std::set<Oid> in_foreign_keys;
+  for (const auto& [oid, table] : catalog.tables()) {
+    for (const catalog::ForeignKey& key : table->stored.foreign_keys())
+      in_foreign_keys.insert({oid, key.table()});
+  }
   for (const TablePtr& table : AllTables(catalog)) {
     const catalog::Relation& r = table->stored;
     const bool stored = r.kind() == "r";
@@ -94,9 +88,10 @@ void FillClass(const Catalog& catalog, Execution& x, Rows& rows) {
               {"reloptions", OptionsOf(*table)},
               {"relnatts", Number(r.columns_size())},
               {"relchecks", Number(r.checks_size())},
-              {"relhastriggers", Datum(false)},
-              {"relispopulated", Datum(true)},
-              {"relreplident", Letter(table->is_system() ? 'n' : 'd')},
+              {"relhasrules", Datum(!r.query().empty())},
+              {"relhastriggers", Datum(in_foreign_keys.contains(r.oid()))},
+              {"relispopulated", Datum(!r.unpopulated())},
+              {"relreplident", Letter(table->is_system() || !stored ? 'n' : 'd')},
               {"relacl", AclOf(*table, x)}});
     for (const catalog::Index& index : r.indexes()) {
       rows.Add({{"oid", Number(index.oid())},
@@ -165,20 +160,28 @@ void FillAttribute(const Catalog& catalog, Execution&, Rows& rows) {
           add(index.oid(), "expr", type_oid::kText, -1, ++number);
         }
       }
+      for (const std::uint32_t included : index.include()) {
+        const catalog::Column& column = table->stored.columns(static_cast<int>(included) - 1);
+        add(index.oid(), column.name(), column.type(), column.modifier(), ++number);
+      }
     }
   }
 }
 
-void FillIndex(const Catalog& catalog, Execution&, Rows& rows) {
+void FillIndex(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     for (const catalog::Index& index : table->stored.indexes()) {
+      const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
       std::vector<std::uint32_t> keys, options;
-      for (const catalog::IndexPart& part : index.parts()) {
+      std::string expressions;
+      for (const catalog::IndexPart& part : shown.parts()) {
+        if (part.column() == 0)
+          expressions += (expressions.empty() ? "" : ", ") + part.expression();
         keys.push_back(part.column());
         options.push_back(part.descending() ? 3 : 0);
       }
       const std::vector<std::uint32_t> zeros(keys.size());
-      const std::string predicate = PredicateOf(index);
+      const std::string& predicate = shown.predicate();
       keys.insert(keys.end(), index.include().begin(), index.include().end());
       rows.Add({{"indexrelid", Number(index.oid())},
                 {"indrelid", Number(oid)},
@@ -190,11 +193,12 @@ void FillIndex(const Catalog& catalog, Execution&, Rows& rows) {
                 {"indisvalid", Datum(!IsBuilding(index))},
                 {"indisready", Datum(true)},
                 {"indislive", Datum(true)},
-                {"indkey", Vector(type_oid::kInt2, keys)},
-                {"indcollation", Vector(type_oid::kOid, zeros)},
-                {"indclass", Vector(type_oid::kOid, zeros)},
-                {"indoption", Vector(type_oid::kInt2, options)},
-                {"indpred", predicate.empty() ? Datum() : Text(predicate)}});
+                {"indkey", NumberVector(type_oid::kInt2, keys)},
+                {"indcollation", NumberVector(type_oid::kOid, zeros)},
+                {"indclass", NumberVector(type_oid::kOid, zeros)},
+                {"indoption", NumberVector(type_oid::kInt2, options)},
+                {"indexprs", expressions.empty() ? Datum() : Text(expressions)},
+                {"indpred", predicate.empty() ? Datum() : Text(AsOperand(predicate))}});
     }
   }
 }
@@ -215,7 +219,7 @@ void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
                 {"conindid", Number(index.oid())},
                 {"conislocal", Datum(true)},
                 {"connoinherit", Datum(true)},
-                {"conkey", FromOne(type_oid::kInt2, keys)}});
+                {"conkey", NumberArray(type_oid::kInt2, keys)}});
     }
     for (const catalog::Check& check : table->stored.checks()) {
       std::vector<int> over;
@@ -229,7 +233,7 @@ void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
                 {"convalidated", Datum(!check.not_valid())},
                 {"conrelid", Number(oid)},
                 {"conislocal", Datum(true)},
-                {"conkey", over.empty() ? Datum() : FromOne(type_oid::kInt2, over)},
+                {"conkey", over.empty() ? Datum() : NumberArray(type_oid::kInt2, over)},
                 {"conbin", Text(check.expression())}});
     }
     for (const catalog::ForeignKey& key : table->stored.foreign_keys()) {
@@ -241,16 +245,26 @@ void FillConstraint(const Catalog& catalog, Execution&, Rows& rows) {
                 {"condeferred", Datum(key.deferred())},
                 {"convalidated", Datum(!key.not_valid())},
                 {"conrelid", Number(oid)},
+                {"conindid", Number(ReferencedIndexOf(catalog, key))},
                 {"confrelid", Number(key.table())},
                 {"confupdtype", Letter(key.on_update()[0])},
                 {"confdeltype", Letter(key.on_delete()[0])},
                 {"confmatchtype", Letter('s')},
                 {"conislocal", Datum(true)},
                 {"connoinherit", Datum(true)},
-                {"conkey", FromOne(type_oid::kInt2, key.columns())},
-                {"confkey", FromOne(type_oid::kInt2, key.references())}});
+                {"conkey", NumberArray(type_oid::kInt2, key.columns())},
+                {"confkey", NumberArray(type_oid::kInt2, key.references())}});
     }
   }
+}
+
+/// Completes the row of pg_type that was added last.
+void SetTypeIo(Oid type, Rows& rows) {
+  static const Table& kTable = *SystemTables().find("pg_type")->second;
+  const TypeIo io = TypeIoOf(type);
+  auto column = static_cast<std::size_t>(kTable.ColumnOf("typinput"));
+  for (const Oid function : {io.input, io.output, io.receive, io.send})
+    rows.all.back()[column++] = Number(function);
 }
 
 /// A type and the type of its arrays.
@@ -271,6 +285,7 @@ void AddEnum(const catalog::Enum& type, Rows& rows) {
               {"typtypmod", Number(-1)},
               {"typalign", Letter('i')},
               {"typstorage", Letter(array ? 'x' : 'p')}});
+    SetTypeIo(array ? PartnerOf(type.oid()) : type.oid(), rows);
   }
 }
 
@@ -293,6 +308,7 @@ void FillType(const Catalog& catalog, Execution&, Rows& rows) {
               {"typalign", Letter('i')},
               {"typstorage", Letter(type.length == -1 ? 'x' : 'p')},
               {"typcollation", Number(type.category == 'S' ? 100 : 0)}});
+    SetTypeIo(type.oid, rows);
   }
   for (const auto& [oid, type] : catalog.enums()) AddEnum(*type, rows);
   for (const auto& [oid, table] : catalog.tables()) {
@@ -310,6 +326,7 @@ void FillType(const Catalog& catalog, Execution&, Rows& rows) {
               {"typtypmod", Number(-1)},
               {"typalign", Letter('d')},
               {"typstorage", Letter('x')}});
+    SetTypeIo(type_oid::kRecord, rows);
   }
 }
 
@@ -325,10 +342,14 @@ void FillEnum(const Catalog& catalog, Execution&, Rows& rows) {
 }
 
 void FillNamespace(const Catalog& catalog, Execution&, Rows& rows) {
+  // The initial privileges of public. A dump revokes those of them that are not listed.
+  const Datum initial =
+      ArrayOf(type_oid::kText, {Text("postgres=UC/postgres"), Text("=U/postgres")});
   for (const auto& [oid, schema] : catalog.schemas()) {
     rows.Add({{"oid", Number(oid)},
               {"nspname", Text(schema.name())},
-              {"nspowner", Number(kPostgresRole)}});
+              {"nspowner", Number(kPostgresRole)},
+              {"nspacl", schema.name() == "public" ? initial : Datum()}});
   }
 }
 
@@ -337,68 +358,41 @@ void FillAttrdef(const Catalog& catalog, Execution& x, Rows& rows) {
     for (int i = 0; i < table->stored.columns_size(); ++i) {
       const catalog::Column& column = table->stored.columns(i);
       if (column.default_text().empty()) continue;
-      // Numbered like its column: there is one for each at most.
-      rows.Add({{"oid", Number(oid * 2000 + i)},
+      rows.Add({{"oid", Number(DefaultOid(oid, i))},
                 {"adrelid", Number(oid)},
                 {"adnum", Number(i + 1)},
-                {"adbin", Text(ShownText(column.default_text(), column.bindings(), catalog,
-                                         *x.context()->names))}});
+                {"adbin", Text(ShownDefault(*table, column, catalog, *x.context()->names))}});
     }
   }
 }
 
+// Databases have no numbers. The session's own is 5, like PostgreSQL's first one.
 void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
-  rows.Add({{"oid", Number(5)},
-            {"datname", Text(x.session.start.database)},
-            {"datdba", Number(kPostgresRole)},
-            {"encoding", Number(6)},
-            {"datlocprovider", Letter('c')},
-            {"datallowconn", Datum(true)},
-            {"datconnlimit", Number(-1)},
-            {"dattablespace", Number(1663)},
-            {"datcollate", Text("C")},
-            {"datctype", Text("C")}});
+  const std::string& own = x.session.start.database;
+  std::vector<std::string> names = x.session.database.host.databases();
+  if (std::ranges::count(names, own) == 0) names.push_back(own);
+  for (const std::string& name : names) {
+    const auto hash = static_cast<Oid>(Hash(type_oid::kText, Text(name)));
+    rows.Add({{"oid", Number(name == own ? 5 : 0x2000'0000 | (hash & 0x0fff'ffff))},
+              {"datname", Text(name)},
+              {"datdba", Number(kPostgresRole)},
+              {"encoding", Number(6)},
+              {"datlocprovider", Letter('c')},
+              {"datallowconn", Datum(true)},
+              {"datconnlimit", Number(-1)},
+              {"dattablespace", Number(1663)},
+              {"datcollate", Text("C")},
+              {"datctype", Text("C.UTF-8")}});
+  }
 }
 
-void FillProc(const Catalog& catalog, Execution&, Rows& rows) {
-  const auto add = [&rows](Oid oid, std::string_view name, std::span<const Oid> arguments,
-                           Oid result, char kind, char volatility, bool strict, bool set) {
+void FillExtension(const Catalog& catalog, Execution&, Rows& rows) {
+  for (const auto& [oid, extension] : catalog.extensions()) {
     rows.Add({{"oid", Number(oid)},
-              {"proname", Text(name)},
-              {"pronamespace", Number(kPgCatalog)},
-              {"proowner", Number(kPostgresRole)},
-              {"prolang", Number(12)},
-              {"prokind", Letter(kind)},
-              {"proisstrict", Datum(strict)},
-              {"proretset", Datum(set)},
-              {"provolatile", Letter(volatility)},
-              {"proparallel", Letter('s')},
-              {"pronargs", Number(static_cast<std::int64_t>(arguments.size()))},
-              {"prorettype", Number(result)},
-              {"proargtypes", Vector(type_oid::kOid, arguments)},
-              {"prosrc", Text(name)}});
-  };
-  for (const Function& f : AllFunctions())
-    add(f.oid, f.name, f.arguments, f.result, 'f', f.volatility, f.strict, f.set);
-  for (const Aggregate& a : AllAggregates())
-    add(a.oid, a.name, a.arguments, a.result, 'a', 'i', false, false);
-  for (const auto& [oid, f] : catalog.functions()) {
-    std::vector<Oid> types;
-    for (const catalog::Argument& argument : f->arguments()) types.push_back(argument.type());
-    rows.Add({{"oid", Number(oid)},
-              {"proname", Text(f->name())},
-              {"pronamespace", Number(f->schema())},
-              {"proowner", Number(kPostgresRole)},
-              {"prolang", Number(14)},
-              {"prokind", Letter('f')},
-              {"proisstrict", Datum(f->strict())},
-              {"proretset", Datum(f->set())},
-              {"provolatile", Letter(f->volatility()[0])},
-              {"proparallel", Letter('u')},
-              {"pronargs", Number(f->arguments_size())},
-              {"prorettype", Number(f->result())},
-              {"proargtypes", Vector(type_oid::kOid, types)},
-              {"prosrc", Text(f->body())}});
+              {"extname", Text(extension.name())},
+              {"extowner", Number(kPostgresRole)},
+              {"extnamespace", Number(extension.schema())},
+              {"extversion", Text(extension.version())}});
   }
 }
 
@@ -462,35 +456,33 @@ void FillTables(const Catalog& catalog, Execution&, Rows& rows) {
 void FillViews(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     if (table->stored.kind() != "v") continue;
-    const std::string query =
-        ShownText(table->stored.query(), table->stored.bindings(), catalog, *x.context()->names);
     rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
               {"viewname", Text(table->name())},
               {"viewowner", Text("postgres")},
-              {"definition", Text(" " + query + ";")}});
+              {"definition", Text(ViewDefinition(*table, x.session))}});
   }
 }
 
-void FillMaterializedViews(const Catalog& catalog, Execution&, Rows& rows) {
+void FillMaterializedViews(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
-    if (!table->is_inline_view()) continue;
+    if (table->kind() != 'm') continue;
     rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
               {"matviewname", Text(table->name())},
               {"matviewowner", Text("postgres")},
               {"hasindexes", Datum(!table->stored.indexes().empty())},
-              {"ispopulated", Datum(true)},
-              {"definition", Text(" " + table->stored.query() + ";")}});
+              {"ispopulated", Datum(!table->stored.unpopulated())},
+              {"definition", Text(ViewDefinition(*table, x.session))}});
   }
 }
 
 void FillIndexes(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     for (const catalog::Index& index : table->stored.indexes()) {
+      const catalog::Index shown = ShownIndex(*table, index, catalog, *x.context()->names);
       rows.Add({{"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
                 {"tablename", Text(table->name())},
                 {"indexname", Text(index.name())},
-                {"indexdef", Text(DefinitionOf(catalog, *table,
-                                               ShownIndex(index, catalog, *x.context()->names)))}});
+                {"indexdef", Text(DefinitionOf(catalog, *table, shown))}});
     }
   }
 }
@@ -503,21 +495,6 @@ void FillCursors(const Catalog&, Execution& x, Rows& rows) {
               {"is_binary", Datum(false)},
               {"is_scrollable", Datum(cursor.scrolls)},
               {"creation_time", Datum(cursor.since)}});
-  }
-}
-
-void FillDescription(const Catalog& catalog, Execution&, Rows& rows) {
-  for (const auto& [oid, table] : catalog.tables()) {
-    const auto add = [&](int column, const std::string& comment) {
-      if (comment.empty()) return;
-      rows.Add({{"objoid", Number(oid)},
-                {"classoid", Number(1259)},
-                {"objsubid", Number(column)},
-                {"description", Text(comment)}});
-    };
-    add(0, table->stored.comment());
-    for (int i = 0; i < table->stored.columns_size(); ++i)
-      add(i + 1, table->stored.columns(i).comment());
   }
 }
 
@@ -573,13 +550,17 @@ Batch SystemRows(const Table& table, Execution& x) {
                                                           {"pg_matviews", FillMaterializedViews},
                                                           {"pg_indexes", FillIndexes},
                                                           {"pg_description", FillDescription},
+                                                          {"pg_depend", FillDepend},
+                                                          {"pg_extension", FillExtension},
+                                                          {"pg_rewrite", FillRewrite},
                                                           {"pg_cursors", FillCursors},
                                                           {"pg_enum", FillEnum},
                                                           {"pg_auth_members", FillMembers}};
   Rows rows(table);
   const auto fill = kFills.find(table.name());
   if (fill != kFills.end()) {
-    fill->second(*x.session.catalog, x, rows);
+    const CatalogPtr catalog = x.session.catalog;
+    fill->second(*catalog, x, rows);
   } else {
     FillFixed(table, rows);
   }

@@ -128,9 +128,19 @@ def zones():
 
 
 def keywords():
-    words = [f'"{word}",' for [word] in ask("""
-        select word from pg_get_keywords() where catcode <> 'U' order by word collate "C" """)]
-    write("keywords.inc", [" ".join(words[i:i + 5]) for i in range(0, len(words), 5)])
+    words = [f"""{{"{word}", '{category}', {'true' if bare == 't' else 'false'}}},""" for word, category, bare in ask("""
+        select word, catcode, barelabel from pg_get_keywords() order by word collate "C" """)]
+    write("keywords.inc", [" ".join(words[i:i + 2]) for i in range(0, len(words), 2)])
+
+
+def type_io(known):
+    rows = ask(f"""select oid, typinput::oid, typoutput::oid, typreceive::oid, typsend::oid from pg_type
+        where oid in ({",".join(known)}) order by oid""")
+    used = ",".join(oid for row in rows for oid in row[1:])
+    write("type_io.inc", [f"COT_TYPE_IO({', '.join(row)})" for row in rows] + [
+        f'COT_IO_FUNCTION({oid}, "{name}", {result}, {argument})' for oid, name, result, argument in ask(f"""
+            select oid, proname, prorettype, proargtypes[0] from pg_proc
+            where oid in ({used}) or proname in ('enum_in', 'enum_out', 'enum_recv', 'enum_send') order by oid""")])
 
 
 if __name__ == "__main__":
@@ -141,3 +151,4 @@ if __name__ == "__main__":
     aggregates(known_types)
     zones()
     keywords()
+    type_io(known_types)

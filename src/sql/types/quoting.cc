@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "sql/types/arrays.h"
+#include "sql/types/keywords.h"
 #include "sql/types/text_search.h"
 #include "sql/types/texts.h"
 #include "sql/types/value_size.h"
@@ -8,8 +9,7 @@
 namespace coterie::sql {
 namespace {
 
-/// Words that a name must be quoted for.
-constexpr std::string_view kKeywords[] = {
+constexpr SqlKeyword kKeywords[] = {
 #include "sql/types/keywords.inc"
 };
 
@@ -17,7 +17,9 @@ bool IsPlain(std::string_view name) {
   const auto letter = [](char c) { return (c >= 'a' && c <= 'z') || c == '_'; };
   if (name.empty() || !letter(name[0])) return false;
   const auto inside = [&](char c) { return letter(c) || (c >= '0' && c <= '9'); };
-  return std::ranges::all_of(name, inside) && !std::ranges::binary_search(kKeywords, name);
+  if (!std::ranges::all_of(name, inside)) return false;
+  const auto keyword = std::ranges::equal_range(kKeywords, name, {}, &SqlKeyword::word);
+  return keyword.empty() || keyword.front().category == 'U';
 }
 
 /// format()'s text, taken apart.
@@ -144,6 +146,8 @@ class Format {
 };
 
 }  // namespace
+
+std::span<const SqlKeyword> AllKeywords() { return kKeywords; }
 
 std::string QuoteIdentifier(std::string_view name) {
   if (IsPlain(name)) return std::string(name);

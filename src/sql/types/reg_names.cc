@@ -1,13 +1,31 @@
+#include <algorithm>
 #include <charconv>
 
+#include "sql/types/enums.h"
 #include "sql/types/names.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
+#include "sql/types/type_io.h"
 
 namespace coterie::sql {
 namespace {
 
 constexpr std::string_view kCatalog = "pg_catalog.";
+
+constexpr std::pair<Oid, TypeIo> kTypeIo[] = {
+#define COT_TYPE_IO(type, ...) {type, {__VA_ARGS__}},
+#define COT_IO_FUNCTION(...)
+#include "sql/types/type_io.inc"
+#undef COT_TYPE_IO
+#undef COT_IO_FUNCTION
+};
+constexpr IoFunction kIoFunctions[] = {
+#define COT_TYPE_IO(...)
+#define COT_IO_FUNCTION(...) {__VA_ARGS__},
+#include "sql/types/type_io.inc"
+#undef COT_TYPE_IO
+#undef COT_IO_FUNCTION
+};
 
 std::optional<Oid> NumberOf(std::string_view text) {
   Oid oid = 0;
@@ -28,12 +46,17 @@ SqlResult<Datum> FunctionByName(std::string_view text) {
   }
   if (!functions.empty()) return Integer(functions[0].oid);
   if (!aggregates.empty()) return Integer(aggregates[0].oid);
+  const auto* const io = std::ranges::find(kIoFunctions, lower, &IoFunction::name);
+  if (io != std::end(kIoFunctions)) return Integer(io->oid);
   return Refuse(state::kNoFunction, fmt::format("function \"{}\" does not exist", text));
 }
 
 std::string NameOfFunction(Oid oid, bool with_arguments) {
   const Function* const function = FindFunction(oid);
-  if (function == nullptr) return {};
+  if (function == nullptr) {
+    const auto* const io = std::ranges::find(kIoFunctions, oid, &IoFunction::oid);
+    return io == std::end(kIoFunctions) || with_arguments ? "" : std::string(io->name);
+  }
   if (!with_arguments) {
     const bool unique = FunctionsNamed(function->name).size() == 1;
     return std::string(unique ? "" : kCatalog) + std::string(function->name);
@@ -48,6 +71,15 @@ std::string NameOfFunction(Oid oid, bool with_arguments) {
 
 }  // namespace
 
+std::span<const IoFunction> AllIoFunctions() { return kIoFunctions; }
+
+TypeIo TypeIoOf(Oid type) {
+  if (IsEnum(type)) return {.input = 3506, .output = 3507, .receive = 3532, .send = 3533};
+  const Oid like = IsEnumArray(type) ? type_oid::kTextArray : type;
+  const auto* const row = std::ranges::find(kTypeIo, like, &std::pair<Oid, TypeIo>::first);
+  return row == std::end(kTypeIo) ? TypeIo() : row->second;
+}
+
 SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyle& style) {
   const std::string_view name = Trimmed(text);
   if (name == "-") return Integer(0);
@@ -59,7 +91,8 @@ SqlResult<Datum> RegFromText(Oid reg_type, std::string_view text, const TextStyl
   }
   if (reg_type == type_oid::kRegproc) {
     auto function = FunctionByName(name);
-    if (function || style.names == nullptr) return function;
+    const bool missing = !function && function.error().state == state::kNoFunction;
+    if (!missing || style.names == nullptr) return function;
   }
   if (style.names != nullptr) {
     return Then(style.names->Find(reg_type, name), [](Oid oid) { return Integer(oid); });

@@ -1,0 +1,158 @@
+#include "sql/catalog/set_functions.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "sql/types/arrays.h"
+#include "sql/types/keywords.h"
+#include "sql/types/names.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
+constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
+              kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208, kJsonbEachText = 3932,
+              kExpandArray = 13'900;
+
+/// The records that a function returns, as one array.
+Datum RecordSet(Oid modifier, std::vector<Row> rows) {
+  std::vector<Oid> types;
+  auto names = std::make_shared<std::vector<std::string>>();
+  for (const RecordField& field :
+       RecordFieldsOf(type_oid::kRecord, static_cast<std::int32_t>(modifier))) {
+    types.push_back(field.type);
+    names->emplace_back(field.name);
+  }
+  std::vector<Datum> records;
+  records.reserve(rows.size());
+  for (Row& row : rows)
+    records.emplace_back(Array{.elements = std::move(row), .fields = types, .names = names});
+  return ArrayOf(type_oid::kRecord, std::move(records));
+}
+
+std::string_view KeywordCategoryText(char category) {
+  if (category == 'U') return "unreserved";
+  if (category == 'C') return "unreserved (cannot be function or type name)";
+  return category == 'T' ? "reserved (can be function or type name)" : "reserved";
+}
+
+COT_SQL(GetKeywords, "pg_get_keywords") {
+  std::vector<Row> rows;
+  for (const SqlKeyword& keyword : AllKeywords()) {
+    rows.push_back({Datum::Text(keyword.word), Integer(keyword.category), Datum(keyword.bare_label),
+                    Datum::Text(KeywordCategoryText(keyword.category)),
+                    Datum::Text(keyword.bare_label ? "can be bare label" : "requires AS")});
+  }
+  return RecordSet(kGetKeywords, std::move(rows));
+}
+
+COT_SQL(OptionsToTable, "pg_options_to_table") {
+  std::vector<Row> rows;
+  for (const Datum& option : a[0].array().elements) {
+    if (option.is_null()) return Refuse("22004", "null array element not allowed in this context");
+    const std::string_view text = option.text();
+    const std::size_t equals = text.find('=');
+    rows.push_back({Datum::Text(text.substr(0, equals)),
+                    equals == text.npos ? Datum() : Datum::Text(text.substr(equals + 1))});
+  }
+  return RecordSet(kOptionsToTable, std::move(rows));
+}
+
+COT_SQL(ExpandArray, "_pg_expandarray") {
+  const Array& array = a[0].array();
+  if (array.dimensions.size() > 1)
+    return Refuse("0A000", "_pg_expandarray of a multidimensional array is not supported");
+  std::vector<Row> rows;
+  for (const Datum& element : array.elements)
+    rows.push_back({element, Integer(std::ssize(rows) + 1)});
+  return RecordSet(ElementOf(types[0]), std::move(rows));
+}
+
+// Only a partition has ancestors, and no table is one.
+COT_SQL(PartitionAncestors, "pg_partition_ancestors") { return ArrayOf(type_oid::kRegclass, {}); }
+
+template <Oid... kTypes>
+constexpr std::array<Oid, sizeof...(kTypes)> kSignature = {kTypes...};
+
+constexpr Function SetFunction(Oid oid, std::string_view name, std::span<const Oid> arguments,
+                               Oid result, decltype(Function::call) call) {
+  return {.oid = oid,
+          .name = name,
+          .arguments = arguments,
+          .result = result,
+          .defaults = 0,
+          .variadic = false,
+          .strict = true,
+          .set = true,
+          .volatility = 's',
+          .call = call};
+}
+
+constexpr Function kSetFunctions[] = {
+    SetFunction(kGetKeywords, "pg_get_keywords", {}, type_oid::kRecord, GetKeywords),
+    SetFunction(kOptionsToTable, "pg_options_to_table", kSignature<type_oid::kTextArray>,
+                type_oid::kRecord, OptionsToTable),
+    SetFunction(kExpandArray, "_pg_expandarray", kSignature<type_oid::kAnyarray>, type_oid::kRecord,
+                ExpandArray),
+    SetFunction(kPartitionAncestors, "pg_partition_ancestors", kSignature<type_oid::kRegclass>,
+                type_oid::kRegclass, PartitionAncestors),
+};
+
+}  // namespace
+
+std::optional<FunctionCall> ResolveCatalogSetFunction(std::string_view name,
+                                                      std::span<const Oid> arguments) {
+  const auto* const function = std::ranges::find(kSetFunctions, name, &Function::name);
+  if (function == std::end(kSetFunctions) || function->arguments.size() != arguments.size())
+    return std::nullopt;
+  FunctionCall call{.function = function, .arguments = {}, .result = function->result};
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const Oid wanted = function->arguments[i];
+    const bool any_array = wanted == type_oid::kAnyarray;
+    if (any_array ? CategoryOf(arguments[i]) != 'A'
+                  : !CanCast(arguments[i], wanted, CastContext::kImplicit)) {
+      return std::nullopt;
+    }
+    call.arguments.push_back(any_array ? arguments[i] : wanted);
+  }
+  return call;
+}
+
+// The modifier is the function's number; for _pg_expandarray it is the type of the elements.
+std::int32_t RecordModifierOf(const FunctionCall& call) {
+  if (call.function == nullptr || call.result != type_oid::kRecord) return -1;
+  const Oid oid = call.function->oid;
+  if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
+  constexpr Oid kKnown[] = {kGetKeywords,  kOptionsToTable, kJsonEach,
+                            kJsonEachText, kJsonbEach,      kJsonbEachText};
+  return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
+}
+
+std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
+  using namespace type_oid;
+  if (type != kRecord || modifier <= 0) return {};
+  switch (static_cast<Oid>(modifier)) {
+    case kGetKeywords:
+      return {{"word", kText},
+              {"catcode", kChar},
+              {"barelabel", kBool},
+              {"catdesc", kText},
+              {"baredesc", kText}};
+    case kOptionsToTable:
+      return {{"option_name", kText}, {"option_value", kText}};
+    case kJsonEach:
+      return {{"key", kText}, {"value", kJson}};
+    case kJsonbEach:
+      return {{"key", kText}, {"value", kJsonb}};
+    case kJsonEachText:
+    case kJsonbEachText:
+      return {{"key", kText}, {"value", kText}};
+    default:
+      return {{"x", static_cast<Oid>(modifier)}, {"n", kInt4}};
+  }
+}
+
+}  // namespace coterie::sql

@@ -1,0 +1,110 @@
+// Scans of system tables, and of a sequence as a table of one row.
+#include <algorithm>
+#include <utility>
+
+#include "sql/plan/nodes.h"
+#include "sql/plan/planner.h"
+#include "sql/run/execution.h"
+#include "sql/run/prepared.h"
+#include "sql/run/sequences.h"
+#include "sql/run/system_tables.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+class SystemCursor final : public Cursor {
+ public:
+  SystemCursor(const SystemScan& plan, Execution& x, const Frame& frame)
+      : plan_(plan), x_(x), frame_(frame) {}
+
+  Task<SqlResult<Batch>> Next(std::size_t) override {
+    if (rows_ == nullptr) {
+      COT_CO_TRY(co_await Load());
+      FindEquality();
+    }
+    while (at_ < rows_->size()) {
+      Batch out;
+      const std::size_t begin = at_;
+      for (; at_ < rows_->size() && out.size() < kBatchRows; ++at_) {
+        const Row& own = (*rows_)[at_];
+        if (!MayMatch(own)) continue;
+        std::ranges::copy(own, out.emplace_back(*frame_.row).begin() + plan_.places.first);
+      }
+      x_.Spend(at_ - begin);
+      COT_CO_TRY(co_await x_.Filter(&plan_.condition, frame_.outer, &out));
+      if (!out.empty()) co_return out;
+    }
+    co_return Batch();
+  }
+
+ private:
+  /// A correlated subquery scans its table for each outer row, so a statement computes it once.
+  Task<SqlStatus> Load() {
+    const Table* const table = plan_.table.get();
+    // set_config changes pg_settings, and nextval the sequences, within a statement.
+    const bool of_sequences = table->stored.has_sequence() || table->name() == "pg_sequences";
+    if (!of_sequences && table->name() != "pg_settings" && table->name() != "pg_prepared_xacts") {
+      if (!x_.system_rows.contains(table->oid()))
+        x_.system_rows.emplace(table->oid(), SystemRows(*table, x_));
+      rows_ = &x_.system_rows[table->oid()];
+      co_return SqlStatus();
+    }
+    if (of_sequences || table->name() == "pg_prepared_xacts") {
+      const auto read = table->stored.has_sequence() ? SequenceStateRow
+                        : of_sequences               ? SequenceRows
+                                                     : PreparedRows;
+      COT_CO_ASSIGN(own_rows_, co_await read(table, &x_));
+    } else {
+      own_rows_ = SystemRows(*table, x_);
+    }
+    rows_ = &own_rows_;
+    co_return SqlStatus();
+  }
+
+  /// Finds `column = outer column` in the condition, which rejects most rows without copying them.
+  void FindEquality() {
+    for (const ExprPtr& one : Conjuncts(plan_.condition)) {
+      if (one->kind != Expr::Kind::kCompare || one->comparison != Comparison::kEqual) continue;
+      for (const std::size_t side : {0, 1}) {
+        const Expr& own = *one->arguments[side];
+        const Expr& other = *one->arguments[1 - side];
+        if (own.kind != Expr::Kind::kSlot || other.kind != Expr::Kind::kSlot) continue;
+        const int column = own.place.slot - plan_.places.first;
+        if (own.place.depth != 0 || other.place.depth == 0) continue;
+        if (column < 0 || column >= plan_.places.count) continue;
+        column_ = column;
+        compared_ = one->compared;
+        wanted_ = Evaluate(other, frame_, x_);
+        return;
+      }
+    }
+  }
+
+  bool MayMatch(const Row& row) const {
+    if (column_ < 0) return true;
+    const Datum& value = row[static_cast<std::size_t>(column_)];
+    return !value.is_null() && !wanted_.is_null() && Compare(compared_, value, wanted_) == 0;
+  }
+
+  const SystemScan& plan_;
+  Execution& x_;
+  const Frame frame_;
+  const Batch* rows_ = nullptr;
+  Batch own_rows_;
+  std::size_t at_ = 0;
+  int column_ = -1;  // of the equality; -1: there is none
+  Oid compared_ = 0;
+  Datum wanted_;
+};
+
+}  // namespace
+
+std::unique_ptr<Cursor> SystemScan::Open(Execution& x, const Frame& frame) const {
+  return std::make_unique<SystemCursor>(*this, x, frame);
+}
+
+}  // namespace coterie::sql

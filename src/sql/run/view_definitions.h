@@ -1,0 +1,19 @@
+#pragma once
+
+#include <string>
+
+#include "sql/catalog/catalog.h"
+
+namespace coterie::sql {
+
+struct SessionState;
+
+/// What pg_get_viewdef returns: a query that gives the view's rows under the view's column names,
+/// along the session's search_path.
+std::string ViewDefinition(const Table& view, SessionState& session);
+
+/// Whether the view groups by the table's primary key and reads other columns of it, so that it
+/// can be created only after that key. If that cannot be decided, true.
+bool NeedsPrimaryKey(const Table& view, const Table& table, SessionState& session);
+
+}  // namespace coterie::sql
