@@ -136,6 +136,7 @@ def roles_have_single_privileges(demo):
                 [("{postgres=arwdDxt/postgres,clerk=ad/postgres,=r/postgres}",)]))
         expect(clerk, "TABLE note")
         expect(admin, "REVOKE SELECT ON note FROM PUBLIC", "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
+        expect(clerk, "CREATE TEMP VIEW own AS TABLE note", ("TABLE own", "42501"))
         expect(clerk, ("TABLE note", "42501"), "BEGIN; SET LOCAL ROLE NONE; TABLE note; COMMIT", ("TABLE note", "42501"),
                "DISCARD ALL", "TABLE note", "SET ROLE clerk; RESET ROLE; TABLE note")
 

@@ -20,6 +20,20 @@ namespace {
 /// Ordering the joins of a query takes time that grows with the square of this.
 constexpr std::size_t kSourcesMax = 500;
 
+/// Other sessions do not see a temporary view, so they can drop what it reads. Error: 42703.
+SqlStatus CheckUsedColumns(const Table& view, const Catalog& catalog) {
+  for (const catalog::Bindings::Name& name : view.stored.bindings().names()) {
+    const TablePtr table = catalog.Find(name.oid());
+    if (table == nullptr) continue;  // binding reports it
+    for (const std::uint32_t number : name.used()) {
+      if (!table->stored.columns(static_cast<int>(number) - 1).dropped()) continue;
+      return Refuse("42703", fmt::format("view \"{}\" reads a column of \"{}\" that was dropped",
+                                         view.name(), table->name()));
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 bool RefersTo(const FromItem& item, Places places) {
@@ -202,7 +216,9 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   Binder inner(session_, view.stored.query(), {});
   inner.depth_ = depth_ + 1;
   inner.call_depth_ = call_depth_;
-  inner.view_schema_ = view.stored.schema();
+  // Any user can create a temporary view, so it gives no rights to the tables that it reads.
+  inner.view_schema_ = view.is_temporary() ? 0 : view.stored.schema();
+  if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
   COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));
   AddNeeds(inner);

@@ -75,7 +75,7 @@ SqlResult<std::optional<catalog::Bindings>> Definer::Record(
   if (owner.schema() != kTemporary && (std::ranges::any_of(out.names(), is_temporary) ||
                                        std::ranges::any_of(out.literals(), is_temporary))) {
     return Refuse("0A000", owner.kind() == "v"
-                               ? "views of temporary tables are not supported"
+                               ? "a view of a temporary relation must be created with TEMP"
                                : "a permanent table cannot depend on a temporary relation");
   }
   // A node of version 9 would change the text and keep these.

@@ -56,6 +56,7 @@ bool Definer::IsTemporary(const PgQuery__RangeVar& name) {
 bool Definer::MakesTemporary(const Node* statement) {
   if (statement->node_case == COT_NODE(CREATE_STMT))
     return IsTemporary(*statement->create_stmt->relation);
+  if (statement->node_case == COT_NODE(VIEW_STMT)) return IsTemporary(*statement->view_stmt->view);
   return statement->node_case == COT_NODE(CREATE_TABLE_AS_STMT) &&
          IsTemporary(*statement->create_table_as_stmt->into->rel);
 }
@@ -233,7 +234,6 @@ SqlStatus Definer::SetQuery(const Node* query, Relation* view) {
 
 Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   tag_ = "CREATE VIEW";
-  if (IsTemporary(*s->view)) co_return Refuse("0A000", "temporary views are not supported");
   if (s->with_check_option > PG_QUERY__VIEW_CHECK_OPTION__NO_CHECK_OPTION) {
     co_return Refuse("0A000", "WITH CHECK OPTION is not supported");
   }

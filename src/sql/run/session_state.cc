@@ -141,7 +141,7 @@ SqlResult<Oid> SessionState::CreationSchema(std::string_view schema) const {
   if (oid == kPgCatalog || oid == kInformationSchema) {
     return Refuse("42501", fmt::format("permission denied for schema {}", schema));
   }
-  if (oid == kTemporary) return Refuse("0A000", "only tables and sequences can be temporary");
+  if (oid == kTemporary) return Refuse("0A000", "only relations can be temporary");
   if (oid != 0) return oid;
   return Refuse("3F000", fmt::format("schema \"{}\" does not exist", schema));
 }

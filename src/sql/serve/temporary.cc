@@ -19,6 +19,7 @@ namespace {
 std::set<std::uint32_t> StoragesOf(const Table& table) {
   std::set<std::uint32_t> out = {table.stored.storage()};
   for (const catalog::Index& index : table.stored.indexes()) out.insert(index.storage());
+  out.erase(0);  // a view has none
   return out;
 }
 
@@ -28,8 +29,18 @@ std::set<std::uint32_t> StoragesOf(const SessionState::Temporaries& all) {
   return out;
 }
 
-/// Removes the foreign keys and the sequences of tables that are gone.
+bool IsDanglingView(const Table& view, const SessionState::Temporaries& all) {
+  return std::ranges::any_of(view.stored.bindings().names(), [&all](const auto& name) {
+    return name.oid() >= kFirstTemporaryOid && !all.contains(name.oid());
+  });
+}
+
+/// Removes the foreign keys, the sequences and the views of tables that are gone.
 void DropDanglingTemporaries(SessionState::Temporaries* all) {
+  const auto is_dangling = [all](const auto& one) {
+    return IsDanglingView(*one.second.table, *all);
+  };
+  for (bool more = true; more;) more = std::erase_if(*all, is_dangling) > 0;
   std::erase_if(*all, [all](const auto& one) {
     const Oid owner = one.second.table->stored.sequence().owner_table();
     return owner != 0 && !all->contains(owner);
