@@ -142,6 +142,14 @@ def receive_all() -> str:
     return " ".join(message["body"] for message in found["messages"])
 
 
+def unqualified_in_dump() -> str:
+    """Definitions of version 9 have no bindings, but a dump must name their objects with the schema."""
+    dump = run("pg_dump", "-h", "127.0.0.3", "--schema-only", "postgres")
+    wanted = ("DEFAULT 'fine'::public.mood", "nextval('public.customer_id_seq'", "FROM public.customer c JOIN public.purchase p",
+              "FROM public.purchase GROUP BY", "REFERENCES public.customer(id)", "ADD GENERATED ALWAYS AS IDENTITY")
+    return "none" if all(text in dump for text in wanted) else dump
+
+
 def refused(answer: str) -> str:
     return "refused" if "permission denied" in answer or "authorization failed" in answer else answer
 
@@ -209,6 +217,7 @@ def stored_values(restored: bool) -> Iterator[Case]:
                "user name is empty")
     yield Case("grant on keys", lambda: run("etcdctl", "get", "config/colour", user="alice"), "config/colour\nthree")
     yield Case("no grant on keys", lambda: refused(run("etcdctl", "get", "late", user="alice")), "refused")
+    yield Case("names without a schema in a dump", unqualified_in_dump, "none")
     yield Case("grant on a table", lambda: sql("SELECT count(*) FROM customer", "alice"), "3")
     yield Case("no grant on a table", lambda: sql("SELECT count(*) FROM purchase", "alice"), "ERROR:  42501")
     yield Case("grant of a role", lambda: kcat("-C", "-t", "clicks", "-p", "0", "-c", "1", user="alice"), "/home")

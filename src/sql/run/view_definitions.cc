@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/parser.h"
@@ -53,10 +54,7 @@ bool NeedsPrimaryKey(const Table& view, const Table& table, SessionState& sessio
   keyless.clear_indexes();
   auto changed = std::make_shared<Catalog>(*session.catalog);
   changed->Put(std::move(keyless));
-  // The session gets its catalog back even if binding ends in an internal error.
-  const auto restore = [seen = std::exchange(session.catalog, std::move(changed))](
-                           SessionState* state) { state->catalog = seen; };
-  const std::unique_ptr<SessionState, decltype(restore)> guard(&session, restore);
+  const ScopedAssign seen(session.catalog, std::move(changed));
   return !BindShownQuery(text, session).has_value();
 }
 
