@@ -75,8 +75,12 @@ SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::st
 
 SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
-  if (std::string_view(s.name) == "session_authorization")
-    COT_TRY(settings.Set("role", "none", s.is_local));
+  if (std::string_view(s.name) == "session_authorization") {
+    // It can only be set to the user who logged in, and that ends SET ROLE.
+    COT_ASSIGN(std::string user, ValueOf(s.name, COT_NODES(&s, args)));
+    if (s.n_args > 0) COT_TRY(settings.Set(s.name, std::move(user), s.is_local));
+    return settings.Set("role", "none", s.is_local);
+  }
   switch (s.kind) {
     case PG_QUERY__VARIABLE_SET_KIND__VAR_SET_VALUE: {
       COT_ASSIGN(std::string value, ValueOf(s.name, COT_NODES(&s, args)));
