@@ -16,7 +16,7 @@ PROGRAMS = {
     "python": ([sys.executable, SOURCES / "python_software.py"], {"PYTHONPATH": str(PACKAGES / "python/lib")},
                ["psycopg3", "asyncpg_driver", "sqlalchemy_orm", "django_orm"]),
     "javascript": (["node", SOURCES / "javascript_software.js"], {"NODE_PATH": str(PACKAGES / "javascript/node_modules")},
-                   ["node_postgres", "saga_participant"]),
+                   ["node_postgres", "sequelize_orm", "saga_participant"]),
     "go": ([PACKAGES / "go/software"], {}, ["pgx", "go_participant"]),
     "java": (["java", "-XX:TieredStopAtLevel=1", "-cp", f"{PACKAGES}/java/lib/*:{PACKAGES}/java/classes", "Software"], {}, ["pgjdbc"]),
 }

@@ -1,8 +1,9 @@
-// node-postgres, unmodified: rows are written until the standard input ends; and a service of sagas stands on it. e2e_postgres_software.py runs it.
+// node-postgres and Sequelize, unmodified: rows are written until the standard input ends; and a service of sagas stands on it. e2e_postgres_software.py runs it.
 //
 // usage: node javascript_software.js HERE THERE SECTION...   (each a node's address)
 const assert = require('assert');
 const { Pool } = require('pg');
+const { DataTypes, Op, Sequelize } = require('sequelize');
 const participant = require('../../clients/javascript/coterie_participant.js');
 
 const [here, there] = process.argv.slice(2, 4);
@@ -36,6 +37,39 @@ async function node_postgres() {
   const { rows } = await other.query('SELECT count(*)::int AS count FROM visit');
   assert(done > refused.length && rows[0].count >= done && rows[0].count <= done + refused.length, `${done} ${rows[0].count} ${refused.slice(0, 3)}`);
   await Promise.all([pool.end(), other.end()]);
+  return `${done} done, refused: ${refused.slice(0, 2)}`;
+}
+
+async function sequelize_orm() {
+  const sequelize = new Sequelize(`postgres://postgres@${here}/postgres`, { logging: false, timezone: '+02:00' });
+  const Author = sequelize.define('author', { name: { type: DataTypes.STRING, unique: true }, facts: DataTypes.JSONB });
+  const Book = sequelize.define('book', { title: DataTypes.TEXT, tags: DataTypes.ARRAY(DataTypes.TEXT), price: DataTypes.DECIMAL(8, 2),
+    cover: DataTypes.ENUM('hard', 'soft') });
+  Author.hasMany(Book, { onDelete: 'CASCADE' });
+  await sequelize.sync({ force: true });
+  await Author.create({ name: 'ann', facts: { born: 1950 }, books: [{ title: 'One', tags: ['a', 'b'], price: 1.5 }, { title: 'Two', cover: 'soft' }] }, { include: [Book] });
+  await Author.upsert({ name: 'ann', facts: { born: 1951 } });
+  const ann = await Author.findOne({ where: { 'facts.born': 1951 }, include: [{ model: Book, where: { tags: { [Op.contains]: ['a'] } } }] });
+  assert.deepStrictEqual(ann.books.map((book) => [book.title, book.price]), [['One', '1.50']]);
+  await sequelize.getQueryInterface().addColumn('books', 'pages', { type: DataTypes.INTEGER, comment: 'printed' });
+  const columns = await sequelize.getQueryInterface().describeTable('books');
+  assert.deepStrictEqual([columns.id.primaryKey, columns.pages.comment], [true, 'printed']);
+  await sequelize.sync({ alter: true });
+  let done = 0;
+  const refused = [];
+  for (let i = 0; !finished || i < 20; i++) {
+    try {
+      await sequelize.transaction((transaction) => Book.create({ title: `Book ${i}`, authorId: ann.id }, { transaction }));
+      done++;
+    } catch (error) {
+      refused.push(String(error));
+    }
+    if (i === 10) console.log('ready sequelize_orm');
+    await pause(50);
+  }
+  const count = await Book.count({ where: { title: { [Op.iLike]: 'book %' } } });
+  assert(done > refused.length && count >= done && count <= done + refused.length, `${done} ${count} ${refused.slice(0, 3)}`);
+  await sequelize.close();
   return `${done} done, refused: ${refused.slice(0, 2)}`;
 }
 
@@ -75,7 +109,7 @@ async function saga_participant() {
 }
 
 process.stdin.on('end', () => { finished = true; }).resume();
-for (const section of [node_postgres, saga_participant]) {
+for (const section of [node_postgres, sequelize_orm, saga_participant]) {
   section().then((what) => console.log('ok', section.name, what), (error) => {
     console.error(error);
     console.log('FAILED', section.name, String(error).replace(/\s+/g, ' '));

@@ -453,6 +453,15 @@ void FillTables(const Catalog& catalog, Execution&, Rows& rows) {
   }
 }
 
+void FillTableNames(const Catalog& catalog, Execution&, Rows& rows) {
+  for (const TablePtr& table : AllTables(catalog)) {
+    if (!table->is_table()) continue;
+    rows.Add({{"relid", Number(table->oid())},
+              {"schemaname", Text(catalog.SchemaName(table->stored.schema()))},
+              {"relname", Text(table->name())}});
+  }
+}
+
 void FillViews(const Catalog& catalog, Execution& x, Rows& rows) {
   for (const auto& [oid, table] : catalog.tables()) {
     if (table->stored.kind() != "v") continue;
@@ -545,6 +554,7 @@ Batch SystemRows(const Table& table, Execution& x) {
                                                           {"pg_settings", FillSettings},
                                                           {"pg_sequence", FillSequence},
                                                           {"pg_sequences", FillSequence},
+                                                          {"pg_statio_all_tables", FillTableNames},
                                                           {"pg_tables", FillTables},
                                                           {"pg_views", FillViews},
                                                           {"pg_matviews", FillMaterializedViews},
