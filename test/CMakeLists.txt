@@ -50,6 +50,7 @@ coterie_script_test(flyway_packages redis_software/packages.py LABEL long ARGS $
 coterie_script_test(flyway_long flyway_migrations.py LABEL long ARGS ${binary})
 set_tests_properties(flyway_packages PROPERTIES FIXTURES_SETUP flyway)
 set_tests_properties(flyway_long PROPERTIES FIXTURES_REQUIRED flyway)
+coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)
 coterie_script_test(kafka_kills_long kafka_kills.py LABEL long ARGS ${binary})
 coterie_script_test(franz_go_long franz_go_tests.py LABEL long ARGS ${binary})
 set_tests_properties(kafka_kills_long franz_go_long PROPERTIES FIXTURES_REQUIRED kafka_clients)

@@ -221,23 +221,15 @@ def time_is_up(demo):
     other.close()
 
 
-def too_large_a_transaction_is_refused(demo):
-    """By its rows, and by its bytes; nothing of it is there."""
+def a_large_transaction_is_streamed(demo):
+    """More than a coordinator buffers; a savepoint from before that cannot be rolled back to."""
     demo.psql("n1", "CREATE TABLE heap (id int, text text)")
-    connection = demo.connect("n2")
-    connection.autocommit = True
-    with connection.cursor() as cursor:
-        for rows, size in ((262_145, 1), (70, 1_000_000)):
-            try:
-                cursor.execute("INSERT INTO heap SELECT g, repeat('x', %s) FROM generate_series(1, %s) g", (size, rows))
-                told = None
-            except psycopg2.Error as error:
-                told = error
-            claim(told and told.pgcode == "54000" and "writes too much" in str(told) and "not applied" in str(told),
-                  f"{rows} rows of {size} bytes are refused", told)
-        cursor.execute("SELECT count(*) FROM heap")
-        claim(cursor.fetchone() == (0,), "none of them is there")
-    connection.close()
+    insert = "INSERT INTO heap SELECT g, repeat('x', 1000000) FROM generate_series(1, 70) g"
+    told = demo.psql("n2", "BEGIN", "SAVEPOINT s", insert, "ROLLBACK TO s", code=1)
+    claim("INSERT 0 70" in told and "too much was written since the savepoint" in told, "the rollback is refused", told)
+    demo.psql("n2", insert)
+    told = demo.psql("n3", "SELECT 'bytes: ' || sum(length(text)) FROM heap", "DROP TABLE heap")
+    claim("bytes: 70000000" in told, "only the committed rows are there", told)
 
 
 def too_much_is_refused(demo):
@@ -339,7 +331,7 @@ def all_of_it():
         sessions_share(demo)
         the_past_is_read(demo)
         time_is_up(demo)
-        too_large_a_transaction_is_refused(demo)
+        a_large_transaction_is_streamed(demo)
         too_much_is_refused(demo)
         hot_rows_are_changed(demo)
         keys_change_with_rows(demo)

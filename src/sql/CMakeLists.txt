@@ -10,9 +10,9 @@ coterie_library(coterie_sql
           run/pushed_fold.cc run/rows.cc run/scan.cc run/sequences.cc run/session_functions.cc run/session_state.cc run/set_operation.cc run/settings.cc run/shared.cc
           run/shared_functions.cc run/sort.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
           run/system_dependencies.cc run/system_descriptions.cc run/system_functions.cc run/system_scan.cc run/view_definitions.cc
-          run/uniqueness.cc run/window.cc run/work.cc
+          run/spill_file.cc run/uniqueness.cc run/window.cc run/work.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
-          define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/types.cc
+          define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
           follow/row_feed.cc
           serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
           serve/table_locks.cc serve/temporary.cc serve/transact.cc

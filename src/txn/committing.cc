@@ -16,6 +16,7 @@ constexpr int kReadMax = 16;  // spans that the leader of a final write looks at
 
 void Transaction::Commit(clock::HybridTime now) {
   COT_ASSERT(stage_ == Stage::kOpen);
+  if (streams()) return BeginFlush({}, Stage::kSealing);
   if (placed_) return Record();  // it was announced
   if (writes_.empty()) return locked_.empty() ? End(Fate::kCommitted) : Check();
   owner_.set_anchor(writes_.all().begin()->first);
@@ -182,6 +183,7 @@ void Transaction::OnWritten(Job job, const Reply& reply) {
     job.request.mutable_write()->set_at(reply.at());
     return Send(std::move(job));
   }
+  if (streams()) return OnFlushed(job, reply);
   commit_at_ = std::max(commit_at_, reply.at());
   wanted_ = wanted_ || reply.wanted();
   --needed_;
@@ -281,6 +283,7 @@ void Transaction::ResolveAll() {
 
 /// Has its intents become what was decided. What a leader is told is forgotten here.
 void Transaction::ResolveSome() {
+  if (streams()) return SweepSome();
   while (needed_ < options_.sizes.pieces && !writes_.empty()) {
     const std::string& first = writes_.all().begin()->first;
     const std::string end = routes_.EndOf(first);

@@ -33,6 +33,16 @@ Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked 
   return Ok();
 }
 
+void Transaction::LockSpan(const Span& span, IfLocked if_locked) {
+  COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && span.begin() < span.end());
+  locking_ = {.keys = {span.begin()},
+              .mode = LockMode::kExclusive,
+              .if_locked = if_locked,
+              .taken = {},
+              .end = span.end()};
+  LockOn();
+}
+
 std::optional<std::vector<LockedKey>> Transaction::TakeLocked() {
   if (locking_.refused) return std::nullopt;
   return std::move(locking_.taken);
@@ -59,6 +69,7 @@ void Transaction::LockOn() {
                      : locking_.if_locked == IfLocked::kFail ? txn::Lock::FAIL
                                                              : txn::Lock::SKIP);
   lock.set_at(at_);
+  lock.set_end(locking_.end);
   while (locking_.next < locking_.keys.size() &&
          (end.empty() || locking_.keys[locking_.next] < end)) {
     lock.add_keys(locking_.keys[locking_.next++]);
@@ -77,7 +88,7 @@ void Transaction::OnLocked(const Reply& reply) {
   for (int n = 0; n < reply.items_size(); ++n) {
     const Item& item = reply.items(n);
     std::string grant = n < reply.keys_size() ? reply.keys(n) : "";  // older leaders name none
-    if (!Note(item, std::move(grant), reply.at())) return End(Fate::kRestart);
+    if (!item.own() && !Note(item, std::move(grant), reply.at())) return End(Fate::kRestart);
     LockedKey& taken = locking_.taken.emplace_back();
     taken.key = item.key();
     const auto own = writes_.all().find(item.key());
@@ -87,6 +98,7 @@ void Transaction::OnLocked(const Reply& reply) {
       taken.value = item.value();
     }
   }
+  if (!locking_.end.empty() && !reply.next().empty()) locking_.keys.push_back(reply.next());
   floor_ = std::max(floor_, reply.at());
   if (options_.isolation == Isolation::kReadCommitted) return LockOn();
   MoveTo(reply.at(), Stage::kLocking);
@@ -297,6 +309,7 @@ void Transaction::CheckSome() {
   }
   if (needed_ > 0) return;
   if (stage_ == Stage::kRefreshing) return GoOn();
+  if (streams()) return Record();
   if (writes_.empty()) return End(Fate::kCommitted);
   if (looked_at_ != 0) return SendFinal();
   placed_ ? Record() : PlaceAll();

@@ -33,6 +33,19 @@ TEST(TransactionRandom, IsWhatItsLevelPromises) {
   EXPECT_EQ(levels.size(), 3u);
 }
 
+// Claim: the same holds for transactions that flush their writes before they commit.
+TEST(TransactionRandom, StreamingIsWhatItsLevelPromises) {
+  std::size_t streamed = 0;
+  std::uint64_t seeds = 60;
+  if (const char* more = std::getenv("TXN_SEEDS")) seeds = std::strtoull(more, nullptr, 10);
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    testing::SimulatedRanges ranges(seed, testing::SimulatedRanges::Workload::kStreaming);
+    ASSERT_EQ(ranges.Run(3000), "") << "seed " << seed;
+    streamed += ranges.streamed();
+  }
+  EXPECT_GT(streamed, 10 * seeds);
+}
+
 // Claim: two transactions that held conflicting locks at the same time never both commit.
 TEST(TransactionRandom, LocksExcludeEachOther) {
   std::size_t committed = 0;

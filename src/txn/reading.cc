@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
+#include "txn/spans.h"
 #include "txn/transaction.h"
 
 namespace coterie::txn {
@@ -141,7 +142,8 @@ void Transaction::AskFor(std::size_t part) {
   job.shard = routes_.ShardOf(span.begin());
   *read.mutable_id() = id_;
   read.set_limit(wanted.limit);
-  const bool own = OwnWalk(writes_.all(), span, wanted.reverse).Get() != nullptr;
+  read.set_own(streams());
+  const bool own = streams() || OwnWalk(writes_.all(), span, wanted.reverse).Get() != nullptr;
   if (own && wanted.limit == kOnlyValues) {
     read.set_limit(0);
   } else if (wanted.fold != nullptr) {
@@ -240,13 +242,7 @@ void Transaction::Remember(const Span& span) {
     return;
   }
   read_.push_back(span);
-  if (read_.size() <= kSpansMax) return;
-  Span hull = read_.front();
-  for (const Span& one : read_) {
-    if (one.begin() < hull.begin()) hull.set_begin(one.begin());
-    if (FirstEnd(one.end(), hull.end()) == hull.end()) hull.set_end(one.end());
-  }
-  read_ = {std::move(hull)};
+  if (read_.size() > kSpansMax) Coalesce(read_, kSpansMax / 10);
 }
 
 /// To a later time, if what it has read and locked is still the same then; `next` goes on there.
@@ -267,7 +263,8 @@ void Transaction::MoveTo(std::uint64_t at, Stage next) {
 }
 
 /// Asks each shard that has some of the span.
-void Transaction::LookAgain(const Span& span, std::uint64_t after, std::uint64_t upto) {
+void Transaction::LookAgain(const Span& span, std::uint64_t after, std::uint64_t upto,
+                            Refresh::Purpose purpose) {
   for (std::string from = span.begin();;) {
     const std::string end(FirstEnd(span.end(), routes_.EndOf(from)));
     Job job{.shard = routes_.ShardOf(from)};
@@ -277,6 +274,7 @@ void Transaction::LookAgain(const Span& span, std::uint64_t after, std::uint64_t
     refresh.mutable_span()->set_end(end);
     refresh.set_after(after);
     refresh.set_upto(upto);
+    refresh.set_purpose(purpose);
     Need(std::move(job));
     if (end == span.end()) return;
     from = end;
@@ -292,6 +290,7 @@ void Transaction::Compare(const std::vector<Span>& spans, clock::HybridTime sinc
 }
 
 void Transaction::OnRefreshed(Job job, const Reply& reply) {
+  if (job.request.refresh().purpose() == Refresh::LIST) return OnListed(std::move(job), reply);
   const bool compares = stage_ == Stage::kComparing;
   const bool changed = reply.result() == Reply::CHANGED;
   if (changed && !compares) return End(Fate::kRestart);
@@ -300,6 +299,7 @@ void Transaction::OnRefreshed(Job job, const Reply& reply) {
     job.request.mutable_refresh()->mutable_span()->set_begin(reply.next());
     return Send(std::move(job));
   }
+  if (stage_ == Stage::kSealing) return OnAdvanced();
   --needed_;
   if (!compares) return CheckSome();
   if (needed_ == 0) stage_ = Stage::kOpen;

@@ -74,6 +74,7 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (found.empty()) return;  // of something that it has given up
   Job job = std::move(found.mapped());
   const Request::AskCase ask = job.request.ask_case();
+  if (ask == Request::kPush && streams() && !job.then) return;  // it has aborted itself
   if (ask == Request::kPush && stage_ == Stage::kDeciding && !job.then) return OnBecame(reply);
   if (ask == Request::kPush && !job.then) return OnRetracted(std::move(job), reply);
   if (ask == Request::kPush || (ask == Request::kCommit && job.then)) {
@@ -86,7 +87,9 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
   if (ask == Request::kUnlock && job.then) return Send(std::move(*job.then));
   if (ask == Request::kUnlock) {
     if (stage_ == Stage::kUnlocking && IsLast()) stage_ = Stage::kOpen;
-    return;
+    if (stage_ != Stage::kFlushing) return;
+    --needed_;
+    return FlushSome();
   }
   if (reply.result() == Reply::BLOCKED) return Unblock(std::move(job), reply);
   job.blocker.reset();
@@ -105,6 +108,7 @@ void Transaction::Step(std::uint64_t call, const Reply& reply) {
     case Request::kCommit:
       return OnRecorded(job, reply);
     case Request::kBeat:
+      if (job.request.beat().seals() && reply.state() == PENDING) return OnSealed(reply);
       // Recording, the record's own answer counts.
       if (reply.state() != ABORTED || stage_ == Stage::kRecording || stage_ == Stage::kOver) return;
       staged_at_ = 0;
@@ -119,7 +123,7 @@ void Transaction::Lost(std::uint64_t call, Outcome outcome) {
   auto found = jobs_.extract(call);
   if (found.empty()) return;
   Job job = std::move(found.mapped());
-  if (job.request.has_beat()) return;
+  if (job.request.has_beat() && !job.request.beat().seals()) return;
   const bool once = job.request.has_write() && job.request.write().final();
   if (once && outcome == Outcome::kUnknown) return End(Fate::kUnknown);
   Send(std::move(job));
@@ -138,7 +142,9 @@ void Transaction::End(Fate fate) {
     *unlock.request.mutable_unlock()->mutable_id() = id_;
     Send(std::move(unlock));
   }
-  if (!placed_ || fate == Fate::kPrepared) {
+  if (streams()) {
+    EndStream();
+  } else if (!placed_ || fate == Fate::kPrepared) {
     (void)DropSome();
   } else if (fate == Fate::kCommitted) {
     unsettled_ = true;
@@ -148,7 +154,7 @@ void Transaction::End(Fate fate) {
 }
 
 bool Transaction::DropSome() {
-  if (stage_ != Stage::kOver || (placed_ && fate_ != Fate::kPrepared)) return false;
+  if (stage_ != Stage::kOver || (placed_ && !streams() && fate_ != Fate::kPrepared)) return false;
   writes_.DropFirst(kDropAtOnce);
   return !writes_.empty();
 }

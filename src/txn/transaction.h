@@ -19,7 +19,7 @@
 
 namespace coterie::txn {
 
-inline constexpr std::size_t kSpansMax = 1000;  ///< remembered of what it read; then their hull is
+inline constexpr std::size_t kSpansMax = 1000;        ///< of what it read; then nearby ones merge
 inline constexpr std::size_t kLocksMax = 1u << 17;    ///< keys that a transaction locks
 inline constexpr std::size_t kLocksAtOnceMax = 1000;  ///< of them by one request
 
@@ -110,6 +110,19 @@ class Transaction {
   /// `now`: as of Commit. Requires: it writes something.
   void Announce(clock::HybridTime now);
 
+  // Large transactions: see README.md. They need version 10.
+
+  /// Sends the writes within `span` to their shards as intents, and forgets them and their locks.
+  /// From then on it must Beat, and can neither be prepared nor go back to an existing savepoint.
+  void Flush(Span span, clock::HybridTime now);
+  bool streams() const { return owner_.streams(); }
+  std::size_t flushed_keys() const { return flushed_keys_; }
+  std::size_t locked_keys() const { return locked_.size(); }
+  /// Keeps new writers out of `span`, whose end is not "", and reads at the present time from then
+  /// on. With kFail, TakeLocked answers nullopt while earlier writers are still there; kSkip
+  /// ignores them. The lock may be lost unnoticed: it only makes conflicts rare.
+  void LockSpan(const Span& span, IfLocked if_locked);
+
   // Commit in two steps: see two_steps.h.
 
   /// The first step, of one that is less than serializable: leaves what it writes, later than
@@ -194,6 +207,8 @@ class Transaction {
     kRefreshing,
     kFinal,       ///< all writes are in one shard, and were sent there
     kPlacing,     ///< intents
+    kFlushing,    ///< intents of one that streams
+    kSealing,     ///< its commit time is fixed, and told to the shards
     kChecking,    ///< nobody was faster with what it has only locked
     kRecording,   ///< the record says what becomes of them
     kRetracting,  ///< it is to say that it is aborted, unless others found it committed
@@ -263,7 +278,8 @@ class Transaction {
   void Overlay(Asked& asked, Span& covered, const google::protobuf::RepeatedPtrField<Item>& found);
   void Remember(const Span& span);
   void MoveTo(std::uint64_t at, Stage next);
-  void LookAgain(const Span& span, std::uint64_t after, std::uint64_t upto);
+  void LookAgain(const Span& span, std::uint64_t after, std::uint64_t upto,
+                 Refresh::Purpose purpose = Refresh::COMPARE);
   void OnRefreshed(Job job, const Reply& reply);
   void GoOn();
 
@@ -278,7 +294,7 @@ class Transaction {
   /// Others may be in its way for as long as somebody thinks. It had better begin anew, and lock:
   /// who does that says how long to wait, and may give up.
   bool LocksNothing() const {
-    return options_.isolation == Isolation::kSerializable && locked_.empty();
+    return options_.isolation == Isolation::kSerializable && locked_.empty() && !streams();
   }
   /// Whether nobody else changes what the key holds.
   bool Keeps(std::string_view key) const;
@@ -319,6 +335,18 @@ class Transaction {
   void Forget();
   void OnResolved(Job job);
 
+  // streaming.cc
+  void BeginFlush(Span span, Stage next);
+  void FlushSome();
+  void OnFlushed(const Job& job, const Reply& reply);
+  void Seal();
+  void OnSealed(const Reply& reply);
+  void OnAdvanced();
+  void PassOrSearch(std::unique_ptr<Job> blocked, const Owner& owner, std::uint64_t earliest);
+  void EndStream();
+  void SweepSome();
+  void OnListed(Job job, const Reply& reply);
+
   // two_steps.cc
   void PlaceToStay(clock::HybridTime alive);
   void LookForAnchor(Owner owner, Job job);
@@ -358,6 +386,7 @@ class Transaction {
     IfLocked if_locked{};
     bool refused = false;
     std::vector<LockedKey> taken;
+    std::string end{};  // of a span lock; its keys are where the span begins in each shard
   };
   Locking locking_;
   std::map<std::string, Found, std::less<>> locked_;
@@ -385,6 +414,11 @@ class Transaction {
   bool incomplete_ = false;
   bool unsettled_ = false;
   bool wanted_ = false;
+
+  std::uint64_t flushes_ = 0;
+  Span flushing_;              // what is left of the flush that is under way
+  std::vector<Span> flushed_;  // all its intents are within these
+  std::size_t flushed_keys_ = 0;
 
   std::uint64_t next_call_ = 1;
   std::size_t needed_ = 0;

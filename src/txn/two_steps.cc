@@ -182,16 +182,19 @@ void Transaction::OnAnchor(Job job, const Reply& reply) {
 }
 
 /// What it writes takes place later than `now`. A reader of then or before need not see it: it asks
-/// once more as if it were that one, whose own intents are not in its way.
+/// once more as if it were that one, whose own intents are not in its way. One that streams has
+/// intents of its own, and so keeps its id.
 void Transaction::PassOrWait(std::unique_ptr<Job> blocked, const Id& id, std::uint64_t now) {
   Request& request = blocked->request;
   if (passes_ && request.has_read() && request.read().at() <= now) {
     if (request.read().at() == 0) request.mutable_read()->set_at(now);
-    *request.mutable_read()->mutable_id() = id;
+    txn::Read& read = *request.mutable_read();
+    *(streams() ? read.add_passed() : read.mutable_id()) = id;
     return Send(std::move(*blocked));
   }
   if (passes_ && request.has_refresh() && request.refresh().upto() <= now) {
-    *request.mutable_refresh()->mutable_id() = id;
+    Refresh& refresh = *request.mutable_refresh();
+    *(streams() ? refresh.add_passed() : refresh.mutable_id()) = id;
     return Send(std::move(*blocked));
   }
   if (LocksNothing() && request.has_write()) return End(Fate::kRestart);

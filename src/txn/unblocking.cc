@@ -19,7 +19,8 @@ void Transaction::Unblock(Job job, const Reply& reply) {
     return Send(std::move(job));
   }
   if (doomed_ || (placed_ && owner_.settled())) return End(Fate::kRestart);
-  if (job.request.has_read()) {
+  const bool streamed = reply.blocker().streams();
+  if (job.request.has_read() && !streamed) {
     // What it becomes may be newer than what was seen, and older than this transaction.
     seen_.erase(job.shard);
     job.request.mutable_read()->set_seen(0);
@@ -34,9 +35,14 @@ void Transaction::Unblock(Job job, const Reply& reply) {
   }
   Job push{.shard = routes_.ShardOf(reply.blocker().anchor())};
   *push.request.mutable_push()->mutable_owner() = reply.blocker();
-  // Who leaves intents waits only for older ones: so no circle of waiting lasts.
+  // Who leaves intents waits only for older ones: so no circle of waiting lasts. A circle with
+  // one that streams is found as those of locks are.
   push.request.mutable_push()->set_abort(placed_ && IsOlder(id_, reply.blocker().id()) &&
-                                         !reply.blocker().settled());
+                                         !reply.blocker().settled() && !streamed && !streams());
+  if (streamed && (job.request.has_read() || job.request.has_refresh())) {
+    if (job.request.has_read()) job.request.mutable_read()->set_at(reply.at());  // it may be "now"
+    push.request.mutable_push()->set_after(reply.at());
+  }
   push.keys.assign(reply.keys().begin(), reply.keys().end());
   push.then = std::make_unique<Job>(std::move(job));
   Send(std::move(push));
@@ -52,6 +58,9 @@ void Transaction::OnPushed(Job job, const Reply& reply) {
                                       .promised = {reply.keys().begin(), reply.keys().end()},
                                       .refutes = reply.refutable()});
     return ProveOn(std::move(job));
+  }
+  if (reply.state() == PENDING && owner.streams()) {
+    return PassOrSearch(std::move(job.then), owner, reply.at());
   }
   if (reply.state() == PENDING && !job.over) {
     return IsPrepared(owner) ? LookForAnchor(owner, std::move(job))

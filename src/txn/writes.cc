@@ -49,7 +49,7 @@ std::uint64_t Writes::Mark() {
 }
 
 bool Writes::GoBackSome(std::uint64_t savepoint, std::size_t steps) {
-  COT_ASSERT(savepoint < marks_.size());
+  COT_ASSERT(savepoint < marks_.size() && CanGoBack(savepoint));
   const std::size_t upto = COT_TXN_MUTANT(kKeepWrites) ? undo_.size() : marks_[savepoint];
   for (; undo_.size() > upto && steps > 0; --steps) {
     Undo& last = undo_.back();
@@ -71,20 +71,24 @@ bool Writes::GoBackSome(std::uint64_t savepoint, std::size_t steps) {
 void Writes::Release(std::uint64_t savepoint) {
   COT_ASSERT(savepoint < marks_.size());
   marks_.resize(savepoint);
+  lost_marks_ = std::min(lost_marks_, marks_.size());
   if (!marks_.empty()) return;
   undo_.clear();
   undo_bytes_ = 0;
 }
 
-void Writes::DropFirst(std::size_t keys) {
-  marks_.clear();
+Writes::Map::const_iterator Writes::Drop(Map::const_iterator first, Map::const_iterator last) {
+  lost_marks_ = marks_.size();
   undo_.clear();
   undo_bytes_ = 0;
+  for (auto at = first; at != last; ++at) bytes_ -= at->first.size() + at->second.bytes.size();
+  return all_.erase(first, last);
+}
+
+void Writes::DropFirst(std::size_t keys) {
+  marks_.clear();
   keys = std::min(keys, all_.size());
-  const auto end = std::next(all_.begin(), static_cast<std::ptrdiff_t>(keys));
-  for (auto at = all_.begin(); at != end; ++at)
-    bytes_ -= at->first.size() + at->second.bytes.size();
-  all_.erase(all_.begin(), end);
+  Drop(all_.begin(), std::next(all_.begin(), static_cast<std::ptrdiff_t>(keys)));
 }
 
 }  // namespace coterie::txn

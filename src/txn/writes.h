@@ -37,9 +37,16 @@ class Writes {
   /// Savepoints are numbered from 0 on, and lie upon each other.
   std::uint64_t Mark();
   /// Undoes at most `steps` writes; true: it is at the savepoint, and those after that are gone.
+  /// Requires: CanGoBack.
   bool GoBackSome(std::uint64_t savepoint, std::size_t steps);
   /// Nobody goes back to it any more, or to those after it.
   void Release(std::uint64_t savepoint);
+
+  /// Forgets writes that were sent to a shard. No savepoint that exists now can be gone back to.
+  Map::const_iterator Drop(Map::const_iterator first, Map::const_iterator last);
+  bool CanGoBack(std::uint64_t savepoint) const { return savepoint >= lost_marks_; }
+  /// Whether there is a savepoint that can be gone back to.
+  bool has_savepoint() const { return marks_.size() > lost_marks_; }
 
   /// Forgets the first so many.
   void DropFirst(std::size_t keys);
@@ -58,6 +65,7 @@ class Writes {
   std::vector<std::size_t> marks_;  // how many writes had been noted then
   std::deque<Undo> undo_;           // since the first savepoint
   std::size_t undo_bytes_ = 0;
+  std::size_t lost_marks_ = 0;  // the first ones: writes since then were dropped
 };
 
 }  // namespace coterie::txn

@@ -14,6 +14,7 @@ namespace coterie::door::postgres {
 std::unique_ptr<Door> NewDoor(const Host& host) {
   const auto server = std::make_shared<sql::Server>(host.world, host.router.directory(),
                                                     host.control, &host.transport, &host.access);
+  server->SetTempDir(host.config.data_dir);
   PostgresDoorOptions options{.style_of = StyleOf, .access = &host.access};
   options.new_session = [server, &doors = host.doors](sql::SessionStart start) {
     for (const auto& door : doors) {

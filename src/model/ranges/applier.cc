@@ -30,6 +30,11 @@ std::uint64_t Before(std::uint64_t at, std::uint64_t ms) {
   return at > span ? at - span : 0;
 }
 
+/// Streamed intents count towards a shard's size, so that it splits while they come.
+std::uint64_t StreamedBytes(const std::string& key, const std::optional<txn::Intent>& intent) {
+  return intent && intent->sequence() != 0 ? 1 + key.size() + intent->ByteSizeLong() : 0;
+}
+
 }  // namespace
 
 Reply MovedSince(std::uint64_t map) {
@@ -110,7 +115,10 @@ Result<Reply> Applier::Judge(const txn::Write& write) {
     last = std::max(last, newest);
     const HybridTime since(mutation.since());
     const bool same = mutation.held() ? newest == since : newest <= since;
-    if (since != HybridTime() && !same) return Changed();
+    if (since == HybridTime() || same) continue;
+    // An intent of an earlier flush has passed this test, and has kept others out since.
+    COT_ASSIGN(const auto own, IntentOf(mutation.key()));
+    if (!own || own->sequence() == 0) return Changed();
   }
   reply.set_at(std::max(write.at(), last.value + 1));
   if (reply.at() != write.at()) reply.set_result(Reply::LATER);
@@ -138,8 +146,10 @@ Result<Reply> Applier::Run(const txn::Write& write) {
       continue;
     }
     COT_ASSIGN(const auto before, IntentOf(mutation.key()));
+    if (before && before->sequence() > write.sequence()) continue;  // a late duplicate
     txn::Intent intent;
     *intent.mutable_owner() = write.owner();
+    intent.set_sequence(write.sequence());
     // A request that comes twice must not make it invisible to those who have to wait for it.
     intent.set_at(before ? std::min(before->at(), write.at()) : write.at());
     intent.set_removed(mutation.removed());
@@ -156,8 +166,12 @@ Result<Reply> Applier::Run(const txn::Resolve& resolve) {
   for (const std::string& key : resolve.keys()) {
     COT_ASSIGN(const auto intent, IntentOf(key));
     if (!intent || !txn::IsSame(intent->owner().id(), resolve.id())) continue;
-    if (resolve.committed()) {
-      const std::uint64_t moved = resolve.at() - std::min(resolve.at(), intent->at());
+    // A duplicate of a flush that comes after its key was resolved may have an outdated value.
+    const bool streamed = intent->sequence() != 0;
+    if (resolve.committed() && !(streamed && intent->at() > resolve.at())) {
+      // Who streams has moved this shard's clock past the commit before anybody was told of it.
+      const std::uint64_t moved =
+          streamed ? 0 : resolve.at() - std::min(resolve.at(), intent->at());
       meta_.set_moved(std::max(meta_.moved(), moved));
       COT_TRY(PutVersion(key, HybridTime(resolve.at()),
                          {.removed = intent->removed(), .moved = moved, .value = intent->value()}));
@@ -193,7 +207,7 @@ Result<Applier::State> Applier::StateOf(const txn::Owner& owner) {
 
 bool Applier::IsSilent(const txn::Owner& owner, const std::optional<txn::Record>& record) const {
   const std::uint64_t alive = std::max(owner.alive(), record ? record->alive() : 0);
-  return Before(meta_.now(), kLifetimeMs) > alive;
+  return Before(meta_.now(), owner.streams() ? kStreamLifetimeMs : kLifetimeMs) > alive;
 }
 
 Result<std::optional<Reply>> Applier::Stage(const txn::Write& write) {
@@ -248,6 +262,11 @@ Result<Reply> Applier::Run(const txn::Beat& beat) {
   if (now != txn::PENDING && now != txn::STAGED) return state.reply;
   txn::Record record = state.record.value_or(txn::Record());
   record.set_alive(meta_.now());
+  if (beat.seals() && !record.sealed()) {
+    record.set_sealed(true);
+    record.set_at(std::max(record.at(), meta_.now()));
+    state.reply.set_at(record.at());
+  }
   PutRecord(beat.owner(), record, !state.record);
   return state.reply;
 }
@@ -261,6 +280,14 @@ Result<Reply> Applier::Run(const txn::Push& push) {
   if (staged && !ends) {
     *state.reply.mutable_keys() = state.record->promised();
     state.reply.set_refutable(push.abort() || IsSilent(push.owner(), state.record));
+  }
+  const bool sealed = state.record && state.record->sealed();
+  if (!ends && now == txn::PENDING && push.after() != 0 && !sealed &&
+      push.after() >= state.reply.at()) {
+    txn::Record record = state.record.value_or(txn::Record());
+    record.set_at(std::max(push.after() + 1, meta_.now()));
+    PutRecord(push.owner(), record, !state.record);
+    state.reply.set_at(record.at());
   }
   if (!ends) return state.reply;
   txn::Record record;
@@ -371,7 +398,10 @@ void Applier::SetIntent(const std::string& key, std::optional<txn::Intent> inten
   } else {
     batch_.Delete(layout::IntentKey(key));
   }
-  intents_[key] = std::move(intent);
+  std::optional<txn::Intent>& known = intents_[key];
+  const std::uint64_t bytes = meta_.bytes() + StreamedBytes(key, intent);
+  meta_.set_bytes(bytes - std::min(bytes, StreamedBytes(key, known)));
+  known = std::move(intent);
   ++work_;
 }
 

@@ -76,6 +76,7 @@ class Applier {
   /// When the key was last written; 0: never, or so long ago that no write can be before it.
   Result<Last> NewestOf(const std::string& key);
   Result<std::optional<txn::Intent>> IntentOf(const std::string& key);
+  /// Requires: IntentOf(key) was called.
   void SetIntent(const std::string& key, std::optional<txn::Intent> intent);
 
   const storage::Engine& engine_;

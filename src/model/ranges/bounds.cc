@@ -84,29 +84,42 @@ Result<Store::Answers> Store::ApplySplit(const Command& command, const txn::Requ
 Result<bool> Store::GoOn(Survey& walk) const {
   const auto at = engine_->Iterate(std::max(walk.next, kv::layout::KeyPrefix(begin())),
                                    layout::VersionsEnd(end()));
+  // A large transaction's intents may be most of what the shard holds.
+  const std::string intents_end = layout::IntentsEnd(end());
+  const auto intents =
+      engine_->Iterate(std::max(walk.next_intent, layout::IntentKey(begin())), intents_end);
   std::size_t seen = 0;
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+  std::string scratch;
+  for (at->SeekToFirst(), intents->SeekToFirst(); at->Valid() || intents->Valid();) {
     if (++seen > records_max_) {
-      walk.next = at->key();
+      COT_TRY(at->status());
+      COT_TRY(intents->status());
+      walk.next = at->Valid() ? std::string(at->key()) : layout::VersionsEnd(end());
+      walk.next_intent = intents->Valid() ? std::string(intents->key()) : intents_end;
       return false;
     }
-    if (walk.marks.empty() || walk.bytes >= walk.marks.back().first + walk.apart) {
+    std::optional<std::string_view> key;
+    if (at->Valid()) {
       const auto record = kv::layout::ParseKeyRecord(at->key());
-      std::string scratch;
-      const auto key =
-          record ? kv::layout::UserKey(record->prefix, scratch) : std::optional<std::string_view>();
+      if (record) key = kv::layout::UserKey(record->prefix, scratch);
       if (!key) return Fail(ErrorCode::kCorruptState, "ranges: version");
-      if (walk.marks.empty() || *key != walk.marks.back().second) {
-        walk.marks.emplace_back(walk.bytes, *key);
-      }
     }
-    walk.bytes += at->key().size() + at->value().size();
+    const bool is_intent = !key || (intents->Valid() && intents->key().substr(1) < *key);
+    if (is_intent) key = intents->key().substr(1);
+    const bool due = walk.marks.empty() || walk.bytes >= walk.marks.back().first + walk.apart;
+    if (due && (walk.marks.empty() || *key != walk.marks.back().second)) {
+      walk.marks.emplace_back(walk.bytes, *key);
+    }
+    storage::Iterator& taken = is_intent ? *intents : *at;
+    walk.bytes += taken.key().size() + taken.value().size();
+    taken.Next();
     if (walk.marks.size() < kMarksMax) continue;
     for (std::size_t n = 1; n < kMarksMax / 2; ++n) walk.marks[n] = std::move(walk.marks[2 * n]);
     walk.marks.resize(kMarksMax / 2);
     walk.apart = std::max(2 * walk.apart, walk.bytes / (kMarksMax / 2));
   }
   COT_TRY(at->status());
+  COT_TRY(intents->status());
   return true;
 }
 

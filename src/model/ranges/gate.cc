@@ -10,6 +10,7 @@
 #include "txn/mutants.h"
 #include "txn/parts.h"
 #include "txn/range_removal.h"
+#include "txn/two_steps.h"
 
 namespace coterie::ranges {
 
@@ -57,6 +58,14 @@ Gate::Decision Refused(txn::Reply::Result result) {
   return decision;
 }
 
+/// A reader does not wait for a transaction that streams, unless it has failed to push it.
+Result<Gate::Decision> OfReader(Result<Gate::Decision> decision, const txn::Request& request) {
+  if (decision && decision->reply.blocker().streams() && !request.patient()) {
+    decision->what = Do::kAnswer;
+  }
+  return decision;
+}
+
 }  // namespace
 
 Gate::Decision Gate::Close(txn::Request command, HybridTime now) {
@@ -89,13 +98,14 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
   if (!stays && !COT_TXN_MUTANT(kReadWhileSplit)) return Decision{.what = Do::kWait};
   switch (request.ask_case()) {
     case txn::Request::kRead:
-      return Decide(request.read(), now);
+      return OfReader(Decide(request.read(), now), request);
     case txn::Request::kRefresh:
-      return Decide(request.refresh());
+      return OfReader(Decide(request.refresh()), request);
     case txn::Request::kWrite:
       return Decide(request.write(), now);
     case txn::Request::kLock:
-      return Decide(request.lock(), now);
+      return request.lock().end().empty() ? Decide(request.lock(), now)
+                                          : DecideSpanLock(request.lock(), now);
     case txn::Request::kCheck:
       return Decide(request.check());
     case txn::Request::kProve:
@@ -136,6 +146,7 @@ bool Gate::IsUnsettled(const txn::Span& span, std::uint64_t at) const {
 // From here on nobody writes there at that time or before.
 Gate::Decision Gate::Answered(txn::Reply reply, const txn::Span& span, std::uint64_t at,
                               const txn::Id& reader, bool reverse) {
+  if (reply.blocker().streams()) reply.set_at(at);  // which it is to be pushed past
   if (reply.result() == txn::Reply::BLOCKED) return {.what = Do::kWait, .reply = std::move(reply)};
   if (reply.result() == txn::Reply::DONE) {
     txn::Span read = span;
@@ -158,6 +169,11 @@ Result<Gate::Decision> Gate::Decide(txn::Read read, HybridTime now) {
 }
 
 Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
+  if (refresh.purpose() == txn::Refresh::ADVANCE) return Decision();  // the request's clock does it
+  if (refresh.purpose() == txn::Refresh::LIST) {
+    COT_ASSIGN(txn::Reply listed, store_.ListIntents(refresh.id(), refresh.span()));
+    return Decision{.reply = std::move(listed)};
+  }
   if (IsUnsettled(refresh.span(), refresh.upto())) return Decision{.what = Do::kWait};
   COT_ASSIGN(txn::Reply reply, store_.Refresh(refresh));
   return Answered(std::move(reply), refresh.span(), refresh.upto(), refresh.id());
@@ -168,6 +184,11 @@ Result<Gate::Decision> Gate::Decide(txn::Write write, HybridTime now) {
   const std::uint64_t wanted = write.at() == 0 ? now.value : write.at();
   write.set_at(wanted);
   for (const txn::Mutation& mutation : write.mutations()) {
+    // If it waited it might hold what the span's holder needs to commit, and would be outdated
+    // then.
+    if (locks_.SpanInTheWay(mutation.key(), write.owner()) != nullptr) {
+      return Refused(txn::Reply::CHANGED);
+    }
     const txn::LockMode mode =
         mutation.removed() ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate;
     const txn::Owner* const holder = locks_.HolderBut(mutation.key(), write.owner().id(), mode);
@@ -274,11 +295,17 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   std::vector<const std::string*> free;
   for (const std::string& key : lock.keys()) {
     if (IsUnsettled(SpanOf(key), UINT64_MAX)) return Decision{.what = Do::kWait};
-    const txn::Owner* in_the_way = locks_.InTheWay(key, id, mode, now);
+    const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
+    if (span != nullptr && waits) return WaitFor(span->span.begin(), span->who);
+    const txn::Owner* in_the_way =
+        span != nullptr ? &span->who : locks_.InTheWay(key, id, mode, now);
     std::optional<txn::Intent> intent;
-    if (in_the_way == nullptr) {
+    if (in_the_way == nullptr || lock.owner().streams()) {
       COT_ASSIGN(intent, store_.IntentOn(key));
     }
+    // Its own intent keeps out all but those who held the key before.
+    const bool own = lock.owner().streams() && intent && txn::IsSame(intent->owner().id(), id);
+    if (own) in_the_way = locks_.HolderBut(key, id, mode);
     if (intent && !txn::IsSame(intent->owner().id(), id)) {
       const bool pending = std::ranges::any_of(lock.pending(), [&](const txn::Id& one) {
         return txn::IsSame(one, intent->owner().id());
@@ -293,7 +320,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     }
     if (in_the_way == nullptr) {
       free.push_back(&key);
-      if (waits) locks_.Take(key, lock.owner(), mode, now);
+      if (waits && !own) locks_.Take(key, lock.owner(), mode, now);
       continue;
     }
     if (lock.if_locked() == txn::Lock::FAIL) return Refused(txn::Reply::LOCKED);
@@ -305,14 +332,54 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   Decision decision;
   txn::Reply& reply = decision.reply;
   reply.set_at(lock.at() == 0 ? now.value : lock.at());
-  for (const std::string* key : free) {
-    reply.add_keys(GrantOf(locks_.Take(*key, lock.owner(), mode, now)));
-    txn::Item& item = *reply.add_items();
-    COT_ASSIGN(item, store_.Newest(*key));
-    reply.set_at(std::max(reply.at(), item.since() + 1));
-  }
+  for (const std::string* key : free) COT_TRY(Grant(lock, *key, now, reply));
   // Whoever may take the locks away writes after that.
   for (const std::string* key : free) read_.Add(SpanOf(*key), HybridTime(reply.at()), id);
+  return decision;
+}
+
+Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now,
+                   txn::Reply& reply) {
+  txn::Item& item = *reply.add_items();
+  std::optional<txn::Intent> own;
+  if (lock.owner().streams()) {
+    COT_ASSIGN(own, store_.IntentOn(key));
+  }
+  if (own) {
+    reply.add_keys();
+    item.set_key(key);
+    item.set_own(true);
+    item.set_absent(own->removed());
+    item.set_value(own->value());
+    return Ok();
+  }
+  reply.add_keys(GrantOf(locks_.Take(key, lock.owner(), ModeOf(lock), now)));
+  COT_ASSIGN(item, store_.Newest(key));
+  reply.set_at(std::max(reply.at(), item.since() + 1));
+  return Ok();
+}
+
+// It never waits for others, so it is part of no deadlock while it is being taken.
+Result<Gate::Decision> Gate::DecideSpanLock(const txn::Lock& lock, HybridTime now) {
+  if (lock.keys_size() != 1 || lock.keys(0) >= lock.end()) {
+    return Fail(ErrorCode::kMalformed, "a span lock");
+  }
+  txn::Span span;
+  span.set_begin(lock.keys(0));
+  span.set_end(std::string(txn::FirstEnd(lock.end(), store_.end())));
+  const txn::Id& id = lock.owner().id();
+  bool busy = !locks_.TakeSpan(span, lock.owner()) || locks_.HasOthersIn(span, id) ||
+              IsUnsettled(span, UINT64_MAX);
+  COT_ASSIGN(const std::string first, store_.FirstIntentIn(span));
+  if (!first.empty()) {
+    COT_ASSIGN(const auto intent, store_.IntentOn(first));
+    const bool others = intent && !txn::IsSame(intent->owner().id(), id);
+    busy = busy || (others && !txn::IsPrepared(intent->owner()));
+  }
+  if (busy && lock.if_locked() != txn::Lock::SKIP) return Refused(txn::Reply::LOCKED);
+  Decision decision;
+  decision.reply.set_at(now.value);
+  if (span.end() != lock.end()) decision.reply.set_next(span.end());
   return decision;
 }
 

@@ -82,6 +82,13 @@ txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& en
     }
   }
   txn::Many all;
+  for (const SpanLock& held : spans_) {
+    if (held.span.end() <= from || ending.contains(held.who.id().number())) continue;
+    txn::Lock& lock = *all.add_requests()->mutable_lock();
+    *lock.mutable_owner() = held.who;
+    lock.add_keys(held.span.begin());
+    lock.set_end(held.span.end());
+  }
   std::size_t bytes = 0;
   for (auto& [number, locks] : by_holder) {
     std::size_t more = 0;
@@ -97,7 +104,14 @@ void Locks::Inherit(const txn::Many& locks) {
   for (const txn::Request& one : locks.requests()) {
     const txn::Lock& lock = one.lock();
     for (const std::string& key : lock.keys()) {
-      Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
+      if (lock.end().empty()) {
+        Take(key, lock.owner(), ModeOf(lock), HybridTime(lock.at()));
+        continue;
+      }
+      txn::Span span;
+      span.set_begin(key);
+      span.set_end(lock.end());
+      (void)TakeSpan(span, lock.owner());
     }
   }
 }
@@ -147,7 +161,45 @@ void Locks::GiveBack(const std::string& key, const txn::Id& who,
   if (noted.holders.empty() && noted.line.empty()) keys_.erase(found);
 }
 
+bool Locks::TakeSpan(const txn::Span& span, const txn::Owner& who) {
+  for (const SpanLock& held : spans_) {
+    if (held.span.end() <= span.begin() || span.end() <= held.span.begin()) continue;
+    if (!txn::IsSame(held.who.id(), who.id())) return false;
+    if (held.span.begin() <= span.begin() && span.end() <= held.span.end()) return true;
+  }
+  spans_.push_back({span, who});
+  return true;
+}
+
+const Locks::SpanLock* Locks::SpanInTheWay(std::string_view key, const txn::Owner& who) const {
+  // One that streams has given up its locks, but is an earlier writer all the same.
+  if (who.streams()) return nullptr;
+  for (const SpanLock& held : spans_) {
+    if (key < held.span.begin() || key >= held.span.end()) continue;
+    if (txn::IsSame(held.who.id(), who.id())) return nullptr;
+    const auto own = of_.find(who.id().number());
+    if (own == of_.end()) return &held;
+    const auto holds = [&](const std::string& one) { return GrantedAt(one, who.id()).has_value(); };
+    const bool earlier = std::any_of(own->second.lower_bound(held.span.begin()),
+                                     own->second.lower_bound(held.span.end()), holds);
+    if (!earlier) return &held;
+  }
+  return nullptr;
+}
+
+bool Locks::HasOthersIn(const txn::Span& span, const txn::Id& who) const {
+  const auto is_other = [&](const Place& holder) { return !txn::IsSame(holder.who.id(), who); };
+  return std::any_of(
+      keys_.lower_bound(span.begin()), keys_.lower_bound(span.end()),
+      [&](const auto& key) { return std::ranges::any_of(key.second.holders, is_other); });
+}
+
 std::vector<std::string> Locks::Release(const txn::Id& who) {
+  for (const SpanLock& held : spans_) {
+    // Waiters are woken by the span's first key.
+    if (txn::IsSame(held.who.id(), who)) of_[who.number()].insert(held.span.begin());
+  }
+  std::erase_if(spans_, [&](const SpanLock& held) { return txn::IsSame(held.who.id(), who); });
   const auto keys = of_.extract(who.number());
   if (keys.empty()) return {};
   for (const std::string& key : keys.mapped()) {
@@ -165,6 +217,7 @@ std::vector<std::string> Locks::Release(const txn::Id& who) {
 void Locks::Clear() {
   keys_.clear();
   of_.clear();
+  spans_.clear();
 }
 
 }  // namespace coterie::ranges

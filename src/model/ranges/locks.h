@@ -46,6 +46,19 @@ class Locks {
                    HybridTime now);
   /// It has the key only in an earlier mode again; nullopt: not at all.
   void GiveBack(const std::string& key, const txn::Id& who, std::optional<txn::LockMode> mode);
+
+  /// Span locks keep out those who hold no lock within the span yet. False: another transaction has
+  /// locked a span that overlaps.
+  bool TakeSpan(const txn::Span& span, const txn::Owner& who);
+  struct SpanLock {
+    txn::Span span;
+    txn::Owner who;
+  };
+  /// The span lock that keeps `who` from locking or writing a key; null: none.
+  const SpanLock* SpanInTheWay(std::string_view key, const txn::Owner& who) const;
+  /// Whether another transaction holds a lock on a key within the span.
+  bool HasOthersIn(const txn::Span& span, const txn::Id& who) const;
+
   /// Its locks and its places in lines; answers the keys.
   std::vector<std::string> Release(const txn::Id& who);
   void Clear();
@@ -67,6 +80,7 @@ class Locks {
   const std::size_t keys_max_;
   std::map<std::string, Key, std::less<>> keys_;
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
+  std::vector<SpanLock> spans_;
 };
 
 txn::LockMode ModeOf(const txn::Lock& lock);

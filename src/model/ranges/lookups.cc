@@ -1,6 +1,8 @@
 #include "model/ranges/lookups.h"
 
+#include <algorithm>
 #include <functional>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -13,6 +15,7 @@ using storage::Batch;
 namespace {
 constexpr std::size_t kSlotsMin = 64;
 constexpr std::size_t kSlotsMax = 4096;
+constexpr std::size_t kGapsMax = 1024;
 constexpr std::size_t kKeptBytesMax = 512;  // of a value, and of a key
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
@@ -41,6 +44,7 @@ Status Lookups::Load(const storage::Engine& engine) {
   }
   COT_TRY(at->status());
   knows_intents_ = false;
+  gaps_.clear();
   return FindIntents();
 }
 
@@ -57,7 +61,36 @@ Status Lookups::FindIntents() {
   }
   COT_TRY(at->status());
   knows_intents_ = true;
+  gaps_.clear();
   return Ok();
+}
+
+Status Lookups::SkipResolved() {
+  if (knows_intents_) return Ok();
+  COT_ASSIGN(const std::string first, FirstIntentIn({}));
+  knows_intents_ = first.empty();
+  if (knows_intents_) gaps_.clear();
+  return Ok();
+}
+
+void Lookups::NoteGap(std::string begin, const std::string& end) const {
+  if (begin >= end) return;
+  std::string last = end;
+  auto next = gaps_.lower_bound(begin);
+  if (next != gaps_.begin() && std::prev(next)->second >= begin) begin = (--next)->first;
+  for (; next != gaps_.end() && next->first <= last; next = gaps_.erase(next)) {
+    last = std::max(last, next->second);
+  }
+  if (gaps_.size() == kGapsMax) gaps_.erase(std::prev(gaps_.end()));
+  gaps_.emplace(std::move(begin), std::move(last));
+}
+
+void Lookups::CutGap(const std::string& record) {
+  const auto next = gaps_.upper_bound(record);
+  if (next == gaps_.begin() || std::prev(next)->second <= record) return;
+  auto gap = gaps_.extract(std::prev(next));
+  NoteGap(std::move(gap.key()), record);
+  NoteGap(record + '\0', gap.mapped());
 }
 
 Lookups::Slot& Lookups::SlotOf(std::string_view prefix) {
@@ -75,7 +108,9 @@ void Lookups::Follow(const Batch& batch) {
       put ? tombstones_.Add(std::move(*tombstone)) : tombstones_.Remove(*tombstone);
       continue;
     }
-    if (change.key[0] == layout::kIntents && knows_intents_) {
+    if (change.key[0] == layout::kIntents && !knows_intents_) {
+      if (put) CutGap(change.key);
+    } else if (change.key[0] == layout::kIntents) {
       const std::string_view key = std::string_view(change.key).substr(1);
       if (!put) {
         const auto found = intents_.find(key);
@@ -157,10 +192,27 @@ Result<std::optional<txn::Intent>> Lookups::IntentOn(const std::string& key) con
 
 Result<std::string> Lookups::FirstIntentIn(const txn::Span& span) const {
   if (!MayHaveIntents(span)) return std::string();
-  const auto at = engine_->Iterate(layout::IntentKey(span.begin()), layout::IntentsEnd(span.end()));
-  at->SeekToFirst();
-  COT_TRY(at->status());
-  return at->Valid() ? std::string(at->key().substr(1)) : std::string();
+  if (knows_intents_) return *intents_.lower_bound(span.begin());
+  const std::string begin = layout::IntentKey(span.begin());
+  const std::string end = layout::IntentsEnd(span.end());
+  for (std::string from = begin; from < end;) {
+    const auto next = gaps_.upper_bound(from);
+    if (next != gaps_.begin() && std::prev(next)->second > from) {
+      from = std::prev(next)->second;
+      continue;
+    }
+    const std::string upto = next == gaps_.end() ? end : std::min(end, next->first);
+    const auto at = engine_->Iterate(from, upto);
+    at->SeekToFirst();
+    COT_TRY(at->status());
+    if (at->Valid()) {
+      NoteGap(begin, std::string(at->key()));
+      return std::string(at->key().substr(1));
+    }
+    from = upto;
+  }
+  NoteGap(begin, end);
+  return std::string();
 }
 
 bool Lookups::MayHaveIntents(const txn::Span& span) const {

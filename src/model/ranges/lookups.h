@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -45,6 +46,8 @@ class Lookups {
   bool MayHaveIntents(const txn::Span& span) const;
   /// The first key of the span that has one; "": none has. Error: the Engine's.
   Result<std::string> FirstIntentIn(const txn::Span& span) const;
+  /// A step of FindIntents that is cheap enough to be taken often. Error: the Engine's.
+  Status SkipResolved();
   const RangeTombstones& tombstones() const { return tombstones_; }
 
  private:
@@ -57,6 +60,9 @@ class Lookups {
   Result<const Version*> NewestRecord(std::string_view key);
   void Drop(std::string_view begin, std::string_view end);
 
+  void NoteGap(std::string begin, const std::string& end) const;
+  void CutGap(const std::string& record);
+
   const std::size_t intents_max_;
   const storage::Engine* engine_ = nullptr;
   std::vector<Slot> slots_;  // as many as are worth it
@@ -66,6 +72,9 @@ class Lookups {
   RangeTombstones tombstones_;
   std::set<std::string, std::less<>> intents_;  // their keys
   bool knows_intents_ = false;
+  // While intents are too many to be known: spans of records without any, as begin and end. The
+  // Engine would otherwise step over each removed intent in every scan.
+  mutable std::map<std::string, std::string> gaps_;
 };
 
 }  // namespace coterie::ranges

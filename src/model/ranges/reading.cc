@@ -23,6 +23,8 @@ constexpr std::size_t kBytesMax = 256u << 10;
 constexpr std::size_t kRecordsMax = 5000;
 constexpr std::size_t kValuesMax = 10'000;  // where only those are wanted
 constexpr int kBlockedKeysMax = 100;
+constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be resolved at once
+constexpr std::size_t kListedBytesMax = 256u << 10;
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
@@ -107,27 +109,53 @@ struct Way {
   txn::Span span;
   Reply blocked;  ///< keys: none, or those where it would begin
 };
+using KeyedIntents = std::vector<std::pair<std::string, txn::Intent>>;
+struct Reader {
+  const txn::Id& id;
+  const google::protobuf::RepeatedPtrField<txn::Id>& passed;
+  std::uint64_t upto;
+  bool reverse = false;
+  KeyedIntents* own = nullptr;  ///< takes a page of its own intents; null: they are ignored
+  std::size_t own_max = 0;
+
+  bool Ignores(const txn::Id& other) const {
+    const auto is_other = [&](const txn::Id& one) { return txn::IsSame(one, other); };
+    return is_other(id) || std::ranges::any_of(passed, is_other);
+  }
+};
 Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, const txn::Span& span,
-                       const txn::Id& reader, std::uint64_t upto, bool reverse = false) {
+                       const Reader& reader) {
   Way way{.span = span, .blocked = {}};
-  if (!lookups.MayHaveIntents(span) || COT_TXN_MUTANT(kReadPastIntents)) return way;
-  const auto at = engine.Iterate(layout::IntentKey(span.begin()), layout::IntentsEnd(span.end()));
-  std::size_t work = 0;
+  if (COT_TXN_MUTANT(kReadPastIntents)) return way;
+  COT_ASSIGN(const std::string first, lookups.FirstIntentIn(span));
+  if (first.empty()) return way;
+  const bool reverse = reader.reverse;
+  const auto at = engine.Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
+  std::size_t work = 0, bytes = 0;
   for (reverse ? at->SeekToLast() : at->SeekToFirst(); at->Valid();
        reverse ? at->Prev() : at->Next()) {
     const std::string key(at->key().substr(1));
     txn::Intent intent;
     const auto size = static_cast<int>(at->value().size());
     if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
-    const bool counts = intent.at() <= upto && !txn::IsSame(intent.owner().id(), reader);
+    const bool counts = intent.at() <= reader.upto && !reader.Ignores(intent.owner().id());
     if (!way.blocked.keys().empty()) {  // the rest of the same transaction's, to end them at once
-      if (++work > kRecordsMax || way.blocked.keys_size() == kBlockedKeysMax) return way;
+      const int most = way.blocked.blocker().streams() ? kListedKeysMax : kBlockedKeysMax;
+      if (++work > kRecordsMax || way.blocked.keys_size() == most) return way;
+      bytes += key.size();
+      if (most == kListedKeysMax && bytes > kListedBytesMax) return way;
       if (counts && txn::IsSame(intent.owner().id(), way.blocked.blocker().id())) {
         way.blocked.add_keys(key);
       }
       continue;
     }
-    if (!counts && ++work < kRecordsMax) continue;
+    const bool own = reader.own != nullptr && txn::IsSame(intent.owner().id(), reader.id);
+    if (own && reader.own->size() < reader.own_max && bytes < kBytesMax) {
+      bytes += key.size() + intent.value().size();
+      reader.own->emplace_back(key, std::move(intent));
+      continue;
+    }
+    if (!own && !counts && ++work < kRecordsMax) continue;
     const std::string behind = key + '\0';
     reverse ? way.span.set_begin(behind) : way.span.set_end(key);
     const bool at_once = reverse ? behind == span.end() : key == span.begin();
@@ -138,6 +166,25 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
   }
   COT_TRY(at->status());
   return way;
+}
+
+/// Lays a reader's own intents over a page, as far as that reaches.
+void OverlayOwn(KeyedIntents own, bool reverse, Reply& reply) {
+  google::protobuf::RepeatedPtrField<txn::Item> found;
+  found.Swap(reply.mutable_items());
+  auto next = found.begin();
+  for (auto& [key, intent] : own) {
+    if (!reply.next().empty() && (key < reply.next()) == reverse) break;
+    for (; next != found.end() && next->key() != key && (next->key() < key) != reverse; ++next) {
+      *reply.add_items() = std::move(*next);
+    }
+    if (next != found.end() && next->key() == key) ++next;
+    if (intent.removed()) continue;
+    txn::Item& item = *reply.add_items();
+    item.set_key(std::move(key));
+    item.set_value(std::move(*intent.mutable_value()));
+  }
+  for (; next != found.end(); ++next) *reply.add_items() = std::move(*next);
 }
 
 /// What is found of what a Read asks for, up to as much as one answer has.
@@ -237,7 +284,38 @@ Result<std::optional<Reply>> Store::ReadOne(const txn::Read& read) const {
   return reply;
 }
 
+Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span) const {
+  Reply reply;
+  COT_ASSIGN(const std::string first, lookups_.FirstIntentIn(span));
+  if (first.empty()) return reply;
+  const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
+  std::size_t work = 0, bytes = 0;
+  txn::Intent intent;
+  for (at->SeekToFirst(); at->Valid(); at->Next(), ++work) {
+    std::string key(at->key().substr(1));
+    // Values count, since resolving copies them.
+    if (work == kRecordsMax || reply.keys_size() == kListedKeysMax || bytes >= kListedBytesMax) {
+      reply.set_next(std::move(key));
+      return reply;
+    }
+    const auto size = static_cast<int>(at->value().size());
+    if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
+    bytes += key.size() + at->value().size();
+    if (txn::IsSame(intent.owner().id(), id)) reply.add_keys(std::move(key));
+  }
+  COT_TRY(at->status());
+  return reply;
+}
+
 Result<Reply> Store::Read(const txn::Read& read) const {
+  if (!read.own()) return ReadVersions(read, nullptr);
+  OwnIntents own;
+  COT_ASSIGN(Reply reply, ReadVersions(read, &own));
+  if (reply.result() == Reply::DONE) OverlayOwn(std::move(own), read.reverse(), reply);
+  return reply;
+}
+
+Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const {
   COT_ASSERT(engine_ != nullptr && read.at() != 0 && read.seen() != 0);
   Reply reply;
   reply.set_at(read.at());
@@ -252,7 +330,9 @@ Result<Reply> Store::Read(const txn::Read& read) const {
   const std::uint64_t seen = read.past() ? 0 : read.seen();
   const std::uint64_t upto = std::max(read.at(), seen);
   const bool reverse = read.reverse();
-  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), read.id(), upto, reverse));
+  const std::size_t own_max = read.limit() == 0 ? kItemsMax : read.limit();
+  const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max};
+  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), reader));
   if (!way.blocked.keys().empty()) return way.blocked;
   Walk walk(*engine_, way.span, HybridTime(upto + meta_.moved()), reverse);
   const bool some_removed = tombstones().Any(read.span(), HybridTime(), HybridTime(upto));
@@ -306,8 +386,8 @@ Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
     reply.set_result(Reply::CHANGED);
     return reply;
   }
-  COT_ASSIGN(const Way way,
-             WayThrough(*engine_, lookups_, refresh.span(), refresh.id(), refresh.upto()));
+  const Reader reader{refresh.id(), refresh.passed(), refresh.upto()};
+  COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, refresh.span(), reader));
   if (!way.blocked.keys().empty()) return way.blocked;
   if (tombstones().Any(refresh.span(), HybridTime(refresh.after()), HybridTime(refresh.upto()))) {
     reply.set_result(Reply::CHANGED);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "coterie/txn.pb.h"
 #include "txn/mutants.h"
 
 namespace coterie::ranges {
@@ -10,7 +11,11 @@ namespace {
 constexpr std::size_t kBatchBytesMax = 1u << 20;
 
 std::uint64_t BytesOf(std::string_view record, std::string_view value) {
-  return record[0] == kv::layout::kKeys ? record.size() + value.size() : 0;
+  txn::Intent intent;
+  const bool streamed = record[0] == layout::kIntents &&
+                        intent.ParseFromArray(value.data(), static_cast<int>(value.size())) &&
+                        intent.sequence() != 0;
+  return record[0] == kv::layout::kKeys || streamed ? record.size() + value.size() : 0;
 }
 }  // namespace
 

@@ -195,6 +195,7 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_ASSERT(engine_ != nullptr && records_max > 0);
   // Another shard's garbage comes before the versions that it is about.
   if (frozen() || meta_.pages() > 0) return false;
+  COT_TRY(lookups_.SkipResolved());
   storage::Batch batch;
   std::uint64_t removed = 0;  // bytes
   std::size_t seen = 0;

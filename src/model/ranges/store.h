@@ -25,6 +25,8 @@ using clock::HybridTime;
 /// Who coordinates a transaction and says nothing for so long counts as dead, by the clock of the
 /// log that would have its record.
 inline constexpr std::uint64_t kLifetimeMs = 3000;
+/// The same of a transaction that streams its writes: it has to outlive elections.
+inline constexpr std::uint64_t kStreamLifetimeMs = 10'000;
 /// So long what was replaced or removed can still be read, unless a shard is told otherwise.
 inline constexpr std::uint64_t kHistoryMs = 10 * 60 * 1000;
 
@@ -72,6 +74,12 @@ class Store final : public model::StateMachine {
   Result<txn::Reply> Refresh(const txn::Refresh& refresh) const;
   /// Errors of both: kCorruptState, kIo.
   Result<std::optional<txn::Intent>> IntentOn(const std::string& key) const;
+  /// The first key of the span that has an intent; "": none has.
+  Result<std::string> FirstIntentIn(const txn::Span& span) const {
+    return lookups_.FirstIntentIn(span);
+  }
+  /// A page of the keys in the span on which a transaction has intents.
+  Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span) const;
   /// What a key holds, whoever may have an intent there, and since when.
   Result<txn::Item> Newest(const std::string& key) const;
   /// Whether a key has had a value ever since; it may have been another.
@@ -137,6 +145,7 @@ class Store final : public model::StateMachine {
     std::uint64_t bytes = 0;                                     ///< before it
     std::uint64_t apart = 0;                                     ///< bytes between marks, at least
     std::vector<std::pair<std::uint64_t, std::string>> marks{};  ///< keys, so many bytes apart
+    std::string next_intent{};                                   ///< as `next`
   };
   /// True: the walk is at its end.
   Result<bool> GoOn(Survey& walk) const;
@@ -165,6 +174,10 @@ class Store final : public model::StateMachine {
  private:
   /// The short way for one key that nobody is about to write; nullopt: it takes the long one.
   Result<std::optional<txn::Reply>> ReadOne(const txn::Read& read) const;
+
+  /// Read, without the reader's own intents, which are added to `own`.
+  using OwnIntents = std::vector<std::pair<std::string, txn::Intent>>;
+  Result<txn::Reply> ReadVersions(const txn::Read& read, OwnIntents* own) const;
 
   using Answers = std::vector<std::unique_ptr<model::StateMachine::Answer>>;
   /// The first of `commands`, which changes its bounds and needs several turns, perhaps.

@@ -267,7 +267,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     }
     if (world_.Now() >= patience) co_return std::move(decision.reply);
     // What the intent becomes may be newer than what was seen, and older than the reader.
-    if (request.has_read()) request.mutable_read()->set_seen(0);
+    const bool streamed = decision.reply.blocker().streams();
+    if (request.has_read() && !streamed) request.mutable_read()->set_seen(0);
     co_await locks_.Wait(decision.reply.keys(0), patience);
     if (locked) unlocked = world_.Now();
   }

@@ -5,12 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "node/kind/large_transaction.h"
 #include "node/txn/session.h"
 
 namespace coterie::node {
 
 /// A session in somebody's hands: what it leaves behind is ended once those let go of it.
-class Held final : public OpenTransaction {
+class Held final : public OpenTransaction, public LargeTransaction {
  public:
   Held(Transactions& owner, std::shared_ptr<Session> session)
       : owner_(owner), session_(std::move(session)) {}
@@ -58,6 +59,19 @@ class Held final : public OpenTransaction {
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
+
+  // LargeTransaction
+  bool IsAvailable() const override { return session_->AllStream(); }
+  bool IsFull(std::size_t bytes_max) const override { return session_->IsFull(bytes_max); }
+  runtime::Task<Status> Flush(txn::Span span) override { return session_->Flush(std::move(span)); }
+  bool streams() const override { return session_->streams(); }
+  bool has_savepoint() const override { return session_->buffer().has_savepoint(); }
+  bool CanRollBackTo(Savepoint savepoint) const override {
+    return session_->buffer().CanGoBack(savepoint);
+  }
+  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
+    return session_->LockSpan(std::move(span), ignores_writers);
+  }
 
   Session& session() { return *session_; }
 

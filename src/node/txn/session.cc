@@ -23,6 +23,8 @@ constexpr Duration kLastWord = 300ms;
 // What is left after that is met by others, and ended by them.
 constexpr Duration kCleanUpFor = 10s;
 constexpr Duration kCleanUpKey = 1ms;
+// A commit may have to read again all that a large transaction has read.
+constexpr Duration kCommitFlushedKey = std::chrono::microseconds(50);
 
 /// Not a matter of who leads or who was first: the same would be answered again.
 bool IsFinal(ErrorCode code) {
@@ -202,6 +204,9 @@ void Session::BeginStatement() {
 
 runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   COT_CO_TRY(Usable());
+  if (!core_.writes().CanGoBack(savepoint)) {
+    co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
+  }
   while (!core_.GoBackSome(savepoint, kUndoneAtOnce)) {
     co_await runtime::Yield(owner_.host_.world.executor());
   }
@@ -214,6 +219,7 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
 
 runtime::Task<Status> Session::Commit() {
   COT_CO_TRY(Usable());
+  deadline_ += static_cast<std::int64_t>(core_.flushed_keys()) * kCommitFlushedKey;
   core_.Commit(owner_.Tick());
   if (!core_.finished() && !beats_) scope_.Spawn(BeatLoop());
   co_return co_await Decided();
@@ -369,7 +375,7 @@ runtime::Task<void> Session::CleanUp() {
   core_.Abandon();
   Dispatch();
   while (core_.DropSome()) co_await runtime::Yield(owner_.host_.world.executor());
-  const auto keys = static_cast<std::int64_t>(core_.writes().all().size());
+  const auto keys = static_cast<std::int64_t>(core_.writes().all().size() + core_.flushed_keys());
   const Instant until = owner_.host_.world.Now() + kCleanUpFor + keys * kCleanUpKey;
   while (!core_.finished()) {
     if (core_.unsettled()) scope_.Spawn(SettleSoon());

@@ -58,6 +58,14 @@ class Session final : public RangeTransaction, public RangeComparison {
   clock::HybridTime at() const { return core_.at(); }
   clock::HybridTime began() const { return clock::HybridTime(id_.began()); }
 
+  // large.cc: as LargeTransaction has them.
+  bool IsFull(std::size_t bytes_max) const;
+  runtime::Task<Status> Flush(txn::Span span);
+  bool streams() const { return core_.streams(); }
+  const txn::Writes& buffer() const { return core_.writes(); }
+  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers);
+  bool AllStream() const;
+
   // two_steps.cc
   /// What it has locked for itself is among what it writes from now on.
   runtime::Task<Status> KeepLocked();

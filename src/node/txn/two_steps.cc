@@ -100,6 +100,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
   if (session.serializable()) {
     co_return Fail(ErrorCode::kInvalidArgument, "what it has read cannot be kept as it is");
   }
+  if (session.streams()) co_return Fail(ErrorCode::kTooLarge, "it is too large to be prepared");
   session.SetDeadline(deadline);
   COT_CO_TRY(co_await session.KeepLocked());
   const txn::Writes::Map& writes = session.writes();

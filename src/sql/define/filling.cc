@@ -5,6 +5,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
+#include "sql/define/span_lock.h"
 #include "sql/run/inner.h"
 #include "sql/run/table_writer.h"
 #include "sql/types/type.h"
@@ -73,6 +74,11 @@ Task<SqlStatus> Definer::Finish(TablePtr old, Relation table, Todo todo) {
   COT_CO_TRY(BindExpressions(old.get(), &table));
   const bool reads = todo.rebuild || !todo.indexes.empty() || !todo.checks.empty();
   if (reads) COT_CO_TRY(CheckMayReadAll(table));
+  if (old != nullptr && tag_ == "ALTER TABLE") {
+    const bool verifies = !todo.indexes.empty() || !todo.checks.empty();
+    const TableChange change{old->stored, table, todo.rebuild, verifies};
+    COT_CO_TRY(co_await KeepWritersOut(&session_, &work_, change));
+  }
   if (todo.rebuild) COT_CO_TRY(co_await PlaceAnew(&table));
   COT_CO_TRY(co_await Place(&table));
   COT_CO_TRY(co_await PlaceSequences());  // before its rows draw from one

@@ -62,6 +62,7 @@ class Database {
     std::function<runtime::Task<SqlStatus>(std::string name)> create_database{};
     /// `force`: also if it has sessions on this node. Errors: 3D000, 55006, 57P03.
     std::function<runtime::Task<SqlStatus>(std::string name, bool force)> drop_database{};
+    std::string temp_dir{};  ///< for spill files; "": statements do not spill
   };
   Host host;
 

@@ -76,6 +76,10 @@ Task<SqlResult<bool>> HasUnseenChildren(Execution* x, const Table* child,
                                         const catalog::ForeignKey* key, std::vector<Oid> types,
                                         Row values) {
   if (x->work.isolation() != txn::Isolation::kSnapshot || child->is_temporary()) co_return false;
+  if (x->work.streams()) {
+    co_return Refuse("0A000",
+                     "a large repeatable read transaction cannot change keys that are referenced");
+  }
   Work present(x->session.database, txn::Isolation::kReadCommitted);
   COT_CO_TRY(present.BeginStatement());
   present.PassPrepared(false);

@@ -9,6 +9,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/pushed_fold.h"
+#include "sql/run/spill_file.h"
 #include "sql/run/table_stream.h"
 #include "sql/types/row_fold.h"
 #include "txn/only_values.h"
@@ -169,6 +170,8 @@ class Streamed {
   }
 };
 
+/// When memory is short, the rows of further groups go to disk, partitioned by their keys. Each
+/// partition is grouped in the same way once the groups in memory are done.
 class GroupCursor final : public Cursor {
  public:
   GroupCursor(const Group& plan, Execution& x, const Frame& frame)
@@ -177,10 +180,12 @@ class GroupCursor final : public Cursor {
         frame_(frame),
         streamed_(Streamed::Open(plan, x, frame)),
         inner_(streamed_ == nullptr ? plan.inner->Open(x, frame) : nullptr),
-        memory_(x) {}
+        memory_(x),
+        file_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Gather());
+    if (at_ == groups_.size() && !waiting_.empty()) COT_CO_TRY(co_await GatherSpilled());
     Batch out;
     if (x_.Count(want)) COT_CO_TRY(co_await x_.Rest());
     for (; at_ < groups_.size() && out.size() < want; ++at_) {
@@ -209,6 +214,7 @@ class GroupCursor final : public Cursor {
 
   Task<SqlStatus> Gather() {
     COT_CO_TRY(streamed_ == nullptr ? co_await GatherRows() : co_await GatherStreamed());
+    ClosePartitions();
     // Without keys there is a group even of nothing.
     for (std::size_t set = 0; set < plan_.sets.size(); ++set) {
       if (std::ranges::find(plan_.sets[set], true) == plan_.sets[set].end() &&
@@ -229,6 +235,7 @@ class GroupCursor final : public Cursor {
         if (!TryCompute(frame)) COT_CO_TRY(co_await Compute(frame));
         COT_CO_TRY(Add(row));
       }
+      COT_CO_TRY(co_await file_.Write());
     }
     co_return SqlStatus();
   }
@@ -255,8 +262,96 @@ class GroupCursor final : public Cursor {
         if (!TryCompute(frame)) COT_CO_TRY(co_await Compute(frame));
         COT_CO_TRY(Add(*frame.row));
       }
+      COT_CO_TRY(co_await file_.Write());
       if (x_.Count(seen)) COT_CO_TRY(co_await x_.Rest());
     }
+  }
+
+  /// The first row begins a group in each set, so a set without keys never spills.
+  bool IsFull() {
+    if (!partitions_.empty()) return true;
+    if (groups_.size() < plan_.sets.size() || !file_.IsDue(memory_.bytes())) return false;
+    partitions_.resize(SpillFile::kPartitions);
+    return true;
+  }
+
+  /// Writes the row with key_, keys_ and arguments_ behind it.
+  void Spill(Row row, std::size_t set, std::string_view folded) {
+    row.insert(row.end(), keys_.begin(), keys_.end());
+    for (const Given& given : arguments_) {
+      row.push_back(given.out() ? Datum() : Datum(Array{.elements = given.values}));
+    }
+    row.emplace_back(key_);
+    row.emplace_back(static_cast<std::int64_t>(set));
+    row.push_back(Datum::Text(folded));
+    file_.Add(row, &partitions_[SpillFile::PartitionOf(key_, level_)]);
+  }
+
+  void ClosePartitions() {
+    for (SpillFile::Run& run : std::exchange(partitions_, {})) {
+      if (!run.empty()) waiting_.emplace_back(std::move(run), level_ + 1);
+    }
+  }
+
+  Task<SqlStatus> GatherSpilled() {
+    index_.clear();
+    while (!groups_.empty()) {  // in steps, since they are many
+      groups_.pop_back();
+      if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
+    }
+    memory_.GiveAll();
+    at_ = 0;
+    SpillFile::Run run = std::move(waiting_.back().first);
+    level_ = waiting_.back().second;
+    waiting_.pop_back();
+    while (!run.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&run));
+      for (Row& row : rows) COT_CO_TRY(AddSpilled(std::move(row)));
+      COT_CO_TRY(co_await file_.Write());
+    }
+    ClosePartitions();
+    co_return SqlStatus();
+  }
+
+  SqlStatus AddSpilled(Row row) {
+    const std::size_t last = row.size() - 1;
+    const std::size_t first_argument = last - 2 - plan_.aggregates.size();
+    key_ = row[last - 2].text();
+    auto found = index_.find(key_);
+    if (found == index_.end()) {
+      if (IsFull()) {
+        file_.Add(row, &partitions_[SpillFile::PartitionOf(key_, level_)]);
+        return {};
+      }
+      found = index_.emplace(key_, groups_.size()).first;
+      const auto keys =
+          row.begin() + static_cast<std::ptrdiff_t>(first_argument - plan_.keys.size());
+      keys_.assign(keys, keys + std::ssize(plan_.keys));
+      COT_TRY(BeginFor(Row(row.begin(), keys), static_cast<std::size_t>(row[last - 1].integer())));
+    }
+    std::vector<Running>& running = groups_[found->second].running;
+    std::string_view folded = row[last].text();
+    const bool is_folded = !folded.empty();
+    for (std::size_t i = 0; i < running.size(); ++i) {
+      const Datum& arguments = row[first_argument + i];
+      if (is_folded) {
+        COT_TRY(running[i].Take(folded));
+      } else if (!arguments.is_null()) {
+        COT_TRY(running[i].Add(arguments.array().elements, memory_));
+      }
+    }
+    return {};
+  }
+
+  void SpillDirect(const Row& row) {
+    arguments_.resize(plan_.aggregates.size());
+    for (std::size_t i = 0; i < arguments_.size(); ++i) {
+      arguments_[i].values.clear();
+      for (const ExprPtr& argument : plan_.aggregates[i].arguments) {
+        arguments_[i].values.push_back(row[static_cast<std::size_t>(argument->place.slot)]);
+      }
+    }
+    Spill(row, 0, streamed_->rows.folded());
   }
 
   /// Adds the row that is read, by what is stored of it.
@@ -269,12 +364,16 @@ class GroupCursor final : public Cursor {
       for (const ExprPtr& key : plan_.keys) key_ += table.rows.StoredOf(table.ColumnOf(*key));
       auto found = index_.find(key_);
       if (found == index_.end()) {
-        found = index_.emplace(key_, groups_.size()).first;
         COT_TRY(table.rows.Complete());
         keys_.clear();
         for (const ExprPtr& key : plan_.keys) {
           keys_.push_back(row[static_cast<std::size_t>(key->place.slot)]);
         }
+        if (IsFull()) {
+          SpillDirect(row);
+          return {};
+        }
+        found = index_.emplace(key_, groups_.size()).first;
         COT_TRY(BeginFor(row, 0));
       }
       at = found->second;
@@ -325,6 +424,11 @@ class GroupCursor final : public Cursor {
       const std::string& key = KeyOf(keys_, set);
       auto found = index_.find(key);
       if (found == index_.end()) {
+        if (streamed_ != nullptr) COT_TRY(streamed_->rows.Complete());
+        if (IsFull()) {
+          Spill(row, set, {});
+          continue;
+        }
         found = index_.emplace(key, groups_.size()).first;
         COT_TRY(BeginFor(row, set));
       }
@@ -338,7 +442,6 @@ class GroupCursor final : public Cursor {
 
   /// A group that the row is the first of, with keys_.
   SqlStatus BeginFor(const Row& row, std::size_t set) {
-    if (streamed_ != nullptr && !streamed_->direct) COT_TRY(streamed_->rows.Complete());
     COT_TRY(memory_.Take(row));
     COT_TRY(memory_.Take(key_.size() + 128 * plan_.aggregates.size()));
     SetKeys(Begin(row).row, keys_, set);
@@ -382,6 +485,10 @@ class GroupCursor final : public Cursor {
   const std::unique_ptr<Streamed> streamed_;  // null: `inner_` gives the rows
   const std::unique_ptr<Cursor> inner_;
   Memory memory_;
+  SpillFile file_;
+  std::vector<SpillFile::Run> partitions_;               // that are written; none: it has room
+  std::vector<std::pair<SpillFile::Run, int>> waiting_;  // to be grouped, each with its level
+  int level_ = 0;                                        // how often these rows were partitioned
   std::unordered_map<std::string, std::size_t> index_;
   std::vector<One> groups_;  // in the order in which they came up
   Row keys_;                 // of the row that is added

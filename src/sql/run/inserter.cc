@@ -63,6 +63,7 @@ Task<SqlStatus> Inserter::Settle(Row row, Batch* out) {
     Row copy = one[0];
     COT_CO_ASSIGN(std::optional<std::string> own,
                   co_await writer_.FindConflict(&copy, plan_.arbiter));
+    if (own) COT_CO_TRY(x_.Keep({Datum::Text(*own)}));
     if (own) changed_.insert(std::move(*own));
   }
   ++count_;
@@ -79,8 +80,10 @@ Task<SqlStatus> Inserter::Change(std::string key, Row excluded, Batch* out) {
         "duplicate constrained values.";
     co_return std::unexpected(std::move(error));
   }
+  COT_CO_TRY(x_.Keep({Datum::Text(key)}));
   COT_CO_ASSIGN(const Row before, co_await writer_.Read(key));
-  COT_CO_TRY(x_.work.BeginStatement());
+  // Without a lock the write must be compared with the time at which the row was read.
+  if (x_.work.locks_writes()) COT_CO_TRY(x_.work.BeginStatement());
   Row wide = before;
   std::ranges::move(excluded, std::back_inserter(wide));
   const Frame frame{.row = &wide, .outer = frame_.outer};

@@ -8,6 +8,7 @@
 #include "sql/run/execution.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/locking.h"
+#include "sql/run/spill_file.h"
 #include "sql/run/work.h"
 #include "sql/types/type.h"
 
@@ -142,18 +143,42 @@ class LookupCursor final : public Cursor {
   std::size_t at_ = 0;
 };
 
+/// If the right side does not fit in memory, both sides go to disk, partitioned by their keys, and
+/// the partitions are joined one after the other. A spilled row has its key behind it, or NULL.
 class HashCursor final : public Cursor {
  public:
   HashCursor(const HashJoin& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), left_(plan.left->Open(x, frame)), memory_(x) {}
+      : plan_(plan), x_(x), frame_(frame), left_(plan.left->Open(x, frame)), memory_(x), file_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!built_) COT_CO_TRY(co_await Build());
+    for (;;) {
+      COT_CO_ASSIGN(Batch out, co_await JoinSome(want));
+      if (!out.empty() || partitions_.size() <= 1) co_return out;
+      partitions_.pop_back();
+      COT_CO_TRY(co_await LoadPartition());
+    }
+  }
+
+ private:
+  struct Kept {
+    Row values;  // in the order of right_places
+    bool matched = false;
+    const std::string* key = nullptr;  // in buckets_; null: it has none
+  };
+  struct Sides {
+    SpillFile::Run left;
+    SpillFile::Run right;
+  };
+
+  Task<SqlResult<Batch>> JoinSome(std::size_t want) {
     Batch out;
     while (out.size() < want) {
       if (at_ == rows_.size()) {
         at_ = 0;
-        COT_CO_ASSIGN(rows_, co_await left_->Next(std::max(want, kBatchRows)));
+        auto next = partitions_.empty() ? left_->Next(std::max(want, kBatchRows))
+                                        : file_.Read(&partitions_.back().left);
+        COT_CO_ASSIGN(rows_, co_await std::move(next));
         if (rows_.empty()) break;
       }
       COT_CO_TRY(co_await Probe(&out));
@@ -161,12 +186,6 @@ class HashCursor final : public Cursor {
     if (out.empty() && plan_.kind == HashJoin::Kind::kFull) AddUnmatched(want, &out);
     co_return out;
   }
-
- private:
-  struct Kept {
-    Row values;  // in the order of right_places
-    bool matched = false;
-  };
 
   /// False: a key is NULL, and so equals none.
   Task<SqlResult<bool>> KeyOf(const std::vector<ExprPtr>* keys, const Row* row, std::string* out) {
@@ -191,16 +210,83 @@ class HashCursor final : public Cursor {
       for (const Row& row : rows) {
         COT_CO_ASSIGN(const bool usable, co_await KeyOf(&plan_.right_keys, &row, &key));
         if (!usable && plan_.kind != HashJoin::Kind::kFull) continue;
-        Kept& kept = kept_.emplace_back();
+        Row values;
         for (const Places& places : plan_.right_places) {
           const auto begin = row.begin() + places.first;
-          kept.values.insert(kept.values.end(), begin, begin + places.count);
+          values.insert(values.end(), begin, begin + places.count);
         }
-        COT_CO_TRY(memory_.Take(kept.values));
-        if (!usable) continue;
-        std::vector<std::size_t>& bucket = buckets_[key];
-        if (bucket.empty()) COT_CO_TRY(memory_.Take(key.size()));
-        bucket.push_back(kept_.size() - 1);
+        if (partitions_.empty()) {
+          COT_CO_TRY(Keep(std::move(values), usable ? &key : nullptr));
+        } else {
+          Spill(std::move(values), usable ? &key : nullptr, &Sides::right);
+        }
+      }
+      // Without keys all rows would be in one partition.
+      if (partitions_.empty() && !plan_.right_keys.empty() && file_.IsDue(memory_.bytes())) {
+        COT_CO_TRY(co_await SpillKept());
+      }
+      COT_CO_TRY(co_await file_.Write());
+    }
+    if (partitions_.empty()) co_return SqlStatus();
+    COT_CO_TRY(co_await SpillLeft());
+    co_return co_await LoadPartition();
+  }
+
+  SqlStatus Keep(Row values, const std::string* key) {
+    COT_TRY(memory_.Take(kept_.emplace_back(std::move(values)).values));
+    if (key == nullptr) return {};
+    auto& [stored, bucket] = *buckets_.try_emplace(*key).first;
+    kept_.back().key = &stored;
+    if (bucket.empty()) COT_TRY(memory_.Take(key->size()));
+    bucket.push_back(kept_.size() - 1);
+    return {};
+  }
+
+  void Spill(Row row, const std::string* key, SpillFile::Run Sides::* side) {
+    row.push_back(key == nullptr ? Datum() : Datum(*key));
+    const std::size_t partition = key == nullptr ? 0 : SpillFile::PartitionOf(*key, 0);
+    file_.Add(row, &(partitions_[partition].*side));
+  }
+
+  Task<SqlStatus> SpillKept() {
+    partitions_.resize(SpillFile::kPartitions);
+    for (Kept& kept : kept_) {
+      Spill(std::move(kept.values), kept.key, &Sides::right);
+      COT_CO_TRY(co_await file_.Write());
+    }
+    buckets_.clear();
+    kept_.clear();
+    memory_.GiveAll();
+    co_return SqlStatus();
+  }
+
+  Task<SqlStatus> SpillLeft() {
+    std::string key;
+    for (;;) {
+      COT_CO_ASSIGN(Batch rows, co_await left_->Next(kBatchRows));
+      if (rows.empty()) co_return SqlStatus();
+      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
+      for (Row& row : rows) {
+        COT_CO_ASSIGN(const bool usable, co_await KeyOf(&plan_.left_keys, &row, &key));
+        if (!usable && plan_.kind == HashJoin::Kind::kInner) continue;
+        Spill(std::move(row), usable ? &key : nullptr, &Sides::left);
+        COT_CO_TRY(co_await file_.Write());
+      }
+    }
+  }
+
+  /// The right side of the last partition.
+  Task<SqlStatus> LoadPartition() {
+    kept_.clear();
+    buckets_.clear();
+    memory_.GiveAll();
+    unmatched_ = 0;
+    while (!partitions_.back().right.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&partitions_.back().right));
+      for (Row& row : rows) {
+        const Datum key = std::move(row.back());
+        row.pop_back();
+        COT_CO_TRY(Keep(std::move(row), key.is_null() ? nullptr : &key.text()));
       }
     }
     co_return SqlStatus();
@@ -222,7 +308,14 @@ class HashCursor final : public Cursor {
     Row& row = rows_[at_];
     if (bucket_ == nullptr) {
       std::string key;
-      COT_CO_ASSIGN(const bool usable, co_await KeyOf(&plan_.left_keys, &row, &key));
+      bool usable = false;
+      if (partitions_.empty()) {
+        COT_CO_ASSIGN(usable, co_await KeyOf(&plan_.left_keys, &row, &key));
+      } else {
+        usable = !row.back().is_null();
+        if (usable) key = row.back().text();
+        row.pop_back();
+      }
       const auto found = usable ? buckets_.find(key) : buckets_.end();
       static const std::vector<std::size_t> kNone;
       bucket_ = found == buckets_.end() ? &kNone : &found->second;
@@ -262,6 +355,8 @@ class HashCursor final : public Cursor {
   const Frame frame_;
   const std::unique_ptr<Cursor> left_;
   Memory memory_;
+  SpillFile file_;
+  std::vector<Sides> partitions_;  // the last one is being joined; none: nothing has spilled
   std::vector<Kept> kept_;
   std::unordered_map<std::string, std::vector<std::size_t>> buckets_;
   bool built_ = false;

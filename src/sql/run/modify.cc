@@ -1,9 +1,14 @@
 #include <algorithm>
+#include <iterator>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "sql/catalog/layout.h"
 #include "sql/run/inserter.h"
+#include "sql/run/key_spans.h"
+#include "sql/run/locking.h"
+#include "sql/run/spill_file.h"
 #include "sql/run/work.h"
 
 namespace coterie::sql {
@@ -46,6 +51,8 @@ class InsertCursor final : public Cursor {
   Task<SqlStatus> Run() {
     Memory memory(x_);
     std::vector<Batch> gathered;
+    SpillFile file(x_);
+    SpillFile::Run spilled;  // what follows them
     // Who changes a row that is in the way looks at what is there now: nothing else may be read
     // then.
     const bool gathers =
@@ -53,7 +60,10 @@ class InsertCursor final : public Cursor {
     for (;;) {
       COT_CO_ASSIGN(Batch rows, co_await source_->Next(kBatchRows));
       if (rows.empty()) break;
-      if (gathers) {
+      if (gathers && file.IsDue(memory.bytes())) {
+        for (const Row& row : rows) file.Add(row, &spilled);
+        COT_CO_TRY(co_await file.Write());
+      } else if (gathers) {
         for (const Row& row : rows) COT_CO_TRY(memory.Take(row));
         gathered.push_back(std::move(rows));
       } else {
@@ -62,6 +72,15 @@ class InsertCursor final : public Cursor {
     }
     for (Batch& rows : gathered) {
       COT_CO_TRY(co_await inserter_.Add(std::move(rows), &returned_.rows()));
+    }
+    while (!spilled.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await file.Read(&spilled));
+      for (auto at = rows.begin(); at != rows.end();) {
+        const auto end = std::ranges::next(at, kBatchRows, rows.end());
+        Batch some(std::make_move_iterator(at), std::make_move_iterator(end));
+        at = end;
+        COT_CO_TRY(co_await inserter_.Add(std::move(some), &returned_.rows()));
+      }
     }
     COT_CO_TRY(co_await inserter_.Finish());
     if (plan_.counts) x_.changed += inserter_.count();
@@ -76,14 +95,24 @@ class InsertCursor final : public Cursor {
   bool done_ = false;
 };
 
+bool CallsOnKeys(const ExprPtr& e) {
+  return e != nullptr && ((e->session != nullptr && e->session->on_keys) ||
+                          std::ranges::any_of(e->arguments, CallsOnKeys));
+}
+
+bool ReachesOut(const ExprPtr& e) { return HasSubquery(*e) || CallsOnKeys(e); }
+
 class ModifyCursor final : public Cursor {
  public:
   ModifyCursor(const Modify& plan, Execution& x, const Frame& frame)
       : plan_(plan),
         x_(x),
         outer_(frame.outer),
+        lock_(dynamic_cast<const LockRows&>(*plan.inner)),
         inner_(plan.inner->Open(x, frame)),
-        writer_(*plan.rules, x) {
+        writer_(*plan.rules, x),
+        memory_(x),
+        file_(x) {
     for (const Assignment& one : plan.assignments) sources_.push_back(one.value);
   }
 
@@ -93,39 +122,156 @@ class ModifyCursor final : public Cursor {
   }
 
  private:
+  /// Above so many rows a statement that stands alone begins anew, with locks: any write to one of
+  /// them would undo all its work.
+  static constexpr std::size_t kOptimisticRowsMax = 50'000;
+  static constexpr std::size_t kSetEntryBytes = 80;
+
   Task<SqlStatus> Run() {
-    Memory memory(x_);
-    Batch found;
-    std::set<std::string> keys;
-    for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows));
-      if (rows.empty()) break;
-      for (Row& row : rows) {
-        // A row that is joined to several is changed for the first of them.
-        if (!keys.insert(row[static_cast<std::size_t>(plan_.key_place)].text()).second) continue;
-        COT_CO_TRY(memory.Take(row));
-        found.push_back(std::move(row));
-      }
-    }
+    COT_CO_TRY(co_await Find());
     // What the rows become is of the moment in which they were found; what is written with them is
     // looked up as it is now that they are locked.
-    std::vector<Row> values(sources_.empty() ? 0 : found.size());
-    for (std::size_t i = 0; i < values.size(); ++i) {
-      const Frame frame{.row = &found[i], .outer = outer_};
-      if (!x_.TryInTurn(sources_, frame, &values[i])) {
-        COT_CO_TRY(co_await x_.Compute(&sources_, frame, &values[i]));
+    COT_CO_TRY(co_await AddValues());
+    if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
+    while (!spilled_.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled_));
+      COT_CO_TRY(co_await ChangeAll(&rows));
+    }
+    COT_CO_TRY(co_await ChangeAll(&found_));
+    found_ = {};
+    memory_.GiveAll();
+    COT_CO_TRY(co_await writer_.Finish());
+    if (plan_.counts) x_.changed += count_;
+    co_return SqlStatus();
+  }
+
+  Task<SqlStatus> Find() {
+    const bool joins = dynamic_cast<const TableScan*>(lock_.inner.get()) == nullptr;
+    Memory keys_memory(x_);
+    std::set<std::string> keys;
+    for (;;) {
+      const bool locks = x_.work.locks_writes();
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows));
+      if (rows.empty()) co_return SqlStatus();
+      for (Row& row : rows) {
+        // A row that is joined to several is changed for the first of them.
+        if (joins && !keys.insert(KeyOf(row)).second) continue;
+        if (joins) COT_CO_TRY(keys_memory.Take(KeyOf(row).size() + kSetEntryBytes));
+        COT_CO_TRY(memory_.Take(row));
+        found_.push_back(std::move(row));
+        ++count_;
+      }
+      if (locks) locked_ = count_;
+      if (count_ > kOptimisticRowsMax && plan_.counts && x_.work.stands_alone() &&
+          x_.work.recycles_locks() && !ReadsMore()) {
+        co_return Refuse("40001", "the statement changes too many rows to run without locks");
+      }
+      // A function that writes must not run before all rows are found.
+      if (plan_.calls_writers || !file_.IsDue(memory_.bytes())) continue;
+      COT_CO_TRY(co_await AddValues());
+      for (const Row& row : found_) {
+        file_.Add(row, &spilled_);
+        COT_CO_TRY(co_await file_.Write());
+      }
+      found_.clear();
+      memory_.GiveAll();
+    }
+  }
+
+  /// Appends the assigned values to each of the rows that were found.
+  Task<SqlStatus> AddValues() {
+    if (sources_.empty()) co_return SqlStatus();
+    Row values;
+    for (Row& row : found_) {
+      const Frame frame{.row = &row, .outer = outer_};
+      if (!x_.TryInTurn(sources_, frame, &values)) {
+        COT_CO_TRY(co_await x_.Compute(&sources_, frame, &values));
       }
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
-      COT_CO_TRY(memory.Take(values[i]));
+      COT_CO_TRY(memory_.Take(values));
+      row.reserve(row.size() + values.size());
+      std::ranges::move(values, std::back_inserter(row));
     }
-    if (!found.empty()) COT_CO_TRY(x_.work.BeginStatement());
-    for (std::size_t i = 0; i < found.size(); ++i) {
-      if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
-      COT_CO_TRY(co_await Change(&found[i], values.empty() ? nullptr : &values[i]));
-    }
-    COT_CO_TRY(co_await writer_.Finish());
-    if (plan_.counts) x_.changed += found.size();
     co_return SqlStatus();
+  }
+
+  Task<SqlStatus> ChangeAll(Batch* rows) {
+    const bool sees_conflicts = x_.work.isolation() != txn::Isolation::kReadCommitted;
+    Work::Held now;
+    for (std::size_t i = 0, looked_upto = 0; i < rows->size(); ++i) {
+      if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
+      const bool late = !sees_conflicts && changing_++ >= locked_;
+      if (late && i >= looked_upto) {
+        looked_upto = std::min(rows->size(), i + std::min(kBatchRows, RowsAtOnce(x_)));
+        COT_CO_ASSIGN(now, co_await LookAgain(std::span(*rows).subspan(i, looked_upto - i)));
+      }
+      Row& row = (*rows)[i];
+      const auto first_value = row.end() - std::ssize(sources_);
+      Row values(std::make_move_iterator(first_value), std::make_move_iterator(row.end()));
+      row.erase(first_value, row.end());
+      if (late) {
+        const std::optional<std::string>& stored = now[plan_.rules->table->prefix + KeyOf(row)];
+        COT_CO_ASSIGN(const bool wanted, co_await Follow(&stored, &row, &values));
+        if (!wanted) {
+          --count_;
+          continue;
+        }
+      }
+      COT_CO_TRY(co_await Change(&row, &values));
+    }
+    co_return SqlStatus();
+  }
+
+  /// What rows hold now that were found after the transaction had stopped locking. They are locked
+  /// if that is possible; otherwise their writes fail if others write them from now on.
+  Task<SqlResult<Work::Held>> LookAgain(std::span<const Row> rows) {
+    const LockRows::Target& target = lock_.targets.front();
+    const bool locks = x_.work.recycles_locks() && !x_.work.IsOwn(target.table->prefix);
+    std::vector<std::string> keys;
+    for (const Row& row : rows) {
+      keys.push_back(target.table->prefix + KeyOf(row));
+      if (locks && target.whole) keys.push_back(ReferenceKey(keys.back()));
+    }
+    Work::Held held;
+    if (locks) {
+      COT_CO_ASSIGN(held, co_await LockKeys(&x_, keys, target.mode));
+    }
+    COT_CO_TRY(x_.work.BeginStatement());
+    if (locks) co_return held;
+    COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(keys));
+    for (std::size_t i = 0; i < keys.size(); ++i) held[keys[i]] = std::move(values[i]);
+    co_return held;
+  }
+
+  /// Brings a row and its values up to what is stored now. False: it is not to be changed any more.
+  Task<SqlResult<bool>> Follow(const std::optional<std::string>* stored, Row* row, Row* values) {
+    if (!*stored) co_return false;
+    const Table& table = *plan_.rules->table;
+    const std::span<Datum> own = std::span(*row).subspan(
+        static_cast<std::size_t>(plan_.places.first), static_cast<std::size_t>(plan_.places.count));
+    const std::string found = EncodeValues(table.types, own);
+    if (found == **stored) co_return true;
+    COT_CO_TRY(ReadRow(table, **stored, own));
+    if (found == EncodeValues(table.types, own)) co_return true;  // it is older than a column
+    // A subquery would see what this statement has written by now.
+    if (ReadsMore())
+      co_return Refuse("40001", "could not serialize access due to concurrent update");
+    Batch one = {*row};
+    COT_CO_TRY(co_await x_.Filter(&lock_.condition, outer_, &one));
+    if (one.empty()) co_return false;
+    COT_CO_TRY(co_await x_.Compute(&sources_, Frame{.row = row, .outer = outer_}, values));
+    co_return true;
+  }
+
+  /// Whether its expressions read or write other rows or keys.
+  bool ReadsMore() const {
+    return std::ranges::any_of(sources_, ReachesOut) ||
+           std::ranges::any_of(lock_.condition, ReachesOut) ||
+           std::ranges::any_of(plan_.returning, CallsOnKeys);
+  }
+
+  const std::string& KeyOf(const Row& row) const {
+    return row[static_cast<std::size_t>(plan_.key_place)].text();
   }
 
   /// Writing over a newer version of the row would leave that one's index entries behind.
@@ -164,8 +310,16 @@ class ModifyCursor final : public Cursor {
   const Modify& plan_;
   Execution& x_;
   const Frame* const outer_;
+  const LockRows& lock_;
   const std::unique_ptr<Cursor> inner_;
   TableWriter writer_;
+  Memory memory_;
+  SpillFile file_;
+  SpillFile::Run spilled_;    // the rows that were found first
+  Batch found_;               // the rest
+  std::size_t count_ = 0;     // of both, without those that turned out not to be wanted
+  std::size_t locked_ = 0;    // so many of the first ones were locked when they were found
+  std::size_t changing_ = 0;  // the number of the row that is changed next
   std::vector<ExprPtr> sources_;
   Returned returned_;
   bool done_ = false;

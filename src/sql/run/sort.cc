@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <numeric>
 #include <utility>
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/spill_file.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -44,21 +46,46 @@ void SortRows(const std::vector<SortKey>& keys, Batch* rows) {
 namespace {
 
 /// Sorts runs that are short enough for one turn, and merges them as rows are taken. Equal rows
-/// stay in the order in which they came.
+/// stay in the order in which they came. When memory is short, the runs are merged into one on
+/// disk.
 class SortCursor final : public Cursor {
  public:
   SortCursor(const Sort& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+      : plan_(plan),
+        x_(x),
+        frame_(frame),
+        inner_(plan.inner->Open(x, frame)),
+        memory_(x),
+        file_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Gather());
+    co_return co_await Merge(want);
+  }
+
+ private:
+  static constexpr std::size_t kRunRows = 1000;
+  struct Run {
+    Batch rows;
+    std::size_t at = 0;
+    SpillFile::Run* rest = nullptr;  ///< what follows `rows`; null: nothing
+  };
+
+  Task<SqlResult<Batch>> Merge(std::size_t want) {
     Batch out;
     if (x_.Count(want)) COT_CO_TRY(co_await x_.Rest());
-    while (out.size() < want && !heads_.empty()) {
+    for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes && !heads_.empty();) {
       const std::size_t run = heads_.front();
       std::ranges::pop_heap(heads_, later_);
       Run& from = runs_[run];
       out.push_back(std::move(from.rows[from.at++]));
+      if (from.rest != nullptr) {
+        for (const Datum& value : out.back()) bytes += BytesOf(value);
+        if (from.at == from.rows.size()) {
+          from.at = 0;
+          COT_CO_ASSIGN(from.rows, co_await file_.Read(from.rest));
+        }
+      }
       if (from.at < from.rows.size()) {
         std::ranges::push_heap(heads_, later_);
       } else {
@@ -68,12 +95,42 @@ class SortCursor final : public Cursor {
     co_return out;
   }
 
- private:
-  static constexpr std::size_t kRunRows = 1000;
-  struct Run {
-    Batch rows;
-    std::size_t at = 0;
-  };
+  void BeginMerge() {
+    for (std::size_t i = 0; i < runs_.size(); ++i) heads_.push_back(i);
+    std::ranges::make_heap(heads_, later_);
+  }
+
+  Task<SqlStatus> Spill() {
+    BeginMerge();
+    SpillFile::Run& spilled = spilled_.emplace_back();
+    while (!heads_.empty()) {
+      COT_CO_ASSIGN(const Batch rows, co_await Merge(kBatchRows));
+      for (const Row& row : rows) {
+        file_.Add(row, &spilled);
+        COT_CO_TRY(co_await file_.Write());
+      }
+    }
+    runs_.clear();
+    memory_.GiveAll();
+    co_return SqlStatus();
+  }
+
+  /// The runs on disk come before those in memory, as their rows did.
+  Task<SqlStatus> OpenSpilled() {
+    std::vector<Run> all;
+    for (SpillFile::Run& spilled : spilled_) {
+      COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled));
+      std::size_t bytes = 0;
+      for (const Row& row : rows) {
+        for (const Datum& value : row) bytes += sizeof(Datum) + BytesOf(value);
+      }
+      COT_CO_TRY(memory_.Take(bytes));
+      all.push_back({.rows = std::move(rows), .rest = &spilled});
+    }
+    std::ranges::move(runs_, std::back_inserter(all));
+    runs_ = std::move(all);
+    co_return SqlStatus();
+  }
 
   Task<SqlStatus> Gather() {
     COT_CO_TRY(co_await FindMost());
@@ -85,7 +142,8 @@ class SortCursor final : public Cursor {
         COT_CO_TRY(memory_.Take(row));
         run.push_back(std::move(row));
       }
-      if (run.size() < kRunRows + most_) continue;
+      const bool spills = most_ == 0 && file_.IsDue(memory_.bytes());
+      if (run.size() < kRunRows + most_ && !spills) continue;
       if (most_ > 0) {
         SortRows(plan_.keys, &run);
         run.resize(most_);
@@ -94,11 +152,12 @@ class SortCursor final : public Cursor {
       } else {
         Close(std::exchange(run, {}));
       }
+      if (spills) COT_CO_TRY(co_await Spill());
       if (x_.Count(kRunRows)) COT_CO_TRY(co_await x_.Rest());
     }
     if (!run.empty()) Close(std::move(run));
-    for (std::size_t i = 0; i < runs_.size(); ++i) heads_.push_back(i);
-    std::ranges::make_heap(heads_, later_);
+    if (!spilled_.empty()) COT_CO_TRY(co_await OpenSpilled());
+    BeginMerge();
     co_return SqlStatus();
   }
 
@@ -128,6 +187,8 @@ class SortCursor final : public Cursor {
   const Frame frame_;
   const std::unique_ptr<Cursor> inner_;
   Memory memory_;
+  SpillFile file_;
+  std::vector<SpillFile::Run> spilled_;
   std::vector<Run> runs_;
   std::vector<std::size_t> heads_;  // a heap of the runs that have rows
   std::function<bool(std::size_t, std::size_t)> later_ = [this](std::size_t a, std::size_t b) {

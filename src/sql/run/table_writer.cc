@@ -10,6 +10,7 @@
 #include "sql/mutants.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
+#include "sql/run/spill_file.h"
 #include "sql/run/work.h"
 #include "sql/types/type.h"
 #include "sql/views/inline_views.h"
@@ -17,6 +18,16 @@
 namespace coterie::sql {
 
 using runtime::Task;
+
+namespace {
+
+/// Foreign keys are checked when the statement ends, and their values stay in memory until then.
+SqlStatus CheckPendingKeys(std::size_t count) {
+  if (count <= 1'000'000) return {};
+  return Refuse("54000", "a statement may have at most 1,000,000 foreign key values to check");
+}
+
+}  // namespace
 
 std::string TextOfRow(const Table& table, const Row& row) {
   std::string out;
@@ -42,6 +53,7 @@ std::string TextOfKey(const Table& table, std::span<const int> columns, const Ro
 TableWriter::TableWriter(const TableRules& rules, Execution& execution)
     : rules_(rules), x_(execution), table_(*rules.table) {
   x_.work.NoteWriting(table_.oid(), x_.session.catalog);
+  x_.work.LimitBuffer(WorkMemory(x_.session));
   if (!rules.views.empty()) views_ = std::make_shared<InlineViews>(rules.views, x_);
 }
 
@@ -151,6 +163,7 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
     RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
+  if (!x_.work.IsOwn(table_.prefix)) COT_CO_TRY(CheckPendingKeys(needs_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }
@@ -248,6 +261,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     COT_CO_TRY(co_await views_->Take(std::move(came)));
   }
   NoteLostKeys(before, after);
+  COT_CO_TRY(CheckPendingKeys(needs_.size() + lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }
@@ -269,6 +283,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row) {
     COT_CO_TRY(co_await views_->Take(std::move(went)));
   }
   NoteLostKeys(row, nullptr);
+  COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
   co_return SqlStatus();
 }

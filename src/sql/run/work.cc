@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/more_errors.h"
+#include "base/prefix_end.h"
 #include "node/kind/two_steps.h"
 
 #include "sql/catalog/layout.h"
@@ -20,6 +21,7 @@ namespace {
 /// For each thing that is asked of the keyspace.
 constexpr Duration kPatience = 30s;
 constexpr std::size_t kLocksAtOnce = 1000;
+constexpr Duration kLongLockWait = 100ms;
 
 using Portion = std::map<std::string, std::optional<std::string>>;
 
@@ -57,6 +59,8 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     }
     if (!begun) return std::unexpected(ErrorOf(begun.error()));
     transaction_ = std::move(*begun);
+    large_ = dynamic_cast<node::LargeTransaction*>(transaction_.get());
+    if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }
   transaction_->SetDeadline(deadline);
   return transaction_.get();
@@ -88,7 +92,7 @@ SqlStatus Work::JudgeCatalog(const std::optional<std::string>& found) {
 
 Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::string key) {
   if (!IsOwn(key)) co_return Open();
-  COT_CO_TRY(co_await Flush());
+  COT_CO_TRY(co_await FlushPortions());
   const Instant deadline = database_.world().Now() + kPatience;
   if (reader_ == nullptr) {
     auto begun = database_.ranges().Begin(database_.keyspace(), {}, deadline);
@@ -197,7 +201,10 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
     transaction->SetDeadline(deadline);
     ++rounds_;
+    const Instant asked = database_.world().Now();
     auto locked = co_await transaction->Lock({begin, end}, mode, if_locked);
+    // ALTER TABLE may have moved the rows meanwhile: the commit checks, even if none is found.
+    if (database_.world().Now() - asked >= kLongLockWait && !written_.empty()) Trust();
     if (!locked) {
       const bool old = locked.error().code == ErrorCode::kUnimplemented;
       if (!old || if_locked != txn::IfLocked::kWait)
@@ -215,6 +222,20 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     }
   }
   co_return out;
+}
+
+bool Work::recycles_locks() const { return large() != nullptr && !large()->has_savepoint(); }
+
+Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writers) {
+  COT_CO_TRY(Open());
+  if (large() == nullptr) co_return true;
+  txn::Span span;
+  span.set_begin(StorageKey(storage));
+  span.set_end(PrefixEnd(span.begin()));
+  ++rounds_;
+  const auto alone = co_await large()->LockSpan(std::move(span), ignores_writers);
+  if (!alone) co_return std::unexpected(ErrorOf(alone.error()));
+  co_return *alone;
 }
 
 void Work::Know(const std::string& key, const std::optional<std::string>& value,
@@ -248,6 +269,12 @@ Task<SqlStatus> Work::RollBackTo(Savepoint savepoint) {
         "0A000", "rows of a table that the transaction made cannot be rolled back to a savepoint");
   }
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
+  if (large() != nullptr && !large()->CanRollBackTo(savepoint.mark)) {
+    co_return std::unexpected(
+        SqlError{.state = "0A000",
+                 .message = "too much was written since the savepoint to roll back to it",
+                 .hint = "Roll back the whole transaction."});
+  }
   if (!COT_SQL_MUTANT(kKnowsTooMuch)) known_.clear();
   known_bytes_ = 0;
   if (!COT_SQL_MUTANT(kSweepsWhatStays)) ended_.resize(savepoint.ended);
@@ -281,7 +308,7 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
     return {};
   }
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
-  if (isolation_ == txn::Isolation::kSnapshot) wrote_.try_emplace(key, wrote_.size());
+  if (isolation_ == txn::Isolation::kSnapshot && !streams_) wrote_.try_emplace(key, wrote_.size());
   if (const auto known = known_.find(key); known != known_.end())
     Know(key, value, known->second.mode);
   const Status done = value ? transaction->Put(std::move(key), std::move(*value))
@@ -290,7 +317,27 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   return {};
 }
 
+bool Work::IsFull() const {
+  return pending_bytes_ >= kPortionBytes || pending_.size() >= kPortionKeys ||
+         (large() != nullptr && large()->IsFull(buffer_bytes_max_));
+}
+
 Task<SqlStatus> Work::Flush() {
+  COT_CO_TRY(co_await FlushPortions());
+  if (large() == nullptr || !large()->IsFull(buffer_bytes_max_)) co_return SqlStatus();
+  COT_CO_TRY(Open());
+  // Only rows and index entries: an intent on the catalog would hold up every other writer.
+  txn::Span storages;
+  storages.set_begin(StorageKey(0));
+  storages.set_end(PrefixEnd(StorageKey(UINT32_MAX)));
+  ++rounds_;
+  const Status done = co_await large()->Flush(std::move(storages));
+  if (!done) co_return std::unexpected(ErrorOf(done.error()));
+  streams_ = large()->streams();
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> Work::FlushPortions() {
   while (!pending_.empty()) {
     auto portion = std::make_shared<Portion>();
     for (std::size_t bytes = 0;
@@ -347,7 +394,7 @@ void Work::PassPrepared(bool passes) {
 }
 
 Task<SqlStatus> Work::Commit() {
-  COT_CO_TRY(co_await Flush());
+  COT_CO_TRY(co_await FlushPortions());
   // What it has noted itself is nothing that others have written since its last statement began.
   if (!noted_.empty() && transaction_ != nullptr) transaction_->BeginStatement();
   for (const std::uint32_t storage : noted_) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "clock/hybrid.h"
+#include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
 #include "sql/error.h"
 #include "sql/run/database.h"
@@ -83,13 +84,21 @@ class Work {
   /// begin anew. At repeatable read that would not help: what others have written since is a
   /// conflict.
   bool locks_writes() const {
-    if (locks_ >= kLocksMax) return false;
+    if (locks_ >= kLocksMax || streams()) return false;
     return isolation_ == txn::Isolation::kReadCommitted ||
            (isolation_ == txn::Isolation::kSerializable && !alone_);
   }
   /// Whether the statement that begins is all there is: at serializable it is run again then if
   /// others were faster, which costs less than locks do.
   void StandAlone(bool alone) { alone_ = alone; }
+  bool stands_alone() const { return alone_; }
+  /// Whether some of its writes are in the shards already (node::LargeTransaction).
+  bool streams() const { return streams_; }
+  /// Whether the lock on a key is given up soon after the key is written, so that any number of
+  /// keys can be locked and written.
+  bool recycles_locks() const;
+  /// As LargeTransaction::LockSpan, of a whole storage; true if span locks are not to be had.
+  runtime::Task<SqlResult<bool>> LockStorage(std::uint32_t storage, bool ignores_writers);
   /// Whether it has locked the key so, or more, and knows what that holds.
   bool Knows(const std::string& key, txn::LockMode mode) const {
     const auto known = known_.find(key);
@@ -99,7 +108,7 @@ class Work {
   /// Whether the key is in a storage that this transaction began, and writes in portions.
   bool IsOwn(const std::string& key) const;
 
-  /// Whether it has written the key. Requires: it is at repeatable read.
+  /// Whether it has written the key. Requires: it is at repeatable read, and does not stream.
   bool HasWritten(const std::string& key) const { return wrote_.contains(key); }
 
   /// Rows of a table are about to be written as a catalog says.
@@ -120,8 +129,10 @@ class Work {
   void Release(Savepoint savepoint);
 
   /// To be awaited now and then by who writes much, while IsFull.
-  bool IsFull() const { return pending_bytes_ >= kPortionBytes || pending_.size() >= kPortionKeys; }
+  bool IsFull() const;
   runtime::Task<SqlStatus> Flush();
+  /// It begins to stream when it holds so many bytes of writes, if not before.
+  void LimitBuffer(std::size_t bytes) { buffer_bytes_max_ = bytes; }
 
   /// A new storage for an object of this transaction's.
   runtime::Task<SqlResult<std::uint32_t>> BeginStorage();
@@ -159,6 +170,9 @@ class Work {
 
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlResult<node::OpenTransaction*> Open();
+  /// Null: the transaction is not open, or the cluster has no large transactions.
+  node::LargeTransaction* large() const { return transaction_ == nullptr ? nullptr : large_; }
+  runtime::Task<SqlStatus> FlushPortions();
   /// Who reads the key: of its own storages that is another transaction.
   runtime::Task<SqlResult<node::OpenTransaction*>> ReaderOf(std::string key);
   void Know(const std::string& key, const std::optional<std::string>& value, txn::LockMode mode);
@@ -176,6 +190,9 @@ class Work {
   std::vector<std::uint32_t> ended_;
   std::map<std::string, std::optional<std::string>> pending_;
   std::size_t pending_bytes_ = 0;
+  node::LargeTransaction* large_ = nullptr;  // transaction_, as that
+  std::size_t buffer_bytes_max_ = SIZE_MAX;
+  bool streams_ = false;
   std::size_t locks_ = 0;
   std::size_t rounds_ = 0;
   struct Known {

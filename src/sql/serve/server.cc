@@ -95,6 +95,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.drop_database = [this](std::string other, bool force) {
     return Drop(std::move(other), force);
   };
+  database->host.temp_dir = temp_dir_;
   if (notifier_) {
     database->channels().OnNotify(
         [this, name](std::span<const Notifier::Notification> all) { notifier_->Tell(name, all); });

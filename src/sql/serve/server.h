@@ -27,6 +27,8 @@ class Server {
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
   void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
+  /// Where statements put rows that do not fit in memory.
+  void SetTempDir(std::string directory) { temp_dir_ = std::move(directory); }
 
   /// See NewSession. Errors also: 57P03, there is no majority that could make the keyspace.
   runtime::Task<SqlResult<std::unique_ptr<Session>>> Connect(SessionStart start);
@@ -48,6 +50,7 @@ class Server {
   node::Control& control_;
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
+  std::string temp_dir_;
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::optional<Notifier> notifier_;  // last: it tells the databases
 };

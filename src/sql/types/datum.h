@@ -65,6 +65,9 @@ class Datum {
   static Datum Text(std::string_view text) { return Datum(std::string(text)); }
 
   bool is_null() const { return std::holds_alternative<std::monostate>(value_); }
+  bool is_boolean() const { return std::holds_alternative<bool>(value_); }
+  bool is_integer() const { return std::holds_alternative<std::int64_t>(value_); }
+  bool is_real() const { return std::holds_alternative<double>(value_); }
   bool is_text() const {
     return std::holds_alternative<std::string>(value_) || std::holds_alternative<LongText>(value_);
   }

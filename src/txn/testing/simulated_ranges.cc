@@ -34,7 +34,8 @@ SimulatedRanges::SimulatedRanges(std::uint64_t seed, Workload workload)
     : random_(seed),
       nodes_(3),
       hands_over_locks_(seed % 2 == 0),
-      all_lock_(workload == Workload::kLocking) {
+      all_lock_(workload == Workload::kLocking),
+      streams_(workload == Workload::kStreaming) {
   calm_ = random_.Chance(0.2) || all_lock_;
   const std::array levels = {Isolation::kSerializable, Isolation::kSerializable,
                              Isolation::kSnapshot, Isolation::kReadCommitted};
@@ -97,7 +98,8 @@ void SimulatedRanges::Serve(Shard& shard, Request request, std::int64_t until, A
       return Propose(shard, std::move(*decision), std::move(request), until, std::move(answer));
     case ranges::Gate::Decision::Do::kWait:
       if (decision->reply.keys().empty() || now_us_ < until) {
-        if (request.has_read() && !decision->reply.keys().empty()) {
+        const bool streamed = decision->reply.blocker().streams();
+        if (request.has_read() && !decision->reply.keys().empty() && !streamed) {
           request.mutable_read()->set_seen(0);
         }
         const bool first = shard.wakes_us <= now_us_ || until < shard.wakes_us;
@@ -269,6 +271,7 @@ void SimulatedRanges::Tell(Running& running, check::Operation::Outcome outcome) 
   using enum check::Operation::Outcome;
   committed_ += outcome == kOk;
   restarted_ += outcome == kFailed;
+  streamed_ += outcome == kOk && running.transaction.streams();
   running.record.outcome = outcome;
   running.record.return_ns = outcome == kUnknown ? check::kNever : now_us_ * 1000;
   history_.push_back(running.record);
@@ -320,6 +323,22 @@ void SimulatedRanges::DoNext(Running& running) {
   running.asked_mode = mode;
   const std::array all = {IfLocked::kWait, IfLocked::kWait, IfLocked::kFail, IfLocked::kSkip};
   COT_ASSERT(transaction.Lock({step.key}, mode, all[random_.Below(all.size())]).has_value());
+}
+
+bool SimulatedRanges::DoLarge(Running& running) {
+  if (!streams_) return false;
+  Transaction& transaction = running.transaction;
+  Span span;
+  if (!calm_ && random_.Chance(0.02)) {
+    span.set_begin(KeyAt(random_.Below(kKeys)));
+    span.set_end(KeyAt(kKeys));
+    transaction.LockSpan(span, random_.Chance(0.5) ? IfLocked::kFail : IfLocked::kSkip);
+    return true;
+  }
+  if (transaction.writes().empty() || random_.Chance(0.5)) return false;
+  if (random_.Chance(0.3)) span.set_begin(KeyAt(random_.Below(kKeys)));
+  transaction.Flush(span, Tick(running.node));
+  return true;
 }
 
 /// So that nobody is faster.
@@ -402,6 +421,7 @@ void SimulatedRanges::Go(const RunningPtr& running) {
     const Doing done = std::exchange(running->doing, Doing::kNothing);
     if (done == Doing::kReading) TakePage(*running);
     if (done == Doing::kLocking) TakeLocked(*running);
+    if (DoLarge(*running)) continue;
     if (running->step == running->record.steps.size()) {
       for (HeldLock& lock : running->locks) lock.until_us = now_us_;
       GoesInSteps(*running) ? PrepareFirst(running) : transaction.Commit(Tick(running->node));

@@ -28,7 +28,8 @@ class SimulatedRanges {
 
   enum class Workload : std::uint8_t {
     kMixed,
-    kLocking,  ///< every step locks, and leaders and borders change, but nothing else goes wrong
+    kLocking,    ///< every step locks, and leaders and borders change, but nothing else goes wrong
+    kStreaming,  ///< as kMixed, and transactions flush their writes early and lock spans
   };
   explicit SimulatedRanges(std::uint64_t seed, Workload workload = Workload::kMixed);
   /// Runs clients for so long, then reads everything once more. What is wrong with what they saw;
@@ -36,6 +37,7 @@ class SimulatedRanges {
   std::string Run(std::int64_t ms);
   std::size_t committed() const { return committed_; }
   std::size_t prepared() const { return prepared_; }  ///< and decided later
+  std::size_t streamed() const { return streamed_; }  ///< and committed
   std::size_t restarted() const { return restarted_; }
   std::size_t splits() const { return splits_; }
   std::size_t merges() const { return merges_; }
@@ -161,6 +163,8 @@ class SimulatedRanges {
   /// Plans what a client wants to do.
   check::ListTransaction Planned(std::size_t client);
   void DoNext(Running& running);
+  /// Sometimes flushes or locks a span instead of the next step. False: it has done neither.
+  bool DoLarge(Running& running);
   bool MustLock(const check::ListTransaction::Step& step) const;
   void ReadNext(Running& running);
   void SettleLater(const RunningPtr& running);
@@ -201,8 +205,9 @@ class SimulatedRanges {
   std::vector<HeldLock> committed_locks_;
   const bool hands_over_locks_;  // at splits; a cluster before version 10 does not
   const bool all_lock_;
+  const bool streams_;
   std::int64_t next_element_ = 1;
-  std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0;
+  std::size_t committed_ = 0, restarted_ = 0, prepared_ = 0, streamed_ = 0;
   std::vector<std::weak_ptr<Running>> parts_;
   bool borders_change_ = false;
   bool changing_ = false;  // a split or a merge is under way

@@ -43,7 +43,8 @@ SimulatedRanges::RunningPtr SimulatedRanges::NewPart(std::size_t node, Id id) {
 
 bool SimulatedRanges::GoesInSteps(const Running& running) {
   return !calm_ && options_.isolation != Isolation::kSerializable &&
-         !running.transaction.writes().empty() && random_.Chance(0.2);
+         !running.transaction.streams() && !running.transaction.writes().empty() &&
+         random_.Chance(0.2);
 }
 
 void SimulatedRanges::PrepareFirst(const RunningPtr& running) {

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstddef>
+
+#include "node/kind/ranges.h"
+
+namespace coterie::node {
+
+/// What an OpenTransaction offers for work on whole tables (txn/README.md, "Large transactions").
+/// Errors are those of RangeTransaction.
+class LargeTransaction {
+ public:
+  virtual ~LargeTransaction() = default;
+
+  /// Whether the cluster's active version allows it. Nothing else here may be called otherwise.
+  virtual bool IsAvailable() const = 0;
+  /// Whether it is time to Flush: the buffered writes are near a limit, or exceed `bytes_max`.
+  /// While a savepoint exists only the limits count.
+  virtual bool IsFull(std::size_t bytes_max) const = 0;
+  /// Sends the buffered writes within `span` to their shards, where they stay invisible to others
+  /// until the commit. Afterwards the transaction cannot be prepared, or rolled back to a savepoint
+  /// that exists now.
+  virtual runtime::Task<Status> Flush(txn::Span span) = 0;
+  /// Whether it has flushed something.
+  virtual bool streams() const = 0;
+  /// Whether there is a savepoint that it can be rolled back to.
+  virtual bool has_savepoint() const = 0;
+  virtual bool CanRollBackTo(RangeTransaction::Savepoint savepoint) const = 0;
+
+  /// Keeps new writers out of `span` until the transaction ends, so that it can read all of the
+  /// span and still commit. False: earlier writers are still there, and it should ask again, unless
+  /// it `ignores_writers`. The lock can be lost unnoticed, so isolation must not depend on it.
+  virtual runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) = 0;
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,65 @@
+#include "sql/define/span_lock.h"
+
+#include <algorithm>
+#include <set>
+
+#include "runtime/executor.h"
+
+namespace coterie::sql {
+
+namespace {
+
+// One client may have both connections, so ALTER TABLE does not wait for ever.
+constexpr Duration kWritersPatience = 5s;
+constexpr Duration kWritersPause = 5ms;
+
+/// Whether a new column has a value of its own in each row.
+bool FillsColumn(const TableChange& change) {
+  for (int i = change.old.columns_size(); i < change.now.columns_size(); ++i) {
+    const catalog::Column& column = change.now.columns(i);
+    if (column.sequence() != 0 || (!column.default_text().empty() && column.missing().empty()))
+      return true;
+  }
+  return false;
+}
+
+std::set<std::uint32_t> StoragesReadBy(const TableChange& change, const Catalog& catalog) {
+  if (!change.rebuilds && !change.verifies && !FillsColumn(change)) return {};
+  std::set<std::uint32_t> storages = {change.old.storage()};
+  if (!change.verifies) return storages;
+  for (const catalog::ForeignKey& key : change.now.foreign_keys()) {
+    const bool was_valid = std::ranges::any_of(change.old.foreign_keys(), [&](const auto& old) {
+      return old.oid() == key.oid() && !old.not_valid();
+    });
+    const TablePtr parent = catalog.Find(key.table());
+    if (parent != nullptr && !key.not_valid() && (change.rebuilds || !was_valid))
+      storages.insert(parent->stored.storage());
+  }
+  if (!change.rebuilds) return storages;
+  for (const auto& [oid, table] : catalog.tables()) {
+    const auto& keys = table->stored.foreign_keys();
+    if (std::ranges::count(keys, change.now.oid(), &catalog::ForeignKey::table) > 0)
+      storages.insert(table->stored.storage());
+  }
+  return storages;
+}
+
+}  // namespace
+
+runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change) {
+  if (work->isolation() != txn::Isolation::kSerializable) co_return SqlStatus();
+  runtime::World& world = session->database.world();
+  const Instant until = world.Now() + kWritersPatience;
+  for (const std::uint32_t storage : StoragesReadBy(change, *session->catalog)) {
+    if (storage == 0 || work->HasBegun(storage)) continue;
+    for (;;) {
+      COT_CO_ASSIGN(const bool alone, co_await work->LockStorage(storage, world.Now() >= until));
+      if (alone) break;
+      co_await runtime::Sleep(world.executor(), kWritersPause);
+      COT_CO_TRY(session->CheckRunning());
+    }
+  }
+  co_return SqlStatus();
+}
+
+}  // namespace coterie::sql

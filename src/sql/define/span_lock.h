@@ -1,0 +1,22 @@
+#pragma once
+
+#include "sql/catalog/catalog.h"
+#include "sql/run/session_state.h"
+#include "sql/run/work.h"
+
+namespace coterie::sql {
+
+/// ALTER TABLE's change of one table.
+struct TableChange {
+  const catalog::Relation& old;
+  const catalog::Relation& now;
+  bool rebuilds;  ///< it rewrites all rows
+  bool verifies;  ///< it checks or indexes them
+};
+
+/// Keeps new writers out of the tables whose rows the change reads, until the transaction ends, and
+/// waits up to 5 s for earlier writers. Otherwise any write to those tables would make the
+/// transaction fail. Errors: 57014, 40001.
+runtime::Task<SqlStatus> KeepWritersOut(SessionState* session, Work* work, TableChange change);
+
+}  // namespace coterie::sql

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "runtime/disk.h"
+#include "sql/run/execution.h"
+
+namespace coterie::sql {
+
+/// The session's work_mem, in bytes.
+std::size_t WorkMemory(const SessionState& session);
+
+/// Rows of one plan step that do not fit in memory, in any number of runs. Each run is read once,
+/// in the order in which it was written. The file is created with the first write and has no name,
+/// so nothing is left of it after a crash. Errors: 53100 (the disk is nearly full), 58030.
+class SpillFile {
+ public:
+  /// `execution` outlives it.
+  explicit SpillFile(Execution& execution) : x_(execution) {}
+
+  /// Whether a step that holds so many bytes of rows is to spill them.
+  bool IsDue(std::size_t bytes) { return bytes >= kBudgetMin && bytes >= Budget(); }
+
+  struct Run {
+    struct Block {
+      std::uint64_t offset;
+      std::size_t size;
+    };
+    std::deque<Block> blocks{};
+    std::string open{};          ///< rows that are in no block yet
+    std::size_t open_bytes = 0;  ///< the memory that they take once they are read
+    bool empty() const { return blocks.empty() && open.empty(); }
+  };
+  /// Buffers the row; await Write after each batch of them.
+  void Add(const Row& row, Run* run);
+  /// Writes what is buffered, if that is enough to be worth it.
+  runtime::Task<SqlStatus> Write();
+  /// Removes the next rows from the run; none: it is at its end.
+  runtime::Task<SqlResult<Batch>> Read(Run* run);
+
+  /// Which of kPartitions a key belongs to. Each `level` divides keys differently.
+  static std::size_t PartitionOf(std::string_view key, int level);
+  static constexpr std::size_t kPartitions = 64;
+
+ private:
+  static constexpr std::size_t kBudgetMin = 64u << 10;
+  std::size_t Budget();
+  runtime::Task<SqlStatus> WriteAll();
+
+  Execution& x_;
+  std::size_t budget_ = 0;  // 0: not looked up yet
+  std::unique_ptr<runtime::File> file_;
+  std::uint64_t size_ = 0;      // of the file
+  std::uint64_t reserved_ = 0;  // the disk was seen to have room for a file of this size
+  std::string buffer_;          // blocks that follow its end
+  std::size_t unread_ = 0;      // blocks
+};
+
+}  // namespace coterie::sql

@@ -1,0 +1,196 @@
+// A large transaction leaves its intents while it runs, and remembers only the spans that they are
+// in (README.md, "Large transactions").
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "txn/spans.h"
+#include "txn/transaction.h"
+
+namespace coterie::txn {
+
+namespace {
+constexpr std::size_t kFlushedSpansMax = 256;
+constexpr auto kNotLocked = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
+}  // namespace
+
+// -- flushing ----------------------------------------------------------------------------
+
+void Transaction::Flush(Span span, clock::HybridTime now) {
+  COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0 && (streams() || !placed_));
+  const auto first = writes_.all().lower_bound(span.begin());
+  if (first == writes_.all().end() || (!span.end().empty() && first->first >= span.end())) return;
+  if (!streams()) {
+    // All its intents must name the same record and the same time, or it could be dead for some.
+    owner_.set_anchor(first->first);
+    owner_.set_alive(now.value);
+    owner_.set_streams(true);
+    placed_ = true;
+  }
+  lock_undo_.clear();
+  std::ranges::fill(lock_marks_, std::size_t{0});
+  BeginFlush(std::move(span), Stage::kOpen);
+}
+
+void Transaction::BeginFlush(Span span, Stage next) {
+  stage_ = Stage::kFlushing;
+  next_ = next;
+  flushing_ = std::move(span);
+  ++flushes_;
+  FlushSome();
+}
+
+void Transaction::FlushSome() {
+  const Writes::Map& all = writes_.all();
+  auto at = all.lower_bound(flushing_.begin());
+  const auto is_before = [&](std::string_view end) {
+    return at != all.end() && (end.empty() || at->first < end);
+  };
+  while (needed_ < options_.sizes.pieces && is_before(flushing_.end())) {
+    const std::string end(FirstEnd(routes_.EndOf(at->first), flushing_.end()));
+    Job job{.shard = routes_.ShardOf(at->first)};
+    Write& write = *job.request.mutable_write();
+    *write.mutable_owner() = owner_;
+    write.set_at(std::max(at_, floor_));
+    write.set_may_move(true);
+    write.set_sequence(flushes_);
+    const auto first = at;
+    for (std::size_t keys = 0, bytes = 0;
+         is_before(end) && keys < options_.sizes.piece_keys && bytes < options_.sizes.piece_bytes;
+         ++at, ++keys) {
+      bytes += at->first.size() + at->second.bytes.size();
+      AddMutation(*at, write);
+      locked_.erase(at->first);
+      ++flushed_keys_;
+    }
+    Span& span = flushed_.emplace_back();
+    span.set_begin(first->first);
+    span.set_end(write.mutations().rbegin()->key() + '\0');
+    at = writes_.Drop(first, at);
+    Need(std::move(job));
+  }
+  if (flushed_.size() > kFlushedSpansMax) Coalesce(flushed_, kFlushedSpansMax / 2);
+  if (needed_ > 0) return;
+  if (next_ == Stage::kSealing) return Seal();
+  stage_ = Stage::kOpen;
+}
+
+/// The intents keep others out from now on, so the locks on their keys are given back.
+void Transaction::OnFlushed(const Job& job, const Reply& reply) {
+  commit_at_ = std::max(commit_at_, reply.at());
+  const auto& locked = job.request.write().locked();
+  if (locked.empty()) {
+    --needed_;
+    return FlushSome();
+  }
+  Job next{.shard = job.shard};
+  Unlock& unlock = *next.request.mutable_unlock();
+  *unlock.mutable_id() = id_;
+  for (const Item& item : locked) {
+    Unlock::Kept& kept = *unlock.add_kept();
+    kept.set_key(item.key());
+    kept.set_mode(kNotLocked);
+  }
+  Send(std::move(next));
+}
+
+// -- committing --------------------------------------------------------------------------
+
+void Transaction::Seal() {
+  stage_ = Stage::kSealing;
+  Job job{.shard = routes_.ShardOf(owner_.anchor())};
+  *job.request.mutable_beat()->mutable_owner() = owner_;
+  job.request.mutable_beat()->set_seals(true);
+  Need(std::move(job));
+}
+
+/// The clocks of all its shards pass the commit time before it is committed. So a reader that
+/// begins after the commit sees it, without having to allow for how old the intents were.
+void Transaction::OnSealed(const Reply& reply) {
+  --needed_;
+  commit_at_ = std::max({commit_at_, at_, floor_, reply.at()});
+  Coalesce(flushed_, options_.sizes.pieces);
+  for (const Span& span : flushed_) LookAgain(span, commit_at_, commit_at_, Refresh::ADVANCE);
+}
+
+void Transaction::OnAdvanced() {
+  if (IsLast()) MoveTo(commit_at_, Stage::kChecking);
+}
+
+// -- ending ------------------------------------------------------------------------------
+
+void Transaction::EndStream() {
+  (void)DropSome();
+  if (fate_ == Fate::kCommitted) {
+    unsettled_ = true;
+    return;
+  }
+  // Those who meet an intent need not wait until it is swept.
+  Job end{.shard = routes_.ShardOf(owner_.anchor())};
+  *end.request.mutable_push()->mutable_owner() = owner_;
+  end.request.mutable_push()->set_abort(true);
+  Send(std::move(end));
+  Coalesce(flushed_, options_.sizes.pieces);
+  SweepSome();
+}
+
+/// Asks the shards where its intents are, page by page, and resolves each page.
+void Transaction::SweepSome() {
+  while (needed_ < options_.sizes.pieces && !flushed_.empty()) {
+    Span& rest = flushed_.back();
+    Job job{.shard = routes_.ShardOf(rest.begin())};
+    Refresh& list = *job.request.mutable_refresh();
+    *list.mutable_id() = id_;
+    list.set_purpose(Refresh::LIST);
+    list.mutable_span()->set_begin(rest.begin());
+    list.mutable_span()->set_end(std::string(FirstEnd(rest.end(), routes_.EndOf(rest.begin()))));
+    rest.set_begin(list.span().end());
+    if (rest.begin() == rest.end()) flushed_.pop_back();
+    Need(std::move(job));
+  }
+}
+
+void Transaction::OnListed(Job job, const Reply& reply) {
+  Job resolve{.shard = job.shard};
+  if (!reply.next().empty()) {
+    job.request.mutable_refresh()->mutable_span()->set_begin(reply.next());
+    resolve.then = std::make_unique<Job>(std::move(job));
+  }
+  if (reply.keys().empty()) return OnResolved(std::move(resolve));
+  Resolve& what = *resolve.request.mutable_resolve();
+  *what.mutable_id() = id_;
+  what.set_committed(fate_ == Fate::kCommitted);
+  what.set_at(commit_at_);
+  *what.mutable_keys() = reply.keys();
+  Send(std::move(resolve));
+}
+
+// -- others in the way -------------------------------------------------------------------
+
+/// `owner` streams, and commits at `earliest` or later. A reader of an earlier time ignores its
+/// intents. Others wait for it as for a lock, and so look for a deadlock.
+void Transaction::PassOrSearch(std::unique_ptr<Job> blocked, const Owner& owner,
+                               std::uint64_t earliest) {
+  Request& request = blocked->request;
+  if (request.has_read() && request.read().at() < earliest) {
+    *request.mutable_read()->add_passed() = owner.id();
+    blocked->blocker.reset();
+    return Send(std::move(*blocked));
+  }
+  if (request.has_refresh() && request.refresh().upto() < earliest) {
+    *request.mutable_refresh()->add_passed() = owner.id();
+    blocked->blocker.reset();
+    return Send(std::move(*blocked));
+  }
+  if (request.has_lock() && request.lock().if_locked() != txn::Lock::WAIT) {
+    return WaitOn(std::move(blocked), owner.id());
+  }
+  request.set_patient(true);
+  auto search = std::make_unique<Search>();
+  search->found.push_back(owner);
+  search->by.push_back(0);
+  AskOn(std::move(*blocked), std::move(search));
+}
+
+}  // namespace coterie::txn

@@ -1,0 +1,201 @@
+#!/usr/bin/env python3
+"""Transactions that stream their writes, statements that spill to disk, and ALTER TABLE beside writers.
+
+A small work_mem makes small data large."""
+
+import contextlib
+import io
+import os
+import random
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import psycopg2
+
+from demo_cluster import claim, main, run, wait_for
+from e2e_sql import SqlCluster
+
+ROWS = 4000  # several times what 64 kB hold
+
+
+class Client:
+    def __init__(self, demo, node, work_mem="64kB"):
+        self.connection = demo.connect(node)
+        self.connection.autocommit = True
+        self(f"SET work_mem = '{work_mem}'")
+
+    def __call__(self, text):
+        """The rows, or else the command tag, or else the SQLSTATE."""
+        with self.connection.cursor() as cursor:
+            try:
+                cursor.execute(text)
+            except psycopg2.Error as error:
+                return error.pgcode
+            return cursor.fetchall() if cursor.description else cursor.statusmessage
+
+    def expect(self, text, wanted):
+        got = self(text)
+        claim(got == wanted, f"{text} gives {wanted}", got)
+
+    def copy(self, table, rows):
+        text = "".join("\t".join(map(str, row)) + "\n" for row in rows)
+        self.connection.cursor().copy_expert(f"COPY {table} FROM STDIN", io.StringIO(text))
+
+
+def new_table(client, name):
+    client.expect(f"CREATE TABLE {name} (id int PRIMARY KEY, n int, code text UNIQUE)", "CREATE TABLE")
+    client.copy(name, ((n, 0, f"c{n}") for n in range(1, ROWS + 1)))
+
+
+@contextlib.contextmanager
+def repeated(*works):
+    """Calls each again and again in a thread of its own, until the block ends."""
+    stop = threading.Event()
+
+    def loop(work):
+        while not stop.wait(0.005):
+            work()
+    with ThreadPoolExecutor(len(works)) as pool:
+        running = [pool.submit(loop, work) for work in works]
+        try:
+            yield
+        finally:
+            stop.set()
+        for one in running:
+            one.result()
+
+
+def streamed_writes_are_isolated(demo):
+    a, b = Client(demo, "n1"), Client(demo, "n2")
+    new_table(a, "t")
+    a("BEGIN")
+    a.expect("UPDATE t SET n = n + 1", f"UPDATE {ROWS}")
+    a.expect("UPDATE t SET n = n + 1 WHERE id % 2 = 0", f"UPDATE {ROWS // 2}")
+    a.expect("DELETE FROM t WHERE id <= 1000", "DELETE 1000")
+    a.expect("SELECT count(*), sum(n) FROM t", [(3000, 4500)])
+    a.expect("SELECT id, n FROM t ORDER BY id DESC LIMIT 2", [(4000, 2), (3999, 1)])
+    a.expect("SELECT n FROM t WHERE code = 'c2000' FOR UPDATE", [(2,)])
+    b.expect("SELECT count(*), sum(n) FROM t", [(ROWS, 0)])
+    b.expect("SELECT n FROM t WHERE code = 'c1'", [(0,)])
+    b.expect("SELECT n FROM t WHERE id = 1001 FOR UPDATE NOWAIT", "55P03")
+    with ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(b, "UPDATE t SET n = n + 10 WHERE id = 1001 RETURNING n")
+        a.expect("COMMIT", "COMMIT")
+        claim(waiter.result() == [(11,)], "a writer waits for the commit, and sees it", waiter.result())
+    b.expect("SELECT count(*), sum(n) FROM t", [(3000, 4510)])
+
+
+def streamed_writes_are_atomic(demo):
+    a, b = Client(demo, "n1"), Client(demo, "n3")
+    new_table(a, "u")
+    a.expect("INSERT INTO u SELECT 5000 + g, 0, 'd' || g % 3000 FROM generate_series(0, 3000) g", "23505")
+    a.expect("UPDATE u SET n = 1 / (id - 3900)", "22012")
+    for end, answer in (("ROLLBACK", "ROLLBACK"), ("PREPARE TRANSACTION 'large'", "54000")):
+        a("BEGIN")
+        a.expect("UPDATE u SET n = 7", f"UPDATE {ROWS}")
+        a.expect(end, answer)
+        a("ROLLBACK")
+    b.expect("SELECT count(*), sum(n) FROM u", [(ROWS, 0)])
+    a("BEGIN")
+    a.expect("UPDATE u SET n = 1", f"UPDATE {ROWS}")
+    a.expect("SAVEPOINT s; UPDATE u SET n = 2; ROLLBACK TO s; RELEASE s; SELECT sum(n) FROM u", [(ROWS,)])
+    a.expect("COMMIT", "COMMIT")
+    a.expect("INSERT INTO u SELECT id + 10000, n, code || 'x' FROM u", f"INSERT 0 {ROWS}")
+    a.expect("UPDATE u SET id = id + 100000", f"UPDATE {2 * ROWS}")
+    b.expect("SELECT count(*), sum(n), min(id), max(id) FROM u", [(2 * ROWS, 2 * ROWS, 100_001, 110_000 + ROWS)])
+
+
+def no_update_is_lost(demo):
+    """After its first flush a transaction locks rows only as it changes them."""
+    a, b, c = Client(demo, "n1"), Client(demo, "n2"), Client(demo, "n3")
+    new_table(a, "v")
+    a("CREATE TABLE filler (id int)")
+    done = []
+
+    def write():
+        done.append(b(f"UPDATE v SET n = n + 1 WHERE id = {random.randint(ROWS // 2, ROWS)}"))
+
+    def read():
+        got = c("SELECT count(*) FROM v WHERE n >= 1000000")
+        if got not in ([(0,)], [(ROWS,)]):
+            claim(False, "a reader sees all of the update or nothing", got)
+    with repeated(write, read):
+        a("BEGIN; INSERT INTO filler SELECT generate_series(1, 6000)")
+        a.expect("UPDATE v SET n = n + 1000000", f"UPDATE {ROWS}")
+        a.expect("COMMIT", "COMMIT")
+    claim(set(done) == {"UPDATE 1"}, "the other writer succeeds", set(done))
+    a.expect("SELECT sum(n) FROM v", [(ROWS * 1_000_000 + len(done),)])
+
+
+def statements_spill(demo):
+    small, large = Client(demo, "n1"), Client(demo, "n1", "256MB")
+    large("""CREATE TABLE w AS SELECT g AS id, nullif(g * 7919 % 1500, 5) AS k, md5(g::text) AS s, g / 3.0 AS d, g::float8 / 7 AS f,
+             g % 2 = 0 AS b, g * interval '1 day -1 second' AS i, ARRAY[[g, NULL], [-g, 1]] AS a FROM generate_series(1, 3000) g""")
+    for ordered, text in (
+            (True, "SELECT *, row_to_json(w)::text FROM w ORDER BY k DESC, s"),
+            (True, "SELECT row_to_json(r)::text FROM (SELECT w AS r FROM w ORDER BY s OFFSET 0) q"),
+            (False, "SELECT k, count(*), sum(id), min(id) FROM w GROUP BY k"),
+            (False, "SELECT k + 1, count(DISTINCT b), sum(d) FILTER (WHERE b), array_agg(s ORDER BY id)::text FROM w GROUP BY k + 1"),
+            (False, "SELECT k, b, grouping(k, b), count(*) FROM w GROUP BY CUBE (k, b)"),
+            (False, "SELECT x.id, y.s FROM w x JOIN w y ON x.k = y.k + 700"),
+            (False, "SELECT x.id, y.s FROM w x FULL JOIN w y ON x.k = y.k + 700 AND x.id < y.id"),
+            (False, "SELECT id, rank() OVER (PARTITION BY k % 100 ORDER BY s) FROM w")):
+        got, wanted = small(text), large(text)
+        same = got == wanted if ordered else sorted(map(repr, got)) == sorted(map(repr, wanted))
+        claim(len(wanted) > 1000 and same, f"{text} is the same on disk as in memory", str(got)[:300])
+    pid = next(node["pid"] for node in demo.coterie_state()["nodes"] if node["name"] == "n1")
+
+    def spill_files():
+        with contextlib.suppress(FileNotFoundError):
+            return [name for name in map(os.readlink, Path(f"/proc/{pid}/fd").iterdir()) if "/spill-" in name]
+        return spill_files()
+    small("BEGIN; DECLARE c CURSOR FOR SELECT * FROM w ORDER BY s; FETCH c")
+    claim([name.endswith("(deleted)") for name in spill_files()] == [True], "a sort has one file, without a name", spill_files())
+    small("COMMIT")
+    wait_for("the file is closed", lambda: not spill_files())
+
+
+def alter_table_finishes_beside_writers(demo):
+    a, b, c = Client(demo, "n1", "256MB"), Client(demo, "n2"), Client(demo, "n3")
+    new_table(a, "x")
+    a("CREATE TABLE parent (id int PRIMARY KEY, n int); INSERT INTO parent VALUES (1, 0); ALTER TABLE x ADD p int DEFAULT 1")
+    alone, in_blocks = [], []
+
+    def write_alone():
+        alone.append(b(f"UPDATE x SET n = n + 1 WHERE id = {random.randint(1, ROWS)}"))
+
+    def write_in_block():
+        update = c(f"BEGIN; UPDATE x SET n = n + 1 WHERE id = {random.randint(1, ROWS)}")
+        in_blocks.append((update, c("COMMIT")))
+    with repeated(write_alone, write_in_block):
+        for change in ("ALTER n SET NOT NULL", "ADD CHECK (n >= 0)", "ALTER n TYPE bigint", "ADD FOREIGN KEY (p) REFERENCES parent"):
+            a.expect(f"ALTER TABLE x {change}", "ALTER TABLE")
+    claim(set(alone) <= {"UPDATE 1", "40001"} and "UPDATE 1" in alone, "single statements find their rows", set(alone))
+    a.expect("SELECT sum(n) FROM x", [(alone.count("UPDATE 1") + in_blocks.count(("UPDATE 1", "COMMIT")),)])
+
+
+def a_dead_coordinator_leaves_nothing(demo):
+    a, b = Client(demo, "n1"), Client(demo, "n2")
+    new_table(b, "y")
+    a("BEGIN")
+    a.expect("UPDATE y SET n = 1", f"UPDATE {ROWS}")
+    claim(demo.coterie("fault", "kill", "n1").code == 0, "its node is killed")
+    b.expect("SELECT sum(n) FROM y", [(0,)])
+    b.expect("UPDATE y SET n = n + 2", f"UPDATE {ROWS}")
+    b.expect("SELECT sum(n) FROM y", [(2 * ROWS,)])
+
+
+def all_of_it():
+    with SqlCluster() as demo:
+        wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
+        claim(demo.coterie("shard", "limit", "postgres", "--split-bytes", "1MiB").code == 0, "shards split early")
+        for case in (streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost, statements_spill,
+                     alter_table_finishes_beside_writers, a_dead_coordinator_leaves_nothing):
+            if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
+                case(demo)
+
+
+if __name__ == "__main__":
+    main(all_of_it)
