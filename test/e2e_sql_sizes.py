@@ -7,7 +7,6 @@ import contextlib
 import io
 import os
 import random
-import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,6 +17,18 @@ from demo_cluster import claim, main, run, wait_for
 from e2e_sql import SqlCluster
 
 ROWS = 4000  # several times what 64 kB hold
+
+
+class SplittingCluster(SqlCluster):
+    def __enter__(self):
+        super().__enter__()
+        try:
+            wait_for("a node serves SQL", lambda: run("psql", "-X", *self.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
+            claim(self.coterie("shard", "limit", "postgres", "--split-bytes", "1MiB").code == 0, "shards split early")
+        except BaseException:
+            self.__exit__(None, None, None)
+            raise
+        return self
 
 
 class Client:
@@ -176,6 +187,22 @@ def alter_table_finishes_beside_writers(demo):
     a.expect("SELECT sum(n) FROM x", [(alone.count("UPDATE 1") + in_blocks.count(("UPDATE 1", "COMMIT")),)])
 
 
+def large_rows_are_stored_and_restored(demo):
+    a, b = Client(demo, "n1", "256MB"), Client(demo, "n2")
+    a.expect("CREATE TABLE document AS SELECT 1 AS id, repeat('a', 3000000) AS body", "SELECT 1")
+    a.expect("INSERT INTO document VALUES (2, repeat('b', 3000000))", "INSERT 0 1")
+    a.expect("INSERT INTO document VALUES (3, repeat('c', 3 << 20))", "54000")
+    b.expect("UPDATE document SET body = body || id", "UPDATE 2")
+    lengths = "SELECT length(body), right(body, 2) FROM document ORDER BY id"
+    b.expect(lengths, [(3_000_001, "a1"), (3_000_001, "b2")])
+    for words in (("create", demo.path / "backup", "--keyspace", "postgres"),
+                  ("restore", demo.path / "backup", "--keyspace", "postgres", "--as", "restored")):
+        done = demo.coterie("backup", *words)
+        claim(done.code == 0, f"backup {words[0]}", done)
+    shown = run("psql", "-XAt", *demo.at("n3"), "-c", lengths, "restored")
+    claim(shown.out.split() == ["3000001|a1", "3000001|b2"], "the rows are restored", shown)
+
+
 def a_dead_coordinator_leaves_nothing(demo):
     a, b = Client(demo, "n1"), Client(demo, "n2")
     new_table(b, "y")
@@ -187,15 +214,6 @@ def a_dead_coordinator_leaves_nothing(demo):
     b.expect("SELECT sum(n) FROM y", [(2 * ROWS,)])
 
 
-def all_of_it():
-    with SqlCluster() as demo:
-        wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
-        claim(demo.coterie("shard", "limit", "postgres", "--split-bytes", "1MiB").code == 0, "shards split early")
-        for case in (streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost, statements_spill,
-                     alter_table_finishes_beside_writers, a_dead_coordinator_leaves_nothing):
-            if case.__name__ in sys.argv[2:] or not sys.argv[2:]:
-                case(demo)
-
-
 if __name__ == "__main__":
-    main(all_of_it)
+    main(large_rows_are_stored_and_restored, streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost,
+         statements_spill, alter_table_finishes_beside_writers, a_dead_coordinator_leaves_nothing, cluster=SplittingCluster())

@@ -15,7 +15,7 @@ from demo_cluster import claim, main, run, wait_for
 from e2e_sql import SqlCluster
 from e2e_sql_sizes import Client, repeated
 
-ROWS = int(sys.argv[2]) if len(sys.argv) > 2 else 1_000_000
+ROWS = int(sys.argv.pop(2)) if len(sys.argv) > 2 else 1_000_000
 MEMORY_MIB = 512
 
 

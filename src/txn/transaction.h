@@ -92,6 +92,7 @@ class Transaction {
   /// Errors: as Writes::Set; kInvalidArgument: it reads the past.
   Status Put(std::string key, std::string value);
   Status Remove(std::string key);
+  void AllowLargeValues() { writes_.AllowLargeValues(); }
   const Writes& writes() const { return writes_; }
   /// Savepoints, as Writes has them.
   std::uint64_t Mark();

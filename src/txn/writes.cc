@@ -14,9 +14,12 @@ namespace coterie::txn {
 Status Writes::Set(std::string key, Value value) {
   if (key.empty()) return Fail(ErrorCode::kEmptyKey);
   const std::size_t size = key.size() + value.bytes.size();
-  if (size > kPairBytesMax) {
+  if (size > pair_bytes_max_) {
     return Fail(ErrorCode::kTooLarge,
-                fmt::format("a key and its value have at most {} bytes", kPairBytesMax));
+                fmt::format("a key and its value have at most {} bytes", pair_bytes_max_));
+  }
+  if (key.size() > kPairBytesMax) {
+    return Fail(ErrorCode::kTooLarge, fmt::format("a key has at most {} bytes", kPairBytesMax));
   }
   const auto found = all_.lower_bound(key);
   const bool is_new = found == all_.end() || found->first != key;

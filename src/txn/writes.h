@@ -15,6 +15,8 @@ namespace coterie::txn {
 inline constexpr std::size_t kMutationsMax = 1u << 18;       ///< keys that a transaction writes
 inline constexpr std::size_t kMutationBytesMax = 64u << 20;  ///< keys and values together
 inline constexpr std::size_t kPairBytesMax = 1u << 20;       ///< one key with its value
+/// The same after AllowLargeValues. A pair must fit in one entry of a log, which has 4 MiB.
+inline constexpr std::size_t kLargePairBytesMax = 3u << 20;
 
 /// What a transaction writes, kept until it commits, and the way back to what that was at its
 /// savepoints.
@@ -29,6 +31,7 @@ class Writes {
 
   /// Errors: kEmptyKey, kTooManyOperations, kTooLarge.
   Status Set(std::string key, Value value);
+  void AllowLargeValues() { pair_bytes_max_ = kLargePairBytesMax; }
   const Map& all() const { return all_; }
   bool empty() const { return all_.empty(); }
   /// Of keys and values, and of what is kept for savepoints.
@@ -61,6 +64,7 @@ class Writes {
   }
 
   Map all_;
+  std::size_t pair_bytes_max_ = kPairBytesMax;
   std::size_t bytes_ = 0;
   std::vector<std::size_t> marks_;  // how many writes had been noted then
   std::deque<Undo> undo_;           // since the first savepoint

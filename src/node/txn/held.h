@@ -11,7 +11,7 @@
 namespace coterie::node {
 
 /// A session in somebody's hands: what it leaves behind is ended once those let go of it.
-class Held final : public OpenTransaction, public LargeTransaction {
+class Held final : public OpenTransaction, public LargeTransaction, public LargeValues {
  public:
   Held(Transactions& owner, std::shared_ptr<Session> session)
       : owner_(owner), session_(std::move(session)) {}
@@ -59,6 +59,9 @@ class Held final : public OpenTransaction, public LargeTransaction {
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
+
+  // LargeValues
+  void AllowLargeValues() override { session_->AllowLargeValues(); }
 
   // LargeTransaction
   bool IsAvailable() const override { return session_->AllStream(); }

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "node/kind/large_values.h"
 #include "node/kind/range_comparison.h"
 #include "node/txn/transactions.h"
 #include "runtime/sync.h"
@@ -14,7 +15,7 @@
 namespace coterie::node {
 
 /// One try of a transaction: its core, and the calls that it has under way.
-class Session final : public RangeTransaction, public RangeComparison {
+class Session final : public RangeTransaction, public RangeComparison, public LargeValues {
  public:
   Session(Transactions& owner, std::string keyspace, const txn::Id& id,
           std::shared_ptr<const txn::Routes> routes, txn::Options options, Instant deadline);
@@ -39,6 +40,11 @@ class Session final : public RangeTransaction, public RangeComparison {
   runtime::Task<Status> RollBackTo(Savepoint savepoint) override;
   void Release(Savepoint savepoint) override {
     if (Usable()) core_.Release(savepoint);
+  }
+
+  // LargeValues
+  void AllowLargeValues() override {
+    if (AllStream()) core_.AllowLargeValues();
   }
 
   // RangeComparison

@@ -88,7 +88,8 @@ class LockCursor final : public Cursor {
       : plan_(plan), x_(x), frame_(frame), inner_(plan.inner->Open(x, frame)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    const bool locks = !plan_.words.empty() || x_.work.locks_writes();
+    // Rows that were found before the transaction stopped locking still have to come.
+    const bool locks = !plan_.words.empty() || x_.work.locks_writes() || at_ < found_.size();
     if (!locks || COT_SQL_MUTANT(kNoRowLocks)) co_return co_await inner_->Next(want);
     if (!std::exchange(begun_, true)) COT_CO_TRY(co_await LockKey());
     for (;;) {

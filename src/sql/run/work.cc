@@ -6,6 +6,7 @@
 
 #include "base/more_errors.h"
 #include "base/prefix_end.h"
+#include "node/kind/large_values.h"
 #include "node/kind/two_steps.h"
 
 #include "sql/catalog/layout.h"
@@ -26,6 +27,7 @@ constexpr Duration kLongLockWait = 100ms;
 using Portion = std::map<std::string, std::optional<std::string>>;
 
 Task<Status> WriteAll(RangeTransaction* transaction, std::shared_ptr<const Portion> portion) {
+  node::AllowLargeValues(transaction);
   for (const auto& [key, value] : *portion) {
     COT_CO_TRY(value ? transaction->Put(key, *value) : transaction->Remove(key));
   }
@@ -59,6 +61,7 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     }
     if (!begun) return std::unexpected(ErrorOf(begun.error()));
     transaction_ = std::move(*begun);
+    node::AllowLargeValues(transaction_.get());
     large_ = dynamic_cast<node::LargeTransaction*>(transaction_.get());
     if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }
