@@ -33,6 +33,7 @@ std::string SaslPrep(std::string_view password) {
       usprep_openByType(USPREP_RFC4013_SASLPREP, &status));
   std::int32_t length = 0;
   std::u16string wide(password.size(), u'\0');
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): the length is passed too
   u_strFromUTF8(wide.data(), LengthOf(wide), &length, password.data(), LengthOf(password), &status);
   std::u16string prepared(wide.size() * kExpansionMax, u'\0');
   length = usprep_prepare(profile.getAlias(), wide.data(), length, prepared.data(),

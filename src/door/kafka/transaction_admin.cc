@@ -94,6 +94,7 @@ Task<ListTransactionsResponse> Handle(Call* call, ListTransactionsRequest reques
   const auto rows = co_await call->door.streams.Groups(deadline);
   const std::int64_t now_ms = call->door.world.DateNow().latest_ns / 1'000'000;
   bool failed = !rows;
+  // NOLINTNEXTLINE(cppcoreguidelines-avoid-capturing-lambda-coroutines): awaited in this scope
   const auto list = [&](std::size_t i) -> Task<void> {
     const auto id = TransactionOf((*rows)[i]);
     if (!id || failed || !call->May(access::kWrite, *id)) co_return;
@@ -123,6 +124,7 @@ Task<DescribeTransactionsResponse> Handle(Call* call, DescribeTransactionsReques
   DescribeTransactionsResponse response;
   response.transaction_states.resize(request.transactional_ids.size());
   const Instant deadline = call->Until();
+  // NOLINTNEXTLINE(cppcoreguidelines-avoid-capturing-lambda-coroutines): awaited in this scope
   const auto describe = [&](std::size_t i) -> Task<void> {
     auto& result = response.transaction_states[i];
     const std::string& id = result.transactional_id = request.transactional_ids[i];

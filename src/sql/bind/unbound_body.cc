@@ -22,10 +22,10 @@ SqlResult<Datum> RaiseMissing(std::span<const Datum> arguments, Execution&) {
 
 SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError error,
                                 const SessionState& session) {
-  static const SessionFunction kRaise = {.name = "raise",
-                                         .arguments = {type_oid::kInt4, type_oid::kText},
-                                         .result = type_oid::kVoid,
-                                         .call = RaiseMissing};
+  static const SessionFunction raise_missing = {.name = "raise",
+                                                .arguments = {type_oid::kInt4, type_oid::kText},
+                                                .result = type_oid::kVoid,
+                                                .call = RaiseMissing};
   const auto* const state = std::ranges::find(kMissingStates, error.state);
   if (state == std::end(kMissingStates) || session.settings.IsOn("check_function_bodies"))
     return std::unexpected(std::move(error));
@@ -40,7 +40,7 @@ SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError erro
     row.push_back(Expr::Make(Expr::Kind::kSession, type,
                              {Expr::Constant(type_oid::kInt4, Datum(position)),
                               Expr::Constant(type_oid::kText, Datum(error.message))}));
-    row.back()->session = &kRaise;
+    row.back()->session = &raise_missing;
     out.columns.push_back({.name = function.name(), .type = type});
   }
   out.plan = std::move(values);

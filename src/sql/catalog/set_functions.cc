@@ -66,6 +66,7 @@ COT_SQL(ExpandArray, "_pg_expandarray") {
   if (array.dimensions.size() > 1)
     return Refuse("0A000", "_pg_expandarray of a multidimensional array is not supported");
   std::vector<Row> rows;
+  rows.reserve(array.elements.size());
   for (const Datum& element : array.elements)
     rows.push_back({element, Integer(std::ssize(rows) + 1)});
   return RecordSet(ElementOf(types[0]), std::move(rows));

@@ -63,7 +63,7 @@ runtime::Task<SqlResult<Datum>> TimeBasedUuid(Row, Execution* x) {
 
 std::span<const SessionFunction> UuidOsspFunctions() {
   using namespace type_oid;
-  static const std::vector<SessionFunction> kAll = {
+  static const std::vector<SessionFunction> all = {
       {.name = "uuid_nil", .arguments = {}, .result = kUuid, .call = NilUuid},
       {.name = "uuid_ns_dns", .arguments = {}, .result = kUuid, .call = NamespaceUuid<0x10>},
       {.name = "uuid_ns_url", .arguments = {}, .result = kUuid, .call = NamespaceUuid<0x11>},
@@ -80,18 +80,18 @@ std::span<const SessionFunction> UuidOsspFunctions() {
        .result = kUuid,
        .call = NameBasedUuid<5>},
   };
-  return kAll;
+  return all;
 }
 
 }  // namespace
 
 std::span<const BuiltInExtension> BuiltInExtensions() {
-  static const BuiltInExtension kAll[] = {
+  static const BuiltInExtension all[] = {
       {"pgcrypto", "1.3", "cryptographic functions", "gen_random_uuid", {}},
       {"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)", "uuid_generate_v4",
        UuidOsspFunctions()},
   };
-  return kAll;
+  return all;
 }
 
 const SessionFunction* FindExtensionFunction(std::string_view name) {

@@ -39,9 +39,10 @@ std::unexpected<SqlError> RefuseBlock() {
 }
 
 SqlResult<DoBlock> ParseDoBlock(const PgQuery__DoStmt& s) {
-  static const RE2 kBlock(R"((?is)\s*begin\s(.*?;)\s*)"
-                          R"((?:exception\s+when\s([\w\s]+)\sthen\s+null\s*;\s*)?end\s*;?\s*)");
-  static const RE2 kCondition(R"(\s*(\w+)\s*(?:or\s|$))");
+  static const RE2 block_pattern(
+      R"((?is)\s*begin\s(.*?;)\s*)"
+      R"((?:exception\s+when\s([\w\s]+)\sthen\s+null\s*;\s*)?end\s*;?\s*)");
+  static const RE2 condition_pattern(R"(\s*(\w+)\s*(?:or\s|$))");
   std::string source;
   for (const Node* node : COT_NODES(&s, args)) {
     const std::string_view value = WordOf(node->def_elem->arg);
@@ -52,12 +53,12 @@ SqlResult<DoBlock> ParseDoBlock(const PgQuery__DoStmt& s) {
     }
   }
   std::string body, conditions;
-  if (!RE2::FullMatch(source, kBlock, &body, &conditions)) return RefuseBlock();
+  if (!RE2::FullMatch(source, block_pattern, &body, &conditions)) return RefuseBlock();
   DoBlock block;
   conditions = ToLower(conditions);
   for (re2::StringPiece rest(conditions); !rest.empty();) {
     std::string name;
-    if (!RE2::Consume(&rest, kCondition, &name)) return RefuseBlock();
+    if (!RE2::Consume(&rest, condition_pattern, &name)) return RefuseBlock();
     const auto* const known =
         std::ranges::find_if(kDoConditions, [&](const auto& one) { return one.first == name; });
     if (known == std::end(kDoConditions)) return RefuseBlock();
