@@ -4,18 +4,16 @@
 usage: tools/doc_cli.py [--binary PATH] [--write]
 Without --write it only compares, and fails on a difference."""
 
-import argparse
 import json
 import os
 import re
 import subprocess
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from itertools import groupby
-from pathlib import Path
 from typing import Any
 
-ROOT = Path(__file__).resolve().parent.parent
+from reference_page import generate
+
 CONNECTION = "Connection options"
 
 Command = dict[str, Any]
@@ -103,20 +101,6 @@ def page(binary: str) -> str:
     for command in root["commands"]:
         parts += sections(command, root, connection)
     return "\n".join(parts)
-
-
-def generate(name: str, make: Callable[[str], str]) -> None:
-    """Writes or checks docs/reference/NAME.md, as the command line asks."""
-    parser = argparse.ArgumentParser(description=f"Generates docs/reference/{name}.md.")
-    parser.add_argument("--binary", default=str(ROOT / "build/release/coterie"))
-    parser.add_argument("--write", action="store_true")
-    options = parser.parse_args()
-    path, text = ROOT / "docs/reference" / f"{name}.md", make(options.binary)
-    if options.write:
-        path.parent.mkdir(exist_ok=True)
-        path.write_text(text)
-    elif not path.exists() or path.read_text() != text:
-        sys.exit(f"{path.relative_to(ROOT)} is out of date; run tools/doc_{name}.py --write")
 
 
 if __name__ == "__main__":

@@ -4,13 +4,11 @@
 usage: tools/doc_errors.py --binary PATH [--write]
 Without --write it only compares, and fails if the page differs."""
 
-import argparse
 import json
 import subprocess
-import sys
-from pathlib import Path
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "errors.md"
+from reference_page import generate
+
 # By the first digit of the code.
 GROUPS = {"0": "Usage and configuration", "1": "Consensus and availability", "2": "Storage and resources",
           "3": "Network and protocol", "4": "Data"}
@@ -62,8 +60,8 @@ The [HTTP API](http-api.md) returns most errors as an object with these fields:
 """
 
 
-def page(binary: Path) -> str:
-    listed = subprocess.run([str(binary), "errors", "--output", "json"], check=True, capture_output=True, text=True).stdout
+def page(binary: str) -> str:
+    listed = subprocess.run([binary, "errors", "--output", "json"], check=True, capture_output=True, text=True).stdout
     text, group = INTRODUCTION, ""
     for error in sorted(json.loads(listed), key=lambda error: str(error["code"])):
         if (digit := error["code"].removeprefix("COT-")[0]) != group:
@@ -73,19 +71,5 @@ def page(binary: Path) -> str:
     return text
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--binary", type=Path, required=True)
-    parser.add_argument("--write", action="store_true")
-    options = parser.parse_args()
-    current = page(options.binary.resolve())
-    if options.write:
-        PAGE.write_text(current)
-    if PAGE.exists() and PAGE.read_text() == current:
-        return 0
-    print(f"{PAGE.name} is out of date; run tools/doc_errors.py --binary PATH --write", file=sys.stderr)
-    return 1
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    generate("errors", page)

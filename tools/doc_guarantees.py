@@ -5,14 +5,12 @@ usage: tools/doc_guarantees.py --binary PATH [--write]
 Without --write it only compares, and fails if the page differs. The test Guarantees.PageIsCurrent checks the page's two
 read availability tables against the fault simulations."""
 
-import argparse
 import json
 import re
 import subprocess
-import sys
-from pathlib import Path
 
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "reference" / "guarantees.md"
+from reference_page import generate
+
 # The options of each keyspace type, by its title in src/sim/guarantees.cc.
 TYPES = {
     "raft": "raft",
@@ -69,8 +67,8 @@ Independent checkers verify that every response satisfies its read level. The ta
 """
 
 
-def explain(binary: Path, options: str, *more: str) -> str:
-    command = [str(binary), "keyspace", "explain", "stock", "--replication", *options.split(), *more]
+def explain(binary: str, options: str, *more: str) -> str:
+    command = [binary, "keyspace", "explain", "stock", "--replication", *options.split(), *more]
     return subprocess.run(command, check=True, capture_output=True, text=True).stdout
 
 
@@ -84,7 +82,7 @@ def read_entry(options: str, level: str, rows: dict[str, str]) -> str:
     return "quorum" if replication == "paxos" or level in ("linearizable", "bounded") else "local"
 
 
-def read_row(binary: Path, title: str, options: str) -> str:
+def read_row(binary: str, title: str, options: str) -> str:
     sections = json.loads(explain(binary, options, "--output", "json"))["sections"]
     rows = {name: text for section in sections for name, text in section["rows"].items()}
     if options.endswith(("stream", "events")):  # their explanations have no section on read levels
@@ -92,7 +90,7 @@ def read_row(binary: Path, title: str, options: str) -> str:
     return f"| {title} | " + " | ".join(read_entry(options, level, rows) for level in LEVELS) + " |\n"
 
 
-def page(binary: Path) -> str:
+def page(binary: str) -> str:
     text = INTRODUCTION + "| Keyspace type | " + " | ".join(LEVELS) + " |\n" + "|---" * (len(LEVELS) + 1) + "|\n"
     text += "".join(read_row(binary, title, options) for title, options in TYPES.items()) + FAULTS
     for title, options in TYPES.items():
@@ -102,19 +100,5 @@ def page(binary: Path) -> str:
     return text
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--binary", type=Path, required=True)
-    parser.add_argument("--write", action="store_true")
-    options = parser.parse_args()
-    current = page(options.binary.resolve())
-    if options.write:
-        PAGE.write_text(current)
-    if PAGE.exists() and PAGE.read_text() == current:
-        return 0
-    print(f"{PAGE.name} is out of date; run tools/doc_guarantees.py --binary PATH --write", file=sys.stderr)
-    return 1
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    generate("guarantees", page)

@@ -6,7 +6,8 @@ Without --write it only compares, and fails on a difference."""
 
 import re
 
-from doc_cli import generate, prose, query, table
+from doc_cli import prose, query, table
+from reference_page import generate
 
 INTRODUCTION = """\
 # Settings reference
