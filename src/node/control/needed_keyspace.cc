@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "keyspace/redis_database.h"
-#include "node/control/apply.h"
+#include "node/control/default_database.h"
 
 namespace coterie::node {
 namespace {
@@ -16,13 +15,6 @@ constexpr Duration kAskAgain = 50ms;
 bool MayCome(const Error& error) {
   return error.code == ErrorCode::kKeyspaceExists || error.code == ErrorCode::kUnimplemented ||
          error.code == ErrorCode::kTooFewNodes;
-}
-
-/// Clusters created before version 10, and a bare demo, have `main` as Redis database 1. Their
-/// clients expect every new keyspace to get the lowest free number, which 0 asks for.
-bool NumbersAllKeyspaces(const placement::ClusterMap& map) {
-  const placement::Keyspace* const main = map.Find(kMainKeyspace);
-  return main != nullptr && main->promise.redis_database == 1;
 }
 
 }  // namespace
@@ -40,7 +32,7 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
     const auto stays = [](const auto& node) { return !node.second.draining; };
     const auto nodes = static_cast<std::uint32_t>(std::ranges::count_if(map->nodes, stays));
     promise.replicas = std::clamp(nodes, 1u, 3u);
-    promise.redis_database = NumbersAllKeyspaces(*map) ? 0 : keyspace::kNoRedisDatabase;
+    promise.redis_database = DefaultRedisDatabase(*map);
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;
     const Instant next = executor->Now() + kAskAgain;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/control/default_database.h"
+
 namespace coterie::node {
 
 namespace {
@@ -18,7 +20,9 @@ runtime::Task<Status> MakeRangeKeyspace(const Directory* directory, Control* con
   }
   const auto nodes = static_cast<std::uint32_t>(directory->map()->nodes.size());
   keyspace::Promise promise{.name = std::move(name), .partition = keyspace::Partition::kRange};
-  promise.redis_database = redis_database;
+  promise.redis_database = redis_database == keyspace::kNoRedisDatabase
+                               ? DefaultRedisDatabase(*directory->map())
+                               : redis_database;
   promise.replicas = nodes >= kReplicas ? kReplicas : 1;
   const Status made = co_await control->CreateKeyspace(std::move(promise), deadline);
   co_return made || made.error().code == ErrorCode::kKeyspaceExists ? Ok() : made;
