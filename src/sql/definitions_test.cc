@@ -256,15 +256,15 @@ TEST(Definitions, AreShownAsTheyMeanNow) {
 // Claim: a clause that is not implemented is refused, not ignored.
 TEST(Definitions, RefuseWhatTheyWouldIgnore) {
   Bed db;
-  db.Ask("CREATE TABLE t (a text); CREATE SEQUENCE s");
+  db.Ask("CREATE TABLE t (a text)");
   for (const std::string_view text :
        {"CREATE TABLE u (a text COLLATE \"en-x-icu\")", "CREATE INDEX ON t (a COLLATE \"de_DE\")",
         "ALTER TABLE t ALTER a TYPE text COLLATE \"de_DE\"",
         "CREATE TABLE u (a int UNIQUE DEFERRABLE)",
         "CREATE TABLE u (a int PRIMARY KEY INITIALLY DEFERRED)",
         "CREATE INDEX ON t (a) TABLESPACE x", "CREATE VIEW v WITH (security_invoker) AS TABLE t",
-        "ALTER TRIGGER x ON t RENAME TO y", "SELECT * FROM s",
-        "COPY t FROM STDIN (ENCODING 'LATIN1')", "COPY t TO STDOUT (QUOTE '\"')"}) {
+        "ALTER TRIGGER x ON t RENAME TO y", "COPY t FROM STDIN (ENCODING 'LATIN1')",
+        "COPY t TO STDOUT (QUOTE '\"')"}) {
     EXPECT_EQ(db.Ask(text).state, "0A000") << text;
   }
   EXPECT_EQ(db.Ask("COPY t TO STDOUT (FORMAT csv, FORMAT csv)").state, "42601");

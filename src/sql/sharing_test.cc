@@ -160,7 +160,8 @@ TEST(Rights, AreTheClustersGrants) {
   EXPECT_EQ(db.Ask(reader, "CREATE TABLE own (n int)").state, "42501");
   EXPECT_EQ(db.Ask(reader, "CREATE USER more").state, "42501");
   EXPECT_EQ(db.Ask(reader, "CREATE TEMP TABLE own AS SELECT * FROM t").tag, "SELECT 0");
-  EXPECT_EQ(db.Ask(reader, "CREATE VIEW pg_temp.v AS SELECT * FROM other").state, "0A000");
+  EXPECT_EQ(db.Ask(reader, "CREATE TEMP VIEW mine AS SELECT * FROM other").state, "");
+  EXPECT_EQ(db.Line(reader, "TABLE mine"), "42501 permission denied for table other");
   db.Ask(reader, "PREPARE p (bigint) AS SELECT $1");
   EXPECT_EQ(db.Ask(reader, "EXECUTE p((SELECT count(*) FROM other))").state, "42501");
   db.Ask("CREATE VIEW v AS SELECT * FROM t");
