@@ -4,9 +4,10 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
 #include <utility>
+
+#include "base/user_text.h"
 
 namespace coterie::streams {
 
@@ -30,12 +31,6 @@ Number NumberOf(std::string_view text, bool* whole) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   *whole = error == std::errc() && end == text.data() + text.size();
   return number;
-}
-
-std::string_view WithoutSpaces(std::string_view text) {
-  constexpr std::string_view kSpaces = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(kSpaces), text.size()));
-  return text.substr(0, text.find_last_not_of(kSpaces) + 1);
 }
 
 /// Empty if it is not set.
@@ -109,10 +104,10 @@ std::uint32_t NeedsVersion(std::string_view name, std::string_view value) {
 
 std::vector<std::string_view> ListItems(std::string_view list) {
   std::vector<std::string_view> items;
-  if (WithoutSpaces(list).empty()) return items;
+  if (user_text::Trimmed(list).empty()) return items;
   for (;;) {
     const std::size_t comma = list.find(',');
-    items.push_back(WithoutSpaces(list.substr(0, comma)));
+    items.push_back(user_text::Trimmed(list.substr(0, comma)));
     if (comma == std::string_view::npos) return items;
     list.remove_prefix(comma + 1);
   }
@@ -122,11 +117,11 @@ std::string CanonicalSetting(std::string_view name, std::string_view value) {
   const SettingInfo* const info = FindSetting(name);
   if (info == nullptr || (info->type == SettingType::kString && info->choices.empty()))
     return std::string(value);
-  std::string text(WithoutSpaces(value));
+  std::string text(user_text::Trimmed(value));
   bool whole = false;
   if (info->type == SettingType::kList) return fmt::format("{}", fmt::join(ListItems(value), ","));
   if (info->type == SettingType::kBoolean) {
-    for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+    text = user_text::Lowercase(text);
   } else if (info->type == SettingType::kDouble) {
     const auto number = NumberOf<double>(text, &whole);
     if (whole) text = fmt::format("{}", number);
