@@ -202,12 +202,9 @@ runtime::Task<net::HttpResponse> AdminDoor::Serve(net::HttpRequest request) {
 }
 
 runtime::Task<net::HttpResponse> AdminDoor::Streams(net::HttpRequest request) {
-  std::optional<node::Identity> user;
-  if (parts_.access != nullptr && parts_.access->on()) {
-    auto identity = co_await Identify(&request);
-    if (!identity) co_return Refuse(identity.error());
-    user = std::move(*identity);
-  }
+  const auto identified = co_await AuthenticatedUser(&request);
+  if (!identified) co_return Refuse(identified.error());
+  const std::optional<node::Identity>& user = *identified;
   const StreamsHost host{
       .streams = parts_.streams,
       .queues = parts_.queues,
@@ -226,12 +223,9 @@ runtime::Task<net::HttpResponse> AdminDoor::Streams(net::HttpRequest request) {
 
 runtime::Task<net::HttpResponse> AdminDoor::Events(net::HttpRequest request) {
   if (parts_.events == nullptr) co_return Refuse(ErrorCode::kUnimplemented, "events");
-  std::optional<node::Identity> user;
-  if (parts_.access != nullptr && parts_.access->on()) {
-    auto identity = co_await Identify(&request);
-    if (!identity) co_return Refuse(identity.error());
-    user = std::move(*identity);
-  }
+  const auto identified = co_await AuthenticatedUser(&request);
+  if (!identified) co_return Refuse(identified.error());
+  const std::optional<node::Identity>& user = *identified;
   const EventsHost host{
       .events = parts_.events,
       .world = &node_.world(),

@@ -136,6 +136,9 @@ class AdminDoor final : public Door {
 
   // guard.cc: who asks, and whether it may
   runtime::Task<Result<node::Identity>> Identify(const net::HttpRequest* request);
+  /// nullopt: authentication is disabled.
+  runtime::Task<Result<std::optional<node::Identity>>> AuthenticatedUser(
+      const net::HttpRequest* request);
   runtime::Task<std::optional<net::HttpResponse>> Refusal(const net::HttpRequest* request,
                                                           std::string* user);
 

@@ -150,6 +150,13 @@ runtime::Task<Result<node::Identity>> AdminDoor::Identify(const net::HttpRequest
                            request->client);
 }
 
+runtime::Task<Result<std::optional<node::Identity>>> AdminDoor::AuthenticatedUser(
+    const net::HttpRequest* request) {
+  if (parts_.access == nullptr || !parts_.access->on()) co_return std::nullopt;
+  COT_CO_ASSIGN(node::Identity identity, co_await Identify(request));
+  co_return identity;
+}
+
 runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Refusal(const net::HttpRequest* request,
                                                                    std::string* user) {
   node::AccessControl& access = *parts_.access;
