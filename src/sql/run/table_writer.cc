@@ -21,9 +21,11 @@ using runtime::Task;
 
 namespace {
 
+constexpr std::size_t kPendingKeysMax = 1'000'000;
+
 /// Foreign keys are checked when the statement ends, and their values stay in memory until then.
 SqlStatus CheckPendingKeys(std::size_t count) {
-  if (count <= 1'000'000) return {};
+  if (count <= kPendingKeysMax) return {};
   return Refuse("54000", "a statement may have at most 1,000,000 foreign key values to check");
 }
 
