@@ -170,7 +170,7 @@ def acl_categories_cover_what_they_do_in_redis(demo):
     with redis_server(demo) as theirs:
         commands = [one for command in theirs("COMMAND") for one in command[9] or [command]]
         categories = [name.decode() for name in theirs("ACL", "CAT")]
-    exempt = (b"auth", b"hello", b"quit", b"reset", b"cluster")  # anyone may log in; nobody is served the last one
+    exempt = (b"auth", b"hello", b"quit", b"reset", b"cluster")  # these need no permission, and CLUSTER is unsupported
     for category in categories:
         claim(ours("ACL", "SETUSER", "u", "reset", "on", "~*", "&*", "+@all", f"-@{category}") == "OK", "a user is created")
         for name, arity, *_, in_categories in (command[:7] for command in commands):

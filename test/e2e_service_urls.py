@@ -112,7 +112,7 @@ def names_and_certificates():
                 check(demo, "https", "127.0.0.1", public, trusted=True)
                 check(demo, "https", "localhost", issue(system, "other", "DNS:other.example"), trusted=False)
                 check(demo, "https", "127.0.0.1", issue(system, "other", "DNS:other.example"), trusted=False)
-                check(demo, "https", "localhost", issue(unknown, "stranger", "DNS:localhost"), trusted=False)
+                check(demo, "https", "localhost", issue(unknown, "untrusted", "DNS:localhost"), trusted=False)
                 refused = define(demo, "http://a..b/")
                 claim(refused.code != 0 and "invalid host name" in refused.err, "a malformed name is refused", refused)
                 if options:

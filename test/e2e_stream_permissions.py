@@ -8,7 +8,7 @@ import urllib.request
 from demo_cluster import DemoCluster, claim, main, run, wait_for
 
 # user: grants on the keyspaces `streams` and `orders`, as (permissions, key)
-USERS = {"nobody": [], "reader": [("read", "jobs")], "writer": [("write", "jobs")], "keeper": [("admin", "jobs"), ("admin", "new")],
+USERS = {"ungranted": [], "reader": [("read", "jobs")], "writer": [("write", "jobs")], "manager": [("admin", "jobs"), ("admin", "new")],
          "member": [("read", "jobs"), ("read", "workers")], "outsider": [("read", "workers")], "owner": [("all", None)]}
 EVENT = {"events": [{"type": "Paid", "data": {}}]}
 READERS = {"reader", "member", "owner"}
@@ -17,14 +17,14 @@ ROUTES = [
     ("GET", "/streams/jobs", None, READERS),
     ("GET", "/streams/jobs/records?partition=0", None, READERS),
     ("POST", "/streams/jobs/records", {"records": [{"value": "v"}]}, {"writer", "owner"}),
-    ("POST", "/streams/jobs/trim?partition=0&before=0", {}, {"keeper", "owner"}),
-    ("POST", "/streams/jobs", {"retention.ms": "3600000"}, {"keeper", "owner"}),
+    ("POST", "/streams/jobs/trim?partition=0&before=0", {}, {"manager", "owner"}),
+    ("POST", "/streams/jobs", {"retention.ms": "3600000"}, {"manager", "owner"}),
     ("POST", "/streams/jobs", {"queue.dead.letters": "secret"}, {"owner"}),
     ("POST", "/streams", {"name": "new", "queue.dead.letters": "secret"}, {"owner"}),
     ("POST", "/streams", {"name": "new", "keyspace": "elsewhere"}, set()),
-    ("POST", "/streams", {"name": "new"}, {"keeper", "owner"}),
+    ("POST", "/streams", {"name": "new"}, {"manager", "owner"}),
     ("POST", "/streams", {"name": "__cdc.main"}, set()),
-    ("DELETE", "/streams/new", None, {"keeper", "owner"}),
+    ("DELETE", "/streams/new", None, {"manager", "owner"}),
     ("GET", "/queues/jobs", None, READERS),
     ("POST", "/queues/jobs/default/receive", {}, READERS),
     ("POST", "/queues/jobs/default/settle", {"messages": []}, READERS),
@@ -85,7 +85,7 @@ def routes_need_the_permissions_of_the_protocols():
             found = {user: call(user, method, path, body)[0] for user in USERS}
             claim({user for user, status in found.items() if status != 403} == allowed, f"{method} {path} {body} is for {allowed}", found)
         claim(call("reader", "GET", "/events/orders/follow?stream=secret")[0] == 403, "following a stream needs read permission")
-        for user, streams, groups, queues in (("nobody", [], [], None), ("reader", ["jobs"], [], ["default"]),
+        for user, streams, groups, queues in (("ungranted", [], [], None), ("reader", ["jobs"], [], ["default"]),
                                               ("owner", ["jobs", "secret"], ["workers"], ["default", "workers"])):
             claim([one["name"] for one in call(user, "GET", "/streams")[1]["streams"]] == streams, f"{user} sees the streams {streams}")
             claim(call(user, "GET", "/groups")[1]["groups"] == groups, f"{user} sees the groups {groups}")

@@ -251,7 +251,7 @@ const std::array kSettings = {
             SetHealthListen, HealthListenText},
     Setting{
         "advertise_host", "HOST",
-        "host name or IP address that clients are told to connect to, if not the listen address",
+        "host name or IP address advertised to clients, if it is not the listen address",
         [](Text t, NodeConfig& c) { return SetAdvertisedHost(t, c.advertise_host); },
         [](const NodeConfig& c) { return c.advertise_host; }},
 #define COT_DOOR(name, port, serves, examples)                                      \

@@ -56,7 +56,7 @@ class SpillFile {
   std::size_t budget_ = 0;  // 0: not looked up yet
   std::unique_ptr<runtime::File> file_;
   std::uint64_t size_ = 0;      // of the file
-  std::uint64_t reserved_ = 0;  // the disk was seen to have room for a file of this size
+  std::uint64_t reserved_ = 0;  // free disk space was checked up to this file size
   std::string buffer_;          // blocks that follow its end
   std::size_t unread_ = 0;      // blocks
 };
