@@ -124,6 +124,10 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   db.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(0, cache);
   db.write_buffer_size = options.memtable_bytes;
   db.max_write_buffer_number = 3;
+  // A file's filter is cached whole. If it does not fit a shard of a small cache, every lookup
+  // reads it from disk again.
+  db.target_file_size_base =
+      std::clamp<std::uint64_t>(options.memory_bytes / 8, 2u << 20, db.target_file_size_base);
   db.max_background_jobs = 2;
   // Versions are never overwritten: what is in the first level gains little from being merged
   // early.
