@@ -58,7 +58,8 @@ struct Run {
     cluster = EtcdClusterFactory({{.name = "vault",
                                    .replication = keyspace::kPbft,
                                    .replicas = kReplicas,
-                                   .redis_database = 9}})(sim, plan);
+                                   .redis_database = 9}},
+                                 0, /*slow_storage=*/true)(sim, plan);
     client = sim.AddNode("client", "10.0.1.1");
     for (std::uint64_t i = 0; i < kClients; ++i) keys.push_back(Bytes32(random));
   }

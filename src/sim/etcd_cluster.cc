@@ -26,6 +26,7 @@
 #include "server/server.h"
 #include "sim/etcd_client.h"
 #include "sim/redis_workload.h"
+#include "storage/slow_engine.h"
 
 namespace coterie::sim {
 namespace {
@@ -67,8 +68,9 @@ std::vector<keyspace::Promise> FirstKeyspaces() {
 class EtcdCluster final : public Cluster {
  public:
   EtcdCluster(runtime::Simulation& simulation, const Plan& plan,
-              const std::vector<keyspace::Promise>& more, std::uint32_t sites)
+              const std::vector<keyspace::Promise>& more, std::uint32_t sites, bool slow_storage)
       : simulation_(simulation), lanes_(Random(plan.seed ^ 0x6c616e65).Below(3) == 0) {
+    if (slow_storage && plan.seed % 2 == 1) storage_random_.emplace(plan.seed ^ 0x6469736b);
     std::vector<node::MemberConfig> members;  // of the spares, too
     for (std::uint32_t i = 0; i < plan.machines(); ++i) {
       const std::string host = fmt::format("10.0.0.{}", i + 1);
@@ -475,8 +477,9 @@ class EtcdCluster final : public Cluster {
     if (lanes_) configs_[i].reactors = 1 + (machine.starts + i) % 3;
     ++machine.starts;
     machine.ended.reset();
-    auto started =
-        co_await server::Server::Start(*world, configs_[i], storage::MemoryEngineFactory());
+    storage::EngineFactory engines = storage::MemoryEngineFactory();
+    if (storage_random_) engines = storage::WithMissesAndStalls(engines, storage_random_->Next());
+    auto started = co_await server::Server::Start(*world, configs_[i], std::move(engines));
     if (!started) {
       End(*world, machine, started.error());
       if (!IsFinal(started.error().code)) world->Crash(Describe(started.error()));
@@ -541,16 +544,17 @@ class EtcdCluster final : public Cluster {
   std::vector<Machine> machines_;
   std::vector<keyspace::Promise> later_;
   std::uint64_t asked_ = 0;
+  std::optional<Random> storage_random_;  // nullopt: no cache misses and no write stalls
   std::map<ShardId, raft::ClusterInvariants> invariants_;
 };
 
 }  // namespace
 
-ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more, std::uint32_t sites) {
-  return
-      [more, sites](runtime::Simulation& simulation, const Plan& plan) -> std::unique_ptr<Cluster> {
-        return std::make_unique<EtcdCluster>(simulation, plan, more, sites);
-      };
+ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more, std::uint32_t sites,
+                                  bool slow_storage) {
+  return [=](runtime::Simulation& simulation, const Plan& plan) -> std::unique_ptr<Cluster> {
+    return std::make_unique<EtcdCluster>(simulation, plan, more, sites, slow_storage);
+  };
 }
 
 }  // namespace coterie::sim

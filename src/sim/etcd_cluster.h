@@ -10,7 +10,8 @@ namespace coterie::sim {
 
 /// Whole Coterie processes as the system under test, asked over their etcd doors. They have the
 /// keyspaces of a demo, and `more`. `sites`: the machines are dealt to so many; 0: each is its own.
-ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more = {},
-                                  std::uint32_t sites = 0);
+/// `slow_storage`: with odd seeds the engines draw cache misses and write stalls.
+ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more = {}, std::uint32_t sites = 0,
+                                  bool slow_storage = false);
 
 }  // namespace coterie::sim

@@ -52,7 +52,7 @@ struct Run {
     for (char at = 1; at < kShards; ++at)
       bank.split_at.emplace_back(1, static_cast<char>('a' + at));
     borders.insert(bank.split_at.begin(), bank.split_at.end());
-    cluster = EtcdClusterFactory({std::move(bank)})(sim, plan);
+    cluster = EtcdClusterFactory({std::move(bank)}, 0, /*slow_storage=*/true)(sim, plan);
     client = sim.AddNode("client", "10.0.1.1");
   }
   std::int64_t now_ns() { return sim.Now().time_since_epoch().count(); }

@@ -1,13 +1,14 @@
 coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
+          nonblocking_read.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
   DEPS coterie_runtime xxhash)
 
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
-  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_files.cc rocks_memtable.cc rocks_reads.cc
-  DEPS coterie_storage)
+  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_files.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+  DEPS coterie_storage coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.
 target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb)
 
@@ -20,7 +21,7 @@ coterie_test(storage_test
   DEPS coterie_storage_testing coterie_storage_rocksdb coterie_runtime_sim)
 
 coterie_test(storage_limits_test
-  SOURCES limits_test.cc
+  SOURCES limits_test.cc rocks_read_pool_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
 
 # The log once more with its classic mistakes, which the same checks must notice.

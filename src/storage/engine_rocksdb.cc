@@ -27,7 +27,9 @@
 #include "storage/large_values.h"
 #include "storage/rocks_files.h"
 #include "storage/rocks_memtable.h"
+#include "storage/rocks_read_pool.h"
 #include "storage/rocks_reads.h"
+#include "storage/rocks_stalls.h"
 
 namespace coterie::storage {
 namespace {
@@ -202,16 +204,12 @@ class Events final : public rocksdb::EventListener {
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     ++compactions_;
   }
-  void OnStallConditionsChanged(const rocksdb::WriteStallInfo& stall) override {
-    if (stall.condition.prev == rocksdb::WriteStallCondition::kNormal) ++stalls_;
-  }
   void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
     error_ = std::make_shared<const rocksdb::Status>(*error);
   }
   rocksdb::SequenceNumber flushed() const { return flushed_; }
   std::uint64_t flushes() const { return flushes_; }
   std::uint64_t compactions() const { return compactions_; }
-  std::uint64_t stalls() const { return stalls_; }
   rocksdb::Status error() const {
     const std::shared_ptr<const rocksdb::Status> error = error_;
     return error == nullptr ? rocksdb::Status() : *error;
@@ -221,7 +219,6 @@ class Events final : public rocksdb::EventListener {
   std::atomic<rocksdb::SequenceNumber> flushed_ = 0;
   std::atomic<std::uint64_t> flushes_ = 0;
   std::atomic<std::uint64_t> compactions_ = 0;
-  std::atomic<std::uint64_t> stalls_ = 0;
   std::atomic<std::shared_ptr<const rocksdb::Status>> error_;
 };
 
@@ -235,6 +232,7 @@ struct Database {
   const std::unique_ptr<rocksdb::Env> env = FilesThatWaitForSpace(space);
   const std::shared_ptr<Events> events = std::make_shared<Events>();
   std::unique_ptr<rocksdb::DB> db;
+  StallLimits stall_limits;
 };
 
 /// The changes in an order that the memtable takes in faster: neighbours after each other. Those of
@@ -267,9 +265,16 @@ class RocksEngine final : public Engine {
         dir_(std::move(dir)),
         database_(std::move(database)),
         db_(database_->db.get()),
-        reads_(world, *db_, [this](const rocksdb::Status& status) { return Checked(status); }),
-        told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {}
+        pool_(ReadPool::Of(world)),
+        reads_(world, *db_, *pool_,
+               [this](const rocksdb::Status& status) { return Checked(status); }),
+        stalls_(world, *db_, database_->stall_limits,
+                [this] { return !database_->events->error().ok(); }),
+        told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
+    database_->space->Attach(pool_.get());
+  }
   ~RocksEngine() override {
+    database_->space->Attach(nullptr);
     database_->space->patient = false;
     world_.Clear(ConditionKind::kDiskFull, dir_);
   }
@@ -295,7 +300,9 @@ class RocksEngine final : public Engine {
     reads_.Forget();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
-    return Checked(db_->Write(options, &out));
+    COT_TRY(Checked(db_->Write(options, &out)));
+    stalls_.OnWritten(out.GetDataSize());
+    return Ok();
   }
 
   Result<std::optional<std::string>> Get(std::string_view key,
@@ -303,7 +310,10 @@ class RocksEngine final : public Engine {
     std::string value;
     rocksdb::ReadOptions options;
     options.snapshot = SnapshotOf(view);
-    const rocksdb::Status got = db_->Get(options, db_->DefaultColumnFamily(), SliceOf(key), &value);
+    rocksdb::Status got;
+    const bool cached = pool_->Try(
+        [&] { got = db_->Get(options, db_->DefaultColumnFamily(), SliceOf(key), &value); });
+    if (!cached) return CacheMiss();
     if (got.IsNotFound()) return std::optional<std::string>();
     COT_TRY(Checked(got));
     return std::optional<std::string>(std::move(value));
@@ -382,14 +392,16 @@ class RocksEngine final : public Engine {
     out.Add(Metric::kEngineBytes, ApproximateBytes({}, {}));
     out.Add(Metric::kEngineFlushes, database_->events->flushes());
     out.Add(Metric::kEngineCompactions, database_->events->compactions());
-    out.Add(Metric::kEngineStalls, database_->events->stalls());
+    out.Add(Metric::kEngineStalls, stalls_.count());
   }
 
   World& world_;
   const std::string dir_;
   const std::shared_ptr<Database> database_;
   rocksdb::DB* const db_;
+  const std::shared_ptr<ReadPool> pool_;
   mutable RocksReads reads_;
+  RocksStalls stalls_;
   const std::shared_ptr<const Metrics::Source> told_;
 };
 
@@ -410,6 +422,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string 
     Database& database = *opening->database;
     rocksdb::Options db_options = DbOptions(options, cache);
     if (dir.ends_with(kForLargeValues)) KeepLargeValuesApart(db_options);
+    database.stall_limits = TakeOverStalls(db_options);
     db_options.env = database.env.get();
     db_options.listeners.push_back(database.events);
     rocksdb::DB* db = nullptr;
@@ -422,6 +435,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string 
       opening->thrown = Error{code, Outcome::kNotApplied, dir + ": " + error.what()};
     }
     database.db.reset(db);
+    if (db != nullptr) OpenTables(*db, static_cast<std::size_t>(options.files_max) / 2);
     database.space->patient = true;
   };
   co_await world.Offload(std::move(work));

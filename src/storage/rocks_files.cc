@@ -1,15 +1,23 @@
 #include "storage/rocks_files.h"
 
+#include <fcntl.h>
+#include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
 #include <cstring>
 #include <functional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
+
+#include "storage/rocks_read_pool.h"
 
 namespace coterie::storage {
 namespace {
@@ -63,6 +71,48 @@ class PatientFile final : public rocksdb::FSWritableFileOwnerWrapper {
   std::uint64_t size_ = 0;
 };
 
+/// nullptr: this is one of RocksDB's own threads, which may block.
+ReadPool* PoolOfThisThread(const RocksSpace& space) {
+  return space.reactor == std::this_thread::get_id() ? space.reads : nullptr;
+}
+
+class PooledFile final : public rocksdb::FSRandomAccessFile {
+ public:
+  PooledFile(std::string path, std::shared_ptr<TableFile> file, std::shared_ptr<RocksSpace> space)
+      : path_(std::move(path)), file_(std::move(file)), space_(std::move(space)) {}
+
+  IOStatus Read(std::uint64_t offset, std::size_t bytes, const IOOptions&, Slice* result,
+                char* scratch, IODebugContext*) const override {
+    ReadPool* const pool = PoolOfThisThread(*space_);
+    const std::int64_t read = pool != nullptr ? pool->Read(file_, offset, bytes, scratch)
+                                              : file_->Read(offset, bytes, scratch);
+    *result = Slice(scratch, read < 0 ? 0 : static_cast<std::size_t>(read));
+    if (read >= 0) return IOStatus::OK();
+    if (read == ReadPool::kMissed) return IOStatus::IOError("cache miss");
+    return IOStatus::IOError("While pread offset " + std::to_string(offset) + ": " + path_,
+                             std::generic_category().message(static_cast<int>(-read)));
+  }
+  IOStatus Prefetch(std::uint64_t offset, std::size_t bytes, const IOOptions&,
+                    IODebugContext*) override {
+    // This call may wait for the disk too, and the pool has read-ahead of its own.
+    if (PoolOfThisThread(*space_) == nullptr) {
+      ::readahead(file_->fd, static_cast<off_t>(offset), bytes);
+    }
+    return IOStatus::OK();
+  }
+  void Hint(AccessPattern pattern) override {
+    const int advice = pattern == kRandom       ? POSIX_FADV_RANDOM
+                       : pattern == kSequential ? POSIX_FADV_SEQUENTIAL
+                                                : POSIX_FADV_NORMAL;
+    ::posix_fadvise(file_->fd, 0, 0, advice);
+  }
+
+ private:
+  const std::string path_;
+  const std::shared_ptr<TableFile> file_;
+  const std::shared_ptr<RocksSpace> space_;
+};
+
 class PatientFiles final : public rocksdb::FileSystemWrapper {
  public:
   explicit PatientFiles(std::shared_ptr<RocksSpace> space)
@@ -76,12 +126,45 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
     if (status.ok()) *file = std::make_unique<PatientFile>(std::move(made), space_);
     return status;
   }
+  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
+                               IODebugContext* debug) override {
+    if (ReadPool* const pool = PoolOfThisThread(*space_)) pool->OnOpen();
+    const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    struct stat about{};
+    if (fd < 0 || ::fstat(fd, &about) != 0) {
+      if (fd >= 0) ::close(fd);
+      return target()->NewRandomAccessFile(path, options, file, debug);  // for its error
+    }
+    auto table = std::make_shared<TableFile>(fd, static_cast<std::uint64_t>(about.st_size));
+    *file = std::make_unique<PooledFile>(path, std::move(table), space_);
+    return IOStatus::OK();
+  }
 
  private:
   const std::shared_ptr<RocksSpace> space_;
 };
 
 }  // namespace
+
+void RocksSpace::Attach(ReadPool* pool) {
+  reads = pool;
+  reactor = pool != nullptr ? std::this_thread::get_id() : std::thread::id();
+}
+
+void OpenTables(rocksdb::DB& db, std::size_t files_max) {
+  const auto until = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+  std::vector<rocksdb::LiveFileMetaData> files;
+  db.GetLiveFilesMetaData(&files);
+  if (files.size() > files_max) files.resize(files_max);
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    if (std::chrono::steady_clock::now() >= until) return;
+    // The size of a range that ends inside a table is looked up in that table's index.
+    const rocksdb::Range range(file.smallestkey, file.largestkey);
+    std::uint64_t bytes = 0;
+    db.GetApproximateSizes(db.DefaultColumnFamily(), &range, 1, &bytes).PermitUncheckedError();
+  }
+}
 
 std::unique_ptr<rocksdb::Env> FilesThatWaitForSpace(std::shared_ptr<RocksSpace> space) {
   return rocksdb::NewCompositeEnv(std::make_shared<PatientFiles>(std::move(space)));

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "storage/rocks_read_pool.h"
 
 namespace coterie::storage {
 namespace {
@@ -41,17 +42,19 @@ struct RocksReads::Range {
 
 class RocksReads::RangeIterator final : public Iterator {
  public:
-  /// `left`: somebody had the range before, perhaps with another lower bound.
+  /// `left`: somebody had the range before, perhaps with another lower bound. `missed`: a read
+  /// missed the cache while the range was created.
   RangeIterator(RocksReads& reads, std::unique_ptr<Range> range, std::string lower, bool newest,
-                bool left)
+                bool left, bool missed)
       : reads_(reads),
         range_(std::move(range)),
         it_(*range_->it),
         lower_(std::move(lower)),
         state_(newest ? reads.states_ : kNone),
-        left_(left) {}
+        left_(left),
+        missed_(missed) {}
   ~RangeIterator() override {
-    if (state_ != reads_.states_ || !it_.status().ok()) return;
+    if (missed_ || state_ != reads_.states_ || !it_.status().ok()) return;
     reads_.range_ = std::move(range_);
     reads_.ForgetLater();
   }
@@ -59,31 +62,27 @@ class RocksReads::RangeIterator final : public Iterator {
   bool Valid() const override { return valid_; }
   void Seek(std::string_view key) override {
     key = std::max(key, std::string_view(lower_));
-    if (!IsNear(key)) it_.Seek(SliceOf(key));
-    Look();
+    Move([&] {
+      if (!IsNear(key)) it_.Seek(SliceOf(key));
+    });
   }
   void SeekForPrev(std::string_view key) override {
     if (!range_->upper.empty() && key >= std::string_view(range_->upper)) return SeekToLast();
-    it_.SeekForPrev(SliceOf(key));
-    LookBack();
+    MoveBack([&] { it_.SeekForPrev(SliceOf(key)); });
   }
   void SeekToFirst() override {
-    it_.Seek(SliceOf(lower_));
-    Look();
+    Move([&] { it_.Seek(SliceOf(lower_)); });
   }
   void SeekToLast() override {
-    it_.SeekToLast();
-    LookBack();
+    MoveBack([&] { it_.SeekToLast(); });
   }
   void Next() override {
     COT_ASSERT(valid_);
-    it_.Next();
-    Look();
+    Move([&] { it_.Next(); });
   }
   void Prev() override {
     COT_ASSERT(valid_);
-    it_.Prev();
-    LookBack();
+    MoveBack([&] { it_.Prev(); });
   }
   std::string_view key() const override {
     COT_ASSERT(valid_);
@@ -93,18 +92,24 @@ class RocksReads::RangeIterator final : public Iterator {
     COT_ASSERT(valid_);
     return ViewOf(it_.value());
   }
-  Status status() const override { return reads_.check_(it_.status()); }
+  Status status() const override {
+    return missed_ ? Status(CacheMiss()) : reads_.check_(it_.status());
+  }
 
  private:
   static constexpr std::uint64_t kNone = ~std::uint64_t{0};
 
-  /// Both are asked for several times at each place, and RocksDB goes through three of its own.
-  void Look() {
-    valid_ = it_.Valid();
+  /// Keeps Valid and the key: both are asked for several times at each place, and RocksDB goes
+  /// through three iterators of its own. A miss is final, so that a later seek cannot hide it.
+  template <class Step>
+  void Move(Step step) {
+    missed_ = missed_ || !reads_.pool_.Try(step);
+    valid_ = !missed_ && it_.Valid();
     if (valid_) key_ = ViewOf(it_.key());
   }
-  void LookBack() {
-    Look();
+  template <class Step>
+  void MoveBack(Step step) {
+    Move(step);
     valid_ = valid_ && key_ >= lower_;
   }
   /// Steps to the first key from `key` on if the range was left a little in front of that: a search
@@ -125,12 +130,13 @@ class RocksReads::RangeIterator final : public Iterator {
   const std::string lower_;
   const std::uint64_t state_;
   bool left_;
+  bool missed_;
   bool valid_ = false;
   std::string_view key_;
 };
 
-RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, Check check)
-    : world_(world), db_(db), check_(std::move(check)) {}
+RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, Check check)
+    : world_(world), db_(db), pool_(pool), check_(std::move(check)) {}
 RocksReads::~RocksReads() = default;
 
 void RocksReads::Forget() {
@@ -148,21 +154,29 @@ std::unique_ptr<Iterator> RocksReads::Iterate(std::string lower, std::string upp
   const bool newest = snapshot == nullptr;
   const bool goes_on =
       newest && range_ != nullptr && range_->upper == upper && range_->lower <= lower;
-  auto range =
-      goes_on ? std::move(range_) : std::make_unique<Range>(db_, lower, std::move(upper), snapshot);
-  return std::make_unique<RangeIterator>(*this, std::move(range), std::move(lower), newest,
-                                         goes_on);
+  std::unique_ptr<Range> range = goes_on ? std::move(range_) : nullptr;
+  const bool cached = goes_on || pool_.Try([&] {
+    range = std::make_unique<Range>(db_, lower, std::move(upper), snapshot);
+  });
+  return std::make_unique<RangeIterator>(*this, std::move(range), std::move(lower), newest, goes_on,
+                                         !cached);
 }
 
 Result<std::optional<Engine::Record>> RocksReads::FirstVersion(std::string_view prefix) {
-  if (first_versions_ == nullptr) {
-    rocksdb::ReadOptions options;
-    options.prefix_same_as_start = true;
-    first_versions_.reset(db_.NewIterator(options));
-    ForgetLater();
+  const bool cached = pool_.Try([&] {
+    if (first_versions_ == nullptr) {
+      rocksdb::ReadOptions options;
+      options.prefix_same_as_start = true;
+      first_versions_.reset(db_.NewIterator(options));
+      ForgetLater();
+    }
+    first_versions_->Seek(std::string(prefix) + std::string(Engine::kVersionBytes, '\0'));
+  });
+  if (!cached) {
+    first_versions_.reset();  // it would remember an index that it failed to read
+    return CacheMiss();
   }
-  rocksdb::Iterator& it = *first_versions_;
-  it.Seek(std::string(prefix) + std::string(Engine::kVersionBytes, '\0'));
+  const rocksdb::Iterator& it = *first_versions_;
   COT_TRY(check_(it.status()));
   if (!it.Valid()) return std::optional<Engine::Record>();
   COT_ASSERT(it.key().size() == prefix.size() + Engine::kVersionBytes);

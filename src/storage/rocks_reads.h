@@ -18,6 +18,8 @@ class Status;
 
 namespace coterie::storage {
 
+class ReadPool;
+
 /// How a RocksDB is read. What a read was made with is kept for those that come before the next
 /// write: to make an iterator costs more than a short read does, the more the more files are in the
 /// first level. What is kept holds the memtables and files of its time, for 100 ms at most.
@@ -25,7 +27,7 @@ class RocksReads final : public runtime::Timer {
  public:
   /// Notes what RocksDB says is wrong.
   using Check = std::function<Status(const rocksdb::Status&)>;
-  RocksReads(runtime::World& world, rocksdb::DB& db, Check check);
+  RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, Check check);
   ~RocksReads();
 
   /// See Engine. `snapshot` nullptr: of the newest state. Who begins behind where the range before
@@ -44,6 +46,7 @@ class RocksReads final : public runtime::Timer {
 
   runtime::World& world_;
   rocksdb::DB& db_;
+  ReadPool& pool_;
   const Check check_;
   std::unique_ptr<rocksdb::Iterator> first_versions_;
   std::unique_ptr<Range> range_;  // that was read last

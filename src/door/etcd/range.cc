@@ -5,6 +5,7 @@
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
 #include "model/kv/range_reader.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -53,7 +54,7 @@ Task<GrpcReply> SendRange(Shared* shared, kv::RangeReader* reader, net::GrpcPart
       whole += bytes;
     }
     if (in_parts) co_await shared->turns.Next();
-    auto part = reader->NextPart();
+    auto part = co_await storage::ReadWithoutBlocking([reader] { return reader->NextPart(); });
     if (!part) co_return Fails(part.error());
     if (!*part) co_return whole;
     bytes = std::move(**part);
@@ -65,7 +66,8 @@ Task<GrpcReply> SendRange(Shared* shared, kv::RangeReader* reader, net::GrpcPart
 Task<std::optional<net::GrpcStatus>> MeasureRange(Shared* shared, kv::RangeReader* reader,
                                                   std::optional<LongRange>* long_range) {
   for (bool first = true;; first = false) {
-    const auto measured = reader->Measure();
+    const auto measured =
+        co_await storage::ReadWithoutBlocking([reader] { return reader->Measure(); });
     if (!measured) co_return StatusOf(measured.error());
     if (*measured) break;
     if (first) continue;
@@ -112,7 +114,8 @@ Task<GrpcReply> Range(Shared& shared, const GrpcContext& context, std::string by
   auto failure = co_await AwaitState(&shared, &context, request.serializable());
   if (failure) co_return std::unexpected(std::move(*failure));
   if (request.range_end().empty()) {
-    auto response = shared.keyspace.store().Range(request);
+    auto response = co_await storage::ReadWithoutBlocking(
+        [&] { return shared.keyspace.store().Range(request); });
     if (!response) co_return Fails(response.error());
     co_return Encode(shared, *response);
   }
@@ -153,7 +156,7 @@ Task<net::GrpcStatus> SendChunks(Shared* shared, kv::RangeReader* reader, net::G
   runtime::World& world = shared->keyspace.world();
   std::string waiting;  // until it is known whether it is the last
   for (;;) {
-    auto part = reader->NextPart();
+    auto part = co_await storage::ReadWithoutBlocking([reader] { return reader->NextPart(); });
     if (!part) co_return StatusOf(part.error());
     if (!*part) break;
     const std::string chunk = std::exchange(waiting, std::move(**part));

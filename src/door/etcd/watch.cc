@@ -7,6 +7,7 @@
 
 #include "door/etcd/guard.h"
 #include "door/etcd/services.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -228,7 +229,7 @@ void WatchSession::MarkReady(Entry& entry) {
 
 Task<void> WatchSession::SendAnswers() {
   runtime::Executor& executor = shared_.keyspace.world().executor();
-  for (;;) {
+  for (storage::ReadAttempts attempts;;) {
     while (!answers_.empty()) {
       std::string answer = std::move(answers_.front());
       answers_.pop_front();
@@ -238,7 +239,12 @@ Task<void> WatchSession::SendAnswers() {
     if (ready_.front() != nullptr) {
       const std::size_t room = co_await stream_.Room();
       if (ready_.front() == nullptr) continue;  // canceled meanwhile
-      std::deque<std::string> messages = TakeEvents(room);
+      std::deque<std::string> messages = attempts.Run([&] { return TakeEvents(room); });
+      if (attempts.missed()) {
+        co_await attempts.Fetch();
+        continue;
+      }
+      attempts = {};
       // A long stretch of history without events for a watcher is not walked in one go.
       if (messages.empty()) co_await runtime::Yield(executor);
       while (!messages.empty()) {
@@ -269,6 +275,10 @@ std::deque<std::string> WatchSession::TakeEvents(std::size_t room) {
   if (!MayGoOn(entry)) return {};
   auto polled = entry.watcher->Poll(std::min(room, shared_.options.watch_batch_bytes));
   std::deque<std::string> messages;
+  if (storage::CacheMissed()) {
+    MarkReady(entry);
+    return messages;
+  }
   if (!polled) {
     EndCompacted(entry, polled.error());
     return messages;

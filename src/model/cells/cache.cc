@@ -2,6 +2,7 @@
 #include <array>
 
 #include "model/cells/state.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::cells {
 
@@ -39,6 +40,30 @@ void Store::State::Fail(Status status) {
   if (failure) failure = std::move(status);
 }
 
+namespace {
+
+/// Reads the records that Load and Complete will read, and changes nothing.
+void TouchRecords(const Store::State& state, const Shard& shard, std::string_view key) {
+  const Object* object = shard.objects.Find(key);
+  if (object != nullptr && (object->rest == nullptr || object->rest->complete)) return;
+  std::string prefix = shard.prefix;
+  PutEscaped(prefix, key);
+  Object stored;
+  if (object == nullptr) {
+    const auto record = state.engine->Get(prefix + '\0');
+    if (!record || !*record || !DecodeRecord(**record, stored)) return;
+    object = &stored;
+  }
+  if (object->rest == nullptr || object->rest->complete) return;
+  if (object->rest->counts.cells > state.options.whole_cells_max) return;
+  const auto cells = state.engine->Iterate(prefix + '\x01', prefix + '\xff');
+  cells->SeekToFirst();
+  while (cells->Valid()) cells->Next();
+}
+
+}  // namespace
+
+// Inside storage::ReadAttempts::Run it also fetches from the disk the objects that are not cached.
 // Each step needs what the one before it fetched; within a step the misses overlap.
 void Store::Prefetch(std::span<const Expected> expected) {
   struct Sought {
@@ -51,6 +76,7 @@ void Store::Prefetch(std::span<const Expected> expected) {
   for (const Expected& one : expected.first(std::min(expected.size(), kExpectedMax))) {
     const Shard* shard = state_->FindShard(one.shard);
     if (shard == nullptr) continue;
+    if (storage::ReadAttempts::Current() != nullptr) TouchRecords(*state_, *shard, one.key);
     sought[n] = {&shard->objects, ObjectTable::Hash(one.key), nullptr};
     sought[n].table->PrefetchSlot(sought[n].hash);
     ++n;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::kv {
 namespace {
@@ -189,7 +190,10 @@ Status History::ScanRecords(Cursor& cursor, const std::string& begin, const std:
       cursor.Next();
     }
   }
-  COT_TRY(cursor.status());
+  if (Status read = cursor.status(); !read) {
+    if (stop != nullptr && !done.empty()) stop->next = layout::AfterVersions(done);
+    return read;
+  }
   dead.EndRun(end);
   return Ok();
 }
@@ -198,8 +202,14 @@ Status History::ScanSome(const std::string& begin, const std::string& end, Revis
                          const Visit& visit, Stop& stop) {
   COT_ASSERT(pending_ == nullptr);
   if (begin >= end) return Ok();
+  const bool missed_before = storage::CacheMissed();
   Cursor cursor(engine_, nullptr, begin, end);
-  return ScanRecords(cursor, begin, end, revision, visit, &stop);
+  Status scanned = ScanRecords(cursor, begin, end, revision, visit, &stop);
+  // Keys that were visited must not be visited again: the step ends at a cache miss. So a step that
+  // fails for a miss has visited nothing, and can be repeated.
+  if (scanned || stop.next.empty() || missed_before || !storage::CacheMissed()) return scanned;
+  storage::ReadAttempts::Current()->ForgiveMiss();
+  return Ok();
 }
 
 std::string AttachmentsEnd(std::int64_t lease) {

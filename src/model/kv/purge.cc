@@ -24,7 +24,7 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_ASSERT(records_max > 0);
   Revision compacted = state_->meta.compacted;
   if (!state_->read_at.empty()) compacted = std::min(compacted, *state_->read_at.begin());
-  layout::PurgeCursor& cursor = state_->purge;
+  layout::PurgeCursor cursor = state_->purge;  // a cache miss must leave it as it was
   if (cursor.finished >= compacted) return false;
   storage::Batch batch;
   std::size_t seen = 0;
@@ -42,6 +42,7 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   if (!more) cursor = {.next = {std::max<Revision>(compacted, 0), 0}, .finished = compacted};
   batch.Put(layout::PurgeRecord(), layout::EncodePurge(cursor));
   COT_TRY(state_->engine->Write(std::move(batch)));
+  state_->purge = cursor;
   return more;
 }
 

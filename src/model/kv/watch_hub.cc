@@ -131,13 +131,20 @@ Result<Watcher::Events> WatchCursor::Poll(std::size_t bytes_max) {
   std::size_t bytes = 0;
   std::size_t left = kRecordsPerPoll;
   while (pending_ && out.events.empty() && left > 0) {
+    const std::pair before(next_, sub_);
+    Status read;
     if (next_ >= state_.hub.recent_from()) {
-      COT_TRY(ReadRing(bytes_max, bytes, out));
+      read = ReadRing(bytes_max, bytes, out);
     } else if (next_ < state_.meta.compacted) {
       compacted_ = true;
       return Compacted();
     } else {
-      COT_TRY(ReadEngine(bytes_max, left, bytes, out));
+      read = ReadEngine(bytes_max, left, bytes, out);
+    }
+    if (!read) {  // after a cache miss the next call must find the same events
+      next_ = before.first;
+      sub_ = before.second;
+      return std::unexpected(std::move(read.error()));
     }
     COT_ASSERT(next_ <= state_.meta.revision + 1);
     pending_ = next_ <= state_.meta.revision;

@@ -1,5 +1,5 @@
 coterie_library(coterie_model_ranges
-  SOURCES applier.cc bounds.cc changes.cc gate.cc layout.cc load.cc locks.cc lookups.cc reading.cc right_side.cc store.cc timestamp_cache.cc tombstones.cc
+  SOURCES applier.cc bounds.cc changes.cc gate.cc layout.cc load.cc locks.cc lookups.cc prefetch.cc reading.cc right_side.cc store.cc timestamp_cache.cc tombstones.cc
   DEPS coterie_sql_fold coterie_txn coterie_model_kv coterie_storage coterie_proto_coterie)
 
 # Coordinators against these leaders: the room of transactions cannot know them.

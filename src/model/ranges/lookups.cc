@@ -59,6 +59,7 @@ Status Lookups::FindIntents() {
     }
     intents_.emplace_hint(intents_.end(), at->key().substr(1));
   }
+  if (!at->status()) intents_.clear();  // a cache miss, after which the store goes on
   COT_TRY(at->status());
   knows_intents_ = true;
   gaps_.clear();

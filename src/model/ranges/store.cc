@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "model/ranges/applier.h"
 #include "model/ranges/layout.h"
+#include "storage/nonblocking_read.h"
 #include "txn/range_removal.h"
 #include "txn/routes.h"
 
@@ -205,6 +206,13 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
     COT_TRY(lookups_.FindIntents());
     return PurgeTombstone(records_max);
   }
+  // A cache miss drops the batch, and with it what the searches so far have found.
+  struct Searches {
+    decltype(searched_)& done;
+    ~Searches() {
+      if (storage::CacheMissed()) done.clear();
+    }
+  } const searches{searched_};
   const auto at = engine_->Iterate(purge_from_, end);
   for (at->SeekToFirst(); at->Valid() && seen < records_max; at->Next(), ++seen) {
     const auto garbage = layout::ParseGarbage(at->key());

@@ -8,6 +8,7 @@
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
 #include "node/kind/kv_keyspace.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node::backup {
 
@@ -44,10 +45,13 @@ class KvCut final : public Cut {
       const std::string bytes = kv::EncodeImportedLease(leases_[next_lease_]);
       block->Add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
     }
+    const auto read = [this]() -> Result<std::optional<std::string>> {
+      if (!IsHere()) return Fail(ErrorCode::kNotReplica, place_.keyspace);
+      return reader_->NextPart();
+    };
     while (!block->full()) {
-      if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
       const Instant began = place_.world.BootNow();
-      COT_CO_ASSIGN(const auto part, reader_->NextPart());
+      COT_CO_ASSIGN(const auto part, co_await storage::ReadWithoutBlocking(read));
       if (!part) co_return false;
       std::string_view rest = *part;
       while (const auto next = kv::RangeReader::NextKeyValue(rest)) {

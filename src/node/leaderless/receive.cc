@@ -6,9 +6,26 @@
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 #include "replication/leaderless/after.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 // What comes from other nodes: batches of mutations, pulled ones, joined cells.
 namespace coterie::node {
+
+namespace {
+constexpr std::size_t kHeldBatchBytesMax = 8u << 20;
+constexpr Duration kHeldBatchPause = 10ms;
+
+void PrefetchBatch(cells::Store& store, std::string_view body) {
+  auto batch = leaderless::ReadBatch(body);
+  leaderless::MutationView view;
+  while (batch && !batch->rest.empty()) {
+    const auto next = batch->Next();
+    if (!next || !leaderless::DecodeMutation(next->second, view)) return;
+    store.Prefetch(std::span<const leaderless::MutationView>(&view, 1));
+  }
+}
+}  // namespace
 
 /// Decodes the next mutations of a batch into `arriving`, and has their objects fetched: most of
 /// what a small one costs is waiting for memory. False: it is malformed there.
@@ -64,6 +81,28 @@ bool LeaderlessReplicas::State::TakeArriving(std::size_t i, leaderless::Acks& ac
 }
 
 void LeaderlessReplicas::State::OnMutations(NodeId from, std::string_view body) {
+  const bool stopped = storage::StallOf(world) == storage::WriteStall::kStop;
+  if (held_batches.empty() && !stopped && !storage::DiskIsCold(world)) return TakeBatch(from, body);
+  if (held_batch_bytes >= kHeldBatchBytesMax) return;  // without an answer it is sent again
+  held_batch_bytes += body.size();
+  held_batches.emplace_back(from, body);
+  if (held_batches.size() == 1) scope.Spawn(TakeHeldBatches());
+}
+
+Task<void> LeaderlessReplicas::State::TakeHeldBatches() {
+  while (!held_batches.empty()) {
+    while (storage::StallOf(world) == storage::WriteStall::kStop) {
+      co_await runtime::Sleep(world.executor(), kHeldBatchPause);
+    }
+    co_await storage::Prefetch([this] { PrefetchBatch(store, held_batches.front().second); });
+    TakeBatch(held_batches.front().first, held_batches.front().second);
+    held_batch_bytes -= held_batches.front().second.size();
+    held_batches.pop_front();
+    if (!held_batches.empty()) co_await runtime::Yield(world.executor());
+  }
+}
+
+void LeaderlessReplicas::State::TakeBatch(NodeId from, std::string_view body) {
   auto batch = leaderless::ReadBatch(body);
   if (!batch || clock::NodeOf(batch->from) != from) {
     world.log().Warn("leaderless", "node {}: a batch that is none", from.value);

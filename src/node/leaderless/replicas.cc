@@ -14,6 +14,7 @@
 #include "node/quota/admission.h"
 #include "node/quota/census.h"
 #include "replication/leaderless/after.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -123,6 +124,7 @@ Status LeaderlessReplicas::State::CheckRoom(const Slot& slot, std::uint32_t w) {
   }
   if (host.journal.waiting() > options.journal_waiting_bytes_max)
     return coterie::Fail(ErrorCode::kOverloaded, "the disk is behind with the journal");
+  if (storage::StallOf(world) == storage::WriteStall::kStop) return storage::WriteStalled();
   return Ok();
 }
 

@@ -210,6 +210,8 @@ struct LeaderlessReplicas::State {
 
   // -- receiving (receive.cc) --------------------------------------------------------------------
   void OnMutations(NodeId from, std::string_view body);
+  void TakeBatch(NodeId from, std::string_view body);
+  Task<void> TakeHeldBatches();
   bool ReadSome(leaderless::BatchReader& batch);
   bool TakeArriving(std::size_t i, leaderless::Acks& acks);
   void OnAnswer(NodeId from, std::string_view body);
@@ -395,6 +397,9 @@ struct LeaderlessReplicas::State {
     bool synced = false;                          ///< the answer to the batch waits for the disk
   };
   Arriving arriving;
+  /// Batches that wait for the disk, in order, each with its sender.
+  std::deque<std::pair<NodeId, std::string>> held_batches;
+  std::size_t held_batch_bytes = 0;
   WallInterval wall;  ///< as of `wall_at`
   Instant wall_at{};
   std::optional<Instant> date_read_at;

@@ -8,6 +8,8 @@
 #include "model/events/errors.h"
 #include "model/events/layout.h"
 #include "node/ordered/event_group.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -141,6 +143,12 @@ runtime::Task<Result<Reply>> EventGroup::Take(events::Group group, std::uint32_t
   request.mutable_receive()->set_max(max);
   COT_CO_ASSIGN(Reply reply,
                 co_await leader_.Propose(group_.get(), std::move(request), term, deadline));
+  if (storage::DiskIsCold(world_)) {
+    co_await storage::Prefetch([&] {
+      Reply scratch = reply;
+      (void)store_.FillEvents(group, scratch);
+    });
+  }
   const Result<int> filled = store_.FillEvents(group, reply);
   if (!filled) co_return Checked(Result<Reply>(std::unexpected(filled.error())));
   Request settle;

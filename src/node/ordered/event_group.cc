@@ -4,7 +4,9 @@
 #include <chrono>
 #include <utility>
 
+#include "model/events/layout.h"
 #include "node/ordered/raft_groups.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -40,6 +42,14 @@ runtime::Task<Result<std::unique_ptr<EventGroup>>> EventGroup::Open(
 }
 
 void EventGroup::Start() {
+  group_->replica().SetPrefetch([this](std::string_view command) {
+    Request request;
+    if (!request.ParseFromArray(command.data(), static_cast<int>(command.size()))) return;
+    for (const events::Write& write : request.append().writes()) {
+      const std::string key = events::layout::NameKey(events::layout::kStreams, write.stream());
+      (void)group_->replica().engine().Get(key);
+    }
+  });
   group_->Start();
   host_.transport.OnShardCall(shard_, kEventCall,
                               [this](NodeId, std::string body, Instant deadline) {
@@ -97,9 +107,10 @@ runtime::Task<Result<events::Reply>> EventGroup::Propose(Request request, Term t
 // Who follows a stream is told what is committed here, in order: it may come a little later than
 // elsewhere. Others are to see all that was acknowledged before they asked.
 runtime::Task<Result<events::Reply>> EventGroup::Read(Request request, Instant deadline) {
+  const auto look = [&] { return Look(request); };
   if (!request.read().known()) {
     COT_CO_TRY(co_await replica().ReadBarrier(deadline));
-    COT_CO_ASSIGN(Reply reply, Look(request));
+    COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
     if (request.has_list_subscriptions()) CountConsumers(reply);
     co_return reply;
   }
@@ -107,7 +118,7 @@ runtime::Task<Result<events::Reply>> EventGroup::Read(Request request, Instant d
       deadline - kToAnswer, world_.Now() + std::chrono::milliseconds(request.read().wait_ms()));
   for (;;) {
     replica().CatchUp();
-    COT_CO_ASSIGN(Reply reply, Look(request));
+    COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
     const bool moved = !reply.found().empty() || reply.next() > request.read().from();
     if (moved) co_return reply;
     const bool changed = co_await AwaitChange(until);

@@ -2,6 +2,10 @@
 
 #include <algorithm>
 
+#include "model/kv/prefetch.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
+
 namespace coterie::node {
 
 namespace {
@@ -31,6 +35,8 @@ runtime::Task<Result<std::unique_ptr<KvGroup>>> KvGroup::Open(
 }
 
 void KvGroup::Start() {
+  group_->replica().SetPrefetch(
+      [this](std::string_view command) { kv::PrefetchCommand(store_, command); });
   group_->Start();
   leases_->Start();
   scope_.Spawn(PurgeLoop());
@@ -65,7 +71,11 @@ runtime::Task<Status> KvGroup::Reclaim() {
 runtime::Task<void> KvGroup::PurgeLoop() {
   std::uint64_t purged = 0;  // since space was last asked for
   for (;;) {
-    auto more = store_.PurgeSome(kPurgeRecords);
+    while (storage::StallOf(world_) == storage::WriteStall::kStop) {
+      co_await runtime::Sleep(world_.executor(), kPurgeIdle);
+    }
+    auto more =
+        co_await storage::ReadWithoutBlocking([this] { return store_.PurgeSome(kPurgeRecords); });
     if (more && *more) purged += kPurgeRecords;
     Status reclaimed = Ok();
     if (more && !*more && purged >= kReclaimRecords) {

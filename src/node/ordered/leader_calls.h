@@ -5,6 +5,7 @@
 
 #include "clock/wall_interval.h"
 #include "node/ordered/raft_group.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -41,6 +42,9 @@ class LeaderCalls {
   /// RaftReplica::ProposeInTerm.
   runtime::Task<Result<Reply>> Propose(RaftGroup* group, Request request, Term term,
                                        Instant deadline, bool awaited_elsewhere = false) const {
+    if (storage::WritersMustWait(host_.world)) {
+      COT_CO_TRY(co_await storage::AwaitWritable(host_.world, deadline));
+    }
     request.set_at_ms(clock::MiddleMs(host_.world.WallNow()));
     request.clear_passed();
     auto answer = co_await group->replica().ProposeInTerm(encode_(request), term, deadline,

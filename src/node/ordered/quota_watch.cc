@@ -6,6 +6,7 @@
 #include "base/more_conditions.h"
 #include "base/more_metrics.h"
 #include "node/settings/full.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -83,12 +84,13 @@ runtime::Task<void> QuotaWatch::Loop() {
 
 runtime::Task<Status> QuotaWatch::CountAll(QuotaCount* count, kv::Revision revision) {
   kv::Store::VisitProgress progress{.revision = revision, .next = {}};
+  const auto add = [&](std::string_view key, std::string_view value, kv::Revision) {
+    count->Add(key, value);
+    return true;
+  };
+  const auto step = [&] { return store_.VisitSome(kAll, kAll, progress, kRecordsPerStep, add); };
   while (!progress.done && leading()) {
-    COT_CO_TRY(store_.VisitSome(kAll, kAll, progress, kRecordsPerStep,
-                                [&](std::string_view key, std::string_view value, auto) {
-                                  count->Add(key, value);
-                                  return true;
-                                }));
+    COT_CO_TRY(co_await storage::ReadWithoutBlocking(step));
     co_await runtime::Yield(world_.executor());
   }
   co_return Ok();

@@ -9,10 +9,13 @@
 #include "base/assert.h"
 #include "consensus/raft/configuration.h"
 #include "coterie/peer.pb.h"
+#include "node/control/apply.h"
 #include "node/host/disk_watch.h"
 #include "node/host/mutants.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/snapshot_transfer.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -30,6 +33,8 @@ constexpr std::size_t kApplyEntriesMax = 256;
 constexpr std::size_t kApplyBytesMax = 1u << 20;
 // How much a replica gathers of what nobody there waits for.
 constexpr std::size_t kGatheredMax = 64;
+// How often a follower that has stopped applying looks whether its engine has caught up.
+constexpr Duration kStalledApplyPause = 10ms;
 // A batch becomes a frame of the log where it lies: a header and padding come to it.
 constexpr std::size_t kFrameRoom = 4096 + 64;
 
@@ -152,6 +157,7 @@ void RaftReplica::StopInContradiction(NodeId from) {
 // What was applied may lack what the damaged part held: nothing more is said of it, and as a silent
 // replica it is replaced by those that are whole.
 void RaftReplica::OnDamage(const Error& error) {
+  if (storage::CacheMissed()) return;  // the request is run again
   if (error.code != ErrorCode::kCorruptState && error.code != ErrorCode::kIo)
     return world_.Crash(Describe(error));
   if (std::exchange(damaged_, true)) return;
@@ -341,16 +347,25 @@ void RaftReplica::ApplyNow() {
   Schedule();
 }
 
+bool RaftReplica::HeedsStalls() const { return options_.shard != kControlShard; }
+
 void RaftReplica::ApplyCommitted() {
   apply_due_ = false;
   world_.executor().Disarm(apply_timer_);
   if (to_apply_.empty() || damaged_) return;
+  // A leader's backlog is bounded since it takes no more; a follower's, by IsSwamped.
+  if (!leading() && HeedsStalls() && storage::StallOf(world_) == storage::WriteStall::kStop) {
+    return world_.executor().Arm(apply_timer_, world_.Now() + kStalledApplyPause);
+  }
+  const LogIndex limit = ApplyLimit();
+  if (to_apply_.entries().front()->index > limit) return;
   std::vector<model::StateMachine::Command> commands;
   std::vector<std::uint64_t>
       numbers;  // of this node's proposals; parallel to commands, 0: not ours
   std::vector<raft::EntryPtr> taken;
   std::size_t bytes = 0;
   while (!to_apply_.empty() && taken.size() < apply_at_once_ && bytes < kApplyBytesMax) {
+    if (to_apply_.entries().front()->index > limit) break;
     taken.push_back(to_apply_.Take());
     const raft::Entry& entry = *taken.back();
     bytes += entry.payload.size();
@@ -408,8 +423,14 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
     co_return Fail(ErrorCode::kOverloaded, "proposals");
   const Instant began = world_.Now();
   const Instant patience = std::min(deadline, began + options_.leader_patience);
+  const Instant stall_limit = std::min(deadline, began + storage::kStallWaitMax);
   Waits* const waits = co_await runtime::CurrentWaits();
   for (;;) {
+    if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
+      runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
+      COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
+      runtime::NoteWait(waits, Waits::For::kNothing, world_.Now());
+    }
     // A new number per try: an answer can only be this try's.
     const std::uint64_t number = next_proposal_++;
     Proposals::Waiter waiter(proposals_, world_.executor(), number, waits);
@@ -423,6 +444,12 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
       const bool lost = !*answer && answer->error().code == ErrorCode::kProposalDropped;
       if (!lost) counted_.proposal.Observe(world_.Now() - began);
       if (!lost) co_return std::move(*answer);
+    } else if (!placed && storage::IsWriteStalled(placed.error())) {
+      // The leader delays a forwarded command for less than an election timeout at a time.
+      const Instant next = world_.Now() + kStalledApplyPause;
+      if (next + options_.raft.election_timeout >= stall_limit) co_return storage::WriteStalled();
+      co_await runtime::SleepUntil(world_.executor(), next);
+      continue;
     } else if (!placed) {
       const ErrorCode code = placed.error().code;
       const bool again =
@@ -446,6 +473,9 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
 Status RaftReplica::CheckSpaceFor(std::string_view payload) const {
   if (IsSwamped()) return Fail(ErrorCode::kOverloaded, "commands that wait to be applied");
   Status space = CheckDiskSpace(world_);
+  if (HeedsStalls() && storage::StallOf(world_) == storage::WriteStall::kStop) {
+    return space ? Status(storage::WriteStalled()) : space;
+  }
   if (space && admit_) space = admit_();
   if (space || COT_NODE_MUTANT(kFullStopsRemovals)) return space;
   const auto split = Split(payload);
@@ -511,12 +541,17 @@ runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::s
 }
 
 runtime::Task<Result<std::string>> RaftReplica::OnForwardProposal(NodeId, std::string body,
-                                                                  Instant) {
+                                                                  Instant deadline) {
   peer::ForwardProposal request;
   if (!request.ParseFromString(body) || !Split(request.command()))
     co_return Fail(ErrorCode::kMalformed);
   if (request.command().size() > options_.command_bytes_max + kProposalHeaderBytes)
     co_return Fail(ErrorCode::kTooLarge, "command");
+  if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
+    core_.Wake(world_.Now());  // the sender has woken up, and expects heartbeats
+    Schedule();
+    COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
+  }
   if (frozen_ || !leading() || IsCutOff()) co_return Fail(ErrorCode::kNotLeader);
   if (Term(request.term()) != core_.term()) co_return Fail(ErrorCode::kNotLeader);
   COT_CO_TRY(CheckSpaceFor(request.command()));

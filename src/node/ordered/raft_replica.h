@@ -90,6 +90,9 @@ class RaftReplica final : public Replica,
   void SetQuiesceAfter(Duration quiesce_after);
   /// Asked before a command that adds something is taken; its error refuses that.
   void SetAdmission(std::function<Status()> admit) { admit_ = std::move(admit); }
+  /// Given each committed command before it is applied, while reads need the disk: reads what
+  /// applying it will read, as storage::Prefetch describes.
+  void SetPrefetch(std::function<void(std::string_view)> read) { prefetch_ = std::move(read); }
   /// Who leads, as far as is known here; 0: nobody. Who asks wakes a group that is quiesced: should
   /// the leader be gone, there will be another.
   NodeId LeaderToAsk();
@@ -101,7 +104,8 @@ class RaftReplica final : public Replica,
   /// Propose, but only while this replica leads in `term`, and never a second time: for commands
   /// that rest on what this leader knew. The other replicas hear at once that it is committed if
   /// somebody there waits for it. Errors: kNotLeader, kOverloaded, kProposalDropped, kDiskFull (not
-  /// applied); kTimedOut, kLeaderChanged (unknown).
+  /// applied); kTimedOut, kLeaderChanged (unknown). Does not wait for a write stall to end: callers
+  /// use storage::AwaitWritable before they decide on a client's write.
   runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> ProposeInTerm(
       std::string command, Term term, Instant deadline, bool awaited_elsewhere = false);
   runtime::Task<Status> ReadBarrier(Instant deadline) override {
@@ -205,6 +209,12 @@ class RaftReplica final : public Replica,
   /// answers to the leader, and cheaper.
   bool ApplyMayWait() const;
   void ApplyNow();
+  /// The last entry that can be applied without waiting for the disk; starts the prefetch of the
+  /// next ones. Requires: entries wait to be applied.
+  LogIndex ApplyLimit();
+  runtime::Task<void> PrefetchCommitted();
+  /// Whether write stalls hold this group back. The control group's state is not in RocksDB.
+  bool HeedsStalls() const;
   /// Whether somebody waits for what other members answer.
   bool AwaitsOthers() const;
   /// Whether `message` denies an entry that is committed here: no leader of a sound group does.
@@ -289,6 +299,9 @@ class RaftReplica final : public Replica,
   /// What it had written when this group last made room on a full disk.
   std::optional<std::uint64_t> emptied_at_;
   std::function<Status()> admit_;
+  std::function<void(std::string_view)> prefetch_;
+  LogIndex prefetched_;
+  bool prefetching_ = false;
   bool sends_records_ = false;
   bool damaged_ = false;  // it stops with the next turn
   bool frozen_ = false;   // a snapshot is being installed: the core stands still

@@ -9,6 +9,7 @@
 #include "clock/wall_interval.h"
 #include "node/kind/feeds.h"
 #include "node/ordered/range_group.h"
+#include "storage/nonblocking_read.h"
 #include "txn/routes.h"
 
 namespace coterie::node {
@@ -73,14 +74,21 @@ runtime::Task<Result<std::string>> RangeGroup::OnChanges(std::string body, Insta
     if (!done) co_await runtime::Yield(world_.executor());
   }
   if (blocked.blocked_size() > 0) co_return blocked.SerializeAsString();
-  for (;;) {
+  for (storage::ReadAttempts attempts;;) {
     if (!HasWritten(wanted)) co_return Moved(store_.map());
-    COT_CO_ASSIGN(const auto found, changes->Read(wanted));
+    auto read = attempts.Run([&] { return changes->Read(wanted); });
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    COT_CO_ASSIGN(const auto found, std::move(read));
     if (found) co_return found->SerializeAsString();
     walk = {};
     for (bool done = false; !done;) {
       co_await runtime::Yield(world_.executor());
-      COT_CO_ASSIGN(done, changes->Find(wanted, walk));
+      // A step that is repeated finds changes again, which the window holds only once.
+      const auto find = [&] { return changes->Find(wanted, walk); };
+      COT_CO_ASSIGN(done, co_await storage::ReadWithoutBlocking(find));
     }
   }
 }

@@ -5,7 +5,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/ranges/prefetch.h"
 #include "node/kind/feeds.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 #include "txn/parts.h"
 
 namespace coterie::node {
@@ -84,6 +87,8 @@ runtime::Task<Result<std::unique_ptr<RangeGroup>>> RangeGroup::Open(
 }
 
 void RangeGroup::Start() {
+  replica().SetPrefetch(
+      [this](std::string_view command) { ranges::PrefetchCommand(store_, command); });
   group_->Start();
   host_.transport.OnShardCall(shard_, Method::kRange,
                               [this](NodeId, std::string body, Instant deadline) {
@@ -171,6 +176,11 @@ runtime::Task<Status> RangeGroup::CatchUp(Term term, Instant deadline) {
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term term,
                                                    Instant deadline) {
+  // Before the gate decides, so that readers need not wait for a delayed write. What ends a
+  // transaction is not delayed.
+  if (request.has_write() && storage::WritersMustWait(world_)) {
+    COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
+  }
   const Instant came = world_.Now();
   if (!request.has_unlock()) load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
@@ -225,9 +235,22 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
                                                      Instant deadline) {
   std::uint64_t hurried = 0;  // the transaction that was told last that it is waited for
   Instant unlocked = came;    // who has stood in line for long may only now meet an intent
-  for (;;) {
-    if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
-    COT_CO_ASSIGN(Decision decision, gate_.Decide(request, Tick()));
+  // A decision on a write or a lock changes the gate, so it cannot be dropped after a cache miss.
+  const bool repeatable = Reads(request) && !request.has_lock();
+  if (!repeatable && storage::DiskIsCold(world_)) {
+    co_await storage::Prefetch([&] { ranges::PrefetchRequest(store_, request); });
+  }
+  const auto decide = [&]() -> Result<Decision> {
+    if (!Leads(term)) return Fail(ErrorCode::kNotLeader);
+    return gate_.Decide(request, Tick());
+  };
+  for (storage::ReadAttempts attempts;;) {
+    Result<Decision> decided = repeatable ? attempts.Run(decide) : decide();
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    COT_CO_ASSIGN(Decision decision, std::move(decided));
     for (const std::string& key : decision.released) locks_.Release(key);
     if (decision.what == Do::kAnswer) co_return std::move(decision.reply);
     if (decision.what == Do::kPropose) {
@@ -316,7 +339,11 @@ runtime::Task<void> RangeGroup::Settle(std::string command, Term term, std::uint
 
 runtime::Task<void> RangeGroup::PurgeLoop() {
   for (;;) {
-    const auto more = store_.PurgeSome(kPurgeRecords);
+    while (storage::StallOf(world_) == storage::WriteStall::kStop) {
+      co_await runtime::Sleep(world_.executor(), kPurgeIdle);
+    }
+    const auto more =
+        co_await storage::ReadWithoutBlocking([this] { return store_.PurgeSome(kPurgeRecords); });
     if (!more) co_return replica().OnDamage(more.error());
     // Only a command can give it more to do.
     if (!*more) co_await replica().applied_changed().Wait();

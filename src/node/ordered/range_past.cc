@@ -6,6 +6,7 @@
 
 #include "clock/wall_interval.h"
 #include "node/ordered/range_group.h"
+#include "storage/nonblocking_read.h"
 #include "txn/parts.h"
 
 namespace coterie::node {
@@ -51,11 +52,18 @@ runtime::Task<Result<txn::Reply>> RangeGroup::ReadPast(txn::Request request, Ins
     co_return all;
   }
   const bool whole = at != clock::HybridTime() && request.read().seen() != 0;
-  if (at <= closed_ && whole && !store_.frozen() &&
-      txn::IsWithin(request, store_.begin(), store_.end())) {
-    COT_CO_ASSIGN(txn::Reply reply, store_.Read(request.read()));
+  storage::ReadAttempts attempts;
+  while (at <= closed_ && whole && !store_.frozen() &&
+         txn::IsWithin(request, store_.begin(), store_.end())) {
+    Result<txn::Reply> read = attempts.Run([&] { return store_.Read(request.read()); });
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    COT_CO_ASSIGN(txn::Reply reply, std::move(read));
     // What becomes of an intent its record says, and who leads may write that down.
     if (reply.result() != txn::Reply::BLOCKED) co_return reply;
+    break;
   }
   auto asked = co_await AskLeading(std::move(request), deadline);
   co_return asked;

@@ -11,8 +11,10 @@
 #include "model/streams/batch.h"
 #include "model/streams/command.h"
 #include "model/streams/in_order.h"
+#include "model/streams/layout.h"
 #include "model/streams/once.h"
 #include "model/streams/queue_depth.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -70,6 +72,14 @@ runtime::Task<Result<std::unique_ptr<StreamGroup>>> StreamGroup::Open(
 }
 
 void StreamGroup::Start() {
+  // Of the engine an append reads only its producer's record.
+  group_->replica().SetPrefetch([this](std::string_view command) {
+    const auto append = streams::ReadAppend(command);
+    const auto head = append ? streams::ReadHead(append->batch) : std::nullopt;
+    if (!head || head->producer < 0) return;
+    const streams::Partition partition = streams::layout::ParsePartitionName(append->partition);
+    (void)store_.IsSilent(partition, head->producer, 0);
+  });
   group_->Start();
   host_.transport.OnShardCall(shard_, kStreamCall,
                               [this](NodeId, std::string body, Instant deadline) {
@@ -156,23 +166,24 @@ runtime::Task<Result<Reply>> StreamGroup::AppendOnce(Request request, Term term,
 // Who fetches may be told of less than there is: what it is told of is committed. But that there is
 // nothing at an offset must be so everywhere.
 runtime::Task<Result<Reply>> StreamGroup::Read(Request request, Instant deadline) {
+  const auto look = [&] { return Look(request); };
   if (request.has_fetch()) {
-    COT_CO_ASSIGN(Reply reply, Look(request));
+    COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
     if (reply.error() == 0 && reply.batches().empty() && request.fetch().wait_ms() > 0) {
       co_await AwaitChange(
           request.partition(),
           std::min(deadline, world_.Now() + std::chrono::milliseconds(request.fetch().wait_ms())));
-      COT_CO_ASSIGN(reply, Look(request));
+      COT_CO_ASSIGN(reply, co_await storage::ReadWithoutBlocking(look));
     }
     if (reply.error() == 0) co_return reply;
   }
   COT_CO_TRY(co_await replica().ReadBarrier(deadline));
-  COT_CO_ASSIGN(Reply reply, Look(request));
+  COT_CO_ASSIGN(Reply reply, co_await storage::ReadWithoutBlocking(look));
   while (request.has_find_time() && reply.more()) {
     if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "looking for a time");
     request.mutable_find_time()->set_from(reply.offset());
     co_await runtime::Yield(world_.executor());
-    COT_CO_ASSIGN(reply, Look(request));
+    COT_CO_ASSIGN(reply, co_await storage::ReadWithoutBlocking(look));
   }
   co_return Checked(std::move(reply));
 }

@@ -12,6 +12,7 @@
 #include "model/streams/records.h"
 #include "node/ordered/stream_consumers.h"
 #include "node/ordered/stream_group.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -108,7 +109,8 @@ runtime::Task<Result<Reply>> StreamGroup::Give(Request request, Term term, Insta
   COT_CO_ASSIGN(Reply reply,
                 co_await leader_.Propose(group_.get(), std::move(request), term, deadline));
   taking.reset();
-  const Result<int> filled = store_.FillRecords(partition, reply);
+  const Result<int> filled =
+      co_await storage::ReadWithoutBlocking([&] { return store_.FillRecords(partition, reply); });
   if (!filled) {
     group_->replica().OnDamage(filled.error());
     co_return std::unexpected(filled.error());

@@ -14,6 +14,7 @@ class Unapplied {
   bool empty() const { return entries_.empty(); }
   std::size_t size() const { return entries_.size(); }
   std::size_t bytes() const { return bytes_; }
+  const std::deque<raft::EntryPtr>& entries() const { return entries_; }
 
   void Add(raft::EntryPtr entry) {
     bytes_ += BytesOf(*entry);

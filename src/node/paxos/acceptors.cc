@@ -5,6 +5,8 @@
 
 #include "keyspace/traits.h"
 #include "node/paxos/mutants.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node::registers {
 namespace {
@@ -80,6 +82,9 @@ Result<T> Acceptors::Damaged(const Error& error) {
 
 runtime::Task<Result<paxos::Reply>> Acceptors::Answer(ShardId shard, std::string key,
                                                       paxos::Request request) {
+  if (storage::DiskIsCold(world_) && EpochOf(shard)) {
+    co_await storage::Prefetch([&] { (void)store_.Find(shard, key); });
+  }
   const Result<Epoch> epoch = co_await AwaitEpoch(shard, EpochIn(request));
   if (!epoch) co_return std::unexpected(epoch.error());
   if (store_.overloaded() && !std::holds_alternative<paxos::Query>(request)) {

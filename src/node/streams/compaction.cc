@@ -11,6 +11,7 @@
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
 #include "node/streams/stream_keyspaces.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -27,7 +28,7 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard,
                                                                   std::int64_t from,
                                                                   std::int64_t end, OnBatch take) {
   std::int64_t next = from;
-  for (;;) {
+  for (storage::ReadAttempts attempts;;) {
     StreamReplica* const here = host_.replica(shard);
     if (here == nullptr || !here->replica().status().leading) co_return Fail(ErrorCode::kNotLeader);
     const auto& partitions = here->store().state().partitions;
@@ -39,7 +40,13 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard,
     request.mutable_fetch()->set_offset(next);
     request.mutable_fetch()->set_bytes(kBytesInTurn);
     request.mutable_fetch()->set_committed_only(true);
-    COT_CO_ASSIGN(const Reply page, here->store().Read(request));
+    Result<Reply> read = attempts.Run([&] { return here->store().Read(request); });
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    attempts = {};
+    COT_CO_ASSIGN(const Reply page, std::move(read));
     std::string_view left = page.batches();
     if (left.empty() || next >= end) co_return next;
     streams::AbortedBatches aborted;

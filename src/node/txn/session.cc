@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/more_errors.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -263,7 +264,9 @@ runtime::Task<Status> Session::Drive() {
     Dispatch();
   }
   if (core_.fate() != txn::Fate::kRestart) co_return Ok();
-  if (ending) co_return fail(Outcome::kNotApplied);
+  const bool stalled = last_error_ && storage::IsWriteStalled(*last_error_) &&
+                       owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
+  if (ending || stalled) co_return fail(Outcome::kNotApplied);
   if (reads_the_past_) co_return Fail(errors::kBeforeHistory);
   co_return Fail(ErrorCode::kContended);
 }
@@ -332,6 +335,13 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const auto reply = co_await std::move(asked);
   if (reply) {
     core_.Step(number, *reply);
+  } else if (once && storage::IsWriteStalled(reply.error())) {
+    // It has waited long enough. A retry cut off by the deadline would have no known outcome.
+    last_error_ = reply.error();
+    failed_at_ = world.Now();
+    txn::Reply refused;
+    refused.set_result(txn::Reply::CHANGED);
+    core_.Step(number, refused);
   } else {
     last_error_ = reply.error();
     failed_at_ = world.Now();

@@ -12,6 +12,8 @@
 #include "door/redis/wire/text.h"
 #include "door/redis/words/command_keys.h"
 #include "keyspace/sites.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -65,6 +67,22 @@ bool SameShard(const Context& context, Words words, const std::vector<std::size_
   return std::ranges::all_of(keys, [&](std::size_t key) {
     return &context.keyspace->ShardOf(words[key]) == &context.keyspace->ShardOf(words[keys[0]]);
   });
+}
+
+/// Reads the stored objects of the command's keys, for storage::Prefetch.
+void TouchKeys(cells::Store& store, const Context& context, Words words) {
+  const auto keys = KeyPositions(*context.command, words);
+  if (!keys) return;
+  for (const std::size_t key : *keys) {
+    const cells::Store::Expected one{context.keyspace->ShardOf(words[key]).id, words[key]};
+    store.Prefetch(std::span(&one, 1));
+  }
+}
+
+bool NeedsDisk(cells::Store& store, const Context& context, Words words) {
+  storage::ReadAttempts attempt;
+  attempt.Run([&] { TouchKeys(store, context, words); });
+  return attempt.missed();
 }
 
 Error Damaged(Outcome outcome) {
@@ -137,6 +155,10 @@ Step CellCommands::Begin(const Context& context, Words words, std::string& out,
     return Step::kDone;
   }
   if (IsKeyspaceWide(command.id) || Refreshes(context, words)) return Step::kSuspend;
+  if (Writes(command) && storage::WritersMustWait(world_)) return Step::kSuspend;
+  if (storage::DiskIsCold(world_) && NeedsDisk(leaderless_.store(), context, words)) {
+    return Step::kSuspend;
+  }
   if (IsOneKey(command)) {
     if (!leaderless_.Serves(context.keyspace->ShardOf(words[1]))) return Step::kSuspend;
     return Execute(context, words, out, ticket);
@@ -185,6 +207,18 @@ runtime::Task<std::string> CellCommands::ExecuteHere(Context context, OwnedWords
   std::string out;
   node::WriteTicket ticket;
   const auto views = ViewsOf(words);
+  if (Writes(*context.command) && storage::WritersMustWait(world_)) {
+    const Status writable = co_await storage::AwaitWritable(world_, context.deadline);
+    if (!writable) co_return Encoded(context, writable.error());
+  }
+  if (storage::DiskIsCold(world_)) {
+    const auto keys = KeyPositions(*context.command, views);
+    const bool was_here = keys && AllHere(context, views, *keys);
+    co_await storage::Prefetch([&] { TouchKeys(leaderless_.store(), context, views); });
+    if (was_here && !AllHere(context, views, *keys)) {
+      co_return Encoded(context, {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+    }
+  }
   Step step = Execute(context, views, out, ticket);
   while (step == Step::kSuspend) {
     if (!leaderless_.store().failure()) co_return Encoded(context, Damaged(Outcome::kNotApplied));

@@ -1,0 +1,42 @@
+#include "model/ranges/prefetch.h"
+
+#include <string>
+
+#include "model/ranges/layout.h"
+#include "storage/nonblocking_read.h"
+
+namespace coterie::ranges {
+namespace {
+
+void PrefetchKey(const Store& store, const std::string& key) {
+  // An attempt that can start no more fetches would only waste CPU on the remaining keys.
+  const storage::ReadAttempts* const attempts = storage::ReadAttempts::Current();
+  if (attempts == nullptr || !attempts->may_fetch()) return;
+  (void)store.IntentOn(key);
+  (void)store.Newest(key);
+}
+
+void PrefetchRecord(const Store& store, const txn::Owner& owner) {
+  (void)store.engine().Get(layout::RecordKey(owner));
+}
+
+}  // namespace
+
+void PrefetchRequest(const Store& store, const txn::Request& request) {
+  for (const txn::Mutation& one : request.write().mutations()) PrefetchKey(store, one.key());
+  for (const txn::Item& one : request.write().locked()) PrefetchKey(store, one.key());
+  for (const std::string& key : request.lock().keys()) PrefetchKey(store, key);
+  for (const std::string& key : request.resolve().keys()) PrefetchKey(store, key);
+  if (request.has_commit()) PrefetchRecord(store, request.commit().owner());
+  if (request.has_beat()) PrefetchRecord(store, request.beat().owner());
+  if (request.has_push()) PrefetchRecord(store, request.push().owner());
+}
+
+void PrefetchCommand(const Store& store, std::string_view command) {
+  txn::Request request;
+  if (request.ParseFromArray(command.data(), static_cast<int>(command.size()))) {
+    PrefetchRequest(store, request);
+  }
+}
+
+}  // namespace coterie::ranges
