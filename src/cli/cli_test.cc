@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <cmath>
 
+#include "backup/s3_requests.h"
 #include "base/random.h"
-#include "cli/etcd_load.h"
-#include "cli/exit_code.h"
-#include "cli/fault_plan.h"
-#include "cli/json.h"
-#include "cli/latency_histogram.h"
-#include "cli/log_line.h"
-#include "cli/s3_requests.h"
-#include "cli/version.h"
+#include "cli/bench/etcd_load.h"
+#include "cli/bench/latency_histogram.h"
+#include "cli/common/exit_code.h"
+#include "cli/demo/fault_plan.h"
+#include "cli/start/log_line.h"
+#include "client/json.h"
+#include "client/version.h"
 
 namespace coterie::cli {
 namespace {

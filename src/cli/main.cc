@@ -9,19 +9,19 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/bft_command.h"
-#include "cli/command.h"
-#include "cli/command_help.h"
-#include "cli/debug_command.h"
-#include "cli/exit_code.h"
-#include "cli/operator_commands.h"
-#include "cli/output_format.h"
-#include "cli/process.h"
-#include "cli/settings.h"
-#include "cli/shard_command.h"
-#include "cli/start_etcd.h"
-#include "cli/stream_command.h"
-#include "cli/version.h"
+#include "cli/bft/bft_command.h"
+#include "cli/cluster/debug_command.h"
+#include "cli/common/command.h"
+#include "cli/common/command_help.h"
+#include "cli/common/exit_code.h"
+#include "cli/common/operator_commands.h"
+#include "cli/common/output_format.h"
+#include "cli/config/settings.h"
+#include "cli/data/stream_command.h"
+#include "cli/keyspace/shard_command.h"
+#include "cli/start/start_etcd.h"
+#include "client/process.h"
+#include "client/version.h"
 
 // jemalloc reads this name. What was freed goes back to the system after a second, not after ten: a
 // busy node frees as much as it holds within seconds, and faulting it in again costs next to

@@ -28,7 +28,7 @@ enum class BackupKind : std::uint8_t {
   // Of what was written between two moments (node/backup/changes.cc), in order:
   kDeleted = 13,  ///< of a kv keyspace: a mvccpb.KeyValue with the key and the revision
   kWrite = 14,    ///< of a keyspace partitioned by range: when, whether it holds anything, kItem
-  kMoment = 15,   ///< all before it was so then (cli/backup_archive.cc)
+  kMoment = 15,   ///< all before it was so then (backup/archive.cc)
 };
 
 /// One thing that a keyspace holds. Views are into what it was read from.

@@ -70,7 +70,7 @@ Task<Result<Written>> WriteRecords(runtime::World* world, const kv::Store* store
   co_return written;
 }
 
-/// As cli/backup_files.cc reads it.
+/// As backup/files.cc reads it.
 std::string ManifestOf(runtime::World& world, const std::string& cluster,
                        const placement::Keyspace& keyspace, std::int64_t revision,
                        const Written& written) {

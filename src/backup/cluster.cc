@@ -1,0 +1,140 @@
+#include "backup/cluster.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "client/listed.h"
+
+namespace coterie::cli {
+namespace {
+
+constexpr Duration kReadTimeout = 2s;
+
+AdminRequest Post(const char* path, const Json& body) {
+  return {.method = "POST", .path = path, .query = {}, .body = body.ToText()};
+}
+
+/// What operators said, of all that is in force.
+Json ToldIn(const Json& answer) {
+  Json told = Json::Array();
+  const auto add = [&told](const Json& one, const Json& keyspace) {
+    Json item = Json::Object();
+    item.Set("keyspace", keyspace).Set("name", one["name"]).Set("value", one["value"]);
+    told.Push(std::move(item));
+  };
+  for (const Json& one : answer["settings"].items()) {
+    if (one["origin"].Text() == "cluster") add(one, "");
+  }
+  for (const Json& keyspace : answer["keyspaces"].items()) {
+    for (const Json& one : keyspace["settings"].items()) add(one, keyspace["name"]);
+  }
+  return told;
+}
+
+/// What a cluster says of a thing that this user may not see, or that it does not have or know.
+bool IsLeftOut(const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kPermissionDenied:
+    case ErrorCode::kUnimplemented:
+    case ErrorCode::kInvalidArgument:
+    case ErrorCode::kNoKeyspace:
+    case ErrorCode::kUnknownConfigKey:
+    case ErrorCode::kInvalidConfig:
+      return true;
+    default:
+      return false;
+  }
+}
+
+std::string Counted(std::int64_t count, std::string_view of) {
+  return fmt::format("{} {}{}", count, of, count == 1 ? "" : "s");
+}
+
+std::vector<std::string> Texts(const Json& list) {
+  std::vector<std::string> texts;
+  for (const Json& one : list.items()) texts.push_back(one.Text());
+  return texts;
+}
+
+}  // namespace
+
+Status CopyCluster(const ClusterChoice& cluster, BackupManifest& manifest) {
+  Json what = Json::Object();
+  what.Set("do", "copy").Set("passwords", manifest.salt.empty() ? "no" : "yes");
+  Result<Json> users = AskCluster(cluster, Post("/users", what), kChangePatience);
+  if (!users && !IsLeftOut(users.error())) return std::unexpected(std::move(users.error()));
+  if (!users) fmt::print(stderr, "Skipped users: {}\n", Describe(users.error()));
+  if (users) manifest.users = std::move(*users);
+
+  COT_ASSIGN(const Json answer, NewestMap(cluster, "/settings", kReadTimeout));
+  manifest.settings = Json::Object();
+  manifest.settings.Set("told", ToldIn(answer)).Set("revocations", answer["revocations"]);
+  return Ok();
+}
+
+std::string ClusterText(const BackupManifest& manifest) {
+  if (manifest.users.IsNull() && manifest.settings.IsNull()) return "";
+  const Json& users = manifest.users;
+  std::string text = "no users";
+  if (users["users"].Int() + users["roles"].Int() > 0) {
+    text = fmt::format(
+        "{} and {}{}", Counted(users["users"].Int(), "user"), Counted(users["roles"].Int(), "role"),
+        users["passwords"].Bool() ? "" : ", without passwords (the backup is not encrypted)");
+  }
+  const auto settings = static_cast<std::int64_t>(manifest.settings["told"].items().size());
+  return fmt::format("{}; {}", text, Counted(settings, "setting"));
+}
+
+Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManifest& manifest) {
+  if (manifest.users.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no users.");
+  Json what = Json::Object();
+  what.Set("do", "restore").Set("copy", manifest.users["copy"]);
+  COT_ASSIGN(const Json done, AskCluster(cluster, Post("/users", what), kChangePatience));
+  std::string text;
+  const auto tell = [&](std::string_view words, std::string_view member) {
+    const std::vector<std::string> names = Texts(done[member]);
+    if (!names.empty()) text += fmt::format("{}: {}.\n", words, Listed(names));
+  };
+  tell("Restored users", "users");
+  tell("Restored roles", "roles");
+  tell("Already existed, left unchanged", "kept");
+  tell("Role assignments skipped, because these roles have different grants in this cluster",
+       "withheld");
+  if (!manifest.users["passwords"].Bool() && !done["users"].items().empty()) {
+    text +=
+        "The backup is not encrypted, so it has no passwords. Set them with `coterie user password "
+        "NAME`; client certificates still work.\n";
+  }
+  text += done["enabled"].Bool()
+              ? "Authentication is enabled: pass --user NAME or set COTERIE_USER.\n"
+              : "Authentication is disabled. Enable it with `coterie auth enable`.\n";
+  return text;
+}
+
+Result<std::string> RestoreSettings(const ClusterChoice& cluster, const BackupManifest& manifest) {
+  if (manifest.settings.IsNull()) return Fail(ErrorCode::kNotFound, "The backup has no settings.");
+  std::string text;
+  const auto& told = manifest.settings["told"].items();
+  std::size_t done = 0;
+  for (const Json& one : told) {
+    const Result<Json> set = AskCluster(cluster, Post("/settings", one), kChangePatience);
+    if (set) {
+      ++done;
+      continue;
+    }
+    if (!IsLeftOut(set.error())) return std::unexpected(set.error());
+    const std::string& keyspace = one["keyspace"].Text();
+    text += fmt::format("Skipped {}{}{}: {}\n", keyspace, keyspace.empty() ? "" : ": ",
+                        one["name"].Text(), Describe(set.error()));
+  }
+  const auto& revocations = manifest.settings["revocations"].items();
+  for (const Json& one : revocations) {
+    COT_TRY(AskCluster(cluster, Post("/certificates", one), kChangePatience));
+  }
+  text += fmt::format("Restored {} of {} settings; certificates of {} names are revoked.\n", done,
+                      told.size(), revocations.size());
+  return text;
+}
+
+}  // namespace coterie::cli

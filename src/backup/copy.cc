@@ -1,0 +1,407 @@
+#include "backup/copy.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "backup/writer.h"
+#include "base/more_errors.h"
+#include "client/keyspace_view.h"
+#include "clock/wall_interval.h"
+#include "keyspace/traits.h"
+#include "runtime/real/real_world.h"
+
+namespace coterie::cli {
+
+namespace {
+
+constexpr Duration kFindPatience = 800ms;
+constexpr Duration kBlockPatience = 20s;
+constexpr Duration kPatience = 30s;  // without a block
+constexpr Duration kPause = 500ms;
+
+/// A node, and what it is asked for of a keyspace.
+struct Place {
+  std::string name;
+  runtime::Address admin;
+  std::string shards;  ///< "17,18"; "": all there is
+};
+
+/// What may pass, or be another node's to do.
+bool MayPass(const Error& error) {
+  switch (error.code) {
+    case ErrorCode::kConnectFailed:
+    case ErrorCode::kConnectionClosed:
+    case ErrorCode::kTimedOut:
+    case ErrorCode::kNotFound:
+    case ErrorCode::kNotReplica:
+    case ErrorCode::kNoLeader:
+    case ErrorCode::kNotLeader:
+    case ErrorCode::kLeaderChanged:
+    case ErrorCode::kProposalDropped:
+    case ErrorCode::kTooFewReplicas:
+    case ErrorCode::kOverloaded:
+    case ErrorCode::kContended:
+    case ErrorCode::kStaleEpoch:
+    case ErrorCode::kStopped:
+    case ErrorCode::kMalformed:  // cut off in an answer
+      return true;
+    default:
+      return false;
+  }
+}
+
+/// Leaders have enough to do.
+bool Leads(const NodeView& node, const std::string& keyspace) {
+  return std::ranges::any_of(node.report->groups, [&](const GroupReport& group) {
+    return group.keyspace == keyspace && group.role == "leader";
+  });
+}
+
+/// Nodes that together have all of the keyspace, as few as will do; those in `avoided` last.
+/// Errors: those of FindNodes, kNotReplica.
+Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace,
+                                    const std::set<std::string>& avoided) {
+  COT_ASSIGN(std::vector<NodeView> nodes, FindNodes(copy.cluster, kFindPatience));
+  COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kFindPatience));
+  const std::string& name = keyspace["name"].Text();
+  std::erase_if(nodes, [&copy](const NodeView& node) {
+    const bool other = !copy.alone.empty() && node.name != copy.alone;
+    return !node.report || node.standing == Standing::kOutside || other;
+  });
+  std::ranges::sort(nodes, {}, [&](const NodeView& node) {
+    return std::tuple(avoided.contains(node.name), Leads(node, name), node.id);
+  });
+  const keyspace::Traits* const kind = keyspace::FindTraits(keyspace["replication"].Text());
+  if (kind == nullptr)
+    return Fail(ErrorCode::kNewerData,
+                "The keyspace uses a replication protocol that this version does not know.");
+  const bool any_node =
+      kind->model == keyspace::Model::kRegisters || keyspace["partition"].Text() == "range";
+  if (any_node && !nodes.empty()) {
+    return std::vector{Place{nodes.front().name, nodes.front().admin, ""}};
+  }
+  std::vector<std::pair<std::int64_t, std::set<std::int64_t>>> left;  // shards, and who has them
+  for (const Json& each : map["keyspaces"].items()) {
+    if (each["name"].Text() != name) continue;
+    for (const Json& shard : each["shards"].items()) {
+      auto& [id, at] = left.emplace_back(shard["id"].Int(), std::set<std::int64_t>());
+      for (const Json& replica : shard["replicas"].items()) {
+        if (replica["phase"].Text() == "active") at.insert(replica["node"].Int());
+      }
+    }
+  }
+  const std::string first = fmt::format("{},", left.empty() ? 0 : left.front().first);
+  std::vector<Place> places;
+  for (const NodeView& node : nodes) {
+    Place place{node.name, node.admin, ""};
+    std::erase_if(left, [&](const auto& shard) {
+      if (!shard.second.contains(static_cast<std::int64_t>(node.id))) return false;
+      place.shards += fmt::format("{}{}", place.shards.empty() ? "" : ",", shard.first);
+      return true;
+    });
+    if (!place.shards.empty()) places.push_back(std::move(place));
+  }
+  if (!left.empty() || places.empty()) {
+    return Fail(ErrorCode::kNotReplica,
+                fmt::format("No reachable node has a complete copy of keyspace '{}'.", name));
+  }
+  // Who has the first one has the list of streams, which comes back first.
+  std::ranges::partition(
+      places, [&first](const Place& place) { return (place.shards + ",").starts_with(first); });
+  return places;
+}
+
+AdminRequest Request(const Place& place, const std::string& keyspace, std::string_view what,
+                     std::string query, std::string body = {}) {
+  return {.node = place.admin,
+          .method = "POST",
+          .path = fmt::format("/keyspaces/{}/{}", keyspace, what),
+          .query = std::move(query),
+          .body = std::move(body)};
+}
+
+/// One cut at one node, block after block.
+class CutReader {
+ public:
+  static Result<CutReader> Begin(const BackupCopy& copy, const Place& place,
+                                 const std::string& keyspace, const std::string& query) {
+    COT_ASSIGN(const std::string begun,
+               copy.session.Ask(Request(place, keyspace, "backup", query), kBlockPatience));
+    COT_ASSIGN(Json cut, Json::Parse(begun));
+    return CutReader(copy, place, keyspace, std::move(cut));
+  }
+
+  const Json& cut() const { return cut_; }
+  BackupMoment moment() const {
+    const std::int64_t at_ms = cut_["at_ms"].Int();
+    return {cut_["revision"].Int(), at_ms != 0 ? static_cast<std::uint64_t>(at_ms) : begun_ms_};
+  }
+
+  Result<std::string> Next() {
+    const std::string query = fmt::format("cut={}&block={}", cut_["cut"].Text(), number_++);
+    const auto ask = [&] {
+      return copy_.session.Ask(Request(place_, keyspace_, "backup", query), kBlockPatience);
+    };
+    Result<std::string> bytes = ask();
+    if (!bytes && bytes.error().code != ErrorCode::kNotFound) bytes = ask();  // its answer was lost
+    return bytes;
+  }
+
+  void End() {
+    const std::string query = fmt::format("cut={}&end=1", cut_["cut"].Text());
+    (void)copy_.session.Ask(Request(place_, keyspace_, "backup", query), kFindPatience);
+  }
+
+ private:
+  CutReader(const BackupCopy& copy, const Place& place, const std::string& keyspace, Json cut)
+      : copy_(copy),
+        place_(place),
+        keyspace_(keyspace),
+        cut_(std::move(cut)),
+        begun_ms_(clock::MiddleMs(copy.session.world().WallNow())) {}
+
+  const BackupCopy& copy_;
+  const Place& place_;
+  const std::string& keyspace_;
+  Json cut_;
+  std::uint64_t begun_ms_;
+  std::uint64_t number_ = 0;
+};
+
+/// All blocks of one cut at one node, from its beginning, into the last part of `keyspace`; `to`
+/// null: they are only read.
+Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std::int64_t revision,
+               BackedUpKeyspace& keyspace) {
+  runtime::RealWorld& world = copy.session.world();
+  BackupPart& part = keyspace.parts.back();
+  part = {.file = part.file};
+  if (to != nullptr) COT_TRY(to->Begin());
+  std::string query = "shards=" + place.shards;
+  if (revision != 0) query += fmt::format("&revision={}", revision);
+  if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
+  if (!copy.alone.empty()) query += "&alone=1";
+  COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace.name, query));
+  part.moment = reader.cut()["moment"].Text();
+  part.revision = reader.moment().revision;
+  part.at_ms = reader.moment().at_ms;
+  const Instant began = world.BootNow();
+  for (;;) {
+    COT_ASSIGN(const std::string bytes, reader.Next());
+    COT_ASSIGN(const storage::BackupBlock block, storage::ReadBackupBlock(bytes));
+    std::string_view records = block.records;
+    while (const auto record = storage::NextRecord(records)) part.digest.Add(*record);
+    part.bytes += bytes.size();
+    if (to != nullptr) COT_TRY(to->Write(bytes));
+    if (copy.progress) copy.progress(keyspace);
+    if (block.last) break;
+    if (copy.bytes_per_second == 0) continue;
+    const auto due = std::chrono::milliseconds(part.bytes * 1000 / copy.bytes_per_second);
+    const Duration early = began + due - world.BootNow();
+    if (early > Duration::zero()) SleepFor(early);
+  }
+  reader.End();
+  if (to == nullptr) return Ok();
+  part.stored = to->stored();
+  return to->End();
+}
+
+Result<BackupMoment> CopyChanges(const BackupCopy& copy, const Place& place,
+                                 const std::string& keyspace, std::uint64_t since,
+                                 const ChangesReader::Take& take) {
+  COT_ASSIGN(CutReader reader,
+             CutReader::Begin(copy, place, keyspace, fmt::format("since={}", since)));
+  if (static_cast<std::uint64_t>(reader.cut()["since"].Int()) != since) {
+    return Fail(ErrorCode::kUnimplemented, place.name + " runs an older version.");
+  }
+  for (bool last = false; !last;) {
+    COT_ASSIGN(const std::string bytes, reader.Next());
+    COT_ASSIGN(const storage::BackupBlock block, storage::ReadBackupBlock(bytes));
+    std::string_view records = block.records;
+    while (const auto record = storage::NextRecord(records)) COT_TRY(take(*record));
+    last = block.last;
+  }
+  reader.End();
+  return reader.moment();
+}
+
+/// Does `work` at all places of the keyspace, and once more at others, until it is done or nothing
+/// that passes by itself is in the way.
+template <class Work>
+Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
+  std::set<std::string> avoided;
+  Instant patience = MonotonicNow() + kPatience;
+  for (;;) {
+    const Result<std::vector<Place>> places = PlacesOf(copy, keyspace, avoided);
+    Status done = Ok();
+    if (!places) done = std::unexpected(places.error());
+    if (places) done = work(*places, avoided, patience);
+    if (done || !MayPass(done.error()) || MonotonicNow() >= patience) return done;
+    SleepFor(kPause);
+  }
+}
+
+/// Whether it is one of the cluster's own records in a range keyspace.
+bool IsInternal(const storage::BackupRecord& record) {
+  return record.kind == storage::BackupKind::kItem && record.passing;
+}
+
+/// Sends blocks to the nodes of a keyspace that is being restored.
+class BlockSender {
+ public:
+  BlockSender(const BackupCopy& copy, const BackedUpKeyspace& from, const std::string& name)
+      : copy_(copy), target_(Json::Object()) {
+    target_.Set("name", name)
+        .Set("replication", from.declared["replication"].Text())
+        .Set("partition", from.declared["partition"]);
+  }
+
+  Status Send(const std::string& query, const std::string& bytes) {
+    const std::string name = target_["name"].Text();
+    const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
+      for (const Place& place : places) {
+        const auto taken = copy_.session.Ask(
+            Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
+            kBlockPatience);
+        if (!taken) avoided.insert(place.name);
+        if (!taken) return std::unexpected(taken.error());
+      }
+      known_ = places;
+      return Ok();
+    };
+    std::set<std::string> nobody;
+    Instant unused{};
+    return known_ && give(*known_, nobody, unused) ? Ok() : Retried(copy_, target_, give);
+  }
+
+  /// Leaves out the internal records. The whole block may follow: a repeated write changes nothing.
+  Status SendUsersRecords(const std::string& query, const storage::BackupBlock& block) {
+    storage::BackupBlockWriter writer;
+    std::string_view records = block.records;
+    while (const auto record = storage::NextRecord(records)) {
+      if (!IsInternal(*record)) writer.Add("", *record);
+    }
+    while (!writer.empty()) COT_TRY(Send(query, writer.Finish(block.number, /*ended=*/false)));
+    return Ok();
+  }
+
+ private:
+  const BackupCopy& copy_;
+  Json target_;
+  std::optional<std::vector<Place>> known_;  // the nodes that took the last block
+};
+
+}  // namespace
+
+Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, OpenBackup* to,
+                                 std::int64_t revision) {
+  BackedUpKeyspace keyspace{.name = declared["name"].Text(), .declared = declared, .parts = {}};
+  std::optional<EarlierBlocks> earlier;
+  if (to != nullptr && !to->manifest.since.empty()) {
+    COT_ASSIGN(OpenBackup* const since, to->Earlier(to->manifest.since.front().id));
+    COT_ASSIGN(earlier, EarlierBlocks::Of(*since, keyspace.name));
+  }
+  COT_TRY(Retried(
+      copy, declared,
+      [&](const std::vector<Place>& places, auto& avoided, Instant& patience) -> Status {
+        keyspace.parts.clear();
+        for (const Place& place : places) {
+          const std::size_t number = keyspace.parts.size() + 1;
+          keyspace.parts.push_back({.file = fmt::format("{}.{}.blocks", keyspace.name, number)});
+          const std::uint64_t before = keyspace.bytes();
+          std::optional<BackupWriter> writer;
+          if (to != nullptr) {
+            writer.emplace(*to, earlier ? &*earlier : nullptr, keyspace.parts.back().file);
+          }
+          const Status copied =
+              CopyCut(copy, place, writer ? &*writer : nullptr, revision, keyspace);
+          if (keyspace.bytes() > before) patience = std::max(patience, MonotonicNow() + kPatience);
+          if (!copied) avoided.insert(place.name);
+          COT_TRY(copied);
+        }
+        return Ok();
+      }));
+  return keyspace;
+}
+
+struct ChangesReader::Known {
+  std::vector<Place> places;
+};
+ChangesReader::ChangesReader(const BackupCopy& copy, const Json& declared)
+    : copy_(copy), declared_(declared), known_(std::make_unique<Known>()) {}
+ChangesReader::~ChangesReader() = default;
+
+Result<BackupMoment> ChangesReader::Read(std::uint64_t since, const Take& take) {
+  const std::string& name = declared_["name"].Text();
+  BackupMoment reached;
+  const auto read = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
+    auto read_there = CopyChanges(copy_, places.front(), name, since, take);
+    if (!read_there) avoided.insert(places.front().name);
+    if (!read_there) return std::unexpected(std::move(read_there.error()));
+    reached = *read_there;
+    known_->places = places;
+    return Ok();
+  };
+  std::set<std::string> nobody;
+  Instant unused{};
+  const std::vector<Place> known = known_->places;
+  if (known.empty() || !read(known, nobody, unused)) COT_TRY(Retried(copy_, declared_, read));
+  return reached;
+}
+
+Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace& from,
+              const std::string& name, const std::function<Status()>& compare) {
+  BlockSender sender(copy, from, name);
+  BackedUpKeyspace done{.name = name, .parts = {}};
+  bool compared = false;
+  for (const BackupPart& part : from.parts) {
+    BackupReader reader(backup, part.file);
+    done.parts.push_back({.file = part.file, .moment = part.moment});
+    bool last = false;
+    for (std::uint64_t number = 0; !last; ++number) {
+      COT_ASSIGN(const StoredBlock stored, reader.Next());
+      const std::string& bytes = stored.bytes;
+      const auto read = storage::ReadBackupBlock(bytes);
+      if (!read || read->number != number) {
+        return Fail(errors::kDamagedBackup,
+                    fmt::format("{}/{} lacks a block", backup.dir(), part.file));
+      }
+      const storage::BackupBlock& block = *read;
+      last = block.last;
+      std::string query = fmt::format("backup={}&revision={}", backup.manifest.id, part.revision);
+      if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
+      bool has_internal = false;
+      std::string_view records = block.records;
+      while (const auto record = storage::NextRecord(records)) {
+        done.parts.back().digest.Add(*record);
+        has_internal = has_internal || IsInternal(*record);
+      }
+      if (!compared && has_internal && done.digest().records == from.digest().records) {
+        COT_TRY(sender.SendUsersRecords(query, block));
+        COT_TRY(compare());
+        compared = true;
+      }
+      if (block.last && &part == &from.parts.back()) query += "&last=1";
+      COT_TRY(sender.Send(query, bytes));
+      done.parts.back().bytes += bytes.size();
+      if (copy.progress) copy.progress(done);
+    }
+  }
+  return compared ? Ok() : compare();
+}
+
+Result<Json> DeclaredKeyspace(const ClusterChoice& cluster, const std::string& name) {
+  COT_ASSIGN(const Json map, NewestMap(cluster, "/keyspaces", 2 * kFindPatience));
+  for (const Json& each : map["keyspaces"].items()) {
+    if (each["name"].Text() == name) return each;
+  }
+  return Fail(ErrorCode::kNoKeyspace, fmt::format("'{}'.", name));
+}
+
+}  // namespace coterie::cli

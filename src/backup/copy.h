@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "backup/files.h"
+#include "base/status.h"
+#include "client/admin_session.h"
+#include "client/cluster_nodes.h"
+
+// Between a cluster and a backup's files. Whatever a node's end or a move cuts short is begun anew
+// with another one, for half a minute. Everything here blocks.
+namespace coterie::cli {
+
+struct BackupCopy {
+  AdminSession& session;
+  const ClusterChoice& cluster;
+  std::uint64_t bytes_per_second = 0;  ///< at most; 0: as fast as it goes
+  std::string prefix{};  ///< that streams' names have in the cluster, and not in the backup
+  std::string alone{};   ///< a node whose own word is taken, where the others are lost
+  /// Called after each block, with what there is of the keyspace so far.
+  std::function<void(const BackedUpKeyspace& keyspace)> progress;
+};
+
+/// Writes what a keyspace holds into files of `to`, durably; null: reads it only, for its digest.
+/// `keyspace`: as the cluster map has it. `revision` of a kv keyspace; 0: now. Errors: those of the
+/// nodes, kIo, kDiskFull; those of the earlier backup that `to` is made since.
+Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& keyspace, OpenBackup* to,
+                                 std::int64_t revision = 0);
+
+/// Reads what is written to a kv keyspace, or to one that is partitioned by range, as it goes on.
+class ChangesReader {
+ public:
+  /// Both outlive it. `declared`: as the cluster map has the keyspace.
+  ChangesReader(const BackupCopy& copy, const Json& declared);
+  ~ChangesReader();
+
+  using Take = std::function<Status(const storage::BackupRecord& record)>;
+  /// Hands out all that was written since (BackupMoment::since), in order, and up to the moment
+  /// that it answers; if a node failed meanwhile, from the begin once more. Errors: kCompacted,
+  /// errors::kFeedBehind: that is not kept any more; those of the nodes and of `take`.
+  Result<BackupMoment> Read(std::uint64_t since, const Take& take);
+
+ private:
+  struct Known;
+  const BackupCopy& copy_;
+  const Json& declared_;
+  std::unique_ptr<Known> known_;  // who was asked last
+};
+
+/// Writes a keyspace of a backup into the keyspace `name`, which is there and empty. Calls
+/// `compare` once, when the keyspace holds every record that the digest covers. In a range keyspace
+/// that is before the cluster's own records, with which sagas and transactions resume and write.
+/// Errors: those of the nodes and of `compare`, kDamagedBackup.
+Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace& from,
+              const std::string& name, const std::function<Status()>& compare);
+
+/// A keyspace as the cluster map has it. Error kNoKeyspace.
+Result<Json> DeclaredKeyspace(const ClusterChoice& cluster, const std::string& name);
+
+}  // namespace coterie::cli

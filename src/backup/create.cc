@@ -1,0 +1,171 @@
+#include "backup/create.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <utility>
+
+#include "backup/cluster.h"
+#include "backup/copy.h"
+#include "backup/files.h"
+#include "backup/restore.h"
+#include "base/more_errors.h"
+#include "client/keyspace_view.h"
+#include "client/listed.h"
+#include "client/process.h"
+#include "client/version.h"
+#include "runtime/real/real_world.h"
+
+namespace coterie::cli {
+namespace {
+
+constexpr Duration kReadPatience = 2s;
+
+/// What a backup since that one needs. Errors: kInvalidArgument, those of ReadManifest.
+Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, BackupPlaces& places,
+                                                    const std::string& cluster) {
+  const std::string& since = spec.since;
+  std::vector<BackupManifest::Earlier> needed;
+  if (since.empty()) return needed;
+  COT_ASSIGN(const BackupManifest earlier, ReadManifest(places, since, spec.key));
+  if (!earlier.complete || earlier.cluster != cluster) {
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The base backup {} is {}. Pass another backup to --since, or omit it.", since,
+                    earlier.complete ? "from cluster " + earlier.cluster : "not complete"));
+  }
+  if (earlier.salt.empty() != spec.key.secret.empty()) {
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The base backup {} is {}encrypted, and an incremental backup must match it.",
+                    since, earlier.salt.empty() ? "not " : ""));
+  }
+  needed.push_back({earlier.id, FullPath(since), earlier.begun_s});
+  needed.insert(needed.end(), earlier.since.begin(), earlier.since.end());
+  return needed;
+}
+
+/// The backup to go on with: a new one, or one that was cut short. Errors: kNotEmpty, those of the
+/// earlier one.
+Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces& places,
+                                            Random& random, const std::string& cluster) {
+  const std::string& dir = spec.dir;
+  const BackupKey& key = spec.key;
+  COT_ASSIGN(auto needed, Needed(spec, places, cluster));
+  Result<BackupManifest> there = ReadManifest(places, dir, key);
+  if (there && !there->complete && there->cluster == cluster) {
+    const bool same = there->salt.empty() == key.secret.empty() &&
+                      std::ranges::equal(there->since, needed, {}, &BackupManifest::Earlier::id,
+                                         &BackupManifest::Earlier::id);
+    if (same) return std::make_unique<OpenBackup>(places, dir, key, std::move(*there));
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("The partial backup in {} was started with a different --since or --key-file.",
+                    dir));
+  }
+  COT_ASSIGN(const std::vector<std::string> files, places.List(dir));
+  if (there || !files.empty()) {
+    return Fail(errors::kNotEmpty,
+                fmt::format("{} already contains {}. Choose another directory.", dir,
+                            BackupIdIn(places, dir) != 0 ? "a backup" : "other files"));
+  }
+  const std::string salt = fmt::format("{:016x}{:016x}", random.Next(), random.Next());
+  BackupManifest fresh{.id = random.Next() | 1,
+                       .cluster = cluster,
+                       .version = std::string(kVersion),
+                       .begun_s = DateNow(),
+                       .note = {},
+                       .since = std::move(needed),
+                       .salt = key.secret.empty() ? "" : salt,
+                       .keyspaces = {}};
+  COT_TRY(WriteManifest(places, dir, fresh, key));
+  return std::make_unique<OpenBackup>(places, dir, key, std::move(fresh));
+}
+
+/// Why a keyspace is in no backup; empty: it may be.
+std::string WhyLeftOut(const Json& keyspace) {
+  if (keyspace["replication"].Text() != "pbft") return "";
+  return fmt::format(
+      "Nodes cannot read pbft keyspaces on their own. Back it up as a client with `coterie bft "
+      "save {0} FILE`, and restore it with `coterie bft load {0} FILE`.",
+      keyspace["name"].Text());
+}
+
+/// The keyspaces of `map` that were named, or all that may be copied. Errors: kNoKeyspace,
+/// kUnimplemented.
+Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Json& map) {
+  std::vector<Json> chosen;
+  std::vector<std::string> there;
+  for (const Json& keyspace : map["keyspaces"].items()) {
+    const std::string& name = keyspace["name"].Text();
+    there.push_back(name);
+    const bool named = std::ranges::find(names, name) != names.end();
+    if (!names.empty() && !named) continue;
+    const std::string why = WhyLeftOut(keyspace);
+    if (why.empty()) {
+      chosen.push_back(keyspace);
+    } else if (named) {
+      return Fail(ErrorCode::kUnimplemented,
+                  fmt::format("Cannot back up keyspace '{}'. {}", name, why));
+    } else {
+      fmt::print(stderr, "Skipped {}: {}\n", name, why);
+    }
+  }
+  for (const std::string& name : names) {
+    if (std::ranges::find(there, name) != there.end()) continue;
+    return Fail(ErrorCode::kNoKeyspace,
+                fmt::format("Keyspace '{}' does not exist. Keyspaces: {}.", name, Listed(there)));
+  }
+  return chosen;
+}
+
+/// Tells every node that responds, for its metric of backup age. The backup is complete whether or
+/// not this succeeds. The request ends a cut that does not exist, so an older node ignores it.
+void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
+  const std::int64_t age_s = std::max<std::int64_t>(DateNow() - manifest.begun_s, 0);
+  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    std::vector<AdminRequest> requests;
+    for (const NodeView& node : nodes) {
+      if (!node.report) continue;
+      requests.push_back({.node = node.admin,
+                          .method = "POST",
+                          .path = fmt::format("/keyspaces/{}/backup", keyspace.name),
+                          .query = fmt::format("cut=0&end=1&completed_age_s={}", age_s)});
+    }
+    (void)CallAdmin(std::move(requests), kReadPatience);
+  }
+}
+
+}  // namespace
+
+Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
+                                    BackupPlaces& places) {
+  COT_ASSIGN(const std::vector<NodeView> nodes, FindNodes(spec.cluster, kReadPatience));
+  COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kReadPatience));
+  COT_ASSIGN(const std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
+  std::string cluster;
+  for (const NodeView& node : nodes) {
+    if (node.report) cluster = node.report->cluster;
+  }
+  COT_ASSIGN(const auto backup, BeginIn(spec, places, session.world().random(), cluster));
+  BackupManifest& manifest = backup->manifest;
+  const BackupCopy copy{.session = session,
+                        .cluster = spec.cluster,
+                        .bytes_per_second = spec.bytes_per_second,
+                        .progress = TellProgress("Copying")};
+  for (const Json& keyspace : keyspaces) {
+    if (manifest.Find(keyspace["name"].Text()) != nullptr) continue;
+    COT_ASSIGN(BackedUpKeyspace copied, CopyOut(copy, keyspace, &*backup));
+    manifest.keyspaces.push_back(std::move(copied));
+    COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
+  }
+  if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
+  manifest.complete = true;
+  COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
+  ReportCompleted(nodes, manifest);
+  return std::move(manifest);
+}
+
+}  // namespace coterie::cli

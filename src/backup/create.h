@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "backup/manifest.h"
+#include "backup/place.h"
+#include "base/status.h"
+#include "client/admin_session.h"
+#include "client/cluster_nodes.h"
+
+namespace coterie::cli {
+
+struct BackupSpec {
+  const ClusterChoice& cluster;
+  const std::string& dir;                     ///< where it is to be
+  const std::string& since;                   ///< of an earlier one; "": it needs none
+  const std::vector<std::string>& keyspaces;  ///< none: all, and users and settings
+  std::uint64_t bytes_per_second = 0;         ///< at most
+  BackupKey key;
+};
+
+/// Makes a backup, or goes on with one that was cut short there. Errors: kNotEmpty: something else
+/// is there; kInvalidArgument; those of nodes and places. What was copied is kept.
+Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
+                                    BackupPlaces& places);
+
+}  // namespace coterie::cli

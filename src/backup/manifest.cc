@@ -1,0 +1,256 @@
+#include "backup/manifest.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+#include <utility>
+
+#include "backup/place.h"
+#include "base/coding.h"
+#include "base/more_errors.h"
+#include "client/hex.h"
+#include "client/process.h"
+#include "security/base64.h"
+#include "security/scram.h"
+
+namespace coterie::cli {
+
+namespace {
+
+constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
+constexpr int kFormat = 2;       // frames (frame.h)
+constexpr std::string_view kManifest = "/manifest.json";
+// The last member: CRC32C of all before it.
+constexpr std::string_view kChecksum = R"(,"checksum":")";
+
+std::unexpected<Error> Damaged(std::string message) {
+  return Fail(errors::kDamagedBackup, std::move(message));
+}
+
+std::uint64_t Number(const std::string& hex) {
+  std::uint64_t value = 0;
+  std::from_chars(hex.data(), hex.data() + hex.size(), value, 16);
+  return value;
+}
+
+Json ToJson(const BackupPart& part) {
+  Json item = Json::Object();
+  item.Set("file", part.file)
+      .Set("moment", part.moment)
+      .Set("revision", part.revision)
+      .Set("at_ms", part.at_ms)
+      .Set("bytes", part.bytes)
+      .Set("stored", part.stored)
+      .Set("records", part.digest.records)
+      .Set("passing", part.digest.passing)
+      .Set("sum", fmt::format("{:016x}", part.digest.sum));
+  return item;
+}
+
+BackupPart PartOf(const Json& item) {
+  const auto number = [&](std::string_view name) {
+    return static_cast<std::uint64_t>(item[name].Int());
+  };
+  const std::uint64_t bytes = number("bytes");
+  return {.file = item["file"].Text(),
+          .moment = item["moment"].Text(),
+          .revision = item["revision"].Int(),
+          .at_ms = number("at_ms"),
+          .bytes = bytes,
+          .stored = item["stored"].IsNull() ? bytes : number("stored"),
+          .digest = {number("records"), Number(item["sum"].Text()), number("passing")}};
+}
+
+Json ToJson(const BackupManifest& manifest) {
+  Json keyspaces = Json::Array();
+  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    Json parts = Json::Array(), changes = Json::Array();
+    for (const BackupPart& part : keyspace.parts) parts.Push(ToJson(part));
+    for (const BackupPart& part : keyspace.changes) changes.Push(ToJson(part));
+    Json item = Json::Object();
+    item.Set("name", keyspace.name)
+        .Set("parts", std::move(parts))
+        .Set("changes", std::move(changes))
+        .Set("archived_revision", keyspace.archived.revision)
+        .Set("archived_ms", keyspace.archived.at_ms)
+        .Set("declared", keyspace.declared);
+    keyspaces.Push(std::move(item));
+  }
+  Json since = Json::Array();
+  for (const BackupManifest::Earlier& earlier : manifest.since) {
+    Json item = Json::Object();
+    item.Set("id", fmt::format("{:016x}", earlier.id))
+        .Set("dir", earlier.dir)
+        .Set("begun_s", earlier.begun_s);
+    since.Push(std::move(item));
+  }
+  Json document = Json::Object();
+  document.Set("format", kFormat)
+      .Set("id", fmt::format("{:016x}", manifest.id))
+      .Set("cluster", manifest.cluster)
+      .Set("version", manifest.version)
+      .Set("begun_s", manifest.begun_s)
+      .Set("complete", manifest.complete)
+      .Set("note", manifest.note)
+      .Set("since", std::move(since))
+      .Set("users", manifest.users)
+      .Set("settings", manifest.settings)
+      .Set("keyspaces", std::move(keyspaces));
+  return document;
+}
+
+BackupManifest ManifestOf(const Json& document) {
+  BackupManifest manifest{.id = Number(document["id"].Text()),
+                          .cluster = document["cluster"].Text(),
+                          .version = document["version"].Text(),
+                          .begun_s = document["begun_s"].Int(),
+                          .complete = document["complete"].Bool(),
+                          .note = document["note"].Text(),
+                          .users = document["users"],
+                          .settings = document["settings"]};
+  for (const Json& item : document["since"].items()) {
+    manifest.since.push_back(
+        {Number(item["id"].Text()), item["dir"].Text(), item["begun_s"].Int()});
+  }
+  for (const Json& item : document["keyspaces"].items()) {
+    BackedUpKeyspace keyspace{.name = item["name"].Text(), .declared = item["declared"]};
+    for (const Json& part : item["parts"].items()) keyspace.parts.push_back(PartOf(part));
+    for (const Json& part : item["changes"].items()) keyspace.changes.push_back(PartOf(part));
+    keyspace.archived = {item["archived_revision"].Int(),
+                         static_cast<std::uint64_t>(item["archived_ms"].Int())};
+    manifest.keyspaces.push_back(std::move(keyspace));
+  }
+  return manifest;
+}
+
+/// What a manifest's file says openly. Errors: as ReadManifest.
+Result<Json> ReadDocument(BackupPlaces& places, const std::string& dir) {
+  const Result<std::string> text = places.ReadWhole(dir + std::string(kManifest));
+  if (!text) {
+    // What is no directory has none either.
+    const ErrorCode why = text.error().code;
+    if (why != ErrorCode::kNotFound && why != ErrorCode::kIo) return std::unexpected(text.error());
+    return Fail(ErrorCode::kNotFound, fmt::format("There is no backup in {}.", dir));
+  }
+  const std::size_t end = text->rfind(kChecksum);
+  const auto damaged = [&] { return Damaged(fmt::format("{}{} is damaged.", dir, kManifest)); };
+  if (end == std::string::npos) return damaged();
+  const std::uint64_t sum = Number(text->substr(end + kChecksum.size(), 8));
+  if (sum != Crc32c(std::string_view(*text).substr(0, end))) return damaged();
+  Result<Json> document = Json::Parse(*text);
+  if (!document) return damaged();
+  const std::int64_t format = (*document)["format"].Int();
+  if (format != kFormat && format != kFirstFormat) {
+    return Fail(ErrorCode::kNewerData, fmt::format("{} was created by a newer version.", dir));
+  }
+  return document;
+}
+
+std::string About(std::uint64_t id) { return fmt::format("{:016x}{}", id, kManifest); }
+
+}  // namespace
+
+storage::BackupDigest BackedUpKeyspace::digest() const {
+  storage::BackupDigest sum;
+  for (const BackupPart& part : parts) sum.Add(part.digest);
+  return sum;
+}
+
+BackupMoment BackedUpKeyspace::moment() const {
+  if (parts.size() != 1) return {};
+  return {parts.front().revision, parts.front().at_ms};
+}
+
+std::uint64_t BackedUpKeyspace::bytes() const {
+  std::uint64_t sum = 0;
+  for (const BackupPart& part : parts) sum += part.bytes;
+  return sum;
+}
+
+std::uint64_t BackedUpKeyspace::stored() const {
+  std::uint64_t sum = 0;
+  for (const BackupPart& part : parts) sum += part.stored;
+  return sum;
+}
+
+const BackedUpKeyspace* BackupManifest::Find(std::string_view keyspace) const {
+  for (const BackedUpKeyspace& one : keyspaces) {
+    if (one.name == keyspace) return &one;
+  }
+  return nullptr;
+}
+
+std::string BackupKey::name() const {
+  if (secret.empty()) return "";
+  const std::string told = security::Sign(secret, "name of a backup's key");
+  return fmt::format("{:02x}{:02x}{:02x}{:02x}", static_cast<unsigned char>(told[0]),
+                     static_cast<unsigned char>(told[1]), static_cast<unsigned char>(told[2]),
+                     static_cast<unsigned char>(told[3]));
+}
+
+std::optional<security::Seal> BackupKey::SealOf(std::string_view salt) const {
+  if (salt.empty()) return std::nullopt;
+  return security::Seal(security::Sign(secret, "backup " + std::string(salt)));
+}
+
+Result<BackupKey> ReadBackupKey(const std::string& path) {
+  if (path.empty()) return BackupKey();
+  Result<std::string> text = ReadTextFile(path);
+  if (!text) return Fail(ErrorCode::kInvalidArgument, fmt::format("{} cannot be read.", path));
+  std::string digits = *text;
+  while (!digits.empty() && digits.back() == '\n') digits.pop_back();
+  const auto secret = digits.size() == 2 * security::kSealKeyBytes ? FromHex(digits) : std::nullopt;
+  if (secret) return BackupKey{*secret};
+  if (text->size() == security::kSealKeyBytes) return BackupKey{std::move(*text)};
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("{} is not a valid key: expected 32 bytes or 64 hexadecimal digits. "
+                          "Create one with `openssl rand -hex 32`.",
+                          path));
+}
+
+Status WriteManifest(BackupPlaces& places, const std::string& dir, const BackupManifest& manifest,
+                     const BackupKey& key) {
+  Json document = ToJson(manifest);
+  if (const auto seal = key.SealOf(manifest.salt)) {
+    const std::string sealed = seal->Close(document.ToText(), About(manifest.id));
+    document = Json::Object();
+    document.Set("format", kFormat)
+        .Set("id", fmt::format("{:016x}", manifest.id))
+        .Set("key", key.name())
+        .Set("salt", manifest.salt)
+        .Set("sealed", security::ToBase64(sealed));
+  }
+  std::string text = document.ToText();
+  text.pop_back();
+  text += fmt::format("{}{:08x}\"}}\n", kChecksum, Crc32c(text));
+  return places.Replace(dir + std::string(kManifest), std::move(text));
+}
+
+Result<BackupManifest> ReadManifest(BackupPlaces& places, const std::string& dir,
+                                    const BackupKey& key) {
+  COT_ASSIGN(Json document, ReadDocument(places, dir));
+  const std::string salt = document["salt"].Text();
+  if (salt.empty()) return ManifestOf(document);
+  const std::string& wanted = document["key"].Text();
+  if (key.name() != wanted) {
+    return Fail(ErrorCode::kPermissionDenied,
+                fmt::format("{} is encrypted with key {}{}.", dir, wanted,
+                            key.secret.empty() ? std::string("; pass it with --key-file")
+                                               : fmt::format(", not with {}", key.name())));
+  }
+  const auto sealed = security::FromBase64(document["sealed"].Text());
+  const auto text =
+      sealed ? key.SealOf(salt)->Open(*sealed, About(Number(document["id"].Text()))) : std::nullopt;
+  if (!text) return Damaged(fmt::format("{}{} was changed.", dir, kManifest));
+  COT_ASSIGN(document, Json::Parse(*text));
+  BackupManifest manifest = ManifestOf(document);
+  manifest.salt = salt;
+  return manifest;
+}
+
+std::uint64_t BackupIdIn(BackupPlaces& places, const std::string& dir) {
+  const Result<Json> document = ReadDocument(places, dir);
+  return document ? Number((*document)["id"].Text()) : 0;
+}
+
+}  // namespace coterie::cli

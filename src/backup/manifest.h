@@ -1,0 +1,100 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "client/json.h"
+#include "security/seal.h"
+#include "storage/backup_block.h"
+
+// What a backup is: `manifest.json` in its directory.
+namespace coterie::cli {
+
+class BackupPlaces;
+
+/// When a keyspace was so: by the revision of one that has revisions, and by the date in
+/// milliseconds, for those by the clock of who asked.
+struct BackupMoment {
+  std::int64_t revision = 0;  ///< 0: it has none
+  std::uint64_t at_ms = 0;    ///< 0: not known
+  /// What a node is asked for what was written since.
+  std::uint64_t since() const {
+    return revision != 0 ? static_cast<std::uint64_t>(revision) : at_ms;
+  }
+};
+
+/// One file of a backup: a keyspace, or some of its shards, at one moment.
+struct BackupPart {
+  std::string file;    ///< in the backup's directory
+  std::string moment;  ///< for people: "revision 1204"
+  std::int64_t revision = 0;
+  std::uint64_t at_ms = 0;   ///< as BackupMoment
+  std::uint64_t bytes = 0;   ///< of its blocks, as nodes gave them
+  std::uint64_t stored = 0;  ///< of the file
+  storage::BackupDigest digest{};
+};
+
+struct BackedUpKeyspace {
+  std::string name;
+  Json declared;  ///< as GET /keyspaces/NAME told it
+  std::vector<BackupPart> parts;
+  std::vector<BackupPart> changes{};  ///< what was written afterwards (archive.h)
+  BackupMoment archived{};            ///< up to when
+
+  /// When it was as its parts are.
+  BackupMoment moment() const;
+  storage::BackupDigest digest() const;
+  std::uint64_t bytes() const;
+  std::uint64_t stored() const;
+};
+
+struct BackupManifest {
+  /// An earlier backup that it needs: it has only what changed since.
+  struct Earlier {
+    std::uint64_t id = 0;
+    std::string dir;  ///< where it was then
+    std::int64_t begun_s = 0;
+  };
+
+  std::uint64_t id = 0;  ///< never 0
+  std::string cluster;
+  std::string version;  ///< of the program that made it
+  std::int64_t begun_s = 0;
+  bool complete = false;
+  std::string note;              ///< "" or, of what was salvaged, what may be missing
+  std::vector<Earlier> since{};  ///< the newest first; none: it is a full one
+  std::string salt{};            ///< of what its files are sealed with; "": they are not
+  std::vector<BackedUpKeyspace> keyspaces{};  ///< those that are whole
+  // Of the whole cluster (cluster.h); null: not in it.
+  Json users{};
+  Json settings{};
+
+  const BackedUpKeyspace* Find(std::string_view keyspace) const;
+};
+
+/// What `--key-file` names.
+struct BackupKey {
+  std::string secret{};  ///< "": nothing was named
+  /// Tells it from others, and nothing else of it; "": there is none.
+  std::string name() const;
+  /// Seals the files of the backup with that salt. nullopt: they are not sealed.
+  std::optional<security::Seal> SealOf(std::string_view salt) const;
+};
+/// 32 bytes, or 64 hexadecimal digits. `path` "": no key. Errors: kInvalidArgument.
+Result<BackupKey> ReadBackupKey(const std::string& path);
+
+/// Durably. Errors: as BackupPlace.
+Status WriteManifest(BackupPlaces& places, const std::string& dir, const BackupManifest& manifest,
+                     const BackupKey& key = {});
+/// Errors: kNotFound: there is no backup in `dir`; kDamagedBackup; kPermissionDenied: it is sealed
+/// with another key; those of reaching a bucket.
+Result<BackupManifest> ReadManifest(BackupPlaces& places, const std::string& dir,
+                                    const BackupKey& key = {});
+/// Of the backup in `dir`, whoever has its key; 0: there is none.
+std::uint64_t BackupIdIn(BackupPlaces& places, const std::string& dir);
+
+}  // namespace coterie::cli

@@ -1,0 +1,139 @@
+#include "backup/place.h"
+
+#include <utility>
+
+#include "backup/s3_place.h"
+#include "client/process.h"
+#include "runtime/disk.h"
+#include "runtime/real/real_world.h"
+
+namespace coterie::cli {
+
+using runtime::BlockOn;
+using runtime::Disk;
+
+namespace {
+
+constexpr std::string_view kBucket = "s3://";
+constexpr std::size_t kReadBytes = 4u << 20;
+/// The log of a node on the same disk waits for what is written there at once: never for much.
+constexpr std::uint64_t kUnsyncedMax = 1u << 20;
+
+class DiskFile final : public StoredFile, public NewFile {
+ public:
+  DiskFile(runtime::RealWorld& world, std::unique_ptr<runtime::File> file, std::string directory)
+      : world_(world), file_(std::move(file)), directory_(std::move(directory)) {}
+
+  Result<std::string> Read(std::uint64_t offset, std::size_t size) override {
+    return BlockOn(world_, file_->Read(offset, size));
+  }
+  Status Append(std::string bytes) override {
+    const std::uint64_t at = std::exchange(end_, end_ + bytes.size());
+    COT_TRY(BlockOn(world_, file_->Write(at, std::move(bytes))));
+    if (end_ - synced_ < kUnsyncedMax) return Ok();
+    synced_ = end_;
+    return BlockOn(world_, file_->Sync());
+  }
+  Status End() override {
+    COT_TRY(BlockOn(world_, file_->Sync()));
+    return BlockOn(world_, world_.disk().SyncDir(directory_));
+  }
+
+ private:
+  runtime::RealWorld& world_;
+  const std::unique_ptr<runtime::File> file_;
+  const std::string directory_;
+  std::uint64_t end_ = 0;
+  std::uint64_t synced_ = 0;
+};
+
+class DiskPlace final : public BackupPlace {
+ public:
+  explicit DiskPlace(runtime::RealWorld& world) : world_(world) {}
+
+  Result<std::unique_ptr<StoredFile>> Open(const std::string& path) override {
+    return Opened(path, Disk::Mode::kOpenExisting);
+  }
+  Result<std::unique_ptr<NewFile>> Create(const std::string& path) override {
+    COT_TRY(MakeDirectories(ParentOf(path)));
+    COT_TRY(BlockOn(world_, world_.disk().Remove(path)));
+    return Opened(path, Disk::Mode::kCreate);
+  }
+  Status Replace(const std::string& path, std::string content) override {
+    COT_TRY(MakeDirectories(ParentOf(path)));
+    return BlockOn(world_, runtime::ReplaceFile(world_.disk(), path, std::move(content)));
+  }
+  Result<std::vector<std::string>> List(const std::string& directory) override {
+    return FilesIn(directory);
+  }
+
+ private:
+  Result<std::unique_ptr<DiskFile>> Opened(const std::string& path, Disk::Mode mode) {
+    COT_ASSIGN(auto file, BlockOn(world_, world_.disk().Open(path, mode)));
+    return std::make_unique<DiskFile>(world_, std::move(file), ParentOf(path));
+  }
+
+  runtime::RealWorld& world_;
+};
+
+}  // namespace
+
+bool IsInBucket(const std::string& path) { return path.starts_with(kBucket); }
+
+std::string FullPath(const std::string& path) {
+  std::string full = IsInBucket(path) ? path : AbsolutePath(path);
+  while (full.ends_with('/') && full.size() > kBucket.size()) full.pop_back();
+  return full;
+}
+
+std::string ParentOf(const std::string& path) {
+  const std::string full = FullPath(path);
+  const std::size_t slash = full.rfind('/');
+  if (IsInBucket(full)) return slash < kBucket.size() ? full : full.substr(0, slash);
+  return slash == std::string::npos || slash == 0 ? "/" : full.substr(0, slash);
+}
+
+BackupPlaces::BackupPlaces(runtime::RealWorld& world, std::string endpoint)
+    : world_(world), endpoint_(std::move(endpoint)), disk_(std::make_unique<DiskPlace>(world)) {}
+BackupPlaces::~BackupPlaces() = default;
+
+Result<BackupPlace*> BackupPlaces::Of(const std::string& path) {
+  if (!IsInBucket(path)) return disk_.get();
+  if (bucket_ == nullptr) {
+    COT_ASSIGN(S3Access access, S3AccessFromEnvironment(endpoint_));
+    COT_ASSIGN(bucket_, OpenS3(world_, std::move(access)));
+  }
+  return bucket_.get();
+}
+
+Result<std::unique_ptr<StoredFile>> BackupPlaces::Open(const std::string& path) {
+  COT_ASSIGN(BackupPlace* const place, Of(path));
+  return place->Open(path);
+}
+
+Result<std::unique_ptr<NewFile>> BackupPlaces::Create(const std::string& path) {
+  COT_ASSIGN(BackupPlace* const place, Of(path));
+  return place->Create(path);
+}
+
+Status BackupPlaces::Replace(const std::string& path, std::string content) {
+  COT_ASSIGN(BackupPlace* const place, Of(path));
+  return place->Replace(path, std::move(content));
+}
+
+Result<std::vector<std::string>> BackupPlaces::List(const std::string& directory) {
+  COT_ASSIGN(BackupPlace* const place, Of(directory));
+  return place->List(directory);
+}
+
+Result<std::string> BackupPlaces::ReadWhole(const std::string& path) {
+  COT_ASSIGN(const auto file, Open(path));
+  std::string all;
+  for (;;) {
+    COT_ASSIGN(const std::string part, file->Read(all.size(), kReadBytes));
+    if (part.empty()) return all;
+    all += part;
+  }
+}
+
+}  // namespace coterie::cli

@@ -1,0 +1,177 @@
+#include "backup/restore.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "backup/copy.h"
+#include "base/more_errors.h"
+#include "client/keyspace_view.h"
+#include "client/process.h"
+#include "keyspace/redis_database.h"
+
+namespace coterie::cli {
+namespace {
+
+/// The Redis database number for a keyspace that comes back under its own name: the one that it had
+/// if that is free, else the lowest that neither the cluster nor the rest of the backup uses.
+Result<std::uint32_t> ChooseRedisDatabase(const ClusterChoice& cluster,
+                                          const BackupManifest& manifest,
+                                          const BackedUpKeyspace& from) {
+  COT_ASSIGN(const Json map, NewestMap(cluster, "/keyspaces", kChangePatience));
+  std::set<std::uint32_t> taken;
+  for (const Json& each : map["keyspaces"].items()) taken.insert(RedisDatabaseOf(each));
+  std::uint32_t number = RedisDatabaseOf(from.declared);
+  if (number != keyspace::kNoRedisDatabase && taken.contains(number)) {
+    for (const BackedUpKeyspace& each : manifest.keyspaces)
+      taken.insert(RedisDatabaseOf(each.declared));
+    number = 0;
+    while (taken.contains(number)) ++number;
+  }
+  return number;
+}
+
+Status SetRedisDatabase(const ClusterChoice& cluster, const std::string& name,
+                        std::uint32_t number) {
+  Json body = Json::Object();
+  body.Set("redis_database", number == keyspace::kNoRedisDatabase ? Json() : Json(number));
+  COT_TRY(AskCluster(cluster,
+                     {.method = "POST", .path = "/keyspaces/" + name, .body = body.ToText()},
+                     kChangePatience));
+  return Ok();
+}
+
+/// Gives a restored keyspace the Redis database that it had. The `redis` keyspace that every new
+/// cluster has gives its number up while it is empty; any other owner makes this fail.
+Status ReclaimRedisDatabase(const BackupCopy& copy, const std::string& name, std::uint32_t number) {
+  const Result<Json> stock = DeclaredKeyspace(copy.cluster, keyspace::kRedisKeyspace);
+  if (number != keyspace::kNoRedisDatabase && stock && RedisDatabaseOf(*stock) == number) {
+    COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *stock, nullptr));
+    if (held.digest().records + held.digest().passing != 0) return Fail(errors::kNotEmpty);
+    COT_TRY(SetRedisDatabase(copy.cluster, keyspace::kRedisKeyspace, keyspace::kNoRedisDatabase));
+    fmt::print(stderr, "Note: the empty keyspace '{}' gives Redis database {} to '{}'.\n",
+               keyspace::kRedisKeyspace, number, name);
+  }
+  return SetRedisDatabase(copy.cluster, name, number);
+}
+
+/// Makes the keyspace that a backup goes into, or finds it empty. Errors: kNotEmpty, and those of
+/// the cluster.
+Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& backup,
+               const BackedUpKeyspace& from, const std::string& name) {
+  const Result<Json> there = DeclaredKeyspace(spec.cluster, name);
+  if (!there && there.error().code != ErrorCode::kNoKeyspace) {
+    return std::unexpected(there.error());
+  }
+  if (there) {
+    // One with revisions looks for itself, and takes the rest of a backup that was cut short.
+    const bool same = (*there)["replication"].Text() == from.declared["replication"].Text() &&
+                      (*there)["partition"].Text() == from.declared["partition"].Text();
+    const bool kv = same && from.parts.front().revision != 0;
+    if (!spec.replace || name == "main") {
+      if (kv) return Ok();
+      COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
+      const storage::BackupDigest digest = held.digest();
+      if (digest.records + digest.passing == 0) return Ok();
+      return Fail(errors::kNotEmpty, fmt::format("Keyspace '{}' is not empty: it holds {} records.",
+                                                 name, digest.records));
+    }
+    // Nothing is dropped for what cannot come back.
+    for (const BackupPart& part : from.parts) {
+      COT_ASSIGN(const std::vector<std::string> damage, DamageOf(backup, from.name, part));
+      if (!damage.empty()) return Fail(errors::kDamagedBackup, damage.front());
+    }
+    COT_TRY(AskCluster(spec.cluster,
+                       {.method = "DELETE", .path = "/keyspaces/" + name, .query = "keep_grants=1"},
+                       kChangePatience));
+  }
+  COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
+  promise.name = name;
+  if (spec.replicas != 0) {
+    promise.replicas = spec.replicas;
+    promise.read = std::min(promise.read, promise.replicas);
+    promise.write = std::min(promise.write, promise.replicas);
+    promise.copies = std::min(promise.copies, promise.replicas - 1);
+  }
+  if (there) {  // clients of this cluster go on selecting the same number
+    promise.redis_database = RedisDatabaseOf(*there);
+  } else if (name == from.name) {
+    COT_ASSIGN(promise.redis_database, ChooseRedisDatabase(spec.cluster, backup.manifest, from));
+  }
+  const bool name_database = there.has_value() || name == from.name;
+  COT_TRY(AskCluster(
+      spec.cluster,
+      {.method = "POST", .path = "/keyspaces", .body = DeclarationOf(promise, name_database)},
+      kChangePatience));
+  return Ok();
+}
+
+}  // namespace
+
+std::function<void(const BackedUpKeyspace&)> TellProgress(std::string_view doing) {
+  if (!IsTerminal(STDERR_FILENO)) return nullptr;
+  return [doing, next = Instant{}](const BackedUpKeyspace& keyspace) mutable {
+    if (MonotonicNow() < next) return;
+    next = MonotonicNow() + 1s;
+    fmt::print(stderr, "\r{} {}: {} records, {:.1f} MiB   ", doing, keyspace.name,
+               keyspace.digest().records, static_cast<double>(keyspace.bytes()) / (1 << 20));
+  };
+}
+
+void EndProgress() {
+  if (IsTerminal(STDERR_FILENO)) fmt::print(stderr, "\r{:70}\r", "");
+}
+
+Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& session,
+                                    OpenBackup& backup, const BackedUpKeyspace& from,
+                                    const std::string& name) {
+  // Streams have their names in the whole cluster.
+  const std::string prefix = name == from.name ? "" : name + ".";
+  const BackupCopy copy{.session = session,
+                        .cluster = spec.cluster,
+                        .prefix = prefix,
+                        .progress = TellProgress("Restoring")};
+  // A number that this cluster's clients may be using stays, unless it is only the default's.
+  const Result<Json> before = DeclaredKeyspace(spec.cluster, name);
+  const bool keeps_number =
+      before && (spec.replace || (RedisDatabaseOf(*before) != keyspace::kNoRedisDatabase &&
+                                  name != keyspace::kRedisKeyspace));
+  COT_TRY(Prepare(spec, copy, backup, from, name));
+  COT_ASSIGN(const Json declared, DeclaredKeyspace(spec.cluster, name));
+  const BackupCopy reading{.session = session,
+                           .cluster = spec.cluster,
+                           .prefix = prefix,
+                           .progress = TellProgress("Comparing")};
+  const storage::BackupDigest want = from.digest();
+  const auto compare = [&]() -> Status {
+    COT_ASSIGN(const BackedUpKeyspace now,
+               CopyOut(reading, declared, nullptr, from.parts.front().revision));
+    if (now.digest().SameAs(want)) return Ok();
+    return Fail(errors::kDamagedBackup,
+                fmt::format("Restored keyspace '{}' differs from the backup: found {}, expected "
+                            "{}. A client may have written to it during the restore.",
+                            name, now.digest().ToText(), want.ToText()));
+  };
+  const Status copied = CopyIn(copy, backup, from, name, compare);
+  EndProgress();
+  COT_TRY(copied);
+  const std::uint32_t had = RedisDatabaseOf(from.declared), has = RedisDatabaseOf(declared);
+  if (name == from.name && has != had &&
+      (keeps_number || !ReclaimRedisDatabase(reading, name, had))) {
+    fmt::print(stderr,
+               "Warning: '{0}' was Redis database {1} and is database {2} in this cluster. "
+               "`coterie keyspace alter {0} --redis-database N` changes that.\n",
+               name, keyspace::RedisDatabaseText(had), keyspace::RedisDatabaseText(has));
+  }
+  return fmt::format(
+      "Restored {}: {} records, equal to the backup ({}){}.\n", name, want.records, want.ToText(),
+      want.passing == 0
+          ? ""
+          : fmt::format("; {} expiring or internal records were not compared", want.passing));
+}
+
+}  // namespace coterie::cli

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/s3_place.h"
+#include "base/status.h"
+#include "net/outgoing.h"
+
+namespace coterie::cli {
+
+/// Signed requests to an S3-compatible store, retried as net::Outgoing does, and also after
+/// S3's own transient errors, a 200 that holds an error, and a cut body. Every request must be safe
+/// to send twice. Blocks.
+class S3Requests {
+ public:
+  static constexpr std::size_t kAnswerBytesMax = 48u << 20;
+
+  struct Ask {
+    std::string method;
+    std::string object;  ///< "bucket/some/key", as it is, or "bucket"
+    /// Sorted by name, as it is signed.
+    std::map<std::string, std::string> query{};
+    std::string range{};  ///< "bytes=0-99"
+    std::string body{};
+    Duration deadline = std::chrono::minutes(5);  ///< with all attempts
+  };
+
+  /// Error kInvalidConfig.
+  static Result<std::unique_ptr<S3Requests>> Open(runtime::RealWorld& world, S3Access access);
+
+  /// What the store answers to `ask` if that is a success, or says that there is no such thing:
+  /// 404, 416. Errors: kPermissionDenied, kInvalidArgument (another region, a malformed name),
+  /// errors::kLeftAlone, each with the store's words; those of net::Outgoing::Call; kUnknownHost.
+  Result<net::HttpAnswer> Send(const Ask& ask);
+
+ private:
+  S3Requests(runtime::RealWorld& world, S3Access access,
+             std::shared_ptr<security::Credentials> credentials);
+  Status FindStore();
+  Result<net::HttpAnswer> SignAndCall(const Ask& ask, Instant deadline);
+  Result<net::HttpAnswer> CallWithRetry(const Ask& ask);
+
+  runtime::RealWorld& world_;
+  const S3Access access_;
+  const std::string host_;
+  const std::shared_ptr<security::Credentials> credentials_;
+  net::Outgoing outgoing_;
+  runtime::Address store_;
+};
+
+/// What stands between <name> and </name>, each time.
+std::vector<std::string_view> ElementsOf(std::string_view xml, std::string_view name);
+/// The text of the first of them, or "".
+std::string ElementOf(std::string_view xml, std::string_view name);
+/// What a refusal says: "NoSuchBucket: The specified bucket does not exist".
+std::string WhyRefused(const net::HttpAnswer& answer);
+
+}  // namespace coterie::cli

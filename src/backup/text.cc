@@ -1,0 +1,71 @@
+#include "backup/text.h"
+
+#include <fmt/format.h>
+
+#include <vector>
+
+#include "backup/cluster.h"
+#include "backup/past.h"
+#include "client/listed.h"
+#include "security/authority.h"
+
+namespace coterie::cli {
+
+namespace {
+std::string MiB(std::uint64_t bytes) {
+  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
+}
+}  // namespace
+
+Json ToJson(const BackupManifest& manifest, const std::string& dir) {
+  Json keyspaces = Json::Array();
+  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    Json item = Json::Object();
+    item.Set("name", keyspace.name)
+        .Set("replication", keyspace.declared["replication"].Text())
+        .Set("moment", keyspace.parts.empty() ? "" : keyspace.parts.front().moment)
+        .Set("records", keyspace.digest().records)
+        .Set("bytes", keyspace.bytes())
+        .Set("stored_bytes", keyspace.stored())
+        .Set("digest", keyspace.digest().ToText())
+        .Set("archived_until_ms", keyspace.archived.at_ms);
+    keyspaces.Push(std::move(item));
+  }
+  Json needs = Json::Array();
+  for (const auto& earlier : manifest.since) needs.Push(earlier.dir);
+  Json document = Json::Object();
+  document.Set("dir", dir)
+      .Set("cluster", manifest.cluster)
+      .Set("begun_s", manifest.begun_s)
+      .Set("complete", manifest.complete)
+      .Set("sealed", !manifest.salt.empty())
+      .Set("needs", std::move(needs))
+      .Set("users", manifest.users["users"])
+      .Set("passwords", manifest.users["passwords"])
+      .Set("settings", manifest.settings["told"])
+      .Set("keyspaces", std::move(keyspaces));
+  return document;
+}
+
+std::string ToText(const BackupManifest& manifest, const std::string& dir) {
+  std::string text = fmt::format(
+      "{}  {}  cluster {}, {}{}\n", dir, security::DateText(manifest.begun_s), manifest.cluster,
+      manifest.complete ? "complete" : "NOT COMPLETE", manifest.salt.empty() ? "" : ", encrypted");
+  std::vector<std::string> needed;
+  for (const auto& earlier : manifest.since) needed.push_back(earlier.dir);
+  if (!needed.empty()) text += fmt::format("  needs {}\n", Listed(needed));
+  for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    text += fmt::format("  {:<16} {:<10} {:>10} records {:>12}, {:>10} on disk  {}\n",
+                        keyspace.name, keyspace.declared["replication"].Text(),
+                        keyspace.digest().records, MiB(keyspace.bytes()), MiB(keyspace.stored()),
+                        keyspace.parts.empty() ? "" : keyspace.parts.front().moment);
+    if (keyspace.archived.at_ms == 0) continue;
+    text += fmt::format("  {:<16} archived until {}, revision {}\n", "",
+                        TimeText(keyspace.archived.at_ms), keyspace.archived.revision);
+  }
+  const std::string cluster = ClusterText(manifest);
+  if (!cluster.empty()) text += fmt::format("  and {}\n", cluster);
+  return text;
+}
+
+}  // namespace coterie::cli

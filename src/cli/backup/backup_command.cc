@@ -1,0 +1,442 @@
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/archive.h"
+#include "backup/cluster.h"
+#include "backup/create.h"
+#include "backup/files.h"
+#include "backup/past.h"
+#include "backup/restore.h"
+#include "backup/text.h"
+#include "base/feed_errors.h"
+#include "cli/common/cluster_command.h"
+#include "cli/common/command_line.h"
+#include "cli/common/exit_code.h"
+#include "cli/common/operator_commands.h"
+#include "cli/common/output_format.h"
+#include "cli/config/settings.h"
+#include "client/listed.h"
+#include "client/process.h"
+#include "keyspace/streams.h"
+
+namespace coterie::cli {
+namespace {
+
+struct BackupOptions {
+  ClusterChoice cluster;
+  OutputFormat format = OutputFormat::kText;
+  std::string dir;
+  std::vector<std::string> keyspaces;
+  std::string rate = "24MiB";
+  std::string since;
+  std::string key_file;
+  std::string endpoint_url;
+  std::string as;
+  std::string at;  ///< "": as the backup has it
+  std::string scratch = ".";
+  bool replace = false;
+  std::uint32_t replicas = 0;  ///< of keyspaces that are made; 0: as many as they had
+  // What comes back beside the keyspaces that are named, or instead.
+  bool users = false;
+  bool settings = false;
+  bool everything = false;
+};
+
+void Print(const BackupOptions& options, const BackupManifest& manifest) {
+  fmt::print("{}", options.format == OutputFormat::kJson
+                       ? ToJson(manifest, options.dir).ToText(/*indented=*/true) + "\n"
+                       : ToText(manifest, options.dir));
+}
+
+/// What a command on backups works with.
+struct Backups {
+  std::unique_ptr<AdminSession> session;
+  std::unique_ptr<BackupPlaces> places;
+  BackupKey key;
+};
+Result<Backups> Begin(const BackupOptions& options) {
+  COT_ASSIGN(BackupKey key, ReadBackupKey(options.key_file));
+  COT_ASSIGN(auto session, AdminSession::Open());
+  auto places = std::make_unique<BackupPlaces>(session->world(), options.endpoint_url);
+  return Backups{std::move(session), std::move(places), std::move(key)};
+}
+
+/// The same, for what also speaks to a cluster. Its nodes come first where they are on this
+/// machine.
+Result<Backups> BeginAt(const BackupOptions& options) {
+  constexpr int kBehindServers = 10;
+  (void)::nice(kBehindServers);  // threads that begin later inherit it; refused: as fast as others
+  COT_TRY(NodesOf(options.cluster));  // its certificates
+  return Begin(options);
+}
+
+int Create(const BackupOptions& options) {
+  const Result<std::uint64_t> rate = ParseBytes(options.rate);
+  if (!rate) return Complain(rate.error());
+  const Result<Backups> backups = BeginAt(options);
+  if (!backups) return Complain(backups.error());
+  BackupPlaces& places = *backups->places;
+  const Result<BackupManifest> made = CreateBackup({.cluster = options.cluster,
+                                                    .dir = options.dir,
+                                                    .since = options.since,
+                                                    .keyspaces = options.keyspaces,
+                                                    .bytes_per_second = *rate,
+                                                    .key = backups->key},
+                                                   *backups->session, places);
+  EndProgress();
+  if (!made) {
+    const int code = Complain(made.error());
+    const auto begun = ReadManifest(places, options.dir, backups->key);
+    if (begun && !begun->complete) {
+      fmt::print(stderr, "The partial backup in {} is kept. Run the same command to resume it.\n",
+                 options.dir);
+    }
+    return code;
+  }
+  Print(options, *made);
+  return kExitOk;
+}
+
+/// `dir`, or the backups directly in it. Errors: as BackupPlace.
+Result<std::vector<std::string>> BackupsIn(BackupPlaces& places, const std::string& dir) {
+  const auto is_one = [&places](const std::string& path) {
+    const auto read = ReadManifest(places, path);
+    return read || read.error().code != ErrorCode::kNotFound;
+  };
+  if (is_one(dir)) return std::vector{dir};
+  COT_ASSIGN(const std::vector<std::string> all, places.List(dir));
+  std::vector<std::string> found;
+  std::ranges::copy_if(all, std::back_inserter(found), is_one);
+  return found;
+}
+
+int ListBackups(const BackupOptions& options) {
+  const Result<Backups> backups = Begin(options);
+  if (!backups) return Complain(backups.error());
+  BackupPlaces& places = *backups->places;
+  const Result<std::vector<std::string>> dirs = BackupsIn(places, options.dir);
+  if (!dirs) return Complain(dirs.error());
+  if (dirs->empty()) return Complain(ReadManifest(places, options.dir).error());
+  Json all = Json::Array();
+  int code = kExitOk;
+  for (const std::string& dir : *dirs) {
+    const Result<BackupManifest> manifest = ReadManifest(places, dir, backups->key);
+    if (!manifest) {
+      code = Complain(manifest.error());
+    } else if (options.format == OutputFormat::kJson) {
+      all.Push(ToJson(*manifest, dir));
+    } else {
+      fmt::print("{}", ToText(*manifest, dir));
+    }
+  }
+  if (options.format == OutputFormat::kJson) fmt::print("{}\n", all.ToText(/*indented=*/true));
+  return code;
+}
+
+/// All that is wrong with a backup, and with those that it needs as far as it does.
+Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
+  std::vector<std::string> damage;
+  if (!backup.manifest.complete)
+    damage.emplace_back(
+        "The backup is incomplete: it was interrupted before all keyspaces were copied.");
+  for (const auto& earlier : backup.manifest.since) {
+    const auto found = backup.Earlier(earlier.id);
+    if (found) continue;
+    damage.push_back(found.error().message);
+    return damage;
+  }
+  for (const BackedUpKeyspace& keyspace : backup.manifest.keyspaces) {
+    std::vector<BackupPart> parts = keyspace.parts;
+    parts.insert(parts.end(), keyspace.changes.begin(), keyspace.changes.end());
+    for (const BackupPart& part : parts) {
+      COT_ASSIGN(std::vector<std::string> more, DamageOf(backup, keyspace.name, part));
+      std::ranges::move(more, std::back_inserter(damage));
+    }
+  }
+  return damage;
+}
+
+Result<std::unique_ptr<OpenBackup>> Opened(const Backups& backups, const BackupOptions& options) {
+  COT_ASSIGN(auto backup, OpenBackup::Open(*backups.places, options.dir, backups.key));
+  if (!backups.key.secret.empty() && backup->manifest.salt.empty()) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("{} is not encrypted, so --key-file cannot authenticate it. Omit "
+                            "--key-file to use it anyway.",
+                            options.dir));
+  }
+  return backup;
+}
+
+int Verify(const BackupOptions& options) {
+  const Result<Backups> backups = Begin(options);
+  if (!backups) return Complain(backups.error());
+  const auto backup = Opened(*backups, options);
+  if (!backup) return Complain(backup.error());
+  const Result<std::vector<std::string>> found = DamageOf(**backup);
+  if (!found) return Complain(found.error());
+  const std::vector<std::string>& damage = *found;
+  if (options.format == OutputFormat::kJson) {
+    Json list = Json::Array();
+    for (const std::string& one : damage) list.Push(one);
+    Json document = Json::Object();
+    document.Set("sound", damage.empty()).Set("damage", std::move(list));
+    fmt::print("{}\n", document.ToText(/*indented=*/true));
+  } else {
+    for (const std::string& one : damage) fmt::print("{}\n", one);
+    if (damage.empty()) fmt::print("{} is sound and complete.\n", options.dir);
+  }
+  return damage.empty() ? kExitOk : kExitCheckFailed;
+}
+
+/// So much is lost at most if the cluster is.
+constexpr Duration kKeepEvery = 10s;
+constexpr Duration kFollowEvery = 1s;
+
+Status FollowUntilStopped(BackupArchive& archive, SignalWatch& signals) {
+  for (Instant keep = MonotonicNow() + kKeepEvery;;) {
+    const Status followed = archive.Follow();
+    const bool ends = !followed || signals.Wait(kFollowEvery).has_value();
+    if (!ends && MonotonicNow() < keep) continue;
+    COT_TRY(archive.Keep());
+    keep = MonotonicNow() + kKeepEvery;
+    if (ends) return followed;
+  }
+}
+
+int Archive(const BackupOptions& options) {
+  SignalWatch signals;  // before there are other threads, which would end the process
+  const Result<Backups> backups = BeginAt(options);
+  if (!backups) return Complain(backups.error());
+  const auto backup = Opened(*backups, options);
+  if (!backup) return Complain(backup.error());
+  const BackupCopy copy{.session = *backups->session, .cluster = options.cluster};
+  const auto archive = BackupArchive::Of(copy, **backup, options.keyspaces);
+  if (!archive) return Complain(archive.error());
+  fmt::print(stderr, "Archiving writes to {} in {} until interrupted.\n",
+             Listed((*archive)->keyspaces()), options.dir);
+  const Status done = FollowUntilStopped(**archive, signals);
+  return done ? kExitOk : Complain(done.error());
+}
+
+/// What is not in keyspaces. Users come last: from then on this command may have to be one.
+Status RestoreCluster(const BackupOptions& options, const BackupManifest& manifest) {
+  std::FILE* const out = options.format == OutputFormat::kText ? stdout : stderr;
+  if (options.settings || options.everything) {
+    COT_ASSIGN(const std::string told, RestoreSettings(options.cluster, manifest));
+    fmt::print(out, "{}", told);
+  }
+  if (options.users || options.everything) {
+    COT_ASSIGN(const std::string told, RestoreUsers(options.cluster, manifest));
+    fmt::print(out, "{}", told);
+  }
+  return Ok();
+}
+
+/// The names of the views that these keyspaces hold, whether built or half built. A copy of a view
+/// under another name is none.
+Result<std::set<std::string>> ViewsAmong(const ClusterChoice& cluster,
+                                         const std::vector<std::string>& keyspaces) {
+  std::set<std::string> views;
+  for (const std::string& keyspace : keyspaces) {
+    const Result<Json> shown =
+        AskCluster(cluster, {.method = "GET", .path = "/views/" + keyspace}, kChangePatience);
+    if (!shown && shown.error().code == errors::kNoView) continue;
+    if (!shown) return std::unexpected(shown.error());
+    for (const Json& view : (*shown)["views"].items()) {
+      const std::string& name = view["name"].Text();
+      const bool own = keyspace == name || keyspace == name + "--next";
+      if (own && view["keyspace"].Text() == keyspace) views.insert(name);
+    }
+  }
+  return views;
+}
+
+/// Has restored views follow their sources again. The data is back even if this fails.
+void ResumeViews(const BackupOptions& options, const std::vector<std::string>& keyspaces) {
+  const Result<std::set<std::string>> views = ViewsAmong(options.cluster, keyspaces);
+  if (!views) {
+    fmt::print(stderr,
+               "Warning: restored views, if any, are not updated until you run `coterie view "
+               "rebuild NAME`. {}\n",
+               Describe(views.error()));
+    return;
+  }
+  for (const std::string& name : *views) {
+    const Result<Json> begun =
+        AskCluster(options.cluster, {.method = "POST", .path = "/views/" + name, .body = "{}"},
+                   kChangePatience);
+    if (!begun) {
+      fmt::print(
+          stderr,
+          "Warning: view '{0}' is not updated until you run `coterie view rebuild {0}`. {1}\n",
+          name, Describe(begun.error()));
+    } else if (options.format == OutputFormat::kText) {
+      fmt::print("View {} is being rebuilt from its sources.\n", name);
+    }
+  }
+}
+
+int Restore(const BackupOptions& options) {
+  if (!options.at.empty() && options.keyspaces.empty()) {
+    return Complain(
+        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "--at requires --keyspace."});
+  }
+  if (!options.as.empty() && options.keyspaces.size() != 1) {
+    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+                          "--as requires exactly one --keyspace."});
+  }
+  const Result<Backups> backups = BeginAt(options);
+  if (!backups) return Complain(backups.error());
+  const auto backup = Opened(*backups, options);
+  if (!backup) return Complain(backup.error());
+  const BackupManifest& manifest = (*backup)->manifest;
+  std::vector<std::string> names = options.keyspaces;
+  if (names.empty() && (options.everything || !(options.users || options.settings))) {
+    for (const BackedUpKeyspace& each : manifest.keyspaces) names.push_back(each.name);
+  }
+  // `streams` lists the topics of all keyspaces. It comes first, or restoring another stream
+  // keyspace would create it with default settings.
+  if (const auto first = std::ranges::find(names, keyspace::kStreamKeyspace);
+      first != names.end()) {
+    std::rotate(names.begin(), first, first + 1);
+  }
+  const auto at = options.at.empty() ? BackupMoment() : ParseMoment(options.at);
+  if (!at) return Complain(at.error());
+  const RestoreSpec spec{
+      .cluster = options.cluster, .replace = options.replace, .replicas = options.replicas};
+  Json restored = Json::Array();
+  std::vector<std::string> by_range;
+  for (const std::string& name : names) {
+    const BackedUpKeyspace* const from = manifest.Find(name);
+    if (from == nullptr) {
+      return Complain(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
+                            fmt::format("The backup has no keyspace '{}'.", name)});
+    }
+    const std::string& to = options.as.empty() ? name : options.as;
+    const Result<std::string> done =
+        options.at.empty()
+            ? RestoreKeyspace(spec, *backups->session, **backup, *from, to)
+            : RestorePast(spec, *backups->session, **backup, *from, to, *at, options.scratch);
+    if (!done) return Complain(done.error());
+    if (options.format == OutputFormat::kText) fmt::print("{}", *done);
+    restored.Push(to);
+    if (from->declared["partition"].Text() == "range") by_range.push_back(to);
+  }
+  ResumeViews(options, by_range);
+  const Status cluster = RestoreCluster(options, manifest);
+  if (!cluster) return Complain(cluster.error());
+  if (options.format == OutputFormat::kJson) {
+    Json document = Json::Object();
+    document.Set("restored", std::move(restored));
+    fmt::print("{}\n", document.ToText());
+  }
+  return kExitOk;
+}
+
+using Perform = int (*)(const BackupOptions& options);
+using Take = void (*)(Command& command, BackupOptions& options);
+
+void AddBackupAction(Command& parent, Run& run, const std::string& name, const std::string& help,
+                     Perform perform, Take take) {
+  Command* command = parent.AddSubcommand(name, help);
+  const auto options = std::make_shared<BackupOptions>();
+  command->AddOption("directory", options->dir, "backup directory, or s3://BUCKET/PREFIX")
+      ->Required();
+  take(*command, *options);
+  command
+      ->AddOption("--key-file", options->key_file,
+                  "file with the backup's encryption key: 32 bytes, or 64 hexadecimal digits")
+      ->TypeName("FILE");
+  command
+      ->AddOption("--endpoint-url", options->endpoint_url,
+                  "URL of an S3-compatible store; overrides AWS_ENDPOINT_URL")
+      ->TypeName("URL");
+  AddOutput(*command, options->format);
+  command->OnChosen(
+      [&run, options, perform] { run = [options, perform] { return perform(*options); }; });
+}
+
+void TakeCluster(Command& command, BackupOptions& options) {
+  command
+      .AddOption("--keyspace", options.keyspaces, "only these keyspaces; repeatable (default: all)")
+      ->TypeName("NAME,...")
+      ->Delimiter(',');
+  AddClusterChoice(command, options.cluster);
+}
+
+}  // namespace
+
+void AddBackup(Command& app, Run& run) {
+  Command* command = app.AddSubcommand("backup", "Create, verify and restore backups.");
+  command->RequireSubcommand();
+  command->SetFooter(
+      R"(For s3://BUCKET/PREFIX, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION, and
+AWS_ENDPOINT_URL for a store other than Amazon S3. Point-in-time recovery, such as
+`restore --keyspace main --at '2026-12-20 14:05:10'`, needs `backup archive` to have been running.
+Examples:
+  coterie backup create /backups/monday
+  coterie backup create /backups/tuesday --since /backups/monday
+  coterie backup archive /backups/tuesday
+  coterie backup verify /backups/tuesday
+  coterie backup restore /backups/monday --keyspace main --as main-of-monday
+  coterie backup restore /backups/monday --users --settings)");
+  AddBackupAction(
+      *command, run, "create",
+      "Back up keyspaces online, each as a consistent snapshot. Resumes an interrupted backup.",
+      Create, [](Command& c, BackupOptions& o) {
+        TakeCluster(c, o);
+        c.AddOption("--rate", o.rate,
+                    "maximum bytes copied per second, to limit the impact on clients")
+            ->TypeName("BYTES")
+            ->ShowDefault();
+        c.AddOption("--since", o.since, "create an incremental backup based on this earlier backup")
+            ->TypeName("DIRECTORY");
+      });
+  AddBackupAction(
+      *command, run, "archive",
+      "Continuously archive writes to a backup's keyspaces for point-in-time recovery. Runs until "
+      "interrupted.",
+      Archive, TakeCluster);
+  AddBackupAction(*command, run, "list", "Show a backup, or list the backups in a directory.",
+                  ListBackups, [](Command&, BackupOptions&) {});
+  AddBackupAction(
+      *command, run, "verify",
+      "Read a whole backup and report damaged files, keyspaces and keys. Exits with 8 if any are "
+      "damaged.",
+      Verify, [](Command&, BackupOptions&) {});
+  AddBackupAction(
+      *command, run, "restore",
+      "Restore keyspaces into this or another cluster, and compare the result with the backup.",
+      Restore, [](Command& c, BackupOptions& o) {
+        TakeCluster(c, o);
+        c.AddOption("--as", o.as, "restore under this name; requires exactly one --keyspace")
+            ->TypeName("NAME");
+        c.AddOption("--at", o.at,
+                    "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
+                    "and data from `backup archive`")
+            ->TypeName("TIME|REVISION");
+        c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
+            ->TypeName("DIRECTORY")
+            ->ShowDefault();
+        c.AddOption("--replicas", o.replicas,
+                    "replica count of the restored keyspaces, for a smaller cluster (default: as "
+                    "in the backup)")
+            ->InRange(1, 7);
+        c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
+        c.AddFlag("--users", o.users,
+                  "restore the users, roles and grants that do not exist in the cluster");
+        c.AddFlag("--settings", o.settings,
+                  "restore run-time settings, quotas and certificate revocations");
+        c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
+      });
+}
+
+}  // namespace coterie::cli

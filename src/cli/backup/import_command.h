@@ -1,0 +1,10 @@
+#pragma once
+
+#include "cli/common/command.h"
+
+namespace coterie::cli {
+
+/// `coterie import etcd-snapshot`: import_etcd.cc.
+void AddImportEtcd(Command& parent, Run& run);
+
+}  // namespace coterie::cli

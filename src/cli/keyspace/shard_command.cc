@@ -1,0 +1,161 @@
+// `coterie shard`, and `coterie keyspace heat`: the shards of keyspaces that are partitioned by
+// range.
+#include "cli/keyspace/shard_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cli/common/command_line.h"
+#include "cli/common/exit_code.h"
+#include "cli/keyspace/keyspace_request.h"
+
+namespace coterie::cli {
+namespace {
+
+constexpr double kBarWidth = 30;
+
+struct ShardOptions : KeyspaceRequest {
+  std::string key;
+  std::string split_bytes;
+  std::string split_requests;
+  std::string merge;
+};
+
+std::string Size(std::int64_t bytes) {
+  const auto size = static_cast<double>(bytes);
+  return bytes < 1 << 20 ? fmt::format("{:.1f} KiB", size / (1 << 10))
+                         : fmt::format("{:.1f} MiB", size / (1 << 20));
+}
+
+std::string Reasons(const Json& limits) {
+  std::string reasons;
+  if (limits["split_bytes"].Int() > 0) {
+    reasons = fmt::format("above {}", Size(limits["split_bytes"].Int()));
+  }
+  if (limits["split_requests"].Int() > 0) {
+    reasons += fmt::format("{}above {} requests per second", reasons.empty() ? "" : " or ",
+                           limits["split_requests"].Int());
+  }
+  return fmt::format(
+      "{}; {}.\n", reasons.empty() ? "Shards split only manually" : "Shards split " + reasons,
+      limits["merge"].Bool() ? "small, idle shards merge" : "shards merge only manually");
+}
+
+std::string HeatText(const Json& heat) {
+  double most = 1;
+  std::size_t width = 4;
+  for (const Json& shard : heat["shards"].items()) {
+    most = std::max(most, shard["requests"].Double());
+    width = std::clamp(shard["begin"].Text().size(), width, std::size_t{40});
+  }
+  std::string text =
+      fmt::format("{:<{}}  {:<8} {:>11} {:>11}\n", "from", width, "leader", "size", "requests/s");
+  std::string tail;
+  for (const Json& shard : heat["shards"].items()) {
+    const bool known = !shard["leader"].IsNull();
+    const double requests = shard["requests"].Double();
+    const auto bar = static_cast<std::size_t>(kBarWidth * requests / most);
+    text += fmt::format("{:<{}.40}  {:<8} {:>11} {:>11.1f}  {}\n", shard["begin"].Text(), width,
+                        known ? shard["leader"].Text() : "none",
+                        known ? Size(shard["bytes"].Int()) : "-", requests, std::string(bar, '#'));
+    if (!shard["tail"].Bool()) continue;
+    tail = fmt::format(
+        "Most writes from '{}' on use increasing keys (a counter or a timestamp), so one shard "
+        "takes them all wherever it is split. Spread them with a varying key prefix, such as a "
+        "customer id or a short hash.\n",
+        shard["begin"].Text());
+  }
+  if (const std::int64_t moving = heat["moving"].Int(); moving > 0) {
+    tail += fmt::format("Replicas of {} shards are moving to other nodes.\n", moving);
+  }
+  return text + tail + Reasons(heat["limits"]);
+}
+
+int Show(const Result<Json>& heat, OutputFormat format) {
+  if (!heat) return Complain(heat.error());
+  fmt::print("{}", format == OutputFormat::kJson ? heat->ToText() + "\n" : HeatText(*heat));
+  return kExitOk;
+}
+
+int Change(const ShardOptions& options, std::string_view what, const Json& body) {
+  AdminRequest request{.method = "POST",
+                       .path = fmt::format("/keyspaces/{}/{}", options.keyspace, what),
+                       .body = body.ToText()};
+  return Show(AskCluster(options.cluster, std::move(request), kChangePatience), options.format);
+}
+
+int Split(const ShardOptions& options) {
+  return Change(options, "split", std::move(Json::Object().Set("at", options.key)));
+}
+
+int Merge(const ShardOptions& options) {
+  return Change(options, "merge", std::move(Json::Object().Set("at", options.key)));
+}
+
+int Scatter(const ShardOptions& options) { return Change(options, "scatter", Json::Object()); }
+
+int ListShards(const ShardOptions& options) {
+  return ShowHeat(options.cluster, options.keyspace, options.format);
+}
+
+int Limit(const ShardOptions& options) {
+  Json limits = Json::Object();
+  if (!options.split_bytes.empty()) limits.Set("split_bytes", options.split_bytes);
+  if (!options.split_requests.empty()) limits.Set("split_requests", options.split_requests);
+  if (!options.merge.empty()) limits.Set("merge", options.merge);
+  return Change(options, "limits", limits);
+}
+
+Command& AddShardAction(Command& parent, Run& run, const std::string& name, const std::string& help,
+                        std::function<int(const ShardOptions&)> perform,
+                        const std::shared_ptr<ShardOptions>& options) {
+  return AddKeyspaceRequest(parent, run, name, help, *options,
+                            "name of a range-partitioned keyspace",
+                            [options, perform = std::move(perform)] { return perform(*options); });
+}
+
+}  // namespace
+
+int ShowHeat(const ClusterChoice& cluster, const std::string& keyspace, OutputFormat format) {
+  AdminRequest request{.method = "GET", .path = fmt::format("/keyspaces/{}/heat", keyspace)};
+  return Show(AskCluster(cluster, std::move(request), kChangePatience), format);
+}
+
+void AddShards(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
+      "shard", "List, split, merge and rebalance the shards of range-partitioned keyspaces.");
+  command->RequireSubcommand();
+  const auto options = std::make_shared<ShardOptions>();
+  AddShardAction(*command, run, "list", "List shards with their start key, leader, size and load.",
+                 ListShards, options);
+  AddShardAction(*command, run, "split", "Split a shard at a key.", Split, options)
+      .AddOption("key", options->key, "first key of the new shard")
+      ->Required();
+  AddShardAction(*command, run, "merge",
+                 "Merge the shard that starts at a key into the preceding shard.", Merge, options)
+      .AddOption("key", options->key, "first key of the shard to merge")
+      ->Required();
+  AddShardAction(*command, run, "scatter", "Rebalance shard leaders across the nodes now.", Scatter,
+                 options);
+  Command& limit =
+      AddShardAction(*command, run, "limit", "Set the thresholds for automatic splits and merges.",
+                     Limit, options);
+  limit
+      .AddOption("--split-bytes", options->split_bytes,
+                 "split shards larger than this; 0 disables it (default: 64MiB)")
+      ->ByteSize();
+  limit
+      .AddOption(
+          "--split-requests", options->split_requests,
+          "split shards with more requests per second than this; 0 disables it (default: 1500)")
+      ->Number();
+  limit
+      .AddOption("--merge", options->merge, "merge small, idle shards automatically (default: yes)")
+      ->OneOf({"yes", "no"});
+}
+
+}  // namespace coterie::cli

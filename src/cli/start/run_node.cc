@@ -1,0 +1,217 @@
+#include "cli/start/run_node.h"
+
+#include <fmt/format.h>
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <atomic>
+#include <csignal>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "cli/common/exit_code.h"
+#include "cli/start/log_line.h"
+#include "client/process.h"
+#include "client/process_notify.h"
+#include "client/version.h"
+#include "node/host/descriptors.h"
+#include "node/host/memory.h"
+#include "node/settings/live_settings.h"
+#include "runtime/real/clock_bound.h"
+#include "runtime/real/process_limits.h"
+#include "runtime/real/reactor_ground.h"
+#include "runtime/real/real_world.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "server/probes.h"
+#include "server/server.h"
+
+namespace coterie::cli {
+
+namespace {
+
+constexpr Duration kStopPatience = 3s;
+// RocksDB's, of all engines together: flushes, merges, its timer; and one to spare.
+constexpr int kEngineThreads = 4;
+constexpr std::size_t kMemtablesReserved = 3;  // one engine holds at most three
+
+/// What the process writes into its log: it may change while it runs.
+using LogLevelPtr = std::shared_ptr<std::atomic<LogLevel>>;
+
+/// One process's life: whatever happens first decides, from its first moment on.
+struct Life {
+  Life(runtime::RealWorld& w, LogLevelPtr level)
+      : world(w), log_level(std::move(level)), changed(w.executor()) {}
+  runtime::RealWorld& world;
+  LogLevelPtr log_level;
+  runtime::Notification changed;
+  std::optional<int> signal;
+  std::optional<Result<std::unique_ptr<server::Server>>> started;
+};
+
+runtime::Task<void> AwaitSignal(Life* life) {
+  const int signal = co_await life->world.WaitSignal();
+  life->signal = signal;
+  life->changed.NotifyAll();
+}
+
+/// Of every World of the process; signals are the first one's.
+runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr& level) {
+  runtime::RealOptions options{.log_level = level};
+  if (config.clock_error_max != Duration()) {
+    options.ask_clock = [error_max = config.clock_error_max] {
+      return runtime::ClockDiscipline{.synchronized = true, .error_max_ns = error_max.count()};
+    };
+  } else if (!config.clock_bound_file.empty()) {
+    options.ask_clock = [path = config.clock_bound_file] { return runtime::AskClockBound(path); };
+  }
+  if (config.log_format == LogFormat::kJson) {
+    options.log_line = [node = config.name](std::string_view date, LogLevel level,
+                                            std::string_view room, std::string_view message) {
+      return JsonLogLine(date, level, room, message, node);
+    };
+  }
+  return options;
+}
+
+runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes engine) {
+  storage::RocksOptions rocks;
+  const node::MemoryShares memory = node::SharesOfMemory(config.memory);
+  rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
+  // Memtables are charged to the block cache, so an explicit size gets room for them on top.
+  const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
+  rocks.memory_bytes = engine.cache_bytes == 0 ? std::max(memory.engines, 2 * memtables)
+                                               : engine.cache_bytes + memtables;
+  rocks.files_max = static_cast<int>(node::SharesOf(life->world.DescriptorsMax()).engine_files);
+  if (config.reactors == 0) {
+    config.reactors = static_cast<std::uint32_t>(
+        std::min<std::size_t>(runtime::ProcessorsNow(), node::kReactorsMax));
+  }
+  runtime::NewGround grounds =
+      runtime::ReactorGrounds(life->world, OptionsOf(config, life->log_level));
+  auto started = co_await server::Server::Start(
+      life->world, std::move(config), storage::RocksEngineFactory(rocks), std::move(grounds));
+  life->started.emplace(std::move(started));
+  life->changed.NotifyAll();
+}
+
+runtime::Task<void> AwaitEnd(Life* life, node::Node* node) {
+  while (!node->end()) co_await node->ended().Wait();
+  life->changed.NotifyAll();
+}
+
+/// Says why the node ends, in the form of its log, and answers the exit code.
+int EndWith(runtime::RealWorld& world, LogFormat format, const Error& why) {
+  if (format == LogFormat::kText) return Complain(why);
+  world.log().Error("node", "{}", Describe(why));
+  return ExitCodeFor(why);
+}
+
+void LogStart(runtime::World& world, const node::NodeConfig& config) {
+  const security::Config& security = config.security;
+  world.log().Info("node", "coterie {} starts node {} of cluster {}; data in {}; peers {}; {}{}",
+                   kVersion, config.name, config.cluster, AbsolutePath(config.data_dir),
+                   ToText(config.peer_listen),
+                   security.certs.empty() ? "plain text" : "TLS with " + security.certs,
+                   security.insecure ? "; insecure: unauthenticated clients are allowed" : "");
+}
+
+runtime::Task<int> Serve(runtime::RealWorld* world, node::NodeConfig config, EngineSizes engine,
+                         LogLevelPtr log_level) {
+  const LogFormat log_format = config.log_format;
+  LogStart(*world, config);
+  Life life(*world, std::move(log_level));
+  std::unique_ptr<server::Server> server;
+  std::unique_ptr<server::Probes> probes;  // destroyed first: its requests use the node
+  if (config.health_listen.port != 0) {
+    auto listening = server::Probes::Start(*world, config.health_listen);
+    if (!listening) co_return EndWith(*world, log_format, listening.error());
+    probes = std::move(*listening);
+  }
+  runtime::Scope signals;
+  signals.Spawn(AwaitSignal(&life));
+  {
+    runtime::Scope start;  // a start may last for long: a joining node waits for its seeds
+    start.Spawn(StartServer(&life, std::move(config), engine));
+    while (!life.signal && !life.started) co_await life.changed.Wait();
+    if (!life.started) {
+      world->log().Info("node", "stopping on signal {} before it served", *life.signal);
+      co_return kExitOk;
+    }
+  }
+  if (!*life.started) co_return EndWith(*world, log_format, life.started->error());
+  server = std::move(**life.started);
+  if (probes) probes->SetNode(&server->node());
+  server->node().settings().Follow(
+      [level = life.log_level](const node::NodeConfig& now) { level->store(now.log_level); });
+  world->log().Info("node", "serving");
+  NotifyService("READY=1\nSTATUS=serving");
+  {
+    runtime::Scope end;
+    end.Spawn(AwaitEnd(&life, &server->node()));
+    while (!life.signal && !server->node().end()) co_await life.changed.Wait();
+  }
+  if (server->node().end()) {  // what it holds counts nowhere: no answer more
+    const Error why = *server->node().end();
+    probes.reset();
+    server.reset();
+    co_return EndWith(*world, log_format, why);
+  }
+  world->log().Info("node", "stopping on signal {}", *life.signal);
+  NotifyService("STOPPING=1");
+  if (probes) probes->SetNode(nullptr);
+  const Instant deadline = world->Now() + kStopPatience;
+  co_await server->Stop(deadline);
+  co_return kExitOk;
+}
+
+/// The limit of a file's size is not so low that a log, a table or a manifest of the Engine meets
+/// it.
+Status PrepareForLargeFiles() {
+  constexpr rlim_t kNeeded = rlim_t{2} << 30;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_FSIZE, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY) return Ok();
+  limit.rlim_cur = limit.rlim_max;
+  if (limit.rlim_max != RLIM_INFINITY && limit.rlim_max < kNeeded) {
+    return Fail(ErrorCode::kFileTooLarge,
+                fmt::format("the file size limit (ulimit -f) is {} bytes; a node needs {}",
+                            limit.rlim_max, kNeeded));
+  }
+  (void)::setrlimit(RLIMIT_FSIZE, &limit);
+  return Ok();
+}
+
+/// The allocator and the Engine do not survive it if they are given less.
+Status CheckAddressSpace() {
+  constexpr rlim_t kNeeded = rlim_t{192} << 20;
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur >= kNeeded) return Ok();
+  return Fail(ErrorCode::kNoMemory,
+              fmt::format("the address space limit (ulimit -v) is {} bytes; a node needs {}",
+                          limit.rlim_cur, kNeeded));
+}
+
+}  // namespace
+
+int RunNode(node::NodeConfig config, EngineSizes engine) {
+  // A terminal that is closed must not end a node.
+  std::signal(SIGHUP, SIG_IGN);
+  runtime::EndWithAWord();
+  runtime::RaiseDescriptorsMax();
+  if (const Status enough = CheckAddressSpace(); !enough) return Complain(enough.error());
+  if (const Status prepared = PrepareForLargeFiles(); !prepared) return Complain(prepared.error());
+  const auto log_level = std::make_shared<std::atomic<LogLevel>>(config.log_level);
+  runtime::RealOptions options = OptionsOf(config, log_level);
+  options.handle_signals = true;
+  auto world = runtime::RealWorld::Create(std::move(options));
+  if (!world) return Complain(world.error());
+  if (Status threads = runtime::CheckThreads(kEngineThreads); !threads) {
+    return Complain(threads.error());
+  }
+  runtime::RealWorld* const real = world->get();
+  return runtime::BlockOn(*real, Serve(real, std::move(config), engine, log_level));
+}
+
+}  // namespace coterie::cli

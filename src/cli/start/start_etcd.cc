@@ -1,0 +1,45 @@
+// `coterie etcd`: starts a node as scripts that were written for etcd say it.
+#include "cli/start/start_etcd.h"
+
+#include <fmt/format.h>
+
+#include <string>
+#include <vector>
+
+#include "cli/common/command_line.h"
+#include "cli/common/exit_code.h"
+#include "cli/config/etcd_flags.h"
+#include "cli/start/run_node.h"
+#include "client/process.h"
+#include "client/version.h"
+#include "door/etcd/etcd_door.h"
+
+namespace coterie::cli {
+namespace {
+
+int StartEtcd(const std::vector<std::string>& words) {
+  if (words == std::vector<std::string>{"--version"}) {
+    fmt::print("etcd Version: {}\ncoterie {}\n", door::etcd::EtcdDoorOptions().version, kVersion);
+    return kExitOk;
+  }
+  const Result<EtcdFlags> flags = FromEtcd(words, EnvironmentWith("ETCD_"));
+  if (!flags) return Complain(flags.error());
+  for (const std::string& one : flags->heedless) fmt::print(stderr, "coterie: {}.\n", one);
+  return StartNode(flags->settings);
+}
+
+}  // namespace
+
+void AddStartEtcd(Command& app, Run& run) {
+  Command* command = app.AddSubcommand(
+      "etcd", "Run one node as etcd's flags and ETCD_ variables say it; see `coterie start`.");
+  command->SetFooter(R"(Example:
+  coterie etcd --name n1 --initial-cluster n1=http://127.0.0.1:2380
+A link to this program that is called etcd does the same. `coterie start --show-config` has all that
+a node can be told; its settings may stand beside etcd's flags.)");
+  command->KeepUnparsed();
+  command->OnChosen(
+      [&run, command] { run = [words = command->Unparsed()] { return StartEtcd(words); }; });
+}
+
+}  // namespace coterie::cli

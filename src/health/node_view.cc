@@ -1,0 +1,47 @@
+#include "health/node_view.h"
+
+#include <fmt/format.h>
+
+#include "client/admin_client.h"
+
+namespace coterie::cli {
+
+std::string HealthText(const std::string& state, std::int64_t since_ms, const std::string& by) {
+  if (state.empty()) return "-";
+  if (state == "alive") return state;
+  return fmt::format("{} for {:.1f} s{}", state, static_cast<double>(since_ms) / 1000,
+                     by.empty() ? "" : ", reported by " + by);
+}
+
+std::string DrainText(const Json& node) {
+  std::string steps;
+  std::int64_t left = 0;
+  for (const Json& step : node["drain"].items()) {
+    left += step["replicas"].Int();
+    steps += fmt::format("{}{} {} ({}{})", steps.empty() ? "" : ", ", step["keyspace"].Text(),
+                         step["replicas"].Int(), step["waits_for"].Text(),
+                         step["silent"].Bool() ? ", which does not answer" : "");
+  }
+  return steps.empty() ? "" : fmt::format("{} replicas left: {}", left, steps);
+}
+
+std::string NodeTable(const Json& nodes) {
+  std::string text = fmt::format("{:>3} {:<8} {:<8} {:>8}  {:<14} {:<16} {}\n", "id", "node",
+                                 "state", "replicas", "failure domain", "health", "listeners");
+  for (const Json& node : nodes.items()) {
+    const Json& health = node["health"];
+    const std::string domain = node["failure_domain"].Text();
+    text += fmt::format("{:>3} {:<8} {:<8} {:>8}  {:<14} {:<16} {}\n", node["id"].Int(),
+                        node["name"].Text(), node["draining"].Bool() ? "draining" : "member",
+                        node["replicas"].Int(), domain.empty() ? "(none)" : domain,
+                        HealthText(health["state"].Text(), health["since_ms"].Int(), ""),
+                        DoorsText(ParseDoors(node)));
+  }
+  for (const Json& node : nodes.items()) {
+    const std::string left = DrainText(node);
+    if (!left.empty()) text += fmt::format("{} is draining; {}\n", node["name"].Text(), left);
+  }
+  return text;
+}
+
+}  // namespace coterie::cli
