@@ -3,7 +3,8 @@
 
 The descriptions are written in the page, one table row for each route. The check fails for
 
-- a path segment that a handler compares with and no documented route has, or the reverse;
+- an admin route whose method, path or permission differs between the page and the route table;
+- a path segment that etcd's handler compares with and no documented route has, or a documented one that no handler knows;
 - a queue route, or a request recorded in test/surface/entries, without a row of the same method and path;
 - a row without a description.
 """
@@ -16,9 +17,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs/reference/http-api.md"
 DOORS = ROOT / "src/door"
-HANDLERS = [*sorted(path for path in DOORS.glob("admin/*.cc") if not re.search(r"_(test|fuzz)$", path.stem)), DOORS / "etcd/http.cc"]
-# These handlers also dispatch on the member "do" of a request's body; the page must name each of its values.
-ACTION_HANDLERS = {"users.cc", "sagas.cc"}
+ROUTE_TABLE, ETCD_HANDLER = DOORS / "admin/routes.cc", DOORS / "etcd/http.cc"
+# The column "Needs" for each permission of the route table. For kPerObject the page names what the handler checks.
+NEEDS = {"Public": "nothing", "Monitoring": "nothing", "AnyUser": "user", "Cluster": "cluster", "ReadWrite": "read, write"}
 COMPARISON = re.compile(r'\b(?:path|what|rest|part|verb)(?: [=!]= |\.(?:starts|ends)_with\(|, )"([\w/-]+)"')
 ROW = re.compile(r"^\| `(GET|POST|PUT|DELETE) (/[^`]*)` \|(.*)\|$", re.M)
 GENERATED = re.compile(r"(<!-- gateway: begin[^\n]*-->\n).*?(<!-- gateway: end -->)", re.S)
@@ -38,18 +39,34 @@ def known_requests() -> set[tuple[str, str]]:
     return requests
 
 
+def admin_problems(page: str) -> list[str]:
+    section = page.partition("## Admin port")[2].partition("## Queue port")[0]
+    documented = {f"{method} {path}": rest.partition("|")[0].strip() for method, path, rest in ROW.findall(section)}
+    # A route with a condition comes before the general one, which therefore replaces it here.
+    table = re.findall(r'^ +\{"([A-Z]+)", "([^"[+*]+)[^"]*", k(\w+),', ROUTE_TABLE.read_text(), re.M)
+    served = {f"{method} {path}": permission for method, path, permission in table}
+    found = [f"{route} is not in the route table" for route in sorted(documented.keys() - served.keys())]
+    for route, permission in served.items():
+        needs = NEEDS.get(permission, permission.removeprefix("Stream").removeprefix("Group").lower())
+        if route not in documented:
+            found.append(f"{route} is served, but the page has no row for it")
+        elif permission != "PerObject" and documented[route] != needs:
+            found.append(f"{route} needs {needs}, but the page says {documented[route]}")
+    return found
+
+
 def problems(page: str) -> list[str]:
     rows = ROW.findall(page)
     found = [f"{method} {path} has no description" for method, path, rest in rows if not rest.rpartition("|")[2].strip()]
     segments = {segment for _, path, _ in rows for segment in path.split("/") if segment and not segment.isupper()}
-    for handler in HANDLERS:
-        for literal in sorted(set(COMPARISON.findall(handler.read_text()))):
-            # A literal that ends in "-" is the common prefix of several routes.
-            is_route = literal.endswith("-") or set(literal.strip("/").split("/")) <= segments | {""}
-            if not is_route and not (handler.name in ACTION_HANDLERS and f"`{literal}`" in page):
-                found.append(f'{handler.relative_to(ROOT)} serves "{literal}", which the page does not describe')
-    code = "".join(path.read_text() for path in [*HANDLERS, DOORS / "queues/plain.cc"])
-    found += [f'no handler knows "{segment}"' for segment in sorted(segments) if not re.search(rf'["/]{segment}["/]', code)]
+    for literal in sorted(set(COMPARISON.findall(ETCD_HANDLER.read_text()))):
+        if not set(literal.strip("/").split("/")) <= segments | {""}:
+            found.append(f'{ETCD_HANDLER.relative_to(ROOT)} serves "{literal}", which the page does not describe')
+    for handler in (DOORS / "admin/users.cc", DOORS / "admin/sagas.cc"):  # they dispatch on the member "do" of a request's body
+        actions = sorted(set(COMPARISON.findall(handler.read_text())))
+        found += [f'{handler.relative_to(ROOT)} serves "{one}", which the page lacks' for one in actions if f"`{one}`" not in page]
+    code = "".join(path.read_text() for path in [ROUTE_TABLE, ETCD_HANDLER, DOORS / "queues/plain.cc"])
+    found += [f'no handler knows "{segment}"' for segment in sorted(segments) if not re.search(rf'["/]{segment}["/[]', code)]
     patterns = [(method, re.sub(r"[A-Z]+", "[^/]+", path)) for method, path, _ in rows]
     for method, path in sorted(known_requests()):
         if not any(method == documented and re.fullmatch(pattern, path) for documented, pattern in patterns):
@@ -64,7 +81,7 @@ def main() -> int:
     options = parser.parse_args()
     page = PAGE.read_text()
     wanted, tables = GENERATED.subn(lambda match: match[1] + gateway_table() + match[2], page)
-    found = problems(wanted)
+    found = problems(wanted) + admin_problems(wanted)
     if tables != 1:
         found.append("the markers of the gateway table are missing")
     elif options.write:

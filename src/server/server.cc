@@ -8,8 +8,7 @@
 
 #include "base/more_conditions.h"
 #include "door/admin/admin_door.h"
-#include "door/admin/sagas.h"
-#include "door/admin/transactions.h"
+#include "net/outgoing.h"
 #include "node/access/access_control.h"
 #include "node/commit/commits.h"
 #include "node/control/operator_control.h"
@@ -165,8 +164,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
       std::make_unique<node::Commits>(node::Commits::Host{.world = world,
                                                           .directory = *parts->directory,
                                                           .detector = *parts->gossip,
-                                                          .credentials = parts->credentials.get(),
-                                                          .operate = door::admin::RunOperationsOf});
+                                                          .credentials = parts->credentials.get()});
   parts->streams = std::make_unique<node::StreamKeyspaces>(node::StreamKeyspaces::Host{
       .world = world,
       .self = node->config().id,
@@ -187,8 +185,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                       .peers = node->transport(),
                                                       .outgoing = *parts->outgoing,
                                                       .streams = parts->streams.get(),
-                                                      .speaks_tls = parts->credentials != nullptr,
-                                                      .operate = door::admin::OperateForSaga});
+                                                      .speaks_tls = parts->credentials != nullptr});
   parts->feeds = std::make_unique<node::KeyspaceFeeds>(world, *parts->directory, node->transport());
   parts->feeds->ShowRanges([&world, directory = parts->directory.get()](
                                const std::string& keyspace, std::unique_ptr<node::Feed> changes,

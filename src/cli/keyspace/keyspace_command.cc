@@ -461,6 +461,25 @@ void TakeName(Command& command, KeyspaceOptions& options) {
   command.AddOption("name", options.name, "keyspace name")->Required()->Validate(NameComplaint);
 }
 
+void AddCreateOptions(Command& c, KeyspaceOptions& o) {
+  TakeName(c, o);
+  AddPromise(c, o, /*declares=*/true);
+  c.AddOption("--model", o.model,
+              "data model: stream for Kafka-style record logs, or events for an event store "
+              "(`coterie events`)")
+      ->OneOf({"stream", "events"});
+  c.AddOption("--partitions", o.stream.partitions,
+              "with --model stream: partitions of the initial stream (default: 1)");
+  c.AddOption("--retention", o.retention,
+              "with --model stream: retention of the initial stream, as a duration (7d) or a "
+              "size per partition (10GB)");
+  c.AddOption("--history", o.history,
+              "with --partition range: how long old versions stay readable (default: 10m)");
+  c.AddFlag("--strict", o.strict,
+            "with --partition range: strict serializability, which also orders transactions with "
+            "no common key in real time");
+}
+
 }  // namespace
 
 void AddKeyspace(Command& app, Run& run) {
@@ -473,26 +492,7 @@ void AddKeyspace(Command& app, Run& run) {
   coterie keyspace alter stock --ack sync --read-level session
   coterie keyspace explain stock
   coterie keyspace drop stock --yes)");
-  AddKeyspaceAction(
-      *command, run, "create", "Create a keyspace.", Create, [](Command& c, KeyspaceOptions& o) {
-        TakeName(c, o);
-        AddPromise(c, o, /*declares=*/true);
-        c.AddOption("--model", o.model,
-                    "data model: stream for Kafka-style record logs, or events for an event store "
-                    "(`coterie events`)")
-            ->OneOf({"stream", "events"});
-        c.AddOption("--partitions", o.stream.partitions,
-                    "with --model stream: partitions of the initial stream (default: 1)");
-        c.AddOption("--retention", o.retention,
-                    "with --model stream: retention of the initial stream, as a duration (7d) or a "
-                    "size per partition (10GB)");
-        c.AddOption("--history", o.history,
-                    "with --partition range: how long old versions stay readable (default: 10m)");
-        c.AddFlag(
-            "--strict", o.strict,
-            "with --partition range: strict serializability, which also orders transactions with "
-            "no common key in real time");
-      });
+  AddKeyspaceAction(*command, run, "create", "Create a keyspace.", Create, AddCreateOptions);
   AddAlterations(*command, run);
   AddKeyspaceAction(*command, run, "list", "List keyspaces and their replica placement.",
                     ListKeyspaces, [](Command&, KeyspaceOptions&) {});

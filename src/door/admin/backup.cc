@@ -1,8 +1,6 @@
 #include <fmt/format.h>
 
-#include "door/admin/admin_door.h"
-#include "door/admin/query.h"
-#include "door/admin/reply.h"
+#include "door/admin/call.h"
 #include "node/backup/backups.h"
 
 namespace coterie::door::admin {
@@ -23,64 +21,58 @@ std::optional<std::vector<ShardId>> Shards(std::optional<std::string_view> text)
   return shards;
 }
 
-net::HttpResponse BadQuery() {
-  return Refuse(ErrorCode::kInvalidArgument, "The query is not one of a backup.");
+std::unexpected<Error> BadQuery() {
+  return Fail(ErrorCode::kInvalidArgument, "The query is not one of a backup.");
 }
 
 }  // namespace
 
-runtime::Task<net::HttpResponse> AdminDoor::Backup(std::string keyspace, std::string query) {
-  if (backups_ == nullptr) co_return Refuse(ErrorCode::kUnimplemented, std::move(keyspace));
-  if (const auto cut = Number(Parameter(query, "cut"))) {
-    if (Parameter(query, "end")) {
-      backups_->End(*cut);
-      if (const auto age_s = Number(Parameter(query, "completed_age_s")))
-        backups_->RecordCompleted(keyspace, *age_s);
+AsyncResponse BackUpKeyspace(Call* call) {
+  node::Backups& backups = *call->state.backups;
+  if (const auto cut = call->QueryNumber("cut")) {
+    if (call->Query("end")) {
+      backups.End(*cut);
+      if (const auto age_s = call->QueryNumber("completed_age_s"))
+        backups.RecordCompleted(call->name(), *age_s);
       co_return net::HttpResponse{.body = "ok\n"};
     }
-    const auto number = Number(Parameter(query, "block"));
+    const auto number = call->QueryNumber("block");
     if (!number) co_return BadQuery();
-    auto block = co_await backups_->Block(*cut, *number);
-    if (!block) co_return Refuse(block.error());
+    COT_CO_ASSIGN(auto block, co_await backups.Block(*cut, *number));
     co_return net::HttpResponse{.content_type = "application/octet-stream",
-                                .body = std::move(*block)};
+                                .body = std::move(block)};
   }
-  auto shards = Shards(Parameter(query, "shards"));
-  const auto revision = Number(Parameter(query, "revision"));
-  const auto since = Number(Parameter(query, "since"));
-  if (!shards || Parameter(query, "since").has_value() != since.has_value()) co_return BadQuery();
-  const Instant deadline = node_.world().Now() + kPatience;
-  node::Backups::What what{.keyspace = std::move(keyspace),
+  auto shards = Shards(call->Query("shards"));
+  const auto revision = call->QueryNumber("revision");
+  const auto since = call->QueryNumber("since");
+  if (!shards || call->Query("since").has_value() != since.has_value()) co_return BadQuery();
+  node::Backups::What what{.keyspace = call->name(),
                            .shards = std::move(*shards),
                            .revision = static_cast<std::int64_t>(revision.value_or(0)),
                            .since = since,
-                           .alone = Parameter(query, "alone").has_value(),
-                           .prefix = std::string(Parameter(query, "prefix").value_or(""))};
-  const auto begun = co_await backups_->Begin(std::move(what), deadline);
-  if (!begun) co_return Refuse(begun.error());
-  co_return JsonReply(fmt::format(
-      R"({{"cut":"{}","moment":{},"revision":{},"at_ms":{},"since":{}}})"
-      "\n",
-      begun->cut, Quote(begun->moment), begun->revision, begun->at_ms, since.value_or(0)));
+                           .alone = call->Query("alone").has_value(),
+                           .prefix = std::string(call->Query("prefix").value_or(""))};
+  COT_CO_ASSIGN(const auto begun, co_await backups.Begin(std::move(what), call->Now() + kPatience));
+  co_return JsonReply({{"cut", fmt::to_string(begun.cut)},
+                       {"moment", begun.moment},
+                       {"revision", begun.revision},
+                       {"at_ms", begun.at_ms},
+                       {"since", since.value_or(0)}});
 }
 
-runtime::Task<net::HttpResponse> AdminDoor::Restore(std::string keyspace,
-                                                    net::HttpRequest request) {
-  if (backups_ == nullptr) co_return Refuse(ErrorCode::kUnimplemented, std::move(keyspace));
-  const auto backup = Number(Parameter(request.query, "backup"));
-  const auto revision = Number(Parameter(request.query, "revision"));
-  auto shards = Shards(Parameter(request.query, "shards"));
+AsyncResponse RestoreKeyspace(Call* call) {
+  const auto backup = call->QueryNumber("backup");
+  const auto revision = call->QueryNumber("revision");
+  auto shards = Shards(call->Query("shards"));
   if (!backup || *backup == 0 || !shards) co_return BadQuery();
-  node::Backups::Part part{.keyspace = std::move(keyspace),
+  node::Backups::Part part{.keyspace = call->name(),
                            .backup = *backup,
                            .revision = static_cast<std::int64_t>(revision.value_or(0)),
-                           .last = Parameter(request.query, "last").has_value(),
+                           .last = call->Query("last").has_value(),
                            .shards = std::move(*shards),
-                           .prefix = std::string(Parameter(request.query, "prefix").value_or(""))};
-  const Instant deadline = node_.world().Now() + kPatience;
-  const Status done =
-      co_await backups_->Restore(std::move(part), std::move(request.body), deadline);
-  if (!done) co_return Refuse(done.error());
+                           .prefix = std::string(call->Query("prefix").value_or(""))};
+  COT_CO_TRY(co_await call->state.backups->Restore(std::move(part), std::move(call->request.body),
+                                                   call->Now() + kPatience));
   co_return net::HttpResponse{.body = "ok\n"};
 }
 

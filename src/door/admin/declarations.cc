@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/reply.h"
 #include "keyspace/alteration.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
@@ -25,28 +25,29 @@ using placement::ClusterMapPtr;
 using placement::Keyspace;
 using runtime::Task;
 
-std::string DeclaredJson(const Declarer& by, const placement::ClusterMap& map,
-                         const Keyspace& keyspace) {
-  std::string json = KeyspaceJson(map, keyspace);
-  const auto read = node::ReadDefaultOf(*by.node->operators().policy(), keyspace.promise.name);
-  if (!read) return json;
-  json.pop_back();
-  return fmt::format(R"({},"read_level":"{}"}})", json, ToText(*read));
+namespace {
+
+/// KeyspaceJson, with "read_level" if one was set.
+json::Object DeclaredJson(const Call& call, const placement::ClusterMap& map,
+                          const Keyspace& keyspace) {
+  json::Object out = KeyspaceJson(map, keyspace);
+  const auto read = node::ReadDefaultOf(*call.node.operators().policy(), keyspace.promise.name);
+  return read ? out.Add("read_level", ToText(*read)) : out;
 }
 
-namespace {
 /// `level` as CheckedReadLevel answers it.
-Task<Status> SetReadLevel(Declarer by, std::string name, std::string level) {
-  return by.node->operators().Set({std::move(name), node::kReadLevelSetting}, std::move(level),
-                                  by.deadline);
+Task<Status> SetReadLevel(Call* call, std::string name, std::string level) {
+  return call->node.operators().Set({std::move(name), node::kReadLevelSetting}, std::move(level),
+                                    call->deadline);
 }
 
 /// Error kUnimplemented if the cluster's version does not allow Redis databases to change or to be
 /// absent. It waits briefly, since the nodes of a new cluster have yet to report their versions.
-Task<Status> AwaitOptionalRedisDatabases(Declarer by) {
-  const Instant give_up = std::min(by.deadline, by.node->world().Now() + std::chrono::seconds(3));
-  while (by.control->map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
-    const bool notified = co_await by.control->changed().WaitUntil(give_up);
+Task<Status> AwaitOptionalRedisDatabases(Call* call) {
+  const Instant give_up =
+      std::min(call->deadline, call->node.world().Now() + std::chrono::seconds(3));
+  while (call->parts.control->map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
+    const bool notified = co_await call->parts.control->changed().WaitUntil(give_up);
     if (!notified) {
       co_return Fail(ErrorCode::kUnimplemented,
                      "Changing or omitting a Redis database number needs cluster version 10. "
@@ -55,13 +56,21 @@ Task<Status> AwaitOptionalRedisDatabases(Declarer by) {
   }
   co_return Ok();
 }
+
 }  // namespace
 
-Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
-  const bool one_node = by.control->map()->nodes.size() == 1;
+AsyncResponse GetKeyspace(Call* call) {
+  const ClusterMapPtr map = call->parts.control->map();
+  const Keyspace* const keyspace = map->Find(call->name());
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, call->name());
+  co_return JsonReply(DeclaredJson(*call, *map, *keyspace));
+}
+
+AsyncResponse CreateKeyspace(Call* call) {
+  const bool one_node = call->parts.control->map()->nodes.size() == 1;
   keyspace::Promise defaults;
   if (one_node) defaults.replicas = 1;
-  Result<Declaration> declared = ParseDeclaration(body, std::move(defaults));
+  Result<Declaration> declared = ParseDeclaration(call->request.body, std::move(defaults));
   if (!declared) co_return Refuse(declared.error());
   if (one_node && declared->promise.replicas == 1 &&
       declared->promise.ack == keyspace::Ack::kQuorum &&
@@ -69,15 +78,15 @@ Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
     declared->promise.ack = keyspace::Ack::kAsync;  // there is no second replica to wait for
   }
   if (declared->promise.name.empty()) {
-    co_return Refuse(ErrorCode::kInvalidArgument, "'name' is missing.");
+    co_return Fail(ErrorCode::kInvalidArgument, "'name' is missing.");
   }
   // To the control keyspace 0 is "any": who names it and cannot have it is told so here.
-  const ClusterMapPtr before = by.control->map();
+  const ClusterMapPtr before = call->parts.control->map();
   const Keyspace* const owner = before->FindDatabase(declared->promise.redis_database);
   if (declared->names_database && owner != nullptr) {
-    co_return Refuse(ErrorCode::kPromiseContradiction,
-                     fmt::format("redis database {} conflicts with keyspace '{}', which has it.",
-                                 declared->promise.redis_database, owner->promise.name));
+    co_return Fail(ErrorCode::kPromiseContradiction,
+                   fmt::format("redis database {} conflicts with keyspace '{}', which has it.",
+                               declared->promise.redis_database, owner->promise.name));
   }
   // Refused here, a contradiction costs no round of agreement.
   Result<keyspace::Promise> promise = keyspace::Complete(std::move(declared->promise));
@@ -85,101 +94,92 @@ Task<net::HttpResponse> DeclareKeyspace(Declarer by, std::string body) {
   const auto level = node::CheckedReadLevel(*promise, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
   if (promise->redis_database == keyspace::kNoRedisDatabase) {
-    const Status allowed = co_await AwaitOptionalRedisDatabases(by);
-    if (!allowed) co_return Refuse(allowed.error());
+    COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
   const std::string name = promise->name;
-  const Status created = co_await by.control->CreateKeyspace(std::move(*promise), by.deadline);
-  if (!created) co_return Refuse(created.error());
+  COT_CO_TRY(co_await call->parts.control->CreateKeyspace(std::move(*promise), call->deadline));
   if (!level->empty()) {
-    const Status told = co_await SetReadLevel(by, name, *level);
+    const Status told = co_await SetReadLevel(call, name, *level);
     if (!told) {
       co_return Refuse({told.error().code, Outcome::kUnknown,
                         fmt::format("'{}' is made, and its read level is the usual one: {}", name,
                                     told.error().message)});
     }
   }
-  const ClusterMapPtr map = by.control->map();
+  const ClusterMapPtr map = call->parts.control->map();
   const Keyspace* const keyspace = map->Find(name);
   // It may have been dropped since by somebody else.
-  if (keyspace == nullptr) co_return JsonReply(fmt::format("{{\"name\":{}}}\n", Quote(name)));
-  co_return JsonReply(DeclaredJson(by, *map, *keyspace) + "\n");
+  if (keyspace == nullptr) co_return JsonReply({{"name", name}});
+  co_return JsonReply(DeclaredJson(*call, *map, *keyspace));
 }
 
-Task<net::HttpResponse> DeclareAnew(Declarer by, std::string name, std::string body) {
-  const ClusterMapPtr known = by.control->map();
-  if (known->Find(name) == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
+AsyncResponse AlterKeyspace(Call* call) {
+  const std::string& name = call->name();
+  const ClusterMapPtr known = call->parts.control->map();
+  if (known->Find(name) == nullptr) co_return Fail(ErrorCode::kNoKeyspace, name);
   const keyspace::Promise before = known->Find(name)->promise;
-  Result<Declaration> declared = ParseDeclaration(body, before);
+  Result<Declaration> declared = ParseDeclaration(call->request.body, before);
   if (!declared) co_return Refuse(declared.error());
   if (declared->promise.name != name) {
-    co_return Refuse(ErrorCode::kInvalidArgument, "A keyspace keeps its name.");
+    co_return Fail(ErrorCode::kInvalidArgument, "A keyspace keeps its name.");
   }
   const auto to = keyspace::Altered(before, std::move(declared->promise));
   if (!to) co_return Refuse(to.error());
   const auto level = node::CheckedReadLevel(*to, declared->read_level.value_or(""));
   if (!level) co_return Refuse(level.error());
   if (to->redis_database != before.redis_database) {
-    const Status allowed = co_await AwaitOptionalRedisDatabases(by);
-    if (!allowed) co_return Refuse(allowed.error());
+    COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
   if (*to != before) {
-    const Status altered =
-        co_await node::AlterKeyspace(by.control, &by.node->operators(), *to, by.deadline);
-    if (!altered) co_return Refuse(altered.error());
+    COT_CO_TRY(co_await node::AlterKeyspace(call->parts.control, &call->node.operators(), *to,
+                                            call->deadline));
   }
   if (declared->read_level) {
-    const Status told = co_await SetReadLevel(by, name, *level);
+    const Status told = co_await SetReadLevel(call, name, *level);
     if (!told && *to == before) co_return Refuse(told.error());
     if (!told) {
       co_return Refuse({told.error().code, Outcome::kUnknown,
-                        fmt::format("Keyspace '{}' was changed, except its read level: {}",
-                                    name, told.error().message)});
+                        fmt::format("Keyspace '{}' was changed, except its read level: {}", name,
+                                    told.error().message)});
     }
   }
-  const ClusterMapPtr map = by.control->map();
+  const ClusterMapPtr map = call->parts.control->map();
   const Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
-  std::string notes;
-  for (const std::string& note : keyspace::NotesOnAlteration(before, *to)) {
-    notes += (notes.empty() ? "" : ",") + Quote(note);
-  }
-  std::string json = DeclaredJson(by, *map, *keyspace);
-  json.pop_back();
-  co_return JsonReply(fmt::format("{},\"notes\":[{}]}}\n", json, notes));
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, name);
+  const json::Array notes = json::ArrayOf(keyspace::NotesOnAlteration(before, *to));
+  co_return JsonReply(DeclaredJson(*call, *map, *keyspace).Add("notes", notes));
 }
 
-Task<net::HttpResponse> HandOver(Declarer by, std::string name, std::string body) {
-  auto texts = ParseTexts(body);
+AsyncResponse TransferLeader(Call* call) {
+  const std::string& name = call->name();
+  auto texts = ParseTexts(call->request.body);
   if (!texts) co_return Refuse(texts.error());
-  const ClusterMapPtr map = by.control->map();
+  const ClusterMapPtr map = call->parts.control->map();
   const Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, name);
   const std::string wanted = (*texts)["node"];
   const auto node =
       std::ranges::find_if(map->nodes, [&](const auto& one) { return one.second.name == wanted; });
-  if (node == map->nodes.end()) co_return Refuse(ErrorCode::kNoNode, wanted);
+  if (node == map->nodes.end()) co_return Fail(ErrorCode::kNoNode, wanted);
   if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kKv) {
-    co_return Refuse(ErrorCode::kUnimplemented,
-                     fmt::format("'{}' has no leader that could be chosen: raft keyspaces of one "
-                                 "shard and primary ones have.",
-                                 name));
+    co_return Fail(ErrorCode::kUnimplemented,
+                   fmt::format("'{}' has no leader that could be chosen: raft keyspaces of one "
+                               "shard and primary ones have.",
+                               name));
   }
-  node::KvKeyspace* const here = by.directory == nullptr ? nullptr : by.directory->kv(name);
+  node::KvKeyspace* const here = call->parts.directory->kv(name);
   if (here == nullptr || !here->replica().status().leading) {
-    co_return Refuse(ErrorCode::kNotLeader, std::move(name));
+    co_return Fail(ErrorCode::kNotLeader, name);
   }
   // Where leaders are appointed another one would be, after a pause.
   const std::vector<NodeId>& in_sync = keyspace->shards.front().leadership.in_sync;
   if (!in_sync.empty() && std::ranges::find(in_sync, node->first) == in_sync.end()) {
-    co_return Refuse(ErrorCode::kBadTransferee, fmt::format("{} is not in sync", wanted));
+    co_return Fail(ErrorCode::kBadTransferee, fmt::format("{} is not in sync", wanted));
   }
   if (node->first != here->replica().status().self) {
-    const Status done = co_await here->replica().TransferLeadership(node->first, by.deadline);
-    if (!done) co_return Refuse(done.error());
+    COT_CO_TRY(co_await here->replica().TransferLeadership(node->first, call->deadline));
   }
-  co_return JsonReply(
-      fmt::format("{{\"keyspace\":{},\"leader\":{}}}\n", Quote(name), Quote(wanted)));
+  co_return JsonReply({{"keyspace", name}, {"leader", wanted}});
 }
 
 }  // namespace coterie::door::admin

@@ -1,6 +1,4 @@
 // Keyspaces of events, as JSON.
-#include "door/admin/events.h"
-
 #include <fmt/format.h>
 #include <simdjson.h>
 
@@ -12,15 +10,15 @@
 
 #include "base/coding.h"
 #include "base/masked_json.h"
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/query.h"
-#include "door/admin/reply.h"
 #include "model/events/applier.h"
 #include "model/events/errors.h"
 #include "model/events/ids.h"
 #include "model/events/prepare.h"
 #include "model/events/store.h"
 #include "net/grpc_wire.h"
+#include "node/kind/events.h"
 
 namespace coterie::door::admin {
 
@@ -29,14 +27,10 @@ using events::Request;
 
 namespace {
 
-constexpr std::uint64_t kWaitMaxMs = 5000;
+constexpr std::uint64_t kEventsWaitMaxMs = 5000;
 constexpr std::uint64_t kFollowWaitMs = 5000;
 constexpr std::uint64_t kCountUsual = 100;
 constexpr std::uint64_t kEnd = std::numeric_limits<std::uint64_t>::max();
-
-std::unexpected<Error> Bad(std::string why) {
-  return Fail(ErrorCode::kInvalidArgument, std::move(why));
-}
 
 struct Word {
   std::string_view word;
@@ -59,30 +53,33 @@ std::string TextOfExpected(std::int64_t expected) {
 }
 
 /// What JSON can say, as it is; anything else as a text.
-std::string Embedded(const std::string& bytes) {
+json::Value Embedded(const std::string& bytes) {
   const MaskedJson masked(bytes);
   simdjson::dom::parser parser;
   simdjson::dom::element value;
   if (!bytes.empty() && parser.parse(masked.text()).get(value) == simdjson::SUCCESS) {
-    return masked.Restore(simdjson::minify(value));
+    return json::Value::Raw(masked.Restore(simdjson::minify(value)));
   }
-  return Quote(bytes);
+  return bytes;
 }
 
-std::string DataJson(const events::Event& event) {
-  if (event.sealed()) return R"(null,"shredded":true)";
-  return event.json() ? Embedded(event.data()) : Quote(event.data());
+json::Object DataJson(const events::Event& event) {
+  if (event.sealed()) return {{"data", json::Value()}, {"shredded", true}};
+  return {{"data", event.json() ? Embedded(event.data()) : json::Value(event.data())}};
 }
 
-std::string EventJson(const events::Found& found) {
+json::Object EventJson(const events::Found& found) {
   const events::Event& event = found.event();
-  return fmt::format(
-      R"({{"position":{},"stream":{},"revision":{},"id":"{}","type":{},"data":{},"metadata":{},)"
-      R"("time_ms":{},"door":{},"user":{}}})",
-      event.position(), Quote(event.stream()), event.revision(), events::TextOfId(event.id()),
-      Quote(event.type()), DataJson(event),
-      event.metadata().empty() ? "null" : Embedded(event.metadata()), event.at_ms(),
-      Quote(event.door()), Quote(event.user()));
+  json::Object out{{"position", event.position()},
+                   {"stream", event.stream()},
+                   {"revision", event.revision()},
+                   {"id", events::TextOfId(event.id())},
+                   {"type", event.type()}};
+  return out.Merge(DataJson(event))
+      .Add({{"metadata", event.metadata().empty() ? json::Value() : Embedded(event.metadata())},
+            {"time_ms", event.at_ms()},
+            {"door", event.door()},
+            {"user", event.user()}});
 }
 
 Status ParseEvent(const simdjson::dom::object& parts, const MaskedJson& masked, Random& random,
@@ -185,163 +182,156 @@ Error ErrorOf(const events::Conflict& conflict) {
                       TextOfExpected(conflict.expected()))};
 }
 
-runtime::Task<net::HttpResponse> Propose(EventsHost host, std::string keyspace, Request request) {
+runtime::Task<Result<Reply>> AskEvents(Call* call, Request request) {
+  return call->parts.events->Ask(call->name(), std::move(request), call->deadline);
+}
+
+AsyncResponse ProposeWrites(Call* call, Request request) {
   events::Append& append =
       request.has_snapshot() ? *request.mutable_snapshot() : *request.mutable_append();
-  Status may = append.writes().empty() ? host.permit(access::kWrite, keyspace, "") : Ok();
+  if (append.writes().empty()) COT_CO_TRY(call->PermitOnEvents(access::kWrite, ""));
   for (const events::Write& write : append.writes()) {
-    if (may) may = host.permit(access::kWrite, keyspace, write.stream());
+    COT_CO_TRY(call->PermitOnEvents(access::kWrite, write.stream()));
   }
-  if (!may) co_return Refuse(may.error());
   append.set_door("admin");
-  append.set_user(host.user);
-  const auto reply =
-      co_await host.events->Ask(std::move(keyspace), std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  if (reply->has_conflict()) co_return Refuse(ErrorOf(reply->conflict()));
-  std::string revisions;
-  for (const std::uint64_t revision : reply->revisions()) {
-    revisions += fmt::format("{}{}", revisions.empty() ? "" : ",", revision);
-  }
+  if (call->user) append.set_user(call->user->user);
+  COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  if (reply.has_conflict()) co_return Refuse(ErrorOf(reply.conflict()));
   co_return JsonReply(
-      fmt::format("{{\"position\":{},\"revisions\":[{}]}}\n", reply->position(), revisions));
+      {{"position", reply.position()}, {"revisions", json::ArrayOf(reply.revisions())}});
 }
 
-runtime::Task<net::HttpResponse> End(EventsHost host, std::string keyspace, std::string body) {
-  const auto parts = ParseTexts(body);
-  if (!parts) co_return Refuse(parts.error());
-  const auto part = [&](std::string_view name, std::string_view usual) {
-    const auto found = parts->find(name);
-    return found == parts->end() ? std::string(usual) : found->second;
-  };
-  const auto expected = ParseExpected(part("expected", "exists"));
-  if (!expected) co_return Refuse(expected.error());
-  Request request;
-  events::AddRemoval(part("stream", ""), *expected, part("tombstone", "") == "1",
-                     events::NewId(host.world->random()), *request.mutable_append());
-  net::HttpResponse done = co_await Propose(host, std::move(keyspace), std::move(request));
-  co_return done;
+Result<std::string> RequiredMember(const Call& call, std::string_view name) {
+  COT_ASSIGN(const auto members, ParseTexts(call.request.body));
+  const auto found = members.find(name);
+  if (found == members.end()) return Bad(fmt::format("It needs a '{}'.", name));
+  return found->second;
 }
 
-/// `what`: encrypt, or shred.
-runtime::Task<net::HttpResponse> ChangeKeys(EventsHost host, std::string keyspace, std::string what,
-                                            std::string body) {
-  const auto parts = ParseTexts(body);
-  if (!parts) co_return Refuse(parts.error());
-  const std::string name = what == "encrypt" ? "prefix" : "stream";
-  const auto value = parts->find(name);
-  if (value == parts->end()) co_return Refuse(Bad(fmt::format("It needs a '{}'.", name)).error());
-  Request request;
-  if (what == "encrypt") {
-    request.mutable_encrypt()->set_prefix(value->second);
-  } else {
-    request.mutable_shred()->add_checks()->set_stream(value->second);
-    request.mutable_shred()->set_door("admin");
-    request.mutable_shred()->set_user(host.user);
-  }
-  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  co_return JsonReply(fmt::format("{{\"{}\":{}}}\n", name, Quote(value->second)));
-}
-
-std::string Decoded(std::string_view query, std::string_view name) {
-  return net::PercentDecode(Parameter(query, name).value_or(""));
+std::string Decoded(const Call& call, std::string_view name) {
+  return net::PercentDecode(call.Query(name).value_or(""));
 }
 
 /// What a query wants to read; of a time the position that it had.
-runtime::Task<Result<events::Read>> ParseRead(EventsHost host, std::string keyspace,
-                                              std::string query) {
+runtime::Task<Result<events::Read>> ParseRead(Call* call) {
   events::Read read;
-  read.set_stream(Decoded(query, "stream"));
-  COT_CO_TRY(host.permit(access::kRead, keyspace, read.stream()));
-  read.set_backward(Parameter(query, "backward") == "1");
-  read.set_from_snapshot(Parameter(query, "snapshot") == "1");
-  read.set_from(Number(Parameter(query, "from")).value_or(read.backward() ? kEnd : 0));
-  read.set_upto(Number(Parameter(query, "upto")).value_or(0));
-  const std::uint64_t count = Number(Parameter(query, "count")).value_or(kCountUsual);
+  read.set_stream(Decoded(*call, "stream"));
+  COT_CO_TRY(call->PermitOnEvents(access::kRead, read.stream()));
+  read.set_backward(call->Query("backward") == "1");
+  read.set_from_snapshot(call->Query("snapshot") == "1");
+  read.set_from(call->QueryNumber("from").value_or(read.backward() ? kEnd : 0));
+  read.set_upto(call->QueryNumber("upto").value_or(0));
+  const std::uint64_t count = call->QueryNumber("count").value_or(kCountUsual);
   read.set_count(static_cast<std::uint32_t>(std::min<std::uint64_t>(count, 1000)));
-  const std::string regex = Decoded(query, "types");
+  const std::string regex = Decoded(*call, "types");
   if (!regex.empty()) read.mutable_filter()->set_regex(regex);
   for (const char* name : {"at_ms", "since_ms"}) {
-    const auto time = Number(Parameter(query, name));
+    const auto time = call->QueryNumber(name);
     if (!time) continue;
     const bool until = name == std::string_view("at_ms");
     Request request;
     request.mutable_find_time()->set_at_ms(*time + (until ? 1 : 0));
-    const auto found = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-    if (!found) co_return std::unexpected(found.error());
-    if (!until) read.set_from(found->position());
+    COT_CO_ASSIGN(const Reply found, co_await AskEvents(call, std::move(request)));
+    if (!until) read.set_from(found.position());
     // Nothing was there: nor is it at the first position of a stream that comes later.
-    if (until && found->position() == 1) read.set_count(0);
-    if (until) read.set_upto(found->position() - 1);
+    if (until && found.position() == 1) read.set_count(0);
+    if (until) read.set_upto(found.position() - 1);
   }
   co_return read;
 }
 
-runtime::Task<net::HttpResponse> Read(EventsHost host, std::string keyspace, std::string query) {
-  const auto read = co_await ParseRead(host, keyspace, query);
-  if (!read) co_return Refuse(read.error());
-  if (read->count() == 0) co_return JsonReply("{\"events\":[],\"next\":0,\"more\":false}\n");
-  const auto wait = std::min(Number(Parameter(query, "wait_ms")).value_or(0), kWaitMaxMs);
+}  // namespace
+
+AsyncResponse AppendEvents(Call* call) {
   Request request;
-  *request.mutable_read() = *read;
-  if (wait > 0) {
+  COT_CO_TRY(
+      ParseAppend(call->request.body, call->node.world().random(), *request.mutable_append()));
+  co_return co_await ProposeWrites(call, std::move(request));
+}
+
+AsyncResponse PutSnapshot(Call* call) {
+  Request request;
+  COT_CO_TRY(ParseSnapshot(call->request.body, *request.mutable_snapshot()));
+  co_return co_await ProposeWrites(call, std::move(request));
+}
+
+AsyncResponse DeleteEventStream(Call* call) {
+  COT_CO_ASSIGN(auto members, ParseTexts(call->request.body));
+  members.try_emplace("expected", "exists");
+  COT_CO_ASSIGN(const std::int64_t expected, ParseExpected(members["expected"]));
+  Request request;
+  events::AddRemoval(members["stream"], expected, members["tombstone"] == "1",
+                     events::NewId(call->node.world().random()), *request.mutable_append());
+  co_return co_await ProposeWrites(call, std::move(request));
+}
+
+AsyncResponse EncryptEvents(Call* call) {
+  COT_CO_ASSIGN(const std::string prefix, RequiredMember(*call, "prefix"));
+  Request request;
+  request.mutable_encrypt()->set_prefix(prefix);
+  COT_CO_TRY(co_await AskEvents(call, std::move(request)));
+  co_return JsonReply({{"prefix", prefix}});
+}
+
+AsyncResponse ShredEvents(Call* call) {
+  COT_CO_ASSIGN(const std::string stream, RequiredMember(*call, "stream"));
+  Request request;
+  request.mutable_shred()->add_checks()->set_stream(stream);
+  request.mutable_shred()->set_door("admin");
+  if (call->user) request.mutable_shred()->set_user(call->user->user);
+  COT_CO_TRY(co_await AskEvents(call, std::move(request)));
+  co_return JsonReply({{"stream", stream}});
+}
+
+AsyncResponse ReadEvents(Call* call) {
+  COT_CO_ASSIGN(const events::Read read, co_await ParseRead(call));
+  if (read.count() == 0)
+    co_return JsonReply({{"events", json::Array()}, {"next", 0}, {"more", false}});
+  Request request;
+  *request.mutable_read() = read;
+  if (const auto wait = call->QueryMs("wait_ms", 0, kEventsWaitMaxMs); wait.count() > 0) {
     request.mutable_read()->set_known(true);
-    request.mutable_read()->set_wait_ms(static_cast<std::uint32_t>(wait));
-    host.deadline += std::chrono::milliseconds(wait);
+    request.mutable_read()->set_wait_ms(static_cast<std::uint32_t>(wait.count()));
+    call->deadline += wait;
   }
-  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  if (reply->state().tombstone()) co_return Refuse(errors::kStreamGone, read->stream());
-  std::string list;
-  for (const events::Found& found : reply->found()) {
-    list += (list.empty() ? "" : ",") + EventJson(found);
+  COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  if (reply.state().tombstone()) co_return Fail(errors::kStreamGone, read.stream());
+  json::Object out;
+  if (reply.has_snapshot()) {
+    json::Object snapshot{{"revision", reply.snapshot().revision()}};
+    snapshot.Merge(DataJson(reply.snapshot())).Add("time_ms", reply.snapshot().at_ms());
+    out.Add("snapshot", snapshot);
   }
-  const std::uint64_t next = reply->next() == kEnd ? 0 : std::max(reply->next(), read->from());
-  const events::Event& state = reply->snapshot();
-  const std::string snapshot =
-      !reply->has_snapshot()
-          ? ""
-          : fmt::format(R"("snapshot":{{"revision":{},"data":{},"time_ms":{}}},)", state.revision(),
-                        DataJson(state), state.at_ms());
-  co_return JsonReply(fmt::format("{{{}\"events\":[{}],\"next\":{},\"more\":{},\"last\":{}}}\n",
-                                  snapshot, list, read->backward() ? reply->next() : next,
-                                  reply->more(), reply->head()));
+  const std::uint64_t next = reply.next() == kEnd ? 0 : std::max(reply.next(), read.from());
+  co_return JsonReply(out.Add({{"events", json::ArrayOf(reply.found(), EventJson)},
+                               {"next", read.backward() ? reply.next() : next},
+                               {"more", reply.more()},
+                               {"last", reply.head()}}));
 }
 
-std::uint64_t RevisionOfUsers(const EventsHost& host) {
-  return host.access == nullptr ? 0 : host.access->users().revision;
-}
-
-/// Server-sent events: `id` is where who comes again goes on behind.
-runtime::Task<net::HttpResponse> Follow(EventsHost host, std::string keyspace,
-                                        net::HttpRequest request) {
-  net::HttpEvents* const out = request.events;
-  if (out == nullptr) co_return Refuse(ErrorCode::kUnimplemented, "events over this connection");
+// Server-sent events: a client that reconnects continues after the last `id`.
+AsyncResponse FollowEvents(Call* call) {
+  net::HttpEvents* const out = call->request.events;
+  if (out == nullptr) co_return Fail(ErrorCode::kUnimplemented, "events over this connection");
   out->EndWithClient();
-  const std::uint64_t permitted_by = RevisionOfUsers(host);
-  const auto read = co_await ParseRead(host, keyspace, request.query);
-  if (!read) co_return Refuse(read.error());
-  events::Read next = *read;
-  for (const auto& [name, value] : request.headers) {
-    if (name == "last-event-id" && Number(value)) next.set_from(*Number(value) + 1);
-  }
+  const std::uint64_t permitted_by = call->UsersRevision();
+  COT_CO_ASSIGN(events::Read next, co_await ParseRead(call));
+  if (const auto last = Number(call->Header("last-event-id"))) next.set_from(*last + 1);
   if (next.stream().empty()) next.set_from(std::max<std::uint64_t>(next.from(), 1));
   next.set_known(true);
   next.set_wait_ms(kFollowWaitMs);
   next.set_count(events::kReadMax);
   out->BeginEvents("text/event-stream");
   for (;;) {
-    Request asked;
-    *asked.mutable_read() = next;
-    const Instant deadline = host.world->Now() + 2 * std::chrono::milliseconds(kFollowWaitMs);
-    const auto reply = co_await host.events->Ask(keyspace, std::move(asked), deadline);
+    Request request;
+    *request.mutable_read() = next;
+    call->deadline = call->Now() + 2 * std::chrono::milliseconds(kFollowWaitMs);
+    const auto reply = co_await AskEvents(call, std::move(request));
     if (!reply || reply->state().tombstone()) co_return net::HttpResponse{};
-    // Who may read may be another by now: clients come again by themselves, and are asked.
-    if (RevisionOfUsers(host) != permitted_by) co_return net::HttpResponse{};
+    if (call->UsersRevision() != permitted_by) co_return net::HttpResponse{};
     std::string text;
     for (const events::Found& found : reply->found()) {
-      text += fmt::format("id: {}\ndata: {}\n\n", found.number(), EventJson(found));
+      text += fmt::format("id: {}\ndata: {}\n\n", found.number(), EventJson(found).text());
     }
     // A comment shows whether anybody is there.
     if (text.empty()) text = ":\n\n";
@@ -350,106 +340,58 @@ runtime::Task<net::HttpResponse> Follow(EventsHost host, std::string keyspace,
   }
 }
 
-runtime::Task<net::HttpResponse> Streams(EventsHost host, std::string keyspace, std::string query) {
+AsyncResponse ListEventStreams(Call* call) {
   Request request;
-  request.mutable_list_streams()->set_prefix(Decoded(query, "prefix"));
-  request.mutable_list_streams()->set_after(Decoded(query, "after"));
-  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  std::string list;
-  for (const events::StreamState& one : reply->streams()) {
-    const events::Limits& limits = one.limits();
-    list += fmt::format(
-        R"({}{{"stream":{},"first":{},"next":{},"state":"{}","max_age_ms":{},"max_count":{}}})",
-        list.empty() ? "" : ",", Quote(one.name()), one.first(), one.next(),
-        one.tombstone() ? "ended"
-        : one.deleted() ? "deleted"
-                        : "live",
-        limits.max_age_ms(), limits.max_count());
+  request.mutable_list_streams()->set_prefix(Decoded(*call, "prefix"));
+  request.mutable_list_streams()->set_after(Decoded(*call, "after"));
+  COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  json::Array list;
+  for (const events::StreamState& one : reply.streams()) {
+    const char* const state = one.tombstone() ? "ended" : one.deleted() ? "deleted" : "live";
+    list.Add({{"stream", one.name()},
+              {"first", one.first()},
+              {"next", one.next()},
+              {"state", state},
+              {"max_age_ms", one.limits().max_age_ms()},
+              {"max_count", one.limits().max_count()}});
   }
-  std::string encrypted;
-  for (const std::string& prefix : reply->encryption().prefixes()) {
-    encrypted += (encrypted.empty() ? "" : ",") + Quote(prefix);
-  }
-  co_return JsonReply(fmt::format("{{\"streams\":[{}],\"more\":{},\"encrypted\":[{}]}}\n", list,
-                                  reply->more(), encrypted));
+  co_return JsonReply({{"streams", list},
+                       {"more", reply.more()},
+                       {"encrypted", json::ArrayOf(reply.encryption().prefixes())}});
 }
 
-runtime::Task<net::HttpResponse> Subscriptions(EventsHost host, std::string keyspace) {
+AsyncResponse ListSubscriptions(Call* call) {
   Request request;
   request.mutable_list_subscriptions();
-  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  std::string list;
-  for (const events::SubscriptionState& one : reply->subscriptions()) {
-    list += fmt::format(
-        R"({}{{"stream":{},"group":{},"next":{},"given":{},"parked":{},"consumers":{}}})",
-        list.empty() ? "" : ",", Quote(one.subscription().stream()),
-        Quote(one.subscription().group()), one.next(), one.given(), one.parked(), one.consumers());
+  COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  json::Array list;
+  for (const events::SubscriptionState& one : reply.subscriptions()) {
+    list.Add({{"stream", one.subscription().stream()},
+              {"group", one.subscription().group()},
+              {"next", one.next()},
+              {"given", one.given()},
+              {"parked", one.parked()},
+              {"consumers", one.consumers()}});
   }
-  co_return JsonReply(fmt::format("{{\"subscriptions\":[{}]}}\n", list));
+  co_return JsonReply({{"subscriptions", list}});
 }
 
-/// A part of the chain, by this node's replica.
-runtime::Task<net::HttpResponse> Verify(EventsHost host, std::string keyspace, std::string query) {
+// Checks a part of the hash chain, on this node's replica.
+AsyncResponse VerifyEvents(Call* call) {
   Request request;
   events::Verify& verify = *request.mutable_verify();
-  verify.set_after(Number(Parameter(query, "after")).value_or(0));
-  const std::string_view chain = Parameter(query, "chain").value_or("");
+  verify.set_after(call->QueryNumber("after").value_or(0));
+  const std::string_view chain = call->Query("chain").value_or("");
   for (std::size_t i = 0; i + 1 < chain.size(); i += 2) {
     unsigned byte = 0;
     std::from_chars(chain.data() + i, chain.data() + i + 2, byte, 16);
     verify.mutable_chain()->push_back(static_cast<char>(byte));
   }
-  const auto reply = co_await host.events->Ask(keyspace, std::move(request), host.deadline);
-  if (!reply) co_return Refuse(reply.error());
-  co_return JsonReply(
-      fmt::format("{{\"verified\":{},\"chain\":\"{}\",\"more\":{},\"broken\":{}}}\n", reply->next(),
-                  Hex(reply->chain()), reply->more(), reply->broken()));
-}
-
-}  // namespace
-
-runtime::Task<net::HttpResponse> ServeEvents(EventsHost host, net::HttpRequest request) {
-  constexpr std::string_view kBegin = "/events/";
-  const std::string_view rest = std::string_view(request.path).substr(kBegin.size());
-  const std::size_t slash = std::min(rest.find('/'), rest.size());
-  std::string keyspace(rest.substr(0, slash));
-  const std::string what(rest.substr(std::min(slash + 1, rest.size())));
-  const bool reads = request.method == "GET";
-  const bool of_keys = what == "encrypt" || what == "shred";
-  const bool changes = what == "append" || what == "end" || what == "snapshot" || of_keys;
-  if (reads == changes) co_return WrongMethod(changes ? "POST" : "GET");
-  if (of_keys) {
-    auto done = co_await ChangeKeys(host, std::move(keyspace), what, std::move(request.body));
-    co_return done;
-  }
-  if (what == "append" || what == "snapshot") {
-    Request asked;
-    const Status parsed =
-        what == "snapshot"
-            ? ParseSnapshot(request.body, *asked.mutable_snapshot())
-            : ParseAppend(request.body, host.world->random(), *asked.mutable_append());
-    if (!parsed) co_return Refuse(parsed.error());
-    net::HttpResponse done = co_await Propose(host, std::move(keyspace), std::move(asked));
-    co_return done;
-  }
-  if (what != "end" && what != "read" && what != "follow" && what != "streams" &&
-      what != "subscriptions" && what != "verify") {
-    co_return net::HttpResponse{.status = 404,
-                                .body =
-                                    "/events/KEYSPACE/append, /end, /read, /follow, /streams, "
-                                    "/subscriptions, /verify, /snapshot, /encrypt, /shred\n"};
-  }
-  auto task = what == "end"       ? End(host, std::move(keyspace), std::move(request.body))
-              : what == "read"    ? Read(host, std::move(keyspace), std::move(request.query))
-              : what == "follow"  ? Follow(host, std::move(keyspace), std::move(request))
-              : what == "streams" ? Streams(host, std::move(keyspace), std::move(request.query))
-              : what == "subscriptions"
-                  ? Subscriptions(host, std::move(keyspace))
-                  : Verify(host, std::move(keyspace), std::move(request.query));
-  net::HttpResponse answer = co_await std::move(task);
-  co_return answer;
+  COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  co_return JsonReply({{"verified", reply.next()},
+                       {"chain", Hex(reply.chain())},
+                       {"more", reply.more()},
+                       {"broken", reply.broken()}});
 }
 
 }  // namespace coterie::door::admin

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "base/hint.h"
-#include "door/admin/admin_door.h"
+#include "door/admin/call.h"
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
 #include "node/host/transport.h"
@@ -54,31 +54,14 @@ Status CheckReplicas(const placement::ClusterMap& map, const placement::Keyspace
   return Ok();
 }
 
-}  // namespace
-
-runtime::Task<net::HttpResponse> AdminDoor::Health() {
-  if (const auto* trouble = node_.world().conditions().critical()) {
-    const ConditionInfo& info = InfoOf(trouble->first.first);
-    co_return net::HttpResponse{.status = 503,
-                                .body = fmt::format("{}: {} {} {}\n", info.name, info.meaning,
-                                                    trouble->second.text, info.hint)};
-  }
-  Status able = co_await CheckPromises(node_.world().Now() + 1s);
-  if (able) co_return net::HttpResponse{.body = "ok\n"};
-  // Nothing was asked for, so whether it happened is not said.
-  const Error& error = able.error();
-  co_return net::HttpResponse{.status = 503,
-                              .body = fmt::format("{} {}\n", CodeText(error.code), CauseOf(error))};
-}
-
 /// What the doors would meet: a read barrier of every ordered keyspace with a replica here, and of
 /// the others enough replicas that are reached.
-runtime::Task<Status> AdminDoor::CheckPromises(Instant deadline) {
-  COT_CO_TRY(co_await node_.kv(node::kMainShard)->replica().ReadBarrier(deadline));
-  COT_CO_TRY(CheckKeyspaces(node_, parts_));
-  if (parts_.control == nullptr) co_return Ok();
-  const placement::ClusterMapPtr map = parts_.control->map();
-  const std::set<NodeId> reachable = Reachable(node_);
+runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
+  COT_CO_TRY(co_await call->node.kv(node::kMainShard)->replica().ReadBarrier(deadline));
+  COT_CO_TRY(CheckKeyspaces(call->node, call->parts));
+  if (call->parts.control == nullptr) co_return Ok();
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  const std::set<NodeId> reachable = Reachable(call->node);
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (name == "main") continue;
     if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog) {
@@ -86,7 +69,7 @@ runtime::Task<Status> AdminDoor::CheckPromises(Instant deadline) {
       continue;
     }
     node::KvKeyspace* const here =
-        parts_.directory == nullptr ? nullptr : parts_.directory->kv(name);
+        call->parts.directory == nullptr ? nullptr : call->parts.directory->kv(name);
     if (here == nullptr) continue;  // requests are passed on
     Status read = co_await here->replica().ReadBarrier(deadline);
     if (read) continue;
@@ -94,6 +77,23 @@ runtime::Task<Status> AdminDoor::CheckPromises(Instant deadline) {
     co_return read;
   }
   co_return Ok();
+}
+
+}  // namespace
+
+AsyncResponse GetHealth(Call* call) {
+  if (const auto* trouble = call->node.world().conditions().critical()) {
+    const ConditionInfo& info = InfoOf(trouble->first.first);
+    co_return net::HttpResponse{.status = 503,
+                                .body = fmt::format("{}: {} {} {}\n", info.name, info.meaning,
+                                                    trouble->second.text, info.hint)};
+  }
+  Status able = co_await CheckReadiness(call, call->Now() + 1s);
+  if (able) co_return net::HttpResponse{.body = "ok\n"};
+  // Nothing was asked for, so whether it happened is not said.
+  const Error& error = able.error();
+  co_return net::HttpResponse{.status = 503,
+                              .body = fmt::format("{} {}\n", CodeText(error.code), CauseOf(error))};
 }
 
 }  // namespace coterie::door::admin

@@ -6,15 +6,18 @@
 #include "base/hint.h"
 #include "base/more_errors.h"
 #include "base/transaction_errors.h"
+#include "json/writer.h"
 
 namespace coterie::door::admin {
 std::string ErrorJson(const Error& error) {
   const ErrorInfo& info = InfoOf(error.code);
-  return fmt::format(R"({{"code":"{}","outcome":"{}","message":{},"cause":{},"hint":{}}})"
-                     "\n",
-                     CodeText(error.code),
-                     error.outcome == Outcome::kUnknown ? "unknown" : "not applied",
-                     Quote(error.message), Quote(info.cause), Quote(HintFor(error)));
+  const json::Object body{
+      {"code", CodeText(error.code)},
+      {"outcome", error.outcome == Outcome::kUnknown ? "unknown" : "not applied"},
+      {"message", error.message},
+      {"cause", info.cause},
+      {"hint", HintFor(error)}};
+  return body.text() + "\n";
 }
 
 void AddCondition(const Conditions& conditions, std::string& body) {

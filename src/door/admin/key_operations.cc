@@ -24,43 +24,39 @@
 namespace coterie::door::admin {
 namespace {
 
+using node::RangeOperation;
 using Kind = RangeOperation::Kind;
 using runtime::Task;
 
 constexpr std::size_t kScanBytesMax = 32u << 20;
 constexpr std::size_t kDeletedAtOnce = 2000;
 
-std::string ValueJson(const std::optional<std::string>& value) {
-  return fmt::format(R"({{"value":{}}})", value ? Quote(*value) : "null");
-}
-
-net::HttpResponse Committed(std::string_view results) {
-  return JsonReply(fmt::format("{{\"committed\":true,\"results\":[{}]}}\n", results));
+net::HttpResponse Committed(const json::Array& results) {
+  return JsonReply({{"committed", true}, {"results", results}});
 }
 
 /// The store reads "" as "this key only", and a zero byte as "no end".
 std::string RangeEnd(const std::string& end) { return end.empty() ? std::string(1, '\0') : end; }
 
 Result<net::HttpResponse> ScanStore(const kv::Store& store, const RangeOperation& scan) {
-  const std::size_t limit = scan.limit == 0 ? kScanItemsMax : scan.limit;
-  std::string items;
+  const std::size_t limit = scan.limit == 0 ? node::kScanItemsMax : scan.limit;
+  json::Array items;
   std::size_t count = 0;
   const kv::Store::Visit add = [&](std::string_view key, std::string_view value, kv::Revision) {
-    items += fmt::format(R"({}{{"key":{},"value":{}}})", items.empty() ? "" : ",", Quote(key),
-                         Quote(value));
-    return ++count < limit && items.size() <= kScanBytesMax;
+    items.Add({{"key", key}, {"value", value}});
+    return ++count < limit && items.text().size() <= kScanBytesMax;
   };
   const std::string end = RangeEnd(scan.end);
   if (scan.end.empty() || scan.key < scan.end) {
     COT_TRY(scan.reverse ? kv::RangeReader::VisitBackwards(store, scan.key, end, add)
                          : store.VisitRange(scan.key, end, add));
   }
-  if (items.size() > kScanBytesMax) {
+  if (items.text().size() > kScanBytesMax) {
     return Fail(ErrorCode::kTooLarge,
                 fmt::format("The scan's result exceeds {} bytes. Use a limit below {}.",
                             kScanBytesMax, count));
   }
-  return Committed(fmt::format(R"({{"items":[{}]}})", items));
+  return Committed(json::Array().Add({{"items", items}}));
 }
 
 Result<std::optional<std::string>> ValueIn(const kv::Store& store, const std::string& key) {
@@ -159,8 +155,7 @@ Task<Result<net::HttpResponse>> RemoveFromStore(KeysHost host, std::string name,
   std::string command = kv::EncodeDeleteRange(part.SerializeAsString());
   COT_CO_ASSIGN(const auto done, co_await ProposeTo<etcdserverpb::DeleteRangeResponse>(
                                      here, std::move(command), host.deadline));
-  co_return JsonReply(
-      fmt::format("{{\"removed\":{},\"more\":{}}}\n", done.deleted(), seen > kDeletedAtOnce));
+  co_return JsonReply({{"removed", done.deleted()}, {"more", seen > kDeletedAtOnce}});
 }
 
 /// The Redis command that does what the step does; empty if there is none.
@@ -187,7 +182,7 @@ Task<Result<net::HttpResponse>> RunAsRedis(KeysHost host, std::string name, Rang
   node::KeyCommands::Asked asked{.keyspace = std::move(name), .words = RedisCommandOf(step)};
   COT_CO_ASSIGN(const auto value, co_await commands->RunIn(nullptr, std::move(asked)));
   const bool returns = step.kind == Kind::kGet || step.kind == Kind::kAdd;
-  co_return Committed(returns ? ValueJson(value) : "{}");
+  co_return Committed(json::Array().Add(returns ? json::Object{{"value", value}} : json::Object()));
 }
 
 Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise promise, bool removes,
@@ -211,8 +206,8 @@ Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise pr
     auto removed = co_await RemoveFromStore(host, promise.name, std::move(request.body));
     co_return removed;
   }
-  COT_CO_ASSIGN(std::vector<RangeOperation> operations, ParseOperations(request.body));
-  COT_CO_ASSIGN(const std::uint64_t at_ms, ParseAtMs(request.body));
+  COT_CO_ASSIGN(std::vector<RangeOperation> operations, node::ParseOperations(request.body));
+  COT_CO_ASSIGN(const std::uint64_t at_ms, node::ParseAtMs(request.body));
   if (at_ms != 0 || !Parameter(request.query, "id").value_or("").empty()) {
     co_return refused(
         "is not partitioned by range, which historical reads and transaction ids need");
@@ -239,25 +234,25 @@ Result<std::optional<std::string>> OptimisticAttempt::Find(const std::string& ke
 
 Status OptimisticAttempt::Do(const RangeOperation& operation) {
   const std::string& key = operation.key;
-  std::string answer = "{}";
+  json::Object result;
   if (operation.kind == Kind::kPut || operation.kind == Kind::kDelete) {
     written[key] = operation.kind == Kind::kPut ? operation.value : std::nullopt;
   } else {
     COT_ASSIGN(std::optional<std::string> value, Find(key));
     if (operation.kind == Kind::kExpect && value != operation.value) unexpected = key;
     if (operation.kind == Kind::kAdd) {
-      COT_ASSIGN(value, SumOf(value, operation.amount));
+      COT_ASSIGN(value, node::SumOf(value, operation.amount));
       written[key] = value;
     }
-    answer = ValueJson(value);
+    result.Add("value", value);
   }
-  results += (results.empty() ? "" : ",") + answer;
+  results.Add(result);
   return Ok();
 }
 
 net::HttpResponse OptimisticAttempt::Response() const {
   if (unexpected.empty()) return Committed(results);
-  return JsonReply(fmt::format("{{\"committed\":false,\"unexpected\":{}}}\n", Quote(unexpected)));
+  return JsonReply({{"committed", false}, {"unexpected", unexpected}});
 }
 
 bool IsServedByKeyOperations(const keyspace::Promise& promise) {

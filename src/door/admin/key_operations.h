@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "door/admin/range_operations.h"
 #include "door/common/door.h"
 #include "keyspace/promise.h"
 #include "net/http.h"
+#include "node/commit/operations.h"
 #include "node/route/directory.h"
 #include "runtime/task.h"
 
@@ -22,11 +22,11 @@ struct OptimisticAttempt {
   using Values = std::map<std::string, std::optional<std::string>>;
   std::function<Result<std::optional<std::string>>(const std::string& key)> peek;
   Values read{}, written{};
-  std::string results{};     ///< the steps' results, as the elements of a JSON array
+  json::Array results{};     ///< one for each step
   std::string unexpected{};  ///< the key of an `expect` step that failed; else ""
 
   /// Runs a step that is not a scan. Errors: those of `peek` and SumOf.
-  Status Do(const RangeOperation& operation);
+  Status Do(const node::RangeOperation& operation);
   /// The response, once the attempt has been validated.
   net::HttpResponse Response() const;
 

@@ -1,6 +1,6 @@
 #include <chrono>
 
-#include "door/admin/admin_door.h"
+#include "door/admin/call.h"
 #include "runtime/turns.h"
 
 namespace coterie::door::admin {
@@ -40,6 +40,11 @@ std::string MetricsText(node::Node& node, std::string_view version, const AdminP
   samples.Add(Metric::kReady, node.ready() && CheckKeyspaces(node, parts) ? 1 : 0);
   AddProcess(node.world(), samples);
   return samples.Text();
+}
+
+AsyncResponse GetMetrics(Call* call) {
+  co_return net::HttpResponse{.content_type = "text/plain; version=0.0.4",
+                              .body = MetricsText(call->node, call->state.version, call->parts)};
 }
 
 }  // namespace coterie::door::admin

@@ -9,6 +9,7 @@
 #include "base/utf8.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
+#include "door/admin/reply.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::door::admin {
@@ -17,10 +18,6 @@ namespace {
 using simdjson::dom::element;
 
 constexpr std::size_t kBodyBytesMax = 64u << 10;
-
-std::unexpected<Error> Bad(std::string message) {
-  return Fail(ErrorCode::kInvalidArgument, std::move(message));
-}
 
 Result<std::string_view> TextOf(const element& value, std::string_view name) {
   std::string_view text;

@@ -16,6 +16,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   auto declared = door::admin::ParseDeclaration(text);
   if (!declared) return 0;
   const auto completed = keyspace::Complete(std::move(declared->promise));
-  if (completed) COT_ASSERT(!door::admin::PromiseJson(*completed).empty());
+  if (completed) COT_ASSERT(!door::admin::PromiseJson(*completed).text().empty());
   return 0;
 }

@@ -2,29 +2,24 @@
 
 #include <fmt/format.h>
 
-#include "door/admin/reply.h"
+#include "door/admin/call.h"
 #include "node/kind/proven.h"
 #include "security/base64.h"
 
 namespace coterie::door::admin {
 namespace {
 
-/// As a JSON text: nothing in it needs to be escaped.
-std::string Text(const std::string& bytes) { return '"' + security::ToBase64(bytes) + '"'; }
-
-net::HttpResponse Tell(const placement::ClusterMap& map, const node::ProvenRegisters& registers) {
-  const auto report = registers.Tell();
-  if (!report) return Refuse(report.error());
-  std::string contradictions;
-  for (const std::string& one : report->contradictions) {
-    contradictions += (contradictions.empty() ? "" : ",") + Text(one);
+Result<node::ProvenRegisters*> RegistersOf(const Call& call) {
+  const node::Directory& directory = *call.parts.directory;
+  const placement::ClusterMapPtr map = directory.map();
+  const placement::Keyspace* const keyspace = map->Find(call.name());
+  if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, call.name());
+  if (!directory.Serves(*keyspace, keyspace->shards.front())) {
+    return Fail(ErrorCode::kNotReplica, call.name());
   }
-  return JsonReply(fmt::format(
-      R"({{"roster":{},"lineage":{},"view":{},"primary":{},"executed":{},"proven":{},)"
-      R"("contradictions":[{}]}})"
-      "\n",
-      Text(report->roster), Text(report->lineage), report->view, Quote(map.NameOf(report->primary)),
-      report->executed, report->proven, contradictions));
+  if (auto* const registers = node::ProvenOf(directory.registers(call.name()))) return registers;
+  return Fail(ErrorCode::kUnimplemented,
+              fmt::format("Keyspace '{}' is not pbft: its answers have no proofs.", call.name()));
 }
 
 }  // namespace
@@ -39,25 +34,26 @@ Status Misbehave(const node::Directory& directory, std::string_view behaviour) {
   return done;
 }
 
-runtime::Task<net::HttpResponse> ServeProven(const node::Directory* directory, std::string name,
-                                             net::HttpRequest request, Instant deadline) {
-  if (directory == nullptr) co_return Refuse(ErrorCode::kUnimplemented, "no keyspaces here");
-  const placement::ClusterMapPtr map = directory->map();
-  const placement::Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
-  if (!directory->Serves(*keyspace, keyspace->shards.front())) {
-    co_return Refuse(ErrorCode::kNotReplica, std::move(name));
-  }
-  node::ProvenRegisters* const registers = node::ProvenOf(directory->registers(name));
-  if (registers == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented,
-                     fmt::format("Keyspace '{}' is not pbft: its answers have no proofs.", name));
-  }
-  if (request.method == "GET") co_return Tell(*map, *registers);
-  if (request.method != "POST") co_return WrongMethod("GET, POST");
-  auto answer = co_await registers->Ask(std::move(request.body), deadline);
-  if (!answer) co_return Refuse(answer.error());
-  co_return JsonReply(fmt::format("{{\"answer\":{}}}\n", Text(*answer)));
+// model/proven/ has the formats of what is in base64: roster.h, request.h and answer.h.
+AsyncResponse GetBftState(Call* call) {
+  COT_CO_ASSIGN(const node::ProvenRegisters* const registers, RegistersOf(*call));
+  COT_CO_ASSIGN(const auto report, registers->Tell());
+  json::Array contradictions;
+  for (const std::string& one : report.contradictions) contradictions.Add(security::ToBase64(one));
+  co_return JsonReply({{"roster", security::ToBase64(report.roster)},
+                       {"lineage", security::ToBase64(report.lineage)},
+                       {"view", report.view},
+                       {"primary", call->parts.directory->map()->NameOf(report.primary)},
+                       {"executed", report.executed},
+                       {"proven", report.proven},
+                       {"contradictions", contradictions}});
+}
+
+AsyncResponse SendBftRequest(Call* call) {
+  COT_CO_ASSIGN(node::ProvenRegisters* const registers, RegistersOf(*call));
+  COT_CO_ASSIGN(const auto answer,
+                co_await registers->Ask(std::move(call->request.body), call->deadline));
+  co_return JsonReply({{"answer", security::ToBase64(answer)}});
 }
 
 }  // namespace coterie::door::admin

@@ -1,9 +1,7 @@
 // The steps of `coterie kv` on a keyspace whose nodes may lie: this node signs for the user.
-#include <fmt/format.h>
 
 #include <utility>
 
-#include "door/admin/json_text.h"
 #include "door/admin/key_operations.h"
 #include "door/admin/proven.h"
 #include "door/admin/reply.h"
@@ -12,6 +10,7 @@
 namespace coterie::door::admin {
 namespace {
 
+using node::RangeOperation;
 using Kind = RangeOperation::Kind;
 
 /// Nothing is written where something is not as expected; that it is so is looked at all the same.
@@ -30,22 +29,20 @@ std::vector<proven::Step> ProvenStepsOf(const OptimisticAttempt& attempt) {
 runtime::Task<net::HttpResponse> Scan(node::ProvenRegisters* registers, RangeOperation scan,
                                       Instant deadline) {
   if (scan.reverse) co_return Refuse(ErrorCode::kUnimplemented, "backwards on a pbft keyspace");
-  const std::size_t limit = scan.limit == 0 ? kScanItemsMax : scan.limit;
-  std::string items;
+  const std::size_t limit = scan.limit == 0 ? node::kScanItemsMax : scan.limit;
+  json::Array items;
   std::size_t count = 0;
   for (bool more = true; more && count < limit;) {
     const auto listing = co_await registers->List(scan.key, scan.end, deadline);
     if (!listing) co_return Refuse(listing.error());
     for (const auto& [key, value] : listing->items) {
       if (count++ == limit) break;
-      items += fmt::format(R"({}{{"key":{},"value":{}}})", items.empty() ? "" : ",", Quote(key),
-                           Quote(value));
+      items.Add({{"key", key}, {"value", value}});
     }
     more = listing->more;
     if (more) scan.key = listing->items.back().first + '\0';
   }
-  co_return JsonReply(
-      fmt::format("{{\"committed\":true,\"results\":[{{\"items\":[{}]}}]}}\n", items));
+  co_return JsonReply({{"committed", true}, {"results", json::Array().Add({{"items", items}})}});
 }
 
 }  // namespace

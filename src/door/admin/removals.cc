@@ -3,13 +3,12 @@
 // keyspace's changes, views among them, is told of each key.
 #include "door/admin/removals.h"
 
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "access/grant.h"
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/reply.h"
+#include "door/admin/key_operations.h"
 #include "node/route/range_keyspace.h"
 
 namespace coterie::door::admin {
@@ -35,29 +34,32 @@ Result<access::Range> KeysToRemove(std::string_view body) {
   return access::Prefix(prefix->second);
 }
 
-runtime::Task<net::HttpResponse> RemoveKeys(runtime::World* world, node::Ranges* ranges,
-                                            std::string name, std::string body, Instant deadline) {
-  if (ranges == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented, "This node serves no such keyspaces.");
+AsyncResponse RemoveKeys(Call* call) {
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  const placement::Keyspace* const keyspace = map->Find(call->name());
+  if (keyspace != nullptr && IsServedByKeyOperations(keyspace->promise)) {
+    const KeysHost host{&call->node.world(), call->parts.directory, call->parts.doors,
+                        call->deadline};
+    co_return co_await ServeKeys(host, keyspace->promise, /*removes=*/true, call->request);
   }
-  const auto keys = KeysToRemove(body);
-  if (!keys) co_return Refuse(keys.error());
-  const Instant enough = world->Now() + (deadline - world->Now()) / 2;
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_ASSIGN(const access::Range keys, KeysToRemove(call->request.body));
+  const Instant enough = call->Now() + (call->deadline - call->Now()) / 2;
   std::size_t removed = 0;
-  node::RemovedPart part{.next = keys->begin};
-  while (!part.next.empty() && world->Now() < enough) {
+  node::RemovedPart part{.next = keys.begin};
+  while (!part.next.empty() && call->Now() < enough) {
     const std::string from = part.next;
     const auto remove = [&](node::RangeTransaction& transaction) {
-      return node::RemoveSome(&transaction, from, keys->end, kRemovedAtOnce, &part);
+      return node::RemoveSome(&transaction, from, keys.end, kRemovedAtOnce, &part);
     };
-    auto done = co_await ranges->Run(name, remove, deadline);
+    auto done = co_await ranges->Run(call->name(), remove, call->deadline);
     if (!done) {
       if (removed > 0) done.error().outcome = Outcome::kUnknown;
       co_return Refuse(done.error());
     }
     removed += part.records;
   }
-  co_return JsonReply(fmt::format("{{\"removed\":{},\"more\":{}}}\n", removed, !part.next.empty()));
+  co_return JsonReply({{"removed", removed}, {"more", !part.next.empty()}});
 }
 
 }  // namespace coterie::door::admin

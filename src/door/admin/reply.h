@@ -4,14 +4,18 @@
 #include <utility>
 
 #include "door/admin/json_text.h"
+#include "json/writer.h"
 #include "net/http.h"
 
 namespace coterie::door::admin {
 
 inline constexpr std::string_view kJsonType = "application/json";
 
-inline net::HttpResponse JsonReply(std::string body) {
-  return {.content_type = std::string(kJsonType), .body = std::move(body)};
+inline net::HttpResponse JsonReply(const json::Object& body) {
+  return {.content_type = std::string(kJsonType), .body = body.text() + "\n"};
+}
+inline std::unexpected<Error> Bad(std::string message) {
+  return Fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 inline net::HttpResponse Refuse(const Error& error) {
   return {.status = HttpStatusOf(error),
@@ -20,9 +24,6 @@ inline net::HttpResponse Refuse(const Error& error) {
 }
 inline net::HttpResponse Refuse(ErrorCode code, std::string message) {
   return Refuse(Error{code, Outcome::kNotApplied, std::move(message)});
-}
-inline net::HttpResponse WrongMethod(std::string allowed) {
-  return {.status = 405, .body = std::move(allowed) + " only\n"};
 }
 
 }  // namespace coterie::door::admin

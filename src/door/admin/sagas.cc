@@ -1,6 +1,4 @@
 // Sagas as JSON.
-#include "door/admin/sagas.h"
-
 #include <fmt/format.h>
 #include <simdjson.h>
 
@@ -9,10 +7,10 @@
 
 #include "base/masked_json.h"
 #include "base/utf8.h"
+#include "door/admin/call.h"
 #include "door/admin/canonical_names.h"
-#include "door/admin/query.h"
-#include "door/admin/range_operations.h"
-#include "door/admin/reply.h"
+#include "node/commit/operations.h"
+#include "node/saga/sagas.h"
 #include "txn/saga/definition.h"
 #include "txn/saga/template.h"
 
@@ -20,59 +18,58 @@ namespace coterie::door::admin {
 
 using node::SagaChanged;
 using node::SagaCoordinator;
-using runtime::Task;
 using saga::Instance;
 
 namespace {
 
-constexpr std::uint64_t kWaitMaxMs = 60'000;
+constexpr std::uint64_t kSagaWaitMaxMs = 60'000;
 constexpr std::uint64_t kLockMs = 30'000;
 constexpr std::uint64_t kLockMostMs = 1ull << 40;  // more than is allowed, and less than overflows
 
-std::string JsonOr(const std::string& json) { return json.empty() ? "null" : json; }
+std::string JsonOr(const std::string& json) { return json::Value::Raw(json).text(); }
 
-/// What people want to see of all; `coordinator` is a node's number.
-std::string HeadJson(const Instance& instance) {
-  std::string json =
-      fmt::format(R"("id":{},"saga":{},"version":{},"state":"{}","begun_ms":{},"ended_ms":{})",
-                  Quote(instance.id()), Quote(instance.definition()), instance.version(),
-                  ToText(instance.state()), instance.begun_ms(), instance.ended_ms());
-  if (!instance.reason().empty()) json += fmt::format(R"(,"reason":{})", Quote(instance.reason()));
-  if (!instance.parent().empty()) json += fmt::format(R"(,"parent":{})", Quote(instance.parent()));
-  return json;
+/// The members that a list shows.
+json::Object SummaryJson(const Instance& instance) {
+  json::Object out{{"id", instance.id()},
+                   {"saga", instance.definition()},
+                   {"version", instance.version()},
+                   {"state", ToText(instance.state())},
+                   {"begun_ms", instance.begun_ms()},
+                   {"ended_ms", instance.ended_ms()}};
+  if (!instance.reason().empty()) out.Add("reason", instance.reason());
+  if (!instance.parent().empty()) out.Add("parent", instance.parent());
+  return out;
 }
 
-std::string PartJson(const saga::Part& part) {
-  std::string json = fmt::format(R"({{"state":"{}","attempts":{},"at_ms":{})", ToText(part.stage()),
-                                 part.attempts(), part.at_ms());
-  if (!part.trouble().empty()) json += fmt::format(R"(,"trouble":{})", Quote(part.trouble()));
-  return json + "}";
+json::Object PartJson(const saga::Part& part) {
+  json::Object out{
+      {"state", ToText(part.stage())}, {"attempts", part.attempts()}, {"at_ms", part.at_ms()}};
+  return part.trouble().empty() ? out : out.Add("trouble", part.trouble());
 }
 
-std::string SagaJson(const SagaChanged& saga) {
+net::HttpResponse SagaReply(const SagaChanged& saga) {
   const Instance& instance = saga.instance;
-  std::string steps;
+  json::Array steps;
   for (std::size_t i = 0; i < saga.definition->steps.size(); ++i) {
     const saga::StepDefinition& definition = saga.definition->steps[i];
     const saga::Step& step = instance.steps(static_cast<int>(i));
-    std::string after;
-    for (const std::size_t one : definition.after) {
-      after += (after.empty() ? "" : ",") + Quote(saga.definition->steps[one].id);
-    }
-    steps += fmt::format(
-        R"({}{{"id":{},"after":[{}],"pivot":{},"do":{},"undo":{},"perhaps":{},"output":{}}})",
-        steps.empty() ? "" : ",", Quote(definition.id), after, definition.pivot,
-        PartJson(step.act()), PartJson(step.undo()), step.perhaps(), JsonOr(step.output()));
+    json::Array after;
+    for (const std::size_t one : definition.after) after.Add(saga.definition->steps[one].id);
+    steps.Add({{"id", definition.id},
+               {"after", after},
+               {"pivot", definition.pivot},
+               {"do", PartJson(step.act())},
+               {"undo", PartJson(step.undo())},
+               {"perhaps", step.perhaps()},
+               {"output", json::Value::Raw(step.output())}});
   }
-  std::string signals;
-  for (const saga::Signal& signal : instance.signals()) {
-    signals += (signals.empty() ? "" : ",") + Quote(signal.name());
-  }
-  return fmt::format(R"({{{},"deadline_ms":{},"coordinator":{},"epoch":{},"input":{},)"
-                     R"("steps":[{}],"signals":[{}]}})"
-                     "\n",
-                     HeadJson(instance), instance.deadline_ms(), instance.coordinator(),
-                     instance.epoch(), JsonOr(instance.input()), steps, signals);
+  return JsonReply(SummaryJson(instance).Add(
+      {{"deadline_ms", instance.deadline_ms()},
+       {"coordinator", instance.coordinator()},
+       {"epoch", instance.epoch()},
+       {"input", json::Value::Raw(instance.input())},
+       {"steps", steps},
+       {"signals", json::ArrayOf(instance.signals(), &saga::Signal::name)}}));
 }
 
 /// The members of a body: texts as they are, anything else as JSON. Error kInvalidArgument.
@@ -91,7 +88,7 @@ struct Body {
     return found == all.end() ? kNone : found->second;
   }
 };
-Result<Body> ParseBody(std::string_view json, std::initializer_list<std::string_view> known) {
+Result<Body> ParseBody(std::string_view json, const std::vector<std::string_view>& known) {
   Body body;
   if (json.empty()) return body;
   const MaskedJson masked(json);
@@ -112,101 +109,35 @@ Result<Body> ParseBody(std::string_view json, std::initializer_list<std::string_
 }
 
 /// The client's own name for what it asks [RFC 8941 §3.3.3]: `Idempotency-Key: "order-17"`.
-std::string KeyIn(const net::HttpRequest& request) {
-  for (const auto& [name, value] : request.headers) {
-    if (name != "idempotency-key") continue;
-    const bool quoted = value.size() > 2 && value.front() == '"' && value.back() == '"';
-    return quoted ? value.substr(1, value.size() - 2) : value;
-  }
-  return "";
+std::string IdempotencyKey(const Call& call) {
+  const std::string_view key = call.Header("idempotency-key");
+  const bool quoted = key.size() > 2 && key.front() == '"' && key.back() == '"';
+  return std::string(quoted ? key.substr(1, key.size() - 2) : key);
 }
 
-Task<net::HttpResponse> Begin(SagasHost host, std::shared_ptr<SagaCoordinator> sagas,
-                              net::HttpRequest request) {
-  const auto body = ParseBody(request.body, {"saga", "id", "input"});
-  if (!body) co_return Refuse(body.error());
-  std::string id = body->Text("id").empty() ? KeyIn(request) : body->Text("id");
-  const std::string& input = body->Value("input");
-  if (id.empty()) id = fmt::format("{:016x}", sagas->NewId());
-  auto begun = co_await sagas->Begin(body->Text("saga"), id, input.empty() ? "{}" : input,
-                                     host.now + host.patience);
-  if (!begun) co_return Refuse(begun.error());
-  const std::uint64_t wait =
-      std::min(Number(Parameter(request.query, "wait_ms")).value_or(0), kWaitMaxMs);
-  if (wait == 0 || begun->instance.ended_ms() != 0) co_return JsonReply(SagaJson(*begun));
-  const Instant until = host.now + std::chrono::milliseconds(wait);
-  const auto seen = co_await sagas->Find(std::move(id), until, until + host.patience);
-  co_return seen ? JsonReply(SagaJson(*seen)) : Refuse(seen.error());
+/// Responds once the saga has ended, or after the query's `wait_ms` from `since`.
+AsyncResponse AwaitSaga(Call* call, std::string id, Instant since) {
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  const auto wait = call->QueryMs("wait_ms", 0, kSagaWaitMaxMs);
+  COT_CO_ASSIGN(const SagaChanged saga,
+                co_await sagas->Find(std::move(id), since + wait, call->deadline + wait));
+  co_return SagaReply(saga);
 }
 
-Task<net::HttpResponse> List(SagasHost host, std::shared_ptr<SagaCoordinator> sagas,
-                             std::string query) {
-  std::string state(Parameter(query, "state").value_or(""));
-  std::string after(Parameter(query, "after").value_or(""));
-  const auto page =
-      co_await sagas->List(std::move(state), std::move(after), host.now + host.patience);
-  if (!page) co_return Refuse(page.error());
-  std::string list;
-  for (const Instance& one : page->sagas) {
-    list += fmt::format("{}{{{}}}", list.empty() ? "" : ",", HeadJson(one));
-  }
-  co_return JsonReply(fmt::format("{{\"sagas\":[{}],\"next\":{}}}\n", list, Quote(page->next)));
-}
-
-/// What is said to a saga, or an error.
-Result<SagaCoordinator::Edit> EditOf(std::string_view verb, std::string_view text) {
-  using saga::Fold;
-  if (verb == "signal") {
-    COT_ASSIGN(const Body body, ParseBody(text, {"name", "value"}));
-    return [name = body.Text("name"), value = JsonOr(body.Value("value"))](Fold& fold) {
-      return fold.Signal(name, value);
-    };
-  }
-  if (verb == "cancel") {
-    COT_ASSIGN(const Body body, ParseBody(text, {"reason"}));
-    const std::string& said = body.Text("reason");
-    return [reason = said.empty() ? "It was cancelled." : said](Fold& fold) {
-      return fold.Cancel(reason);
-    };
-  }
-  if (verb == "retry") {
-    COT_ASSIGN(const Body body, ParseBody(text, {"step"}));
-    return [step = body.Text("step")](Fold& fold) { return fold.Retry(step); };
-  }
-  COT_ASSIGN(const Body body, ParseBody(text, {"step", "output"}));
-  return [step = body.Text("step"), output = body.Value("output")](Fold& fold) {
-    return fold.Skip(step, output);
-  };
-}
-
-Task<net::HttpResponse> One(SagasHost host, std::shared_ptr<SagaCoordinator> sagas,
-                            std::string rest, net::HttpRequest request) {
-  const std::size_t slash = std::min(rest.find('/'), rest.size());
-  std::string id = rest.substr(0, slash);
-  const std::string verb = rest.substr(std::min(slash + 1, rest.size()));
-  if (verb.empty()) {
-    if (request.method != "GET") co_return WrongMethod("GET");
-    const Instant until =
-        host.now + std::chrono::milliseconds(std::min(
-                       Number(Parameter(request.query, "wait_ms")).value_or(0), kWaitMaxMs));
-    const auto seen = co_await sagas->Find(std::move(id), until, until + host.patience);
-    co_return seen ? JsonReply(SagaJson(*seen)) : Refuse(seen.error());
-  }
-  if (verb != "signal" && verb != "cancel" && verb != "retry" && verb != "skip") {
-    co_return net::HttpResponse{
-        .status = 404, .body = "/keyspaces/NAME/sagas/ID/signal, /cancel, /retry, /skip\n"};
-  }
-  if (request.method != "POST") co_return WrongMethod("POST");
-  auto edit = EditOf(verb, request.body);
-  if (!edit) co_return Refuse(edit.error());
-  const auto told = co_await sagas->Tell(std::move(id), std::move(*edit), host.now + host.patience);
-  co_return told ? JsonReply(SagaJson(*told)) : Refuse(told.error());
+/// Applies `edit` to the saga in the path, with a body that may have the members `known`.
+AsyncResponse EditSaga(Call* call, std::vector<std::string_view> known,
+                       Status (*edit)(saga::Fold&, const Body&)) {
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  COT_CO_ASSIGN(const Body body, ParseBody(call->request.body, known));
+  const auto apply = [edit, body](saga::Fold& fold) { return edit(fold, body); };
+  COT_CO_ASSIGN(const SagaChanged saga,
+                co_await sagas->Tell(call->arguments[1], apply, call->deadline));
+  co_return SagaReply(saga);
 }
 
 /// The operations of a `keys` call, with a valid stand-in for each value that a template provides
 /// when the step runs.
 std::string WithStandIns(const std::string& keys) {
-  constexpr std::string_view kAnyOperation = R"({"op":"get","key":"k"})";
   const auto is_template = [](const simdjson::dom::element& value) {
     std::string_view text;
     return value.get(text) == simdjson::SUCCESS && text.contains("${");
@@ -215,26 +146,26 @@ std::string WithStandIns(const std::string& keys) {
   simdjson::dom::parser parser;
   simdjson::dom::array operations;
   if (parser.parse(json.text()).get(operations) != simdjson::SUCCESS) return keys;
-  std::string list;
+  json::Array list;
   for (const simdjson::dom::element operation : operations) {
-    if (!list.empty()) list += ',';
     if (!operation.is_object()) {
-      list += is_template(operation) ? std::string(kAnyOperation) : simdjson::minify(operation);
+      list.Add(is_template(operation) ? json::Object{{"op", "get"}, {"key", "k"}}
+                                      : json::Value::Raw(simdjson::minify(operation)));
       continue;
     }
-    std::string members;
+    json::Object members;
     for (const auto& [name, value] : simdjson::dom::object(operation)) {
-      std::string text = simdjson::minify(value);
+      json::Value member = json::Value::Raw(simdjson::minify(value));
       if (is_template(value)) {
-        if (name == "op") text = R"("scan")";  // requires no other field
-        if (name == "amount" || name == "limit") text = "1";
-        if (name == "reverse") text = "true";
+        if (name == "op") member = "scan";  // requires no other field
+        if (name == "amount" || name == "limit") member = 1;
+        if (name == "reverse") member = true;
       }
-      members += fmt::format("{}{}:{}", members.empty() ? "" : ",", Quote(name), text);
+      members.Add(name, member);
     }
-    list += "{" + members + "}";
+    list.Add(members);
   }
-  return "[" + list + "]";
+  return list.text();
 }
 
 /// The definition as it is stored, once its `keys` operations are known to be valid. Stored
@@ -250,8 +181,8 @@ Result<std::string> CheckedDefinition(std::string_view body) {
   for (const saga::StepDefinition& step : definition.steps) {
     for (const saga::Call* const call : {&step.act, &step.undo}) {
       if (call->kind != saga::Call::Kind::kKeys) continue;
-      const auto parsed =
-          ParseOperations(fmt::format(R"({{"operations":{}}})", WithStandIns(call->body)));
+      const json::Object keys{{"operations", json::Value::Raw(WithStandIns(call->body))}};
+      const auto parsed = node::ParseOperations(keys.text());
       if (parsed) continue;
       return Fail(ErrorCode::kInvalidArgument,
                   fmt::format("Step '{}': {}", step.id, parsed.error().message));
@@ -260,128 +191,114 @@ Result<std::string> CheckedDefinition(std::string_view body) {
   return json;
 }
 
-Task<net::HttpResponse> Definitions(SagasHost host, std::string keyspace,
-                                    net::HttpRequest request) {
-  const Instant deadline = host.now + host.patience;
-  if (request.method == "POST") {
-    Result<std::string> json = CheckedDefinition(request.body);
-    if (!json) co_return Refuse(json.error());
-    const auto defined =
-        co_await host.sagas->Define(std::move(keyspace), std::move(*json), deadline);
-    if (!defined) co_return Refuse(defined.error());
-    co_return JsonReply(
-        fmt::format("{{\"saga\":{},\"version\":{}}}\n", Quote(defined->name), defined->version));
-  }
-  if (request.method != "GET") co_return WrongMethod("GET, POST");
-  const auto sagas = host.sagas->In(keyspace);
-  if (!sagas) co_return Refuse(sagas.error());
-  const auto all = co_await (*sagas)->store().Definitions(deadline);
-  if (!all) co_return Refuse(all.error());
-  std::string list;
-  for (const auto& [name, version] : *all) {
-    list += fmt::format(R"({}{{"saga":{},"version":{}}})", list.empty() ? "" : ",", Quote(name),
-                        version);
-  }
-  co_return JsonReply(fmt::format("{{\"definitions\":[{}]}}\n", list));
+}  // namespace
+
+AsyncResponse DefineSaga(Call* call) {
+  COT_CO_ASSIGN(std::string definition, CheckedDefinition(call->request.body));
+  COT_CO_ASSIGN(const auto defined, co_await call->parts.sagas->Define(
+                                        call->name(), std::move(definition), call->deadline));
+  co_return JsonReply({{"saga", defined.name}, {"version", defined.version}});
 }
 
-Task<net::HttpResponse> Take(SagasHost host, std::shared_ptr<SagaCoordinator> sagas,
-                             std::string queue, std::string query) {
-  const auto number = [&query](std::string_view name, std::uint64_t usual) {
-    return Number(Parameter(query, name)).value_or(usual);
-  };
-  const Instant until =
-      host.now + std::chrono::milliseconds(std::min(number("wait_ms", 0), kWaitMaxMs));
-  const auto lock = std::chrono::milliseconds(std::min(number("lock_ms", kLockMs), kLockMostMs));
-  const auto given = co_await sagas->TakeTasks(std::move(queue), number("max", 1), lock, until,
-                                               until + host.patience);
-  if (!given) co_return Refuse(given.error());
-  std::string list;
-  for (const SagaCoordinator::Given& one : *given) {
-    list += fmt::format(
-        R"({}{{"receipt":{},"saga":{},"step":{},"undo":{},"attempt":{},"key":{},"payload":{}}})",
-        list.empty() ? "" : ",", Quote(one.receipt), Quote(one.task.saga()), Quote(one.task.name()),
-        one.task.undo(), one.task.attempt(), Quote(one.key), one.task.payload());
-  }
-  co_return JsonReply(fmt::format("{{\"tasks\":[{}]}}\n", list));
+AsyncResponse ListSagaDefinitions(Call* call) {
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  COT_CO_ASSIGN(const auto all, co_await sagas->store().Definitions(call->deadline));
+  json::Array list;
+  for (const auto& [name, version] : all) list.Add({{"saga", name}, {"version", version}});
+  co_return JsonReply({{"definitions", list}});
 }
 
-Task<net::HttpResponse> Settle(SagasHost host, std::shared_ptr<SagaCoordinator> sagas,
-                               std::string text) {
+AsyncResponse StartSaga(Call* call) {
+  const Instant received = call->Now();
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  COT_CO_ASSIGN(const Body body, ParseBody(call->request.body, {"saga", "id", "input"}));
+  std::string id = body.Text("id").empty() ? IdempotencyKey(*call) : body.Text("id");
+  if (id.empty()) id = fmt::format("{:016x}", sagas->NewId());
+  const std::string input = body.Value("input").empty() ? "{}" : body.Value("input");
+  COT_CO_ASSIGN(const SagaChanged begun,
+                co_await sagas->Begin(body.Text("saga"), id, input, call->deadline));
+  const bool waits = call->QueryNumber("wait_ms").value_or(0) > 0;
+  if (!waits || begun.instance.ended_ms() != 0) co_return SagaReply(begun);
+  co_return co_await AwaitSaga(call, std::move(id), received);
+}
+
+AsyncResponse ListSagas(Call* call) {
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  std::string state(call->Query("state").value_or(""));
+  std::string after(call->Query("after").value_or(""));
+  COT_CO_ASSIGN(const auto page,
+                co_await sagas->List(std::move(state), std::move(after), call->deadline));
+  co_return JsonReply({{"sagas", json::ArrayOf(page.sagas, SummaryJson)}, {"next", page.next}});
+}
+
+AsyncResponse GetSaga(Call* call) { return AwaitSaga(call, call->arguments[1], call->Now()); }
+
+AsyncResponse SignalSaga(Call* call) {
+  return EditSaga(call, {"name", "value"}, [](saga::Fold& fold, const Body& body) {
+    return fold.Signal(body.Text("name"), JsonOr(body.Value("value")));
+  });
+}
+
+AsyncResponse CancelSaga(Call* call) {
+  return EditSaga(call, {"reason"}, [](saga::Fold& fold, const Body& body) {
+    return fold.Cancel(body.Text("reason").empty() ? "It was cancelled." : body.Text("reason"));
+  });
+}
+
+AsyncResponse RetrySagaStep(Call* call) {
+  return EditSaga(call, {"step"},
+                  [](saga::Fold& fold, const Body& body) { return fold.Retry(body.Text("step")); });
+}
+
+AsyncResponse SkipSagaStep(Call* call) {
+  return EditSaga(call, {"step", "output"}, [](saga::Fold& fold, const Body& body) {
+    return fold.Skip(body.Text("step"), body.Value("output"));
+  });
+}
+
+AsyncResponse TakeSagaTasks(Call* call) {
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  const auto wait = call->QueryMs("wait_ms", 0, kSagaWaitMaxMs);
+  const auto lock = call->QueryMs("lock_ms", kLockMs, kLockMostMs);
+  COT_CO_ASSIGN(const auto tasks,
+                co_await sagas->TakeTasks(call->arguments[1], call->QueryNumber("max").value_or(1),
+                                          lock, call->Now() + wait, call->deadline + wait));
+  json::Array list;
+  for (const SagaCoordinator::Given& one : tasks) {
+    list.Add({{"receipt", one.receipt},
+              {"saga", one.task.saga()},
+              {"step", one.task.name()},
+              {"undo", one.task.undo()},
+              {"attempt", one.task.attempt()},
+              {"key", one.key},
+              {"payload", json::Value::Raw(one.task.payload())}});
+  }
+  co_return JsonReply({{"tasks", list}});
+}
+
+AsyncResponse SettleSagaTask(Call* call) {
   using What = saga::Answer::What;
-  const auto body = ParseBody(text, {"receipt", "do", "output", "reason", "ms"});
-  if (!body) co_return Refuse(body.error());
-  const std::string& verb = body->Text("do");
-  const Instant deadline = host.now + host.patience;
+  COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
+  COT_CO_ASSIGN(const Body body,
+                ParseBody(call->request.body, {"receipt", "do", "output", "reason", "ms"}));
+  const std::string& verb = body.Text("do");
   if (verb == "renew") {
-    const auto ms = std::chrono::milliseconds(
-        std::min(Number(body->Value("ms")).value_or(kLockMs), kLockMostMs));
-    const auto renewed = co_await sagas->RenewTask(body->Text("receipt"), ms, deadline);
-    if (!renewed) co_return Refuse(renewed.error());
-    co_return JsonReply(fmt::format("{{\"receipt\":{}}}\n", Quote(*renewed)));
+    const std::chrono::milliseconds lock(
+        std::min(Number(body.Value("ms")).value_or(kLockMs), kLockMostMs));
+    COT_CO_ASSIGN(const std::string receipt,
+                  co_await sagas->RenewTask(body.Text("receipt"), lock, call->deadline));
+    co_return JsonReply({{"receipt", receipt}});
   }
   if (verb != "done" && verb != "refuse" && verb != "retry") {
-    co_return Refuse(ErrorCode::kInvalidArgument, "'do' is done, refuse, retry or renew.");
+    co_return Fail(ErrorCode::kInvalidArgument, "'do' is done, refuse, retry or renew.");
   }
   saga::Answer answer{.what = verb == "done"     ? What::kDone
                               : verb == "refuse" ? What::kRefused
                                                  : What::kNotDone,
-                      .output = JsonOr(body->Value("output")),
-                      .trouble = std::string(utf8::Prefix(body->Text("reason"), 300))};
-  const Status settled =
-      co_await sagas->SettleTask(body->Text("receipt"), std::move(answer), deadline);
-  co_return settled ? JsonReply("{}\n") : Refuse(settled.error());
-}
-
-}  // namespace
-
-Task<net::HttpResponse> ServeSagas(SagasHost host, std::string keyspace, std::string what,
-                                   net::HttpRequest request) {
-  if (host.sagas == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented, "This node serves no sagas.");
-  }
-  const std::size_t slash = std::min(what.find('/'), what.size());
-  const std::string part = what.substr(0, slash);
-  std::string rest = what.substr(std::min(slash + 1, what.size()));
-  if (part == "saga-definitions") {
-    net::HttpResponse defined = co_await Definitions(host, std::move(keyspace), std::move(request));
-    co_return defined;
-  }
-  const auto found = host.sagas->In(keyspace);
-  if (!found) co_return Refuse(found.error());
-  const bool posts = request.method == "POST";
-  const bool tasks = part == "saga-tasks";
-  if ((tasks && !posts) || (rest.empty() && !posts && request.method != "GET")) {
-    co_return WrongMethod(tasks ? "POST" : "GET, POST");
-  }
-  auto task = tasks           ? rest.empty() ? Settle(host, *found, std::move(request.body))
-                                             : Take(host, *found, std::move(rest), request.query)
-                        : !rest.empty() ? One(host, *found, std::move(rest), std::move(request))
-              : posts         ? Begin(host, *found, std::move(request))
-                              : List(host, *found, request.query);
-  net::HttpResponse answer = co_await std::move(task);
-  co_return answer;
-}
-
-std::string BreakersJson(const net::Outgoing& outgoing) {
-  std::string list;
-  for (const net::Outgoing::Breaker& one : outgoing.breakers()) {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(one.left).count();
-    list += fmt::format(
-        R"({}{{"service":{},"state":"{}","left_ms":{},"calls":{},"failures":{},"refused":{},)"
-        R"("under_way":{}}})",
-        list.empty() ? "" : ",", Quote(one.service), ToText(one.state), left, one.calls,
-        one.failures, one.refused, one.under_way);
-  }
-  return fmt::format("{{\"breakers\":[{}]}}\n", list);
-}
-
-Task<Result<std::string>> OperateForSaga(node::RangeTransaction& transaction,
-                                         const std::string& operations) {
-  COT_CO_ASSIGN(const auto parsed, ParseOperations(operations));
-  RangeResults results;
-  COT_CO_TRY(co_await RunOperations(&transaction, &parsed, &results));
-  co_return "[" + results.json + "]";
+                      .output = JsonOr(body.Value("output")),
+                      .trouble = std::string(utf8::Prefix(body.Text("reason"), 300))};
+  COT_CO_TRY(co_await sagas->SettleTask(body.Text("receipt"), std::move(answer), call->deadline));
+  co_return JsonReply(json::Object());
 }
 
 }  // namespace coterie::door::admin

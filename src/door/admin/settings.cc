@@ -1,10 +1,8 @@
-#include "door/admin/settings.h"
-
+// Settings that change online, quotas and revoked certificates.
 #include <fmt/format.h>
 
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/query.h"
-#include "door/admin/reply.h"
 #include "keyspace/quota.h"
 #include "keyspace/traits.h"
 #include "node/control/operator_control.h"
@@ -22,60 +20,57 @@ constexpr std::string_view kOptional = "optional";
 constexpr std::string_view kHelpOfReadLevel = "what reads ask for whose client does not say";
 
 /// Whether new machines need a token: of the cluster alone, no node's configuration has it.
-std::string JoinTokenJson(const node::Policy& policy) {
-  const auto told = policy.settings.find({"", node::kJoinTokenSetting});
-  const bool cluster = told != policy.settings.end();
-  return fmt::format(
-      R"(,{{"name":"{}","value":"{}","default":"{}","range":"optional, required","form":"WORD",)"
-      R"("help":"whether a new machine needs a join token","origin":"{}"}})",
-      node::kJoinTokenSetting, cluster ? std::string_view(told->second) : kOptional, kOptional,
-      cluster ? "cluster" : "default");
+json::Object JoinTokenJson(const node::Policy& policy) {
+  const auto set = policy.settings.find({"", node::kJoinTokenSetting});
+  const bool cluster = set != policy.settings.end();
+  return {{"name", node::kJoinTokenSetting},
+          {"value", cluster ? std::string_view(set->second) : kOptional},
+          {"default", kOptional},
+          {"range", "optional, required"},
+          {"form", "WORD"},
+          {"help", "whether a new machine needs a join token"},
+          {"origin", cluster ? "cluster" : "default"}};
 }
 
-std::string SettingJson(const node::LiveSettings::InForce& one) {
-  return fmt::format(
-      R"({{"name":"{}","value":{},"default":{},"range":{},"form":"{}","help":{},"origin":"{}"}})",
-      one.setting->name, Quote(one.value), Quote(one.usual), Quote(one.setting->range()),
-      one.setting->form, Quote(one.setting->help), one.origin);
+json::Object SettingJson(const node::LiveSettings::InForce& one) {
+  return {{"name", one.setting->name},     {"value", one.value},        {"default", one.usual},
+          {"range", one.setting->range()}, {"form", one.setting->form}, {"help", one.setting->help},
+          {"origin", one.origin}};
 }
 
 /// Those of a keyspace that are no quotas.
-std::string OtherSettingsJson(const node::Policy& policy, const std::string& keyspace) {
-  std::string list;
+json::Array OtherSettingsJson(const node::Policy& policy, const std::string& keyspace) {
+  json::Array list;
   for (const std::string_view name :
        {node::kHistorySetting, node::kStrictSetting, std::string_view(node::kReadLevelSetting)}) {
-    const auto told = policy.settings.find({keyspace, std::string(name)});
-    if (told == policy.settings.end()) continue;
+    const auto set = policy.settings.find({keyspace, std::string(name)});
+    if (set == policy.settings.end()) continue;
     const std::string_view help =
         name == node::kReadLevelSetting ? kHelpOfReadLevel : node::HelpOfRangeSetting(name);
-    list += fmt::format(R"({}{{"name":"{}","value":{},"max":0,"used":null,"help":{}}})",
-                        list.empty() ? "" : ",", name, Quote(told->second), Quote(help));
+    list.Add({{"name", name},
+              {"value", set->second},
+              {"max", 0},
+              {"used", json::Value()},
+              {"help", help}});
   }
   return list;
 }
 
-std::string RevocationsJson(const node::Policy& policy) {
-  std::string list;
-  for (const auto& [name, before_s] : policy.revocations) {
-    list += fmt::format(R"({}{{"name":{},"before_s":"{}"}})", list.empty() ? "" : ",", Quote(name),
-                        before_s);
-  }
-  return list;
-}
-
-std::string QuotaJson(const node::Quota& quota, const std::optional<node::QuotaUse>& use) {
-  std::string list;
+/// "used" is null where another node counts it.
+void AddQuotas(const node::Quota& quota, const std::optional<node::QuotaUse>& use,
+               json::Array& list) {
   for (const QuotaSetting& setting : node::QuotaSettings()) {
     const std::uint64_t most = quota.*setting.field;
     if (most == 0) continue;
-    std::string used = "null";
-    if (use && setting.field == &node::Quota::bytes) used = fmt::to_string(use->bytes);
-    if (use && setting.field == &node::Quota::keys) used = fmt::to_string(use->keys);
-    list += fmt::format(R"({}{{"name":"{}","value":{},"max":{},"used":{},"help":{}}})",
-                        list.empty() ? "" : ",", setting.name,
-                        Quote(node::QuotaText(setting, most)), most, used, Quote(setting.help));
+    json::Value used;
+    if (use && setting.field == &node::Quota::bytes) used = use->bytes;
+    if (use && setting.field == &node::Quota::keys) used = use->keys;
+    list.Add({{"name", setting.name},
+              {"value", node::QuotaText(setting, most)},
+              {"max", most},
+              {"used", used},
+              {"help", setting.help}});
   }
-  return list;
 }
 
 /// The value as the log is to have it; "": the usual one. Errors: of CheckedSetting and
@@ -118,56 +113,50 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
 
 }  // namespace
 
-std::string SettingsJson(node::Node& node, const placement::ClusterMap& map) {
-  std::string settings, keyspaces;
-  for (const auto& one : node.settings().all()) {
-    settings += (settings.empty() ? "" : ",") + SettingJson(one);
-  }
+AsyncResponse GetSettings(Call* call) {
+  node::Node& node = call->node;
+  const placement::ClusterMapPtr map = call->parts.control->map();
   const node::PolicyPtr policy = node.operators().policy();
-  settings += JoinTokenJson(*policy);
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    std::string told = OtherSettingsJson(*policy, name);
+  json::Array settings = json::ArrayOf(node.settings().all(), SettingJson);
+  settings.Add(JoinTokenJson(*policy));
+  json::Array keyspaces, revocations;
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    json::Array list = OtherSettingsJson(*policy, name);
     if (const node::Quota quota = node::QuotaOf(*policy, name); quota != node::Quota()) {
       auto use = node.QuotaUseOf(keyspace.shards.front().id);
       if (!use) use = node.settings().UseOf(name);
-      told += (told.empty() ? "" : ",") + QuotaJson(quota, use);
+      AddQuotas(quota, use, list);
     }
-    if (told.empty()) continue;
-    keyspaces += fmt::format(R"({}{{"name":{},"settings":[{}]}})", keyspaces.empty() ? "" : ",",
-                             Quote(name), told);
+    if (!list.empty()) keyspaces.Add({{"name", name}, {"settings", list}});
   }
-  return fmt::format(
-      R"({{"node":{},"version":{},"settings":[{}],"keyspaces":[{}],"revocations":[{}]}})"
-      "\n",
-      Quote(node.config().name), map.version, settings, keyspaces, RevocationsJson(*policy));
+  for (const auto& [name, before_s] : policy->revocations) {
+    revocations.Add({{"name", name}, {"before_s", fmt::to_string(before_s)}});
+  }
+  co_return JsonReply({{"node", node.config().name},
+                       {"version", map->version},
+                       {"settings", settings},
+                       {"keyspaces", keyspaces},
+                       {"revocations", revocations}});
 }
 
-runtime::Task<net::HttpResponse> RevokeCertificates(node::Node* node, std::string body,
-                                                    Instant deadline) {
-  auto texts = ParseTexts(body);
-  if (!texts) co_return Refuse(texts.error());
-  const std::string name = (*texts)["name"];
-  const std::uint64_t before_s = Number((*texts)["before_s"]).value_or(0);
+AsyncResponse RevokeCertificates(Call* call) {
+  COT_CO_ASSIGN(auto texts, ParseTexts(call->request.body));
+  const std::string name = texts["name"];
+  const std::uint64_t before_s = Number(texts["before_s"]).value_or(0);
   if (name.empty() || before_s == 0) {
-    co_return Refuse(ErrorCode::kInvalidArgument, "'name' and 'before_s' are needed.");
+    co_return Fail(ErrorCode::kInvalidArgument, "'name' and 'before_s' are needed.");
   }
-  const Status revoked = co_await node->operators().Revoke(name, before_s, deadline);
-  if (!revoked) co_return Refuse(revoked.error());
-  co_return JsonReply(fmt::format("{{\"revoked\":{}}}\n", Quote(name)));
+  COT_CO_TRY(co_await call->node.operators().Revoke(name, before_s, call->deadline));
+  co_return JsonReply({{"revoked", name}});
 }
 
-runtime::Task<net::HttpResponse> ChangeSetting(node::Node* node, placement::ClusterMapPtr map,
-                                               std::string body, Instant deadline) {
-  auto texts = ParseTexts(body);
-  if (!texts) co_return Refuse(texts.error());
-  const node::SettingName of{(*texts)["keyspace"], (*texts)["name"]};
-  auto value = Checked(*map, of, (*texts)["value"]);
-  if (!value) co_return Refuse(value.error());
-  const Status changed = co_await node->operators().Set(of, *value, deadline);
-  if (!changed) co_return Refuse(changed.error());
-  co_return JsonReply(fmt::format("{{\"keyspace\":{},\"name\":{},\"value\":{}}}\n",
-                                  Quote(of.keyspace), Quote(of.name),
-                                  value->empty() ? "null" : Quote(*value)));
+AsyncResponse ChangeSetting(Call* call) {
+  COT_CO_ASSIGN(auto texts, ParseTexts(call->request.body));
+  const node::SettingName of{texts["keyspace"], texts["name"]};
+  COT_CO_ASSIGN(const std::string value, Checked(*call->parts.control->map(), of, texts["value"]));
+  COT_CO_TRY(co_await call->node.operators().Set(of, value, call->deadline));
+  co_return JsonReply(
+      {{"keyspace", of.keyspace}, {"name", of.name}, {"value", json::OrNull(value)}});
 }
 
 }  // namespace coterie::door::admin

@@ -1,12 +1,11 @@
-#include "door/admin/shards.h"
-
+// The shards of a keyspace that is partitioned by range.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
 
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/reply.h"
 #include "node/kind/range_spread.h"
 #include "placement/range_steps.h"
 
@@ -14,31 +13,33 @@ namespace coterie::door::admin {
 
 namespace {
 
-std::string LimitsJson(const node::RangeLimits& limits) {
-  return fmt::format(R"({{"split_bytes":{},"split_requests":{},"merge":{}}})", limits.split_bytes,
-                     limits.split_requests, limits.merge);
-}
-
-std::string HeatJson(const placement::ClusterMap& map, const placement::Keyspace& keyspace,
-                     const node::Ranges::Heat& heat) {
-  std::string shards;
-  for (std::size_t n = 0; n < keyspace.shards.size(); ++n) {
-    const placement::Shard& shard = keyspace.shards[n];
-    const std::string end = n + 1 < keyspace.shards.size() ? keyspace.shards[n + 1].begin : "";
-    shards += fmt::format(R"({}{{"id":{},"begin":{},"end":{})", n == 0 ? "" : ",", shard.id.value,
-                          Quote(shard.begin), Quote(end));
+/// Every route here responds with the shards as they are afterwards.
+Result<net::HttpResponse> HeatReply(const Call& call, const node::Ranges::Heat& heat) {
+  const placement::ClusterMapPtr map = call.parts.control->map();
+  const placement::Keyspace* const keyspace = map->Find(call.name());
+  if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, call.name());
+  json::Array shards;
+  for (std::size_t n = 0; n < keyspace->shards.size(); ++n) {
+    const placement::Shard& shard = keyspace->shards[n];
+    const std::string end = n + 1 < keyspace->shards.size() ? keyspace->shards[n + 1].begin : "";
+    json::Object one{{"id", shard.id.value}, {"begin", shard.begin}, {"end", end}};
     if (const auto found = heat.loads.find(shard.id); found != heat.loads.end()) {
       const txn::ShardLoad& load = found->second;
-      shards +=
-          fmt::format(R"(,"leader":{},"bytes":{},"requests":{:.1f},"writes":{:.1f},"tail":{})",
-                      Quote(map.NameOf(NodeId(load.leader()))), load.bytes(), load.requests(),
-                      load.writes(), load.tail());
+      one.Add({{"leader", map->NameOf(NodeId(load.leader()))},
+               {"bytes", load.bytes()},
+               {"requests", json::Value::Fixed(load.requests(), 1)},
+               {"writes", json::Value::Fixed(load.writes(), 1)},
+               {"tail", load.tail()}});
     }
-    shards += "}";
+    shards.Add(one);
   }
-  return fmt::format("{{\"keyspace\":{},\"limits\":{},\"moving\":{},\"shards\":[{}]}}\n",
-                     Quote(keyspace.promise.name), LimitsJson(heat.limits),
-                     std::ranges::count_if(keyspace.shards, placement::Moves), shards);
+  const json::Object limits{{"split_bytes", heat.limits.split_bytes},
+                            {"split_requests", heat.limits.split_requests},
+                            {"merge", heat.limits.merge}};
+  return JsonReply({{"keyspace", call.name()},
+                    {"limits", limits},
+                    {"moving", std::ranges::count_if(keyspace->shards, placement::Moves)},
+                    {"shards", shards}});
 }
 
 template <class Number>
@@ -66,42 +67,40 @@ Result<node::RangeLimits> LimitsIn(std::string_view body, node::RangeLimits limi
   return limits;
 }
 
+AsyncResponse ChangeBorder(Call* call, bool merge) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_ASSIGN(const auto parts, ParseTexts(call->request.body));
+  const auto at = parts.find("at");
+  if (at == parts.end() || parts.size() != 1) {
+    co_return Fail(ErrorCode::kInvalidArgument, "'at' is the key, and nothing else is taken.");
+  }
+  COT_CO_TRY(co_await ranges->ChangeBorder(call->name(), at->second, merge, call->deadline));
+  co_return co_await GetHeat(call);
+}
+
 }  // namespace
 
-runtime::Task<net::HttpResponse> AskShards(ShardsHost host, std::string name, std::string what,
-                                           std::string body) {
-  node::Ranges* const ranges = host.ranges;
-  if (ranges == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented, "This node serves no such keyspaces.");
-  }
-  const Instant deadline = host.deadline;
-  if (what == "split" || what == "merge") {
-    const auto parts = ParseTexts(body);
-    if (!parts) co_return Refuse(parts.error());
-    const auto at = parts->find("at");
-    if (at == parts->end() || parts->size() != 1) {
-      co_return Refuse(ErrorCode::kInvalidArgument, "'at' is the key, and nothing else is taken.");
-    }
-    const Status done = co_await ranges->ChangeBorder(name, at->second, what == "merge", deadline);
-    if (!done) co_return Refuse(done.error());
-  }
-  if (what == "scatter") {
-    const Status done = co_await node::SpreadOf(*ranges).Scatter(name, deadline);
-    if (!done) co_return Refuse(done.error());
-  }
-  auto heat = co_await ranges->HeatOf(name, deadline);
-  if (!heat) co_return Refuse(heat.error());
-  if (what == "limits") {
-    const auto limits = LimitsIn(body, heat->limits);
-    if (!limits) co_return Refuse(limits.error());
-    const Status done = co_await ranges->SetLimits(name, *limits, deadline);
-    if (!done) co_return Refuse(done.error());
-    heat->limits = *limits;
-  }
-  const placement::ClusterMapPtr map = host.control->map();
-  const placement::Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr) co_return Refuse(ErrorCode::kNoKeyspace, std::move(name));
-  co_return JsonReply(HeatJson(*map, *keyspace, *heat));
+AsyncResponse GetHeat(Call* call) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_ASSIGN(const auto heat, co_await ranges->HeatOf(call->name(), call->deadline));
+  co_return HeatReply(*call, heat);
+}
+
+AsyncResponse SplitShard(Call* call) { return ChangeBorder(call, /*merge=*/false); }
+AsyncResponse MergeShards(Call* call) { return ChangeBorder(call, /*merge=*/true); }
+
+AsyncResponse ScatterShards(Call* call) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_TRY(co_await node::SpreadOf(*ranges).Scatter(call->name(), call->deadline));
+  co_return co_await GetHeat(call);
+}
+
+AsyncResponse SetShardLimits(Call* call) {
+  COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
+  COT_CO_ASSIGN(auto heat, co_await ranges->HeatOf(call->name(), call->deadline));
+  COT_CO_ASSIGN(heat.limits, LimitsIn(call->request.body, heat.limits));
+  COT_CO_TRY(co_await ranges->SetLimits(call->name(), heat.limits, call->deadline));
+  co_return HeatReply(*call, heat);
 }
 
 }  // namespace coterie::door::admin

@@ -1,46 +1,63 @@
-#include <fmt/format.h>
+// Diagnostics: slow requests, circuit breakers and the recent log.
 
 #include <chrono>
 
-#include "door/admin/admin_door.h"
-#include "door/admin/json_text.h"
+#include "door/admin/call.h"
+#include "net/outgoing.h"
+#include "runtime/real/recent_log.h"
 
 namespace coterie::door::admin {
 namespace {
 
 using runtime::Waits;
 
-double Millis(Duration duration) {
-  return std::chrono::duration<double, std::milli>(duration).count();
+json::Value MillisJson(Duration duration) {
+  return json::Value::Fixed(std::chrono::duration<double, std::milli>(duration).count(), 3);
 }
 
-std::string OperationJson(const runtime::SlowOperation& operation) {
-  std::string words;
-  for (const std::string& word : operation.words) words += (words.empty() ? "" : ",") + Quote(word);
-  std::string waited;
+json::Object OperationJson(const runtime::SlowOperation& operation) {
+  json::Object waited;
   for (std::size_t i = 1; i < Waits::kKinds; ++i) {
     const auto what = static_cast<Waits::For>(i);
     const Duration spent = operation.waits.SpentOn(what);
-    if (spent == Duration::zero()) continue;
-    waited +=
-        fmt::format(R"({}"{}":{:.3f})", waited.empty() ? "" : ",", NameOf(what), Millis(spent));
+    if (spent != Duration::zero()) waited.Add(NameOf(what), MillisJson(spent));
   }
-  return fmt::format(
-      R"({{"id":{},"at_ms":{},"door":{},"request":[{}],"took_ms":{:.3f},"waited_ms":{{{}}},)"
-      R"("outcome":{},"client":{},"trace":{}}})",
-      operation.id, operation.at_ms, Quote(operation.door), words, Millis(operation.took), waited,
-      Quote(operation.outcome), Quote(operation.client), Quote(operation.trace));
+  return {{"id", operation.id},
+          {"at_ms", operation.at_ms},
+          {"door", operation.door},
+          {"request", json::ArrayOf(operation.words)},
+          {"took_ms", MillisJson(operation.took)},
+          {"waited_ms", waited},
+          {"outcome", operation.outcome},
+          {"client", operation.client},
+          {"trace", operation.trace}};
 }
 
 }  // namespace
 
-std::string SlowJson(const runtime::SlowOperations& slow) {
-  std::string list;
+AsyncResponse GetSlow(Call* call) {
+  const runtime::SlowOperations& slow = call->node.world().slow();
+  json::Array list;
   for (auto one = slow.kept().rbegin(); one != slow.kept().rend(); ++one)
-    list += (list.empty() ? "" : ",") + OperationJson(*one);
-  return fmt::format(R"({{"slow_ms":{:.3f},"operations":[{}]}})"
-                     "\n",
-                     Millis(slow.threshold()), list);
+    list.Add(OperationJson(*one));
+  co_return JsonReply({{"slow_ms", MillisJson(slow.threshold())}, {"operations", list}});
 }
+
+AsyncResponse GetBreakers(Call* call) {
+  json::Array list;
+  for (const net::Outgoing::Breaker& one : call->parts.outgoing->breakers()) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(one.left).count();
+    list.Add({{"service", one.service},
+              {"state", ToText(one.state)},
+              {"left_ms", left},
+              {"calls", one.calls},
+              {"failures", one.failures},
+              {"refused", one.refused},
+              {"under_way", one.under_way}});
+  }
+  co_return JsonReply({{"breakers", list}});
+}
+
+AsyncResponse GetLog(Call* /*call*/) { co_return net::HttpResponse{.body = runtime::RecentLog()}; }
 
 }  // namespace coterie::door::admin

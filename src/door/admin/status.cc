@@ -5,9 +5,8 @@
 #include <map>
 #include <set>
 
-#include "door/admin/admin_door.h"
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/json_text.h"
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -19,99 +18,100 @@
 #include "node/kind/relays.h"
 #include "node/kind/site_copies.h"
 #include "placement/sites.h"
+#include "runtime/turns.h"
 
 namespace coterie::door::admin {
 namespace {
+
+/// A reactor's load is averaged over at least this long.
+constexpr Duration kLoadTime = 1s;
 
 std::int64_t Millis(Duration d) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(d).count();
 }
 
-std::string PeerJson(const node::PeerStatus& peer, const node::GroupView& group) {
-  std::string faults;
-  if (peer.fault.cut) faults = "\"cut\"";
+json::Object PeerJson(const node::PeerStatus& peer, const node::GroupView& group) {
+  json::Array faults;
+  if (peer.fault.cut) faults.Add("cut");
   if (peer.fault.delay > Duration::zero()) {
-    faults += fmt::format("{}\"delay {}ms\"", faults.empty() ? "" : ",", Millis(peer.fault.delay));
+    faults.Add(fmt::format("delay {}ms", Millis(peer.fault.delay)));
   }
   const auto match = group.match.find(peer.id);
-  return fmt::format(
-      R"({{"id":{},"name":{},"connected":{},"last_heard_ms":{},"match":{},"faults":[{}]}})",
-      peer.id.value, Quote(peer.name), peer.connected,
-      peer.silent_for == Duration::max() ? -1 : Millis(peer.silent_for),
-      match == group.match.end() ? 0 : match->second.value, faults);
+  return {{"id", peer.id.value},
+          {"name", peer.name},
+          {"connected", peer.connected},
+          {"last_heard_ms", peer.silent_for == Duration::max() ? -1 : Millis(peer.silent_for)},
+          {"match", match == group.match.end() ? 0 : match->second.value},
+          {"faults", faults}};
 }
 
-/// `main` as its own replica knows it: true also before there is a map.
-std::string MainJson(const node::GroupView& group) {
+json::Array SummariesJson(const placement::ClusterMap& map, const node::GroupView& group) {
+  // `main` as its own replica knows it: true also before there is a map.
   const std::size_t voters = group.voters.size();
-  return fmt::format(R"({{"name":"main","replication":"{}","replicas":{},"tolerates":{}}})",
-                     keyspace::TraitsOf(keyspace::Promise{}).name, voters,
-                     voters == 0 ? 0 : (voters - 1) / 2);
-}
-
-std::string SummariesJson(const placement::ClusterMap* map, const node::GroupView& group) {
-  std::string list = MainJson(group);
-  if (map == nullptr) return list;
-  for (const auto& [name, keyspace] : map->keyspaces) {
+  json::Array list;
+  list.Add({{"name", "main"},
+            {"replication", keyspace::TraitsOf(keyspace::Promise{}).name},
+            {"replicas", voters},
+            {"tolerates", voters == 0 ? 0 : (voters - 1) / 2}});
+  for (const auto& [name, keyspace] : map.keyspaces) {
     if (name == "main") continue;
     const keyspace::Quorums quorums = keyspace::QuorumsOf(keyspace.promise);
-    list += fmt::format(R"(,{{"name":{},"replication":"{}","replicas":{},"tolerates":{}}})",
-                        Quote(name), ToText(keyspace.promise.replication), quorums.replicas,
-                        std::min(quorums.ReadsSurvive(), quorums.WritesSurvive()));
+    list.Add({{"name", name},
+              {"replication", ToText(keyspace.promise.replication)},
+              {"replicas", quorums.replicas},
+              {"tolerates", std::min(quorums.ReadsSurvive(), quorums.WritesSurvive())}});
   }
   return list;
 }
 
-std::string IdsJson(const std::vector<NodeId>& ids) {
-  std::string list;
-  for (const NodeId id : ids) list += fmt::format("{}{}", list.empty() ? "" : ",", id.value);
-  return "[" + list + "]";
-}
+json::Array IdsJson(const std::vector<NodeId>& ids) { return json::ArrayOf(ids, &NodeId::value); }
 
 /// By whose way copies get the log, where the leader does not send it to them.
-std::string RelaysJson(node::Replica& replica) {
+json::Array RelaysJson(node::Replica& replica) {
   std::map<NodeId, std::vector<NodeId>> served;
   const node::RelayedLog* const log = node::RelayedLogOf(replica);
-  if (log == nullptr) return "[]";
+  if (log == nullptr) return {};
   for (const auto& [node, relay] : log->relays()) served[relay].push_back(node);
-  std::string list;
-  for (const auto& [relay, nodes] : served) {
-    list += fmt::format(R"({}{{"id":{},"to":{}}})", list.empty() ? "" : ",", relay.value,
-                        IdsJson(nodes));
-  }
-  return "[" + list + "]";
+  json::Array list;
+  for (const auto& [relay, nodes] : served) list.Add({{"id", relay.value}, {"to", IdsJson(nodes)}});
+  return list;
 }
 
-std::string GroupJson(std::string_view keyspace, node::Replica& replica, bool ready) {
+json::Object GroupJson(std::string_view keyspace, node::Replica& replica, bool ready) {
   const node::ReplicaStatus status = replica.status();
   const node::GroupView group = replica.group();
-  return fmt::format(
-      R"({{"keyspace":{},"role":"{}","leader":{},"term":{},"ready":{},"voters":{},"outgoing":{},)"
-      R"("learners":{},"relays":{}}})",
-      Quote(keyspace), group.role, status.leader.value, status.term.value, ready,
-      IdsJson(group.voters), IdsJson(group.outgoing), IdsJson(group.learners), RelaysJson(replica));
+  return {{"keyspace", keyspace},
+          {"role", group.role},
+          {"leader", status.leader.value},
+          {"term", status.term.value},
+          {"ready", ready},
+          {"voters", IdsJson(group.voters)},
+          {"outgoing", IdsJson(group.outgoing)},
+          {"learners", IdsJson(group.learners)},
+          {"relays", RelaysJson(replica)}};
 }
 
 /// Of every keyspace with a log, this node's replica if it has one.
-std::string GroupsJson(node::Node& node, const AdminParts& parts,
+json::Array GroupsJson(node::Node& node, const AdminParts& parts,
                        const placement::ClusterMap& map) {
-  std::string list = GroupJson("main", node.kv(node::kMainShard)->replica(), node.ready());
+  json::Array list;
+  list.Add(GroupJson("main", node.kv(node::kMainShard)->replica(), node.ready()));
   if (parts.directory == nullptr) return list;
   for (const auto& [name, keyspace] : map.keyspaces) {
     node::KvKeyspace* const here = name == "main" ? nullptr : parts.directory->kv(name);
     if (here == nullptr) continue;
     node::Replica& replica = here->replica();
-    list += "," + GroupJson(name, replica, replica.status().leader != NodeId());
+    list.Add(GroupJson(name, replica, replica.status().leader != NodeId()));
   }
   return list;
 }
 
 /// Per keyspace with Raft groups on this node: how many of its shards this node leads, how many it
 /// has long known no leader of, and which replicas lag in those that it leads.
-std::string LogsJson(node::Node& node, const placement::ClusterMap& map) {
+json::Array LogsJson(node::Node& node, const placement::ClusterMap& map) {
   std::map<ShardId, node::LogHealth> here;
   for (node::LogHealth& log : node::LogHealthOf(node.ordered())) here[log.shard] = std::move(log);
-  std::string list;
+  json::Array list;
   for (const auto& [name, keyspace] : map.keyspaces) {
     int replicas = 0, led = 0, leaderless = 0;
     std::set<NodeId> behind;
@@ -126,17 +126,19 @@ std::string LogsJson(node::Node& node, const placement::ClusterMap& map) {
       behind.insert(log->second.behind.begin(), log->second.behind.end());
     }
     if (replicas == 0) continue;
-    list += fmt::format(R"({}{{"keyspace":{},"shards":{},"led":{},"leaderless":{},"behind":{}}})",
-                        list.empty() ? "" : ",", Quote(name), keyspace.shards.size(), led,
-                        leaderless, IdsJson({behind.begin(), behind.end()}));
+    list.Add({{"keyspace", name},
+              {"shards", keyspace.shards.size()},
+              {"led", led},
+              {"leaderless", leaderless},
+              {"behind", IdsJson({behind.begin(), behind.end()})}});
   }
   return list;
 }
 
 /// Of the keyspaces whose sites order their own writes, those with a copy here: whether this node
 /// leads its site, and how far it is behind the others.
-std::string SitesJson(node::Node& node, const AdminParts& parts, const placement::ClusterMap& map) {
-  std::string list;
+json::Array SitesJson(node::Node& node, const AdminParts& parts, const placement::ClusterMap& map) {
+  json::Array list;
   if (parts.directory == nullptr || parts.directory->cells() == nullptr) return list;
   node::Cells& cells = *parts.directory->cells();
   const node::SiteCopies* const copies = node::SiteCopiesOf(&cells);
@@ -145,41 +147,63 @@ std::string SitesJson(node::Node& node, const AdminParts& parts, const placement
   for (const auto& [name, keyspace] : map.keyspaces) {
     const placement::Shard& shard = keyspace.shards.front();
     if (!keyspace::HasSites(keyspace.promise) || !cells.store().HasShard(shard.id)) continue;
-    std::string behind;
+    json::Array behind;
     for (const auto& [site, ms] :
          placement::BehindOf(map, self, cells.store().wall_ms(), copies->HeardUntil(shard.id))) {
-      behind +=
-          fmt::format(R"({}{{"site":{},"ms":{}}})", behind.empty() ? "" : ",", Quote(site), ms);
+      behind.Add({{"site", site}, {"ms", ms}});
     }
-    list += fmt::format(R"({}{{"keyspace":{},"site":{},"leads":{},"behind":[{}]}})",
-                        list.empty() ? "" : ",", Quote(name), Quote(placement::SiteOf(map, self)),
-                        cells.Serves(shard), behind);
+    list.Add({{"keyspace", name},
+              {"site", placement::SiteOf(map, self)},
+              {"leads", cells.Serves(shard)},
+              {"behind", behind}});
   }
   return list;
 }
 
-std::string ConditionsJson(runtime::World& world) {
-  std::string list;
+json::Array ConditionsJson(runtime::World& world) {
+  json::Array list;
   for (const auto& [key, condition] : world.conditions().all()) {
     const ConditionInfo& info = InfoOf(key.first);
-    if (!list.empty()) list += ',';
-    list += fmt::format(R"({{"name":"{}","severity":"{}","subject":{},"since_ms":{},"text":{},)"
-                        R"("meaning":{},"hint":{}}})",
-                        info.name, NameOf(info.severity), Quote(key.second),
-                        Millis(world.Now() - condition.since), Quote(condition.text),
-                        Quote(info.meaning), Quote(info.hint));
+    list.Add({{"name", info.name},
+              {"severity", NameOf(info.severity)},
+              {"subject", key.second},
+              {"since_ms", Millis(world.Now() - condition.since)},
+              {"text", condition.text},
+              {"meaning", info.meaning},
+              {"hint", info.hint}});
   }
   return list;
 }
 
-std::string ClockJson(runtime::World& world) {
+json::Object ClockJson(runtime::World& world) {
   const WallInterval wall = world.WallNow();
   const WallInterval date = world.DateNow();
   const std::int64_t bound_ns = (wall.latest_ns - wall.earliest_ns) / 2;
-  return fmt::format(
-      R"({{"synchronized":{},"bound_ns":{},"bound_ms":{:.3f},"ahead_of_date_ms":{}}})",
-      wall.synchronized, bound_ns, static_cast<double>(bound_ns) / 1e6,
-      (wall.earliest_ns - date.earliest_ns) / 1'000'000);
+  return {{"synchronized", wall.synchronized},
+          {"bound_ns", bound_ns},
+          {"bound_ms", json::Value::Fixed(static_cast<double>(bound_ns) / 1e6, 3)},
+          {"ahead_of_date_ms", (wall.earliest_ns - date.earliest_ns) / 1'000'000}};
+}
+
+/// How busy each reactor was since an earlier request.
+json::Array ReactorsJson(Call& call) {
+  const runtime::TurnStats& turns = runtime::Turns();
+  std::vector<node::LaneLoad> loads{
+      {.lane = 0, .busy = turns.wall.sum(), .longest = turns.longest, .at = call.Now()}};
+  if (call.parts.lanes != nullptr) loads = call.parts.lanes->loads();
+  json::Array list;
+  for (const node::LaneLoad& load : loads) {
+    const node::LaneLoad at_start{.at = call.state.started};
+    node::LaneLoad& before = call.state.loads.try_emplace(load.lane, at_start).first->second;
+    const double passed = static_cast<double>(std::max((load.at - before.at).count(), 1l));
+    const double busy = static_cast<double>((load.busy - before.busy).count()) / passed;
+    const double longest_ms = static_cast<double>(load.longest.count()) / 1e6;
+    list.Add({{"lane", load.lane},
+              {"busy", json::Value::Fixed(std::min(busy, 1.0), 2)},
+              {"longest_turn_ms", json::Value::Fixed(longest_ms, 1)}});
+    if (load.at - before.at >= kLoadTime) before = load;
+  }
+  return list;
 }
 
 }  // namespace
@@ -205,37 +229,47 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
   return Ok();
 }
 
-std::string StatusJson(node::Node& node, std::string_view version, const AdminParts& parts,
-                       std::string_view lanes) {
+AsyncResponse GetStatus(Call* call) {
+  node::Node& node = call->node;
+  const AdminParts& parts = call->parts;
   node::KvKeyspace& main = *node.kv(node::kMainShard);
   const node::ReplicaStatus status = main.replica().status();
   const node::GroupView group = main.replica().group();
   const node::NodeConfig& config = node.config();
-  std::string peers;
-  for (const node::PeerStatus& peer : node.transport().peers()) {
-    if (!peers.empty()) peers += ',';
-    peers += PeerJson(peer, group);
-  }
+  json::Array peers;
+  for (const node::PeerStatus& peer : node.transport().peers()) peers.Add(PeerJson(peer, group));
   const placement::ClusterMapPtr map =
       parts.control == nullptr ? std::make_shared<placement::ClusterMap>() : parts.control->map();
   const auto health =
       parts.detector == nullptr ? std::vector<node::NodeHealth>() : parts.detector->view();
-  return fmt::format(
-      R"({{"node":{},"id":{},"version":{},"cluster":{},"cluster_id":"{:016x}","role":"{}",)"
-      R"("leader":{},"term":{},"commit":{},"applied":{},"revision":{},"ready":{},"demo":{},)"
-      R"("clock":{},{}"failure_domain":{},"map_version":{},)"
-      R"("active_version":{},"peers":[{}],"health":{},)"
-      R"("keyspaces":[{}],"groups":[{}],"sites":[{}],"lanes":{},"conditions":[{}],)"
-      R"("logs":[{}],"state_bytes":{}}})"
-      "\n",
-      Quote(config.name), status.self.value, Quote(version), Quote(config.cluster),
-      node.cluster_id(), group.role, status.leader.value, status.term.value, status.commit.value,
-      status.applied.value, main.store().revision(),
-      node.ready() && CheckKeyspaces(node, parts).has_value(), config.demo, ClockJson(node.world()),
-      DoorMembers(node::SelfInfo(config).addresses, "null"), Quote(config.failure_domain),
-      map->version, map->active_version, peers, HealthJson(*map, health, node.world().Now()),
-      SummariesJson(map.get(), group), GroupsJson(node, parts, *map), SitesJson(node, parts, *map),
-      lanes, ConditionsJson(node.world()), LogsJson(node, *map), main.store().approximate_bytes());
+  json::Object out{{"node", config.name},
+                   {"id", status.self.value},
+                   {"version", call->state.version},
+                   {"cluster", config.cluster},
+                   {"cluster_id", fmt::format("{:016x}", node.cluster_id())},
+                   {"role", group.role},
+                   {"leader", status.leader.value},
+                   {"term", status.term.value},
+                   {"commit", status.commit.value},
+                   {"applied", status.applied.value},
+                   {"revision", main.store().revision()},
+                   {"ready", node.ready() && CheckKeyspaces(node, parts).has_value()},
+                   {"demo", config.demo},
+                   {"clock", ClockJson(node.world())}};
+  out.Merge(ListenersJson(node::SelfInfo(config).addresses, json::Value()));
+  out.Add({{"failure_domain", config.failure_domain},
+           {"map_version", map->version},
+           {"active_version", map->active_version},
+           {"peers", peers},
+           {"health", HealthJson(*map, health, call->Now())},
+           {"keyspaces", SummariesJson(*map, group)},
+           {"groups", GroupsJson(node, parts, *map)},
+           {"sites", SitesJson(node, parts, *map)},
+           {"lanes", ReactorsJson(*call)},
+           {"conditions", ConditionsJson(node.world())},
+           {"logs", LogsJson(node, *map)},
+           {"state_bytes", main.store().approximate_bytes()}});
+  co_return JsonReply(out);
 }
 
 }  // namespace coterie::door::admin

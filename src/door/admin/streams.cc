@@ -1,24 +1,22 @@
 // Streams and the groups that consume them, as JSON.
-#include "door/admin/streams.h"
-
-#include <fmt/format.h>
 #include <simdjson.h>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <utility>
 
 #include "base/more_errors.h"
+#include "clock/wall_interval.h"
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/query.h"
-#include "door/admin/reply.h"
+#include "door/common/record_json.h"
 #include "keyspace/streams.h"
 #include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "model/streams/records.h"
 #include "model/streams/settings.h"
+#include "node/kind/streams.h"
 
 namespace coterie::door::admin {
 
@@ -33,24 +31,17 @@ constexpr std::size_t kReadBytes = 1u << 20;
 constexpr std::size_t kListBytesMax = 16u << 20;
 constexpr std::size_t kPlainBytesMax = 64u << 20;
 constexpr std::size_t kRecordsMax = 10'000;
-constexpr std::uint64_t kWaitMaxMs = 5000;
+constexpr std::uint64_t kFetchWaitMaxMs = 5000;
 
-std::string InfoJson(const StreamInfo& info) {
-  std::string settings;
-  for (const auto& [name, value] : info.settings) {
-    settings += fmt::format("{}{}:{}", settings.empty() ? "" : ",", Quote(name), Quote(value));
-  }
-  return fmt::format(R"("name":{},"partitions":{},"settings":{{{}}})", Quote(info.name),
-                     info.partitions, settings);
+json::Object InfoJson(const StreamInfo& info) {
+  return {{"name", info.name},
+          {"partitions", info.partitions},
+          {"settings", json::ObjectOf(info.settings)}};
 }
 
-std::string AllJson(const StreamsHost& host) {
-  std::string list;
-  for (const StreamInfo& info : host.streams->All()) {
-    if (!host.permit(access::kRead, "stream", info.name)) continue;
-    list += fmt::format("{}{{{}}}", list.empty() ? "" : ",", InfoJson(info));
-  }
-  return fmt::format("{{\"streams\":[{}]}}\n", list);
+Result<StreamInfo> StreamInPath(const Call& call) {
+  if (const StreamInfo* const found = call.parts.streams->Find(call.name())) return *found;
+  return Fail(errors::kNoStream, call.name());
 }
 
 /// What a body says of a stream: all but `name`, `keyspace` and `partitions` are settings.
@@ -77,30 +68,6 @@ Result<Wanted> ParseWanted(std::string_view body) {
     }
   }
   return wanted;
-}
-
-/// Where each partition is; what only its leader knows is there if that is this node.
-runtime::Task<net::HttpResponse> Describe(StreamsHost host, StreamInfo info) {
-  const placement::ClusterMapPtr map = host.control->map();
-  std::string partitions;
-  for (std::uint32_t number = 0; number < info.partitions; ++number) {
-    const StreamPartition partition{info.name, number};
-    const node::StreamPlace place = host.streams->PlaceOf(partition);
-    std::string replicas;
-    for (const NodeId node : place.replicas) {
-      replicas += (replicas.empty() ? "" : ",") + Quote(map->NameOf(node));
-    }
-    partitions += fmt::format(
-        R"({}{{"number":{},"leader":{},"replicas":[{}])", partitions.empty() ? "" : ",", number,
-        place.leader == NodeId() ? "null" : Quote(map->NameOf(place.leader)), replicas);
-    const auto extent = co_await host.streams->ExtentOf(partition, host.deadline);
-    if (extent) {
-      partitions += fmt::format(R"(,"start":{},"stable":{},"end":{})", extent->start,
-                                extent->stable, extent->end);
-    }
-    partitions += "}";
-  }
-  co_return JsonReply(fmt::format("{{{},\"all\":[{}]}}\n", InfoJson(info), partitions));
 }
 
 /// Records as a body gives them; they point into what `parser` holds.
@@ -142,34 +109,10 @@ Status ParseRecords(std::string_view body, std::int64_t now_ms, Produced& out) {
   return out.records.empty() ? bad("There are no records.") : Ok();
 }
 
-/// All to one partition, in one batch.
-runtime::Task<net::HttpResponse> Produce(StreamsHost host, StreamInfo info,
-                                         net::HttpRequest request) {
-  Produced produced;
-  const Status parsed = ParseRecords(request.body, host.now_ms, produced);
-  if (!parsed) co_return Refuse(parsed.error());
-  const auto named = Number(Parameter(request.query, "partition"));
-  std::uint64_t number = 0;
-  if (named) {
-    number = *named;
-  } else if (produced.records.front().key) {
-    number = streams::HashOfKey(*produced.records.front().key) % info.partitions;
-  } else {
-    number = static_cast<std::uint64_t>(host.now_ms) % info.partitions;
-  }
-  if (number >= info.partitions) co_return Refuse(errors::kNoStream, "it has fewer partitions");
-  const StreamPartition partition{info.name, static_cast<std::uint32_t>(number)};
-  const auto appended =
-      co_await host.streams->Append(partition, streams::MakeBatch(produced.records), host.deadline);
-  if (!appended) co_return Refuse(appended.error());
-  co_return JsonReply(fmt::format("{{\"partition\":{},\"first\":{},\"last\":{}}}\n", number,
-                                  appended->first,
-                                  appended->first + std::ssize(produced.records) - 1));
-}
-
 /// Records from an offset on, and where to go on.
-Result<std::string> ReadJson(const Streams::Read& read, std::int64_t from, std::uint64_t count) {
-  std::string list;
+Result<net::HttpResponse> RecordsReply(const Streams::Read& read, std::int64_t from,
+                                       std::uint64_t count) {
+  json::Array list;
   std::int64_t next = from;
   std::uint64_t seen = 0;
   streams::AbortedBatches aborted;
@@ -186,175 +129,168 @@ Result<std::string> ReadJson(const Streams::Read& read, std::int64_t from, std::
         const std::int64_t offset = head->base + record->offset_delta;
         if (offset < from) continue;
         if (seen == count) break;
-        COT_ASSIGN(const std::string one, RecordJson(*head, *record));
-        list += (list.empty() ? "" : ",") + one;
+        COT_ASSIGN(std::string one, RecordJson(*head, *record));
+        list.Add(json::Value::Raw(std::move(one)));
         next = offset + 1;
         ++seen;
-        if (list.size() >= kListBytesMax) count = seen;
+        if (list.text().size() >= kListBytesMax) count = seen;
       }
     }
     if (seen < count) next = head->next();
   }
-  return fmt::format("{{\"records\":[{}],\"next\":{},\"start\":{},\"end\":{}}}\n", list, next,
-                     read.extent.start, read.extent.end);
-}
-
-runtime::Task<net::HttpResponse> Consume(StreamsHost host, StreamInfo info, std::string query) {
-  const StreamPartition partition{
-      info.name, static_cast<std::uint32_t>(Number(Parameter(query, "partition")).value_or(0))};
-  const bool committed = Parameter(query, "committed") == "1";
-  const std::uint64_t count = Number(Parameter(query, "count")).value_or(kRecordsMax);
-  const auto wait = std::chrono::milliseconds(
-      std::min(Number(Parameter(query, "wait_ms")).value_or(0), kWaitMaxMs));
-  const auto extent = co_await host.streams->ExtentOf(partition, host.deadline);
-  if (!extent) co_return Refuse(extent.error());
-  const std::string_view word = Parameter(query, "from").value_or("start");
-  std::int64_t from = word == "end" ? extent->end : extent->start;
-  if (word != "end" && word != "start") {
-    const auto number = Number(word);
-    if (!number) co_return Refuse(ErrorCode::kInvalidArgument, "'from': start, end or an offset");
-    from = static_cast<std::int64_t>(*number);
-  }
-  auto read = co_await host.streams->Fetch(partition, from, kReadBytes, committed, host.deadline);
-  if (read && read->batches.empty() && wait.count() > 0) {
-    const Instant until = std::min(host.deadline, host.now + wait);
-    std::vector<std::pair<StreamPartition, std::int64_t>> waits = {{partition, from}};
-    co_await host.streams->AwaitMore(std::move(waits), until);
-    read = co_await host.streams->Fetch(partition, from, kReadBytes, committed, host.deadline);
-  }
-  if (!read) co_return Refuse(read.error());
-  auto json = ReadJson(*read, from, count);
-  co_return json ? JsonReply(std::move(*json)) : Refuse(json.error());
-}
-
-runtime::Task<net::HttpResponse> Trim(StreamsHost host, StreamInfo info, std::string query) {
-  const auto number = Number(Parameter(query, "partition"));
-  const auto before = Parameter(query, "before");
-  const auto offset = Number(before);
-  if (!number || (!offset && before != "end")) {
-    co_return Refuse(ErrorCode::kInvalidArgument,
-                     "'partition' is its number; 'before' an offset, or 'end'.");
-  }
-  const StreamPartition partition{info.name, static_cast<std::uint32_t>(*number)};
-  const auto start = co_await host.streams->Trim(
-      partition, offset ? static_cast<std::int64_t>(*offset) : -1, host.deadline);
-  if (!start) co_return Refuse(start.error());
-  co_return JsonReply(fmt::format("{{\"partition\":{},\"start\":{}}}\n", *number, *start));
+  return JsonReply(
+      {{"records", list}, {"next", next}, {"start", read.extent.start}, {"end", read.extent.end}});
 }
 
 /// Naming a dead-letter stream causes writes to it.
-Status PermitDeadLetters(const StreamsHost& host, const StreamInfo& info) {
+Status PermitDeadLetters(const Call& call, const StreamInfo& info) {
   const std::string target = streams::QueueLimitsOf(info.settings).dead_letters;
-  return target.empty() ? Ok() : host.permit(access::kWrite, "stream", target);
-}
-
-Status PermitCreation(const StreamsHost& host, const Wanted& wanted) {
-  COT_TRY(host.permit(access::kAdmin, "stream", wanted.info.name));
-  if (!wanted.keyspace.empty() && wanted.keyspace != keyspace::kStreamKeyspace)
-    COT_TRY(host.permit(access::kAdmin, "keyspace", wanted.keyspace));
-  return PermitDeadLetters(host, wanted.info);
-}
-
-runtime::Task<net::HttpResponse> Make(StreamsHost host, std::string body) {
-  auto wanted = ParseWanted(body);
-  if (!wanted) co_return Refuse(wanted.error());
-  if (const Status may = PermitCreation(host, *wanted); !may) co_return Refuse(may.error());
-  const auto made = co_await host.streams->Create(std::move(wanted->info),
-                                                  std::move(wanted->keyspace), host.deadline);
-  if (!made) co_return Refuse(made.error());
-  co_return JsonReply(fmt::format("{{{}}}\n", InfoJson(*made)));
-}
-
-runtime::Task<net::HttpResponse> Change(StreamsHost host, std::string name, std::string body) {
-  auto wanted = ParseWanted(body);
-  if (!wanted) co_return Refuse(wanted.error());
-  wanted->info.name = name;
-  if (const Status may = PermitDeadLetters(host, wanted->info); !may) co_return Refuse(may.error());
-  const Status changed = co_await host.streams->Change(std::move(wanted->info), host.deadline);
-  if (!changed) co_return Refuse(changed.error());
-  const StreamInfo* const info = host.streams->Find(name);
-  if (info == nullptr) co_return Refuse(errors::kNoStream, std::move(name));
-  co_return JsonReply(fmt::format("{{{}}}\n", InfoJson(*info)));
-}
-
-runtime::Task<net::HttpResponse> Remove(StreamsHost host, std::string name) {
-  const Status removed = co_await host.streams->Remove(name, host.deadline);
-  if (!removed) co_return Refuse(removed.error());
-  co_return JsonReply(fmt::format("{{\"removed\":{}}}\n", Quote(name)));
-}
-
-/// The groups that this node coordinates, or one of them with its positions.
-runtime::Task<net::HttpResponse> Groups(StreamsHost host, std::string name) {
-  if (name.empty()) {
-    const auto groups = co_await host.streams->Groups(host.deadline);
-    if (!groups) co_return Refuse(groups.error());
-    std::string list;
-    for (const std::string& group : *groups) {
-      // Names that begin with NUL are the transaction coordinator's rows, and no groups.
-      if (!group.starts_with('\0') && host.permit(access::kRead, "group", group))
-        list += (list.empty() ? "" : ",") + Quote(group);
-    }
-    co_return JsonReply(fmt::format("{{\"groups\":[{}]}}\n", list));
-  }
-  if (const Status may = host.permit(access::kRead, "group", name); !may)
-    co_return Refuse(may.error());
-  const auto positions = co_await host.streams->PositionsOf(name, host.deadline);
-  if (!positions) co_return Refuse(positions.error());
-  std::string list;
-  for (const auto& [partition, position] : *positions) {
-    if (!host.permit(access::kRead, "stream", partition.stream)) continue;
-    list += fmt::format(R"({}{{"stream":{},"partition":{},"offset":{},"committed_ms":{}}})",
-                        list.empty() ? "" : ",", Quote(partition.stream), partition.number,
-                        position.offset, position.committed_ms);
-  }
-  co_return JsonReply(fmt::format("{{\"group\":{},\"positions\":[{}]}}\n", Quote(name), list));
+  return target.empty() ? Ok() : call.PermitOnStreams(access::kWrite, "stream", target);
 }
 
 }  // namespace
 
-runtime::Task<net::HttpResponse> ServeStreams(StreamsHost host, net::HttpRequest request) {
-  if (host.streams == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented, "This node serves no streams.");
+AsyncResponse ListStreams(Call* call) {
+  json::Array list;
+  for (const StreamInfo& info : call->parts.streams->All()) {
+    if (call->PermitOnStreams(access::kRead, "stream", info.name)) list.Add(InfoJson(info));
   }
-  const bool reads = request.method == "GET" || request.method == "HEAD";
-  const bool groups = request.path.starts_with("/groups");
-  std::string_view rest = std::string_view(request.path).substr(groups ? 7 : 8);
-  if (!rest.empty()) rest.remove_prefix(1);
-  std::string name(rest.substr(0, rest.find('/')));
-  const std::string_view what = rest.size() > name.size() ? rest.substr(name.size() + 1) : "";
-  if (groups) {
-    if (!reads) co_return WrongMethod("GET");
-    net::HttpResponse answer = co_await Groups(host, std::move(name));
-    co_return answer;
+  co_return JsonReply({{"streams", list}});
+}
+
+AsyncResponse CreateStream(Call* call) {
+  COT_CO_ASSIGN(Wanted wanted, ParseWanted(call->request.body));
+  COT_CO_TRY(call->PermitOnStreams(access::kAdmin, "stream", wanted.info.name));
+  if (!wanted.keyspace.empty() && wanted.keyspace != keyspace::kStreamKeyspace)
+    COT_CO_TRY(call->PermitOnStreams(access::kAdmin, "keyspace", wanted.keyspace));
+  COT_CO_TRY(PermitDeadLetters(*call, wanted.info));
+  COT_CO_ASSIGN(const StreamInfo created,
+                co_await call->parts.streams->Create(std::move(wanted.info), wanted.keyspace,
+                                                     call->deadline));
+  co_return JsonReply(InfoJson(created));
+}
+
+// A partition's offsets are included if this node leads it.
+AsyncResponse GetStream(Call* call) {
+  COT_CO_ASSIGN(const StreamInfo info, StreamInPath(*call));
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  json::Array partitions;
+  for (std::uint32_t number = 0; number < info.partitions; ++number) {
+    const StreamPartition partition{info.name, number};
+    const node::StreamPlace place = call->parts.streams->PlaceOf(partition);
+    json::Array replicas;
+    for (const NodeId node : place.replicas) replicas.Add(map->NameOf(node));
+    json::Object one{{"number", number},
+                     {"leader", place.leader == NodeId() ? json::Value()
+                                                         : json::Value(map->NameOf(place.leader))},
+                     {"replicas", replicas}};
+    const auto extent = co_await call->parts.streams->ExtentOf(partition, call->deadline);
+    if (extent)
+      one.Add({{"start", extent->start}, {"stable", extent->stable}, {"end", extent->end}});
+    partitions.Add(one);
   }
-  if (name.empty()) {
-    if (reads) co_return JsonReply(AllJson(host));
-    if (request.method != "POST") co_return WrongMethod("GET, POST");
-    net::HttpResponse answer = co_await Make(host, std::move(request.body));
-    co_return answer;
+  co_return JsonReply(InfoJson(info).Add("all", partitions));
+}
+
+AsyncResponse AlterStream(Call* call) {
+  COT_CO_TRY(StreamInPath(*call));
+  COT_CO_ASSIGN(Wanted wanted, ParseWanted(call->request.body));
+  wanted.info.name = call->name();
+  COT_CO_TRY(PermitDeadLetters(*call, wanted.info));
+  COT_CO_TRY(co_await call->parts.streams->Change(std::move(wanted.info), call->deadline));
+  COT_CO_ASSIGN(const StreamInfo info, StreamInPath(*call));
+  co_return JsonReply(InfoJson(info));
+}
+
+AsyncResponse DeleteStream(Call* call) {
+  COT_CO_TRY(StreamInPath(*call));
+  COT_CO_TRY(co_await call->parts.streams->Remove(call->name(), call->deadline));
+  co_return JsonReply({{"removed", call->name()}});
+}
+
+// All records go to one partition, in one batch.
+AsyncResponse ProduceRecords(Call* call) {
+  COT_CO_ASSIGN(const StreamInfo info, StreamInPath(*call));
+  const std::uint64_t now_ms = clock::MiddleMs(call->node.world().WallNow());
+  Produced produced;
+  COT_CO_TRY(ParseRecords(call->request.body, static_cast<std::int64_t>(now_ms), produced));
+  const auto& key = produced.records.front().key;
+  const std::uint64_t spread = key ? streams::HashOfKey(*key) : now_ms;
+  const std::uint64_t number = call->QueryNumber("partition").value_or(spread % info.partitions);
+  if (number >= info.partitions) co_return Fail(errors::kNoStream, "it has fewer partitions");
+  const StreamPartition partition{info.name, static_cast<std::uint32_t>(number)};
+  COT_CO_ASSIGN(const auto appended,
+                co_await call->parts.streams->Append(
+                    partition, streams::MakeBatch(produced.records), call->deadline));
+  co_return JsonReply({{"partition", number},
+                       {"first", appended.first},
+                       {"last", appended.first + std::ssize(produced.records) - 1}});
+}
+
+AsyncResponse FetchRecords(Call* call) {
+  COT_CO_TRY(StreamInPath(*call));
+  Streams& all = *call->parts.streams;
+  const StreamPartition partition{
+      call->name(), static_cast<std::uint32_t>(call->QueryNumber("partition").value_or(0))};
+  const bool committed = call->Query("committed") == "1";
+  const auto wait = call->QueryMs("wait_ms", 0, kFetchWaitMaxMs);
+  const Instant until = std::min(call->deadline, call->Now() + wait);
+  COT_CO_ASSIGN(const auto extent, co_await all.ExtentOf(partition, call->deadline));
+  const std::string_view word = call->Query("from").value_or("start");
+  std::int64_t from = word == "end" ? extent.end : extent.start;
+  if (word != "end" && word != "start") {
+    const auto number = Number(word);
+    if (!number) co_return Fail(ErrorCode::kInvalidArgument, "'from': start, end or an offset");
+    from = static_cast<std::int64_t>(*number);
   }
-  const access::Access needed = reads               ? access::kRead
-                                : what == "records" ? access::kWrite
-                                                    : access::kAdmin;
-  if (const Status may = host.permit(needed, "stream", name); !may) co_return Refuse(may.error());
-  const StreamInfo* const found = host.streams->Find(name);
-  if (found == nullptr) co_return Refuse(errors::kNoStream, std::move(name));
-  StreamInfo info = *found;
-  const bool posts = request.method == "POST";
-  if (what == "trim" && !posts) co_return WrongMethod("POST");
-  if (!what.empty() && what != "records" && what != "trim") {
-    co_return net::HttpResponse{.status = 404, .body = "/streams/NAME/records, /trim\n"};
+  COT_CO_ASSIGN(auto read,
+                co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline));
+  if (read.batches.empty() && wait.count() > 0) {
+    std::vector<std::pair<StreamPartition, std::int64_t>> waits = {{partition, from}};
+    co_await all.AwaitMore(std::move(waits), until);
+    COT_CO_ASSIGN(read, co_await all.Fetch(partition, from, kReadBytes, committed, call->deadline));
   }
-  if (!what.empty() && !reads && !posts) co_return WrongMethod("GET, POST");
-  auto task = what == "trim" ? Trim(host, std::move(info), std::move(request.query))
-              : what == "records" && reads
-                  ? Consume(host, std::move(info), std::move(request.query))
-              : what == "records" ? Produce(host, std::move(info), std::move(request))
-              : reads             ? Describe(host, std::move(info))
-              : posts             ? Change(host, std::move(name), std::move(request.body))
-                                  : Remove(host, std::move(name));
-  net::HttpResponse answer = co_await std::move(task);
-  co_return answer;
+  co_return RecordsReply(read, from, call->QueryNumber("count").value_or(kRecordsMax));
+}
+
+AsyncResponse TrimStream(Call* call) {
+  COT_CO_TRY(StreamInPath(*call));
+  const auto number = call->QueryNumber("partition");
+  const auto offset = call->QueryNumber("before");
+  if (!number || (!offset && call->Query("before") != "end")) {
+    co_return Fail(ErrorCode::kInvalidArgument,
+                   "'partition' is its number; 'before' an offset, or 'end'.");
+  }
+  const StreamPartition partition{call->name(), static_cast<std::uint32_t>(*number)};
+  const std::int64_t before = offset ? static_cast<std::int64_t>(*offset) : -1;
+  COT_CO_ASSIGN(const auto start,
+                co_await call->parts.streams->Trim(partition, before, call->deadline));
+  co_return JsonReply({{"partition", *number}, {"start", start}});
+}
+
+AsyncResponse ListGroups(Call* call) {
+  COT_CO_ASSIGN(const auto groups, co_await call->parts.streams->Groups(call->deadline));
+  json::Array list;
+  for (const std::string& group : groups) {
+    // Names that begin with NUL are the transaction coordinator's rows, and no groups.
+    if (!group.starts_with('\0') && call->PermitOnStreams(access::kRead, "group", group))
+      list.Add(group);
+  }
+  co_return JsonReply({{"groups", list}});
+}
+
+AsyncResponse GetGroup(Call* call) {
+  COT_CO_ASSIGN(const auto positions,
+                co_await call->parts.streams->PositionsOf(call->name(), call->deadline));
+  json::Array list;
+  for (const auto& [partition, position] : positions) {
+    if (!call->PermitOnStreams(access::kRead, "stream", partition.stream)) continue;
+    list.Add({{"stream", partition.stream},
+              {"partition", partition.number},
+              {"offset", position.offset},
+              {"committed_ms", position.committed_ms}});
+  }
+  co_return JsonReply({{"group", call->name()}, {"positions", list}});
 }
 
 }  // namespace coterie::door::admin

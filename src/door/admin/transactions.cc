@@ -1,5 +1,4 @@
-#include "door/admin/transactions.h"
-
+// Transactions with participants outside of the cluster (docs/use/transactions.md).
 #include <fmt/format.h>
 #include <simdjson.h>
 
@@ -7,22 +6,22 @@
 #include <utility>
 
 #include "base/masked_json.h"
-#include "door/admin/admin_door.h"
+#include "door/admin/call.h"
 #include "door/admin/canonical_names.h"
-#include "door/admin/query.h"
-#include "door/admin/range_operations.h"
-#include "door/admin/reply.h"
 #include "node/commit/commits.h"
+#include "node/commit/operations.h"
 
 namespace coterie::door::admin {
 namespace {
 
 using commit::Record;
+using node::RangeOperation;
 using simdjson::dom::element;
 
-std::unexpected<Error> Bad(std::string message) {
-  return Fail(ErrorCode::kInvalidArgument, std::move(message));
-}
+struct WantedTransaction {
+  Record record;  ///< without an id
+  Duration vote_within = std::chrono::seconds(5);
+};
 
 Status SetParticipants(const element& value, const MaskedJson& json, Record& record) {
   simdjson::dom::array list;
@@ -50,8 +49,8 @@ Status SetParticipants(const element& value, const MaskedJson& json, Record& rec
 /// Read once to know that they can be done.
 Status SetOperations(const element& value, const MaskedJson& json, Record& record) {
   std::string operations =
-      fmt::format(R"({{"operations":{}}})", json.Restore(simdjson::minify(value)));
-  COT_ASSIGN(const auto parsed, ParseOperations(operations));
+      json::Object{{"operations", json::Value::Raw(json.Restore(simdjson::minify(value)))}}.text();
+  COT_ASSIGN(const auto parsed, node::ParseOperations(operations));
   for (const RangeOperation& one : parsed) {
     if (one.kind == RangeOperation::Kind::kGet || one.kind == RangeOperation::Kind::kScan) {
       return Bad("A transaction's operations must be put, delete, add or expect.");
@@ -86,19 +85,6 @@ Status SetMember(std::string_view name, const element& value, const MaskedJson& 
   return Bad(fmt::format("Unknown field '{:.64}' in the transaction.", name));
 }
 
-std::string ParticipantJson(const Record& record, const commit::Participant& participant) {
-  const auto standing = static_cast<atomic_commit::Standing>(participant.standing());
-  std::string json = fmt::format(R"({{"url":{},"state":"{}")", Quote(participant.url()),
-                                 atomic_commit::ToText(standing));
-  if (!participant.trouble().empty()) {
-    json += fmt::format(R"(,"trouble":{})", Quote(participant.trouble()));
-  }
-  if (node::Contradicts(record, participant)) json += R"(,"contradicts":true)";
-  return json + "}";
-}
-
-}  // namespace
-
 Result<WantedTransaction> ParseTransaction(std::string_view body) {
   const MaskedJson json(WithCanonicalNames(body, {{"/protocol"}, {"/operations/op"}}));
   simdjson::dom::parser parser;
@@ -112,67 +98,61 @@ Result<WantedTransaction> ParseTransaction(std::string_view body) {
   return wanted;
 }
 
-std::string TransactionJson(const Record& record, std::string_view coordinator) {
+json::Object TransactionJson(const Call& call, const Record& record) {
   const auto decision = node::DecisionOf(record);
-  std::string json = fmt::format(
-      R"({{"id":{},"protocol":"{}","outcome":"{}","ended":{},"begun_ms":{},"coordinator":{})",
-      Quote(record.id()), ToText(static_cast<txn::CommitProtocol>(record.protocol())),
-      decision ? atomic_commit::ToText(*decision) : "undecided", record.ended_ms() != 0,
-      record.begun_ms(), Quote(coordinator));
-  if (!record.reason().empty()) json += fmt::format(R"(,"reason":{})", Quote(record.reason()));
-  json += R"(,"participants":[)";
+  json::Object out{
+      {"id", record.id()},
+      {"protocol", ToText(static_cast<txn::CommitProtocol>(record.protocol()))},
+      {"outcome", decision ? atomic_commit::ToText(*decision) : "undecided"},
+      {"ended", record.ended_ms() != 0},
+      {"begun_ms", record.begun_ms()},
+      {"coordinator", call.parts.control->map()->NameOf(NodeId(record.coordinator()))}};
+  if (!record.reason().empty()) out.Add("reason", record.reason());
+  json::Array participants;
   for (const commit::Participant& participant : record.participants()) {
-    json += (json.back() == '[' ? "" : ",") + ParticipantJson(record, participant);
+    const auto standing = static_cast<atomic_commit::Standing>(participant.standing());
+    json::Object one{{"url", participant.url()}, {"state", atomic_commit::ToText(standing)}};
+    if (!participant.trouble().empty()) one.Add("trouble", participant.trouble());
+    if (node::Contradicts(record, participant)) one.Add("contradicts", true);
+    participants.Add(one);
   }
-  return json + "]}";
+  return out.Add("participants", participants);
 }
 
-runtime::Task<Status> RunOperationsOf(node::RangeTransaction& transaction,
-                                      const std::string& operations) {
-  COT_CO_ASSIGN(const auto parsed, ParseOperations(operations));
-  RangeResults results;
-  Status done = co_await RunOperations(&transaction, &parsed, &results);
-  co_return done;
+}  // namespace
+
+AsyncResponse ListTransactions(Call* call) {
+  const bool ended = call->Query("ended") == "1";
+  std::string after(call->Query("after").value_or(""));
+  COT_CO_ASSIGN(const auto records, co_await call->parts.commits->List(
+                                        call->name(), ended, std::move(after), call->deadline));
+  json::Array list;
+  for (const Record& record : records) list.Add(TransactionJson(*call, record));
+  co_return JsonReply(
+      {{"transactions", list}, {"more", records.size() == node::CommitLimits::kListedMax}});
 }
 
-runtime::Task<net::HttpResponse> AdminDoor::Transactions(std::string keyspace, std::string id,
-                                                         net::HttpRequest request) {
-  if (parts_.commits == nullptr) {
-    co_return Refuse(ErrorCode::kUnimplemented, "This node coordinates no such transactions.");
-  }
-  node::Commits& commits = *parts_.commits;
-  const auto one = [this](const Record& record) {
-    return TransactionJson(record, parts_.control->map()->NameOf(NodeId(record.coordinator())));
-  };
-  const bool reads = request.method == "GET" || request.method == "HEAD";
-  if (reads && id.empty()) {
-    const bool ended = Parameter(request.query, "ended") == "1";
-    std::string after(Parameter(request.query, "after").value_or(""));
-    const auto listed =
-        co_await commits.List(std::move(keyspace), ended, std::move(after), Deadline());
-    if (!listed) co_return Refuse(listed.error());
-    std::string list;
-    for (const Record& record : *listed) list += (list.empty() ? "" : ",") + one(record);
-    const bool more = listed->size() == node::CommitLimits::kListedMax;
-    co_return JsonReply(fmt::format("{{\"transactions\":[{}],\"more\":{}}}\n", list, more));
-  }
-  Result<Record> record = Fail(ErrorCode::kInvalidArgument);
-  if (reads) {
-    record = co_await commits.Find(std::move(keyspace), std::move(id), Deadline());
-  } else if (request.method == "DELETE" && !id.empty()) {
-    record = co_await commits.GiveUp(std::move(keyspace), std::move(id), Deadline());
-  } else if (request.method == "POST") {
-    Result<WantedTransaction> wanted = ParseTransaction(request.body);
-    if (!wanted) co_return Refuse(wanted.error());
-    if (id.empty()) id = fmt::format("{:016x}", node_.world().random().Next());
-    wanted->record.set_id(std::move(id));
-    record = co_await commits.Begin(std::move(keyspace), std::move(wanted->record),
-                                    wanted->vote_within, Deadline());
-  } else {
-    co_return WrongMethod("GET, POST, DELETE");
-  }
-  if (!record) co_return Refuse(record.error());
-  co_return JsonReply(one(*record) + "\n");
+AsyncResponse GetTransaction(Call* call) {
+  COT_CO_ASSIGN(const Record record, co_await call->parts.commits->Find(
+                                         call->name(), call->arguments[1], call->deadline));
+  co_return JsonReply(TransactionJson(*call, record));
+}
+
+AsyncResponse AbandonTransaction(Call* call) {
+  COT_CO_ASSIGN(const Record record, co_await call->parts.commits->GiveUp(
+                                         call->name(), call->arguments[1], call->deadline));
+  co_return JsonReply(TransactionJson(*call, record));
+}
+
+AsyncResponse BeginTransaction(Call* call) {
+  COT_CO_ASSIGN(WantedTransaction wanted, ParseTransaction(call->request.body));
+  const bool named = call->arguments.size() > 1;
+  wanted.record.set_id(named ? call->arguments[1]
+                             : fmt::format("{:016x}", call->node.world().random().Next()));
+  COT_CO_ASSIGN(const Record record,
+                co_await call->parts.commits->Begin(call->name(), std::move(wanted.record),
+                                                    wanted.vote_within, call->deadline));
+  co_return JsonReply(TransactionJson(*call, record));
 }
 
 }  // namespace coterie::door::admin

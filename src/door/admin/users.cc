@@ -5,10 +5,10 @@
 #include <charconv>
 #include <utility>
 
-#include "door/admin/admin_door.h"
+#include "access/restore.h"
+#include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "door/admin/reply.h"
-#include "door/admin/users_copy.h"
+#include "node/control/users_codec.h"
 #include "security/base64.h"
 
 namespace coterie::door::admin {
@@ -27,10 +27,6 @@ constexpr std::size_t kSecretBytes = 32;
 std::string Get(const Texts& texts, std::string_view name, std::string_view otherwise = "") {
   const auto found = texts.find(name);
   return found == texts.end() ? std::string(otherwise) : found->second;
-}
-
-std::unexpected<Error> Bad(std::string message) {
-  return Fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 
 Result<std::int64_t> NumberOf(const Texts& texts, std::string_view name, std::int64_t otherwise,
@@ -113,134 +109,142 @@ Result<Edit> EditOf(const Texts& texts) {
       "grant_role, revoke_role, enable, disable, copy or restore.");
 }
 
-std::string GrantsJson(const std::vector<access::Grant>& grants) {
-  std::string json;
+json::Array GrantsJson(const std::vector<access::Grant>& grants) {
+  json::Array list;
   for (const access::Grant& grant : grants) {
-    json += fmt::format(R"({}{{"access":"{}","keyspace":{},"keys":{},"begin":"{}","end":"{}"}})",
-                        json.empty() ? "" : ",", access::AccessText(grant.access),
-                        Quote(grant.keyspace), Quote(access::ToText(grant.keys)),
-                        security::ToBase64(grant.keys.begin), security::ToBase64(grant.keys.end));
+    list.Add({{"access", access::AccessText(grant.access)},
+              {"keyspace", grant.keyspace},
+              {"keys", access::ToText(grant.keys)},
+              {"begin", security::ToBase64(grant.keys.begin)},
+              {"end", security::ToBase64(grant.keys.end)}});
   }
-  return "[" + json + "]";
+  return list;
 }
 
-std::string UsersJson(const Users& users) {
-  std::string people, roles;
-  for (const auto& [name, user] : users.users) {
-    std::string has;
-    for (const std::string& role : user.roles) has += (has.empty() ? "" : ",") + Quote(role);
-    people += fmt::format(
-        R"({}{{"name":{},"roles":[{}],"grants":{},"password":{},"disabled":{},"redis_rules":{}}})",
-        people.empty() ? "" : ",", Quote(name), has, GrantsJson(user.grants),
-        !user.password.keys.empty() || user.any_password, user.disabled, Quote(user.redis_rules));
+runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
+  COT_CO_ASSIGN(const access::Refusal refusal,
+                co_await call->parts.access->Change(std::move(edit), call->deadline));
+  if (refusal == access::Refusal::kNone) co_return Ok();
+  co_return Bad(std::string(access::TextOf(refusal)));
+}
+
+/// All users and roles, for a backup.
+net::HttpResponse CopyUsers(const Users& users, bool passwords) {
+  control::Users copy;
+  node::ToProto(access::CopyFor(users, passwords), &copy);
+  return JsonReply({{"users", users.users.size()},
+                    {"roles", users.roles.size()},
+                    {"passwords", passwords},
+                    {"copy", security::ToBase64(copy.SerializeAsString())}});
+}
+
+/// `copy` is from CopyUsers.
+AsyncResponse RestoreUsers(Call* call, std::string copy) {
+  const auto bytes = security::FromBase64(copy);
+  control::Users message;
+  if (!bytes || !message.ParseFromString(*bytes)) {
+    co_return Bad("'copy' is what a backup has of users.");
   }
-  for (const auto& [name, role] : users.roles) {
-    roles += fmt::format(R"({}{{"name":{},"grants":{}}})", roles.empty() ? "" : ",", Quote(name),
-                         GrantsJson(role.grants));
-  }
-  return fmt::format(
-      R"({{"version":{},"enabled":{},"kept_s":{},"metrics":"{}","users":[{}],"roles":[{}]}})"
-      "\n",
-      users.revision, users.enabled, users.kept_s, users.closed_metrics ? "users" : "everybody",
-      people, roles);
+  const Users from = node::FromProto(message);
+  const std::string secret = security::RandomBytes(kSecretBytes);
+  access::Restored done;
+  const auto restore = [&](Users& users) {
+    done = access::Restore(users, from, secret);
+    return access::Refusal::kNone;
+  };
+  COT_CO_TRY(co_await ApplyEdit(call, restore));
+  co_return JsonReply({{"users", json::ArrayOf(done.users)},
+                       {"roles", json::ArrayOf(done.roles)},
+                       {"kept", json::ArrayOf(done.kept)},
+                       {"withheld", json::ArrayOf(done.withheld)},
+                       {"enabled", done.enabled}});
 }
 
 }  // namespace
 
-runtime::Task<net::HttpResponse> AdminDoor::Users(net::HttpRequest request) {
-  if (request.method == "GET" || request.method == "HEAD") {
-    co_return JsonReply(UsersJson(parts_.access->users()));
+AsyncResponse ListUsers(Call* call) {
+  const Users& all = call->parts.access->users();
+  json::Array users, roles;
+  for (const auto& [name, user] : all.users) {
+    users.Add({{"name", name},
+               {"roles", json::ArrayOf(user.roles)},
+               {"grants", GrantsJson(user.grants)},
+               {"password", !user.password.keys.empty() || user.any_password},
+               {"disabled", user.disabled},
+               {"redis_rules", user.redis_rules}});
   }
-  if (request.method != "POST") co_return WrongMethod("GET, POST");
-  net::HttpResponse changed = co_await ChangeUsers(std::move(request.body));
-  co_return changed;
+  for (const auto& [name, role] : all.roles) {
+    roles.Add({{"name", name}, {"grants", GrantsJson(role.grants)}});
+  }
+  co_return JsonReply({{"version", all.revision},
+                       {"enabled", all.enabled},
+                       {"kept_s", all.kept_s},
+                       {"metrics", all.closed_metrics ? "users" : "everybody"},
+                       {"users", users},
+                       {"roles", roles}});
 }
 
-runtime::Task<net::HttpResponse> AdminDoor::ChangeUsers(std::string body) {
-  const auto texts = ParseTexts(body);
-  if (!texts) co_return Refuse(texts.error());
-  const std::string what = Get(*texts, "do");
+AsyncResponse ChangeUsers(Call* call) {
+  COT_CO_ASSIGN(const Texts texts, ParseTexts(call->request.body));
+  const std::string what = Get(texts, "do");
   if (what == "copy") {
-    co_return CopyUsers(parts_.access->users(), Get(*texts, "passwords") == "yes");
+    co_return CopyUsers(call->parts.access->users(), Get(texts, "passwords") == "yes");
   }
-  if (what == "restore") {
-    auto restored = RestoreUsers(parts_.access, Get(*texts, "copy"), Deadline());
-    net::HttpResponse response = co_await std::move(restored);
-    co_return response;
-  }
-  auto edit = EditOf(*texts);
-  if (!edit) co_return Refuse(edit.error());
-  const auto refusal = co_await parts_.access->Change(std::move(*edit), Deadline());
-  if (!refusal) co_return Refuse(refusal.error());
-  if (*refusal != access::Refusal::kNone) {
-    co_return Refuse(ErrorCode::kInvalidArgument, std::string(access::TextOf(*refusal)));
-  }
-  co_return JsonReply(fmt::format("{{\"version\":{}}}\n", parts_.access->users().revision));
+  if (what == "restore") co_return co_await RestoreUsers(call, Get(texts, "copy"));
+  COT_CO_ASSIGN(Edit edit, EditOf(texts));
+  COT_CO_TRY(co_await ApplyEdit(call, std::move(edit)));
+  co_return JsonReply({{"version", call->parts.access->users().revision}});
 }
 
 // Two requests: each has the client's next SCRAM message as its body [RFC 5802 §5]. The password
 // does not travel, and a token comes back.
-runtime::Task<net::HttpResponse> AdminDoor::LogIn(net::HttpRequest request) {
-  node::AccessControl& access = *parts_.access;
-  if (request.method != "POST") co_return WrongMethod("POST");
-  if (!access.on()) co_return Refuse(ErrorCode::kUnimplemented, "Users are not asked for.");
-  const Instant now = node_.world().Now();
-  std::erase_if(exchanges_, [&](const auto& one) { return one.second.until <= now; });
-  if (!request.body.starts_with("c=")) {
-    auto server = security::ScramServer::Begin(request.body);
-    if (!server) co_return Refuse(ErrorCode::kInvalidArgument, server.error().message);
+AsyncResponse LogIn(Call* call) {
+  node::AccessControl& access = *call->parts.access;
+  if (!access.on()) co_return Fail(ErrorCode::kUnimplemented, "Users are not asked for.");
+  const std::string& message = call->request.body;
+  auto& logins = call->state.logins;
+  const Instant now = call->Now();
+  std::erase_if(logins, [&](const auto& one) { return one.second.until <= now; });
+  if (!message.starts_with("c=")) {
+    auto server = security::ScramServer::Begin(message);
+    if (!server) co_return Bad(server.error().message);
     const std::string challenge = server->Challenge(access.PasswordOf(server->user()));
-    if (exchanges_.size() >= kExchangesMax) {  // who takes the longest gives way
-      exchanges_.erase(std::ranges::min_element(exchanges_, {},
-                                                [](const auto& one) { return one.second.until; }));
+    if (logins.size() >= kExchangesMax) {  // the oldest gives way
+      logins.erase(
+          std::ranges::min_element(logins, {}, [](const auto& one) { return one.second.until; }));
     }
-    exchanges_.emplace(server->nonce(), Exchange{*server, now + kExchangePatience});
-    co_return JsonReply(fmt::format("{{\"challenge\":{}}}\n", Quote(challenge)));
+    logins.emplace(server->nonce(), AdminState::PendingLogin{*server, now + kExchangePatience});
+    co_return JsonReply({{"challenge", challenge}});
   }
-  const auto found = exchanges_.find(security::ScramServer::NonceOf(request.body));
-  if (found == exchanges_.end()) {
-    co_return Refuse(ErrorCode::kInvalidArgument, "No such log-in is under way.");
-  }
+  const auto found = logins.find(security::ScramServer::NonceOf(message));
+  if (found == logins.end()) co_return Bad("No such log-in is under way.");
   const security::ScramServer server = std::move(found->second.server);
-  exchanges_.erase(found);
-  const auto proof = server.Finish(request.body);
-  const auto identity =
-      access.LoggedIn(server.user(), proof.has_value(), {"admin", request.client});
-  if (!identity) co_return Refuse(identity.error());
-  co_return JsonReply(fmt::format("{{\"proof\":{},\"token\":{}}}\n", Quote(proof.value_or("")),
-                                  Quote(access.MakeToken(*identity))));
+  logins.erase(found);
+  const auto proof = server.Finish(message);
+  COT_CO_ASSIGN(const node::Identity identity,
+                access.LoggedIn(server.user(), proof.has_value(), {"admin", call->request.client}));
+  co_return JsonReply({{"proof", proof.value_or("")}, {"token", access.MakeToken(identity)}});
 }
 
-/// For a program of the user's own, with an end.
-runtime::Task<net::HttpResponse> AdminDoor::MakeToken(net::HttpRequest request) {
-  if (request.method != "POST") co_return WrongMethod("POST");
-  if (!parts_.access->on()) co_return Refuse(ErrorCode::kUnimplemented, "Users are not asked for.");
-  const auto texts = ParseTexts(request.body);
-  if (!texts) co_return Refuse(texts.error());
-  const auto valid_for = NumberOf(*texts, "valid_for_s", 86'400, 1, kTokenMax);
-  if (!valid_for) co_return Refuse(valid_for.error());
-  const auto identity = co_await Identify(&request);
-  if (!identity) co_return Refuse(identity.error());
-  if (identity->passing) {
-    co_return Refuse(ErrorCode::kPermissionDenied, "A token makes no other: log in.");
+AsyncResponse CreateToken(Call* call) {
+  if (!call->user) co_return Fail(ErrorCode::kUnimplemented, "Users are not asked for.");
+  COT_CO_ASSIGN(const Texts texts, ParseTexts(call->request.body));
+  COT_CO_ASSIGN(const std::int64_t valid_for, NumberOf(texts, "valid_for_s", 86'400, 1, kTokenMax));
+  if (call->user->passing) {
+    co_return Fail(ErrorCode::kPermissionDenied, "A token makes no other: log in.");
   }
-  const std::string token =
-      parts_.access->MakeToken(*identity, Duration(std::chrono::seconds(*valid_for)));
-  co_return JsonReply(fmt::format("{{\"token\":{}}}\n", Quote(token)));
+  const Duration life = std::chrono::seconds(valid_for);
+  co_return JsonReply({{"token", call->parts.access->MakeToken(*call->user, life)}});
 }
 
-runtime::Task<net::HttpResponse> AdminDoor::Audit(std::string query) {
-  constexpr std::string_view kLines = "lines=";
-  std::size_t lines = 100;
-  if (query.starts_with(kLines)) {
-    std::from_chars(query.data() + kLines.size(), query.data() + query.size(), lines);
-  }
-  auto newest = co_await parts_.access->audit().Newest(std::min(lines, kLinesMax));
-  if (!newest) co_return Refuse(newest.error());
-  if (newest->ends_with('\n')) newest->pop_back();
-  std::ranges::replace(*newest, '\n', ',');
+AsyncResponse GetAudit(Call* call) {
+  const std::size_t lines = std::min(call->QueryNumber("lines").value_or(100), kLinesMax);
+  COT_CO_ASSIGN(std::string newest, co_await call->parts.access->audit().Newest(lines));
+  // Each line of the log is a JSON object.
+  if (newest.ends_with('\n')) newest.pop_back();
+  std::ranges::replace(newest, '\n', ',');
   co_return JsonReply(
-      fmt::format("{{\"node\":{},\"entries\":[{}]}}\n", Quote(node_.config().name), *newest));
+      {{"node", call->node.config().name}, {"entries", json::Value::Raw("[" + newest + "]")}});
 }
 
 }  // namespace coterie::door::admin

@@ -1,6 +1,4 @@
 // Views as JSON.
-#include "door/admin/views.h"
-
 #include <fmt/format.h>
 #include <simdjson.h>
 
@@ -12,10 +10,11 @@
 
 #include "access/revoke.h"
 #include "base/feed_errors.h"
-#include "door/admin/query.h"
-#include "door/admin/reply.h"
+#include "door/admin/call.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
+#include "node/kind/kv_keyspace.h"
+#include "node/views/building.h"
 #include "node/views/live_views.h"
 #include "node/views/rows.h"
 #include "session/token.h"
@@ -29,9 +28,9 @@ using runtime::Task;
 namespace {
 
 constexpr std::uint64_t kWaitUsualMs = 500;
-constexpr std::uint64_t kWaitMaxMs = 30'000;
+constexpr std::uint64_t kViewWaitMaxMs = 30'000;
 
-struct Wanted {
+struct WantedView {
   std::string name;
   std::vector<std::string> from;
   std::string select;
@@ -50,11 +49,11 @@ Result<view::Definition::Mode> ModeOf(std::string_view word) {
       "table is made in their database: CREATE MATERIALIZED VIEW name WITH (inline) AS ...");
 }
 
-Result<Wanted> Parse(std::string_view json) {
+Result<WantedView> Parse(std::string_view json) {
   const auto bad = [](std::string_view what) {
     return Fail(ErrorCode::kInvalidArgument, std::string(what));
   };
-  Wanted out;
+  WantedView out;
   simdjson::dom::parser parser;
   simdjson::dom::object members;
   if (json.empty()) return out;
@@ -90,222 +89,204 @@ Result<node::ViewNeed> NeedIn(std::string_view after, std::uint64_t cluster) {
   return node::ViewNeed{.seen = std::move(seen)};
 }
 
-/// `keyspace` "": it is live, and has none.
-std::string JsonOf(const view::Definition& definition, const std::string& keyspace,
-                   std::string_view sources, const std::string& stopped = "") {
+node::ViewHost ViewsOf(const Call& call) {
+  return {&call.node.world(), call.parts.directory, call.parts.feeds, call.parts.events};
+}
+
+node::ViewControl ControlOf(const Call& call) {
+  return {ViewsOf(call), call.parts.control, &call.node.operators()};
+}
+
+/// A live view has no keyspace, so `keyspace` is empty.
+json::Object DefinitionJson(const view::Definition& definition, const std::string& keyspace,
+                            const json::Array& sources, const std::string& stopped = "") {
   const bool built = keyspace.empty() || keyspace == definition.name();
   const auto mode = static_cast<std::size_t>(definition.mode());
-  return fmt::format(
-      R"({{"name":{},"keyspace":{},"mode":"{}","state":"{}","select":{},"from":[{}],)"
-      R"("stopped":{}}})",
-      Quote(definition.name()), keyspace.empty() ? "null" : Quote(keyspace),
-      mode < std::size(kModes) ? kModes[mode] : "unknown", built ? "built" : "building",
-      Quote(definition.select()), sources, stopped.empty() ? "null" : Quote(stopped));
+  return {{"name", definition.name()},
+          {"keyspace", json::OrNull(keyspace)},
+          {"mode", mode < std::size(kModes) ? kModes[mode] : "unknown"},
+          {"state", built ? "built" : "building"},
+          {"select", definition.select()},
+          {"from", sources},
+          {"stopped", json::OrNull(stopped)}};
 }
 
-std::string LiveJson(const view::Definition& definition) {
-  std::string sources;
-  for (const std::string& one : definition.from()) {
-    sources +=
-        fmt::format(R"({}{{"keyspace":{},"behind":0}})", sources.empty() ? "" : ",", Quote(one));
-  }
-  return JsonOf(definition, "", sources);
+json::Object LiveJson(const view::Definition& definition) {
+  json::Array sources;
+  for (const std::string& one : definition.from()) sources.Add({{"keyspace", one}, {"behind", 0}});
+  return DefinitionJson(definition, "", sources);
 }
 
-Task<std::string> ViewJson(node::ViewHost host, const node::ViewState* view, std::string keyspace) {
+Task<json::Object> ViewJson(node::ViewHost host, const node::ViewState* view,
+                            std::string keyspace) {
   const view::Definition& definition = view->definition;
-  std::string sources;
+  json::Array sources;
   for (std::size_t i = 0; i < view->progress.size(); ++i) {
     const view::Progress& one = view->progress[i];
-    const auto lack = co_await node::LackOf(host, view, i);
-    const std::string behind =
-        lack ? fmt::format(R"({},"unit":"{}")", lack->count, lack->unit) : "null";
-    sources += fmt::format(
-        R"({}{{"keyspace":{},"at":{},"behind":{},"changes":{},"failed":{},"failure":{}}})",
-        sources.empty() ? "" : ",", Quote(definition.from(static_cast<int>(i))), one.at(), behind,
-        one.changes(), one.failed(), one.failure().empty() ? "null" : Quote(one.failure()));
+    const auto lag = co_await node::LackOf(host, view, i);
+    json::Object source{{"keyspace", definition.from(static_cast<int>(i))},
+                        {"at", one.at()},
+                        {"behind", lag ? json::Value(lag->count) : json::Value()}};
+    if (lag) source.Add("unit", lag->unit);
+    sources.Add(source.Add({{"changes", one.changes()},
+                            {"failed", one.failed()},
+                            {"failure", json::OrNull(one.failure())}}));
   }
   const Result<std::string> stopped = co_await sql::WhyViewStopped(host, definition);
-  co_return JsonOf(definition, keyspace, sources, stopped.value_or(""));
+  co_return DefinitionJson(definition, keyspace, sources, stopped.value_or(""));
 }
 
-/// The view of that name and what is being built in its place, whichever there are.
-Task<Result<std::string>> AllOf(ViewsHost host, std::vector<std::string> keyspaces) {
-  const node::ViewHost& views = host.control.views;
-  std::string list;
+/// Skips the keyspaces that hold no view.
+Task<Result<json::Array>> StoredViewsJson(Call* call, std::vector<std::string> keyspaces) {
+  json::Array list;
   for (std::string& keyspace : keyspaces) {
-    const auto view = co_await node::FindView(views, keyspace, host.deadline);
+    const auto view = co_await node::FindView(ViewsOf(*call), keyspace, call->deadline);
     if (!view && view.error().code == errors::kNoView) continue;
     if (!view) co_return std::unexpected(view.error());
-    const std::string json = co_await ViewJson(views, &*view, std::move(keyspace));
-    list += (list.empty() ? "" : ",") + json;
+    const json::Object one = co_await ViewJson(ViewsOf(*call), &*view, std::move(keyspace));
+    list.Add(one);
   }
   co_return list;
 }
 
 /// nullopt: no live view has that name.
-Task<Result<std::optional<view::Definition>>> FindLive(ViewsHost host, std::string name) {
+Task<Result<std::optional<view::Definition>>> FindLive(Call* call, std::string name) {
   if (name.empty() ||
-      std::ranges::count(node::ViewKeyspaces(*host.control.operators->policy()), name) > 0) {
+      std::ranges::count(node::ViewKeyspaces(*call->node.operators().policy()), name) > 0) {
     co_return std::nullopt;
   }
-  COT_CO_ASSIGN(auto found, co_await node::FindLiveViews(host.control.views, name, host.deadline));
+  COT_CO_ASSIGN(auto found, co_await node::FindLiveViews(ViewsOf(*call), name, call->deadline));
   co_return found.empty() ? std::nullopt : std::optional(std::move(found.front()));
 }
 
-Task<Result<std::string>> List(ViewsHost host) {
-  COT_CO_ASSIGN(std::string all,
-                co_await AllOf(host, node::ViewKeyspaces(*host.control.operators->policy())));
-  COT_CO_ASSIGN(const auto live,
-                co_await node::FindLiveViews(host.control.views, "", host.deadline));
-  for (const view::Definition& one : live) all += (all.empty() ? "" : ",") + LiveJson(one);
-  co_return fmt::format(R"({{"views":[{}]}})", all);
-}
-
-Task<Result<std::string>> Begin(ViewsHost host, Wanted wanted) {
-  const std::string name = Quote(wanted.name);
-  COT_CO_ASSIGN(
-      view::Definition defined,
-      co_await sql::DefineView(host.control.views, std::move(wanted.name), std::move(wanted.from),
-                               std::move(wanted.select), wanted.mode));
+AsyncResponse BuildView(Call* call, WantedView wanted) {
+  COT_CO_ASSIGN(view::Definition defined,
+                co_await sql::DefineView(ViewsOf(*call), wanted.name, std::move(wanted.from),
+                                         std::move(wanted.select), wanted.mode));
   const auto begin = wanted.mode == view::Definition::LIVE ? node::PutLiveView : node::BeginView;
-  COT_CO_TRY(co_await begin(host.control, std::move(defined), host.deadline));
-  co_return fmt::format(R"({{"building":{}}})", name);
-}
-
-Task<Result<std::string>> Create(ViewsHost host, std::string body) {
-  COT_CO_ASSIGN(Wanted wanted, Parse(body));
-  COT_CO_ASSIGN(const auto live, co_await FindLive(host, wanted.name));
-  if (live || host.control.views.directory->map()->Find(wanted.name) != nullptr) {
-    co_return Fail(ErrorCode::kKeyspaceExists, std::move(wanted.name));
-  }
-  auto begun = co_await Begin(host, std::move(wanted));
-  co_return begun;
-}
-
-Task<Result<std::string>> Rebuild(ViewsHost host, std::string name, std::string body) {
-  COT_CO_ASSIGN(Wanted wanted, Parse(body));
-  COT_CO_ASSIGN(std::optional<view::Definition> before, co_await FindLive(host, name));
-  if (!before) {
-    COT_CO_ASSIGN(before, co_await node::PrepareRebuild(host.control, name, host.deadline));
-  }
-  if (wanted.select.empty()) wanted.select = before->select();
-  if (wanted.from.empty()) wanted.from = {before->from().begin(), before->from().end()};
-  wanted.name = std::move(name);
-  wanted.mode = before->mode();
-  auto begun = co_await Begin(host, std::move(wanted));
-  co_return begun;
+  COT_CO_TRY(co_await begin(ControlOf(*call), std::move(defined), call->deadline));
+  co_return JsonReply({{"building", wanted.name}});
 }
 
 /// A live view has no keyspace whose drop would revoke the grants on its name.
-Task<Status> RevokeGrantsOnLive(ViewsHost host, std::string name) {
-  const placement::ClusterMapPtr map = host.control.views.directory->map();
-  const bool revokes = map->active_version >= node::kDropRevokesSince && map->Find(name) == nullptr;
-  if (!revokes || host.access == nullptr) co_return Ok();
-  const auto revoke = [&name](access::Users& users) {
-    access::RemoveGrantsOn(users, name);
+Task<Status> RevokeGrantsOnLive(Call* call) {
+  const placement::ClusterMapPtr map = call->parts.directory->map();
+  const bool revokes =
+      map->active_version >= node::kDropRevokesSince && map->Find(call->name()) == nullptr;
+  if (!revokes || call->parts.access == nullptr) co_return Ok();
+  const auto revoke = [call](access::Users& users) {
+    access::RemoveGrantsOn(users, call->name());
     return access::Refusal::kNone;
   };
-  COT_CO_TRY(co_await host.access->Change(revoke, host.deadline));
+  COT_CO_TRY(co_await call->parts.access->Change(revoke, call->deadline));
   co_return Ok();
 }
 
-Task<Result<std::string>> Drop(ViewsHost host, std::string name) {
-  COT_CO_ASSIGN(const auto live, co_await FindLive(host, name));
-  if (live) COT_CO_TRY(co_await RevokeGrantsOnLive(host, name));
-  auto dropped = live ? node::DropLiveView(host.control.views, name, host.deadline)
-                      : node::DropView(host.control, name, host.deadline);
-  COT_CO_TRY(co_await std::move(dropped));
-  co_return fmt::format(R"({{"dropped":{}}})", Quote(name));
-}
-
-/// Until the view is as far as the query says; the time that takes is added to the host's.
-Task<Status> Await(ViewsHost* host, std::string name, std::string query) {
-  const auto after = Parameter(query, "after");
+/// Waits until the view has reached the query's `after`, and extends the deadline by that time.
+Task<Status> AwaitProgress(Call* call) {
+  const auto after = call->Query("after");
   if (!after) co_return Ok();
-  const node::ViewHost& views = host->control.views;
-  const std::chrono::milliseconds wait(
-      std::min(Number(Parameter(query, "wait_ms")).value_or(kWaitUsualMs), kWaitMaxMs));
-  COT_CO_ASSIGN(node::ViewNeed need, NeedIn(*after, host->cluster));
-  const Instant began = views.world->Now();
-  Status there = co_await node::AwaitView(views, name, std::move(need), began + wait);
-  host->deadline += views.world->Now() - began;
+  const node::ViewHost views = ViewsOf(*call);
+  COT_CO_ASSIGN(node::ViewNeed need, NeedIn(*after, call->node.kv(node::kMainShard)->cluster_id()));
+  const Instant began = call->Now();
+  const Instant until = began + call->QueryMs("wait_ms", kWaitUsualMs, kViewWaitMaxMs);
+  Status there = co_await node::AwaitView(views, call->name(), std::move(need), until);
+  call->deadline += call->Now() - began;
   if (there || there.error().code != errors::kViewBehind) co_return there;
-  auto view = co_await node::FindView(views, std::move(name), host->deadline);
+  auto view = co_await node::FindView(views, call->name(), call->deadline);
   if (!view) co_return there;
   const Result<std::string> why = co_await sql::WhyViewStopped(views, std::move(view->definition));
   if (why && !why->empty()) there.error().message += fmt::format(" It has stopped: {}.", *why);
   co_return there;
 }
 
-std::string RowJson(const std::optional<std::string>& row, const std::string& view) {
-  if (view.empty()) return row.value_or("null");
-  return fmt::format(R"({{"row":{},"view":{}}})", row.value_or("null"), view);
-}
-
-Task<Result<std::string>> ShowRow(ViewsHost host, std::string name, std::string key,
-                                  std::string query) {
-  const node::ViewHost& views = host.control.views;
-  const bool lag = Parameter(query, "lag").has_value();
-  COT_CO_ASSIGN(std::optional<view::Definition> computed, co_await FindLive(host, name));
-  if (!computed) {
-    const Status there = co_await Await(&host, name, query);
-    const bool behind = !there && there.error().code == errors::kViewBehind;
-    if (!behind || Parameter(query, "else") != "source") COT_CO_TRY(there);
-    COT_CO_ASSIGN(node::ViewState view, co_await node::FindView(views, name, host.deadline));
-    if (there) {
-      COT_CO_ASSIGN(const auto reader, views.directory->ranges()->Begin(name, {}, host.deadline));
-      COT_CO_ASSIGN(const auto row, co_await reader->Get(node::view_rows::PlaceOfKey(key)));
-      std::string how_far;
-      if (lag) how_far = co_await ViewJson(views, &view, std::move(name));
-      co_return RowJson(row, how_far);
-    }
-    computed = std::move(view.definition);
-  }
-  auto read = sql::ComputeRow(views, *computed, key, host.deadline);
-  COT_CO_ASSIGN(const auto row, co_await host.live->InTurn(std::move(read), host.deadline));
-  co_return RowJson(row, lag ? LiveJson(*computed) : "");
-}
-
-Task<Result<std::string>> Show(ViewsHost host, std::string name, std::string query) {
-  COT_CO_ASSIGN(const auto live, co_await FindLive(host, name));
-  if (live) co_return fmt::format(R"({{"views":[{}]}})", LiveJson(*live));
-  COT_CO_TRY(co_await Await(&host, name, std::move(query)));
-  std::vector<std::string> keyspaces = {name, node::BuildingNameOf(name)};
-  COT_CO_ASSIGN(const std::string all, co_await AllOf(host, std::move(keyspaces)));
-  if (all.empty()) co_return Fail(errors::kNoView, std::move(name));
-  co_return fmt::format(R"({{"views":[{}]}})", all);
+/// The row alone, or with the view's state if the query has `lag`.
+net::HttpResponse RowReply(const Call& call, const std::optional<std::string>& row,
+                           const json::Object& view) {
+  const json::Value value = json::Value::Raw(row.value_or(""));
+  if (call.Query("lag")) return JsonReply({{"row", value}, {"view", view}});
+  return {.content_type = std::string(kJsonType), .body = value.text() + "\n"};
 }
 
 }  // namespace
 
-Task<net::HttpResponse> ServeViews(ViewsHost host, net::HttpRequest request) {
-  const bool reads = request.method == "GET" || request.method == "HEAD";
-  std::string_view rest = std::string_view(request.path).substr(std::string_view("/views").size());
-  if (rest.starts_with('/')) rest.remove_prefix(1);
-  std::string name(rest.substr(0, rest.find('/')));
-  std::string what(rest.substr(std::min(name.size() + 1, rest.size())));
-  constexpr std::string_view kRows = "rows/";
-  Task<Result<std::string>> asked;
-  if (reads && name.empty()) {
-    asked = List(host);
-  } else if (reads && what.empty()) {
-    asked = Show(host, std::move(name), std::move(request.query));
-  } else if (reads && what.starts_with(kRows)) {
-    asked = ShowRow(host, std::move(name), net::PercentDecode(what.substr(kRows.size())),
-                    std::move(request.query));
-  } else if (reads) {
-    co_return net::HttpResponse{.status = 404, .body = "/views/NAME/rows/KEY\n"};
-  } else if (request.method == "DELETE" && !name.empty()) {
-    asked = Drop(host, std::move(name));
-  } else if (request.method == "POST") {
-    asked = name.empty() ? Create(host, std::move(request.body))
-                         : Rebuild(host, std::move(name), std::move(request.body));
-  } else {
-    co_return WrongMethod("GET, POST, DELETE");
+AsyncResponse ListViews(Call* call) {
+  COT_CO_ASSIGN(json::Array all, co_await StoredViewsJson(
+                                     call, node::ViewKeyspaces(*call->node.operators().policy())));
+  COT_CO_ASSIGN(const auto live, co_await node::FindLiveViews(ViewsOf(*call), "", call->deadline));
+  for (const view::Definition& one : live) all.Add(LiveJson(one));
+  co_return JsonReply({{"views", all}});
+}
+
+AsyncResponse CreateView(Call* call) {
+  COT_CO_ASSIGN(WantedView wanted, Parse(call->request.body));
+  COT_CO_ASSIGN(const auto live, co_await FindLive(call, wanted.name));
+  if (live || call->parts.directory->map()->Find(wanted.name) != nullptr) {
+    co_return Fail(ErrorCode::kKeyspaceExists, std::move(wanted.name));
   }
-  const Result<std::string> json = co_await std::move(asked);
-  co_return json ? JsonReply(*json + "\n") : Refuse(json.error());
+  co_return co_await BuildView(call, std::move(wanted));
+}
+
+// This also resumes a view that was restored.
+AsyncResponse RebuildView(Call* call) {
+  COT_CO_ASSIGN(WantedView wanted, Parse(call->request.body));
+  COT_CO_ASSIGN(std::optional<view::Definition> before, co_await FindLive(call, call->name()));
+  if (!before) {
+    COT_CO_ASSIGN(before,
+                  co_await node::PrepareRebuild(ControlOf(*call), call->name(), call->deadline));
+  }
+  if (wanted.select.empty()) wanted.select = before->select();
+  if (wanted.from.empty()) wanted.from = {before->from().begin(), before->from().end()};
+  wanted.name = call->name();
+  wanted.mode = before->mode();
+  co_return co_await BuildView(call, std::move(wanted));
+}
+
+AsyncResponse DropView(Call* call) {
+  COT_CO_ASSIGN(const auto live, co_await FindLive(call, call->name()));
+  if (live) {
+    COT_CO_TRY(co_await RevokeGrantsOnLive(call));
+    COT_CO_TRY(co_await node::DropLiveView(ViewsOf(*call), call->name(), call->deadline));
+  } else {
+    COT_CO_TRY(co_await node::DropView(ControlOf(*call), call->name(), call->deadline));
+  }
+  co_return JsonReply({{"dropped", call->name()}});
+}
+
+// The view, and the one that is being built to replace it.
+AsyncResponse GetView(Call* call) {
+  COT_CO_ASSIGN(const auto live, co_await FindLive(call, call->name()));
+  if (live) co_return JsonReply({{"views", json::Array().Add(LiveJson(*live))}});
+  COT_CO_TRY(co_await AwaitProgress(call));
+  std::vector<std::string> keyspaces = {call->name(), node::BuildingNameOf(call->name())};
+  COT_CO_ASSIGN(const json::Array all, co_await StoredViewsJson(call, std::move(keyspaces)));
+  if (all.empty()) co_return Fail(errors::kNoView, call->name());
+  co_return JsonReply({{"views", all}});
+}
+
+AsyncResponse GetViewRow(Call* call) {
+  const node::ViewHost views = ViewsOf(*call);
+  const std::string& name = call->name();
+  const std::string key = net::PercentDecode(call->arguments[1]);
+  COT_CO_ASSIGN(std::optional<view::Definition> computed, co_await FindLive(call, name));
+  if (!computed) {
+    const Status there = co_await AwaitProgress(call);
+    const bool behind = !there && there.error().code == errors::kViewBehind;
+    if (!behind || call->Query("else") != "source") COT_CO_TRY(there);
+    COT_CO_ASSIGN(node::ViewState view, co_await node::FindView(views, name, call->deadline));
+    if (there) {
+      COT_CO_ASSIGN(const auto reader, views.directory->ranges()->Begin(name, {}, call->deadline));
+      COT_CO_ASSIGN(const auto row, co_await reader->Get(node::view_rows::PlaceOfKey(key)));
+      json::Object state;
+      if (call->Query("lag")) state = co_await ViewJson(views, &view, name);
+      co_return RowReply(*call, row, state);
+    }
+    computed = std::move(view.definition);
+  }
+  auto read = sql::ComputeRow(views, *computed, key, call->deadline);
+  COT_CO_ASSIGN(const auto row,
+                co_await call->state.live_reads->InTurn(std::move(read), call->deadline));
+  co_return RowReply(*call, row, LiveJson(*computed));
 }
 
 }  // namespace coterie::door::admin

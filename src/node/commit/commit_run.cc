@@ -7,6 +7,7 @@
 
 #include "base/transaction_errors.h"
 #include "clock/wall_interval.h"
+#include "node/commit/operations.h"
 
 namespace coterie::node {
 
@@ -64,6 +65,11 @@ bool IsRefusal(ErrorCode code) {
 /// There is no record any more, or no keyspace.
 bool IsGone(ErrorCode code) {
   return code == errors::kNoTransaction || code == ErrorCode::kNoKeyspace;
+}
+
+Task<Status> ApplyOperations(RangeTransaction* transaction, std::string operations) {
+  COT_CO_TRY(co_await RunStoredOperations(transaction, std::move(operations)));
+  co_return Ok();
 }
 
 }  // namespace
@@ -203,7 +209,7 @@ Task<void> CommitRun::Choose(Choice choice) {
 /// The decision and the changes of keys take effect at one moment.
 Task<Result<Record>> CommitRun::ChooseWithOperations(Choice choice) {
   CommitRecords::Also also = [this](RangeTransaction& transaction) {
-    return host_.operate(transaction, record_.operations());
+    return ApplyOperations(&transaction, record_.operations());
   };
   auto done = co_await host_.records->Change(record_.id(), Choosing(choice, ""),
                                              Now() + kWriteWithin, std::move(also));

@@ -23,14 +23,9 @@ bool Contradicts(const commit::Record& record, const commit::Participant& partic
 /// participants are asked. Single reactor.
 class CommitRun {
  public:
-  /// Does a record's operations. Errors: those of RangeTransaction, and what it finds wrong with
-  /// the keys: the transaction is aborted for that.
-  using Operate = std::function<runtime::Task<Status>(RangeTransaction& transaction,
-                                                      const std::string& operations)>;
   struct Host {
     runtime::World& world;
     net::ServiceClient* client = nullptr;
-    const Operate& operate;
     std::shared_ptr<CommitRecords> records;
     std::string transaction;       ///< "KEYSPACE/ID", as participants know it
     std::vector<std::string> ask;  ///< where they may ask

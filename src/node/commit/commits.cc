@@ -126,7 +126,6 @@ std::shared_ptr<CommitRun> Commits::Run(const std::string& keyspace,
   const Name name(keyspace, record.id());
   CommitRun::Host host{.world = host_.world,
                        .client = &client_,
-                       .operate = host_.operate,
                        .records = std::move(records),
                        .transaction = keyspace + "/" + record.id(),
                        .ask = AskAt(keyspace, record.id()),

@@ -40,7 +40,6 @@ class Commits {
     const Directory& directory;
     const FailureDetector& detector;
     security::Credentials* credentials = nullptr;
-    CommitRun::Operate operate;
   };
   explicit Commits(Host host) : host_(std::move(host)), client_(host_.world, host_.credentials) {}
   ~Commits() { scope_.Cancel(); }

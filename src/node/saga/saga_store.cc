@@ -7,6 +7,7 @@
 
 #include "base/more_errors.h"
 #include "clock/wall_interval.h"
+#include "node/commit/operations.h"
 #include "node/saga/rows.h"
 #include "txn/saga/template.h"
 
@@ -210,7 +211,7 @@ Task<Result<Answer>> SagaStore::OperateOn(RangeTransaction* transaction, Answer 
                                           std::string operations) {
   const RangeTransaction::Savepoint mark = transaction->Mark();
   auto done =
-      co_await host_.operate(*transaction, fmt::format(R"({{"operations":{}}})", operations));
+      co_await RunStoredOperations(transaction, fmt::format(R"({{"operations":{}}})", operations));
   if (done) {
     transaction->Release(mark);
     answer.output = std::move(*done);

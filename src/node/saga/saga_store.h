@@ -68,16 +68,11 @@ struct SagaChanged {
 /// are steps. Changes that come at one time share theirs.
 class SagaStore {
  public:
-  /// Does a list of operations on keys, as JSON; answers their results as JSON. What is wrong with
-  /// the operations or the keys has the code of a refusal (IsRefusal).
-  using Operate =
-      std::function<runtime::Task<Result<std::string>>(RangeTransaction&, const std::string&)>;
   /// All outlive it.
   struct Host {
     runtime::World& world;
     NodeId self;
     Ranges& ranges;
-    const Operate& operate;
     SagaWriters& writers;
   };
   SagaStore(Host host, std::string keyspace)

@@ -36,12 +36,11 @@ Result<std::shared_ptr<SagaCoordinator>> Sagas::In(const std::string& name) {
   // Another one of that name may have taken the place of one that was dropped.
   if (coordinator == nullptr || coordinator->first_shard() != first) {
     coordinator = std::make_shared<SagaCoordinator>(
-        SagaCoordinator::Host{
-            .store = {host_.world, host_.directory.self(), *ranges, host_.operate, writers_},
-            .callers = {host_.world, host_.outgoing, host_.streams, writers_},
-            .directory = host_.directory,
-            .detector = host_.detector,
-            .peers = host_.peers},
+        SagaCoordinator::Host{.store = {host_.world, host_.directory.self(), *ranges, writers_},
+                              .callers = {host_.world, host_.outgoing, host_.streams, writers_},
+                              .directory = host_.directory,
+                              .detector = host_.detector,
+                              .peers = host_.peers},
         name, first);
     coordinator->Start();
   }

@@ -27,7 +27,6 @@ class Sagas {
     net::Outgoing& outgoing;
     Streams* streams = nullptr;
     bool speaks_tls = false;
-    SagaStore::Operate operate;
   };
   explicit Sagas(Host host) : host_(std::move(host)), writers_(host_.streams) {}
   ~Sagas() { scope_.Cancel(); }

@@ -7,9 +7,10 @@
 #include <vector>
 
 #include "base/status.h"
+#include "json/writer.h"
 #include "node/kind/ranges.h"
 
-namespace coterie::door::admin {
+namespace coterie::node {
 
 inline constexpr std::size_t kOperationsMax = 1000;
 inline constexpr std::uint32_t kScanItemsMax = 10'000;
@@ -46,13 +47,18 @@ Result<std::string> SumOf(const std::optional<std::string>& before, std::int64_t
 
 /// What a transaction of such steps has come to.
 struct RangeResults {
-  std::string json;        ///< the answers, as the elements of an array
+  json::Array list;        ///< one result for each operation
   std::string unexpected;  ///< the key that was not as expected; else ""
 };
 /// Runs them one after the other; `results` begins anew. All outlive the call. Errors: those of
-/// node::RangeTransaction; kNotAnInteger, kOverflow; kCancelled: a key was not as expected.
-runtime::Task<Status> RunOperations(node::RangeTransaction* transaction,
+/// RangeTransaction; kNotAnInteger, kOverflow; kCancelled: a key was not as expected.
+runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     const std::vector<RangeOperation>* operations,
                                     RangeResults* results);
 
-}  // namespace coterie::door::admin
+/// Parses and runs the operations that a saga's step or a distributed transaction has stored, and
+/// returns their results as a JSON array. Errors: as ParseOperations and RunOperations.
+runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transaction,
+                                                       std::string body);
+
+}  // namespace coterie::node

@@ -1,5 +1,5 @@
 // Transactions over ranges as JSON.
-#include "door/admin/range_operations.h"
+#include "node/commit/operations.h"
 
 #include <fmt/format.h>
 #include <simdjson.h>
@@ -11,23 +11,22 @@
 #include <set>
 #include <utility>
 
-#include "door/admin/json_text.h"
-
-namespace coterie::door::admin {
+namespace coterie::node {
 namespace {
 
 using simdjson::dom::element;
-using Kind = RangeOperation::Kind;
+using OperationKind = RangeOperation::Kind;
 
-struct Word {
+struct OperationName {
   std::string_view op;
-  Kind kind;
+  OperationKind kind;
 };
-constexpr std::array kWords = {Word{"get", Kind::kGet}, Word{"scan", Kind::kScan},
-                               Word{"put", Kind::kPut}, Word{"delete", Kind::kDelete},
-                               Word{"add", Kind::kAdd}, Word{"expect", Kind::kExpect}};
+constexpr std::array kOperationNames = {
+    OperationName{"get", OperationKind::kGet}, OperationName{"scan", OperationKind::kScan},
+    OperationName{"put", OperationKind::kPut}, OperationName{"delete", OperationKind::kDelete},
+    OperationName{"add", OperationKind::kAdd}, OperationName{"expect", OperationKind::kExpect}};
 
-std::unexpected<Error> Bad(std::string message) {
+std::unexpected<Error> BadOperation(std::string message) {
   return Fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 
@@ -36,26 +35,26 @@ Status SetMember(std::string_view name, const element& value, RangeOperation& op
   if (name == "value" && value.is_null()) return Ok();
   if (name == "amount") {
     if (value.get(operation.amount) == simdjson::SUCCESS) return Ok();
-    return Bad("'amount' must be a whole number.");
+    return BadOperation("'amount' must be a whole number.");
   }
   if (name == "reverse") {
     if (value.get(operation.reverse) == simdjson::SUCCESS) return Ok();
-    return Bad("'reverse' must be true or false.");
+    return BadOperation("'reverse' must be true or false.");
   }
   if (name == "limit") {
     std::uint64_t limit = 0;
     if (value.get(limit) != simdjson::SUCCESS || limit > kScanItemsMax) {
-      return Bad(fmt::format("'limit' must be a number up to {}.", kScanItemsMax));
+      return BadOperation(fmt::format("'limit' must be a number up to {}.", kScanItemsMax));
     }
     operation.limit = static_cast<std::uint32_t>(limit);
     return Ok();
   }
   if (value.get(text) != simdjson::SUCCESS)
-    return Bad(fmt::format("'{:.64}' must be a string.", name));
+    return BadOperation(fmt::format("'{:.64}' must be a string.", name));
   if (name == "op") {
-    const auto* word = std::ranges::find(kWords, text, &Word::op);
-    if (word == kWords.end()) {
-      return Bad(fmt::format(
+    const auto* word = std::ranges::find(kOperationNames, text, &OperationName::op);
+    if (word == kOperationNames.end()) {
+      return BadOperation(fmt::format(
           "Unknown operation '{:.64}'; use get, scan, put, delete, add or expect.", text));
     }
     operation.kind = word->kind;
@@ -66,7 +65,7 @@ Status SetMember(std::string_view name, const element& value, RangeOperation& op
   } else if (name == "value") {
     operation.value = text;
   } else {
-    return Bad(fmt::format("Unknown field '{:.64}' in an operation.", name));
+    return BadOperation(fmt::format("Unknown field '{:.64}' in an operation.", name));
   }
   return Ok();
 }
@@ -74,46 +73,40 @@ Status SetMember(std::string_view name, const element& value, RangeOperation& op
 /// Below it are records of the cluster's own (node/commit/records.h).
 constexpr std::string_view kFirstKey = "\1";
 
-Status Check(RangeOperation& operation) {
-  if (operation.kind == Kind::kScan && operation.key < kFirstKey) operation.key = kFirstKey;
+Status CheckOperation(RangeOperation& operation) {
+  if (operation.kind == OperationKind::kScan && operation.key < kFirstKey)
+    operation.key = kFirstKey;
   if (!operation.key.empty() && operation.key < kFirstKey) {
-    return Bad("Keys that begin with a zero byte are reserved for the cluster.");
+    return BadOperation("Keys that begin with a zero byte are reserved for the cluster.");
   }
-  if (operation.kind != Kind::kScan && operation.key.empty()) {
+  if (operation.kind != OperationKind::kScan && operation.key.empty()) {
     return Fail(ErrorCode::kEmptyKey, "'key' is missing.");
   }
-  if (operation.kind == Kind::kPut && !operation.value) return Bad("'value' is missing.");
+  if (operation.kind == OperationKind::kPut && !operation.value)
+    return BadOperation("'value' is missing.");
   return Ok();
 }
 
-std::string ItemsJson(const std::vector<txn::Item>& items) {
-  std::string list;
-  for (const txn::Item& item : items) {
-    list += fmt::format(R"({}{{"key":{},"value":{}}})", list.empty() ? "" : ",", Quote(item.key()),
-                        Quote(item.value()));
-  }
-  return list;
-}
-
 /// What the keys hold by now that are not only scanned.
-using Known = std::map<std::string, std::optional<std::string>>;
+using KnownValues = std::map<std::string, std::optional<std::string>>;
 
 /// All that is read before it is written, in one round.
-runtime::Task<Result<Known>> ReadAhead(node::RangeTransaction* transaction,
-                                       const std::vector<RangeOperation>* operations) {
+runtime::Task<Result<KnownValues>> ReadKeysAhead(RangeTransaction* transaction,
+                                                 const std::vector<RangeOperation>* operations) {
   std::vector<std::string> keys;
   std::set<std::string_view> met;
   for (const RangeOperation& operation : *operations) {
-    const bool reads = operation.kind == Kind::kGet || operation.kind == Kind::kAdd ||
-                       operation.kind == Kind::kExpect;
-    const bool first = operation.kind != Kind::kScan && met.insert(operation.key).second;
+    const bool reads = operation.kind == OperationKind::kGet ||
+                       operation.kind == OperationKind::kAdd ||
+                       operation.kind == OperationKind::kExpect;
+    const bool first = operation.kind != OperationKind::kScan && met.insert(operation.key).second;
     if (reads && first) keys.push_back(operation.key);
   }
-  Known known;
+  KnownValues known;
   if (keys.empty()) co_return known;
   // A counter by itself: who wants it, too, stands in line.
   const auto adds = [&](const RangeOperation& operation) {
-    return operation.kind == Kind::kAdd && operation.key == keys.front();
+    return operation.kind == OperationKind::kAdd && operation.key == keys.front();
   };
   if (keys.size() == 1 && std::ranges::any_of(*operations, adds)) {
     auto locked = co_await transaction->Lock(keys, txn::LockMode::kExclusive, txn::IfLocked::kWait);
@@ -130,44 +123,46 @@ runtime::Task<Result<Known>> ReadAhead(node::RangeTransaction* transaction,
   co_return known;
 }
 
-runtime::Task<Result<std::string>> Run(node::RangeTransaction* transaction,
-                                       const RangeOperation* operation, Known* known,
-                                       std::string* unexpected) {
+runtime::Task<Result<json::Object>> RunOperation(RangeTransaction* transaction,
+                                                 const RangeOperation* operation,
+                                                 KnownValues* known, std::string* unexpected) {
   const std::string& key = operation->key;
-  if (operation->kind == Kind::kPut) {
+  if (operation->kind == OperationKind::kPut) {
     COT_CO_TRY(transaction->Put(key, *operation->value));
     (*known)[key] = operation->value;
-    co_return "{}";
+    co_return json::Object();
   }
-  if (operation->kind == Kind::kDelete) {
+  if (operation->kind == OperationKind::kDelete) {
     COT_CO_TRY(transaction->Remove(key));
     (*known)[key] = std::nullopt;
-    co_return "{}";
+    co_return json::Object();
   }
-  if (operation->kind == Kind::kScan) {
+  if (operation->kind == OperationKind::kScan) {
     const std::uint32_t limit = operation->limit == 0 ? kScanItemsMax : operation->limit;
-    node::ScanPart part{
+    ScanPart part{
         .begin = key, .end = operation->end, .limit = limit, .reverse = operation->reverse};
     std::vector<txn::Item> items;
     do {
       part.limit = limit - static_cast<std::uint32_t>(items.size());
-      COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(part));
+      COT_CO_ASSIGN(ScanPage page, co_await transaction->ScanSome(part));
       items.insert(items.end(), page.items.begin(), page.items.end());
       (part.reverse ? part.end : part.begin) = page.next;
       if (page.next.empty()) break;
     } while (items.size() < limit);
-    co_return fmt::format(R"({{"items":[{}]}})", ItemsJson(items));
+    json::Array list;
+    for (const txn::Item& item : items) list.Add({{"key", item.key()}, {"value", item.value()}});
+    co_return json::Object{{"items", list}};
   }
   std::optional<std::string>& value = (*known)[key];
-  if (operation->kind == Kind::kExpect && value != operation->value) {
+  if (operation->kind == OperationKind::kExpect && value != operation->value) {
     *unexpected = key;
     co_return Fail(ErrorCode::kCancelled, fmt::format("'{:.256}' is not as expected", key));
   }
-  if (operation->kind == Kind::kAdd) {
+  if (operation->kind == OperationKind::kAdd) {
     COT_CO_ASSIGN(value, SumOf(value, operation->amount));
     COT_CO_TRY(transaction->Put(key, *value));
   }
-  co_return fmt::format(R"({{"value":{}}})", value ? Quote(*value) : "null");
+  co_return json::Object{{"value", value}};
 }
 
 }  // namespace
@@ -189,7 +184,7 @@ Result<std::vector<RangeOperation>> ParseOperations(std::string_view body) {
   simdjson::dom::array list;
   if (parser.parse(body.data(), body.size()).get(members) != simdjson::SUCCESS ||
       members["operations"].get(list) != simdjson::SUCCESS) {
-    return Bad("The body must be a JSON object with 'operations'.");
+    return BadOperation("The body must be a JSON object with 'operations'.");
   }
   std::vector<RangeOperation> operations;
   for (const element one : list) {
@@ -198,10 +193,11 @@ Result<std::vector<RangeOperation>> ParseOperations(std::string_view body) {
                   fmt::format("A transaction may have at most {} operations.", kOperationsMax));
     }
     simdjson::dom::object parts;
-    if (one.get(parts) != simdjson::SUCCESS) return Bad("An operation must be a JSON object.");
+    if (one.get(parts) != simdjson::SUCCESS)
+      return BadOperation("An operation must be a JSON object.");
     RangeOperation& operation = operations.emplace_back();
     for (const auto& [name, value] : parts) COT_TRY(SetMember(name, value, operation));
-    COT_TRY(Check(operation));
+    COT_TRY(CheckOperation(operation));
   }
   return operations;
 }
@@ -216,20 +212,28 @@ Result<std::uint64_t> ParseAtMs(std::string_view body) {
   }
   std::uint64_t at_ms = 0;
   if (at.get(at_ms) == simdjson::SUCCESS && at_ms >> 48 == 0) return at_ms;
-  return Bad("'at_ms' must be milliseconds since 1970.");
+  return BadOperation("'at_ms' must be milliseconds since 1970.");
 }
 
-runtime::Task<Status> RunOperations(node::RangeTransaction* transaction,
+runtime::Task<Status> RunOperations(RangeTransaction* transaction,
                                     const std::vector<RangeOperation>* operations,
                                     RangeResults* results) {
   *results = {};
-  COT_CO_ASSIGN(Known known, co_await ReadAhead(transaction, operations));
+  COT_CO_ASSIGN(KnownValues known, co_await ReadKeysAhead(transaction, operations));
   for (const RangeOperation& operation : *operations) {
-    COT_CO_ASSIGN(const std::string answer,
-                  co_await Run(transaction, &operation, &known, &results->unexpected));
-    results->json += (results->json.empty() ? "" : ",") + answer;
+    COT_CO_ASSIGN(const json::Object result,
+                  co_await RunOperation(transaction, &operation, &known, &results->unexpected));
+    results->list.Add(result);
   }
   co_return Ok();
 }
 
-}  // namespace coterie::door::admin
+runtime::Task<Result<std::string>> RunStoredOperations(RangeTransaction* transaction,
+                                                       std::string body) {
+  COT_CO_ASSIGN(const auto operations, ParseOperations(body));
+  RangeResults results;
+  COT_CO_TRY(co_await RunOperations(transaction, &operations, &results));
+  co_return results.list.text();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,101 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "access/grant.h"
+#include "door/admin/admin_door.h"
+#include "door/admin/query.h"
+#include "door/admin/reply.h"
+#include "security/scram.h"
+
+namespace coterie::door::admin {
+
+/// What handlers keep between requests.
+struct AdminState {
+  /// A SCRAM login that awaits the client's second message.
+  struct PendingLogin {
+    security::ScramServer server;
+    Instant until{};
+  };
+  std::string version;
+  Instant started;
+  std::shared_ptr<node::Backups> backups{};  ///< null without a directory
+  std::shared_ptr<sql::LiveReads> live_reads{};
+  std::map<std::string, PendingLogin> logins{};   ///< by nonce
+  std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
+};
+
+/// One request, whose client has the permission of its route. It outlives the handler.
+struct Call {
+  node::Node& node;
+  const AdminParts& parts;
+  AdminState& state;
+  net::HttpRequest request;
+  std::vector<std::string> arguments{};  ///< the values of the placeholders in the route's path
+  std::optional<node::Identity> user{};  ///< nullopt: no authentication, or the directory's owner
+  Instant deadline{};
+
+  /// The first placeholder: the keyspace, node, stream, group or view.
+  const std::string& name() const { return arguments.front(); }
+  Instant Now() const { return node.world().Now(); }
+  std::optional<std::string_view> Query(std::string_view key) const {
+    return Parameter(request.query, key);
+  }
+  std::optional<std::uint64_t> QueryNumber(std::string_view key) const {
+    return Number(Query(key));
+  }
+  /// A query parameter in milliseconds, capped at `most`.
+  std::chrono::milliseconds QueryMs(std::string_view key, std::uint64_t absent,
+                                    std::uint64_t most) const {
+    return std::chrono::milliseconds(std::min(QueryNumber(key).value_or(absent), most));
+  }
+  /// Error kUnimplemented if this node serves no keyspaces that are partitioned by range.
+  Result<node::Ranges*> ranges() const {
+    if (node::Ranges* const found = parts.directory->ranges()) return found;
+    return Fail(ErrorCode::kUnimplemented, "This node serves no such keyspaces.");
+  }
+  /// Empty if it is absent. `key` is in lower case.
+  std::string_view Header(std::string_view key) const;
+  /// A handler that streams ends when this changes, so that its client is authorized again.
+  std::uint64_t UsersRevision() const;
+
+  /// Checks a permission on a "stream", "group", "queue" or "keyspace", by the rules of the Kafka
+  /// and queue protocols. Error: kPermissionDenied.
+  Status PermitOnStreams(access::Access access, std::string_view type, std::string_view key) const;
+  /// Checks a permission on a stream of the keyspace name(), by the rules of KurrentDB's protocol;
+  /// "" is all streams. Error: kPermissionDenied.
+  Status PermitOnEvents(access::Access access, std::string_view stream) const;
+};
+
+/// An error is sent as ErrorJson, with the status of HttpStatusOf.
+using AsyncResponse = runtime::Task<Result<net::HttpResponse>>;
+using Handler = AsyncResponse(Call* call);
+
+// The handlers. routes.cc has their paths, and docs/reference/http-api.md their parameters.
+Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, GetLog, InjectFault;
+Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;
+Handler GetSettings, ChangeSetting, RevokeCertificates;
+Handler ListUsers, ChangeUsers, LogIn, CreateToken, GetAudit;
+Handler ListKeyspaces, CreateKeyspace, GetKeyspace, AlterKeyspace, DropKeyspace, TransferLeader;
+Handler GetDigest, GetConflicts, GetLostWrites, BackUpKeyspace, RestoreKeyspace;
+Handler GetHeat, SplitShard, MergeShards, ScatterShards, SetShardLimits;
+Handler TransactKeys, RemoveKeys, GetBftState, SendBftRequest, ReadFeed, FollowFeed;
+Handler BeginTransaction, ListTransactions, GetTransaction, AbandonTransaction;
+Handler DefineSaga, ListSagaDefinitions, StartSaga, ListSagas, GetSaga;
+Handler SignalSaga, CancelSaga, RetrySagaStep, SkipSagaStep, TakeSagaTasks, SettleSagaTask;
+Handler ListViews, CreateView, GetView, RebuildView, DropView, GetViewRow;
+Handler ListStreams, CreateStream, GetStream, AlterStream, DeleteStream;
+Handler ProduceRecords, FetchRecords, TrimStream, ListGroups, GetGroup;
+Handler ListQueues, ReceiveMessages, SettleMessages, GetDeadLetters, RedriveQueue;
+Handler AppendEvents, DeleteEventStream, PutSnapshot, EncryptEvents, ShredEvents;
+Handler ReadEvents, FollowEvents, ListEventStreams, ListSubscriptions, VerifyEvents;
+
+}  // namespace coterie::door::admin

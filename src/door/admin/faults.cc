@@ -1,0 +1,56 @@
+// Faults that a demo injects into its nodes.
+#include "door/admin/call.h"
+#include "door/admin/proven.h"
+#include "node/host/transport.h"
+
+namespace coterie::door::admin {
+namespace {
+
+constexpr std::uint64_t kDelayMaxMs = 60'000;
+
+Status SetLinkFault(const Call& call) {
+  const auto to = call.QueryNumber("to");
+  const auto cut = call.QueryNumber("cut");
+  const auto delay_ms = call.QueryNumber("delay_ms");
+  const bool readable = cut.has_value() == call.Query("cut").has_value() &&
+                        delay_ms.has_value() == call.Query("delay_ms").has_value() &&
+                        cut.value_or(0) <= 1 && delay_ms.value_or(0) <= kDelayMaxMs;
+  if (!to || (!cut && !delay_ms) || !readable) {
+    return Fail(ErrorCode::kInvalidArgument,
+                "to=<node id> with cut=0|1 or delay_ms=0..60000, byzantine=<how>, or heal=1");
+  }
+  for (const node::PeerStatus& peer : call.node.transport().peers()) {
+    if (peer.id.value != *to) continue;
+    node::LinkFault fault = peer.fault;
+    if (cut) fault.cut = *cut != 0;
+    if (delay_ms) fault.delay = std::chrono::milliseconds(*delay_ms);
+    call.node.transport().SetFault(peer.id, fault);
+    return Ok();
+  }
+  return Fail(ErrorCode::kInvalidArgument, "no such peer");
+}
+
+net::HttpResponse PlainError(int status, const Error& error) {
+  return {.status = status, .body = Describe(error) + "\n"};
+}
+
+}  // namespace
+
+AsyncResponse InjectFault(Call* call) {
+  if (!call->node.config().demo) {
+    co_return PlainError(403, Fail(ErrorCode::kRefusedOutsideDemo).error());
+  }
+  const node::Directory* const directory = call->parts.directory;
+  if (call->QueryNumber("heal") == 1) {
+    call->node.transport().Heal();
+    if (directory != nullptr) (void)Misbehave(*directory, "honest");
+    co_return net::HttpResponse{.body = "healed\n"};
+  }
+  const auto behavior = call->Query("byzantine");
+  const Status done = !behavior              ? SetLinkFault(*call)
+                      : directory == nullptr ? Status(Fail(ErrorCode::kUnimplemented))
+                                             : Misbehave(*directory, *behavior);
+  co_return done ? net::HttpResponse{.body = "ok\n"} : PlainError(400, done.error());
+}
+
+}  // namespace coterie::door::admin

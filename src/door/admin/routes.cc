@@ -1,0 +1,243 @@
+// Every route of the admin API. tools/doc_http.py compares the table with the manual.
+#include "door/admin/routes.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "door/admin/cluster_json.h"
+
+namespace coterie::door::admin {
+namespace {
+
+constexpr Permission kPublic(Permission::Scope::kNone);
+constexpr Permission kMonitoring(Permission::Scope::kMonitoring);
+constexpr Permission kAnyUser(Permission::Scope::kUser);
+constexpr Permission kPerObject(Permission::Scope::kPerObject);
+constexpr Permission kStreamRead(Permission::Scope::kStream, access::kRead);
+constexpr Permission kStreamWrite(Permission::Scope::kStream, access::kWrite);
+constexpr Permission kStreamAdmin(Permission::Scope::kStream, access::kAdmin);
+constexpr Permission kGroupRead(Permission::Scope::kGroup, access::kRead);
+constexpr Permission kRead(Permission::Scope::kKeyspace, access::kRead);
+constexpr Permission kWrite(Permission::Scope::kKeyspace, access::kWrite);
+constexpr Permission kReadWrite(Permission::Scope::kKeyspace, access::kWrite, access::kRead);
+constexpr Permission kAdmin(Permission::Scope::kKeyspace, access::kAdmin);
+constexpr Permission kCluster(Permission::Scope::kCluster);
+
+/// What `coterie recover` sends to save the data of a node without a majority.
+constexpr unsigned kRecovery = Route::kReadOnly | Route::kForOwner;
+
+bool CopiesUsers(const net::HttpRequest& request) {
+  auto texts = ParseTexts(request.body);
+  return texts && (*texts)["do"] == "copy";
+}
+
+/// Grants that are kept apply to a keyspace that is yet to be created.
+bool KeepsGrants(const net::HttpRequest& request) {
+  return Parameter(request.query, "keep_grants").has_value();
+}
+
+bool ReadsLocalData(const net::HttpRequest& request) {
+  return Parameter(request.query, "alone") || Parameter(request.query, "cut");
+}
+
+constexpr Route kRoutes[] = {
+    {"GET", "/status", kAnyUser, GetStatus},
+    {"GET", "/healthz", kMonitoring, GetHealth},
+    {"GET", "/metrics", kMonitoring, GetMetrics},
+    {"GET", "/slow", kCluster, GetSlow},
+    {"GET", "/breakers", kCluster, GetBreakers},
+    {"GET", "/log", kCluster, GetLog, Route::kForOwner},
+    {"GET", "/audit", kCluster, GetAudit, Route::kForOwner},
+
+    {"GET", "/nodes", kAnyUser, ListNodes},
+    {"POST", "/nodes/token", kCluster, CreateJoinToken},
+    {"POST", "/nodes/NAME/drain", kCluster, DrainNode},
+    {"POST", "/nodes/NAME/undrain", kCluster, UndrainNode},
+    {"DELETE", "/nodes/NAME", kCluster, RemoveNode},
+    {"GET", "/settings", kAnyUser, GetSettings},
+    {"POST", "/settings", kCluster, ChangeSetting},
+    {"POST", "/fault", kCluster, InjectFault, Route::kAnyOrigin},
+
+    {"GET", "/users", kCluster, ListUsers, Route::kForOwner},
+    {"POST", "/users", kCluster, ChangeUsers, kRecovery, CopiesUsers},
+    {"POST", "/users", kCluster, ChangeUsers},
+    {"POST", "/login", kPublic, LogIn, Route::kAnyOrigin},
+    {"POST", "/token", kAnyUser, CreateToken, Route::kAnyOrigin},
+    {"POST", "/certificates", kCluster, RevokeCertificates},
+
+    {"GET", "/keyspaces", kAnyUser, ListKeyspaces},
+    {"POST", "/keyspaces", kCluster, CreateKeyspace},
+    {"GET", "/keyspaces/NAME", kAnyUser, GetKeyspace},
+    {"POST", "/keyspaces/NAME", kAdmin, AlterKeyspace},
+    {"DELETE", "/keyspaces/NAME", kCluster, DropKeyspace, 0, KeepsGrants},
+    {"DELETE", "/keyspaces/NAME", kAdmin, DropKeyspace},
+    {"POST", "/keyspaces/NAME/lead", kAdmin, TransferLeader},
+    {"GET", "/keyspaces/NAME/digest", kAnyUser, GetDigest},
+    {"GET", "/keyspaces/NAME/conflicts", kRead, GetConflicts},
+    {"GET", "/keyspaces/NAME/lost", kRead, GetLostWrites},
+    {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, kRecovery, ReadsLocalData},
+    {"POST", "/keyspaces/NAME/backup", kAdmin, BackUpKeyspace, Route::kReadOnly},
+    {"POST", "/keyspaces/NAME/restore", kAdmin, RestoreKeyspace},
+
+    {"GET", "/keyspaces/NAME/heat", kRead, GetHeat},
+    {"POST", "/keyspaces/NAME/split", kAdmin, SplitShard},
+    {"POST", "/keyspaces/NAME/merge", kAdmin, MergeShards},
+    {"POST", "/keyspaces/NAME/scatter", kAdmin, ScatterShards},
+    {"POST", "/keyspaces/NAME/limits", kAdmin, SetShardLimits},
+
+    {"POST", "/keyspaces/NAME/txn", kReadWrite, TransactKeys},
+    {"POST", "/keyspaces/NAME/remove", kReadWrite, RemoveKeys},
+    // The replicas authorize a signed request by its signature.
+    {"GET", "/keyspaces/NAME/bft", kAnyUser, GetBftState, Route::kNoHead},
+    {"POST", "/keyspaces/NAME/bft", kAnyUser, SendBftRequest},
+    {"GET", "/keyspaces/NAME/feed", kRead, ReadFeed},
+    {"GET", "/keyspaces/NAME/follow", kRead, FollowFeed},
+
+    {"GET", "/keyspaces/NAME/transactions[/]", kRead, ListTransactions},
+    {"POST", "/keyspaces/NAME/transactions[/]", kAdmin, BeginTransaction},
+    {"GET", "/keyspaces/NAME/transactions/ID+", kRead, GetTransaction},
+    {"POST", "/keyspaces/NAME/transactions/ID+", kAdmin, BeginTransaction},
+    {"DELETE", "/keyspaces/NAME/transactions/ID+", kAdmin, AbandonTransaction},
+
+    {"GET", "/keyspaces/NAME/saga-definitions[/]", kAnyUser, ListSagaDefinitions, Route::kNoHead},
+    {"POST", "/keyspaces/NAME/saga-definitions[/]", kAdmin, DefineSaga},
+    {"GET", "/keyspaces/NAME/sagas[/]", kRead, ListSagas, Route::kNoHead},
+    {"POST", "/keyspaces/NAME/sagas[/]", kReadWrite, StartSaga},
+    {"GET", "/keyspaces/NAME/sagas/ID[/]", kRead, GetSaga, Route::kNoHead},
+    {"POST", "/keyspaces/NAME/sagas/ID/signal", kReadWrite, SignalSaga},
+    {"POST", "/keyspaces/NAME/sagas/ID/cancel", kReadWrite, CancelSaga},
+    {"POST", "/keyspaces/NAME/sagas/ID/retry", kReadWrite, RetrySagaStep},
+    {"POST", "/keyspaces/NAME/sagas/ID/skip", kReadWrite, SkipSagaStep},
+    {"POST", "/keyspaces/NAME/saga-tasks[/]", kReadWrite, SettleSagaTask},
+    {"POST", "/keyspaces/NAME/saga-tasks/QUEUE+", kReadWrite, TakeSagaTasks},
+
+    {"GET", "/views[/]", kCluster, ListViews},
+    {"POST", "/views[/]", kCluster, CreateView},
+    {"GET", "/views/NAME[/]", kRead, GetView},
+    {"POST", "/views/NAME[/]", kCluster, RebuildView},
+    {"DELETE", "/views/NAME[/]", kCluster, DropView},
+    {"GET", "/views/NAME/rows/KEY*", kRead, GetViewRow},
+
+    {"GET", "/streams[/]", kPerObject, ListStreams},
+    {"POST", "/streams[/]", kPerObject, CreateStream},
+    {"GET", "/streams/NAME[/]", kStreamRead, GetStream},
+    {"POST", "/streams/NAME[/]", kStreamAdmin, AlterStream},
+    {"DELETE", "/streams/NAME[/]", kStreamAdmin, DeleteStream},
+    {"GET", "/streams/NAME/records", kStreamRead, FetchRecords},
+    {"POST", "/streams/NAME/records", kStreamWrite, ProduceRecords},
+    {"POST", "/streams/NAME/trim", kStreamAdmin, TrimStream},
+    {"GET", "/groups[/]", kPerObject, ListGroups},
+    {"GET", "/groups/NAME[/]", kGroupRead, GetGroup},
+    // The handlers also check the queue's own permission.
+    {"GET", "/queues/STREAM[/]", kStreamRead, ListQueues, Route::kNoHead},
+    {"POST", "/queues/STREAM/NAME/receive[/]", kStreamRead, ReceiveMessages},
+    {"POST", "/queues/STREAM/NAME/settle[/]", kStreamRead, SettleMessages},
+    {"GET", "/queues/STREAM/NAME/dead[/]", kStreamRead, GetDeadLetters, Route::kNoHead},
+    {"POST", "/queues/STREAM/NAME/redrive[/]", kStreamRead, RedriveQueue},
+
+    {"POST", "/events/KEYSPACE/append", kPerObject, AppendEvents},
+    {"POST", "/events/KEYSPACE/end", kPerObject, DeleteEventStream},
+    {"POST", "/events/KEYSPACE/snapshot", kWrite, PutSnapshot},
+    {"POST", "/events/KEYSPACE/encrypt", kAdmin, EncryptEvents},
+    {"POST", "/events/KEYSPACE/shred", kWrite, ShredEvents},
+    {"GET", "/events/KEYSPACE/read", kPerObject, ReadEvents, Route::kNoHead},
+    {"GET", "/events/KEYSPACE/follow", kPerObject, FollowEvents, Route::kNoHead},
+    {"GET", "/events/KEYSPACE/streams", kRead, ListEventStreams, Route::kNoHead},
+    {"GET", "/events/KEYSPACE/subscriptions", kRead, ListSubscriptions, Route::kNoHead},
+    {"GET", "/events/KEYSPACE/verify", kRead, VerifyEvents, Route::kNoHead},
+};
+
+/// Removes the first segment from `path`, and returns it with its leading slash.
+std::string_view TakeSegment(std::string_view& path) {
+  const std::string_view segment = path.substr(0, path.find('/', 1));
+  path.remove_prefix(segment.size());
+  return segment;
+}
+
+std::string_view WithoutOptionalSlash(std::string_view pattern) {
+  return pattern.substr(0, pattern.find('['));
+}
+
+bool MatchPath(std::string_view pattern, std::string_view path,
+               std::vector<std::string>& arguments) {
+  arguments.clear();
+  if (pattern.ends_with(']') && path.ends_with('/')) path.remove_suffix(1);
+  for (pattern = WithoutOptionalSlash(pattern); !pattern.empty();) {
+    if (!path.starts_with('/')) return false;
+    const std::string_view wanted = TakeSegment(pattern);
+    const bool takes_rest = wanted.ends_with('+') || wanted.ends_with('*');
+    const std::string_view found = takes_rest ? std::exchange(path, {}) : TakeSegment(path);
+    if (wanted[1] > 'Z') {
+      if (found != wanted) return false;
+    } else if (found == "/" && pattern.empty() && !wanted.ends_with('*')) {
+      return false;
+    } else {
+      arguments.emplace_back(found.substr(1));
+    }
+  }
+  return path.empty();
+}
+
+/// 405 with the methods of this path, or 404 with the paths that begin like it.
+AsyncResponse RefuseUnmatched(Call* call) {
+  std::vector<std::string_view> methods, neighbors, sections;
+  const auto add = [](std::vector<std::string_view>& list, std::string_view item) {
+    if (std::ranges::count(list, item) == 0) list.push_back(item);
+  };
+  std::string_view rest = call->request.path;
+  const std::string_view section = TakeSegment(rest);
+  for (const Route& route : kRoutes) {
+    if (MatchPath(route.path, call->request.path, call->arguments)) add(methods, route.method);
+    std::string_view path = WithoutOptionalSlash(route.path);
+    const std::string_view first = TakeSegment(path);
+    add(sections, first);
+    if (first == section && !path.empty()) add(neighbors, WithoutOptionalSlash(route.path));
+  }
+  if (neighbors.empty() && methods.empty() && !IsRead(call->request)) methods = {"GET"};
+  if (!methods.empty()) {
+    co_return net::HttpResponse{.status = 405,
+                                .body = fmt::format("{} only\n", fmt::join(methods, ", "))};
+  }
+  co_return net::HttpResponse{
+      .status = 404,
+      .body = fmt::format("{}\n", fmt::join(neighbors.empty() ? sections : neighbors, " "))};
+}
+
+/// Who is told that a request matches no route. Other clients get 401 or 403.
+Permission UnmatchedPermission(const net::HttpRequest& request,
+                               std::vector<std::string>& arguments) {
+  if (request.path == "/login") return kPublic;
+  if (request.path == "/healthz" || request.path == "/metrics") return kMonitoring;
+  if (request.path == "/token") return kAnyUser;
+  std::string_view rest = request.path;
+  const std::string_view section = TakeSegment(rest);
+  if (section == "/streams" || section == "/groups" || section == "/queues") return kPerObject;
+  if (rest.empty()) return kCluster;
+  arguments = {std::string(TakeSegment(rest).substr(1))};
+  if (section == "/keyspaces") return IsRead(request) ? kAnyUser : kAdmin;
+  if (section == "/events") return IsRead(request) ? kRead : kWrite;
+  return section == "/views" && IsRead(request) ? kRead : kCluster;
+}
+
+}  // namespace
+
+bool IsRead(const net::HttpRequest& request) {
+  return request.method == "GET" || request.method == "HEAD";
+}
+
+Route FindRoute(const net::HttpRequest& request, std::vector<std::string>& arguments) {
+  for (const Route& route : kRoutes) {
+    const bool as_get = request.method == "HEAD" && (route.flags & Route::kNoHead) == 0;
+    if (route.method == (as_get ? "GET" : std::string_view(request.method)) &&
+        MatchPath(route.path, request.path, arguments) &&
+        (route.condition == nullptr || route.condition(request))) {
+      return route;
+    }
+  }
+  return {"", "", UnmatchedPermission(request, arguments), RefuseUnmatched, Route::kAnyOrigin};
+}
+
+}  // namespace coterie::door::admin
