@@ -17,6 +17,23 @@ from demo_cluster import claim, main, run, wait_for
 from e2e_sql import SqlCluster
 
 ROWS = 4000  # several times what 64 kB hold
+MANY = "SELECT md5(g::text) FROM generate_series(1, 12000, 2) g"
+SPILLING = (
+    "SELECT DISTINCT k, b FROM w ORDER BY 1, 2",
+    "SELECT DISTINCT ON (k) k, id FROM w ORDER BY k DESC, s",
+    *(f"SELECT k, id % 2 FROM w {operation} SELECT k + 200, 0 FROM w WHERE id % 7 > 0 {operation} SELECT k, id % 2 FROM w WHERE id {rest} "
+      "ORDER BY 1, 2" for operation, rest in (("UNION", "> 0"), ("EXCEPT", "< 20"), ("EXCEPT ALL", "< 20"))),
+    *(f"SELECT k FROM w {operation} SELECT k + 200 FROM w WHERE id < 2500 ORDER BY 1" for operation in ("INTERSECT", "INTERSECT ALL")),
+    "SELECT g, count(DISTINCT k), sum(DISTINCT k), md5(string_agg(DISTINCT k::text, ',')), md5(string_agg(s, '' ORDER BY k DESC, id)) "
+    "FROM (SELECT *, CASE WHEN id % 2 = 0 THEN 0 ELSE id END g FROM w) q GROUP BY g ORDER BY g",
+    "WITH q AS MATERIALIZED (SELECT * FROM w) SELECT x.id, y.s FROM q x JOIN q y ON x.id = y.k ORDER BY 1, 2",
+    "WITH RECURSIVE r AS (SELECT id, s, 0 n FROM w UNION ALL SELECT id, md5(s), n + 1 FROM r WHERE n < id % 3) TABLE r ORDER BY 1, 3",
+    f"SELECT id, s IN ({MANY}), nullif(s, md5('7')) NOT IN ({MANY} UNION ALL SELECT NULL) FROM w ORDER BY id",
+    "SELECT id, d IN (SELECT generate_series(1, 9000, 2)) FROM w WHERE id IN (SELECT generate_series(-9000, 9000, 2)) ORDER BY id",
+    "SELECT id, dense_rank() OVER o, cume_dist() OVER o, sum(id) OVER o, count(*) FILTER (WHERE b) OVER (o RANGE 2 PRECEDING), "
+    "min(s) OVER (o GROUPS BETWEEN 1 FOLLOWING AND 2 FOLLOWING), count(*) OVER () FROM w WINDOW o AS (ORDER BY k DESC) ORDER BY id",
+    "SELECT id, lag(s, 1000) OVER o, lead(s, k, 'x') OVER o, ntile(7) OVER o, nth_value(s, 900) OVER o, max(s) OVER (o ROWS 3 PRECEDING) "
+    "FROM w WINDOW o AS (PARTITION BY b ORDER BY s) ORDER BY id")
 
 
 class SplittingCluster(SqlCluster):
@@ -152,10 +169,12 @@ def statements_spill(demo):
             (False, "SELECT k, b, grouping(k, b), count(*) FROM w GROUP BY CUBE (k, b)"),
             (False, "SELECT x.id, y.s FROM w x JOIN w y ON x.k = y.k + 700"),
             (False, "SELECT x.id, y.s FROM w x FULL JOIN w y ON x.k = y.k + 700 AND x.id < y.id"),
-            (False, "SELECT id, rank() OVER (PARTITION BY k % 100 ORDER BY s) FROM w")):
+            (False, "SELECT id, rank() OVER (PARTITION BY k % 100 ORDER BY s) FROM w"),
+            (True, "SELECT s FROM w ORDER BY k, id LIMIT 900"),
+            *((True, text) for text in SPILLING)):
         got, wanted = small(text), large(text)
         same = got == wanted if ordered else sorted(map(repr, got)) == sorted(map(repr, wanted))
-        claim(len(wanted) > 1000 and same, f"{text} is the same on disk as in memory", str(got)[:300])
+        claim(len(wanted) > 800 and same, f"{text} is the same on disk as in memory", str(got)[:300])
     pid = next(node["pid"] for node in demo.coterie_state()["nodes"] if node["name"] == "n1")
 
     def spill_files():
@@ -187,22 +206,6 @@ def alter_table_finishes_beside_writers(demo):
     a.expect("SELECT sum(n) FROM x", [(alone.count("UPDATE 1") + in_blocks.count(("UPDATE 1", "COMMIT")),)])
 
 
-def large_rows_are_stored_and_restored(demo):
-    a, b = Client(demo, "n1", "256MB"), Client(demo, "n2")
-    a.expect("CREATE TABLE document AS SELECT 1 AS id, repeat('a', 3000000) AS body", "SELECT 1")
-    a.expect("INSERT INTO document VALUES (2, repeat('b', 3000000))", "INSERT 0 1")
-    a.expect("INSERT INTO document VALUES (3, repeat('c', 3 << 20))", "54000")
-    b.expect("UPDATE document SET body = body || id", "UPDATE 2")
-    lengths = "SELECT length(body), right(body, 2) FROM document ORDER BY id"
-    b.expect(lengths, [(3_000_001, "a1"), (3_000_001, "b2")])
-    for words in (("create", demo.path / "backup", "--keyspace", "postgres"),
-                  ("restore", demo.path / "backup", "--keyspace", "postgres", "--as", "restored")):
-        done = demo.coterie("backup", *words)
-        claim(done.code == 0, f"backup {words[0]}", done)
-    shown = run("psql", "-XAt", *demo.at("n3"), "-c", lengths, "restored")
-    claim(shown.out.split() == ["3000001|a1", "3000001|b2"], "the rows are restored", shown)
-
-
 def a_dead_coordinator_leaves_nothing(demo):
     a, b = Client(demo, "n1"), Client(demo, "n2")
     new_table(b, "y")
@@ -215,5 +218,5 @@ def a_dead_coordinator_leaves_nothing(demo):
 
 
 if __name__ == "__main__":
-    main(large_rows_are_stored_and_restored, streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost,
+    main(streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost,
          statements_spill, alter_table_finishes_beside_writers, a_dead_coordinator_leaves_nothing, cluster=SplittingCluster())

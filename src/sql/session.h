@@ -84,7 +84,8 @@ class Session {
   virtual ~Session() = default;
 
   /// Cuts a simple query into its statements. Error: 42601 with its position in `text`.
-  virtual SqlResult<std::vector<std::string>> Split(std::string_view text) = 0;
+  /// `text` outlives the task.
+  virtual runtime::Task<SqlResult<std::vector<std::string>>> Split(std::string_view text) = 0;
   /// `parameters`: types that the client names; 0 or missing: to be found out. Errors: of the
   /// statement, 42P18 for a parameter whose type cannot be found out.
   virtual runtime::Task<SqlResult<std::shared_ptr<const Prepared>>> Prepare(

@@ -196,6 +196,38 @@ Task<void> AskForUsers(node::AccessControl* access) {
   EXPECT_TRUE(changed.has_value());
 }
 
+// Claim: the functions that test privileges answer as the grants say, for any user or role.
+TEST(Rights, AreWhatPrivilegeFunctionsAnswer) {
+  Bed db;
+  door::FakeAccess users(db.database().world());
+  db.database().host.access = &users.access;
+  db.Ask("CREATE TABLE t (n int); CREATE SEQUENCE s");
+  db.Ask("CREATE USER ann; CREATE USER bob; CREATE USER cy; CREATE ROLE staff");
+  db.Ask("GRANT staff TO ann; GRANT SELECT ON t TO staff; GRANT USAGE ON SEQUENCE s TO ann");
+  db.Ask("GRANT ALL ON DATABASE postgres TO cy");
+  const std::pair<std::string_view, std::string_view> kAnswers[] = {
+      {"pg_has_role(rolname, 'staff', 'MEMBER')", "t;f;f;t;t"},
+      {"pg_has_role(oid, 'postgres', 'usage')", "f;f;f;t;f"},
+      {"pg_has_role('ann', oid, 'usage')", "t;f;f;f;t"},
+      {"has_database_privilege(rolname, 'postgres', 'connect')", "t;f;t;t;t"},
+      {"has_database_privilege(oid, 5, 'create')", "f;f;t;t;f"},
+      {"has_schema_privilege(rolname, 'public', 'create')", "f;f;t;t;f"},
+      {"has_schema_privilege(rolname, 'public', 'create, usage')", "t;t;t;t;t"},
+      {"has_column_privilege(rolname, 't', 'n', 'select')", "t;f;t;t;t"},
+      {"has_any_column_privilege(oid, 't'::regclass, 'update')", "f;f;t;t;f"},
+      {"has_sequence_privilege(rolname, 's', 'usage')", "t;f;t;t;f"},
+      {"has_table_privilege(rolname, 't', 'select with grant option')", "f;f;f;t;f"},
+      {"has_table_privilege(rolname, 'pg_class', 'select')", "t;t;t;t;t"}};
+  for (const auto& [call, answer] : kAnswers)
+    EXPECT_EQ(db.Line(fmt::format("SELECT {} FROM pg_roles ORDER BY rolname", call)), answer)
+        << call;
+  db.Ask("SET ROLE ann");
+  EXPECT_EQ(db.Line("SELECT pg_has_role('staff', 'member'), pg_has_role('bob', 'member'), "
+                    "has_schema_privilege('public', 'create'), "
+                    "has_column_privilege('t', 1::int2, 'insert')"),
+            "t,f,f,f");
+}
+
 // Claim: a node that has been cut off for too long to know who may change what lets its users read.
 TEST(Rights, ToChangeEndWhereCutOff) {
   Bed db;

@@ -32,7 +32,7 @@ Task<void> Connection::Query(std::string_view body) {
     Failed(good.error());
     co_return co_await EndImplicit();
   }
-  auto statements = session_->Split(text);
+  auto statements = co_await session_->Split(text);
   if (!statements) {
     Failed(statements.error());
     co_return co_await EndImplicit();

@@ -339,6 +339,10 @@ class Binder {
                               int location);
   SqlResult<std::vector<Column>> BindReturning(Nodes list, Exprs* out);
 
+  /// Counts a step of work, so that a large statement is bound in turns (run/fiber.h).
+  SqlStatus Step();
+  /// Reads a literal; a long one off the reactor.
+  SqlResult<Datum> ReadLiteral(const Datum& text, Oid type, std::int32_t modifier);
   SqlError At(SqlError error, int location) const;
   std::unexpected<SqlError> Refuse(std::string_view state, std::string message,
                                    int location = -1) const {

@@ -5,6 +5,8 @@
 
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
+#include "sql/run/fiber.h"
+#include "sql/run/offloader.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
@@ -18,6 +20,22 @@ Binder::Binder(SessionState& session, std::string_view text, std::vector<Oid> pa
       context_(session.MakeContext()),
       text_(text),
       parameters_(std::move(parameters)) {}
+
+SqlStatus Binder::Step() {
+  return session_.fiber == nullptr ? SqlStatus() : session_.fiber->Step();
+}
+
+SqlResult<Datum> Binder::ReadLiteral(const Datum& text, Oid type, std::int32_t modifier) {
+  if (session_.fiber == nullptr || text.text().size() < kCostlyValueBytes)
+    return FromText(type, modifier, text.text(), context_->call.style);
+  const auto value = std::make_shared<Datum>(text);
+  const auto read = [value, type, modifier, context = context_]() -> SqlStatus {
+    COT_ASSIGN(*value, FromText(type, modifier, value->text(), context->call.style));
+    return {};
+  };
+  COT_TRY(session_.fiber->Await([&] { return session_.database.offloader->Run(read); }));
+  return std::move(*value);
+}
 
 SqlError Binder::At(SqlError error, int location) const {
   if (error.position == 0) error.position = PositionOf(text_, location);
@@ -43,6 +61,7 @@ Oid Binder::TypeOf(const Expr& expression) const {
 
 SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier,
                                   CastContext context) {
+  COT_TRY(Step());
   if (value->kind == Kind::kParameter) {
     Oid& settled = parameters_[static_cast<std::size_t>(value->place.slot)];
     if (settled == 0 || settled == type_oid::kUnknown) settled = type;
@@ -60,7 +79,7 @@ SqlResult<ExprPtr> Binder::Coerce(ExprPtr value, Oid type, std::int32_t modifier
     out->modifier = modifier;
     out->location = value->location;
     if (value->value.is_null()) return out;
-    auto read = FromText(type, modifier, value->value.text(), context_->call.style);
+    auto read = ReadLiteral(value->value, type, modifier);
     if (!read) return std::unexpected(At(std::move(read.error()), value->location));
     out->value = std::move(*read);
     return out;

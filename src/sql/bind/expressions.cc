@@ -70,6 +70,7 @@ SqlResult<std::vector<ExprPtr>> Binder::BindAll(Nodes nodes) {
 
 SqlResult<ExprPtr> Binder::Bind(const Node* node) {
   COT_TRY(CheckStack());
+  COT_TRY(Step());
   const bool takes_sets = std::exchange(takes_sets_, false);
   switch (node->node_case) {
     case COT_NODE(A_CONST):

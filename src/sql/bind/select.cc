@@ -141,7 +141,7 @@ std::string NameFor(const Node* node) {
 }
 
 SqlResult<Query> Binder::BindStatement(const Node* statement, QueryLevel* outer) {
-  COT_TRY(CheckQueryFields(*statement));
+  COT_TRY(CheckQueryFields(*statement, [this] { return Step(); }));
   SqlResult<Query> out;
   const auto names = session_.scoped_names;
   const SqlStatus contained = Contain([&] {

@@ -63,8 +63,22 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   if (left == nullptr) return out;
   const bool any = link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__ANY_SUBLINK;
   const std::string_view sign = LastWord(COT_NODES(&link, oper_name));
-  return BindQuantified(sign.empty() ? "=" : sign, std::move(left), std::move(out), any,
-                        link.location);
+  COT_ASSIGN(ExprPtr test,
+             BindQuantified(sign.empty() ? "=" : sign, std::move(left), out, any, link.location));
+  const bool looks_up = test->call.function == nullptr && test->compared != type_oid::kRecord &&
+                        test->comparison == (any ? Comparison::kEqual : Comparison::kNotEqual);
+  if (!looks_up || !out->constant) return test;
+  if (ExprPtr& list = test->arguments[1]; list != out) {
+    // The subquery casts each value once, instead of each test casting the whole array.
+    out->type = list->type;
+    out->compared = ElementOf(list->type);
+    out->call.arguments = {out->compared};
+    COT_ASSIGN(query, CoerceQuery(std::move(query), out->call.arguments, CastContext::kImplicit));
+    out->plan = std::move(query.plan);
+    list = out;
+  }
+  out->lookup_type = test->compared;
+  return test;
 }
 
 SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr row,

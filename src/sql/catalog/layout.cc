@@ -59,8 +59,9 @@ std::string PreparedKey(std::string_view gid) {
   return std::string{kLayout, 'p'}.append(gid).append(1, '\0');
 }
 std::string StorageKey(std::uint32_t storage) { return Numbered('t', storage); }
+std::string ChunksKey(std::uint32_t storage) { return Numbered('u', storage); }
 std::uint32_t StorageOf(std::string_view key) {
-  if (key.size() < 6 || key[0] != kLayout || key[1] != 't') return 0;
+  if (key.size() < 6 || key[0] != kLayout || (key[1] != 't' && key[1] != 'u')) return 0;
   std::uint32_t storage = 0;
   for (const char c : key.substr(2, 4)) storage = storage << 8 | static_cast<unsigned char>(c);
   return storage;

@@ -42,6 +42,9 @@ SqlResult<Garbage> DecodeGarbage(std::string_view bytes);
 std::string PreparedKey(std::string_view gid);
 /// What the keys of a table's rows, or of an index's entries, begin with.
 std::string StorageKey(std::uint32_t storage);
+/// What the keys of the chunks of a table's large rows begin with (large_row.h). They follow the
+/// keys of all storages.
+std::string ChunksKey(std::uint32_t storage);
 /// Whose key it is; 0: none's.
 std::uint32_t StorageOf(std::string_view key);
 

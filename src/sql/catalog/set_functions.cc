@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "sql/run/extensions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/keywords.h"
 #include "sql/types/names.h"
@@ -15,7 +16,7 @@ namespace {
 /// Numbers of pg_proc. No type has one of them, so a record's modifier can be either.
 constexpr Oid kGetKeywords = 1686, kOptionsToTable = 2289, kPartitionAncestors = 3425,
               kJsonEach = 3958, kJsonEachText = 3959, kJsonbEach = 3208, kJsonbEachText = 3932,
-              kExpandArray = 13'900;
+              kAvailableExtensions = 3082, kExpandArray = 13'900;
 
 /// The records that a function returns, as one array.
 Datum RecordSet(Oid modifier, std::vector<Row> rows) {
@@ -47,6 +48,13 @@ COT_SQL(GetKeywords, "pg_get_keywords") {
                     Datum::Text(keyword.bare_label ? "can be bare label" : "requires AS")});
   }
   return RecordSet(kGetKeywords, std::move(rows));
+}
+
+COT_SQL(AvailableExtensions, "pg_available_extensions") {
+  std::vector<Row> rows;
+  for (const BuiltInExtension& one : BuiltInExtensions())
+    rows.push_back({Datum::Text(one.name), Datum::Text(one.version), Datum::Text(one.comment)});
+  return RecordSet(kAvailableExtensions, std::move(rows));
 }
 
 COT_SQL(OptionsToTable, "pg_options_to_table") {
@@ -94,6 +102,8 @@ constexpr Function SetFunction(Oid oid, std::string_view name, std::span<const O
 
 constexpr Function kSetFunctions[] = {
     SetFunction(kGetKeywords, "pg_get_keywords", {}, type_oid::kRecord, GetKeywords),
+    SetFunction(kAvailableExtensions, "pg_available_extensions", {}, type_oid::kRecord,
+                AvailableExtensions),
     SetFunction(kOptionsToTable, "pg_options_to_table", kSignature<type_oid::kTextArray>,
                 type_oid::kRecord, OptionsToTable),
     SetFunction(kExpandArray, "_pg_expandarray", kSignature<type_oid::kAnyarray>, type_oid::kRecord,
@@ -127,8 +137,8 @@ std::int32_t RecordModifierOf(const FunctionCall& call) {
   if (call.function == nullptr || call.result != type_oid::kRecord) return -1;
   const Oid oid = call.function->oid;
   if (oid == kExpandArray) return static_cast<std::int32_t>(ElementOf(call.arguments[0]));
-  constexpr Oid kKnown[] = {kGetKeywords,  kOptionsToTable, kJsonEach,
-                            kJsonEachText, kJsonbEach,      kJsonbEachText};
+  constexpr Oid kKnown[] = {kGetKeywords, kOptionsToTable, kJsonEach,           kJsonEachText,
+                            kJsonbEach,   kJsonbEachText,  kAvailableExtensions};
   return std::ranges::count(kKnown, oid) > 0 ? static_cast<std::int32_t>(oid) : -1;
 }
 
@@ -142,6 +152,8 @@ std::vector<RecordField> RecordFieldsOf(Oid type, std::int32_t modifier) {
               {"barelabel", kBool},
               {"catdesc", kText},
               {"baredesc", kText}};
+    case kAvailableExtensions:
+      return {{"name", kName}, {"default_version", kText}, {"comment", kText}};
     case kOptionsToTable:
       return {{"option_name", kText}, {"option_value", kText}};
     case kJsonEach:

@@ -187,6 +187,11 @@ COT_SYSTEM_TABLE(pg_stat_activity, 12222,
 COT_SYSTEM_TABLE(pg_statistic_ext, 3381,
   "oid:26! stxrelid:26! stxname:19! stxnamespace:26! stxowner:26! stxstattarget:23! "
   "stxkeys:22! stxkind:1002! stxexprs:194")
+// Empty, as in PostgreSQL before ANALYZE. ADBC reads it.
+COT_SYSTEM_TABLE(pg_stats, 12053,
+  "schemaname:19 tablename:19 attname:19 inherited:16 null_frac:700 avg_width:23 n_distinct:700 "
+  "most_common_vals:2277 most_common_freqs:1021 histogram_bounds:2277 correlation:700 "
+  "most_common_elems:2277 most_common_elem_freqs:1021 elem_count_histogram:1021")
 COT_SYSTEM_TABLE(pg_subscription, 6100,
   "oid:26! subdbid:26! subskiplsn:3220! subname:19! subowner:26! subenabled:16! "
   "subbinary:16! substream:16! subtwophasestate:18! subdisableonerr:16! subconninfo:25! "

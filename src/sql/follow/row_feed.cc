@@ -8,6 +8,7 @@
 #include "base/feed_errors.h"
 #include "base/more_errors.h"
 #include "base/prefix_end.h"
+#include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/json.h"
 #include "sql/types/json_value.h"
@@ -19,6 +20,7 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 5s;
+constexpr Duration kLargeRowTimeout = 60s;
 constexpr std::size_t kNumberBytes = 4;
 const std::string kEntries{kLayout, 'c'};
 const std::string kRows{kLayout, 't'};
@@ -77,6 +79,18 @@ std::string KeyJson(const Table& table, const Row& row) {
   return ObjectOf(table, row, columns);
 }
 
+/// Replaces the key and the encoded rows by JSON; false: they cannot be read.
+bool ToJsonRows(const Table& table, feed::Change* change) {
+  Row before, after;
+  const bool reads = (!change->has_before() || Decode(table, change->before(), before)) &&
+                     (!change->has_after() || Decode(table, change->after(), after));
+  if (!reads) return false;
+  change->set_key(KeyJson(table, change->has_after() ? after : before));
+  if (change->has_before()) change->set_before(RowJson(table, before));
+  if (change->has_after()) change->set_after(RowJson(table, after));
+  return true;
+}
+
 }  // namespace
 
 RowFeed::RowFeed(runtime::World& world, node::Ranges& ranges, std::string keyspace,
@@ -94,7 +108,7 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
   std::size_t taken = 0;
   for (int counted = 0;;) {
     for (; counted < page.changes_size(); ++counted) taken += page.changes(counted).ByteSizeLong();
-    const bool waits = filling_ || left_.empty();
+    const bool waits = filling_ || left_.empty() || TableOfLarge(left_.front()) != nullptr;
     if (counted > 0 && (waits || taken >= bytes)) break;
     if (filling_) {
       COT_CO_TRY(co_await FillSome(&page));
@@ -109,10 +123,12 @@ Task<Result<feed::Page>> RowFeed::Next(std::size_t bytes, Instant until) {
       position_ = last_.from();
     }
     if (!known_) COT_CO_TRY(co_await LookUpTables(&left_.front()));
+    const TablePtr large = TableOfLarge(left_.front());
+    if (large != nullptr) COT_CO_TRY(co_await AddLargeRow(large, left_.front(), &page));
     feed::Change change = std::move(left_.front());
     left_.pop_front();
     std::string position = change.position();
-    Take(std::move(change), page);
+    if (large == nullptr) Take(std::move(change), page);
     if (filling_) {
       filling_->position = std::move(position);
     } else {
@@ -181,16 +197,45 @@ void RowFeed::Take(feed::Change change, feed::Page& page) {
 }
 
 bool RowFeed::AddRow(const TablePtr& table, feed::Change change, feed::Page& page) const {
-  Row before, after;
-  const bool reads = (!change.has_before() || Decode(*table, change.before(), before)) &&
-                     (!change.has_after() || Decode(*table, change.after(), after));
-  if (!reads) return false;
-  change.set_key(KeyJson(*table, change.has_after() ? after : before));
-  if (change.has_before()) change.set_before(RowJson(*table, before));
-  if (change.has_after()) change.set_after(RowJson(*table, after));
+  if (!ToJsonRows(*table, &change)) return false;
   change.set_table(NameOf(*table));
   *page.add_changes() = std::move(change);
   return true;
+}
+
+TablePtr RowFeed::TableOfLarge(const feed::Change& change) const {
+  if (!IsLargeRow(change.before()) && !IsLargeRow(change.after())) return nullptr;
+  if (!database_ || !change.key().starts_with(kRows)) return nullptr;
+  const auto table = by_storage_.find(NumberIn(change.key()));
+  return table == by_storage_.end() ? nullptr : table->second;
+}
+
+Task<Status> RowFeed::LoadChunks(std::string* stored, std::uint64_t at) {
+  if (!IsLargeRow(*stored)) co_return Ok();
+  const std::optional<LargeRow> large = LargeRow::Decode(*stored);
+  if (!large) co_return Fail(ErrorCode::kMalformed, "the description of a large row");
+  COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace_, {.as_of = clock::HybridTime(at)},
+                                                 world_.Now() + kLargeRowTimeout));
+  auto row = co_await ReadChunks<Result<std::optional<std::string>>>(reader.get(), &*large);
+  if (!row && row.error().code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
+  if (!row) co_return std::unexpected(std::move(row.error()));
+  if (!*row) co_return Fail(errors::kFeedBehind, "The chunks of a large row are gone.");
+  *stored = std::move(**row);
+  co_return Ok();
+}
+
+Task<Status> RowFeed::AddLargeRow(TablePtr table, feed::Change change, feed::Page* page) {
+  if (change.has_before())
+    COT_CO_TRY(co_await LoadChunks(change.mutable_before(), change.at() - 1));
+  if (change.has_after()) COT_CO_TRY(co_await LoadChunks(change.mutable_after(), change.at()));
+  change.set_table(NameOf(*table));
+  const auto shared = std::make_shared<std::optional<feed::Change>>(std::move(change));
+  std::function<void()> convert = [table, shared] {
+    if (!ToJsonRows(*table, &**shared)) shared->reset();
+  };
+  co_await world_.Offload(std::move(convert));
+  if (*shared) *page->add_changes() = std::move(**shared);
+  co_return Ok();
 }
 
 void RowFeed::TakeEntry(const feed::Change& change, feed::Page& page) {
@@ -232,14 +277,22 @@ Task<Status> RowFeed::FillSome(feed::Page* page) {
   if (!items && items.error().code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
   if (!items) co_return std::unexpected(std::move(items.error()));
   for (txn::Item& item : items->items) {
-    filling_->from = item.key() + '\0';
+    const bool large = IsLargeRow(item.value());
+    if (large && !page->changes().empty()) co_return Ok();  // it gets a page of its own
+    std::string next = item.key() + '\0';
     feed::Change change;
     change.set_at(filling_->at.value);
     change.set_time_ms(clock::PhysicalMs(filling_->at));
     change.set_after(std::move(*item.mutable_value()));
     change.set_scanned(true);
-    change.set_position(position_ + kWithin + Hex(filling_->from));
-    (void)AddRow(filling_->table, std::move(change), *page);
+    change.set_position(position_ + kWithin + Hex(next));
+    if (large) {
+      COT_CO_TRY(co_await AddLargeRow(filling_->table, std::move(change), page));
+    } else {
+      (void)AddRow(filling_->table, std::move(change), *page);
+    }
+    filling_->from = std::move(next);
+    if (large) co_return Ok();
   }
   filling_->from = items->next;
   if (!filling_->from.empty()) co_return Ok();

@@ -48,6 +48,11 @@ class RowFeed final : public node::Feed {
   void TakeEntry(const feed::Change& change, feed::Page& page);
   void Enter(const catalog::Entry& entry);
   bool AddRow(const TablePtr& table, feed::Change change, feed::Page& page) const;
+  /// The table whose row changes, if a version of the row is stored in chunks; else null.
+  TablePtr TableOfLarge(const feed::Change& change) const;
+  /// AddRow for such a change. Reads the chunks as they were then.
+  runtime::Task<Status> AddLargeRow(TablePtr table, feed::Change change, feed::Page* page);
+  runtime::Task<Status> LoadChunks(std::string* stored, std::uint64_t at);
   std::string NameOf(const Table& table) const;
   bool IsOurs(const feed::Change& change);
 

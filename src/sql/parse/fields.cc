@@ -192,7 +192,7 @@ SqlStatus CheckFields(const ProtobufCMessage& node, std::string_view consumed) {
   return {};
 }
 
-SqlStatus CheckQueryFields(const Node& root) {
+SqlStatus CheckQueryFields(const Node& root, const std::function<SqlStatus()>& step) {
   static const std::unordered_map<std::string_view, std::string_view> consumed_by_type(
       std::begin(kQueryFields), std::end(kQueryFields));
   std::vector<const ProtobufCMessage*> pending = {&root.base};
@@ -204,6 +204,7 @@ SqlStatus CheckQueryFields(const Node& root) {
     const auto consumed = consumed_by_type.find(type);
     if (consumed == consumed_by_type.end()) return RefuseClause(type, "");
     COT_TRY(CheckFields(*node, consumed->second));
+    if (step) COT_TRY(step());
     PushChildren(*node, &pending);
   }
   return {};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -21,7 +22,8 @@ SqlStatus CheckFields(const ProtobufCMessage& node, std::string_view consumed);
 
 /// The same for every node of a query, an INSERT, UPDATE or DELETE, or an expression, by the table
 /// of what the binder consumes.
-SqlStatus CheckQueryFields(const Node& root);
+/// `step`, if not empty, is called for each node, and its error is returned.
+SqlStatus CheckQueryFields(const Node& root, const std::function<SqlStatus()>& step = {});
 
 /// The unqualified names that the FROM clauses below `root` read, but for those that a WITH below
 /// it defines.

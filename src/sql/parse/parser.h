@@ -10,7 +10,8 @@
 
 namespace coterie::sql {
 
-inline constexpr std::size_t kStatementBytesMax = 64u << 20;
+/// Enough for a bytea literal of 64 MiB.
+inline constexpr std::size_t kStatementBytesMax = 130u << 20;
 
 struct Parsed {
   std::shared_ptr<const PgQuery__ParseResult> tree;  ///< owns `statement`

@@ -134,7 +134,9 @@ ExprPtr AsciiRangesFor(const std::vector<Restriction>& all, const Part& part) {
     Expr stored = *one.subject;
     stored.call.function = AsciiVariant(stored.call.function);
     if (TextOf(stored) != part.text) continue;
-    ExprPtr call = Expr::Make(Kind::kCall, ranges->result, {one.value});
+    const auto value = std::make_shared<Expr>(*one.value);
+    value->lookup_type = 0;  // the function needs an array
+    ExprPtr call = Expr::Make(Kind::kCall, ranges->result, {value});
     call->call = {.function = ranges, .arguments = {one.value->type}, .result = ranges->result};
     return call;
   }
@@ -212,7 +214,8 @@ Access Through(const catalog::Index& index, const Source& source,
     const Restriction* const any = Find(all, parts[part], Comparison::kEqual, true);
     if (any != nullptr) {
       out.bounds.any = any->value;
-      out.used.insert(any->condition);
+      // A subquery with too many values bounds nothing, so its condition is tested too.
+      if (any->value->lookup_type == 0) out.used.insert(any->condition);
       out.rows *= 0.1;
       out.unique = index.unique() && part + 1 == parts.size();
     } else if (ExprPtr ranges = AsciiRangesFor(all, parts[part])) {

@@ -116,6 +116,9 @@ struct Expr {
   /// Of a constant one in the body of a volatile function: its answer holds for one call only. See
   /// Level::call_depth.
   int call_depth = 0;
+  /// Not 0: a constant kArray of IN, whose values are only looked up, as this type. If they are too
+  /// many, its answer is no array, and they are in Execution::value_sets.
+  Oid lookup_type = 0;
   std::string call_text{};  ///< if it is a call of a user's function: that, as TextOf gives it
 
   std::shared_ptr<const std::vector<std::string>> names{};  ///< of a record's fields; null: none

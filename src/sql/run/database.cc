@@ -10,6 +10,7 @@
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/advisory_locks.h"
+#include "sql/run/offloader.h"
 #include "sql/run/work.h"
 
 namespace coterie::sql {
@@ -95,7 +96,8 @@ SqlError ErrorOf(const Error& error) {
 }
 
 Database::Database(runtime::World& world, node::Ranges& ranges, std::string keyspace)
-    : world_(world),
+    : offloader(std::make_shared<Offloader>(world)),
+      world_(world),
       ranges_(ranges),
       keyspace_(std::move(keyspace)),
       locks_(std::make_unique<AdvisoryLocks>(*this)) {}
@@ -189,15 +191,22 @@ Task<void> Database::SweepAll(std::vector<std::uint32_t> storages) {
   }
 }
 
-Task<Status> Database::SweepOne(std::uint32_t storage) {
-  const std::string begin = StorageKey(storage);
+Task<Status> Database::SweepPrefix(std::string begin) {
   for (;;) {
     const Status done = co_await node::RemovalBy(ranges_).DeleteRange(
         keyspace(), begin, PrefixEnd(begin), world_.Now() + kPatience);
-    if (done) break;
-    if (done.error().code != ErrorCode::kUnimplemented) co_return done;
+    if (done || done.error().code != ErrorCode::kUnimplemented) co_return done;
     co_await runtime::Sleep(world_.executor(), kUpgradeLook);
   }
+}
+
+Task<Status> Database::SweepOne(std::uint32_t storage) {
+  COT_CO_TRY(co_await SweepPrefix(StorageKey(storage)));
+  // Few storages have chunks, and every range that is deleted slows down later reads a little.
+  const std::string chunks = ChunksKey(storage);
+  COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace(), {}, world_.Now() + kPatience));
+  const auto first = co_await reader->Scan(chunks, PrefixEnd(chunks), 1);
+  if (!first || !first->empty()) COT_CO_TRY(co_await SweepPrefix(chunks));
   const auto removed = co_await ranges_.Run(
       keyspace(), [storage](RangeTransaction& t) { return RemoveNote(&t, storage); },
       world_.Now() + kPatience);

@@ -22,6 +22,7 @@ class KeyCommands;
 namespace coterie::sql {
 
 class AdvisoryLocks;
+class Offloader;
 class Work;
 
 /// A storage failure as a client is told of it: 40001 others were faster, 40003 it may have
@@ -53,6 +54,8 @@ class Database {
     std::function<bool()> knows_inline_views = [] { return true; };
     /// The same of bound definitions and of identities of relations, from version 10 on.
     std::function<bool()> knows_bindings = [] { return true; };
+    /// The same of rows in chunks, from version 10 on.
+    std::function<bool()> knows_large_rows = [] { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
@@ -65,6 +68,8 @@ class Database {
     std::string temp_dir{};  ///< for spill files; "": statements do not spill
   };
   Host host;
+  /// Never null. The databases of a reactor share one.
+  std::shared_ptr<Offloader> offloader;
 
   /// As last seen by anybody here; it may be old.
   const CatalogPtr& catalog() const { return catalog_; }
@@ -94,6 +99,7 @@ class Database {
   runtime::Task<void> SweepLost();
   runtime::Task<void> SweepAll(std::vector<std::uint32_t> storages);
   runtime::Task<Status> SweepOne(std::uint32_t storage);
+  runtime::Task<Status> SweepPrefix(std::string begin);
   runtime::Task<void> NoteKept();
 
   runtime::World& world_;

@@ -4,7 +4,9 @@
 
 #include "sql/guard.h"
 #include "sql/plan/expression.h"
+#include "sql/run/costly_calls.h"
 #include "sql/run/execution.h"
+#include "sql/run/value_set.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"
 
@@ -52,20 +54,12 @@ Datum Take(SqlResult<Datum> result, Execution& x) {
   return {};
 }
 
-Datum CallWith(const Expr& e, std::span<Datum> arguments, Execution& x) {
-  const Function& function = *e.call.function;
-  if (!e.call.gather_last) {
-    return Take(function.call(arguments, e.call.arguments, x.call), x);
-  }
-  const std::size_t own = function.arguments.size() - 1;
-  Array rest{.element = e.call.arguments[own]};
-  rest.elements.assign(arguments.begin() + static_cast<std::ptrdiff_t>(own), arguments.end());
-  if (!rest.elements.empty()) {
-    rest.dimensions.push_back({.length = static_cast<std::int32_t>(rest.elements.size())});
-  }
-  Row gathered(arguments.begin(), arguments.begin() + static_cast<std::ptrdiff_t>(own));
-  gathered.emplace_back(std::move(rest));
-  return Take(function.call(gathered, e.call.arguments, x.call), x);
+/// A function or a cast, which Compute runs off the reactor if it may take long.
+Datum ApplyOrAsk(const Expr& e, std::span<const Datum> arguments, const Frame& frame,
+                 Execution& x) {
+  if (!x.may_pause() || !IsCostly(e, arguments)) return Take(Apply(e, arguments, x.call), x);
+  x.Ask(e, frame, Row(arguments.begin(), arguments.end()));
+  return {};
 }
 
 Datum EvaluateCall(const Expr& e, const Frame& frame, Execution& x) {
@@ -81,7 +75,7 @@ Datum EvaluateCall(const Expr& e, const Frame& frame, Execution& x) {
     const bool gathered = e.call.gather_last && i + 1 >= e.call.function->arguments.size();
     if (strict && values[i].is_null() && !gathered) return {};
   }
-  if (e.session == nullptr) return CallWith(e, values, x);
+  if (e.session == nullptr) return ApplyOrAsk(e, values, frame, x);
   if (e.session->call != nullptr) return Take(e.session->call(values, x), x);
   if (const Datum* const answer = x.Answer(e, frame)) return *answer;
   x.Ask(e, frame, Row(values.begin(), values.end()));
@@ -261,6 +255,19 @@ Datum LookUp(const Expr& e, const Datum& value, const Execution::Values& among) 
   return value.is_null() || among.has_null ? Datum() : Datum(!is_there);
 }
 
+/// The same among the values of a subquery that has spilled.
+Datum LookUpSpilled(const Expr& e, const Datum& value, const Frame& frame, Execution& x) {
+  if (value.is_null()) return {};
+  const ValueSet& among = *x.value_sets.at(e.arguments[1].get());
+  std::string key;
+  AppendKey(e.compared, value, false, key);
+  const Datum* const answer = x.Answer(e, frame);
+  const std::optional<bool> found = answer != nullptr ? answer->boolean() : among.TryContains(key);
+  if (!found) x.Ask(e, frame, {Datum(std::move(key))});
+  if (!found || (!*found && among.has_null())) return {};
+  return Datum(*found == (e.kind == Kind::kAny));
+}
+
 /// (a, b) = (c, d), or <>: NULL where that rests on one.
 Datum CompareFields(Comparison comparison, const Array& a, const Array& b) {
   bool unknown = false;
@@ -296,6 +303,7 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   const Datum* const rest = x.is_resumed() ? x.Resumed(*e.arguments[1]) : nullptr;
   const Datum& right = rest != nullptr ? *rest : Look(*e.arguments[1], frame, x, scratch);
   if (x.stopped() || right.is_null()) return {};
+  if (!right.is_array()) return LookUpSpilled(e, left, frame, x);
   if (right.array().elements.size() > kFew && IsLookup(e))
     return LookUp(e, left, KeepValues(e, right.array(), x));
   const bool calls = e.call.function != nullptr;
@@ -321,7 +329,7 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
       holds = Datum(Holds(e.comparison, Compare(e.compared, left, element)));
     } else {
       std::array<Datum, 2> pair{left, element};
-      holds = CallWith(e, pair, x);
+      holds = Take(Apply(e, pair, x.call), x);
       if (x.stopped()) return {};
     }
     if (holds.is_null()) {
@@ -337,7 +345,7 @@ Datum EvaluateCast(const Expr& e, const Frame& frame, Execution& x) {
   Datum scratch;
   const Datum& value = Look(*e.arguments[0], frame, x, scratch);
   if (x.stopped() || value.is_null()) return {};
-  return Take(Cast(value, e.compared, e.type, e.modifier, e.context, x.call), x);
+  return ApplyOrAsk(e, {&value, 1}, frame, x);
 }
 
 Datum EvaluateLet(const Expr& e, const Frame& frame, Execution& x) {

@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "sql/guard.h"
+#include "sql/run/costly_calls.h"
 #include "sql/run/session_state.h"
+#include "sql/run/value_set.h"
 
 namespace coterie::sql {
 
@@ -103,6 +105,18 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
     if (question.expression == nullptr) continue;  // it paused
     COT_CO_ASSIGN(Datum answer, co_await Resolve(question.expression, question.frame,
                                                  std::move(question.arguments)));
+    const Expr::Kind kind = question.expression->kind;
+    if (kind == Expr::Kind::kCall || kind == Expr::Kind::kCast) {
+      // As after a pause, the value takes the place of its operands.
+      ValueSize size;
+      Measure(answer, 0, &size);
+      if (size.depth > kValueDepthMax) co_return std::unexpected(TooDeep());
+      if (memory_ + bytes + size.bytes > kStatementMemoryMax)
+        co_return std::unexpected(OverBudget());
+      for (const ExprPtr& operand : question.expression->arguments) resumed.erase(operand.get());
+      resumed[question.expression] = std::move(answer);
+      continue;
+    }
     const std::size_t answer_bytes = BytesOf(answer);
     (question.expression->constant ? memory_ : bytes) += answer_bytes;
     if (memory_ + bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
@@ -173,6 +187,7 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
 void Execution::BeginCall(int depth) {
   std::erase_if(lists,
                 [&](const auto& list) { return list.first->arguments[1]->call_depth >= depth; });
+  std::erase_if(value_sets, [&](const auto& set) { return set.first->call_depth >= depth; });
   std::erase_if(kept_, [&](const auto& answer) {
     if (answer.first->call_depth < depth) return false;
     memory_ -= BytesOf(answer.second);
@@ -200,29 +215,17 @@ void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
 
 Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row arguments) {
   if (e->session != nullptr) co_return co_await e->session->ask(std::move(arguments), this);
+  if (e->kind == Expr::Kind::kCall || e->kind == Expr::Kind::kCast)
+    co_return co_await ApplyOffReactor(e, std::move(arguments), this);
+  if (e->kind != Expr::Kind::kSubquery) {  // a key of IN whose block is on disk
+    ValueSet& set = *value_sets.at(e->arguments[1].get());
+    COT_CO_ASSIGN(const bool found, co_await set.Contains(arguments[0].text()));
+    co_return Datum(found);
+  }
   Spend(8 * kStepWork);
   for (int depth = e->place.depth; depth > 0; --depth) frame = *frame.outer;
   const std::unique_ptr<Cursor> cursor = e->plan->Open(*this, frame);
-  if (e->subquery == Expr::Subquery::kArray) {
-    Memory memory(*this);
-    Array all{.element = e->compared};
-    for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
-      if (rows.empty()) break;
-      for (Row& row : rows) {
-        COT_CO_TRY(memory.Take(row));
-        if (e->type != type_oid::kRecord) {
-          all.elements.push_back(std::move(row[0]));
-        } else {
-          all.elements.emplace_back(Array{.elements = std::move(row), .fields = e->call.arguments});
-        }
-      }
-    }
-    if (!all.elements.empty()) {
-      all.dimensions.push_back({.length = static_cast<std::int32_t>(all.elements.size())});
-    }
-    co_return Datum(std::move(all));
-  }
+  if (e->subquery == Expr::Subquery::kArray) co_return co_await Collect(e, cursor.get());
   COT_CO_ASSIGN(Batch rows, co_await cursor->Next(2));
   if (e->subquery == Expr::Subquery::kExists) co_return Datum(!rows.empty());
   if (rows.size() == 1) {
@@ -236,6 +239,46 @@ Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row argume
     co_return Datum();
   }
   co_return Refuse("21000", "more than one row returned by a subquery used as an expression");
+}
+
+Task<SqlResult<Datum>> Execution::Collect(const Expr* e, Cursor* cursor) {
+  Memory memory(*this);
+  SpillFile file(*this);
+  Array all{.element = e->compared};
+  const bool may_spill = e->lookup_type != 0 && e->constant;
+  // An array is searched fastest and can bound an index scan, so it gets twice the usual memory.
+  while (!may_spill || !file.IsDueOrPressed(memory.bytes() / 2)) {
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    if (rows.empty()) {
+      if (!all.elements.empty())
+        all.dimensions.push_back({.length = static_cast<std::int32_t>(all.elements.size())});
+      co_return Datum(std::move(all));
+    }
+    for (Row& row : rows) {
+      COT_CO_TRY(memory.Take(row));
+      if (e->type != type_oid::kRecord) {
+        all.elements.push_back(std::move(row[0]));
+      } else {
+        all.elements.emplace_back(Array{.elements = std::move(row), .fields = e->call.arguments});
+      }
+    }
+  }
+  memory.GiveAll();
+  const auto set = std::make_shared<ValueSet>(*this, e->lookup_type);
+  for (Datum& value : all.elements) {
+    COT_CO_TRY(set->Add(std::exchange(value, {})));
+    COT_CO_TRY(co_await set->Write());
+  }
+  all = {};
+  for (;;) {
+    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows));
+    if (rows.empty()) break;
+    for (const Row& row : rows) COT_CO_TRY(set->Add(row[0]));
+    COT_CO_TRY(co_await set->Write());
+  }
+  COT_CO_TRY(co_await set->Finish());
+  value_sets[e] = set;
+  co_return Datum(true);
 }
 
 SqlStatus Memory::Take(std::size_t bytes) {

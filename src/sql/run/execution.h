@@ -16,6 +16,7 @@
 
 namespace coterie::sql {
 
+class ValueSet;
 class Work;
 struct SessionState;
 
@@ -82,6 +83,8 @@ class Execution {
   std::size_t computed_bytes() const { return held; }
   /// Charges a row that is kept until the statement ends. Error: 53200.
   SqlStatus Keep(const Row& row);
+  /// Bytes that the statement keeps now.
+  std::size_t memory() const { return memory_; }
   /// Says that so many rows have been worked on; true: it is time to Rest.
   bool Count(std::size_t rows) { return (worked_ += rows) >= 2000 || is_tired(); }
   /// Discards the answers of constant subqueries whose Expr::call_depth is at least `depth`.
@@ -104,6 +107,8 @@ class Execution {
   /// much work it remembers the value and stops the evaluation, so that Compute can yield and
   /// resume in the middle of an expression.
   void Account(const Expr& expression, const Datum& value, std::size_t input_bytes);
+  /// Whether the evaluation may stop and resume although it needs no answer.
+  bool may_pause() const { return may_pause_; }
   bool should_pause() const { return may_pause_ && spent_ >= kPauseWork; }
   /// Stops the evaluation so that Compute can yield. It resumes with these as the values of the
   /// expression's arguments. Requires: should_pause().
@@ -142,6 +147,7 @@ class Execution {
                     std::size_t* next, std::size_t* bytes);
   void Forget();
   runtime::Task<SqlResult<Datum>> Resolve(const Expr* expression, Frame frame, Row arguments);
+  runtime::Task<SqlResult<Datum>> Collect(const Expr* subquery, Cursor* cursor);
 
   std::optional<SqlError> error_;
   struct Question {
@@ -158,6 +164,10 @@ class Execution {
   std::size_t worked_ = 0;
   std::size_t spent_ = 0;
   std::size_t memory_ = 0;
+
+ public:
+  /// By subquery: see Expr::lookup_type. They give back memory, so they are destroyed first.
+  std::unordered_map<const Expr*, std::shared_ptr<ValueSet>> value_sets;
 };
 
 /// What a cursor holds in memory, as long as it does.

@@ -9,6 +9,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/pushed_fold.h"
+#include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/table_stream.h"
 #include "sql/types/row_fold.h"
@@ -28,18 +29,37 @@ class Running {
 
   SqlStatus Add(std::span<const Datum> values, Memory& memory) {
     if (call_->distinct) {
-      std::string key;
-      for (std::size_t i = 0; i < call_->own; ++i) {
-        AppendKey(call_->arguments[i]->type, values[i], false, key);
-      }
-      COT_TRY(memory.Take(key.size() + 64));
-      if (!seen_.insert(std::move(key)).second) return {};
+      const auto [at, fresh] = seen_.insert(DistinctKeyOf(values));
+      if (!fresh) return {};
+      COT_TRY(memory.Take(at->size() + 64));
     }
     if (!call_->order.empty()) {
       COT_TRY(memory.Take(rows_.emplace_back(values.begin(), values.end())));
       return {};
     }
     return Accumulate(values, memory);
+  }
+  /// Whether Add keeps the values, for DISTINCT or ORDER BY.
+  bool keeps_values() const { return call_->distinct || !call_->order.empty(); }
+  /// How Defer's rows are sorted: the arguments are followed by the group and the distinct key.
+  static std::vector<SortKey> DeferredOrder(const AggregateCall& call) {
+    const auto count = static_cast<int>(call.arguments.size());
+    std::vector<SortKey> keys = {{.column = count, .type = type_oid::kInt8}};
+    keys.insert(keys.end(), call.order.begin(), call.order.end());
+    if (call.distinct) keys.push_back({.column = count + 1, .type = type_oid::kBytea});
+    return keys;
+  }
+  /// Instead of Add, once memory is short. `deferred` has the call's values of all groups.
+  SqlStatus Defer(std::span<const Datum> values, std::size_t group, Sorter* deferred) {
+    std::string key = call_->distinct ? DistinctKeyOf(values) : "";
+    if (seen_.contains(key)) return {};
+    Row row;
+    row.reserve(values.size() + 2);
+    row.assign(values.begin(), values.end());
+    row.emplace_back(static_cast<std::int64_t>(group));
+    row.emplace_back(std::move(key));
+    defers_ = true;
+    return deferred->Add(std::move(row));
   }
   SqlStatus Accumulate(std::span<const Datum> values, Memory& memory) {
     COT_TRY(state_->Add(values.first(call_->own)));
@@ -57,9 +77,47 @@ class Running {
     return dynamic_cast<FoldingAccumulator&>(*state_).Take(part);
   }
 
-  bool is_sorted() const { return rows_.empty(); }
-  /// Adds the rows that were kept for its ORDER BY: runs are sorted and merged between yields.
-  Task<SqlStatus> AddSorted(Execution* x) {
+  bool is_complete() const { return rows_.empty() && !defers_; }
+  /// Adds the values that were kept or deferred, in order. Requires: earlier groups are complete.
+  Task<SqlStatus> Complete(Execution* x, std::size_t group, Sorter* deferred) {
+    COT_CO_TRY(co_await SortKept(x));
+    const std::size_t count = call_->arguments.size();
+    Memory memory(*x);
+    Datum last_key;
+    for (std::size_t at = 0; defers_ || at < rows_.size();) {
+      if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
+      Row* next = nullptr;
+      if (defers_) {
+        COT_CO_ASSIGN(next, co_await deferred->Peek());
+        defers_ = next != nullptr && std::cmp_equal((*next)[count].integer(), group);
+        if (!defers_) continue;
+      }
+      if (!defers_ || (at < rows_.size() && CompareRows(call_->order, rows_[at], *next) <= 0)) {
+        COT_CO_TRY(Accumulate(std::exchange(rows_[at++], {}), memory));
+        continue;
+      }
+      if (!call_->distinct || last_key.is_null() || last_key.text() != next->back().text())
+        COT_CO_TRY(Accumulate(*next, memory));
+      last_key = std::move(next->back());
+      deferred->Pop();
+    }
+    rows_.clear();
+    co_return SqlStatus();
+  }
+  /// Requires: is_complete().
+  SqlResult<Datum> Finish() const { return state_->Finish(); }
+
+ private:
+  std::string DistinctKeyOf(std::span<const Datum> values) const {
+    std::string key;
+    for (std::size_t i = 0; i < call_->own; ++i) {
+      AppendKey(call_->arguments[i]->type, values[i], false, key);
+    }
+    return key;
+  }
+
+  /// Runs are sorted and merged between yields.
+  Task<SqlStatus> SortKept(Execution* x) {
     constexpr std::size_t kRunRows = 1000;
     const auto before = [this](const Row& a, const Row& b) {
       return CompareRows(call_->order, a, b) < 0;
@@ -83,24 +141,16 @@ class Running {
         std::ranges::move(merged, at(i));
       }
     }
-    Memory memory(*x);
-    for (const Row& row : rows_) {
-      COT_CO_TRY(Accumulate(row, memory));
-      if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
-    }
-    rows_.clear();
     co_return SqlStatus();
   }
-  /// Requires: is_sorted().
-  SqlResult<Datum> Finish() const { return state_->Finish(); }
 
- private:
   const AggregateCall* call_;
   std::unique_ptr<Accumulator> state_;
   std::set<std::string> seen_;
   Batch rows_;
   std::size_t added_ = 0;
   std::size_t bytes_ = 0;
+  bool defers_ = false;
 };
 
 /// A table that is read from end to end for its groups alone.
@@ -192,7 +242,10 @@ class GroupCursor final : public Cursor {
       One& group = groups_[at_];
       for (std::size_t i = 0; i < group.running.size(); ++i) {
         const auto place = static_cast<std::size_t>(plan_.aggregates[i].place);
-        if (!group.running[i].is_sorted()) COT_CO_TRY(co_await group.running[i].AddSorted(&x_));
+        if (!group.running[i].is_complete()) {
+          Sorter* const deferred = deferred_.empty() ? nullptr : deferred_[i].get();
+          COT_CO_TRY(co_await group.running[i].Complete(&x_, at_, deferred));
+        }
         COT_CO_ASSIGN(group.row[place], group.running[i].Finish());
       }
       out.push_back(std::move(group.row));
@@ -235,7 +288,7 @@ class GroupCursor final : public Cursor {
         if (!TryCompute(frame)) COT_CO_TRY(co_await Compute(frame));
         COT_CO_TRY(Add(row));
       }
-      COT_CO_TRY(co_await file_.Write());
+      COT_CO_TRY(co_await Write());
     }
     co_return SqlStatus();
   }
@@ -262,9 +315,27 @@ class GroupCursor final : public Cursor {
         if (!TryCompute(frame)) COT_CO_TRY(co_await Compute(frame));
         COT_CO_TRY(Add(*frame.row));
       }
-      COT_CO_TRY(co_await file_.Write());
+      COT_CO_TRY(co_await Write());
       if (x_.Count(seen)) COT_CO_TRY(co_await x_.Rest());
     }
+  }
+
+  SqlStatus AddTo(std::size_t group, std::size_t aggregate, std::span<const Datum> values) {
+    Running& running = groups_[group].running[aggregate];
+    if (!running.keeps_values() || !file_.IsDue(memory_.bytes()))
+      return running.Add(values, memory_);
+    deferred_.resize(plan_.aggregates.size());
+    std::unique_ptr<Sorter>& sorter = deferred_[aggregate];
+    if (sorter == nullptr)
+      sorter = std::make_unique<Sorter>(x_, Running::DeferredOrder(plan_.aggregates[aggregate]));
+    return running.Defer(values, group, sorter.get());
+  }
+
+  Task<SqlStatus> Write() {
+    for (const std::unique_ptr<Sorter>& sorter : deferred_) {
+      if (sorter != nullptr) COT_CO_TRY(co_await sorter->Write());
+    }
+    co_return co_await file_.Write();
   }
 
   /// The first row begins a group in each set, so a set without keys never spills.
@@ -299,6 +370,7 @@ class GroupCursor final : public Cursor {
       groups_.pop_back();
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
     }
+    deferred_.clear();
     memory_.GiveAll();
     at_ = 0;
     SpillFile::Run run = std::move(waiting_.back().first);
@@ -307,7 +379,7 @@ class GroupCursor final : public Cursor {
     while (!run.empty()) {
       COT_CO_ASSIGN(Batch rows, co_await file_.Read(&run));
       for (Row& row : rows) COT_CO_TRY(AddSpilled(std::move(row)));
-      COT_CO_TRY(co_await file_.Write());
+      COT_CO_TRY(co_await Write());
     }
     ClosePartitions();
     co_return SqlStatus();
@@ -337,7 +409,7 @@ class GroupCursor final : public Cursor {
       if (is_folded) {
         COT_TRY(running[i].Take(folded));
       } else if (!arguments.is_null()) {
-        COT_TRY(running[i].Add(arguments.array().elements, memory_));
+        COT_TRY(AddTo(found->second, i, arguments.array().elements));
       }
     }
     return {};
@@ -387,7 +459,7 @@ class GroupCursor final : public Cursor {
       const std::vector<ExprPtr>& arguments = plan_.aggregates[i].arguments;
       const Datum* const first =
           arguments.empty() ? row.data() : &row[static_cast<std::size_t>(arguments[0]->place.slot)];
-      COT_TRY(group.running[i].Add({first, arguments.size()}, memory_));
+      COT_TRY(AddTo(at, i, {first, arguments.size()}));
     }
     return {};
   }
@@ -432,9 +504,8 @@ class GroupCursor final : public Cursor {
         found = index_.emplace(key, groups_.size()).first;
         COT_TRY(BeginFor(row, set));
       }
-      One& group = groups_[found->second];
       for (std::size_t i = 0; i < arguments_.size(); ++i) {
-        if (!arguments_[i].out()) COT_TRY(group.running[i].Add(arguments_[i].values, memory_));
+        if (!arguments_[i].out()) COT_TRY(AddTo(found->second, i, arguments_[i].values));
       }
     }
     return {};
@@ -489,6 +560,7 @@ class GroupCursor final : public Cursor {
   std::vector<SpillFile::Run> partitions_;               // that are written; none: it has room
   std::vector<std::pair<SpillFile::Run, int>> waiting_;  // to be grouped, each with its level
   int level_ = 0;                                        // how often these rows were partitioned
+  std::vector<std::unique_ptr<Sorter>> deferred_;        // by aggregate: see Running::Defer
   std::unordered_map<std::string, std::size_t> index_;
   std::vector<One> groups_;  // in the order in which they came up
   Row keys_;                 // of the row that is added

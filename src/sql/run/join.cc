@@ -7,6 +7,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/key_spans.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/work.h"
@@ -117,6 +118,7 @@ class LookupCursor final : public Cursor {
       const std::string* const value = find && values[*find] ? &*values[*find] : nullptr;
       if (value != nullptr) {
         COT_CO_ASSIGN(const bool joined, co_await Join(&row, value, out));
+        if (joined && IsLargeRow(*value) && x_.row_bytes > kInlineRowBytesMax) break;
         if (joined) continue;
       }
       if (plan_.outer) out->push_back(row);
@@ -126,6 +128,13 @@ class LookupCursor final : public Cursor {
 
   /// Adds the row with what it has found, if that is wanted.
   Task<SqlResult<bool>> Join(const Row* row, const std::string* value, Batch* out) {
+    std::string loaded;
+    if (IsLargeRow(*value)) {
+      loaded = *std::exchange(value, &loaded);
+      const auto columns = static_cast<std::size_t>(scan_.columns);
+      COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &loaded, columns));
+      if (!exists) co_return false;
+    }
     Batch one = {*row};
     COT_CO_TRY(ReadRow(scan_, *value, x_, one[0]));
     COT_CO_TRY(co_await x_.Filter(&scan_.condition, outer_, &one));

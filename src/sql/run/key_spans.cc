@@ -137,6 +137,11 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
   if (bounds.any != nullptr && IsAsciiKeyRanges(bounds.any->call.function)) {
     co_return SpansOfRanges(*plan, prefix, column, values[next]);
   }
+  if (bounds.any != nullptr && values[next].is_boolean()) {  // see Expr::lookup_type
+    std::vector<KeySpan> all(1);
+    all[0] = {.begin = prefix, .end = PrefixEnd(prefix)};
+    co_return all;
+  }
   if (bounds.any != nullptr) co_return SpansOfAny(*plan, prefix, column, values[next]);
   const Datum* const low = bounds.low != nullptr ? &values[next++] : nullptr;
   const Datum* const high = bounds.high != nullptr ? &values[next++] : nullptr;

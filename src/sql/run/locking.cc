@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "runtime/scope.h"
@@ -12,6 +13,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/session_state.h"
 
 namespace coterie::sql {
@@ -179,6 +181,7 @@ class LockCursor final : public Cursor {
     const std::span<Datum> own =
         std::span(*row).subspan(static_cast<std::size_t>(target->places.first),
                                 static_cast<std::size_t>(target->places.count));
+    if (IsLargeRow(*now)) co_return co_await HoldsLarge(target, *now, own, row);
     if (EncodeValues(target->table->types, own) == *now || COT_SQL_MUTANT(kNoSecondLook))
       co_return true;
     if (target->mode == txn::LockMode::kKeyShare) {
@@ -186,6 +189,40 @@ class LockCursor final : public Cursor {
       if (same) co_return true;
     }
     COT_CO_TRY(ReadRow(*target->table, *now, own));
+    co_return co_await Passes(row);
+  }
+
+  /// How many of the target's first columns the statement reads.
+  static std::size_t ColumnsRead(const Plan& plan, const LockRows::Target& target) {
+    const auto* const scan = dynamic_cast<const TableScan*>(&plan);
+    if (scan != nullptr && scan->table == target.table && scan->key_place == target.key_place)
+      return static_cast<std::size_t>(scan->columns);
+    std::size_t most = 0;
+    for (const Plan* inner : plan.Inner()) {
+      if (inner != nullptr) most = std::max(most, ColumnsRead(*inner, target));
+    }
+    return most;
+  }
+
+  /// Loads only the columns that are read: a batch may have many rows whose chunks are not wanted.
+  Task<SqlResult<bool>> HoldsLarge(const LockRows::Target* target, std::string now,
+                                   std::span<Datum> own, Row* row) {
+    const std::span<const Oid> types = target->table->types;
+    Row newest(ColumnsRead(*plan_.inner, *target));
+    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now, newest.size()));
+    if (!exists) co_return false;
+    COT_CO_TRY(ReadRow(*target->table, std::exchange(now, {}), newest));
+    const auto same = [&](std::size_t i) {
+      if (own[i].is_text() && newest[i].is_text()) return own[i].text() == newest[i].text();
+      return EncodeValues(types.subspan(i, 1), own.subspan(i, 1)) ==
+             EncodeValues(types.subspan(i, 1), {&newest[i], 1});
+    };
+    if (std::ranges::all_of(std::views::iota(std::size_t{0}, newest.size()), same)) co_return true;
+    std::ranges::move(newest, own.begin());
+    co_return co_await Passes(row);
+  }
+
+  Task<SqlResult<bool>> Passes(const Row* row) {
     Batch one = {*row};
     COT_CO_TRY(co_await x_.Filter(&plan_.condition, frame_.outer, &one));
     co_return !one.empty();

@@ -7,6 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/run/inserter.h"
 #include "sql/run/key_spans.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/work.h"
@@ -210,7 +211,11 @@ class ModifyCursor final : public Cursor {
       Row values(std::make_move_iterator(first_value), std::make_move_iterator(row.end()));
       row.erase(first_value, row.end());
       if (late) {
-        const std::optional<std::string>& stored = now[plan_.rules->table->prefix + KeyOf(row)];
+        std::optional<std::string> stored = std::move(now[plan_.rules->table->prefix + KeyOf(row)]);
+        if (stored && IsLargeRow(*stored)) {
+          COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*stored));
+          if (!exists) stored.reset();
+        }
         COT_CO_ASSIGN(const bool wanted, co_await Follow(&stored, &row, &values));
         if (!wanted) {
           --count_;

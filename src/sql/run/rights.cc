@@ -5,14 +5,11 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
-#include <ranges>
 #include <utility>
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
 #include "sql/catalog/layout.h"
-#include "sql/types/reals.h"
-#include "sql/types/texts.h"
 
 namespace coterie::sql {
 
@@ -48,10 +45,6 @@ bool MayBecome(const SessionState& session, std::string_view role) {
          access->users().Find(role) == nullptr;
 }
 
-bool HasAll(const access::Rights& rights, const std::string& keyspace) {
-  return rights.AllowsAll(access::kRead, keyspace) && rights.AllowsAll(access::kWrite, keyspace);
-}
-
 std::string GrantKey(const Table& relation) {
   return EntryKey(relation.oid()) + relation.stored.identity();
 }
@@ -66,7 +59,7 @@ std::string PrivilegeKey(const Table& relation, std::size_t bit) {
 /// Those among `wanted` that `rights` has.
 Privileges Allowed(const access::Rights& rights, const std::string& keyspace, const Table& relation,
                    Privileges wanted) {
-  if (HasAll(rights, keyspace)) return wanted;
+  if (HasAllOfDatabase(rights, keyspace)) return wanted;
   const std::string key = GrantKey(relation);
   Privileges has = 0;
   if (rights.AllowsKey(access::kRead, keyspace, key)) has |= privilege::kSelect;
@@ -201,7 +194,7 @@ SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool l
     return known;
   const access::Rights* const rights = uses.empty() ? nullptr : CurrentRights(session);
   const std::string& keyspace = session.database.keyspace();
-  if (rights == nullptr || HasAll(*rights, keyspace)) return {};
+  if (rights == nullptr || HasAllOfDatabase(*rights, keyspace)) return {};
   for (const auto& [oid, used] : uses) {
     const TablePtr table = session.catalog->Find(oid);
     if (table == nullptr || table->is_temporary()) continue;
@@ -216,9 +209,7 @@ SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool l
 }
 
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges) {
-  const access::Rights* const rights = CurrentRights(session);
-  return rights == nullptr || relation.is_temporary() ||
-         Allowed(*rights, session.database.keyspace(), relation, privileges) != 0;
+  return HasAnyPrivilege(session, CurrentRights(session), relation, privileges);
 }
 
 SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence) {
@@ -233,7 +224,7 @@ SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence) {
 SqlStatus CheckMayDefine(const SessionState& session) {
   COT_TRY(CheckMayChange(session));
   const access::Rights* const rights = CurrentRights(session);
-  if (rights == nullptr || HasAll(*rights, session.database.keyspace())) return {};
+  if (rights == nullptr || HasAllOfDatabase(*rights, session.database.keyspace())) return {};
   SqlError error{
       .state = "42501",
       .message = fmt::format("permission denied for database {}", session.database.keyspace())};
@@ -241,26 +232,30 @@ SqlStatus CheckMayDefine(const SessionState& session) {
   return std::unexpected(std::move(error));
 }
 
-bool HasPrivilege(const SessionState& session, std::string_view user, Oid table,
-                  std::string_view privilege) {
-  const std::string list = ToLower(privilege);
-  Privileges wanted = 0;
-  for (const auto part : std::views::split(list, ',')) {
-    const std::string_view words = Trimmed(std::string_view(part));
-    wanted |= privilege::Named(words.substr(0, words.find(' ')));
-  }
-  const access::Rights* rights = CurrentRights(session);
-  std::optional<access::Rights> other;
-  if (!user.empty() && session.database.host.access != nullptr) {
-    const access::Users& users = session.database.host.access->users();
-    other = user == "public" ? access::Rights(users, access::User()) : RightsNamed(users, user);
-    if (other) rights = &*other;
-  }
-  const TablePtr relation = session.catalog->Find(table);
-  if (rights == nullptr) return true;
-  if (relation == nullptr) return HasAll(*rights, session.database.keyspace());
-  return relation->is_temporary() ||
-         Allowed(*rights, session.database.keyspace(), *relation, wanted) != 0;
+SqlResult<RightsPtr> RightsOf(const SessionState& session, std::string_view role) {
+  if (role == session.CurrentUser()) return RightsPtr(RightsPtr(), CurrentRights(session));
+  if (role == session.start.user) return RightsPtr(RightsPtr(), LoginRights(session));
+  const access::Users none;
+  const node::AccessControl* const access = session.database.host.access;
+  const access::Users& users = access == nullptr ? none : access->users();
+  std::optional<access::Rights> rights =
+      role == "public" ? access::Rights(users, access::User()) : RightsNamed(users, role);
+  if (role == kOwnerRole && (!rights || !users.enabled)) return RightsPtr();
+  if (!rights) return Refuse("42704", fmt::format("role \"{}\" does not exist", role));
+  return std::make_shared<const access::Rights>(std::move(*rights));
+}
+
+bool HasAnyPrivilege(const SessionState& session, const access::Rights* rights,
+                     const Table& relation, Privileges privileges) {
+  if (rights == nullptr || relation.is_temporary()) return privileges != 0;
+  const Oid schema = relation.stored.schema();
+  if (schema == kPgCatalog || schema == kInformationSchema)
+    return (privileges & privilege::kSelect) != 0;
+  return Allowed(*rights, session.database.keyspace(), relation, privileges) != 0;
+}
+
+bool HasAllOfDatabase(const access::Rights& rights, const std::string& keyspace) {
+  return rights.AllowsAll(access::kRead, keyspace) && rights.AllowsAll(access::kWrite, keyspace);
 }
 
 }  // namespace coterie::sql

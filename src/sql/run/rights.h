@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -51,9 +52,14 @@ SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence);
 /// Whether it may change the catalog. Error: 42501.
 SqlStatus CheckMayDefine(const SessionState& session);
 
-/// The same as has_table_privilege tells it: `user` "" is the session's own. True of one that there
-/// is not, while users are not asked for.
-bool HasPrivilege(const SessionState& session, std::string_view user, Oid table,
-                  std::string_view privilege);
+using RightsPtr = std::shared_ptr<const access::Rights>;
+/// The rights of a user, a role or "public", until the next call; null: it may do everything.
+/// Error: 42704.
+SqlResult<RightsPtr> RightsOf(const SessionState& session, std::string_view role);
+/// Whether `rights` has at least one of the privileges.
+bool HasAnyPrivilege(const SessionState& session, const access::Rights* rights,
+                     const Table& relation, Privileges privileges);
+/// Whether it has every table of a database, and may create and drop them.
+bool HasAllOfDatabase(const access::Rights& rights, const std::string& keyspace);
 
 }  // namespace coterie::sql

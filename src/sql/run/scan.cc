@@ -1,10 +1,12 @@
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "sql/catalog/layout.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/key_spans.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
 #include "sql/run/table_stream.h"
@@ -87,11 +89,16 @@ class TableCursor final : public Cursor {
       COT_CO_ASSIGN(spans_, co_await SpansOf(&plan_, &x_, frame_));
     }
     const bool by_entries = plan_.index != nullptr && !plan_.index->primary();
-    while (at_ < spans_.size()) {
-      COT_CO_ASSIGN(const std::vector<txn::Item> items, co_await Read(pages_.Next(want)));
+    while (at_ < spans_.size() || !waiting_.empty()) {
+      std::vector<txn::Item> items;
+      if (waiting_.empty()) {
+        COT_CO_ASSIGN(items, co_await Read(pages_.Next(want)));
+      }
       Batch rows;
       rows.reserve(items.size());
-      if (by_entries && !plan_.covered) {
+      if (!waiting_.empty()) {
+        COT_CO_TRY(co_await AddWaiting(&rows));
+      } else if (by_entries && !plan_.covered) {
         COT_CO_TRY(co_await AddRowsOf(&items, &rows));
       } else {
         for (const txn::Item& item : items)
@@ -142,6 +149,23 @@ class TableCursor final : public Cursor {
   }
 
   SqlStatus AddRow(std::string_view key, std::string_view value, Batch* rows) {
+    if (waiting_.empty() && !IsLargeRow(value)) return DecodeRow(key, value, rows);
+    waiting_.emplace_back(key, value);
+    return {};
+  }
+
+  Task<SqlStatus> AddWaiting(Batch* rows) {
+    for (std::size_t bytes = 0; !waiting_.empty() && bytes < kBatchBytes; waiting_.pop_front()) {
+      auto& [key, value] = waiting_.front();
+      const auto columns = static_cast<std::size_t>(plan_.columns);
+      COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &value, columns));
+      if (exists) COT_CO_TRY(DecodeRow(key, value, rows));
+      bytes += value.size();
+    }
+    co_return SqlStatus();
+  }
+
+  SqlStatus DecodeRow(std::string_view key, std::string_view value, Batch* rows) {
     Row& row = rows->emplace_back(*frame_.row);
     COT_TRY(ReadRow(plan_, value, x_, row));
     if (plan_.key_place >= 0) {
@@ -202,6 +226,7 @@ class TableCursor final : public Cursor {
   Pages pages_;
   std::vector<KeySpan> spans_;
   std::size_t at_ = 0;
+  std::deque<std::pair<std::string, std::string>> waiting_;  // rows from the first large one on
   bool begun_ = false;
 };
 

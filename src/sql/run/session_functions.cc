@@ -8,8 +8,9 @@
 
 #include "sql/catalog/names.h"
 #include "sql/run/execution.h"
-#include "sql/run/rights.h"
+#include "sql/run/privilege_functions.h"
 #include "sql/run/session_state.h"
+#include "sql/types/texts.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -35,22 +36,6 @@ SqlResult<Datum> BackendPid(Arguments, Execution& x) {
   return Datum(std::int64_t{x.session.start.process});
 }
 SqlResult<Datum> No(Arguments, Execution&) { return Datum(false); }
-/// What everybody has who may use the database at all.
-SqlResult<Datum> Yes(Arguments, Execution&) { return Datum(true); }
-
-/// ([user,] table, privilege)
-template <Oid kTable>
-SqlResult<Datum> HasOnTable(Arguments arguments, Execution& x) {
-  const Datum& named = arguments[arguments.size() - 2];
-  Oid table = 0;
-  if constexpr (kTable == type_oid::kOid) {
-    table = static_cast<Oid>(named.integer());
-  } else {
-    COT_ASSIGN(table, x.call.style.names->Find(type_oid::kRegclass, named.text()));
-  }
-  const std::string user = arguments.size() > 2 ? arguments[0].text() : "";
-  return Datum(HasPrivilege(x.session, user, table, arguments.back().text()));
-}
 
 /// Whether the schema is searched although search_path does not name it.
 bool IsSearchedImplicitly(Oid schema, const SessionState& session) {
@@ -99,6 +84,14 @@ SqlResult<Datum> EncodingName(Arguments arguments, Execution&) {
                                                    : "");
 }
 
+SqlResult<Datum> EncodingNumber(Arguments arguments, Execution&) {
+  std::string name = ToLower(arguments[0].text());
+  std::erase_if(name, [](char c) { return c == '-' || c == '_'; });
+  return Datum(std::int64_t{name == "utf8" || name == "unicode" ? 6 : name == "sqlascii" ? 0 : -1});
+}
+
+SqlResult<Datum> DatabaseEncoding(Arguments, Execution&) { return Datum::Text("UTF8"); }
+
 SqlResult<Datum> ClientAddress(Arguments, Execution& x) {
   return x.session.start.client_address.empty() ? Datum()
                                                 : Datum::Text(x.session.start.client_address);
@@ -116,12 +109,10 @@ Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
   co_return Datum::Text("");
 }
 
-}  // namespace
-
-std::span<const SessionFunction> SessionFunctions() {
+std::vector<SessionFunction> ListSessionFunctions() {
   using namespace type_oid;
   static constexpr Oid kNames = 1003;
-  static const std::vector<SessionFunction> kAll = {
+  std::vector<SessionFunction> all = {
       {.name = "version", .arguments = {}, .result = kText, .call = Version},
       {.name = "current_database", .arguments = {}, .result = kName, .call = CurrentDatabase},
       {.name = "current_catalog", .arguments = {}, .result = kName, .call = CurrentDatabase},
@@ -141,50 +132,22 @@ std::span<const SessionFunction> SessionFunctions() {
        .result = kText,
        .call = SetConfig},
       {.name = "pg_encoding_to_char", .arguments = {kInt4}, .result = kName, .call = EncodingName},
+      {.name = "pg_char_to_encoding",
+       .arguments = {kName},
+       .result = kInt4,
+       .call = EncodingNumber},
+      {.name = "getdatabaseencoding", .arguments = {}, .result = kName, .call = DatabaseEncoding},
       {.name = "inet_client_addr", .arguments = {}, .result = kText, .call = ClientAddress},
       {.name = "pg_sleep", .arguments = {kFloat8}, .result = kVoid, .ask = Sleep},
-      {.name = "has_table_privilege",
-       .arguments = {kText, kText},
-       .result = kBool,
-       .call = HasOnTable<kText>},
-      {.name = "has_table_privilege",
-       .arguments = {kOid, kText},
-       .result = kBool,
-       .call = HasOnTable<kOid>},
-      {.name = "has_table_privilege",
-       .arguments = {kText, kText, kText},
-       .result = kBool,
-       .call = HasOnTable<kText>},
-      {.name = "has_table_privilege",
-       .arguments = {kText, kOid, kText},
-       .result = kBool,
-       .call = HasOnTable<kOid>},
-      {.name = "has_schema_privilege",
-       .arguments = {0, 0, kText},
-       .result = kBool,
-       .defaults = 1,
-       .call = Yes},
-      {.name = "has_database_privilege",
-       .arguments = {0, 0, kText},
-       .result = kBool,
-       .defaults = 1,
-       .call = Yes},
-      {.name = "has_column_privilege",
-       .arguments = {0, 0, 0, kText},
-       .result = kBool,
-       .defaults = 1,
-       .call = Yes},
-      {.name = "has_sequence_privilege",
-       .arguments = {0, 0, kText},
-       .result = kBool,
-       .defaults = 1,
-       .call = Yes},
-      {.name = "pg_has_role",
-       .arguments = {0, 0, kText},
-       .result = kBool,
-       .defaults = 1,
-       .call = Yes},
   };
+  AddPrivilegeFunctions(&all);
+  return all;
+}
+
+}  // namespace
+
+std::span<const SessionFunction> SessionFunctions() {
+  static const std::vector<SessionFunction> kAll = ListSessionFunctions();
   return kAll;
 }
 

@@ -20,6 +20,7 @@
 
 namespace coterie::sql {
 
+class Fiber;
 struct Plan;
 
 /// What the statements of a session share.
@@ -115,6 +116,9 @@ struct SessionState {
   /// While a stored definition is bound, how its names are resolved (binding_scope.h). Null: along
   /// search_path.
   std::shared_ptr<const CatalogNames> scoped_names;
+
+  /// That the binder runs in while it binds a large statement; else null.
+  Fiber* fiber = nullptr;
 
   /// Plans of statements of our own (inner.h), as long as the catalog is the one they are of.
   std::map<std::string, std::shared_ptr<const Plan>> inner_plans;

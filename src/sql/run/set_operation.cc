@@ -1,10 +1,12 @@
 #include <algorithm>
+#include <iterator>
+#include <optional>
 #include <unordered_map>
-#include <unordered_set>
 #include <utility>
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/sorter.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -13,124 +15,209 @@ using runtime::Task;
 
 namespace {
 
-class DistinctCursor final : public Cursor {
+/// Decides which rows a set operation gives, by counting the rows of each key. DISTINCT is a UNION
+/// with one input. Once memory is short, rows with new keys are deferred: they are sorted by key to
+/// be counted, and those that stay are sorted back into the order in which they came.
+class RowMatcher {
  public:
-  DistinctCursor(const Distinct& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+  RowMatcher(Execution& x, SetOperation::Kind kind, bool all, std::vector<SortKey> keys)
+      : x_(x), kind_(kind), all_(all), keys_(std::move(keys)), memory_(x), file_(x) {}
 
-  Task<SqlResult<Batch>> Next(std::size_t want) override {
-    for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
-      if (rows.empty()) co_return rows;
-      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
-      Batch out;
-      for (Row& row : rows) {
-        std::string key;
-        for (const SortKey& part : plan_.keys) {
-          AppendKey(part.type, row[static_cast<std::size_t>(part.column)], false, key);
-        }
-        const auto [at, fresh] = seen_.insert(std::move(key));
-        if (!fresh) continue;
-        COT_CO_TRY(memory_.Take(at->size() + 48));
-        out.push_back(std::move(row));
+  /// Of the right side of INTERSECT or EXCEPT, which comes first.
+  Task<SqlStatus> AddRight(Batch rows) {
+    for (const Row& row : rows) {
+      std::string key = KeyOf(row);
+      const auto known = tallies_.find(key);
+      if (known != tallies_.end()) {
+        ++known->second.right;
+      } else if (!IsFull()) {
+        COT_CO_TRY(Remember(std::move(key), {.right = 1}));
+      } else {
+        defers_right_ = true;
+        COT_CO_TRY(deferred_->Add({Datum(std::move(key))}));
       }
-      if (!out.empty()) co_return out;
     }
+    co_return co_await Write(rows.size());
+  }
+
+  /// Those of the rows that are known to stay.
+  Task<SqlResult<Batch>> Filter(Batch rows) {
+    Batch out;
+    for (Row& row : rows) {
+      COT_CO_ASSIGN(const bool stays, StaysNow(&row));
+      if (stays) out.push_back(std::move(row));
+    }
+    COT_CO_TRY(co_await Write(rows.size()));
+    co_return out;
+  }
+
+  /// The deferred rows that stay, after all others.
+  Task<SqlResult<Batch>> Rest(std::size_t want) {
+    if (deferred_) COT_CO_TRY(co_await MatchDeferred());
+    if (!staying_) co_return Batch();
+    COT_CO_ASSIGN(Batch rows, co_await staying_->Next(want));
+    for (Row& row : rows) row.erase(row.begin(), row.begin() + 2);
+    co_return rows;
   }
 
  private:
-  const Distinct& plan_;
-  Execution& x_;
-  const std::unique_ptr<Cursor> inner_;
-  Memory memory_;
-  std::unordered_set<std::string> seen_;
-};
+  struct Tally {
+    std::size_t right = 0;
+    bool given = false;
+  };
+  static constexpr std::size_t kTallyBytes = 80;
 
-class SetCursor final : public Cursor {
- public:
-  SetCursor(const SetOperation& plan, Execution& x, const Frame& frame)
-      : plan_(plan),
-        x_(x),
-        left_(plan.left->Open(x, frame)),
-        right_(plan.right->Open(x, frame)),
-        memory_(x) {}
-
-  Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (plan_.kind != SetOperation::Kind::kUnion && !std::exchange(begun_, true)) {
-      COT_CO_TRY(co_await CountRight());
-    }
-    for (;;) {
-      Cursor& from = on_right_ ? *right_ : *left_;
-      COT_CO_ASSIGN(Batch rows, co_await from.Next(want));
-      if (rows.empty()) {
-        if (on_right_ || plan_.kind != SetOperation::Kind::kUnion) co_return rows;
-        on_right_ = true;
-        continue;
-      }
-      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
-      if (plan_.kind == SetOperation::Kind::kUnion && plan_.all) co_return rows;
-      Batch out;
-      for (Row& row : rows) {
-        COT_CO_ASSIGN(const bool stays, Stays(row));
-        if (stays) out.push_back(std::move(row));
-      }
-      if (!out.empty()) co_return out;
-    }
-  }
-
- private:
   std::string KeyOf(const Row& row) const {
     std::string key;
-    for (std::size_t i = 0; i < plan_.types.size(); ++i) {
-      AppendKey(plan_.types[i], row[i], false, key);
-    }
+    for (const SortKey& part : keys_)
+      AppendKey(part.type, row[static_cast<std::size_t>(part.column)], false, key);
     return key;
   }
 
-  Task<SqlStatus> CountRight() {
-    for (;;) {
-      COT_CO_ASSIGN(const Batch rows, co_await right_->Next(kBatchRows));
-      if (rows.empty()) co_return SqlStatus();
-      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
-      for (const Row& row : rows) {
-        const auto [at, fresh] = counts_.try_emplace(KeyOf(row), 0);
-        ++at->second;
-        if (fresh) COT_CO_TRY(memory_.Take(at->first.size() + 64));
-      }
-    }
+  bool IsFull() {
+    if (!deferred_ && file_.IsDueOrPressed(memory_.bytes()))
+      deferred_.emplace(x_, std::vector<SortKey>{{.column = 0, .type = type_oid::kBytea}});
+    return deferred_.has_value();
+  }
+
+  SqlStatus Remember(std::string key, Tally tally) {
+    COT_TRY(memory_.Take(key.size() + kTallyBytes));
+    tallies_.emplace(std::move(key), tally);
+    return {};
+  }
+
+  Task<SqlStatus> Write(std::size_t rows) {
+    if (x_.Count(rows)) COT_CO_TRY(co_await x_.Rest());
+    if (deferred_) COT_CO_TRY(co_await deferred_->Write());
+    co_return SqlStatus();
   }
 
   /// [PG15 §7.4]: with ALL, a row that is m times on the left and n times on the right comes
   /// min(m, n) times out of INTERSECT, and max(m - n, 0) times out of EXCEPT.
-  SqlResult<bool> Stays(const Row& row) {
-    std::string key = KeyOf(row);
-    if (plan_.kind != SetOperation::Kind::kUnion) {
-      const auto right = counts_.find(key);
-      const bool there = right != counts_.end() && right->second > 0;
-      if (there && plan_.all) --right->second;
-      if (there != (plan_.kind == SetOperation::Kind::kIntersect)) return false;
-      if (plan_.all) return true;
+  bool Stays(Tally* tally) const {
+    if (kind_ != SetOperation::Kind::kUnion) {
+      const bool there = tally->right > 0;
+      if (there && all_) --tally->right;
+      if (there != (kind_ == SetOperation::Kind::kIntersect)) return false;
+      if (all_) return true;
     }
-    const auto [at, fresh] = seen_.insert(std::move(key));
-    if (fresh) COT_TRY(memory_.Take(at->size() + 48));
-    return fresh;
+    return !std::exchange(tally->given, true);
   }
 
-  const SetOperation& plan_;
+  SqlResult<bool> StaysNow(Row* row) {
+    std::string key = KeyOf(*row);
+    if (const auto known = tallies_.find(key); known != tallies_.end())
+      return Stays(&known->second);
+    if (!defers_right_) {
+      Tally tally;
+      const bool stays = Stays(&tally);
+      if (!tally.given) return stays;
+      if (!IsFull()) {
+        COT_TRY(Remember(std::move(key), tally));
+        return stays;
+      }
+    }
+    Row deferred;
+    deferred.reserve(2 + row->size());
+    deferred.emplace_back(std::move(key));
+    deferred.emplace_back(++sequence_);
+    std::ranges::move(*row, std::back_inserter(deferred));
+    COT_TRY(deferred_->Add(std::move(deferred)));
+    return false;
+  }
+
+  Task<SqlStatus> MatchDeferred() {
+    tallies_.clear();
+    memory_.GiveAll();
+    staying_.emplace(x_, std::vector<SortKey>{{.column = 1, .type = type_oid::kInt8}});
+    Datum key;
+    for (Tally tally;;) {
+      COT_CO_ASSIGN(Batch rows, co_await deferred_->Next(kBatchRows));
+      if (rows.empty()) break;
+      for (Row& row : rows) {
+        if (key.is_null() || key.text() != row[0].text()) tally = {};
+        key = std::exchange(row[0], {});
+        if (row.size() == 1) {
+          ++tally.right;
+        } else if (Stays(&tally)) {
+          COT_CO_TRY(staying_->Add(std::move(row)));
+        }
+      }
+      COT_CO_TRY(co_await staying_->Write());
+    }
+    deferred_.reset();
+    co_return SqlStatus();
+  }
+
+  Execution& x_;
+  const SetOperation::Kind kind_;
+  const bool all_;
+  const std::vector<SortKey> keys_;
+  Memory memory_;
+  SpillFile file_;  // only says when memory is short
+  std::unordered_map<std::string, Tally> tallies_;
+  std::optional<Sorter> deferred_;  // a key; of the left side also a sequence number and the row
+  std::optional<Sorter> staying_;
+  std::int64_t sequence_ = 0;
+  bool defers_right_ = false;
+};
+
+std::vector<SortKey> KeysOfColumns(const std::vector<Oid>& types) {
+  std::vector<SortKey> keys;
+  keys.reserve(types.size());
+  for (const Oid type : types) keys.push_back({static_cast<int>(keys.size()), type});
+  return keys;
+}
+
+class SetCursor final : public Cursor {
+ public:
+  SetCursor(const SetOperation& plan, Execution& x, const Frame& frame)
+      : x_(x),
+        left_(plan.left->Open(x, frame)),
+        right_(plan.right->Open(x, frame)),
+        appends_(plan.kind == SetOperation::Kind::kUnion) {
+    if (!appends_ || !plan.all) matcher_.emplace(x, plan.kind, plan.all, KeysOfColumns(plan.types));
+  }
+  SetCursor(const Distinct& plan, Execution& x, const Frame& frame)
+      : x_(x), left_(plan.inner->Open(x, frame)), appends_(true) {
+    matcher_.emplace(x, SetOperation::Kind::kUnion, false, plan.keys);
+  }
+
+  Task<SqlResult<Batch>> Next(std::size_t want) override {
+    while (!appends_ && second_ != nullptr) {
+      COT_CO_ASSIGN(Batch rows, co_await second_->Next(kBatchRows));
+      if (rows.empty()) second_ = nullptr;
+      COT_CO_TRY(co_await matcher_->AddRight(std::move(rows)));
+    }
+    while (first_ != nullptr) {
+      COT_CO_ASSIGN(Batch rows, co_await first_->Next(want));
+      if (rows.empty()) {
+        first_ = std::exchange(second_, nullptr);
+      } else if (matcher_) {
+        COT_CO_ASSIGN(rows, co_await matcher_->Filter(std::move(rows)));
+      } else if (x_.Count(rows.size())) {
+        COT_CO_TRY(co_await x_.Rest());
+      }
+      if (!rows.empty()) co_return rows;
+    }
+    if (!matcher_) co_return Batch();
+    co_return co_await matcher_->Rest(want);
+  }
+
+ private:
   Execution& x_;
   const std::unique_ptr<Cursor> left_;
-  const std::unique_ptr<Cursor> right_;
-  Memory memory_;
-  std::unordered_map<std::string, std::size_t> counts_;  // of the right side
-  std::unordered_set<std::string> seen_;
-  bool begun_ = false;
-  bool on_right_ = false;
+  const std::unique_ptr<Cursor> right_;  // null: DISTINCT
+  Cursor* first_ = left_.get();          // of those that have not ended
+  Cursor* second_ = right_.get();
+  const bool appends_;                 // the rows of right_ follow those of left_
+  std::optional<RowMatcher> matcher_;  // empty: UNION ALL
 };
 
 }  // namespace
 
 std::unique_ptr<Cursor> Distinct::Open(Execution& x, const Frame& frame) const {
-  return std::make_unique<DistinctCursor>(*this, x, frame);
+  return std::make_unique<SetCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> SetOperation::Open(Execution& x, const Frame& frame) const {
   return std::make_unique<SetCursor>(*this, x, frame);

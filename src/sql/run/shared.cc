@@ -5,6 +5,7 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/row_store.h"
 #include "sql/run/work.h"
 #include "sql/types/type.h"
 
@@ -18,7 +19,12 @@ namespace {
 class SharedRows {
  public:
   SharedRows(const SharedQuery& query, Execution& x, const Frame& frame)
-      : query_(query), x_(x), frame_(frame), cursor_(query.query->Open(x, frame)), memory_(x) {}
+      : query_(query),
+        x_(x),
+        frame_(frame),
+        cursor_(query.query->Open(x, frame)),
+        memory_(x),
+        rows_(x) {}
 
   /// Until there are `count` rows or no more come.
   Task<SqlStatus> Fill(std::size_t count) {
@@ -31,15 +37,14 @@ class SharedRows {
       }
       for (Row& row : rows) {
         COT_CO_ASSIGN(const bool fresh, IsFresh(row));
-        if (!fresh) continue;
-        COT_CO_TRY(memory_.Take(row));
-        rows_.push_back(std::move(row));
+        if (fresh) COT_CO_TRY(rows_.Add(std::move(row)));
       }
+      COT_CO_TRY(co_await rows_.Write());
     }
     co_return SqlStatus();
   }
 
-  const Batch& rows() const { return rows_; }
+  RowStore& rows() { return rows_; }
   std::size_t step_begin() const { return step_begin_; }
   std::size_t step_end() const { return step_end_; }
 
@@ -59,8 +64,9 @@ class SharedRows {
     for (std::size_t i = 0; i < query_.types.size(); ++i) {
       AppendKey(query_.types[i], row[i], false, key);
     }
-    COT_TRY(memory_.Take(key.size() + 48));
-    return seen_.insert(std::move(key)).second;
+    const auto [at, fresh] = seen_.insert(std::move(key));
+    if (fresh) COT_TRY(memory_.Take(at->size() + 48));
+    return fresh;
   }
 
   const SharedQuery& query_;
@@ -68,7 +74,7 @@ class SharedRows {
   const Frame frame_;
   std::unique_ptr<Cursor> cursor_;
   Memory memory_;
-  Batch rows_;
+  RowStore rows_;
   std::unordered_set<std::string> seen_;
   std::size_t step_begin_ = 0;
   std::size_t step_end_ = 0;
@@ -120,9 +126,16 @@ class SharedCursor final : public Cursor {
     if (!step_) COT_CO_TRY(co_await rows_.Fill(at_ + std::min(want, kBatchRows)));
     const std::size_t all = step_ ? rows_.step_end() : rows_.rows().size();
     const std::size_t end = std::min(all, at_ + std::min(want, kBatchRows));
-    const auto begin = rows_.rows().begin();
-    Batch out(begin + static_cast<std::ptrdiff_t>(at_), begin + static_cast<std::ptrdiff_t>(end));
-    at_ = end;
+    Batch out;
+    out.reserve(end - at_);
+    for (std::size_t bytes = 0; at_ < end && bytes < kBatchBytes; ++at_) {
+      const Row* row = rows_.rows().Find(at_);
+      if (row == nullptr) {
+        COT_CO_ASSIGN(row, co_await rows_.rows().Load(at_));
+        for (const Datum& value : *row) bytes += BytesOf(value);
+      }
+      out.push_back(*row);
+    }
     co_return out;
   }
 

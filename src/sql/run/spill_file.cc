@@ -77,15 +77,20 @@ void PutSpilled(const Row& row, std::string& out) {
 class SpillReader {
  public:
   explicit SpillReader(std::string_view block) : in_(block) {}
-  bool done() const { return in_.empty(); }
 
+  Batch TakeRows() {
+    Batch rows;
+    while (!in_.empty()) rows.push_back(TakeRow());
+    return rows;
+  }
+
+ private:
   Row TakeRow() {
     Row row(Number());
     for (Datum& value : row) value = TakeDatum();
     return row;
   }
 
- private:
   std::uint64_t Number() { return GetVarint(in_).value_or(0); }
   std::int32_t Int32() { return static_cast<std::int32_t>(Number()); }
   std::string_view Text() { return GetLengthPrefixed(in_).value_or(""); }
@@ -162,11 +167,23 @@ void SpillFile::Add(const Row& row, Run* run) {
   run->open_bytes += run->open.size() - before + sizeof(Row) + row.size() * sizeof(Datum);
   // A block of each of 256 runs fits in the budget.
   if (run->open_bytes < std::max<std::size_t>(Budget() / 256, 4096)) return;
-  PutFixed32(buffer_, Crc32c(run->open));
-  run->blocks.push_back({size_ + buffer_.size() - 4, 4 + run->open.size()});
-  buffer_ += std::exchange(run->open, {});
+  run->blocks.push_back(Put(std::exchange(run->open, {})));
   run->open_bytes = 0;
   ++unread_;
+}
+
+SpillFile::Run::Block SpillFile::Put(std::string_view bytes) {
+  const Run::Block block{size_ + buffer_.size(), 4 + bytes.size()};
+  PutFixed32(buffer_, Crc32c(bytes));
+  buffer_ += bytes;
+  return block;
+}
+
+SpillFile::Run::Block SpillFile::PutRows(const Batch& rows) {
+  std::string bytes;
+  for (const Row& row : rows) PutSpilled(row, bytes);
+  x_.Spend(bytes.size());
+  return Put(bytes);
 }
 
 Task<SqlStatus> SpillFile::Write() {
@@ -200,30 +217,42 @@ Task<SqlStatus> SpillFile::WriteAll() {
   co_return x_.session.CheckRunning();
 }
 
+Task<SqlResult<std::string>> SpillFile::Get(Run::Block block) {
+  if (block.offset >= size_) COT_CO_TRY(co_await WriteAll());
+  auto read = co_await file_->Read(block.offset, block.size);
+  if (!read) co_return SpillFailure(read.error());
+  std::string_view rest = *read;
+  const auto checksum = GetFixed32(rest);
+  if (checksum != Crc32c(rest)) co_return Refuse("58030", "a temporary file is damaged");
+  read->erase(0, 4);
+  co_return std::move(*read);
+}
+
+Task<SqlResult<Batch>> SpillFile::GetRows(Run::Block block) {
+  COT_CO_ASSIGN(const std::string bytes, co_await Get(block));
+  co_return SpillReader(bytes).TakeRows();
+}
+
+Task<SqlStatus> SpillFile::Clear() {
+  buffer_.clear();
+  if (std::exchange(size_, 0) == 0) co_return SqlStatus();
+  const Status emptied = co_await file_->Truncate(0);
+  if (!emptied) co_return SpillFailure(emptied.error());
+  co_return SqlStatus();
+}
+
 Task<SqlResult<Batch>> SpillFile::Read(Run* run) {
-  std::string bytes;
+  Batch rows;
   if (run->blocks.empty()) {
-    bytes.swap(run->open);
+    rows = SpillReader(std::exchange(run->open, {})).TakeRows();
     run->open_bytes = 0;
   } else {
     const Run::Block block = run->blocks.front();
     run->blocks.pop_front();
-    if (block.offset >= size_) COT_CO_TRY(co_await WriteAll());
-    const auto read = co_await file_->Read(block.offset, block.size);
-    if (!read) co_return SpillFailure(read.error());
-    std::string_view rest = *read;
-    const auto checksum = GetFixed32(rest);
-    if (checksum != Crc32c(rest)) co_return Refuse("58030", "a temporary file is damaged");
-    bytes = rest;
+    COT_CO_ASSIGN(rows, co_await GetRows(block));
     // Closing a large file would free its space on the reactor.
-    if (--unread_ == 0) {
-      size_ = 0;
-      const Status emptied = co_await file_->Truncate(0);
-      if (!emptied) co_return SpillFailure(emptied.error());
-    }
+    if (--unread_ == 0) COT_CO_TRY(co_await Clear());
   }
-  Batch rows;
-  for (SpillReader reader(bytes); !reader.done();) rows.push_back(reader.TakeRow());
   if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
   co_return rows;
 }

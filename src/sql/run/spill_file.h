@@ -25,6 +25,12 @@ class SpillFile {
 
   /// Whether a step that holds so many bytes of rows is to spill them.
   bool IsDue(std::size_t bytes) { return bytes >= kBudgetMin && bytes >= Budget(); }
+  /// The same, or earlier if other steps hold much of the statement's memory. So it may be false
+  /// again later.
+  bool IsDueOrPressed(std::size_t bytes) {
+    const bool pressed = bytes >= kPressedBytesMin && x_.memory() > kStatementMemoryMax / 2;
+    return IsDue(pressed ? kStatementMemoryMax : bytes);
+  }
 
   struct Run {
     struct Block {
@@ -43,12 +49,23 @@ class SpillFile {
   /// Removes the next rows from the run; none: it is at its end.
   runtime::Task<SqlResult<Batch>> Read(Run* run);
 
+  // Instead of runs: blocks that are read in any order, and any number of times.
+
+  /// Buffers a block; await Write after each batch of them.
+  Run::Block Put(std::string_view bytes);
+  Run::Block PutRows(const Batch& rows);
+  runtime::Task<SqlResult<std::string>> Get(Run::Block block);
+  runtime::Task<SqlResult<Batch>> GetRows(Run::Block block);
+  /// Discards all blocks.
+  runtime::Task<SqlStatus> Clear();
+
   /// Which of kPartitions a key belongs to. Each `level` divides keys differently.
   static std::size_t PartitionOf(std::string_view key, int level);
   static constexpr std::size_t kPartitions = 64;
 
  private:
   static constexpr std::size_t kBudgetMin = 64u << 10;
+  static constexpr std::size_t kPressedBytesMin = 8u << 20;
   std::size_t Budget();
   runtime::Task<SqlStatus> WriteAll();
 

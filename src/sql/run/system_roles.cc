@@ -52,6 +52,24 @@ void AddRole(std::string_view name, bool logs_in, bool super, Rows& rows) {
 
 }  // namespace
 
+std::string NameOfRole(Oid role, const Execution& x) {
+  if (role == kPostgresRole) return "postgres";
+  const access::Users* const users = UsersOf(x);
+  if (users == nullptr) return "";
+  for (const auto& [name, user] : users->users) {
+    if (OidOfRole(name) == role) return name;
+  }
+  for (const auto& [name, one] : users->roles) {
+    if (OidOfRole(name) == role) return name;
+  }
+  return "";
+}
+
+Oid OidOfDatabase(std::string_view name, std::string_view own) {
+  const auto hash = static_cast<Oid>(Hash(type_oid::kText, Text(name)));
+  return name == own ? 5 : 0x2000'0000 | (hash & 0x0fff'ffff);
+}
+
 /// `postgres` is who has made everything, whether or not there is a user of that name.
 void FillRoles(const Catalog&, Execution& x, Rows& rows) {
   AddRole("postgres", true, true, rows);

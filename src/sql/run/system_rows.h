@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <initializer_list>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -66,6 +67,10 @@ Datum DescriptionOf(const Catalog& catalog, Oid object);
 void FillProc(const Catalog& catalog, Execution& execution, Rows& rows);
 
 // system_roles.cc
+/// "": no role has that OID.
+std::string NameOfRole(Oid role, const Execution& execution);
+/// `own`: the session's database.
+Oid OidOfDatabase(std::string_view name, std::string_view own);
 void FillRoles(const Catalog& catalog, Execution& execution, Rows& rows);
 void FillMembers(const Catalog& catalog, Execution& execution, Rows& rows);
 /// Who has which rights to a table, in PostgreSQL's letters; NULL: nobody but who has all.

@@ -372,8 +372,7 @@ void FillDatabase(const Catalog&, Execution& x, Rows& rows) {
   std::vector<std::string> names = x.session.database.host.databases();
   if (std::ranges::count(names, own) == 0) names.push_back(own);
   for (const std::string& name : names) {
-    const auto hash = static_cast<Oid>(Hash(type_oid::kText, Text(name)));
-    rows.Add({{"oid", Number(name == own ? 5 : 0x2000'0000 | (hash & 0x0fff'ffff))},
+    rows.Add({{"oid", Number(OidOfDatabase(name, own))},
               {"datname", Text(name)},
               {"datdba", Number(kPostgresRole)},
               {"encoding", Number(6)},

@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/session_state.h"
 #include "sql/run/work.h"
 #include "sql/types/stored_row.h"
@@ -61,6 +62,11 @@ Task<SqlStatus> TableStream::Begin() {
 
 Task<SqlResult<bool>> TableStream::Fill(std::uint32_t limit) {
   if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Begin());
+  if (large_ == Large::kFound) {
+    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &large_row_, columns_.size()));
+    large_ = exists ? Large::kLoaded : Large::kRead;
+    co_return true;
+  }
   items_.clear();
   item_ = 0;
   while (at_ < spans_.size()) {
@@ -90,6 +96,16 @@ Task<SqlResult<bool>> TableStream::Fill(std::uint32_t limit) {
 }
 
 SqlResult<bool> TableStream::Next() {
+  if (large_ == Large::kLoaded) {
+    large_ = Large::kRead;
+    value_ = large_row_;
+    COT_TRY(Read(/*all=*/false));
+    return true;
+  }
+  if (large_ == Large::kRead) {
+    large_ = Large::kNone;
+    std::string().swap(large_row_);
+  }
   if (values_.empty()) {
     if (item_ == items_.size()) return false;
     const txn::Item& item = items_[item_++];
@@ -106,6 +122,13 @@ SqlResult<bool> TableStream::Next() {
   }
   const std::uint64_t rows = folded_.empty() ? 1 : GetVarint(folded_).value_or(1);
   seen_ += rows;
+  if (IsLargeRow(value_)) {
+    std::optional<std::string> head = HeadOfLargeRow(value_, columns_.size());
+    large_ = head ? Large::kRead : Large::kFound;
+    large_row_ = head ? std::move(*head) : std::string(value_);
+    if (!head) return false;
+    value_ = large_row_;
+  }
   COT_TRY(Read(/*all=*/false));
   return true;
 }

@@ -72,6 +72,8 @@ class TableStream {
   bool folds_ = false;       // it has groups
   std::string_view value_;   // of the row
   std::string_view folded_;
+  enum class Large : std::uint8_t { kNone, kFound, kLoaded, kRead } large_ = Large::kNone;
+  std::string large_row_;                  // that value_ is in, unless large_ is kNone
   std::shared_ptr<const txn::Fold> fold_;  // null: only rows are wanted
   std::uint64_t seen_ = 0;
   bool begun_ = false;

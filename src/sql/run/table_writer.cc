@@ -8,6 +8,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
 #include "sql/run/spill_file.h"
@@ -150,6 +151,11 @@ SqlStatus TableWriter::Put(const Row& row, const Record& record) {
   return {};
 }
 
+Task<SqlStatus> TableWriter::PutLarge(const Row* row, const Record* record) {
+  for (const Entry& entry : record->entries) COT_CO_TRY(x_.work.Put(entry.key, entry.value));
+  co_return co_await PutLargeRow(&x_, &table_, record->key, row);
+}
+
 Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   std::vector<Record> records;
   for (Row& row : *rows) {
@@ -159,7 +165,13 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
     records.push_back(std::move(record));
   }
   COT_CO_TRY(locks() ? co_await TakeAll(&records, rows) : co_await RefuseTaken(&records, rows));
-  for (std::size_t i = 0; i < records.size(); ++i) COT_CO_TRY(Put((*rows)[i], records[i]));
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    if (MayBeLarge((*rows)[i])) {
+      COT_CO_TRY(co_await PutLarge(&(*rows)[i], &records[i]));
+    } else {
+      COT_CO_TRY(Put((*rows)[i], records[i]));
+    }
+  }
   for (const Row& row : *rows) NeedParents(row, nullptr);
   for (std::size_t i = 0; views_ != nullptr && i < records.size(); ++i) {
     RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
@@ -242,6 +254,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     for (const Claim& claim : claims)
       COT_CO_TRY(co_await RefuseTaken(claim.index, {claim.key}, &rows));
   }
+  if (MayBeLarge(before)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
   if (moves) COT_CO_TRY(x_.work.Remove(old.key));
   if (moves) COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) {
@@ -254,7 +267,11 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
       return was.key == entry.key && was.value == entry.value;
     });
   });
-  COT_CO_TRY(Put(*after, now));
+  if (MayBeLarge(*after)) {
+    COT_CO_TRY(co_await PutLarge(after, &now));
+  } else {
+    COT_CO_TRY(Put(*after, now));
+  }
   NeedParents(*after, &before);
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = before};
@@ -277,6 +294,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row) {
     }
     COT_CO_TRY(co_await Take(std::move(claims)));
   }
+  if (MayBeLarge(row)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
   COT_CO_TRY(x_.work.Remove(old.key));
   COT_CO_TRY(co_await Unhold(old.key));
   for (const Entry& entry : old.entries) COT_CO_TRY(x_.work.Remove(entry.key));
@@ -303,7 +321,11 @@ Task<SqlStatus> TableWriter::Replace(std::string key, std::optional<Row> before,
 }
 
 Task<SqlResult<Row>> TableWriter::Read(std::string key) {
-  COT_CO_ASSIGN(const std::optional<std::string> found, co_await Look(table_.prefix + key));
+  COT_CO_ASSIGN(std::optional<std::string> found, co_await Look(table_.prefix + key));
+  if (found && IsLargeRow(*found)) {
+    COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*found));
+    if (!exists) found.reset();
+  }
   if (!found) co_return Refuse("XX002", "an index entry has no row");
   Row row(table_.types.size());
   COT_CO_TRY(ReadRow(table_, *found, row));

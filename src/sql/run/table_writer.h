@@ -65,6 +65,8 @@ class TableWriter {
   runtime::Task<SqlResult<Record>> RecordOf(const Row* row, std::string key);
   std::string KeyOf(const Row& row) const;
   SqlStatus Put(const Row& row, const Record& record);
+  /// The same for a row that MayBeLarge.
+  runtime::Task<SqlStatus> PutLarge(const Row* row, const Record* record);
   // uniqueness.cc
   /// A key that is about to be written. `index`: no other row may have it yet, and `row` wants it.
   struct Claim {

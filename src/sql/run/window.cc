@@ -1,8 +1,12 @@
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <iterator>
 #include <utility>
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/row_store.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -11,14 +15,39 @@ using runtime::Task;
 
 namespace {
 
-/// Rows of one partition, in order, and which of them are peers: equal in the order's keys.
-struct Partition {
-  Batch rows;
-  std::vector<std::size_t> group_of;
-  std::vector<std::size_t> group_begin;  // and behind the last one the number of rows
+/// Which rows of a partition are peers: equal in the order's keys. Takes two bits for each row.
+class PeerGroups {
+ public:
+  void Add(bool begins_group) {
+    if (rows_ % 64 == 0) words_.push_back({.begins = 0, .groups_before = groups_});
+    words_.back().begins |= std::uint64_t{begins_group} << rows_++ % 64;
+    groups_ += begins_group ? 1 : 0;
+  }
 
-  std::size_t first_peer(std::size_t row) const { return group_begin[group_of[row]]; }
-  std::size_t peers_end(std::size_t row) const { return group_begin[group_of[row] + 1]; }
+  std::size_t size() const { return groups_; }
+  std::size_t GroupOf(std::size_t row) const {
+    const Word& word = words_[row / 64];
+    return word.groups_before + std::popcount(word.begins << (63 - row % 64)) - 1;
+  }
+  /// The group's first row; of size(): the number of rows.
+  std::size_t BeginOf(std::size_t group) const {
+    if (group == groups_) return rows_;
+    const auto word = std::ranges::upper_bound(words_, group, {}, &Word::groups_before) - 1;
+    std::uint64_t begins = word->begins;
+    for (std::size_t n = word->groups_before; n < group; ++n) begins &= begins - 1;
+    return static_cast<std::size_t>((word - words_.begin()) * 64 + std::countr_zero(begins));
+  }
+  std::size_t FirstPeer(std::size_t row) const { return BeginOf(GroupOf(row)); }
+  std::size_t PeersEnd(std::size_t row) const { return BeginOf(GroupOf(row) + 1); }
+
+ private:
+  struct Word {
+    std::uint64_t begins;  ///< a bit for each row that begins a group
+    std::size_t groups_before;
+  };
+  std::vector<Word> words_;
+  std::size_t rows_ = 0;
+  std::size_t groups_ = 0;
 };
 
 struct Extent {
@@ -26,133 +55,161 @@ struct Extent {
   std::size_t end;
 };
 
+/// One window function within one partition.
+struct WindowState {
+  const WindowCall* call;
+  /// Where a stored row has the call's arguments, and behind them WindowFrame::value.
+  std::size_t first_value = 0;
+  Extent not_null{0, 0};                 ///< the rows that have such a value
+  std::array<std::size_t, 2> found{};    ///< where the last frame of RANGE began and ended
+  std::unique_ptr<Accumulator> state{};  ///< of an aggregate, over the rows `done`
+  Extent done{0, 0};
+  Datum last{};  ///< what `state` came to
+
+  std::span<const Datum> ArgumentsIn(const Row& row) const {
+    return std::span(row).subspan(first_value, call->arguments.size());
+  }
+  const Datum& RangeValueIn(const Row& row) const {
+    return row[first_value + call->arguments.size()];
+  }
+};
+
+/// Stores a partition's rows with the arguments of all calls, and computes the results as rows are
+/// taken.
 class WindowCursor final : public Cursor {
  public:
   WindowCursor(const Window& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), rows_(x) {
+    for (const WindowCall& call : plan.calls) {
+      values_.insert(values_.end(), call.arguments.begin(), call.arguments.end());
+      if (call.frame.value != nullptr) values_.push_back(call.frame.value);
+    }
+  }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (at_ == now_.rows.size()) {
-      now_ = {};
-      at_ = 0;
-      memory_.GiveAll();
-      COT_CO_TRY(co_await Gather());
-      for (const WindowCall& call : plan_.calls) COT_CO_TRY(co_await Run(&call));
+    if (at_ == rows_.size()) COT_CO_TRY(co_await Gather());
+    Batch out;
+    for (std::size_t bytes = 0; at_ < rows_.size() && out.size() < want && bytes < kBatchBytes;) {
+      if (x_.Count(states_.size())) COT_CO_TRY(co_await x_.Rest());
+      COT_CO_ASSIGN(const Row* const stored, co_await rows_.Load(at_));
+      current_ = *stored;
+      for (WindowState& one : states_) {
+        COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(&one, at_));
+        auto value = one.call->call.aggregate != nullptr ? Aggregate(&one, extent)
+                                                         : ValueOf(&one, at_, extent);
+        COT_CO_ASSIGN(current_[static_cast<std::size_t>(one.call->place)],
+                      co_await std::move(value));
+      }
+      current_.resize(current_.size() - values_.size());
+      for (const Datum& value : current_) bytes += value.sharers() > 0 ? BytesOf(value) : 0;
+      out.push_back(std::move(current_));
+      ++at_;
     }
-    const std::size_t end = std::min(now_.rows.size(), at_ + want);
-    const auto begin = now_.rows.begin();
-    Batch out(std::make_move_iterator(begin + static_cast<std::ptrdiff_t>(at_)),
-              std::make_move_iterator(begin + static_cast<std::ptrdiff_t>(end)));
-    at_ = end;
     co_return out;
   }
 
  private:
   /// The next partition, whole.
   Task<SqlStatus> Gather() {
+    COT_CO_TRY(co_await rows_.Clear());
+    peers_ = {};
+    states_.clear();
+    at_ = 0;
+    Row values;
     for (;;) {
       for (; ahead_at_ < ahead_.size(); ++ahead_at_) {
         Row& row = ahead_[ahead_at_];
-        if (!now_.rows.empty() && CompareRows(plan_.partition, now_.rows.back(), row) != 0) {
-          co_return Close();
-        }
-        const bool peer =
-            !now_.rows.empty() && CompareRows(plan_.order, now_.rows.back(), row) == 0;
-        if (!peer) now_.group_begin.push_back(now_.rows.size());
-        now_.group_of.push_back(now_.group_begin.size() - 1);
-        COT_CO_TRY(memory_.Take(row));
-        now_.rows.push_back(std::move(row));
+        const bool first = rows_.size() == 0;
+        if (!first && CompareRows(plan_.partition, rows_.back(), row) != 0) co_return SqlStatus();
+        peers_.Add(first || CompareRows(plan_.order, rows_.back(), row) != 0);
+        const Frame frame{.row = &row, .outer = outer_};
+        if (!x_.TryInTurn(values_, frame, &values))
+          COT_CO_TRY(co_await x_.Compute(&values_, frame, &values));
+        const bool large = x_.computed_bytes() > 0;
+        COT_CO_TRY(Store(std::move(row), &values));
+        if (large) COT_CO_TRY(co_await rows_.Write());
       }
+      COT_CO_TRY(co_await rows_.Write());
       ahead_at_ = 0;
       COT_CO_ASSIGN(ahead_, co_await inner_->Next(kBatchRows));
-      if (ahead_.empty()) co_return Close();
+      if (ahead_.empty()) co_return SqlStatus();
     }
-  }
-  SqlStatus Close() {
-    now_.group_begin.push_back(now_.rows.size());
-    return {};
   }
 
-  Task<SqlStatus> Run(const WindowCall* call) {
-    std::vector<Row> arguments(now_.rows.size());
-    Memory memory(x_);
-    for (std::size_t i = 0; i < now_.rows.size(); ++i) {
-      const Frame frame{.row = &now_.rows[i], .outer = outer_};
-      if (!x_.TryInTurn(call->arguments, frame, &arguments[i])) {
-        COT_CO_TRY(co_await x_.Compute(&call->arguments, frame, &arguments[i]));
-      }
-      if (x_.computed_bytes() > 0) COT_CO_TRY(memory.Take(arguments[i]));
+  SqlStatus Store(Row row, Row* values) {
+    const std::size_t at = rows_.size();
+    for (std::size_t i = 0, place = row.size(); at == 0 && i < plan_.calls.size(); ++i) {
+      const WindowCall& call = plan_.calls[i];
+      states_.push_back({.call = &call, .first_value = place});
+      place += call.arguments.size() + (call.frame.value != nullptr ? 1 : 0);
     }
-    if (call->frame.value != nullptr) COT_CO_TRY(co_await Place(call->frame.value));
-    if (call->call.aggregate != nullptr) co_return co_await Aggregate(call, std::move(arguments));
-    for (std::size_t i = 0; i < now_.rows.size(); ++i) {
+    row.reserve(row.size() + values->size());
+    std::ranges::move(*values, std::back_inserter(row));
+    for (WindowState& one : states_) {
+      if (one.call->frame.value == nullptr || one.RangeValueIn(row).is_null()) continue;
+      if (one.not_null.end == 0) one.found[0] = one.found[1] = one.not_null.begin = at;
+      one.not_null.end = at + 1;
+    }
+    return rows_.Add(std::move(row));
+  }
+
+  /// The first row whose value is not before `to`, or with `end`, is after it. It is near the one
+  /// for the previous row, so walking from there reads fewer pages than a binary search.
+  Task<SqlResult<std::size_t>> FindInRange(WindowState* one, const Datum* to, bool end) {
+    const auto is_before = [&](const Row& row) {
+      const int order = Compare(one->call->frame.value->type, one->RangeValueIn(row), *to) *
+                        (plan_.order[0].descending ? -1 : 1);
+      return end ? order <= 0 : order < 0;
+    };
+    std::size_t& at = one->found[end ? 1 : 0];
+    for (; at > one->not_null.begin; --at) {
+      COT_CO_ASSIGN(const Row* const row, co_await rows_.Load(at - 1));
+      if (is_before(*row)) break;
       if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
-      COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(call, i));
-      COT_CO_ASSIGN(Datum value, ValueOf(*call, i, extent, arguments));
-      if (value.sharers() > 0) COT_CO_TRY(memory_.Take(value));
-      now_.rows[i][static_cast<std::size_t>(call->place)] = std::move(value);
     }
-    co_return SqlStatus();
-  }
-
-  /// What each row is compared by, for a frame of RANGE with offsets.
-  Task<SqlStatus> Place(ExprPtr value) {
-    const std::vector<ExprPtr> one = {std::move(value)};
-    values_.clear();
-    for (const Row& row : now_.rows) {
-      Row out;
-      const Frame frame{.row = &row, .outer = outer_};
-      if (!x_.TryInTurn(one, frame, &out)) COT_CO_TRY(co_await x_.Compute(&one, frame, &out));
-      values_.push_back(std::move(out[0]));
+    for (; at < one->not_null.end; ++at) {
+      COT_CO_ASSIGN(const Row* const row, co_await rows_.Load(at));
+      if (!is_before(*row)) break;
+      if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
     }
-    const auto first = std::ranges::find_if_not(values_, &Datum::is_null);
-    not_null_ = std::span(first, std::ranges::find_if(first, values_.end(), &Datum::is_null));
-    co_return SqlStatus();
+    co_return at;
   }
 
   /// The rows whose values are between two, where those are told; a NULL is near NULLs only.
-  Task<SqlResult<Extent>> RangeOf(const WindowFrame* f, std::size_t at) {
+  Task<SqlResult<Extent>> RangeOf(WindowState* one, std::size_t at) {
     using Bound = WindowFrame::Bound;
-    Extent out{now_.first_peer(at), now_.peers_end(at)};
+    const WindowFrame* const f = &one->call->frame;
+    Extent out{peers_.FirstPeer(at), peers_.PeersEnd(at)};
     if (f->begin == Bound::kUnboundedPreceding) out.begin = 0;
-    if (f->end == Bound::kUnboundedFollowing) out.end = now_.rows.size();
-    if (values_[at].is_null()) co_return out;
-    const bool descending = plan_.order[0].descending;
-    const auto find = [&](const Datum& to, bool end) {
-      const auto found = std::ranges::partition_point(not_null_, [&](const Datum& value) {
-        const int order = Compare(f->value->type, value, to) * (descending ? -1 : 1);
-        return end ? order <= 0 : order < 0;
-      });
-      return static_cast<std::size_t>(std::to_address(found) - values_.data());
-    };
+    if (f->end == Bound::kUnboundedFollowing) out.end = rows_.size();
+    if (one->RangeValueIn(current_).is_null()) co_return out;
     const ExprPtr none = Expr::Constant(f->value->type, Datum());
     const std::vector<ExprPtr> both = {f->begin_offset != nullptr ? f->begin_offset : none,
                                        f->end_offset != nullptr ? f->end_offset : none};
     Row ends;
-    COT_CO_TRY(co_await x_.Compute(&both, Frame{.row = &now_.rows[at], .outer = outer_}, &ends));
-    for (const bool end : {false, true}) {
-      if ((end ? f->end_offset : f->begin_offset) == nullptr) continue;
-      const Datum& to = ends[end ? 1 : 0];
-      if (to.is_null())
+    COT_CO_TRY(co_await x_.Compute(&both, Frame{.row = &current_, .outer = outer_}, &ends));
+    for (std::size_t i = 0; i < 2; ++i) {
+      if (both[i] == none) continue;
+      if (ends[i].is_null())
         co_return Refuse("22013", "invalid preceding or following size in window function");
-      (end ? out.end : out.begin) = find(to, end);
+      COT_CO_ASSIGN(const std::size_t found, co_await FindInRange(one, &ends[i], i == 1));
+      (i == 1 ? out.end : out.begin) = found;
     }
     out.end = std::max(out.begin, out.end);
     co_return out;
   }
 
   /// The rows of the frame of row `at` [PG15 §4.2.8].
-  Task<SqlResult<Extent>> ExtentOf(const WindowCall* call, std::size_t at) {
-    const WindowFrame& f = call->frame;
-    if (f.value != nullptr) co_return co_await RangeOf(&f, at);
+  Task<SqlResult<Extent>> ExtentOf(WindowState* one, std::size_t at) {
+    const WindowFrame& f = one->call->frame;
+    if (f.value != nullptr) co_return co_await RangeOf(one, at);
     std::int64_t offsets[2] = {0, 0};
     if (f.begin_offset != nullptr || f.end_offset != nullptr) {
       const ExprPtr zero = Expr::Constant(type_oid::kInt8, Datum(std::int64_t{0}));
       const std::vector<ExprPtr> both = {f.begin_offset != nullptr ? f.begin_offset : zero,
                                          f.end_offset != nullptr ? f.end_offset : zero};
       Row values;
-      COT_CO_TRY(
-          co_await x_.Compute(&both, Frame{.row = &now_.rows[at], .outer = outer_}, &values));
+      COT_CO_TRY(co_await x_.Compute(&both, Frame{.row = &current_, .outer = outer_}, &values));
       for (int i = 0; i < 2; ++i) {
         if (values[i].is_null() || values[i].integer() < 0) {
           co_return Refuse("22013", "frame offsets must be neither null nor negative");
@@ -168,107 +225,107 @@ class WindowCursor final : public Cursor {
   std::size_t BoundOf(const WindowFrame& f, WindowFrame::Bound bound, std::int64_t offset,
                       std::size_t at, bool end) const {
     const bool rows = f.unit == WindowFrame::Unit::kRows;
-    const std::int64_t all =
-        static_cast<std::int64_t>(rows ? now_.rows.size() : now_.group_begin.size() - 1);
-    const auto here = static_cast<std::int64_t>(rows ? at : now_.group_of[at]);
+    const auto all = static_cast<std::int64_t>(rows ? rows_.size() : peers_.size());
+    const auto here = static_cast<std::int64_t>(rows ? at : peers_.GroupOf(at));
     std::int64_t to = here;
     if (bound == WindowFrame::Bound::kUnboundedPreceding) return 0;
-    if (bound == WindowFrame::Bound::kUnboundedFollowing) return now_.rows.size();
+    if (bound == WindowFrame::Bound::kUnboundedFollowing) return rows_.size();
     if (bound == WindowFrame::Bound::kPreceding) to = here - std::min(offset, here + 1);
     if (bound == WindowFrame::Bound::kFollowing) to = here + std::min(offset, all - here);
     const auto index =
         static_cast<std::size_t>(std::clamp<std::int64_t>(to + (end ? 1 : 0), 0, all));
-    return rows ? index : now_.group_begin[index];
+    return rows ? index : peers_.BeginOf(index);
   }
 
-  SqlResult<Datum> ValueOf(const WindowCall& call, std::size_t i, Extent extent,
-                           const std::vector<Row>& arguments) const {
-    const auto n = static_cast<std::int64_t>(now_.rows.size());
-    const auto whole = [](auto value) { return Datum(static_cast<std::int64_t>(value)); };
-    if (call.name == "row_number") return whole(i + 1);
-    if (call.name == "rank") return whole(now_.first_peer(i) + 1);
-    if (call.name == "dense_rank") return whole(now_.group_of[i] + 1);
-    if (call.name == "percent_rank") {
-      return Datum(n == 1 ? 0.0
-                          : static_cast<double>(now_.first_peer(i)) / static_cast<double>(n - 1));
+  /// The functions that depend only on the row's position; nullopt: it is another one.
+  std::optional<Datum> RankOf(std::string_view name, std::size_t i) const {
+    const auto n = static_cast<double>(rows_.size());
+    const auto whole = [](std::size_t value) { return Datum(static_cast<std::int64_t>(value)); };
+    if (name == "row_number") return whole(i + 1);
+    if (name == "rank") return whole(peers_.FirstPeer(i) + 1);
+    if (name == "dense_rank") return whole(peers_.GroupOf(i) + 1);
+    if (name == "percent_rank")
+      return Datum(n == 1 ? 0.0 : static_cast<double>(peers_.FirstPeer(i)) / (n - 1));
+    if (name == "cume_dist") return Datum(static_cast<double>(peers_.PeersEnd(i)) / n);
+    return std::nullopt;
+  }
+
+  SqlResult<Datum> TileOf(const Datum& tiles, std::int64_t at) const {
+    if (tiles.is_null()) return Datum();
+    const auto n = static_cast<std::int64_t>(rows_.size());
+    const std::int64_t parts = tiles.integer();
+    if (parts <= 0) return Refuse("22014", "argument of ntile must be greater than zero");
+    const std::int64_t least = n / parts, larger = n % parts;
+    const std::int64_t in_larger = larger * (least + 1);
+    return Datum(at < in_larger ? at / (least + 1) + 1
+                                : larger + (at - in_larger) / std::max<std::int64_t>(least, 1) + 1);
+  }
+
+  Task<SqlResult<Datum>> ValueOf(WindowState* one, std::size_t i, Extent extent) {
+    const std::string_view name = one->call->name;
+    if (std::optional<Datum> rank = RankOf(name, i)) co_return std::move(*rank);
+    const std::span<const Datum> arguments = one->ArgumentsIn(current_);
+    if (name == "ntile") {
+      if (i == 0) one->last = arguments[0];  // it decides for the whole partition
+      co_return TileOf(one->last, static_cast<std::int64_t>(i));
     }
-    if (call.name == "cume_dist") {
-      return Datum(static_cast<double>(now_.peers_end(i)) / static_cast<double>(n));
+    if (arguments.size() > 1 && arguments[1].is_null()) co_return Datum();
+    const std::int64_t by = arguments.size() > 1 ? arguments[1].integer() : 1;
+    std::size_t at = name == "last_value" ? extent.end - 1 : extent.begin;
+    if (name == "lag" || name == "lead") {
+      at = i + static_cast<std::size_t>(name == "lag" ? -by : by);
+      if (at >= rows_.size()) co_return arguments.size() > 2 ? arguments[2] : Datum();
+    } else {
+      if (by <= 0) co_return Refuse("22016", "argument of nth_value must be greater than zero");
+      at += static_cast<std::size_t>(by) - 1;
+      if (extent.begin == extent.end || at >= extent.end) co_return Datum();
     }
-    if (call.name == "ntile") {
-      const Datum& first = arguments[0][0];  // it decides for the whole partition
-      if (first.is_null()) return Datum();
-      const std::int64_t parts = first.integer();
-      if (parts <= 0) return Refuse("22014", "argument of ntile must be greater than zero");
-      const std::int64_t least = n / parts, larger = n % parts;
-      const auto at = static_cast<std::int64_t>(i);
-      const std::int64_t in_larger = larger * (least + 1);
-      return whole(at < in_larger
-                       ? at / (least + 1) + 1
-                       : larger + (at - in_larger) / std::max<std::int64_t>(least, 1) + 1);
-    }
-    if (call.name == "lag" || call.name == "lead") {
-      if (arguments[i].size() > 1 && arguments[i][1].is_null()) return Datum();
-      const std::int64_t by = arguments[i].size() > 1 ? arguments[i][1].integer() : 1;
-      const std::int64_t to = static_cast<std::int64_t>(i) + (call.name == "lag" ? -by : by);
-      if (to >= 0 && to < n) return arguments[static_cast<std::size_t>(to)][0];
-      return arguments[i].size() > 2 ? arguments[i][2] : Datum();
-    }
-    std::size_t at = extent.begin;
-    if (call.name == "last_value") at = extent.end - 1;
-    if (call.name == "nth_value") {
-      if (arguments[i][1].is_null()) return Datum();
-      if (arguments[i][1].integer() <= 0)
-        return Refuse("22016", "argument of nth_value must be greater than zero");
-      at = extent.begin + static_cast<std::size_t>(arguments[i][1].integer()) - 1;
-    }
-    return extent.begin < extent.end && at < extent.end ? arguments[at][0] : Datum();
+    COT_CO_ASSIGN(const Row* const row, co_await rows_.Load(at));
+    co_return one->ArgumentsIn(*row)[0];
   }
 
   /// Goes on from the row before where the frame only grew, and begins anew where it moved.
-  Task<SqlStatus> Aggregate(const WindowCall* call, std::vector<Row> arguments) {
-    std::unique_ptr<Accumulator> state;
-    Extent done{0, 0};
-    Datum last;
-    for (std::size_t i = 0; i < now_.rows.size(); ++i) {
-      COT_CO_ASSIGN(const Extent extent, co_await ExtentOf(call, i));
-      const bool same = state != nullptr && extent.begin == done.begin && extent.end == done.end;
-      if (state == nullptr || extent.begin != done.begin || extent.end < done.end) {
-        state = call->call.aggregate->begin(call->call.arguments, x_.call);
-        done = {extent.begin, extent.begin};
-      }
-      for (; done.end < extent.end; ++done.end) {
-        if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
-        if (!call->filter.empty()) {
-          Row holds;
-          const Frame frame{.row = &now_.rows[done.end], .outer = outer_};
-          COT_CO_TRY(co_await x_.Compute(&call->filter, frame, &holds));
-          if (holds[0].is_null() || !holds[0].boolean()) continue;
-        }
-        COT_CO_TRY(state->Add(arguments[done.end]));
-        if (arguments[done.end].empty() || arguments[done.end][0].sharers() == 0) continue;
-        x_.Spend(BytesOf(arguments[done.end][0]));
-        if (state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
-      }
-      if (!same) {
-        COT_CO_ASSIGN(last, state->Finish());
-        COT_CO_TRY(memory_.Take(last));
-      }
-      if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
-      now_.rows[i][static_cast<std::size_t>(call->place)] = last;
+  Task<SqlResult<Datum>> Aggregate(WindowState* one, Extent extent) {
+    const WindowCall& call = *one->call;
+    Extent& done = one->done;
+    if (one->state == nullptr || extent.begin != done.begin || extent.end < done.end) {
+      one->state = call.call.aggregate->begin(call.call.arguments, x_.call);
+      done = {extent.begin, extent.begin};
+    } else if (extent.end == done.end) {
+      co_return one->last;
     }
-    co_return SqlStatus();
+    for (; done.end < extent.end; ++done.end) {
+      if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
+      const Row* row = rows_.Find(done.end);
+      if (row == nullptr) {
+        COT_CO_ASSIGN(row, co_await rows_.Load(done.end));
+      }
+      if (!call.filter.empty()) {
+        Row holds;
+        COT_CO_TRY(co_await x_.Compute(&call.filter, Frame{.row = row, .outer = outer_}, &holds));
+        if (holds[0].is_null() || !holds[0].boolean()) continue;
+      }
+      const std::span<const Datum> arguments = one->ArgumentsIn(*row);
+      COT_CO_TRY(one->state->Add(arguments));
+      if (arguments.empty() || arguments[0].sharers() == 0) continue;
+      x_.Spend(BytesOf(arguments[0]));
+      if (one->state->bytes() > kStatementMemoryMax) co_return std::unexpected(OverBudget());
+    }
+    COT_CO_ASSIGN(one->last, one->state->Finish());
+    x_.Spend(BytesOf(one->last));
+    co_return one->last;
   }
 
   const Window& plan_;
   Execution& x_;
   const Frame* const outer_;
   const std::unique_ptr<Cursor> inner_;
-  Memory memory_;
-  Partition now_;
-  std::vector<Datum> values_;        // of its rows: see Place
-  std::span<const Datum> not_null_;  // of those
+  std::vector<ExprPtr> values_;  // that are stored behind each row
+  RowStore rows_;
+  PeerGroups peers_;
+  std::vector<WindowState> states_;  // by call
   std::size_t at_ = 0;
+  Row current_;  // a copy of that row
   Batch ahead_;
   std::size_t ahead_at_ = 0;
 };

@@ -332,7 +332,7 @@ Task<SqlStatus> Work::Flush() {
   // Only rows and index entries: an intent on the catalog would hold up every other writer.
   txn::Span storages;
   storages.set_begin(StorageKey(0));
-  storages.set_end(PrefixEnd(StorageKey(UINT32_MAX)));
+  storages.set_end(PrefixEnd(ChunksKey(UINT32_MAX)));
   ++rounds_;
   const Status done = co_await large()->Flush(std::move(storages));
   if (!done) co_return std::unexpected(ErrorOf(done.error()));

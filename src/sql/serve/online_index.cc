@@ -7,6 +7,7 @@
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/table_writer.h"
 
@@ -57,13 +58,20 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
                 state.MakeContext());
     COT_CO_ASSIGN(const TableRules rules, RulesFor(state, found.table, build->index));
     TableWriter writer(rules, x);
-    COT_CO_ASSIGN(const Work::Held held, co_await LockKeys(&x, keys, txn::LockMode::kShared));
+    COT_CO_ASSIGN(Work::Held held, co_await LockKeys(&x, keys, txn::LockMode::kShared));
     Batch rows;
-    for (const auto& [key, value] : held) {
+    for (auto& [key, value] : held) {
       if (!value) continue;  // it has gone since
+      const bool large = IsLargeRow(*value);
+      COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x, &*value));
+      if (!exists) continue;
       Row& row = rows.emplace_back(table.types.size());
       COT_CO_TRY(ReadRow(table, *value, row));
       row.push_back(Datum::Text(std::string_view(key).substr(table.prefix.size())));
+      if (!large) continue;
+      value.reset();
+      COT_CO_TRY(co_await writer.IndexAgain(&rows));
+      rows.clear();
     }
     COT_CO_TRY(co_await writer.IndexAgain(&rows));
   }

@@ -19,6 +19,7 @@ constexpr Duration kPatience = 10s;
 constexpr std::uint32_t kTypesSince = 8;
 constexpr std::uint32_t kInlineViewsSince = 9;
 constexpr std::uint32_t kBindingsSince = 10;
+constexpr std::uint32_t kLargeRowsSince = 10;
 constexpr Duration kSessionsEndWithin = 5s;  ///< as long as PostgreSQL's DROP DATABASE waits
 
 bool IsDatabase(const placement::Keyspace* keyspace) {
@@ -84,6 +85,10 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.knows_bindings = [this] {
     return directory_.map()->active_version >= kBindingsSince;
   };
+  database->host.knows_large_rows = [this] {
+    return directory_.map()->active_version >= kLargeRowsSince;
+  };
+  database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {
     const placement::ClusterMapPtr map = directory_.map();
     const placement::Keyspace* const now = map->Find(name);

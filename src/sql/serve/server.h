@@ -11,6 +11,7 @@
 #include "node/route/directory.h"
 #include "runtime/world.h"
 #include "sql/run/database.h"
+#include "sql/run/offloader.h"
 #include "sql/serve/notifier.h"
 #include "sql/session.h"
 
@@ -51,6 +52,7 @@ class Server {
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
   std::string temp_dir_;
+  const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::optional<Notifier> notifier_;  // last: it tells the databases
 };

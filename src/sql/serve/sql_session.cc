@@ -7,12 +7,15 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/bind/scoped_assign.h"
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
 #include "sql/run/advisory_locks.h"
 #include "sql/run/deferred_keys.h"
+#include "sql/run/fiber.h"
+#include "sql/run/offloader.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
@@ -29,8 +32,10 @@ SqlSession::~SqlSession() {
   state_.database.Sweep({storages_.begin(), storages_.end()});
 }
 
-SqlResult<std::vector<std::string>> SqlSession::Split(std::string_view text) {
-  return SplitStatements(text);
+Task<SqlResult<std::vector<std::string>>> SqlSession::Split(std::string_view text) {
+  if (text.size() < kLargeStatementBytes) co_return SplitStatements(text);
+  auto split = [whole = std::string(text)] { return SplitStatements(whole); };
+  co_return co_await state_.database.offloader->Run(std::move(split));
 }
 
 SqlStatus SqlSession::CheckFailed(const Node* statement) {
@@ -171,6 +176,16 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
   return {};
 }
 
+Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> parameters) {
+  if (statement->text.size() < kLargeStatementBytes)
+    co_return Plan(statement, std::move(parameters));
+  // The fiber is destroyed first: an unfinished binder must still find it.
+  const ScopedAssign<Fiber*> current(state_.fiber, nullptr);
+  Fiber fiber(state_.database.world(), [&] { return Plan(statement, std::move(parameters)); });
+  state_.fiber = &fiber;
+  co_return co_await fiber.Run();
+}
+
 Task<SqlResult<std::shared_ptr<const Prepared>>> SqlSession::Prepare(std::string text,
                                                                      std::vector<Oid> parameters) {
   co_return co_await PlanOrFind(std::move(text), std::move(parameters));
@@ -184,8 +199,11 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   auto statement = std::make_shared<Statement>();
   if (found != nullptr) {
     statement->parsed = found->parsed;
-  } else {
+  } else if (text.size() < kLargeStatementBytes) {
     COT_CO_ASSIGN(statement->parsed, Parse(text));
+  } else {
+    auto parse = [text] { return Parse(text); };
+    COT_CO_ASSIGN(statement->parsed, co_await state_.database.offloader->Run(std::move(parse)));
   }
   const Node* const node = statement->node();
   COT_CO_TRY(CheckFailed(node));
@@ -193,7 +211,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   if (node != nullptr && NeedsCatalog(node)) COT_CO_TRY(co_await EnterToPlan());
   if (found != nullptr && IsCurrent(*found)) co_return found;
   statement->text = std::move(text);
-  COT_CO_TRY(Plan(statement.get(), std::move(parameters)));
+  COT_CO_TRY(co_await PlanInTurns(statement.get(), std::move(parameters)));
   KeepPlan(std::move(key), statement);
   co_return statement;
 }
@@ -230,7 +248,7 @@ Task<SqlResult<StatementPtr>> SqlSession::Renew(StatementPtr statement) {
   auto fresh = std::make_shared<Statement>();
   fresh->text = statement->text;
   fresh->parsed = statement->parsed;
-  COT_CO_TRY(Plan(fresh.get(), statement->parameters));
+  COT_CO_TRY(co_await PlanInTurns(fresh.get(), statement->parameters));
   if (!HaveSameColumns(*fresh, *statement)) {
     co_return Refuse("0A000", "cached plan must not change result type");
   }

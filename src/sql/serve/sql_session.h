@@ -43,7 +43,7 @@ class SqlSession final : public Session {
   ~SqlSession() override;
 
   // Session
-  SqlResult<std::vector<std::string>> Split(std::string_view text) override;
+  runtime::Task<SqlResult<std::vector<std::string>>> Split(std::string_view text) override;
   runtime::Task<SqlResult<std::shared_ptr<const Prepared>>> Prepare(
       std::string text, std::vector<Oid> parameters) override;
   runtime::Task<SqlResult<std::unique_ptr<Portal>>> Bind(std::shared_ptr<const Prepared> statement,
@@ -112,6 +112,8 @@ class SqlSession final : public Session {
   /// Parses and plans it, unless that was done lately.
   runtime::Task<SqlResult<StatementPtr>> PlanOrFind(std::string text, std::vector<Oid> parameters);
   runtime::Task<SqlStatus> EnterToPlan();
+  /// Plan, which yields if the statement is large.
+  runtime::Task<SqlStatus> PlanInTurns(Statement* statement, std::vector<Oid> parameters);
   void NoteBegin();
   /// Whether tables that were written are still what they were then.
   runtime::Task<SqlStatus> CheckTables(Work* work);

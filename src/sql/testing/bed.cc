@@ -49,7 +49,7 @@ Task<Seen> RunAll(Session* session, std::string text) {
     seen.error = done.error().message;
     seen.detail = done.error().detail;
   };
-  auto statements = session->Split(text);
+  auto statements = co_await session->Split(text);
   if (!statements) {
     note(std::unexpected(statements.error()));
     co_return seen;

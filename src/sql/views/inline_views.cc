@@ -8,6 +8,7 @@
 
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
 #include "sql/run/table_writer.h"
@@ -156,8 +157,10 @@ Task<SqlStatus> InlineViews::WriteOne(std::size_t view) {
   for (const auto& [key, shown] : folding->rows()) {
     COT_CO_ASSIGN(std::optional<Row> after, shown.values);
     std::optional<Row> before;
-    if (*stored) COT_CO_TRY(ReadRow(table, **stored, before.emplace(table.types.size())));
-    ++stored;
+    if (std::optional<std::string> was = std::move(*stored++)) {
+      COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &*was));
+      if (exists) COT_CO_TRY(ReadRow(table, *was, before.emplace(table.types.size())));
+    }
     COT_CO_TRY(co_await writer.Replace(RowKeyOf(key), std::move(before), std::move(after)));
     if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
   }

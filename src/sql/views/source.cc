@@ -22,6 +22,7 @@ using view::Definition;
 namespace {
 
 constexpr std::size_t kPageBytes = 256u << 10;
+constexpr std::size_t kLargePageBytes = 2u << 20;  // it has a large row
 constexpr std::uint32_t kEventsAtOnce = 1000;
 constexpr Duration kAnswerWithin = 5s;
 /// From 1970 to 2000, in milliseconds.
@@ -56,35 +57,18 @@ Datum ValueOf(Oid type, const Json& json) {
 
 std::string NameOfTable(const Definition& table) { return table.schema() + "." + table.table(); }
 
-class FeedRows final : public RowSource {
+/// Turns changes into rows. It owns all that it needs, so it can work off the reactor.
+class ChangeReader {
  public:
-  FeedRows(const Definition& definition, const std::string& keyspace, bool by_time,
-           std::unique_ptr<node::Feed> feed)
+  ChangeReader(const Definition& definition, std::string keyspace)
       : definition_(definition),
-        keyspace_(keyspace),
-        by_time_(by_time),
+        keyspace_(std::move(keyspace)),
         table_(NameOfTable(definition)),
-        joined_(definition.has_joined() ? NameOfTable(definition.joined()) : table_),
-        feed_(std::move(feed)) {}
+        joined_(definition.has_joined() ? NameOfTable(definition.joined()) : table_) {}
 
-  Task<Result<RowPage>> Next(Instant until) override {
-    COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kPageBytes, until));
-    RowPage out{.next = page.next()};
-    const std::size_t dot = std::min(out.next.find('.'), out.next.size());
-    const auto position = node::ParsePosition(std::string_view(out.next).substr(0, dot));
-    if (!position) co_return Fail(ErrorCode::kMalformed, "the position of a change");
-    // Rows come along with their table.
-    const bool filling = dot < out.next.size() && out.next.substr(dot) != node::kWithoutFilling;
-    out.bytes = page.ByteSizeLong();
-    const bool full = out.bytes >= kPageBytes;
-    out.at = by_time_ && position->given == 0 ? position->at - 1 : position->at;
-    out.scanning = position->scan.has_value();
-    const bool cut = filling || (by_time_ ? position->given != 0 : full);
-    out.whole = out.scanning || !cut;
-    out.more = out.scanning || cut || full;
-    out.quiet = page.changes().empty();
-    for (const feed::Change& change : page.changes()) COT_CO_TRY(Take(change, &out));
-    co_return std::move(out);
+  Result<RowPage> Read(const feed::Page& page, RowPage out) const {
+    for (const feed::Change& change : page.changes()) COT_TRY(Take(change, &out));
+    return out;
   }
 
  private:
@@ -106,10 +90,10 @@ class FeedRows final : public RowSource {
         return Fail(errors::kFeedBehind, "All rows of the table went at once.");
       }
       std::string was;
-      const bool whole =
-          (!change.has_before() || ReadRow(table, change.before(), &was, &row.before.emplace())) &&
-          (!change.has_after() || ReadRow(table, change.after(), &row.key, &row.after.emplace()));
-      if (!whole) return Fail(errors::kFeedBehind, "The table has other columns by now.");
+      if (change.has_before())
+        COT_TRY(ReadRow(table, change.before(), &was, &row.before.emplace()));
+      if (change.has_after())
+        COT_TRY(ReadRow(table, change.after(), &row.key, &row.after.emplace()));
       if (!change.has_after()) row.key = was;
       // The same number may be another text, as 1.5 and 1.50.
       if (change.has_before() && change.has_after() && was != row.key) {
@@ -126,17 +110,19 @@ class FeedRows final : public RowSource {
   Row KeyRow(const std::string& key, const std::string& value) const {
     return {Datum(key), TextOrNull(value), Datum(keyspace_)};
   }
-  /// False: one of the columns is not there any more.
-  static bool ReadRow(const Definition& table, const std::string& object, std::string* key,
-                      Row* out) {
+  static Status ReadRow(const Definition& table, const std::string& object, std::string* key,
+                        Row* out) {
     Row& row = *out;
     row.resize(static_cast<std::size_t>(table.columns_size()));
     const auto json = ParseJsonb(object);
-    if (!json) return true;
+    if (!json && json.error().state == "54000")
+      return Fail(ErrorCode::kMalformed, "A row is too large for a view: " + json.error().message);
+    if (!json) return Ok();
     for (std::size_t i = 0; i < row.size(); ++i) {
       const view::Column& column = table.columns(static_cast<int>(i));
       const auto found = std::ranges::find(json->keys, column.name());
-      if (found == json->keys.end()) return false;
+      if (found == json->keys.end())
+        return Fail(errors::kFeedBehind, "The table has other columns by now.");
       row[i] =
           ValueOf(column.type(), json->items[static_cast<std::size_t>(found - json->keys.begin())]);
     }
@@ -147,13 +133,51 @@ class FeedRows final : public RowSource {
       types.push_back(table.columns(static_cast<int>(column)).type());
     }
     *key = KeyText(types, values);
-    return true;
+    return Ok();
   }
 
-  const Definition& definition_;
-  const std::string& keyspace_;
+  const Definition definition_;
+  const std::string keyspace_, table_, joined_;
+};
+
+class FeedRows final : public RowSource {
+ public:
+  FeedRows(runtime::World& world, const Definition& definition, const std::string& keyspace,
+           bool by_time, std::unique_ptr<node::Feed> feed)
+      : world_(world),
+        reader_(std::make_shared<ChangeReader>(definition, keyspace)),
+        by_time_(by_time),
+        feed_(std::move(feed)) {}
+
+  Task<Result<RowPage>> Next(Instant until) override {
+    COT_CO_ASSIGN(feed::Page page, co_await feed_->Next(kPageBytes, until));
+    RowPage out{.next = page.next()};
+    const std::size_t dot = std::min(out.next.find('.'), out.next.size());
+    const auto position = node::ParsePosition(std::string_view(out.next).substr(0, dot));
+    if (!position) co_return Fail(ErrorCode::kMalformed, "the position of a change");
+    // Rows come along with their table.
+    const bool filling = dot < out.next.size() && out.next.substr(dot) != node::kWithoutFilling;
+    out.bytes = page.ByteSizeLong();
+    const bool full = out.bytes >= kPageBytes;
+    out.at = by_time_ && position->given == 0 ? position->at - 1 : position->at;
+    out.scanning = position->scan.has_value();
+    const bool cut = filling || (by_time_ ? position->given != 0 : full);
+    out.whole = out.scanning || !cut;
+    out.more = out.scanning || cut || full;
+    out.quiet = page.changes().empty();
+    if (out.bytes < kLargePageBytes) co_return reader_->Read(page, std::move(out));
+    const auto rows = std::make_shared<Result<RowPage>>(std::move(out));
+    std::function<void()> read = [reader = reader_, page = std::move(page), rows] {
+      *rows = reader->Read(page, std::move(**rows));
+    };
+    co_await world_.Offload(std::move(read));
+    co_return std::move(*rows);
+  }
+
+ private:
+  runtime::World& world_;
+  const std::shared_ptr<const ChangeReader> reader_;
   const bool by_time_;
-  const std::string table_, joined_;
   const std::unique_ptr<node::Feed> feed_;
 };
 
@@ -254,7 +278,7 @@ Result<std::unique_ptr<RowSource>> OpenRows(const node::ViewHost& host,
   COT_ASSIGN(
       std::unique_ptr<node::Feed> feed,
       host.feeds->Open(keyspace, position.empty() ? std::string(node::Feeds::kStart) : position));
-  return std::make_unique<FeedRows>(definition, keyspace, by_time, std::move(feed));
+  return std::make_unique<FeedRows>(*host.world, definition, keyspace, by_time, std::move(feed));
 }
 
 Result<std::unique_ptr<RowSource>> OpenNewestRows(const node::ViewHost& host,

@@ -184,7 +184,7 @@ sql::NewSession ScriptedSession::Of(Script& script) {
   return [&script](sql::SessionStart start) { return Make::One(&script, std::move(start)); };
 }
 
-SqlResult<std::vector<std::string>> ScriptedSession::Split(std::string_view text) {
+Task<SqlResult<std::vector<std::string>>> ScriptedSession::Split(std::string_view text) {
   std::vector<std::string> statements;
   const char* const begin = text.data();
   while (!text.empty()) {
@@ -194,12 +194,12 @@ SqlResult<std::vector<std::string>> ScriptedSession::Split(std::string_view text
     if (!one.empty() && !IsKnown(one)) {
       sql::SqlError error = SyntaxError(WordOf(one));
       error.position = static_cast<int>(one.data() - begin) + 1;
-      return std::unexpected(std::move(error));
+      co_return std::unexpected(std::move(error));
     }
     if (!one.empty()) statements.emplace_back(one);
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  return statements;
+  co_return statements;
 }
 
 Task<SqlResult<std::shared_ptr<const sql::Prepared>>> ScriptedSession::Prepare(

@@ -35,7 +35,7 @@ class ScriptedSession final : public sql::Session {
   ScriptedSession(Script& script, const sql::SessionStart& start);
   ~ScriptedSession() override { --script_.sessions; }
 
-  sql::SqlResult<std::vector<std::string>> Split(std::string_view text) override;
+  runtime::Task<sql::SqlResult<std::vector<std::string>>> Split(std::string_view text) override;
   runtime::Task<sql::SqlResult<std::shared_ptr<const sql::Prepared>>> Prepare(
       std::string text, std::vector<sql::Oid> parameters) override;
   runtime::Task<sql::SqlResult<std::unique_ptr<sql::Portal>>> Bind(

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <ucontext.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "runtime/stack.h"
+#include "runtime/world.h"
+#include "sql/error.h"
+
+namespace coterie::sql {
+
+/// Runs recursive code that cannot suspend on a stack of its own, so that it can still give up the
+/// reactor. The binder needs this: it shares too much with the session to run on another thread.
+class Fiber {
+ public:
+  using Wait = std::function<runtime::Task<SqlStatus>()>;
+
+  /// `world` outlives it, and so does all that `body` touches.
+  Fiber(runtime::World& world, std::function<SqlStatus()> body)
+      : world_(world), body_(std::move(body)) {}
+  Fiber(const Fiber&) = delete;
+  Fiber& operator=(const Fiber&) = delete;
+  /// Runs an unfinished body to its end; all its calls of Step and Await fail.
+  ~Fiber();
+
+  /// Returns what the body returns. Error: 53200.
+  runtime::Task<SqlStatus> Run();
+
+  // For the body, which must return their errors.
+
+  /// Counts a small step of work, and yields after many.
+  SqlStatus Step();
+  /// Suspends the body until the task that `wait` returns has ended.
+  SqlStatus Await(Wait wait);
+
+ private:
+  static void Enter(std::uint32_t high, std::uint32_t low);
+  void Resume();
+
+  runtime::World& world_;
+  const std::function<SqlStatus()> body_;
+  void* stack_ = nullptr;
+  std::size_t stack_bytes_ = 0;
+  ucontext_t caller_{};
+  ucontext_t own_{};
+  runtime::RecoveryPoint* recovery_point_ = nullptr;  // of the body, while it is suspended
+  Wait wait_;                                         // empty: it only yields
+  SqlStatus status_;                                  // of the last wait, and then of the body
+  std::size_t steps_ = 0;
+  bool running_ = false;  // the body has begun and not ended
+  bool abandoned_ = false;
+};
+
+}  // namespace coterie::sql

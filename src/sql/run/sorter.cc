@@ -1,0 +1,120 @@
+#include "sql/run/sorter.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+SqlStatus Sorter::Add(Row row) {
+  COT_TRY(memory_.Take(row));
+  open_.push_back(std::move(row));
+  const bool trims = most_ > 0 && open_.size() > 2 * most_ && file_.IsDue(memory_.bytes());
+  if (open_.size() < kRunRows + most_ && !trims) return {};
+  x_.Count(kRunRows);
+  if (most_ == 0) {
+    CloseRun();
+    return {};
+  }
+  SortRows(keys_, &open_);
+  open_.resize(most_);
+  memory_.GiveAll();
+  for (const Row& kept : open_) COT_TRY(memory_.Take(kept));
+  return {};
+}
+
+Task<SqlStatus> Sorter::Write() {
+  if (x_.Count(0)) COT_CO_TRY(co_await x_.Rest());
+  if (most_ > 0 || !file_.IsDueOrPressed(memory_.bytes())) co_return SqlStatus();
+  CloseRun();
+  BeginMerge();
+  SpillFile::Run& spilled = spilled_.emplace_back();
+  while (!heads_.empty()) {
+    COT_CO_ASSIGN(const Batch rows, co_await Merge(kBatchRows));
+    for (const Row& row : rows) {
+      file_.Add(row, &spilled);
+      COT_CO_TRY(co_await file_.Write());
+    }
+  }
+  runs_.clear();
+  memory_.GiveAll();
+  co_return SqlStatus();
+}
+
+Task<SqlResult<Batch>> Sorter::Next(std::size_t want) {
+  if (!std::exchange(merges_, true)) {
+    CloseRun();
+    if (!spilled_.empty()) COT_CO_TRY(co_await OpenSpilled());
+    BeginMerge();
+  }
+  co_return co_await Merge(want);
+}
+
+Task<SqlResult<Row*>> Sorter::Peek() {
+  if (peeked_at_ == peeked_.size()) {
+    COT_CO_ASSIGN(peeked_, co_await Next(kBatchRows));
+    peeked_at_ = 0;
+  }
+  co_return peeked_.empty() ? nullptr : &peeked_[peeked_at_];
+}
+
+void Sorter::CloseRun() {
+  if (open_.empty()) return;
+  SortRows(keys_, &open_);
+  runs_.push_back({.rows = std::exchange(open_, {})});
+}
+
+void Sorter::BeginMerge() {
+  for (std::size_t i = 0; i < runs_.size(); ++i) heads_.push_back(i);
+  std::ranges::make_heap(heads_, std::bind_front(&Sorter::IsLater, this));
+}
+
+bool Sorter::IsLater(std::size_t a, std::size_t b) const {
+  const int order = CompareRows(keys_, runs_[a].rows[runs_[a].at], runs_[b].rows[runs_[b].at]);
+  return order != 0 ? order > 0 : a > b;
+}
+
+Task<SqlResult<Batch>> Sorter::Merge(std::size_t want) {
+  const auto later = std::bind_front(&Sorter::IsLater, this);
+  Batch out;
+  if (x_.Count(want)) COT_CO_TRY(co_await x_.Rest());
+  for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes && !heads_.empty();) {
+    Run& from = runs_[heads_.front()];
+    std::ranges::pop_heap(heads_, later);
+    out.push_back(std::move(from.rows[from.at++]));
+    if (from.rest != nullptr) {
+      for (const Datum& value : out.back()) bytes += BytesOf(value);
+      if (from.at == from.rows.size()) {
+        from.at = 0;
+        COT_CO_ASSIGN(from.rows, co_await file_.Read(from.rest));
+      }
+    }
+    if (from.at < from.rows.size()) {
+      std::ranges::push_heap(heads_, later);
+    } else {
+      heads_.pop_back();
+    }
+  }
+  co_return out;
+}
+
+/// The runs on disk come before those in memory, as their rows did.
+Task<SqlStatus> Sorter::OpenSpilled() {
+  std::vector<Run> all;
+  for (SpillFile::Run& spilled : spilled_) {
+    COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled));
+    std::size_t bytes = 0;
+    for (const Row& row : rows) {
+      for (const Datum& value : row) bytes += sizeof(Datum) + BytesOf(value);
+    }
+    COT_CO_TRY(memory_.Take(bytes));
+    all.push_back({.rows = std::move(rows), .rest = &spilled});
+  }
+  std::ranges::move(runs_, std::back_inserter(all));
+  runs_ = std::move(all);
+  co_return SqlStatus();
+}
+
+}  // namespace coterie::sql

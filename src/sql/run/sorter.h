@@ -1,0 +1,62 @@
+#pragma once
+
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+#include "sql/plan/nodes.h"
+#include "sql/run/execution.h"
+#include "sql/run/spill_file.h"
+
+namespace coterie::sql {
+
+/// A stable external sort. It sorts runs that are short enough for one turn, and merges them as
+/// rows are taken. When memory is short, the runs are merged into one on disk. Errors: 53200, and
+/// those of SpillFile.
+class Sorter {
+ public:
+  /// `execution` outlives it.
+  Sorter(Execution& execution, std::vector<SortKey> keys)
+      : x_(execution), keys_(std::move(keys)), memory_(execution), file_(execution) {}
+
+  /// Only the first `count` rows are wanted, and they are few. Requires: nothing was added.
+  void KeepFirst(std::size_t count) { most_ = count; }
+  /// Await Write after each batch of rows. Requires: no row was taken.
+  SqlStatus Add(Row row);
+  runtime::Task<SqlStatus> Write();
+
+  /// The next rows in order; none: there are no more.
+  runtime::Task<SqlResult<Batch>> Next(std::size_t want);
+  /// The same one by one; null: there are no more. Valid until Pop.
+  runtime::Task<SqlResult<Row*>> Peek();
+  void Pop() { ++peeked_at_; }
+
+ private:
+  static constexpr std::size_t kRunRows = 1000;
+  struct Run {
+    Batch rows;
+    std::size_t at = 0;
+    SpillFile::Run* rest = nullptr;  ///< what follows `rows`; null: nothing
+  };
+
+  void CloseRun();
+  void BeginMerge();
+  bool IsLater(std::size_t a, std::size_t b) const;
+  runtime::Task<SqlResult<Batch>> Merge(std::size_t want);
+  runtime::Task<SqlStatus> OpenSpilled();
+
+  Execution& x_;
+  const std::vector<SortKey> keys_;
+  Memory memory_;
+  SpillFile file_;
+  Batch open_;  // not sorted yet
+  std::vector<SpillFile::Run> spilled_;
+  std::vector<Run> runs_;
+  std::vector<std::size_t> heads_;  // a heap of the runs that have rows
+  std::size_t most_ = 0;            // 0: all
+  bool merges_ = false;
+  Batch peeked_;
+  std::size_t peeked_at_ = 0;
+};
+
+}  // namespace coterie::sql
