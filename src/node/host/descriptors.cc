@@ -11,9 +11,11 @@
 namespace coterie::node {
 
 namespace {
-// Standard streams, poll sets, listeners, the lock, the log's segments, snapshots under way, and
-// one that is held for the time when there is none.
+// Standard streams, poll sets, listeners, the lock, the log's segments, snapshots under way, eight
+// files of the log archive, and one that is held for the time when there is none.
 constexpr std::size_t kOwn = 64;
+// The main connection to a peer, and a bulk connection in each direction.
+constexpr std::size_t kPerPeer = 3;
 // Of an engine: its log, manifest, lock and directory, and what a flush and a merge write.
 constexpr std::size_t kEngineOwn = 16;
 constexpr std::size_t kEngineFilesMin = 20;  // what RocksDB takes at least
@@ -45,8 +47,8 @@ std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self) {
 Result<std::size_t> RoomForClients(const DescriptorShares& shares, std::size_t engines,
                                    std::size_t peers) {
   const std::size_t kept = kOwn + engines * (shares.engine_files + kEngineOwn) +
-                           shares.accepted_peers + peers + runtime::Connections::kOperatorsMax +
-                           runtime::Connections::kRefusalsMax;
+                           shares.accepted_peers + peers * kPerPeer +
+                           runtime::Connections::kOperatorsMax + runtime::Connections::kRefusalsMax;
   if (shares.max >= kept + kClientsMin) return shares.max - kept;
   return Fail(ErrorCode::kNoDescriptors,
               fmt::format("the limit is {}; this node needs {} for itself and {} for clients",

@@ -20,6 +20,12 @@ TEST(Descriptors, SharesAreWithinTheLimit) {
   }
 }
 
+// Each peer has a descriptor for the main connection and two for bulk connections.
+TEST(Descriptors, BulkConnectionsAreReserved) {
+  const DescriptorShares shares = SharesOf(4096);
+  EXPECT_EQ(*RoomForClients(shares, 4, 2) - *RoomForClients(shares, 4, 3), 3u);
+}
+
 // 1024 is what most systems give: a node with a handful of keyspaces serves hundreds there. One
 // with too few says how many it needs.
 TEST(Descriptors, ALimitThatIsTooLowIsNamed) {

@@ -88,7 +88,9 @@ void Transport::RemovePeer(NodeId id) {
   peer->loop.Cancel();
   peer->reader.Cancel();
   peer->stream.reset();
+  peer->bulk.reset();
   if (peer->accepted != nullptr) peer->accepted->stream->Close();
+  if (peer->accepted_bulk != nullptr) peer->accepted_bulk->stream->Close();
   FailCalls(id);
   if (on_lost_) on_lost_(id);
 }
@@ -102,6 +104,7 @@ void Transport::Stop() {
     peer->loop.Cancel();
     peer->reader.Cancel();
     peer->stream.reset();
+    peer->bulk.reset();
   }
 }
 
@@ -145,6 +148,8 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kHello)},
                      hello.SerializeAsString(), peer->queue);
     peer->queue += answers;
+    peer->bulk_options = {
+        .address = to, .credentials = CredentialsFor(*peer), .hello = hello.SerializeAsString()};
     peer->reader.Spawn(ReadUntilClosed(peer));
     peer->reader.Spawn(Ping(peer));
     while (!peer->lost) {
@@ -159,6 +164,7 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     }
     peer->reader.Cancel();
     peer->stream.reset();
+    peer->bulk.reset();
     peer->queue.clear();
     FailCalls(peer->member.id);
     if (on_lost_) on_lost_(peer->member.id);
@@ -424,16 +430,23 @@ runtime::Task<Result<std::string>> Transport::Call(NodeId to, Method method, std
   call.set_shard(shard.value);
   call.set_body(std::move(body));
   const auto left_ms = static_cast<std::uint32_t>(std::min<std::int64_t>(left.count(), 3600000));
-  if (!Enqueue(to, FrameType::kCall, call.SerializeAsString(), left_ms)) {
-    co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
-  }
+  const bool bulk = IsBulkMethod(method) && peers_.contains(to);
+  const bool sent = bulk ? peers_.at(to)->EnqueueBulk(*this, call.SerializeAsString(), left_ms)
+                         : Enqueue(to, FrameType::kCall, call.SerializeAsString(), left_ms);
+  if (!sent) co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
   runtime::Slot<Result<std::string>> slot(world_.executor());
   struct Registration {  // withdrawn also when this frame is destroyed
-    std::map<std::uint64_t, PendingCall>& calls;
+    Transport& owner;
+    NodeId to;
     std::uint64_t id;
-    ~Registration() { calls.erase(id); }
-  } registration{calls_, id};
+    bool bulk;
+    ~Registration() {
+      owner.calls_.erase(id);
+      if (bulk && owner.peers_.contains(to)) owner.peers_.at(to)->bulk_calls.erase(id);
+    }
+  } registration{*this, to, id, bulk};
   calls_.emplace(id, PendingCall{to, &slot});
+  if (bulk) peers_.at(to)->bulk_calls.insert(id);
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
   auto answer = co_await slot.WaitUntil(deadline);

@@ -66,7 +66,8 @@ runtime::Task<bool> Transport::Know(Accepted* connection) {
 Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   using Kind = Introduction::Kind;
   peer::Hello hello;
-  if (frame.type != static_cast<std::uint16_t>(FrameType::kHello)) return {};
+  const auto type = static_cast<FrameType>(frame.type);
+  if (type != FrameType::kHello && type != kBulkHello) return {};
   if (!hello.ParseFromString(frame.body)) return {};
   const NodeId from(hello.from());
   if (from == NodeId() && hello.to() == 0) {
@@ -94,8 +95,11 @@ void Transport::Welcome(Accepted* connection, const Introduction& who) {
   peer.version = who.manifest.version;
   if (who.address.port != 0) peer.told = who.address;
   // It made a new one, so it has given the one before up.
-  Accepted* before = std::exchange(peer.accepted, connection);
+  Accepted* before =
+      std::exchange(connection->bulk ? peer.accepted_bulk : peer.accepted, connection);
   if (before != nullptr) before->stream->Close();
+  // Each peer has a descriptor reserved for it, so that it never crowds out a main connection.
+  if (connection->bulk) --accepted_;
 }
 
 runtime::Task<void> Transport::Refuse(Accepted* connection, Error refusal) {
@@ -198,6 +202,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
       if (!*next) break;
       net::Frame frame = std::move(**next);
       if (connection.from == NodeId()) {
+        connection.bulk = static_cast<FrameType>(frame.type) == kBulkHello;
         Introduction who = Introduced(frame);
         if (who.kind == Introduction::Kind::kPeer) {
           connection.stranger.Leave();

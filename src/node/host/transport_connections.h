@@ -1,12 +1,14 @@
 #pragma once
 
-// What transport.cc and transport_accept.cc share.
+// What transport.cc, transport_accept.cc and transport_bulk.cc share.
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
+#include "node/host/bulk_connection.h"
 #include "node/host/transport.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -24,6 +26,10 @@ struct Transport::Peer {
   Peer(runtime::Executor& executor, MemberConfig m) : member(std::move(m)), wake(executor) {}
   /// Where to look for it, in turn. `guess`: no peer at all has been reached for a while.
   std::vector<runtime::Address> Addresses(bool guess) const;
+  /// Sends the body of a kCall frame on the bulk connection. False if it was dropped for sure.
+  bool EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms);
+  runtime::Task<void> SendBulkLater(Transport* owner, std::string call, std::uint32_t deadline_ms);
+  bool PushBulk(Transport& owner, std::string_view call, std::uint32_t deadline_ms);
 
   MemberConfig member;
   std::optional<runtime::Address> told;        // where it said to be
@@ -50,6 +56,10 @@ struct Transport::Peer {
   std::uint64_t connects = 0;
   std::uint64_t dropped = 0;  // messages for which there was no room
   LinkFault fault;
+  BulkConnection::Options bulk_options;  // to connect as `stream` did
+  std::unique_ptr<BulkConnection> bulk;  // only while `stream` stands
+  std::set<std::uint64_t> bulk_calls;    // that await a response
+  Accepted* accepted_bulk = nullptr;     // its newest bulk connection to us
   runtime::Scope reader;
   runtime::Scope loop;  // goes before the reader, whose tasks it starts
 };
@@ -61,10 +71,11 @@ struct Transport::Accepted {
     ++owner.accepted_;
   }
   ~Accepted() {
-    --owner.accepted_;
+    if (!bulk || from == NodeId()) --owner.accepted_;
     const auto peer = owner.peers_.find(from);
-    if (peer != owner.peers_.end() && peer->second->accepted == this)
-      peer->second->accepted = nullptr;
+    if (peer == owner.peers_.end()) return;
+    Accepted*& newest = bulk ? peer->second->accepted_bulk : peer->second->accepted;
+    if (newest == this) newest = nullptr;
   }
   Accepted(const Accepted&) = delete;
   Accepted& operator=(const Accepted&) = delete;
@@ -73,6 +84,7 @@ struct Transport::Accepted {
   std::unique_ptr<runtime::Stream> stream;
   runtime::Newcomers::One stranger;
   NodeId from;  // 0 until its Hello came
+  bool bulk = false;
   bool heard = false;
   runtime::Scope watch;
 };

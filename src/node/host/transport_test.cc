@@ -7,6 +7,7 @@
 
 #include "coterie/peer.pb.h"
 #include "net/frame.h"
+#include "node/host/bulk_connection.h"
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node {
@@ -84,6 +85,11 @@ class TransportTest : public ::testing::Test {
     transport.OnCall(kEcho, [machine](NodeId, std::string body, Instant) {
       return Echo(machine, std::move(body));
     });
+    transport.OnCall(kLogEntries, [machine](NodeId, std::string body, Instant) {
+      return Echo(machine, std::to_string(body.size()));
+    });
+    transport.OnCall(kBulkSnapshotChunk,
+                     [world](NodeId, std::string, Instant) { return Never(world); });
     transport.OnCall(kNever, [world](NodeId, std::string, Instant) { return Never(world); });
     transport.OnCall(kRefuse, [](NodeId, std::string, Instant) { return Refuse(); });
     for (const MemberConfig& member : machine->told_before_start) transport.SetPeer(member);
@@ -156,12 +162,13 @@ class TransportTest : public ::testing::Test {
     net::EncodeFrame({.type = static_cast<std::uint16_t>(type)}, body, out);
     return out;
   }
-  static std::string Hello(std::uint64_t cluster, std::uint64_t from, std::uint64_t to) {
+  static std::string Hello(std::uint64_t cluster, std::uint64_t from, std::uint64_t to,
+                           FrameType type = FrameType::kHello) {
     peer::Hello hello;
     hello.set_cluster_id(cluster);
     hello.set_from(from);
     hello.set_to(to);
-    return Frame(FrameType::kHello, hello.SerializeAsString());
+    return Frame(type, hello.SerializeAsString());
   }
 
   std::vector<MemberConfig> members_;
@@ -358,6 +365,50 @@ TEST_F(TransportTest, TheEndOfWhatAPeerSaysIsToldOf) {
   Start(2);
   EXPECT_FALSE(EndsConnectionOf(Hello(kCluster, 1, 2), 100ms));  // node 1 says so much, and dies
   ASSERT_TRUE(sim_.RunUntil([&] { return machines_[2].lost == 1; }, 1s));
+}
+
+// A message overtakes a bulk request that was sent before it. The bulk connection needs no place
+// among the main ones, comes back after it was idle, and never counts as a lost peer.
+TEST_F(TransportTest, BulkRequestsHaveTheirOwnConnection) {
+  machines_[2].limits.accepted_max = 2;
+  StartBoth();
+  for (int round = 0; round < 3; ++round) {
+    const Answer bulk = Call(kLogEntries, std::string(4'000'000, 'x'));
+    Send(1, "heartbeat");
+    ASSERT_TRUE(sim_.RunUntil([&] { return !machines_[2].got.empty(); }, 10s));
+    machines_[2].got.clear();
+    EXPECT_EQ(machines_[2].answers_given, round);
+    EXPECT_EQ(Await(bulk).value_or(""), "echo 4000000");
+    EXPECT_FALSE(EndsConnectionOf("", 100ms));
+    sim_.RunFor(20s);
+  }
+  EXPECT_EQ(machines_[1].lost + machines_[2].lost, 0);
+}
+
+TEST_F(TransportTest, InjectedFaultsApplyToBulkRequests) {
+  StartBoth();
+  machines_[1].transport->SetFault(NodeId(2), {.cut = true});
+  EXPECT_EQ(Await(Call(kLogEntries, "x")).error().code, ErrorCode::kTimedOut);
+  machines_[1].transport->SetFault(NodeId(2), {.delay = 2s});
+  const Answer delayed = Call(kLogEntries, "x");
+  sim_.RunFor(1s);
+  EXPECT_EQ(machines_[2].answers_given, 0);
+  EXPECT_EQ(Await(delayed).value_or(""), "echo 1");
+}
+
+// A bulk connection is admitted like a main one. When it breaks, only its own calls fail.
+TEST_F(TransportTest, BulkConnectionIsCheckedAndFailsAlone) {
+  StartBoth();
+  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster + 1, 1, 2, kBulkHello)));
+  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster, 7, 2, kBulkHello)));
+  const Answer bulk = Call(kBulkSnapshotChunk, "x");
+  const Answer other = Call(kNever, "x");
+  sim_.RunFor(100ms);
+  EXPECT_FALSE(EndsConnectionOf(Hello(kCluster, 1, 2, kBulkHello), 100ms));  // replaces node 1's
+  EXPECT_EQ(Await(bulk).error().code, ErrorCode::kConnectionClosed);
+  EXPECT_EQ(Await(other).error().code, ErrorCode::kTimedOut);
+  EXPECT_EQ(Await(Call(kLogEntries, "x")).value_or(""), "echo 1");
+  EXPECT_EQ(machines_[1].lost + machines_[2].lost, 0);
 }
 
 // Whole frames of unknown types, and bodies that are not messages, are ignored.

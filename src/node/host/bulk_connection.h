@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "node/host/peer_types.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "runtime/world.h"
+
+namespace coterie::security {
+class Credentials;
+}
+
+namespace coterie::node {
+
+/// The cluster version from which nodes accept bulk connections and the methods below.
+inline constexpr std::uint32_t kBulkSince = 10;
+
+/// The first frame of a bulk connection. Its body is a Hello.
+inline constexpr FrameType kBulkHello{13};
+inline constexpr Method kLogEntries{62};
+inline constexpr Method kBulkSnapshotChunk{63};
+
+/// Whether Transport::Call sends requests of `method` on the bulk connection. Responses return on
+/// the main connection, so the bulk data belongs in the request.
+constexpr bool IsBulkMethod(Method method) {
+  return method == kLogEntries || method == kBulkSnapshotChunk;
+}
+
+/// A second connection to a peer, so that heartbeats never wait behind large requests. It connects
+/// when it is created, only writes, and closes when it is idle or fails. It never reconnects: the
+/// owner replaces it.
+class BulkConnection {
+ public:
+  struct Options {
+    runtime::Address address;
+    security::Credentials* credentials = nullptr;  ///< nullptr: plain text
+    std::string hello;                             ///< the body of the first frame
+    Duration idle_timeout{};                       ///< shorter than the peer tolerates silence
+    /// Called at most once, if frames may have been lost. It must not destroy the connection.
+    std::function<void()> on_failed;
+  };
+
+  BulkConnection(runtime::World& world, Options options);
+
+  /// Queues an encoded frame. Requires: not closed.
+  void Push(std::string frame);
+  std::size_t queued_bytes() const { return queued_bytes_; }
+  bool closed() const { return closed_; }
+
+ private:
+  runtime::Task<void> Run();
+  /// Returns true when the connection has become idle, and false when it has failed.
+  runtime::Task<bool> WriteUntilIdle();
+  runtime::Task<void> WatchForClose();
+
+  runtime::World& world_;
+  const Options options_;
+  std::unique_ptr<runtime::Stream> stream_;
+  std::deque<std::string> queue_;
+  std::size_t queued_bytes_ = 0;
+  bool hung_up_ = false;
+  bool closed_ = false;
+  runtime::Notification wake_;
+  runtime::Scope reader_;
+  runtime::Scope scope_;  // last: its task uses everything above
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,49 @@
+// Requests that go to a peer on its bulk connection.
+
+#include <utility>
+
+#include "node/host/transport_connections.h"
+
+namespace coterie::node {
+
+bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms) {
+  if (stream == nullptr || lost) return false;
+  if (fault.cut) return true;  // as on a real network, it looks sent
+  if (fault.delay == Duration::zero()) return PushBulk(owner, call, deadline_ms);
+  loop.Spawn(SendBulkLater(&owner, std::move(call), deadline_ms));
+  return true;
+}
+
+runtime::Task<void> Transport::Peer::SendBulkLater(Transport* owner, std::string call,
+                                                   std::uint32_t deadline_ms) {
+  co_await runtime::Sleep(owner->world_.executor(), fault.delay);
+  if (stream != nullptr && !lost && !fault.cut) PushBulk(*owner, call, deadline_ms);
+}
+
+bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uint32_t deadline_ms) {
+  const Limits& limits = owner.limits_;
+  if (bulk == nullptr || bulk->closed()) {
+    BulkConnection::Options options = bulk_options;
+    options.idle_timeout = limits.ping_interval * limits.silent_pings_max / 2;
+    options.on_failed = [this, &owner] {
+      for (const std::uint64_t id : bulk_calls) {
+        owner.calls_.at(id).slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
+      }
+    };
+    bulk = std::make_unique<BulkConnection>(owner.world_, std::move(options));
+  }
+  if (bulk->queued_bytes() + call.size() > limits.queue_bytes_max) {
+    ++dropped;
+    return false;
+  }
+  ++sent.messages;
+  sent.bytes += call.size();
+  std::string frame;
+  net::EncodeFrame(
+      {.type = static_cast<std::uint16_t>(FrameType::kCall), .deadline_ms = deadline_ms}, call,
+      frame);
+  bulk->Push(std::move(frame));
+  return true;
+}
+
+}  // namespace coterie::node
