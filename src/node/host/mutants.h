@@ -32,6 +32,9 @@ enum class Mutant {
   kRaiseVersionAlone,       ///< a version becomes active before all nodes know it
   kTakeAllEntries,          ///< a follower takes entries however many wait to be applied
   kRenewUnheard,            ///< a renewal is the leader's alone: the others do not hear of it
+  kOnlyLeaderArchives,      ///< a follower keeps no entries for a member that is down
+  kCompactBeforeArchive,    ///< the log on disk forgets entries that the archive has only in memory
+  kTrustArchive,            ///< archived entries are sent without a look at their checksum
 };
 extern Mutant active_mutant;
 }  // namespace coterie::node

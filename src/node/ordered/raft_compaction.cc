@@ -1,6 +1,7 @@
 // What the log forgets: in memory what no member lacks, as soon as it is applied; on disk what a
 // restart does not need, once the engine is durable that far. What is not applied cannot be
-// forgotten, so a replica that applies slowly has its leader wait.
+// forgotten, so a replica that applies slowly has its leader wait. What a member may still lack
+// goes to the log archive (log_replay.h).
 
 #include <algorithm>
 
@@ -8,6 +9,7 @@
 #include "consensus/raft/configuration.h"
 #include "node/host/disk_watch.h"
 #include "node/host/mutants.h"
+#include "node/ordered/log_replay.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/raft_replica.h"
 #include "node/ordered/snapshot_transfer.h"
@@ -31,7 +33,7 @@ std::optional<raft::Message> RaftReplica::Understated(const raft::Message& messa
 }
 
 /// Entries after it are to be sent to members that lag, as far as is known here. One that lacks
-/// what is forgotten already is sent a whole state, and needs what follows that.
+/// what is forgotten already gets it from the archive or as a whole state, and needs what follows.
 LogIndex RaftReplica::LackedAfter() const {
   LogIndex after = snapshots_->OldestSent().value_or(core_.last_index());
   if (!leading()) return after;
@@ -66,11 +68,12 @@ void RaftReplica::ForgetEntries() {
   if (log_bytes_ <= options_.log_bytes_kept && all.bytes <= all.bytes_max) return;
   const LogIndex applied = MayForget();
   const LogIndex lacked_after = std::min(applied, LackedAfter());
+  const std::optional<LogIndex> archive_after = snapshots_->replay().WantedAfter();
   for (int budget = kForgottenMax; budget > 0 && core_.compacted_index() < applied; --budget) {
     const bool needless =
         core_.compacted_index() < lacked_after && log_bytes_ > options_.log_bytes_kept;
     if (!needless && all.bytes <= all.bytes_max) break;
-    core_.Compact(core_.compacted_index() + 1);
+    snapshots_->replay().Compact(core_.compacted_index() + 1, archive_after);
     count();
   }
 }
@@ -102,7 +105,7 @@ void RaftReplica::LetSegmentsGo(LogIndex applied) {
     emptied_at_ = wal_.stats().bytes;
   }
   if (HoldsOldSegments()) {
-    core_.Compact(std::min(most, old_));
+    snapshots_->replay().Compact(std::min(most, old_), snapshots_->replay().WantedAfter());
     old_ = core_.last_index();
     old_wal_bytes_ = wal_.stats().bytes;
   }
@@ -112,6 +115,7 @@ runtime::Task<void> RaftReplica::CompactionLoop() {
   for (;;) {
     const LogIndex applied = machine_.applied();
     if (!frozen_) ForgetEntries();  // what a member that lagged has by now
+    snapshots_->replay().Trim();
     if (frozen_ || !SnapshotDue(applied)) {
       const Instant look_again = world_.Now() + kQuietGroupLooks;
       co_await applied_changed_.WaitUntil(look_again);
@@ -125,6 +129,7 @@ runtime::Task<void> RaftReplica::CompactionLoop() {
     unflushed_bytes_ = 0;
     // A snapshot may replace the engine meanwhile: it must outlive its flush.
     std::shared_ptr<storage::Engine> engine = engine_;
+    co_await snapshots_->replay().Flush();
     Status durable = Ok();
     if (!COT_NODE_MUTANT(kCompactBeforeFlush)) durable = co_await engine->Flush();
     const bool replaced = engine != engine_;

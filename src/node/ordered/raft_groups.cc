@@ -10,9 +10,11 @@
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
+#include "node/host/bulk_connection.h"
 #include "node/host/mutants.h"
 #include "node/kind/logged_shard.h"
 #include "node/ordered/event_group.h"
+#include "node/ordered/log_replay.h"
 #include "node/ordered/lost_state.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/range_group.h"
@@ -109,7 +111,8 @@ RaftGroups::RaftGroups(const GroupHost& host, storage::EngineFactory engines,
       main_shard_(kMainShard),
       machines_(std::move(machines)),
       recovered_(std::move(recovered)),
-      control_state_(host.world.executor(), host.config.version) {}
+      control_state_(host.world.executor(), host.config.version),
+      archive_(host.world, host.config, host.log_memory->bytes_max) {}
 
 RaftGroups::~RaftGroups() { scope_.Cancel(); }
 
@@ -136,7 +139,9 @@ runtime::Task<Status> RaftGroups::Open() {
   COT_CO_ASSIGN(const bool streams, co_await host_.world.disk().Exists(StreamsDir(host_.config)));
   if (streams) COT_CO_TRY(co_await OpenStreamsSpace());
   COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
+  co_await archive_.Open();
   COT_CO_TRY(co_await Follow());
+  archive_.RemoveUnattached();
   borders_ = std::make_unique<RangeBorders>(host_, control_state_, *control_,
                                             [this](ShardId shard) { return FindRange(shard); });
   told_ = host_.world.metrics().AddSource([this](MetricSamples& out) { Tell(out); });
@@ -301,7 +306,11 @@ void RaftGroups::OnRaft(NodeId from, std::string_view body) {
 
 void RaftGroups::OnUnreachable(NodeId peer) {
   control_->replica().OnUnreachable(peer);
-  for (auto& [shard, here] : groups_) here->group().replica().OnUnreachable(peer);
+  for (auto& [shard, here] : groups_) {
+    RaftReplica& replica = here->group().replica();
+    replica.OnUnreachable(peer);
+    replica.snapshots().replay().OnUnreachable(peer);
+  }
 }
 
 bool RaftGroups::IsMember(NodeId node) const {
@@ -454,10 +463,12 @@ runtime::Task<Status> RaftGroups::Follow() {
       if (started) StartGroup(shard.id);
     }
   }
-  if (map->active_version >= kRecordsOnWire) {
-    control_->replica().SendRecords();
-    for (const auto& [shard, here] : groups_) here->group().replica().SendRecords();
-  }
+  const auto use_version = [&](RaftReplica& replica) {
+    if (map->active_version >= kRecordsOnWire) replica.SendRecords();
+    if (map->active_version >= kBulkSince) replica.snapshots().replay().Enable(archive_);
+  };
+  use_version(control_->replica());
+  for (const auto& [shard, here] : groups_) use_version(here->group().replica());
   if (map->active_version >= kQuiescence) {
     for (const auto& [shard, here] : groups_) {
       here->group().replica().SetQuiesceAfter(host_.config.quiesce_after);

@@ -13,6 +13,7 @@
 #include "node/kind/kind.h"
 #include "node/kind/log_health.h"
 #include "node/ordered/kv_group.h"
+#include "node/ordered/log_archive.h"
 #include "node/ordered/membership.h"
 #include "node/ordered/model_group.h"
 #include "node/ordered/raft_group.h"
@@ -129,6 +130,7 @@ class RaftGroups final : public Kind {
   const KvGroup::Machines machines_;
   std::map<ShardId, storage::WalShard> recovered_;
   ControlState control_state_;
+  LogArchive archive_;                                   // outlives the groups
   std::unique_ptr<storage::EngineSpace> space_;          // null: NodeConfig::version is below 3
   std::unique_ptr<storage::EngineSpace> streams_space_;  // null: no streams have been here
   std::unique_ptr<RaftGroup> control_;

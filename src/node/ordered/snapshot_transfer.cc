@@ -6,7 +6,10 @@
 #include "base/coding.h"
 #include "consensus/raft/configuration.h"
 #include "coterie/peer.pb.h"
+#include "node/host/bulk_connection.h"
+#include "node/ordered/log_replay.h"
 #include "node/ordered/raft_replica.h"
+#include "storage/write_stall.h"
 
 namespace coterie::node {
 
@@ -51,19 +54,24 @@ struct SnapshotTransfer::Incoming {
   std::unique_ptr<storage::SnapshotWriter> writer;  // goes before its engine
 };
 
-SnapshotTransfer::SnapshotTransfer(RaftReplica& replica) : replica_(replica) {}
+SnapshotTransfer::SnapshotTransfer(RaftReplica& replica)
+    : replica_(replica), replay_(std::make_unique<LogReplay>(replica)) {}
 SnapshotTransfer::~SnapshotTransfer() { scope_.Cancel(); }
 
 void SnapshotTransfer::Start() {
-  replica_.transport_.OnShardCall(replica_.options_.shard, Method::kSnapshotChunk,
-                                  [this](NodeId from, std::string body, Instant deadline) {
-                                    return OnChunk(from, std::move(body), deadline);
-                                  });
+  for (const Method method : {Method::kSnapshotChunk, kBulkSnapshotChunk}) {
+    replica_.transport_.OnShardCall(replica_.options_.shard, method,
+                                    [this](NodeId from, std::string body, Instant deadline) {
+                                      return OnChunk(from, std::move(body), deadline);
+                                    });
+  }
+  replay_->Start();
 }
 
 void SnapshotTransfer::Stop() {
   scope_.Cancel();
   incoming_.reset();
+  replay_->Stop();
 }
 
 void SnapshotTransfer::DropIncoming() { incoming_.reset(); }
@@ -79,20 +87,29 @@ std::optional<LogIndex> SnapshotTransfer::OldestSent() const {
   return oldest == sending_.end() ? std::nullopt : std::optional(oldest->second);
 }
 
-runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
+runtime::Task<Result<LogIndex>> SnapshotTransfer::SendSnapshot(NodeId to) {
   Result<LogIndex> index = Fail(ErrorCode::kNotLeader);
+  replay_->OnSnapshotBegun();
   const auto relays = replica_.core_.relays();
   const auto relay = relays.find(to);
   if (relay != relays.end()) index = co_await OrderFrom(relay->second, to);
   if (!index && replica_.leading()) {
     index = co_await StreamOnce(to, replica_.options_.raft.self);
   }
-  sending_.erase(to);
   if (index) {
     ++sent_;
     replica_.counted_.snapshots_sent.Add();
-  } else {
-    replica_.world_.log().Info("raft", "snapshot to {}: {}", to.value, Describe(index.error()));
+  }
+  co_return index;
+}
+
+runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
+  Result<LogIndex> index = co_await replay_->Send(to);
+  if (!index && index.error().code == ErrorCode::kNotFound) index = co_await SendSnapshot(to);
+  sending_.erase(to);
+  if (!index) {
+    replica_.world_.log().Info("raft", "catch-up of node {}: {}", to.value,
+                               Describe(index.error()));
     co_await runtime::Sleep(replica_.world_.executor(), 200ms);
   }
   replica_.core_.OnSnapshotSent(to, index.value_or(LogIndex()), index.has_value(),
@@ -128,8 +145,9 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     message.set_chunk(std::move(chunk.bytes));
     message.set_last(chunk.last);
     const Instant deadline = replica_.world_.Now() + kTimeout;
-    auto answer = co_await replica_.transport_.Call(
-        to, Method::kSnapshotChunk, message.SerializeAsString(), deadline, replica_.options_.shard);
+    const Method method = replay_->enabled() ? kBulkSnapshotChunk : Method::kSnapshotChunk;
+    auto answer = co_await replica_.transport_.Call(to, method, message.SerializeAsString(),
+                                                    deadline, replica_.options_.shard);
     if (!answer) {
       const bool refused = !leads && answer.error().code == ErrorCode::kNotLeader;
       if (refused || replica_.world_.Now() >= give_up) {
@@ -177,6 +195,9 @@ runtime::Task<Result<std::string>> SnapshotTransfer::OnChunk(NodeId from, std::s
     explicit Busy(bool& f) : flag(f) { flag = true; }
     ~Busy() { flag = false; }
   } busy(busy_);
+  if (replica_.HeedsStalls() && storage::StallOf(replica_.world_) == storage::WriteStall::kStop) {
+    COT_CO_TRY(co_await storage::AwaitWritable(replica_.world_, deadline));
+  }
 
   peer::SnapshotProgress progress;
   const SnapshotMark mark{LogIndex(message.last_index()), Term(message.last_term()),

@@ -28,7 +28,8 @@ std::string EncodeMark(const SnapshotMark& mark);
 std::optional<SnapshotMark> DecodeMark(std::string_view bytes);
 
 /// Moves whole states to replicas that are too far behind for entries, and takes them over. Where
-/// an appointed leader has a relay for one (raft::Raft::SetRelays), that sends its own.
+/// an appointed leader has a relay for one (raft::Raft::SetRelays), that sends its own. It tries
+/// LogReplay first, which sends only the missing entries.
 ///
 /// Sender: a ReadView of the engine, cut into chunks, one under way at a time; the receiver answers
 /// the chunk it wants next, so a transfer goes on where it broke as long as the sender keeps its
@@ -36,6 +37,8 @@ std::optional<SnapshotMark> DecodeMark(std::string_view bytes);
 /// whole and durable the replica stands still, switches engines, and tells its core.
 class SnapshotTransfer {
  public:
+  class LogReplay;  // log_replay.h
+
   explicit SnapshotTransfer(RaftReplica& replica);
   ~SnapshotTransfer();
   void Start();
@@ -49,6 +52,7 @@ class SnapshotTransfer {
   void Send(NodeId to);
   /// Where the oldest of the states that are under way ends; nullopt: none is.
   std::optional<LogIndex> OldestSent() const;
+  LogReplay& replay() const { return *replay_; }
   std::uint64_t sent() const { return sent_; }
   /// Who got a state from here on the leader's behalf, and where the last one ended.
   const std::map<NodeId, LogIndex>& passed_on() const { return passed_on_; }
@@ -60,6 +64,7 @@ class SnapshotTransfer {
   static constexpr Duration kTimeout = 10s;  // of a chunk, and of an order
 
   runtime::Task<void> Stream(NodeId to);
+  runtime::Task<Result<LogIndex>> SendSnapshot(NodeId to);
   runtime::Task<Result<LogIndex>> StreamOnce(NodeId to, NodeId leader);
   runtime::Task<Result<std::string>> OnChunk(NodeId from, std::string body, Instant deadline);
   runtime::Task<Status> Install(NodeId leader, Term term);
@@ -74,6 +79,7 @@ class SnapshotTransfer {
   runtime::Task<void> PassOn(NodeId to, NodeId leader);
 
   RaftReplica& replica_;
+  const std::unique_ptr<LogReplay> replay_;
   std::map<NodeId, LogIndex> sending_;  // where the state ends
   std::unique_ptr<Incoming> incoming_;
   bool busy_ = false;  // a chunk is being worked on
