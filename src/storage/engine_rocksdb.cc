@@ -9,7 +9,6 @@
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/snapshot.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/table_properties_collectors.h>
 #include <rocksdb/write_batch.h>
 #include <rocksdb/write_buffer_manager.h>
 
@@ -25,6 +24,7 @@
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
 #include "storage/large_values.h"
+#include "storage/rocks_deletions.h"
 #include "storage/rocks_files.h"
 #include "storage/rocks_memtable.h"
 #include "storage/rocks_read_pool.h"
@@ -111,6 +111,9 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.cache_index_and_filter_blocks = true;  // so that the cache bounds them
   table.pin_l0_filter_and_index_blocks_in_cache = true;
+  // A whole filter or index that does not fit the cache is read from disk again at every lookup.
+  table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
+  table.partition_filters = true;
   table.format_version = 5;
   table.checksum = rocksdb::kXXH3;
   return table;
@@ -126,10 +129,6 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   db.write_buffer_manager = std::make_shared<rocksdb::WriteBufferManager>(0, cache);
   db.write_buffer_size = options.memtable_bytes;
   db.max_write_buffer_number = 3;
-  // A file's filter is cached whole. If it does not fit a shard of a small cache, every lookup
-  // reads it from disk again.
-  db.target_file_size_base =
-      std::clamp<std::uint64_t>(options.memory_bytes / 8, 2u << 20, db.target_file_size_base);
   db.max_background_jobs = 2;
   // Versions are never overwritten: what is in the first level gains little from being merged
   // early.
@@ -142,9 +141,7 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   // Opening takes no threads of its own: RocksDB does not survive it if one cannot be started.
   db.max_file_opening_threads = 1;
   db.level_compaction_dynamic_level_bytes = true;
-  // What is mostly deletions is merged soon, so that what it deletes goes.
-  db.table_properties_collector_factories.push_back(
-      rocksdb::NewCompactOnDeletionCollectorFactory(/*window=*/8192, /*trigger=*/4096, 0.5));
+  db.table_properties_collector_factories.push_back(CompactionOnDeletions());
   // New data is rewritten soon; what stays is worth compressing.
   db.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                               rocksdb::kLZ4Compression};
