@@ -58,6 +58,7 @@ Result<Reply> Applier::Run(const txn::Request& command) {
   if (meta_.frozen() || !txn::IsWithin(command, meta_.begin(), meta_.end())) {
     return MovedSince(meta_.map());
   }
+  const Lookups::Batched batched(lookups_, command);
   switch (command.ask_case()) {
     case txn::Request::kWrite:
       return Run(command.write());
@@ -383,13 +384,14 @@ Result<Applier::Last> Applier::NewestOf(const std::string& key) {
   return newest_.emplace(key, last).first->second;
 }
 
-Result<std::optional<txn::Intent>> Applier::IntentOf(const std::string& key) {
-  const auto known = intents_.find(key);
-  if (known != intents_.end()) return known->second;
-  ++work_;
-  COT_ASSIGN(auto intent, lookups_.IntentOn(key));
-  intents_.emplace(key, intent);
-  return intent;
+Result<const txn::Intent*> Applier::IntentOf(const std::string& key) {
+  auto known = intents_.find(key);
+  if (known == intents_.end()) {
+    ++work_;
+    COT_ASSIGN(auto intent, lookups_.IntentOn(key));
+    known = intents_.emplace(key, std::move(intent)).first;
+  }
+  return known->second ? &*known->second : nullptr;
 }
 
 void Applier::SetIntent(const std::string& key, std::optional<txn::Intent> intent) {

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "clock/hybrid.h"
@@ -75,7 +76,8 @@ class Applier {
   };
   /// When the key was last written; 0: never, or so long ago that no write can be before it.
   Result<Last> NewestOf(const std::string& key);
-  Result<std::optional<txn::Intent>> IntentOf(const std::string& key);
+  /// Null: it has none. Valid until SetIntent of the key.
+  Result<const txn::Intent*> IntentOf(const std::string& key);
   /// Requires: IntentOf(key) was called.
   void SetIntent(const std::string& key, std::optional<txn::Intent> intent);
 
@@ -84,8 +86,8 @@ class Applier {
   txn::ShardMeta& meta_;
   std::vector<Written>* const written_;
   storage::Batch batch_;
-  std::map<std::string, Last> newest_;
-  std::map<std::string, std::optional<txn::Intent>> intents_;
+  std::unordered_map<std::string, Last> newest_;
+  std::unordered_map<std::string, std::optional<txn::Intent>> intents_;
   std::map<std::string, std::optional<txn::Record>> records_;
   std::vector<std::string> released_;
   std::size_t work_ = 0;

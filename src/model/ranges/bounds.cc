@@ -86,8 +86,11 @@ Result<bool> Store::GoOn(Survey& walk) const {
                                    layout::VersionsEnd(end()));
   // A large transaction's intents may be most of what the shard holds.
   const std::string intents_end = layout::IntentsEnd(end());
-  const auto intents =
-      engine_->Iterate(std::max(walk.next_intent, layout::IntentKey(begin())), intents_end);
+  if (walk.next_intent.empty()) {
+    COT_ASSIGN(const std::string first, lookups_.FirstIntentIn({}));
+    walk.next_intent = first.empty() ? intents_end : layout::IntentKey(first);
+  }
+  const auto intents = engine_->Iterate(std::min(walk.next_intent, intents_end), intents_end);
   std::size_t seen = 0;
   std::string scratch;
   for (at->SeekToFirst(), intents->SeekToFirst(); at->Valid() || intents->Valid();) {

@@ -101,11 +101,15 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
       return OfReader(Decide(request.read(), now), request);
     case txn::Request::kRefresh:
       return OfReader(Decide(request.refresh()), request);
-    case txn::Request::kWrite:
+    case txn::Request::kWrite: {
+      const Lookups::Batched batched = store_.Batched(request);
       return Decide(request.write(), now);
-    case txn::Request::kLock:
+    }
+    case txn::Request::kLock: {
+      const Lookups::Batched batched = store_.Batched(request);
       return request.lock().end().empty() ? Decide(request.lock(), now)
                                           : DecideSpanLock(request.lock(), now);
+    }
     case txn::Request::kCheck:
       return Decide(request.check());
     case txn::Request::kProve:

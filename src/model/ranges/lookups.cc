@@ -31,6 +31,14 @@ std::optional<Lookups::Version> Parse(std::string_view record, std::string_view 
 }
 }  // namespace
 
+Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request)
+    : lookups_(lookups), records_(request) {
+  if (records_.empty()) return;
+  if (lookups.MayHaveIntents(records_.span())) records_.ReadIntents(*lookups.engine_);
+  records_.ReadVersions(*lookups.engine_);
+  lookups.ahead_ = &records_;
+}
+
 Status Lookups::Load(const storage::Engine& engine) {
   engine_ = &engine;
   slots_.clear();
@@ -157,6 +165,12 @@ Result<const Lookups::Version*> Lookups::Newest(std::string_view key) {
 
 Result<const Lookups::Version*> Lookups::NewestRecord(std::string_view key) {
   COT_ASSERT(engine_ != nullptr);
+  if (const auto* const read = ahead_ == nullptr ? nullptr : ahead_->NewestVersion(key)) {
+    auto version = *read ? Parse((*read)->key, (*read)->value) : Version();
+    if (!version) return Corrupt("ranges: version");
+    large_ = std::move(*version);
+    return &large_;
+  }
   if (slots_.empty()) slots_.resize(kSlotsMin);
   std::string prefix = kv::layout::KeyPrefix(key);
   if (const Slot& slot = SlotOf(prefix); slot.prefix == prefix) return &slot.version;
@@ -186,6 +200,11 @@ Result<std::optional<txn::Intent>> Lookups::IntentOn(const std::string& key) con
   COT_ASSERT(engine_ != nullptr);
   std::optional<txn::Intent> intent;
   if (knows_intents_ && !intents_.contains(key)) return intent;
+  if (const auto* const read = ahead_ == nullptr ? nullptr : ahead_->Intent(key)) {
+    if (*read && !intent.emplace().ParseFromString((*read)->value))
+      return Corrupt("ranges: intent");
+    return intent;
+  }
   COT_ASSIGN(const auto bytes, engine_->Get(layout::IntentKey(key)));
   if (bytes && !intent.emplace().ParseFromString(*bytes)) return Corrupt("ranges: intent");
   return intent;

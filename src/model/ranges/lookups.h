@@ -11,6 +11,7 @@
 
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/read_ahead.h"
 #include "model/ranges/tombstones.h"
 #include "storage/engine.h"
 
@@ -27,6 +28,20 @@ class Lookups {
     bool removed = true;
     std::string value{};
     std::size_t bytes = 0;  ///< of its record
+  };
+
+  /// While it lives, lookups of a request's keys are answered by a ReadAhead. The Engine is not
+  /// written to meanwhile, and there is one at a time.
+  class Batched {
+   public:
+    Batched(Lookups& lookups, const txn::Request& request);
+    Batched(const Batched&) = delete;
+    Batched& operator=(const Batched&) = delete;
+    ~Batched() { lookups_.ahead_ = nullptr; }
+
+   private:
+    Lookups& lookups_;
+    ReadAhead records_;
   };
 
   /// `intents_max`: of the keys that are remembered; beyond, the Engine is asked.
@@ -65,6 +80,7 @@ class Lookups {
 
   const std::size_t intents_max_;
   const storage::Engine* engine_ = nullptr;
+  const ReadAhead* ahead_ = nullptr;
   std::vector<Slot> slots_;  // as many as are worth it
   std::size_t missed_ = 0;   // since they became so many
   Version large_;            // that was asked for last, and is not kept

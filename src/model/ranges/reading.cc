@@ -22,6 +22,7 @@ constexpr std::size_t kItemsMax = 1000;
 constexpr std::size_t kBytesMax = 256u << 10;
 constexpr std::size_t kRecordsMax = 5000;
 constexpr std::size_t kValuesMax = 10'000;  // where only those are wanted
+constexpr int kStepsBeforeSeek = 8;  // over older versions: a seek looks into every file
 constexpr int kBlockedKeysMax = 100;
 constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be resolved at once
 constexpr std::size_t kListedBytesMax = 256u << 10;
@@ -61,8 +62,8 @@ class Walk {
     }
     if (std::exchange(passed_, false)) return Settle();
     at_->Next();
-    if (at_->Valid() && at_->key().starts_with(prefix_)) {
-      at_->Seek(kv::layout::AfterVersions(prefix_));
+    for (int steps = 0; at_->Valid() && at_->key().starts_with(prefix_); ++steps) {
+      steps < kStepsBeforeSeek ? at_->Next() : at_->Seek(kv::layout::AfterVersions(prefix_));
     }
     Settle();
   }
