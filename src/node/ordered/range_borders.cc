@@ -203,7 +203,9 @@ txn::Reply RangeBorders::Tell(const std::string& name) const {
     if (!name.empty() && other != name) continue;
     for (const Shard& shard : keyspace.shards) {
       const RangeGroup* const here = find_(shard.id);
-      if (here != nullptr && here->leading()) *reply.add_loads() = here->load();
+      if (here == nullptr || !here->leading()) continue;
+      *reply.add_loads() = here->load();
+      if (here->has_old_reader()) reply.set_wanted(true);
     }
   }
   return reply;

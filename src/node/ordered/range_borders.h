@@ -56,6 +56,7 @@ class RangeBorders final : public RangeReplica {
 
   // What the control group's leader decides (range_decider.cc).
   runtime::Task<void> DecideLoop();
+  runtime::Task<void> HoldHistory(std::string keyspace);
   runtime::Task<void> Decide(std::string keyspace);
   runtime::Task<std::map<ShardId, txn::ShardLoad>> Loads(std::string keyspace);
   /// `bytes`: that its shards hold; `all`: each has told.

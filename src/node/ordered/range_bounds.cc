@@ -11,7 +11,6 @@
 namespace coterie::node {
 
 namespace {
-constexpr Duration kWalkPause = 2ms;  // clients come first
 /// Older releases do not know the log command that hands locks over.
 constexpr std::uint32_t kLockHandoverSince = 10;
 constexpr Duration kTransferWithin = 2s;  // requests wait meanwhile
@@ -38,7 +37,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term 
     co_return txn::Reply();
   }
   if (request.has_halve()) {
-    auto middle = co_await Halve();
+    auto middle = co_await Halve(deadline);
     co_return middle;
   }
   if (request.has_page()) {
@@ -121,22 +120,6 @@ void RangeGroup::InheritLocks(Term term) {
 std::optional<txn::Request> RangeGroup::TakeLocksFor(ShardId right) {
   if (right != split_off_) return std::nullopt;
   return std::exchange(split_off_locks_, std::nullopt);
-}
-
-runtime::Task<Result<txn::Reply>> RangeGroup::Halve() {
-  ranges::Store::Survey walk;
-  for (;;) {
-    auto done = store_.GoOn(walk);
-    if (!done) {
-      replica().OnDamage(done.error());
-      co_return std::unexpected(std::move(done.error()));
-    }
-    if (*done) break;
-    co_await runtime::Sleep(world_.executor(), kWalkPause);
-  }
-  txn::Reply reply;
-  reply.set_next(ranges::Store::MiddleOf(walk));
-  co_return reply;
 }
 
 txn::ShardLoad RangeGroup::load() const {

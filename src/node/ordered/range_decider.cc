@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <string>
 #include <utility>
 
 #include "clock/wall_interval.h"
@@ -11,6 +12,7 @@
 #include "node/ordered/range_borders.h"
 #include "node/ordered/range_group.h"
 #include "node/settings/full.h"
+#include "node/settings/range_settings.h"
 
 namespace coterie::node {
 
@@ -24,6 +26,8 @@ constexpr Duration kPatience = 5s;
 constexpr std::uint64_t kKeptAfterLoadMs = 30 * 60 * 1000;
 /// A cluster of one node has so much larger shards, unless somebody has said how large they are.
 constexpr std::uint64_t kAloneFactor = 16;
+/// As long as a backup holds the history for, so that neither shortens the other's hold.
+constexpr std::uint64_t kHistoryHeldMs = 10 * 60 * 1000;
 }  // namespace
 
 runtime::Task<void> RangeBorders::DecideLoop() {
@@ -40,6 +44,7 @@ runtime::Task<void> RangeBorders::DecideLoop() {
 
 runtime::Task<std::map<ShardId, txn::ShardLoad>> RangeBorders::Loads(std::string keyspace) {
   std::map<ShardId, txn::ShardLoad> loads;
+  bool old_reader = false;
   const placement::ClusterMapPtr map = state_.map();
   txn::Request request;
   request.mutable_tell()->set_keyspace(keyspace);
@@ -55,8 +60,23 @@ runtime::Task<std::map<ShardId, txn::ShardLoad>> RangeBorders::Loads(std::string
       if (!answer || !reply.ParseFromString(*answer)) continue;
     }
     for (const txn::ShardLoad& load : reply.loads()) loads[ShardId(load.shard())] = load;
+    old_reader = old_reader || reply.wanted();
   }
+  if (old_reader) co_await HoldHistory(std::move(keyspace));
   co_return loads;
+}
+
+// A statement that is still reading must find its snapshot in the shards that it comes to later.
+runtime::Task<void> RangeBorders::HoldHistory(std::string keyspace) {
+  const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
+  const std::uint64_t held_until_ms = RangeSettingsOf(*state_.policy(), keyspace).held_until_ms;
+  if (held_until_ms > now_ms + kHistoryHeldMs / 2) co_return;
+  control::Command command;
+  command.mutable_change_setting()->set_keyspace(std::move(keyspace));
+  command.mutable_change_setting()->set_name(std::string(kHeldSetting));
+  command.mutable_change_setting()->set_value(std::to_string(now_ms + kHistoryHeldMs));
+  // If it fails, the next look tries again.
+  (void)co_await Propose(command.SerializeAsString(), host_.world.Now() + kPatience);
 }
 
 runtime::Task<void> RangeBorders::Decide(std::string name) {
@@ -137,7 +157,7 @@ runtime::Task<Status> RangeBorders::Do(std::string keyspace, RangeStep step) {
   if (step.what == RangeStep::What::kHalve) {
     request.mutable_halve();
     COT_CO_ASSIGN(const txn::Reply middle, co_await AskShard(step.shard, std::move(request)));
-    if (middle.next().empty()) co_return Ok();  // all of it is one key's
+    if (middle.next().empty()) co_return Ok();  // it is still looking, or has only one key
     change.set_at(middle.next());
   } else if (step.what == RangeStep::What::kSplit) {
     change.set_kept_until_ms(clock::MiddleMs(host_.world.WallNow()) + kKeptAfterLoadMs);

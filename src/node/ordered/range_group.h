@@ -64,6 +64,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// How long what is replaced can be read; 0: as long as usual. Before `held_until_ms` nothing is
   /// forgotten that can be read now.
   void SetHistory(std::uint64_t history_ms, std::uint64_t held_until_ms);
+  /// Whether a transaction has lately read here at a time that is older than half of the history.
+  bool has_old_reader() const { return world_.Now() < old_reader_until_; }
   /// As Store::PrepareSplit. Error kStaleEpoch: the key is not its own any more.
   Result<bool> PrepareSplit(const txn::Split& split);
   /// The locks that its last split has handed over, if that split created `right`.
@@ -95,6 +97,7 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<Result<txn::Reply>> ReadPast(txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> AskLeading(txn::Request request, Instant deadline);
   runtime::Task<Status> CloseUpTo(clock::HybridTime at, Instant deadline);
+  void NoteOldReader(const txn::Request& request);
   /// Has the log say how long its history is.
   runtime::Task<void> KeepLoop();
   // range_changes.cc
@@ -115,8 +118,9 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// takes over the locks that were handed to this leader.
   runtime::Task<Status> CatchUp(Term term, Instant deadline);
   void InheritLocks(Term term);
-  /// The key in the middle of what it holds.
-  runtime::Task<Result<txn::Reply>> Halve();
+  /// The key in the middle of what it holds, as `next`; "": it is not known yet, or there is none.
+  runtime::Task<txn::Reply> Halve(Instant deadline);
+  runtime::Task<void> Survey();
   void OnMoved(const txn::Request& command);
   /// The log of the right side's group begins behind that state.
   static void CompleteRightSide(const txn::Split& split, storage::Batch& batch);
@@ -146,8 +150,12 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Notification settled_;
   Instant waited_ = Instant::min();  // somebody, for another's intent
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
+  bool surveying_ = false;
+  std::string middle_;  // as the last survey found it
+  Instant surveyed_at_{};
   std::uint64_t history_ms_ = ranges::kHistoryMs;
   std::uint64_t held_until_ms_ = 0;
+  Instant old_reader_until_ = Instant::min();
   std::shared_ptr<ranges::Changes> changes_;  // null: nobody follows them
   Instant changes_asked_{};
   std::unique_ptr<RaftGroup> group_;

@@ -16,6 +16,7 @@ namespace {
 constexpr std::uint64_t kClosedAfterMs = 3000;
 constexpr Duration kKeepWithin = 5s;
 constexpr Duration kKeepAgain = 1s;
+constexpr Duration kOldReaderToldFor = 5s;
 /// Longer than any backup takes.
 constexpr std::uint64_t kHeldHistoryMs = 30ull * 24 * 60 * 60 * 1000;
 
@@ -96,6 +97,14 @@ void RangeGroup::SetHistory(std::uint64_t history_ms, std::uint64_t held_until_m
   history_ms_ = history_ms;
   held_until_ms_ = held_until_ms;
   replica().leadership_changed().NotifyAll();  // for KeepLoop
+}
+
+void RangeGroup::NoteOldReader(const txn::Request& request) {
+  const clock::HybridTime at(request.has_read() ? request.read().at() : request.refresh().after());
+  if (request.read().past() || at == clock::HybridTime() || at < store_.history_begin()) return;
+  if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last())) {
+    old_reader_until_ = world_.Now() + kOldReaderToldFor;
+  }
 }
 
 runtime::Task<void> RangeGroup::KeepLoop() {

@@ -240,6 +240,30 @@ Task<Result<bool>> ThinkForLong(Node* node) {
   co_return true;
 }
 
+/// Reads one shard for longer than the history, and then another one that was written meanwhile.
+Task<Result<std::string>> ReadForLong(Node* node) {
+  Transactions transactions(RangeCluster::HostOf(*node));
+  const Instant until = node->world().Now() + std::chrono::hours(1);
+  COT_CO_TRY(co_await node->operators().Set({"bank", "history"}, "60s", until));
+  COT_CO_ASSIGN(const auto old, transactions.Begin("bank", {}, until));
+  for (int step = 0; step < 15; ++step) {
+    COT_CO_TRY(co_await old->Get("a"));
+    co_await runtime::Sleep(node->world().executor(), 10s);
+    clock::HybridTime at;
+    COT_CO_TRY(co_await PutOne(node, &transactions, "key", "new", &at));
+  }
+  COT_CO_ASSIGN(const auto value, co_await old->Get("key"));
+  co_return value.value_or("");
+}
+
+TEST_F(PastSim, ATransactionThatKeepsReadingKeepsItsSnapshot) {
+  Put("early");
+  const auto value = cluster_.nodes().Run<std::string>(
+      NodeId(1), [](Node& node) { return ReadForLong(&node); }, std::chrono::minutes(30));
+  ASSERT_TRUE(value.has_value()) << Describe(value.error());
+  EXPECT_EQ(*value, "early");
+}
+
 TEST_F(PastSim, WhoThinksForTooLongBeginsAnew) {
   Put("early");
   const auto done = cluster_.nodes().Run<bool>(

@@ -1,0 +1,46 @@
+// Finds the key at which a range shard that has grown too large is split.
+
+#include <algorithm>
+#include <utility>
+
+#include "node/ordered/range_group.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr Duration kSurveyPause = 2ms;  // clients come first
+constexpr Duration kSurveyAwaited = 200ms;
+constexpr Duration kSurveyValidFor = 10s;
+}  // namespace
+
+// Under load a survey takes longer than a request waits, so a later request takes its result.
+runtime::Task<txn::Reply> RangeGroup::Halve(Instant deadline) {
+  const Instant now = world_.Now();
+  if (!surveying_ && (middle_.empty() || now > surveyed_at_ + kSurveyValidFor)) {
+    surveying_ = true;
+    middle_.clear();
+    scope_.Spawn(Survey());
+  }
+  deadline = std::min(deadline, now + kSurveyAwaited);
+  while (surveying_ && world_.Now() < deadline) (void)co_await settled_.WaitUntil(deadline);
+  txn::Reply reply;
+  std::string middle = std::exchange(middle_, {});
+  if (middle > store_.begin() && store_.Has(middle)) reply.set_next(std::move(middle));
+  co_return reply;
+}
+
+runtime::Task<void> RangeGroup::Survey() {
+  ranges::Store::Survey walk;
+  for (;;) {
+    const auto done = store_.GoOn(walk);
+    if (!done) co_return replica().OnDamage(done.error());
+    if (*done) break;
+    co_await runtime::Sleep(world_.executor(), kSurveyPause);
+  }
+  middle_ = ranges::Store::MiddleOf(walk);
+  surveyed_at_ = world_.Now();
+  surveying_ = false;
+  settled_.NotifyAll();
+}
+
+}  // namespace coterie::node
