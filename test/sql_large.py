@@ -3,7 +3,7 @@
 
 usage: sql_large.py BINARY [ROWS]
 
-It prints each statement's time, and fails if a node has used more than 512 MiB."""
+It prints each statement's time, and fails if a node has used more than 512 MiB or a shard has lost its leader."""
 
 import random
 import re
@@ -24,15 +24,28 @@ def peak_mib(demo):
     return max(int(re.search(r"VmHWM:\s*(\d+)", status)[1]) >> 10 for status in statuses)
 
 
+def elections(demo):
+    """The times that a replica gave up on its leader. Neither a transfer for balancing nor a new shard's first election is one."""
+    found = set()
+    for log in demo.directory.glob("n*.log"):
+        led = set()
+        for shard, role, term, leader in re.findall(r"shard (\d+): (\S+) in term (\d+), leader (\w+)", log.read_text(errors="replace")):
+            if leader != "unknown":
+                led.add(shard)
+            elif role == "pre-candidate" and shard in led:
+                found.add((shard, term))
+    return found
+
+
 def all_of_it():
-    with SqlCluster(environment={"COTERIE_MEMORY": "128MiB"}) as demo:
+    with SqlCluster(environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}) as demo:
         wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
         writer, reader = Client(demo, "n1", "256MB"), Client(demo, "n2")
         writer.expect("CREATE TABLE t (id int PRIMARY KEY, n int, note text)", "CREATE TABLE")
         source = demo.path / "rows"
         with source.open("w") as out:
             out.writelines(f"{n}\t{n}\trow {n}\n" for n in range(ROWS))
-        waits = []
+        waits, before = [], elections(demo)
 
         def read():
             key, began = random.randrange(ROWS), time.monotonic()
@@ -49,7 +62,7 @@ def all_of_it():
             return lambda: writer.expect(text, wanted)
         with repeated(read):
             for name, step in (("COPY", copy),
-                               ("CREATE INDEX", statement("CREATE INDEX ON t (n)", "CREATE INDEX")),
+                               ("CREATE INDEX", statement("CREATE INDEX ON t (note)", "CREATE INDEX")),
                                ("GROUP BY", statement("SELECT count(*) FROM (SELECT note, count(*) FROM t GROUP BY note) g", [(ROWS,)])),
                                ("UPDATE", statement("UPDATE t SET n = n + 1", f"UPDATE {ROWS}")),
                                ("sum", statement("SELECT sum(n - id) FROM t", [(ROWS,)])),
@@ -58,7 +71,9 @@ def all_of_it():
                 began, first = time.monotonic(), len(waits)
                 step()
                 print(f"        {name}: {time.monotonic() - began:.1f} s, {len(waits) - first} point reads of at most "
-                      f"{max(waits[first:], default=0):.2f} s, {peak_mib(demo)} MiB at most", flush=True)
+                      f"{max(waits[first:], default=0):.2f} s, {peak_mib(demo)} MiB at most, "
+                      f"{len(elections(demo) - before)} elections", flush=True)
+        claim(elections(demo) == before, "no shard has held an election", elections(demo) - before)
         claim(peak_mib(demo) <= MEMORY_MIB, f"no node has used more than {MEMORY_MIB} MiB", peak_mib(demo))
 
 
