@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "base/status.h"
 #include "runtime/reactor_local.h"
 
 namespace coterie::storage {
@@ -17,6 +18,10 @@ class SkipLimit {
   SkipLimit(const SkipLimit&) = delete;
   SkipLimit& operator=(const SkipLimit&) = delete;
   ~SkipLimit() { runtime::reactor_local<SkipLimit> = outer_; }
+
+  /// The error of an iterator that has ended at the limit.
+  static constexpr ErrorCode kError = ErrorCode::kTooManyOperations;
+  static bool Reached(const Status& status) { return !status && status.error().code == kError; }
 
   /// 0: there is no limit.
   static std::size_t Current() {

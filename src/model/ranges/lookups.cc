@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "model/ranges/layout.h"
+#include "storage/skip_limit.h"
 
 namespace coterie::ranges {
 
@@ -52,20 +53,26 @@ Status Lookups::Load(const storage::Engine& engine) {
   }
   COT_TRY(at->status());
   knows_intents_ = false;
+  too_many_intents_ = false;
   gaps_.clear();
   return FindIntents();
 }
 
 Status Lookups::FindIntents() {
-  if (knows_intents_) return Ok();
+  if (knows_intents_ || too_many_intents_) return Ok();
   intents_.clear();
-  const auto at = engine_->Iterate(std::string(1, layout::kIntents), layout::IntentsEnd({}));
-  for (at->SeekToFirst(); at->Valid(); at->Next()) {
-    if (intents_.size() == intents_max_) {
-      intents_.clear();
-      return Ok();
-    }
+  COT_TRY(SkipResolved());
+  if (knows_intents_) return Ok();
+  COT_ASSIGN(const std::string first, FirstIntentIn({}));
+  const storage::SkipLimit limit(intents_max_);
+  const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd({}));
+  for (at->SeekToFirst(); at->Valid() && intents_.size() < intents_max_; at->Next()) {
     intents_.emplace_hint(intents_.end(), at->key().substr(1));
+  }
+  if (at->Valid() || storage::SkipLimit::Reached(at->status())) {
+    intents_.clear();
+    too_many_intents_ = true;
+    return Ok();
   }
   if (!at->status()) intents_.clear();  // a cache miss, after which the store goes on
   COT_TRY(at->status());
@@ -80,6 +87,14 @@ Status Lookups::SkipResolved() {
   knows_intents_ = first.empty();
   if (knows_intents_) gaps_.clear();
   return Ok();
+}
+
+void Lookups::ForgetIntents() {
+  NoteGap(layout::IntentKey({}), layout::IntentKey(*intents_.begin()));
+  NoteGap(layout::IntentKey(*intents_.rbegin()) + '\0', layout::IntentsEnd({}));
+  intents_.clear();
+  knows_intents_ = false;
+  too_many_intents_ = true;
 }
 
 void Lookups::NoteGap(std::string begin, const std::string& end) const {
@@ -119,6 +134,7 @@ void Lookups::Follow(const Batch& batch) {
     }
     if (change.key[0] == layout::kIntents && !knows_intents_) {
       if (put) CutGap(change.key);
+      too_many_intents_ = too_many_intents_ && put;
     } else if (change.key[0] == layout::kIntents) {
       const std::string_view key = std::string_view(change.key).substr(1);
       if (!put) {
@@ -127,8 +143,8 @@ void Lookups::Follow(const Batch& batch) {
       } else if (intents_.size() < intents_max_) {
         intents_.emplace(key);
       } else {
-        intents_.clear();
-        knows_intents_ = false;
+        intents_.emplace(key);
+        ForgetIntents();
       }
     } else if (change.key[0] == kv::layout::kKeys && !slots_.empty()) {
       const auto record = kv::layout::ParseKeyRecord(change.key);
@@ -150,6 +166,7 @@ void Lookups::Follow(const Batch& batch) {
 
 void Lookups::Drop(std::string_view begin, std::string_view end) {
   if (begin.empty() || begin[0] != layout::kIntents) return slots_.clear();
+  too_many_intents_ = false;
   const auto last =
       end[0] == layout::kIntents ? intents_.lower_bound(end.substr(1)) : intents_.end();
   intents_.erase(intents_.lower_bound(begin.substr(1)), last);

@@ -75,6 +75,8 @@ class Lookups {
   Result<const Version*> NewestRecord(std::string_view key);
   void Drop(std::string_view begin, std::string_view end);
 
+  /// Keeps only the gaps before the first and behind the last.
+  void ForgetIntents();
   void NoteGap(std::string begin, const std::string& end) const;
   void CutGap(const std::string& record);
 
@@ -88,6 +90,7 @@ class Lookups {
   RangeTombstones tombstones_;
   std::set<std::string, std::less<>> intents_;  // their keys
   bool knows_intents_ = false;
+  bool too_many_intents_ = false;  // and none was removed since, so a search would be in vain
   // While intents are too many to be known: spans of records without any, as begin and end. The
   // Engine would otherwise step over each removed intent in every scan.
   mutable std::map<std::string, std::string> gaps_;
