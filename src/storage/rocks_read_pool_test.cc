@@ -17,6 +17,7 @@
 #include "storage/engine.h"
 #include "storage/large_values.h"
 #include "storage/nonblocking_read.h"
+#include "storage/skip_limit.h"
 #include "storage/write_stall.h"
 
 namespace {
@@ -149,6 +150,35 @@ TEST(ReadPool, ColdReadsReturnWhatWasWritten) {
     EXPECT_TRUE((*world)->conditions().all().empty());
     std::filesystem::remove_all(dir);
   }
+}
+
+runtime::Task<void> ScanOverDeletedRecords(runtime::World* world, std::string dir) {
+  auto opened = co_await RocksEngineFactory()(*world, std::move(dir));
+  COT_ASSERT(opened.has_value());
+  Engine& engine = **opened;
+  Batch batch;
+  for (std::uint64_t number = 0; number < 1000; ++number) batch.Delete(ColdKey(number));
+  batch.Put(ColdKey(1000), "last");
+  EXPECT_TRUE(engine.Write(std::move(batch)));
+  {
+    const SkipLimit limit(100);
+    const auto at = engine.Iterate("", "");
+    at->SeekToFirst();
+    EXPECT_TRUE(!at->Valid() && SkipLimit::Reached(at->status()));
+    EXPECT_EQ(ReadColdPage(engine, ColdKey(950), false).value().size(), 1U);
+  }
+  EXPECT_EQ(ReadColdPage(engine, "", false).value().size(), 1U);
+}
+
+// The limit ends a scan with an error that is not damage, and does not reach later scans.
+TEST(SkipLimit, EndsAScanAtALongRunOfDeletions) {
+  std::string dir = std::filesystem::temp_directory_path() / "coterie-skip-limit-XXXXXX";
+  ASSERT_NE(::mkdtemp(dir.data()), nullptr);
+  const auto world = runtime::RealWorld::Create();
+  ASSERT_TRUE(world);
+  runtime::BlockOn(**world, ScanOverDeletedRecords(world->get(), dir + "/engine"));
+  EXPECT_TRUE((*world)->conditions().all().empty());
+  std::filesystem::remove_all(dir);
 }
 
 // A request whose blocks are always evicted before it can use them ends, by blocking.

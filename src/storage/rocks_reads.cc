@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "storage/rocks_read_pool.h"
+#include "storage/skip_limit.h"
 
 namespace coterie::storage {
 namespace {
@@ -29,6 +30,7 @@ struct RocksReads::Range {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot;
     options.total_order_seek = true;  // prefixes are FirstVersion's alone
+    options.max_skippable_internal_keys = SkipLimit::Current();
     options.iterate_lower_bound = &lower_slice;
     if (!upper.empty()) options.iterate_upper_bound = &upper_slice;
     it.reset(db.NewIterator(options));
@@ -93,7 +95,9 @@ class RocksReads::RangeIterator final : public Iterator {
     return ViewOf(it_.value());
   }
   Status status() const override {
-    return missed_ ? Status(CacheMiss()) : reads_.check_(it_.status());
+    if (missed_) return CacheMiss();
+    const rocksdb::Status status = it_.status();
+    return status.IsIncomplete() ? Status(Fail(SkipLimit::kError)) : reads_.check_(status);
   }
 
  private:
@@ -151,7 +155,7 @@ void RocksReads::ForgetLater() {
 
 std::unique_ptr<Iterator> RocksReads::Iterate(std::string lower, std::string upper,
                                               const rocksdb::Snapshot* snapshot) {
-  const bool newest = snapshot == nullptr;
+  const bool newest = snapshot == nullptr && SkipLimit::Current() == 0;  // so it can be shared
   const bool goes_on =
       newest && range_ != nullptr && range_->upper == upper && range_->lower <= lower;
   std::unique_ptr<Range> range = goes_on ? std::move(range_) : nullptr;

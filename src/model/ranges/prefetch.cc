@@ -23,6 +23,7 @@ void PrefetchRecord(const Store& store, const txn::Owner& owner) {
 }  // namespace
 
 void PrefetchRequest(const Store& store, const txn::Request& request) {
+  const Lookups::Batched batched = store.Batched(request);
   for (const txn::Mutation& one : request.write().mutations()) PrefetchKey(store, one.key());
   for (const txn::Item& one : request.write().locked()) PrefetchKey(store, one.key());
   for (const std::string& key : request.lock().keys()) PrefetchKey(store, key);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/ordered/range_group.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::node {
 
@@ -32,7 +33,12 @@ runtime::Task<txn::Reply> RangeGroup::Halve(Instant deadline) {
 runtime::Task<void> RangeGroup::Survey() {
   ranges::Store::Survey walk;
   for (;;) {
-    const auto done = store_.GoOn(walk);
+    ranges::Store::Survey further;
+    const auto done = co_await storage::ReadWithoutBlocking([&] {
+      further = walk;  // a cache miss leaves it half changed
+      return store_.GoOn(further);
+    });
+    walk = std::move(further);
     if (!done) co_return replica().OnDamage(done.error());
     if (*done) break;
     co_await runtime::Sleep(world_.executor(), kSurveyPause);
