@@ -160,6 +160,7 @@ runtime::Task<Result<LogRun>> LogArchive::ReadAfter(ShardId shard, LogIndex inde
   if (found == blocks.end() || (*found)->previous.index > index) {
     co_return Fail(ErrorCode::kNotFound);
   }
+  // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): the range may drop it meanwhile
   const BlockPtr block = *found;
   if (block->state != Block::State::kStored) {
     const std::size_t skipped = index - block->previous.index;
