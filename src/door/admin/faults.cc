@@ -1,4 +1,6 @@
 // Faults that a demo injects into its nodes.
+#include <tuple>
+
 #include "door/admin/call.h"
 #include "door/admin/proven.h"
 #include "node/host/transport.h"
@@ -43,7 +45,8 @@ AsyncResponse InjectFault(Call* call) {
   const node::Directory* const directory = call->parts.directory;
   if (call->QueryNumber("heal") == 1) {
     call->node.transport().Heal();
-    if (directory != nullptr) (void)Misbehave(*directory, "honest");
+    // It fails only on a node without a pbft replica, which has nothing to heal.
+    if (directory != nullptr) std::ignore = Misbehave(*directory, "honest");
     co_return net::HttpResponse{.body = "healed\n"};
   }
   const auto behavior = call->Query("byzantine");
