@@ -46,6 +46,17 @@ def a_blocked_client_gets_its_reply_first(demo):
     tracker.expect(":0 $1 x >2 $10 invalidate", "the invalidation follows the reply")
 
 
+def a_script_tracks_its_keys_only_if_it_reads(demo):
+    tracker, other = Tracker(demo), plain(demo)
+    tracker.send("EVAL \"redis.call('set', KEYS[1], 1)\" 2 x y")
+    tracker.expect("_", "a script only writes")
+    other.mset({"y": 1, "x": 1})
+    tracker.send("EVAL \"redis.call('get', 'z')\" 2 x y")
+    tracker.expect("_", "nothing is invalidated before the reply of a script that reads")
+    other.mset({"y": 2, "x": 2})
+    tracker.expect(">2 $10 invalidate *1 $1 y >2 $10 invalidate *1 $1 x", "its keys are, in the order of the write")
+
+
 def a_lower_limit_applies_at_once(demo):
     tracker, other = Tracker(demo), plain(demo)
     tracker.send("MGET a b")
@@ -59,6 +70,7 @@ if __name__ == "__main__":
     main(
         a_flush_invalidates_everything,
         a_blocked_client_gets_its_reply_first,
+        a_script_tracks_its_keys_only_if_it_reads,
         a_lower_limit_applies_at_once,
         cluster=DemoCluster(nodes=1, options=["--production-defaults"]),
     )

@@ -298,6 +298,7 @@ runtime::Task<void> Connection::RunSuspended() {
     run.WorkFor(&waits);
     replies = co_await std::move(run);
   }
+  if (tracking != nullptr) door_.tracking.AfterCommands(*this);
   const Instant now = door_.world.Now();
   const Duration took = now - last_command_at - std::exchange(blocked_.waited, {});
   waits.Begin(runtime::Waits::For::kNothing, now);

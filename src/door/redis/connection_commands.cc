@@ -336,7 +336,10 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     Refused(row);
     return false;
   }
-  if (kind == kKv) InvalidateIfFlushing(row);
+  if (kind == kKv) {
+    InvalidateIfFlushing(row);
+    door_.tracking.NoteWriteOrder(context_.keyspace->promise.name, row, words);
+  }
   const std::size_t begin = out_.size();
   // What waits already is run before what crosses later; and a reply that is left out has no place.
   const bool may_cross =

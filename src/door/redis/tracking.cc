@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "door/redis/door_state.h"
@@ -228,6 +229,8 @@ bool Tracking::OnCommand(Connection& connection, const Command& command, Words w
   TrackingOptions& options = *connection.tracking;
   const placement::Keyspace& keyspace = *connection.context().keyspace;
   std::vector<std::string> keys = KeysRead(command, words);
+  std::shared_ptr<bool>& script_read = connection.context().script_read;
+  script_read.reset();
   if (KindOf(keyspace.promise) != kKv) {
     if (keys.empty()) return true;
     reply.Error(
@@ -248,22 +251,63 @@ bool Tracking::OnCommand(Connection& connection, const Command& command, Words w
   if (keys.empty()) return true;
   options.reads = true;
   const bool wanted = !options.broadcast && (options.opt_in ? said : !options.opt_out || !said);
-  for (const std::string& key : keys)
-    if (wanted) Remember(keyspace.promise.name, key, connection.id);
+  if (!wanted) return true;
+  if (command.group == "scripting") script_read = std::make_shared<bool>(true);
+  for (const std::string& key : keys) {
+    const bool added = Remember(keyspace.promise.name, key, connection.id);
+    if (added && script_read) options.provisional.emplace(key, false);
+  }
+  if (!options.provisional.empty()) options.running.push_back({script_read, std::move(keys)});
   return true;
 }
 
-void Tracking::Remember(const std::string& keyspace, std::string_view key, std::uint64_t client) {
+void Tracking::AfterCommands(Connection& connection) {
+  TrackingOptions& options = *connection.tracking;
+  auto unread = std::exchange(options.provisional, {});
+  for (const TrackingOptions::Running& command : std::exchange(options.running, {})) {
+    if (command.read && !*command.read) continue;
+    for (const std::string& key : command.keys) {
+      const auto kept = unread.extract(key);
+      const std::vector<std::string_view> keys = {key};
+      if (kept && kept.mapped()) Tell(connection, &keys);
+    }
+  }
+  const placement::Keyspace* const keyspace = connection.context().keyspace;
+  if (unread.empty() || keyspace == nullptr) return;
+  const auto followed = keyspaces_.find(keyspace->promise.name);
+  if (followed == keyspaces_.end()) return;
+  for (const auto& [key, changed] : unread) {
+    const auto found = followed->second.readers.find(key);
+    if (found == followed->second.readers.end()) continue;
+    items_ -= std::erase(found->second, connection.id);
+    if (found->second.empty()) Erase(followed->second, found);
+  }
+}
+
+void Tracking::NoteWriteOrder(const std::string& keyspace, const Command& command, Words words) {
+  if (keys_ == 0 || (command.flags & kWrite) == 0) return;
+  const auto followed = keyspaces_.find(keyspace);
+  const auto places = KeyPositions(command, words);
+  if (followed == keyspaces_.end() || !places || places->size() < 2) return;
+  auto& order = followed->second.write_order;
+  order.clear();
+  for (const std::size_t place : *places) {
+    if (followed->second.readers.contains(words[place])) order.emplace(words[place], place);
+  }
+}
+
+bool Tracking::Remember(const std::string& keyspace, std::string_view key, std::uint64_t client) {
   Followed& followed = keyspaces_.at(keyspace);
   auto found = followed.readers.find(key);
   if (found == followed.readers.end()) {
     found = followed.readers.emplace(key, Readers()).first;
     ++keys_;
   }
-  if (std::ranges::find(found->second, client) != found->second.end()) return;
+  if (std::ranges::find(found->second, client) != found->second.end()) return false;
   found->second.push_back(client);
   ++items_;
   while (OverKeyLimit() && followed.readers.size() > 1) DropOne(followed, key);
+  return true;
 }
 
 bool Tracking::OverKeyLimit() const {
@@ -305,7 +349,15 @@ void Tracking::DropOne(Followed& followed, std::string_view but) {
 void Tracking::Take(const std::string& keyspace, const ordered::Changes& changes) {
   if (changes.lost) return TellLost(keyspace);
   Followed& followed = keyspaces_.at(keyspace);
-  for (const ordered::Changes::Change& change : changes.keys) {
+  std::vector<ordered::Changes::Change> tracked;
+  std::ranges::copy_if(changes.keys, std::back_inserter(tracked),
+                       [&](const auto& change) { return followed.readers.contains(change.key); });
+  std::ranges::sort(tracked, {}, [&](const ordered::Changes::Change& change) {
+    const auto place = followed.write_order.find(change.key);
+    const std::size_t order = place == followed.write_order.end() ? 0 : place->second;
+    return std::tuple(change.revision, order, std::string_view(change.key));
+  });
+  for (const ordered::Changes::Change& change : tracked) {
     const auto found = followed.readers.find(change.key);
     if (found == followed.readers.end()) continue;
     const std::uint64_t writer = door_.ordered.WriterOf(keyspace, change.revision);
@@ -314,7 +366,12 @@ void Tracking::Take(const std::string& keyspace, const ordered::Changes& changes
       Connection* const client = Find(id);
       if (client == nullptr || client->tracking->broadcast) continue;
       if (client->tracking->no_loop && writer == id) continue;
-      Tell(*client, &keys, writer == id);
+      const auto provisional = client->tracking->provisional.find(change.key);
+      if (provisional == client->tracking->provisional.end()) {
+        Tell(*client, &keys, writer == id);
+      } else {
+        provisional->second = true;
+      }
     }
     Erase(followed, found);
   }

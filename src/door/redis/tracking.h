@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -26,6 +27,16 @@ struct TrackingOptions {
   std::uint64_t redirect = 0;  ///< 0: it is told itself
   std::set<std::string, std::less<>> prefixes;
   std::vector<std::string> queued;  ///< keys that its transaction will read
+
+  /// A running command and its keys. `read` is null unless it is a script.
+  struct Running {
+    std::shared_ptr<bool> read;
+    std::vector<std::string> keys;
+  };
+  std::vector<Running> running;
+  /// Keys that are tracked only if one of the running scripts turns out to read, and whether each
+  /// has changed meanwhile.
+  std::map<std::string, bool, std::less<>> provisional;
 };
 
 /// Client-side caching: which clients of this node have read which keys of raft keyspaces, so that
@@ -47,6 +58,12 @@ class Tracking {
   /// Before a command of a connection that tracks begins on its keyspace. False, with the error
   /// written: nobody would tell of what it reads there.
   bool OnCommand(Connection& connection, const Command& command, Words words, Reply& reply);
+  /// After the suspended commands of a connection that tracks: keeps a script's keys only if it
+  /// called a read-only command.
+  void AfterCommands(Connection& connection);
+  /// Before any command begins on a raft keyspace. The keys of the last write to several keys are
+  /// invalidated in the order of its arguments, as in Redis.
+  void NoteWriteOrder(const std::string& keyspace, const Command& command, Words words);
   /// FLUSHDB: tells the keyspace's clients to drop their whole caches.
   void InvalidateAll(const std::string& keyspace);
   /// Invalidates keys until no more are tracked than kMaxSetting allows.
@@ -64,13 +81,15 @@ class Tracking {
   struct Followed {
     std::map<std::string, Readers, std::less<>> readers;  // by key
     std::string last_dropped;                             // when there were too many keys
+    std::map<std::string, std::size_t> write_order;       // see NoteWriteOrder
     runtime::Scope following;                             // last: its task uses everything above
   };
 
   void Enable(Connection& connection, Words words, Reply& reply);
   void Caching(Connection& connection, std::string_view word, Reply& reply);
   void FollowKeyspace(Connection& connection, const std::string& keyspace);
-  void Remember(const std::string& keyspace, std::string_view key, std::uint64_t client);
+  /// False: the client had the key already.
+  bool Remember(const std::string& keyspace, std::string_view key, std::uint64_t client);
   void DropOne(Followed& followed, std::string_view but);
   void Erase(Followed& followed, std::map<std::string, Readers, std::less<>>::iterator at);
   Connection* Find(std::uint64_t client) const;

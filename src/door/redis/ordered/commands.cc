@@ -391,6 +391,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
   const bool changes = MayChange(*context.command);
   std::string queue(QueueOf(*context.command, words));
   Job job{.protocol = context.protocol, .deadline = context.deadline, .client = context.client};
+  job.script_read = context.script_read;
   if (context.operation == ordered::kTakes) {
     job.awaited = ordered::AwaitedBy(*context.command, words);
   }
@@ -431,6 +432,7 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     changes = changes || MayChange(*context.command);
     if (!queue.empty() && QueueOf(*context.command, request.words) != queue) queue.clear();
     Job job{.protocol = context.protocol, .deadline = context.deadline, .client = context.client};
+    job.script_read = context.script_read;
     job.commands.push_back({context.command, std::move(request.words)});
     in_order.push_back(std::move(job));
   }

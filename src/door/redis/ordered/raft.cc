@@ -149,7 +149,10 @@ std::string RaftJobs::Execute(Objects& objects, const Job& job) {
     }
     return out;
   }
-  return RunCommands(objects, job);
+  objects.script_read = false;
+  out = RunCommands(objects, job);
+  if (job.script_read) *job.script_read = objects.script_read;
+  return out;
 }
 
 std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& jobs,

@@ -58,6 +58,7 @@ struct Job {
   std::uint64_t* shown = nullptr;
   /// Bytes of the replies so far to the pipeline that it belongs to; null: it came alone.
   std::shared_ptr<std::size_t> pipeline_bytes = {};
+  std::shared_ptr<bool> script_read = {};  ///< see Context
 };
 
 /// A job that stands in a line, and whoever waits for its reply.

@@ -123,6 +123,7 @@ void Caller::Run(const Command& row, Words words, Reply& reply) {
     return reply.Error(
         fmt::format("ERR {} command is not allowed with BLOCK option from scripts", words[0]));
   }
+  if ((row.flags & kRead) != 0) view_.script_read = true;
   // Nobody knows yet whether the script will change anything.
   view_.objects()->kv().GuardScans(KeyspaceHandler(row.id) != nullptr);
   handler(call);

@@ -93,6 +93,7 @@ class View : public KeyView {
   std::vector<Message> messages;
   std::uint64_t expired_keys = 0;  ///< removed by this transaction
   std::uint64_t script_steps = 0;  ///< that scripts have taken
+  bool script_read = false;        ///< a script has called a read-only command
 
   /// Milliseconds since the Unix epoch; the same for all of a transaction.
   std::int64_t now_ms() const final { return surroundings_.now_ms; }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -57,6 +58,8 @@ struct Context {
   bool listens = false;
   /// With `forwarded`: what concerns a whole keyspace (KEYS, DBSIZE ...) is about this shard alone.
   const placement::Shard* only = nullptr;
+  /// Of a script whose client tracks keys. Becomes false if it is known to have read nothing.
+  std::shared_ptr<bool> script_read;
 };
 
 /// A command that waits.
