@@ -75,6 +75,10 @@ Error AnswerDropped(const Answer::Response& response, Revision revision) {
 Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
     const model::StateMachine::Command& command) {
   COT_ASSERT(!paused_);
+  writer_.BeginCommand(/*client_here=*/false);
+  COT_TRY(AdvanceStaged(command));
+  if (paused_) return nullptr;
+  receipt_ = {};
   answer_wanted_ = command.answer_wanted;
   writer_.BeginCommand(answer_wanted_);
   index_ = command.index;
@@ -92,6 +96,7 @@ Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
     return nullptr;
   }
   writer_.EndCommand();
+  if (response && !receipt_.empty()) DeliverReceipt(*response);
   if (!answer_wanted_) return nullptr;
   if (response && budget_.exceeded()) {
     response = std::unexpected(AnswerDropped(*response, writer_.current()));
@@ -109,12 +114,14 @@ Result<Applier::Response> Applier::Decode(const model::StateMachine::Command& co
   }
   const CommandOptions options = TakeOptions(payload);
   pausable_ = options.pausable;
+  receipt_ = options.receipt;
   if (options.term != Term() && options.term != command.term) {
     TxnResponse failed;
     failed.mutable_header()->set_revision(writer_.current());
     return failed;
   }
   if (const auto transaction = DecodeMinitransaction(payload)) return Apply(*transaction);
+  if (const auto staged = DecodeStaged(payload)) return Apply(*staged, command.term);
   google::protobuf::Arena arena;
   auto* parsed = google::protobuf::Arena::CreateMessage<Command>(&arena);
   if (!parsed->ParseFromArray(payload.data(), static_cast<int>(payload.size()))) {

@@ -8,6 +8,7 @@
 #include "model/kv/command_codec.h"
 #include "model/kv/import.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/staged_txn.h"
 #include "model/kv/txn.h"
 #include "model/kv/writer.h"
 
@@ -38,6 +39,10 @@ class Applier {
   Result<Response> Apply(const etcdserverpb::LeaseRevokeRequest& request);
   Result<Response> Apply(const ImportPart& part, LogIndex index);  // import.cc
   Result<Response> Apply(const Minitransaction& transaction);      // minitransaction.cc
+  Result<Response> Apply(const StagedCommand& staged, Term term);  // staged_txn.cc
+  /// Takes the steps of a staged transaction that come before `command`; may pause.
+  Status AdvanceStaged(const model::StateMachine::Command& command);
+  void DeliverReceipt(const Response& response);  // receipts.cc
 
   /// The key's newest change before the command under way.
   Result<Head> Old(std::string_view key);
@@ -59,6 +64,7 @@ class Applier {
   // Of the command under way:
   LogIndex index_;
   bool pausable_ = false;             // see CommandOptions
+  std::string_view receipt_;          // the same
   std::uint64_t scanned_before_ = 0;  // by this Apply call
   AnswerBudget budget_;
   TxnProgress txn_;

@@ -7,6 +7,7 @@ namespace {
 
 constexpr char kPausableTag = 10 << 3;
 constexpr char kTermTag = 11 << 3;
+constexpr char kReceiptTag = 12 << 3 | 2;
 
 /// Consumes the varint field `tag` if `fields` begins with it; 0 otherwise.
 std::uint64_t TakeVarintField(std::string_view& fields, char tag) {
@@ -28,6 +29,10 @@ void AppendOptions(std::string& command, const CommandOptions& options) {
     command.push_back(kTermTag);
     PutVarint(command, options.term.value);
   }
+  if (!options.receipt.empty()) {
+    command.push_back(kReceiptTag);
+    PutLengthPrefixed(command, options.receipt);
+  }
 }
 
 CommandOptions TakeOptions(std::string_view& command) {
@@ -37,6 +42,11 @@ CommandOptions TakeOptions(std::string_view& command) {
   CommandOptions options;
   options.pausable = TakeVarintField(rest, kPausableTag) != 0;
   options.term = Term(TakeVarintField(rest, kTermTag));
+  if (rest.starts_with(kReceiptTag)) {
+    rest.remove_prefix(1);
+    options.receipt = GetLengthPrefixed(rest).value_or(std::string_view());
+    if (options.receipt.empty()) return {};
+  }
   if (!rest.empty()) return {};
   command = command.substr(0, operation_size);
   return options;

@@ -11,7 +11,7 @@ namespace coterie::kv {
 /// A proposer may attach CommandOptions once the cluster's active version is at least this.
 inline constexpr std::uint32_t kCommandOptionsVersion = 10;
 
-/// Options of a txn or a minitransaction. They follow the operation as fields 10 and 11 of Command.
+/// Options of a txn or a minitransaction. They follow the operation as fields 10 to 12 of Command.
 struct CommandOptions {
   /// Any range deletion of the txn may span several Apply calls, not only its first operation. An
   /// older replica could not finish such a txn from a snapshot taken in the middle of it.
@@ -19,6 +19,8 @@ struct CommandOptions {
   /// The command does nothing and answers `succeeded = false` unless its log entry has this term.
   /// Its comparisons then cannot match revisions that a new primary has reused. 0: any term.
   Term term;
+  /// Not stored. Every replica hands it to its ReceiptListeners if the command succeeds.
+  std::string_view receipt;
 };
 
 /// Appends `options` to an encoded command that has none.

@@ -57,7 +57,11 @@ Result<Found> TakeKey(storage::Iterator& at, Revision revision) {
 
 Status RangeReader::VisitBackwards(const Store& store, std::string_view key,
                                    std::string_view range_end, const Store::Visit& visit) {
-  StoreState& state = *store.state_;
+  return ScanBackwards(*store.state_, store.revision(), key, range_end, visit);
+}
+
+Status ScanBackwards(StoreState& state, Revision revision, std::string_view key,
+                     std::string_view range_end, const Store::Visit& visit) {
   COT_ASSERT(state.engine != nullptr);
   const std::string begin = layout::KeyPrefix(key);
   const std::string end = layout::KeyRangeEnd(range_end);
@@ -65,7 +69,9 @@ Status RangeReader::VisitBackwards(const Store& store, std::string_view key,
   const auto at = state.engine->Iterate(begin, end);
   std::string scratch;
   // TakeKey ignores the puts of an unfinished command, which are about to become visible.
-  ReverseDeadRangeScan dead(state.dead, begin, end, state.meta.revision, !state.unfinished);
+  const bool learns = revision == state.meta.revision && !state.unfinished &&
+                      state.staged.phase != StagedTxn::kCommitting;
+  ReverseDeadRangeScan dead(state.dead, begin, end, revision, learns);
   std::string position = dead.Skip(end);
   if (position > begin) position == end ? at->SeekToLast() : at->SeekForPrev(position);
   while (position > begin && at->Valid()) {
@@ -76,7 +82,7 @@ Status RangeReader::VisitBackwards(const Store& store, std::string_view key,
       if (position > begin) at->SeekForPrev(position);
       continue;
     }
-    COT_ASSIGN(const Found found, TakeKey(*at, state.meta.revision));
+    COT_ASSIGN(const Found found, TakeKey(*at, revision));
     if (!found.revision) continue;
     const auto parsed = layout::ParseVersion(*found.revision, found.value);
     const auto user_key = layout::UserKey(found.prefix, scratch);

@@ -247,6 +247,8 @@ Result<std::unique_ptr<RangeReader>> RangeReader::Open(const Store& store, Range
 
 Term RangeReader::AppliedTerm(const Store& store) { return store.state_->meta.term; }
 
+StoreState& RangeReader::StateOf(const Store& store) { return *store.state_; }
+
 Revision RangeReader::store_revision() const { return state_->current; }
 
 Result<bool> RangeReader::Measure() {

@@ -12,6 +12,8 @@
 
 namespace coterie::kv {
 
+struct StoreState;
+
 struct RangeReaderOptions {
   std::size_t records_per_step = 500;             ///< looked at
   std::size_t bytes_per_step = 64u << 10;         ///< of the answer
@@ -43,6 +45,9 @@ class RangeReader {
   /// The term of the last log entry applied to `store`. With the revision it identifies a state
   /// also where a new primary reuses the revisions that its predecessor lost.
   static Term AppliedTerm(const Store& store);
+
+  /// For the other readers of this module.
+  static StoreState& StateOf(const Store& store);
 
   /// The store's revision when this was opened: the header's.
   Revision store_revision() const;

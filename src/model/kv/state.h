@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "model/kv/import.h"
 #include "model/kv/key_cache.h"
@@ -13,6 +14,8 @@
 #include "model/kv/layout.h"
 #include "model/kv/lease_table.h"
 #include "model/kv/range.h"
+#include "model/kv/receipts.h"
+#include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 #include "model/kv/txn.h"
 #include "model/kv/watch_hub.h"
@@ -54,13 +57,21 @@ struct StoreState {
   layout::PurgeCursor purge;
   ImportState import;
   std::optional<Unfinished> unfinished;
+  StagedTxn staged;
+  Revision large_revision = 0;  ///< see LastLargeRevision
   KeyCache cache;
   DeadRanges dead;
   PageCounts pages;
   LeaseTable leases;
   std::multiset<Revision> read_at;  ///< by RangeReaders: PurgeSome takes nothing of these
   WatchHub hub;
+  std::vector<std::weak_ptr<const ReceiptListener::Callback>> receipt_listeners;
+  const std::shared_ptr<const int> alive = std::make_shared<int>();  ///< for who may outlive it
 };
+
+/// RangeReader::VisitBackwards at any revision that is not purged.
+Status ScanBackwards(StoreState& state, Revision revision, std::string_view key,
+                     std::string_view range_end, const Store::Visit& visit);
 
 struct Store::State : StoreState {
   using StoreState::StoreState;

@@ -39,6 +39,11 @@ Status Store::Load(storage::Engine& engine) {
     if (!known) return Fail(ErrorCode::kCorruptState, "kv: import record");
     state_->import = *known;
   }
+  COT_ASSIGN(const auto staged, engine.Get(kStagedTxnRecord));
+  const auto txn = staged ? ParseStagedTxn(*staged) : StagedTxn();
+  if (!txn) return Fail(ErrorCode::kCorruptState, "kv: staged transaction record");
+  state_->staged = *txn;
+  state_->large_revision = std::min(state_->large_revision, state_->meta.revision);
   COT_TRY(state_->leases.Load(engine));
   state_->hub.OnLoad(before, state_->meta.revision);
   return Ok();

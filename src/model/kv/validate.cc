@@ -3,10 +3,12 @@
 #include <string>
 #include <string_view>
 
+#include "base/coding.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/import.h"
 #include "model/kv/key_ranges.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 
 namespace coterie::kv {
@@ -192,6 +194,12 @@ bool Store::Adds(std::string_view command) const {
   if (const auto put = DecodePut(command)) return !put->key.empty();  // else a lease's renewal
   if (DecodeImport(command)) return true;
   if (const auto transaction = DecodeMinitransaction(command)) return Puts(*transaction);
+  if (auto staged = DecodeStaged(command)) {
+    while (const auto items = GetLengthPrefixed(staged->parts)) {
+      if (Puts(Minitransaction{.items = *items})) return true;
+    }
+    return false;
+  }
   kv::Command parsed;
   if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) return false;
   if (parsed.has_txn()) return Puts(parsed.txn());

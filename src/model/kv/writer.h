@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "model/kv/history.h"
@@ -50,6 +51,12 @@ class Writer {
   void EndImport(Revision revision, LogIndex index);
   /// The state of the import under way has changed.
   void NoteImport();
+  /// For records that are neither versions, events nor leases.
+  void PutRecord(std::string record, std::string value) {
+    pending_.Put(std::move(record), std::move(value));
+  }
+  void DeleteRecord(std::string record) { pending_.Delete(std::move(record)); }
+  void EndBatch() { ends_batch_ = true; }
   /// Later commands read what this one wrote from the Engine only: they are for the next Apply.
   bool ends_batch() const { return ends_batch_; }
   /// The command is over; if it changed a key it has made a revision.

@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "coterie/command.pb.h"
 #include "model/kv/minitransaction.h"
+#include "model/kv/staged_txn.h"
 #include "storage/durable_dir.h"
 
 namespace coterie::node {
@@ -92,6 +93,10 @@ std::vector<LostWrite> ChangesOf(ShardId shard, const AppointedReplica::Dropped&
   const LostWrite at{.shard = shard, .epoch = entry.epoch, .index = entry.index};
   if (const auto transaction = kv::DecodeMinitransaction(entry.command)) {
     AddChanges(transaction->items, at, out);
+    return out;
+  }
+  if (auto staged = kv::DecodeStaged(entry.command)) {
+    while (const auto items = GetLengthPrefixed(staged->parts)) AddChanges(*items, at, out);
     return out;
   }
   kv::Command command;
