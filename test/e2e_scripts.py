@@ -108,6 +108,7 @@ def a_limit_holds_over_all_nodes(everywhere):
 
 def an_endless_script_ends_alone(a, b):
     a.set("before", 1)
+    a.config_set("script-cpu-limit", 300)
     try:
         a.eval("redis.call('SET', 'before', 2) while true do redis.pcall('NONE') end", 0)
         claim(False, "an endless script is refused")

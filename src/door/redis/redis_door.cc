@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 
@@ -106,7 +107,8 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
                           .expired = [this](std::uint64_t keys) { stats.expired_keys += keys; }},
            .history = options.history,
            .ranges = [this] { return directory.ranges(); },
-           .map = [this] { return directory.map(); }}),
+           .map = [this] { return directory.map(); },
+           .call_at = std::bind_front(&Forwarder::CallAt, &forwarder)}),
       waiting(*this),
       sessions(*this),
       tracking(*this),

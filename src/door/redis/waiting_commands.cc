@@ -6,6 +6,7 @@
 
 #include "door/redis/door_state.h"
 #include "door/redis/ordered/notifications.h"
+#include "door/redis/ordered/sliced_run.h"
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/text.h"
 
@@ -28,11 +29,19 @@ std::size_t PlaceInSet(Words words) {
   return 0;
 }
 
+/// Whether a CONFIG GET or SET names that setting and no other.
+bool IsOfScriptCpu(Words words) {
+  const bool alone = (words.size() == 3 && IsWord(words[1], "get")) ||
+                     (words.size() == 4 && IsWord(words[1], "set"));
+  return alone && IsWord(words[2], ordered::kScriptCpuSetting);
+}
+
 }  // namespace
 
 bool WaitingCommands::IsOne(const Command& command, Words words) {
   if (command.id == CommandId::kDebug) return words.size() == 3 && IsWord(words[1], "sleep");
   if (command.id != CommandId::kConfig || words.size() < 3) return false;
+  if (IsOfScriptCpu(words)) return true;
   if (IsWord(words[1], "set")) return PlaceInSet(words) != 0;
   return IsWord(words[1], "get") && std::ranges::any_of(words.subspan(2), [](auto pattern) {
            return GlobMatch(ToLower(pattern), kEventsSetting);
@@ -49,6 +58,8 @@ Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
     RunInfo(door_, ViewsOf(words), out);
   } else if (context.command->id == CommandId::kDebug) {
     reply = co_await Sleep(std::move(words[2]));
+  } else if (IsOfScriptCpu(ViewsOf(words))) {
+    reply = co_await door_.ordered.Run(std::move(context), std::move(words));
   } else if (IsWord(words[1], "get")) {
     reply = co_await GetConfig(std::move(context), std::move(words));
   } else {

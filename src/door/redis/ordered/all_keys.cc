@@ -114,7 +114,7 @@ Task<std::string> RaftJobs::AllKeys(std::optional<std::string> pattern, int prot
 
 Task<void> RaftJobs::CompactHistory() {
   node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr) co_return;
+  if (keyspace == nullptr || large_running_) co_return;
   const kv::Store& store = keyspace->store();
   const auto at = history_.Decide(world_.Now(), store.revision(), store.compact_revision());
   if (!at) co_return;

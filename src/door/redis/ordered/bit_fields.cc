@@ -155,7 +155,7 @@ void BitField(const Call& call) {
   }
   const auto& object = call.view.Find(call[1]);
   if (!call.Accepts(object, ObjectType::kString)) return;
-  if (end / 8 >= kTransactionBytesMax) {
+  if (end / 8 >= call.view.string_bytes_max()) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
   std::string value = object.value;

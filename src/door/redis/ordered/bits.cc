@@ -42,7 +42,7 @@ void SetBit(const Call& call) {
   const auto& object = call.view.Find(call[1]);
   if (!call.Accepts(object, ObjectType::kString)) return;
   const std::size_t at = *offset / 8;
-  if (at >= kTransactionBytesMax) {
+  if (at >= call.view.string_bytes_max()) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
   std::string value = object.value;

@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "door/redis/ordered/blocked_clients.h"
+#include "door/redis/ordered/commands_state.h"
+#include "door/redis/ordered/forwarded_jobs.h"
 #include "door/redis/ordered/other_database.h"
 #include "door/redis/ordered/paxos.h"
 #include "door/redis/ordered/raft.h"
@@ -27,42 +29,11 @@
 namespace coterie::door::redis {
 
 using ordered::BlockedClients;
-using ordered::Cursors;
 using ordered::Job;
 using ordered::RaftJobs;
 using ordered::RangeJobs;
 using ordered::Watched;
 using runtime::Task;
-
-struct OrderedCommands::State {
-  State(runtime::World& the_world, Parts the_parts)
-      : world(the_world),
-        parts(std::move(the_parts)),
-        cursors(the_world.random()),
-        scripting(the_world, parts.publishing) {}
-
-  RaftJobs& Jobs(const std::string& keyspace);
-  RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, *context.keyspace); }
-  RaftJobs& Jobs(const placement::ClusterMap& map, const placement::Keyspace& served);
-  Task<std::string> RunOnRaft(Context context, OwnedWords words);
-  Task<std::string> Watch(Context context, OwnedWords words);
-  Task<std::string> Exec(Context context, OwnedWords words);
-  Task<std::string> PassOn(Context context, OwnedWords words);
-  Task<std::vector<std::string>> RunTogetherOnRaft(std::vector<Request> requests);
-  RangeJobs& RangesOf(const Context& context);
-  void NoteHere(const Context& context);
-  Task<void> Sweep(std::string keyspace);
-  BlockedClients& Blocked(const std::string& keyspace);
-
-  runtime::World& world;
-  const Parts parts;
-  Cursors cursors;
-  ordered::Scripting scripting;
-  std::map<std::string, std::unique_ptr<RaftJobs>> jobs;
-  std::map<std::string, std::unique_ptr<BlockedClients>> blocked;  // they use the jobs
-  std::map<std::string, std::unique_ptr<RangeJobs>> range_jobs;
-  std::map<std::string, runtime::Scope> sweeps;
-};
 
 namespace {
 
@@ -204,6 +175,10 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
       map.active_version >= (found.revisions_recur ? kLostMinitransactions : kMinitransactions);
   found.events_together = map.active_version >= kEventsTogether;
   found.command_options = map.active_version >= kv::kCommandOptionsVersion;
+  found.large_jobs = map.active_version >= kv::kStagedTxnVersion;
+  if (!found.call_node && parts.call_at && map.active_version >= ordered::kForwardedJobsSince) {
+    found.call_node = std::bind_front(&State::CallLeader, this, promise.name);
+  }
   return found;
 }
 
@@ -288,6 +263,10 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
           .deadline = context.deadline,
           .client = context.client,
           .exec = true};
+  if (context.forwarded && words.back() == ordered::kForwardedJobsWord) {
+    std::string replies = co_await Jobs(context).ServeForwarded(std::move(context.operation));
+    co_return replies;
+  }
   if (context.transaction == nullptr) {
     if (!ordered::DecodeExec(context.operation, job)) {
       co_return Encoded(context.protocol, {ErrorCode::kMalformed, Outcome::kNotApplied, "EXEC"});
@@ -329,8 +308,7 @@ Task<std::string> OrderedCommands::State::Exec(Context context, OwnedWords words
   job.guards_keys = changes && all_keys;
   RaftJobs& jobs_here = Jobs(context);
   if (changes) {
-    reply = co_await jobs_here.Change(std::move(queue), std::move(job));
-    NoteHere(context);
+    reply = co_await Submit(&context, std::move(queue), std::move(job));
   } else {
     SessionReads reads(context);
     reads.Ask(job);
@@ -398,8 +376,7 @@ Task<std::string> OrderedCommands::State::RunOnRaft(Context context, OwnedWords 
   job.commands.push_back({context.command, std::move(words)});
   RaftJobs& jobs_here = Jobs(context);
   if (changes) {
-    reply = co_await jobs_here.Change(std::move(queue), std::move(job));
-    NoteHere(context);
+    reply = co_await Submit(&context, std::move(queue), std::move(job));
   } else {
     SessionReads reads(context);
     reads.Ask(job);
@@ -439,8 +416,7 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
   const Context& front = requests.front().context;
   RaftJobs& jobs_here = Jobs(front);
   if (changes) {
-    replies = co_await jobs_here.ChangeInOrder(std::move(queue), std::move(in_order));
-    NoteHere(front);
+    replies = co_await Submit(&front, std::move(queue), std::move(in_order));
   } else {
     SessionReads reads(front);
     for (Job& job : in_order) reads.Ask(job);

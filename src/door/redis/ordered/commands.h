@@ -22,11 +22,11 @@ namespace coterie::door::redis {
 /// Redis commands on raft and paxos keyspaces and those partitioned by range, every one of them
 /// linearizable.
 ///
-/// On raft keyspaces a command reads one state of this node's replica and puts what it changes into
-/// the log as one transaction, which happens only if what the command read is still so; if not, it
-/// is decided again. Commands that change one key, from whichever connections, are decided together
-/// and share a transaction, so that those of one node do not stand in each other's way. A command
-/// that changes nothing waits for a read barrier first.
+/// On raft keyspaces a command that may write is sent to the leader; any other runs here. It reads
+/// one state of the replica and puts what it changes into the log as one transaction, which happens
+/// only if what the command read is still so; if not, it is decided again. Commands from whichever
+/// connections are decided together and share a transaction, so that they do not stand in each
+/// other's way. A command that changes nothing waits for a read barrier first.
 ///
 /// On paxos keyspaces a command is one round on one register; what would need several at once is
 /// refused by name.
@@ -50,6 +50,8 @@ class OrderedCommands final : public Executor {
     std::function<node::Ranges*()> ranges = {};
     /// The newest cluster map, for background work. May be empty.
     std::function<placement::ClusterMapPtr()> map = {};
+    /// Has that node run the command: Forwarder::CallAt. Empty: writes run where they arrive.
+    std::function<runtime::Task<Result<std::string>>(NodeId, Context, OwnedWords)> call_at = {};
   };
 
   OrderedCommands(runtime::World& world, Parts parts);

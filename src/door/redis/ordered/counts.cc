@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "door/redis/ordered/mutants.h"
+#include "model/kv/staged_txn.h"
 
 namespace coterie::door::redis::ordered {
 
@@ -87,6 +88,9 @@ Result<bool> Counts::Follow(CountedRange& range) {
   std::size_t events = 0;
   while (range.watcher_->pending() && !COT_ORDERED_MUTANT(kStaleCounts)) {
     if (events > kEventsMax) return false;
+    if (range.watcher_->synced_to() < kv::LastLargeRevision(*of_)) {
+      return Fail(ErrorCode::kCompacted, "too many changes in one revision");
+    }
     COT_ASSIGN(const auto polled, range.watcher_->Poll(kBytes));
     for (const auto& event : polled.events) range.OnEvent(event);
     events += polled.events.size() + 1;

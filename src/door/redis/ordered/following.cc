@@ -131,8 +131,8 @@ runtime::Task<std::string> RaftJobs::Follow(std::int64_t since, Instant until, I
         reply.Error(moved);
         co_return out;
       }
-      const Status polled = watchers.Poll(changes);
-      if (!polled) changes = {keyspace->store().revision(), true, {}};
+      const bool too_many = changes.revision < kv::LastLargeRevision(keyspace->store());
+      if (too_many || !watchers.Poll(changes)) changes = {keyspace->store().revision(), true, {}};
       if (changes.keys.empty()) co_await runtime::Yield(world_.executor());
     }
   }
@@ -154,11 +154,15 @@ void RaftJobs::NoteWriters(const model::StateMachine::Answer& answer, const Jobs
   const std::uint64_t client = jobs.front()->client;
   const bool alone = std::all_of(jobs.begin(), jobs.begin() + static_cast<std::ptrdiff_t>(n),
                                  [&](const Job* job) { return job->client == client; });
-  if (client == 0 || !alone || world_.Now() >= followed_until_) return;
+  if (!alone) return;
   const auto& response = static_cast<const kv::Answer&>(answer).response;
   const auto* txn = response ? std::get_if<etcdserverpb::TxnResponse>(&*response) : nullptr;
-  if (txn == nullptr) return;
-  writers_[txn->header().revision()] = client;
+  if (txn != nullptr) NoteWriter(txn->header().revision(), client);
+}
+
+void RaftJobs::NoteWriter(kv::Revision revision, std::uint64_t client) {
+  if (client == 0 || world_.Now() >= followed_until_) return;
+  writers_[revision] = client;
   if (writers_.size() > kWritersMax) writers_.erase(writers_.begin());
 }
 

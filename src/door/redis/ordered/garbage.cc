@@ -49,6 +49,7 @@ Status EraseSomeGarbage(const kv::Store& store, const std::string& key, KvTransa
 runtime::Task<bool> RaftJobs::CollectGarbage() {
   node::KvKeyspace* const keyspace = keyspace_();
   if (keyspace == nullptr || !keyspace->replica().status().leading) co_return false;
+  if (large_running_) co_return false;
   const kv::Store& store = keyspace->store();
   const KeyRange all = Garbage();
   std::optional<std::string> key;

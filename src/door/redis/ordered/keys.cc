@@ -15,20 +15,20 @@ bool Exists(const Object& object) { return object.type != ObjectType::kNone; }
 
 /// Requires: nothing is at `to`. What is too large for a transaction is not read to its end.
 void CopyCollection(Objects& objects, std::string_view from, std::string_view to) {
-  constexpr std::size_t kEnough = kTransactionOperationsMax + 1;
+  const std::size_t enough = objects.kv().operations_max() + 1;
   const Object object = objects.Find(from);
   if (object.type == ObjectType::kList) {  // so that it has room at both ends again
     List copy(objects, to);
     std::size_t copied = 0;
     return List(objects, from).Visit(List::End::kHead, [&](const List::Element& element) {
       copy.Push(List::End::kTail, element.value);
-      return ++copied < kEnough;
+      return ++copied < enough;
     });
   }
   KvTransaction& kv = objects.kv();
   for (const auto range : {Elements, Scores}) {
     const KeyRange source = range(from), target = range(to);
-    for (auto& entry : kv.Scan(source, kEnough)) {
+    for (auto& entry : kv.Scan(source, enough)) {
       kv.Put(target.begin + entry.record.substr(source.begin.size()), std::move(entry.value));
     }
   }

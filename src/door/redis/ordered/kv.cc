@@ -18,6 +18,9 @@ using etcdserverpb::TxnRequest;
 
 constexpr std::size_t kHeadersMax = 1000;         // beside kTransactionOperationsMax
 constexpr std::size_t kRecordOverheadBytes = 64;  // charged beside a record and its value
+// Beyond these a transaction that may grow has held the reactor for long enough.
+constexpr std::size_t kInlineVisitedMax = 50'000;
+constexpr std::size_t kInlineBytesMax = 16u << 20;
 
 bool IsOpen(const KeyRange& range) { return range.end.size() == 1 && range.end.front() == '\0'; }
 
@@ -76,8 +79,51 @@ void KvTransaction::Note(Status read) {
   if (!read && !error_) error_ = std::move(read.error());
 }
 
+void KvTransaction::Outgrow() {
+  outgrown_ = outgrown_ || !error_;
+  Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied, "the command is too large for one turn"});
+}
+
+void KvTransaction::Block() {
+  blocked_ = blocked_ || !error_;
+  Refuse({ErrorCode::kContended, Outcome::kNotApplied, "a large command holds the key"});
+}
+
+void KvTransaction::WriteAll() {
+  RequireUnchanged();
+  if (lock_holder != nullptr) Block();
+}
+
+bool KvTransaction::Locks(const std::string& record) const {
+  if (locks_all_ || requires_unchanged()) return true;
+  const auto found = buffer_.find(record);
+  return found != buffer_.end() && found->second.guard.has_value();
+}
+
+void KvTransaction::ChargeLarge(std::size_t bytes) {
+  constexpr std::size_t kSmallBytesMax = 256;
+  (bytes <= kSmallBytesMax ? small_charged_bytes_ : charged_bytes_) += bytes;
+  on_work();
+  if (!interruptible) return;
+  if (charged_bytes_ + bytes_ > kWorkingBytesMax) Refuse(WorkingSetTooLarge());
+  if (small_charged_bytes_ > kLargeSmallRecordsBytesMax) {
+    Note(Fail(ErrorCode::kTooLarge, "the command reads or writes more than " +
+                                        std::to_string(kLargeSmallRecordsBytesMax) +
+                                        " bytes of small records"));
+  }
+  Note(Fits());
+  if (error_) throw OverBudget();
+}
+
 void KvTransaction::Charge(std::size_t bytes) {
+  if (large()) return ChargeLarge(bytes);
   charged_bytes_ += bytes;
+  if (may_grow && interruptible &&
+      (writes_ > kTransactionOperationsMax + kHeadersMax || visited_ > kInlineVisitedMax ||
+       charged_bytes_ + bytes_ > kInlineBytesMax)) {
+    Outgrow();
+    throw OverBudget();
+  }
   if (!interruptible || charged_bytes_ + bytes_ <= kWorkingBytesMax) return;
   Refuse(WorkingSetTooLarge());
   throw OverBudget();
@@ -163,6 +209,8 @@ std::set<std::size_t> KvTransaction::Overtaken() const {
 
 void KvTransaction::Write(const std::string& record, Buffered& buffered,
                           std::optional<std::string> value) {
+  if (lock_holder != nullptr && lock_holder->Locks(record)) Block();
+  largest_record_ = std::max(largest_record_, record.size() + (value ? value->size() : 0));
   if (buffered.written) {
     bytes_ -= buffered.value ? buffered.value->size() : 0;
   } else {
@@ -208,6 +256,15 @@ void KvTransaction::DropWrites(const KeyRange& range) {
 }
 
 void KvTransaction::EraseStored(const KeyRange& range) {
+  if (large()) {  // a staged transaction has no range deletions
+    Note(records_.VisitRange(range.begin, range.end, 0, [&](std::string_view stored, auto, auto) {
+      const std::string record(stored);
+      Buffered& buffered = At(record);
+      if (!buffered.written) Write(record, buffered, std::nullopt);
+      return true;
+    }));
+    return;
+  }
   for (auto at = buffer_.lower_bound(range.begin);
        at != buffer_.end() && Contains(range, at->first); ++at) {
     if (!at->second.written) at->second.value.reset();
@@ -223,7 +280,7 @@ void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visi
   const auto pass = [&](std::string_view record, std::string_view value, auto revision) {
     ++visited_;
     // What is beyond the bound is refused: its revision need not be known.
-    if (guards_scans_ && compares() <= kTransactionComparesMax)
+    if (guards_scans_ && !large() && compares() <= kTransactionComparesMax)
       Guard(At(std::string(record)), revision);
     const bool more = visit(record, value);
     if (more) return true;
@@ -319,6 +376,15 @@ std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& r
 }
 
 Status KvTransaction::Fits() const {
+  if (large()) {
+    if (writes_ > kLargeOperationsMax) {
+      return Fail(ErrorCode::kTooLarge, "the command changes more than " +
+                                            std::to_string(kLargeOperationsMax) + " records");
+    }
+    if (largest_record_ <= kLargeRecordBytesMax) return Ok();
+    return Fail(ErrorCode::kTooLarge, "a key with one of its elements is larger than " +
+                                          std::to_string(kLargeRecordBytesMax) + " bytes");
+  }
   if (compares() > kTransactionComparesMax) {
     return Fail(ErrorCode::kTooLarge, "the command reads more than " +
                                           std::to_string(kTransactionComparesMax) + " records");
@@ -381,6 +447,18 @@ Result<std::string> KvTransaction::Encode() const {
   return command;
 }
 
+void KvTransaction::Stage(kv::StagedTxnBuilder& builder) const {
+  for (auto at = buffer_.begin(); at != buffer_.end() && !error_; ++at) {
+    const bool compared = at->second.guard && !COT_ORDERED_MUTANT(kGuardNothing);
+    if (compared) builder.Compare(at->first, *at->second.guard);
+    Tick();
+  }
+  for (auto at = buffer_.begin(); at != buffer_.end() && !error_; ++at) {
+    if (at->second.written) builder.Write(at->first, at->second.value);
+    Tick();
+  }
+}
+
 Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
   if (error_) return std::unexpected(*error_);
   COT_TRY(Fits());
@@ -422,7 +500,7 @@ std::string KvTransaction::EncodeMini() const {
       kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
                                  .then_only = !passed_.empty(),
                                  .items = items});
-  kv::AppendOptions(command, {.pausable = false, .term = options.term});
+  kv::AppendOptions(command, {.pausable = false, .term = options.term, .receipt = options.receipt});
   return command;
 }
 
@@ -438,16 +516,19 @@ std::string EncodeBlindSet(const std::string& key, const std::string& value,
   TxnRequest request;
   const std::string header = HeaderRecord(key);
   const std::string expiry = ExpiryRecord(key);
-  AddCompare(request, header, 0);
-  if (expires_at_ms == 0) AddCompare(request, expiry, 0);
-  for (auto* branch : {request.mutable_success(), request.mutable_failure()}) {
-    AddPut(*branch, StringRecord(key), value);
-    if (expires_at_ms != 0) AddPut(*branch, expiry, EncodeExpiry({.at_ms = expires_at_ms}));
+  auto& operations = *request.mutable_success();
+  AddPut(operations, StringRecord(key), value);
+  if (expires_at_ms != 0) AddPut(operations, expiry, EncodeExpiry({.at_ms = expires_at_ms}));
+  // Only the removals are conditional, so that the value is in the command once.
+  TxnRequest& removals = *operations.Add()->mutable_request_txn();
+  AddCompare(removals, header, 0);
+  if (expires_at_ms == 0) {
+    AddCompare(removals, expiry, 0);
+    AddErase(*removals.mutable_failure(), expiry, "");
   }
-  if (expires_at_ms == 0) AddErase(*request.mutable_failure(), expiry, "");
-  AddErase(*request.mutable_failure(), header, "");
+  AddErase(*removals.mutable_failure(), header, "");
   for (const KeyRange& range : {Elements(key), Scores(key)}) {
-    AddErase(*request.mutable_failure(), range.begin, range.end);
+    AddErase(*removals.mutable_failure(), range.begin, range.end);
   }
   return kv::EncodeTxn(request.SerializeAsString());
 }

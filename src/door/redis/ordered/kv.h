@@ -15,6 +15,7 @@
 #include "door/redis/ordered/layout.h"
 #include "door/redis/ordered/records.h"
 #include "model/kv/command_options.h"
+#include "model/kv/staged_txn.h"
 
 namespace coterie::door::redis::ordered {
 
@@ -22,6 +23,14 @@ namespace coterie::door::redis::ordered {
 inline constexpr std::size_t kTransactionOperationsMax = 10'000;  ///< puts and deletions
 inline constexpr std::size_t kTransactionComparesMax = 30'000;    ///< guards
 inline constexpr std::size_t kTransactionBytesMax = 1536u << 10;
+/// From version 10 on, a transaction over those limits runs as a large one (large_jobs.cc).
+inline constexpr std::size_t kLargeOperationsMax = 4'200'000;
+/// A record must fit in one log entry, also beside a block of a backup that is restored.
+inline constexpr std::size_t kLargeRecordBytesMax = 2u << 20;
+/// Memory for the small records of a large transaction; kWorkingBytesMax limits the others.
+inline constexpr std::size_t kLargeSmallRecordsBytesMax = std::size_t{1} << 30;
+/// Of a string, where one over kTransactionBytesMax is stored in chunks.
+inline constexpr std::size_t kLongStringBytesMax = 64u << 20;
 
 /// Thrown by an interruptible KvTransaction that has exceeded its budget; its error() says so. One
 /// command may loop over a million arguments, and only this ends every such loop.
@@ -48,6 +57,34 @@ class KvTransaction {
   kv::CommandOptions options;
   /// Whether any call may throw OverBudget. Set while commands run, by who catches it.
   bool interruptible = false;
+  /// It is given up as soon as it is outgrown(), and its job runs again as a large transaction.
+  bool may_grow = false;
+  /// Set for a large transaction, on a snapshot of a store. Called often; may suspend the fiber.
+  std::function<void()> on_work;
+  /// The large transaction that is in progress. Writing a record that it Locks makes this
+  /// blocked().
+  const KvTransaction* lock_holder = nullptr;
+
+  bool large() const { return on_work != nullptr; }
+  /// For long loops that read and write nothing.
+  void Tick() const {
+    if (on_work) on_work();
+  }
+  /// Requires: may_grow.
+  void Outgrow();
+  bool outgrown() const { return may_grow && (outgrown_ || (!error_ && !Fits())); }
+  bool blocked() const { return blocked_; }
+  /// Whether a write of `record` would keep this transaction from committing.
+  bool Locks(const std::string& record) const;
+  void LockAll() { locks_all_ = true; }
+  /// It erases records that no guard covers: if large, it commits only if nothing has changed.
+  void RequireUnchanged() { requires_unchanged_ = true; }
+  bool requires_unchanged() const { return requires_unchanged_ || !passed_.empty(); }
+  /// It writes every key, so any lock_holder blocks it.
+  void WriteAll();
+  std::size_t operations_max() const {
+    return large() ? kLargeOperationsMax : kTransactionOperationsMax;
+  }
 
   struct Found {
     std::string_view value;         ///< until this transaction changes the record
@@ -111,7 +148,7 @@ class KvTransaction {
   std::set<std::size_t> Overtaken() const;
 
   const Records& records() const { return records_; }
-  bool on_store() const { return of_store_.has_value(); }
+  bool on_store() const { return of_store_.has_value() || large(); }
 
   /// Whether it may be committed. Errors (not applied): kTooLarge.
   Status Fits() const;
@@ -122,6 +159,8 @@ class KvTransaction {
   /// The command for the log: kv::Answer holds a TxnResponse whose `succeeded` tells whether it
   /// happened. Errors (not applied): error(), kTooLarge.
   Result<std::string> Encode() const;
+  /// The same for a large one. Stops early if an error() comes up.
+  void Stage(kv::StagedTxnBuilder& builder) const;
   /// The same for whoever writes record by record: each once, with nullopt for one that goes.
   /// Looks at all records of ranges that were erased.
   using VisitWrite =
@@ -151,6 +190,8 @@ class KvTransaction {
   void Guard(Buffered& buffered, std::int64_t revision);
   void Write(const std::string& record, Buffered& buffered, std::optional<std::string> value);
   std::string EncodeMini() const;
+  void ChargeLarge(std::size_t bytes);
+  void Block();
   bool Erased(const std::string& record) const;
 
   const std::optional<StoreRecords> of_store_;
@@ -166,6 +207,12 @@ class KvTransaction {
   std::size_t bytes_ = 0;
   std::size_t visited_ = 0;
   std::size_t charged_bytes_ = 0;
+  std::size_t small_charged_bytes_ = 0;  // of a large transaction
+  std::size_t largest_record_ = 0;
+  bool outgrown_ = false;
+  bool blocked_ = false;
+  bool locks_all_ = false;
+  bool requires_unchanged_ = false;
   std::optional<Error> error_;
 };
 

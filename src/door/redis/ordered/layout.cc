@@ -125,7 +125,7 @@ std::string EncodeHeader(const Header& header) {
 std::optional<Header> DecodeHeader(std::string_view value) {
   if (value.empty()) return std::nullopt;
   const auto type = static_cast<ObjectType>(value.front());
-  if (type < ObjectType::kHash || type > ObjectType::kStream) return std::nullopt;
+  if (type < ObjectType::kString || type > ObjectType::kStream) return std::nullopt;
   value.remove_prefix(1);
   const auto count = GetVarint(value);
   constexpr std::uint64_t kCountMax = std::uint64_t{1} << 48;

@@ -50,6 +50,14 @@ View::Object Objects::LoadStored(const std::string& key, bool guarded) {
     if (header) object.stream = header->stream;
     if (header) object.fields_due_ms = header->fields_due_ms;
     if (!header) object.value = record->value;
+    if (object.type == ObjectType::kString) {
+      object.chunked = true;
+      object.count = 0;
+      for (const auto& chunk : kv_.Scan(ordered::Elements(key), 0)) {
+        kv_.Tick();
+        object.value += chunk.value;
+      }
+    }
   }
   const auto record = read(ExpiryRecord(key));
   if (!record) return object;
@@ -88,6 +96,7 @@ void Objects::Erase(const std::string& key) {
   const bool defer = defers_removal && decoded && decoded->count > kErasedAtOnceMax;
   kv_.Erase(header);
   // A stream's consumer groups are read without its header, so they cannot be left behind.
+  if (decoded && decoded->type == ObjectType::kStream) kv_.RequireUnchanged();
   const bool defer_scores = defer && decoded->type != ObjectType::kStream;
   defer ? kv_.DropWrites(ordered::Elements(key)) : kv_.Erase(ordered::Elements(key));
   defer_scores ? kv_.DropWrites(ordered::Scores(key)) : kv_.Erase(ordered::Scores(key));
@@ -112,12 +121,39 @@ void Objects::Remove(std::string_view key) {
   object = {};
 }
 
+// Chunks that stay as they are, as after APPEND or SETBIT, are not written again.
+void Objects::PutChunks(std::string_view key, std::string_view value, const Object& old) {
+  constexpr std::size_t kChunkBytes = 256u << 10;
+  const std::string_view before = old.chunked ? std::string_view(old.value) : std::string_view();
+  const auto chunk_of = [](std::string_view bytes, std::size_t at) {
+    return bytes.substr(std::min(at, bytes.size()), kChunkBytes);
+  };
+  for (std::size_t at = 0; at < std::max(value.size(), before.size()); at += kChunkBytes) {
+    const std::string_view chunk = chunk_of(value, at);
+    if (chunk == chunk_of(before, at)) continue;
+    const std::string record = ElementRecord(key, EncodePosition(at / kChunkBytes));
+    chunk.empty() ? kv_.Erase(record) : kv_.Put(record, std::string(chunk));
+  }
+  const std::size_t chunks = (value.size() + kChunkBytes - 1) / kChunkBytes;
+  WriteHeader(key, {.type = ObjectType::kString, .count = static_cast<std::int64_t>(chunks)});
+}
+
 void Objects::PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) {
   Object& object = FindMutable(key);
   if (Past(expires_at_ms)) return Remove(key);
   Touch(key, object);
-  if (object.type != ObjectType::kNone && object.type != ObjectType::kString) {
-    Erase(std::string(key));
+  const bool chunked = chunks_strings && value.size() > kTransactionBytesMax;
+  const bool same_layout = object.type == ObjectType::kString && object.chunked == chunked;
+  if (object.type != ObjectType::kNone && !same_layout) Erase(std::string(key));
+  if (chunked) {
+    if (value.size() > kLongStringBytesMax) {
+      return Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied,
+                     "a string may have " + std::to_string(kLongStringBytesMax) + " bytes"});
+    }
+    PutChunks(key, value, object);
+    object = {ObjectType::kString, std::move(value), 0, expires_at_ms};
+    object.chunked = true;
+    return WriteExpiry(key, object);
   }
   kv_.Put(StringRecord(key), value);
   const std::string expiry = ExpiryRecord(key);
@@ -145,7 +181,7 @@ void Objects::WriteExpiry(std::string_view key, const Object& object) {
     return;
   }
   Expiry expiry{object.expires_at_ms, Expiry::kCollection, object.fields_due_ms};
-  if (object.type == ObjectType::kString) {
+  if (object.type == ObjectType::kString && !object.chunked) {
     const auto string = kv_.Get(StringRecord(key));
     expiry.belongs_to = string ? string->mod_revision : 0;  // 0, too, if it is put just now
   }
@@ -182,6 +218,7 @@ std::vector<Objects::Element> Objects::Elements(std::string_view key,
   auto entries = kv_.Scan(range, max);
   out.reserve(entries.size());
   for (auto& entry : entries) {
+    kv_.Tick();
     out.emplace_back(std::string(ElementOf(key, entry.record)), std::move(entry.value));
   }
   return out;
@@ -378,6 +415,7 @@ std::size_t Objects::KeyCount() {
 }
 
 void Objects::Flush() {
+  kv_.WriteAll();
   std::string from(1, '\0');
   for (KeyRange& kept : KeptByFlush()) {
     kv_.Erase(KeyRange{std::move(from), std::move(kept.begin)});

@@ -131,6 +131,8 @@ class Objects final : public View {
   bool fresh = false;
   /// The term of the last applied entry, where a new primary may reuse revisions; else 0.
   std::uint64_t term = 0;
+  /// The term in which this node leads; 0: it does not.
+  Term leading_term;
 
   /// Whether the elements of a large collection that is deleted are left to CollectGarbage.
   bool defers_removal = false;
@@ -146,6 +148,7 @@ class Objects final : public View {
   Object Load(const std::string& key, bool guarded);
   /// The same with fields that have expired.
   Object LoadStored(const std::string& key, bool guarded);
+  void PutChunks(std::string_view key, std::string_view value, const Object& old);
   void RemoveDueFields(const std::string& key, Object& object);
   /// False: the field had none.
   bool EraseDeadline(std::string_view key, std::string_view field);

@@ -109,13 +109,13 @@ Task<void> RaftJobs::Drive(std::string name) {
       group.assign(queue.waiting.begin(), end);
       queue.waiting.erase(queue.waiting.begin(), end);
     }
-    co_await Answer(std::move(group), name.empty());
+    co_await Answer(std::move(group), name);
     co_await AwaitReturning(&queue);
   }
   queues_.erase(name);
 }
 
-Task<void> RaftJobs::Answer(Group group, bool of_all) {
+Task<void> RaftJobs::Answer(Group group, std::string queue) {
   std::erase_if(group, [](const auto& waiting) {
     return waiting->job.awaited && waiting.use_count() == 1;  // nobody is there to take it
   });
@@ -135,14 +135,18 @@ Task<void> RaftJobs::Answer(Group group, bool of_all) {
       jobs.push_back(&group[i]->job);
       deadline = std::max(deadline, group[i]->job.deadline);
     }
-    Places overtaken;
-    auto decided = Decide(std::move(jobs), false, deadline, of_all ? &overtaken : nullptr);
+    Obstacle obstacle{.may_part = queue.empty()};
+    auto decided = Decide(std::move(jobs), false, deadline, &obstacle);
     decided.WorkFor(&waits);
     auto replies = co_await std::move(decided);
     waits.Begin(Waits::For::kNothing, world_.Now());
     for (std::size_t i = answered; i < group.size(); ++i) group[i]->waits = waits;
-    if (!overtaken.empty()) {
-      PutApart(group, answered, overtaken);
+    if (!obstacle.overtaken.empty()) {
+      PutApart(group, answered, obstacle.overtaken);
+      continue;
+    }
+    if (obstacle.large) {
+      Park(group, answered, queue, obstacle.large == Happened::kLarge);
       continue;
     }
     if (replies) {
@@ -157,7 +161,7 @@ Task<void> RaftJobs::Answer(Group group, bool of_all) {
     const std::size_t end = IsOfOneJob(replies.error()) ? answered + 1 : group.size();
     while (answered < end) {
       Waiting& waiting = *group[answered++];
-      waiting.reply.Set(Encoded(replies.error(), waiting.job.protocol));
+      waiting.reply.Set(FailureReply(waiting.job, replies.error()));
     }
   }
 }

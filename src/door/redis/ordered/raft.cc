@@ -5,6 +5,7 @@
 
 #include "base/more_errors.h"
 #include "clock/wall_interval.h"
+#include "door/redis/ordered/forwarded_jobs.h"
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/register_view.h"
 #include "door/redis/types/gather.h"
@@ -129,6 +130,10 @@ EventClasses RaftJobs::Events() {
 }
 
 std::string RaftJobs::Execute(Objects& objects, const Job& job) {
+  const bool replies_full = job.pipeline_bytes && *job.pipeline_bytes > kForwardedReplyBytesMax;
+  if (job.origin && (replies_full || job.origin->term != objects.leading_term)) {
+    return std::string(kJobNotRun);
+  }
   if (job.pipeline_bytes && *job.pipeline_bytes > kPipelineReplyBytesMax) {
     return Encoded(PipelineTooLarge(), job.protocol);
   }
@@ -179,6 +184,8 @@ void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
   if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
   if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
   objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
+  objects.chunks_strings = large_jobs;
+  objects.leading_term = LeadingTerm();
 }
 
 bool RaftJobs::StopsDeferring(const Objects& objects, const Error& error) {
@@ -195,7 +202,13 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
   objects.fresh = fresh;
   Prepare(objects, keyspace->store());
   objects.kv().hopeful = !fresh;
+  objects.kv().may_grow = large_jobs;
+  objects.kv().lock_holder = lock_holder_;
   Happened happened{.replies = ExecuteSome(objects, *jobs, max)};
+  if (objects.kv().blocked() || objects.kv().outgrown()) {
+    happened.outcome = objects.kv().blocked() ? Happened::kLocked : Happened::kLarge;
+    co_return happened;
+  }
   for (std::size_t i = 0; fresh && i < happened.replies.size(); ++i) {
     std::uint64_t* const shown = (*jobs)[i]->shown;
     if (shown != nullptr) *shown = static_cast<std::uint64_t>(keyspace->store().revision());
@@ -216,6 +229,12 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     happened.outcome = fresh ? Happened::kYes : Happened::kNothingToCompare;
     if (fresh) SendMessages(objects);
     co_return happened;
+  }
+  const std::string receipt = EncodeReceipt(*jobs, happened.replies);
+  if (!receipt.empty()) {
+    kv::CommandOptions& options = objects.kv().options;
+    if (options.term == Term()) options.term = objects.leading_term;  // see OptionsFor
+    options.receipt = receipt;
   }
   auto command = objects.kv().Encode();
   if (!command) co_return std::unexpected(std::move(command.error()));
@@ -241,7 +260,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
 }
 
 Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier, Instant deadline,
-                                                        Places* overtaken) {
+                                                        Obstacle* obstacle) {
   bool fresh = COT_ORDERED_MUTANT(kNoBarrier);
   std::size_t max = jobs.size();
   for (int tries = 0; tries < kTriesMax; ++tries) {
@@ -264,11 +283,11 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
         barrier = true;
         break;
       case Happened::kLost:
-        if (overtaken != nullptr) {
+        if (obstacle != nullptr && obstacle->may_part) {
           std::erase_if(happened->overtaken,
                         [&](std::size_t place) { return jobs[place]->key.empty(); });
-          *overtaken = std::move(happened->overtaken);
-          if (!overtaken->empty()) co_return std::vector<std::string>();
+          obstacle->overtaken = std::move(happened->overtaken);
+          if (!obstacle->overtaken.empty()) co_return std::vector<std::string>();
         }
         fresh = true;  // what it lost against has been applied here
         // Fewer keys are less likely to be changed by others.
@@ -277,6 +296,22 @@ Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier,
         break;
       case Happened::kDropped:
         break;
+      case Happened::kLarge:
+      case Happened::kLocked: {
+        max = happened->replies.size() - 1;  // the jobs in front of it go first
+        if (max > 0) break;
+        max = 1;
+        const bool large = happened->outcome == Happened::kLarge;
+        if (large && !fresh) COT_CO_TRY(co_await reads_.Await(jobs.front()->need, deadline));
+        fresh = fresh || large;
+        if (obstacle != nullptr) obstacle->large = happened->outcome;
+        if (obstacle != nullptr) co_return std::vector<std::string>();
+        auto reply = co_await AwaitOrRunLarge(jobs.front(), large, &deadline);
+        if (!reply) break;
+        std::vector<std::string> replies;
+        replies.push_back(std::move(*reply));
+        co_return replies;
+      }
     }
   }
   co_return Fail(ErrorCode::kContended);
@@ -299,6 +334,8 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   const CommandId id = queued.command->id;
   const bool set = id == CommandId::kSet || id == CommandId::kSetex || id == CommandId::kPsetex;
   if (!set || queued.words.size() < 3 || queued.words.size() > 5) return std::nullopt;
+  const auto too_long = [](const std::string& word) { return word.size() > kTransactionBytesMax; };
+  if (large_running_ || std::ranges::any_of(queued.words, too_long)) return std::nullopt;
   // Tried on a key that has nothing and on one that has something: if both end alike, then what it
   // has does not matter.
   std::string reply[2];
@@ -313,7 +350,6 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
   const bool alike = reply[0] == reply[1] && change[0].value == change[1].value;
   if (!alike || !change[0].write || !change[0].value) return std::nullopt;
   const auto& value = *change[0].value;
-  if (value.bytes.size() > kTransactionBytesMax) return std::nullopt;
   std::string command = EncodeBlindSet(queued.words[1], value.bytes, value.expires_at_ms);
   if (command_options) {
     // It would remove a large collection in the foreground.
@@ -321,7 +357,9 @@ std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job&
     if (keyspace != nullptr && HoldsCollection(keyspace->store(), queued.words[1])) {
       return std::nullopt;
     }
-    kv::AppendOptions(command, {.pausable = true, .term = {}});
+    const Job* const alone = &job;
+    const std::string receipt = EncodeReceipt(std::span(&alone, 1), std::span(reply, 1));
+    kv::AppendOptions(command, OptionsFor({.pausable = true}, job, receipt));
   }
   return std::pair(std::move(command), std::move(reply[0]));
 }
@@ -331,9 +369,10 @@ Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, J
   node::KvKeyspace* keyspace = keyspace_();
   if (keyspace == nullptr) co_return Encoded(NoReplica(), job.protocol);
   auto answer = co_await keyspace->replica().Propose(std::move(command), job.deadline);
-  if (!answer) co_return Encoded(answer.error(), job.protocol);
+  if (!answer) co_return FailureReply(job, answer.error());
   const auto happened = Succeeded(**answer);
   if (!happened) co_return Encoded(happened.error(), job.protocol);
+  if (!*happened) co_return std::string(kJobNotRun);  // only a forwarded job is bound to a term
   history_.OnChange();
   NoteWriters(**answer, {&job}, 1);
   co_return reply;
@@ -413,6 +452,11 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
   counts_.Forget();
   node::KvKeyspace* keyspace = keyspace_();
   if (keyspace == nullptr || !keyspace->replica().status().leading) co_return std::string();
+  if (large_running_) co_return after;
+  if (kv::StagedTxnOf(keyspace->store()).phase == kv::StagedTxn::kCommitting) {
+    (void)co_await FinishStaged();  // its proposer may have failed
+    co_return after;
+  }
   if (!world_.date().settled()) co_return std::string();
   Objects objects(keyspace->store(), surroundings());
   Prepare(objects, keyspace->store());

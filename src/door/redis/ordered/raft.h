@@ -19,6 +19,7 @@
 #include "door/redis/ordered/scripting.h"
 #include "door/redis/ordered/waiting.h"
 #include "door/redis/words/command.h"
+#include "model/kv/receipts.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/route/log_reads.h"
 #include "runtime/scope.h"
@@ -40,6 +41,15 @@ struct Watched {
   Objects::Version version;
 };
 
+/// Where a job comes from that another replica has sent to this one as the leader.
+struct JobOrigin {
+  NodeId node;
+  std::uint64_t client = 0;   ///< of that node
+  std::uint64_t request = 0;  ///< of ForwardedJobs
+  std::uint64_t index = 0;    ///< in the request
+  Term term;                  ///< the job takes effect in no other
+};
+
 /// One thing to be decided on one state and to happen at once: a command, or those of an EXEC.
 struct Job {
   int protocol = 2;
@@ -59,6 +69,7 @@ struct Job {
   /// Bytes of the replies so far to the pipeline that it belongs to; null: it came alone.
   std::shared_ptr<std::size_t> pipeline_bytes = {};
   std::shared_ptr<bool> script_read = {};  ///< see Context
+  std::optional<JobOrigin> origin = {};
 };
 
 /// A job that stands in a line, and whoever waits for its reply.
@@ -71,6 +82,7 @@ struct Waiting {
   runtime::Slot<std::string> reply;
   Instant begun{};       ///< its turn had come
   runtime::Waits waits;  ///< since then, until it had its reply
+  Duration parked{};     ///< how long it has waited for large jobs
 };
 
 /// Runs jobs on the replica of one raft keyspace.
@@ -88,6 +100,8 @@ class RaftJobs {
   static constexpr std::size_t kTogetherVisitedMax = 2'000;     ///< records looked at
   static constexpr std::size_t kTogetherOperationsMax = 2'000;  ///< and compared or written
   static constexpr std::size_t kTogetherBytesMax = 256u << 10;  ///< written, or answered
+  /// How long a large job may take, and how long another may wait for such.
+  static constexpr Duration kLargeTimeout = 300s;
 
   RaftJobs(runtime::World& world, Cursors& cursors, Scripting& scripting,
            std::function<node::KvKeyspace*()> keyspace, HistoryBound history)
@@ -97,10 +111,12 @@ class RaftJobs {
         keyspace_(std::move(keyspace)),
         history_(history),
         reads_(world, keyspace_),
-        counts_(world, [this]() -> kv::Store* {
-          node::KvKeyspace* const found = keyspace_();
-          return found != nullptr ? &found->store() : nullptr;
-        }) {}
+        counts_(world,
+                [this]() -> kv::Store* {
+                  node::KvKeyspace* const found = keyspace_();
+                  return found != nullptr ? &found->store() : nullptr;
+                }),
+        large_ended_(world.executor()) {}
 
   // The keyspace's, as the last command's map has it:
   std::int64_t database = 0;
@@ -108,6 +124,10 @@ class RaftJobs {
   bool revisions_recur = false;   ///< see KvTransaction
   bool events_together = false;   ///< see kv::PutEventsTogether
   bool command_options = false;   ///< see kv::CommandOptions; all nodes know garbage records, too
+  bool large_jobs = false;        ///< all nodes know kv::StagedCommand and long strings
+  /// Has another node call ServeForwarded with the request. Empty: jobs run where they arrive.
+  std::function<runtime::Task<Result<std::string>>(NodeId, std::string request, Instant deadline)>
+      call_node;
 
   /// Says which keyspace has the name now, by its first shard, and forgets the revisions of a
   /// dropped predecessor. False: `log` is that of a predecessor, from an outdated map.
@@ -119,6 +139,16 @@ class RaftJobs {
   /// The same for the jobs of one connection: they happen in this order, as many as possible at
   /// once, others between them at most.
   runtime::Task<std::vector<std::string>> ChangeInOrder(std::string key, std::vector<Job> jobs);
+  // leader_jobs.cc
+  struct Submitted {
+    std::vector<std::string> replies;
+    kv::Revision revision = 0;  ///< includes their changes; 0: this replica has them
+  };
+  /// ChangeInOrder at the leader. Runs here what the leader is known not to have run.
+  runtime::Task<Submitted> Submit(std::string key, std::vector<Job> jobs);
+  /// Runs an encoded ForwardedJobs and returns an encoded ForwardedReplies.
+  runtime::Task<std::string> ServeForwarded(std::string request);
+
   /// The same for jobs that are likely not to change anything, and need the same: none sees an
   /// older state than the one before it.
   runtime::Task<std::vector<std::string>> ReadInOrder(std::vector<Job> jobs);
@@ -184,7 +214,9 @@ class RaftJobs {
                                                          Instant deadline);
   /// What became of one try.
   struct Happened {
-    enum Outcome : std::uint8_t { kYes, kNothingToCompare, kLost, kDropped };
+    /// kLarge, kLocked: the last job that has a reply is too large for one turn, or writes what a
+    /// large job holds. Nothing has happened.
+    enum Outcome : std::uint8_t { kYes, kNothingToCompare, kLost, kDropped, kLarge, kLocked };
     Outcome outcome = kYes;
     std::vector<std::string> replies;  ///< of the first jobs
     Places overtaken;                  ///< jobs that are to blame if it was lost
@@ -195,14 +227,52 @@ class RaftJobs {
   void Enqueue(const std::string& key, const Group& group);
   runtime::Task<void> Drive(std::string name);
   runtime::Task<void> AwaitReturning(const Queue* queue);
-  runtime::Task<void> Answer(Group group, bool of_all);
+  runtime::Task<void> Answer(Group group, std::string queue);
   void PutApart(Group& group, std::size_t from, const Places& overtaken);
+  /// Takes the job at `from` out of line, with the rest of its pipeline, until no large job is in
+  /// its way. If `large` and no other is running, it runs as one.
+  void Park(Group& group, std::size_t from, const std::string& queue, bool large);
+  runtime::Task<void> RunParked(Group line, bool large);
 
+  // large_jobs.cc
+  struct LargeAttempt;
+  /// The reply. Requires: no other large job is running, and the replica is as new as it needs.
+  runtime::Task<std::string> RunLarge(const Job* job);
+  /// nullopt: it has not happened, and may be tried again.
+  runtime::Task<Result<std::optional<std::string>>> TryLarge(const Job* job, LargeAttempt* attempt);
+  /// Whether it happened.
+  runtime::Task<Result<bool>> CommitLarge(const Job* job, LargeAttempt* attempt);
+  /// Takes the steps of the staged transaction that is committing, if there is one.
+  runtime::Task<Status> FinishStaged();
+
+  // leader_jobs.cc
+  struct Forwarding;
+  /// The replies of the first jobs; the others have not happened and never will.
+  runtime::Task<Submitted> Forward(const std::string* key, const std::vector<Job>* jobs,
+                                   node::KvKeyspace* keyspace);
+  runtime::Task<void> ProbeLeader(Forwarding* forwarding);
+  /// Keeps the scripts of `jobs` here too, and returns the texts that the leader may lack.
+  std::vector<std::string> ScriptsForLeader(const std::vector<Job>& jobs, Term term);
+  void OnReceipt(std::string_view receipt, kv::Revision revision);
+  /// The term in which this node leads; 0: it does not.
+  Term LeadingTerm() const;
+  /// The reply of a job that has failed.
+  std::string FailureReply(const Job& job, const Error& error) const;
+
+  /// Why Decide has answered no job.
+  struct Obstacle {
+    Places overtaken;  ///< to be tried apart from the others
+    bool may_part = false;
+    std::optional<Happened::Outcome> large;  ///< kLarge or kLocked, of the first job
+  };
   /// Decides as many of the first of `jobs` as may go together, at least one, until they happened:
-  /// as if one had run after the other. Their replies, or why none of them did. With `overtaken` it
-  /// may answer none, and who is to blame: these are to be tried apart from the others.
+  /// as if one had run after the other. Their replies, or why none of them did. With `obstacle` it
+  /// may answer none, and say why.
   runtime::Task<Result<std::vector<std::string>>> Decide(Jobs jobs, bool barrier, Instant deadline,
-                                                         Places* overtaken = nullptr);
+                                                         Obstacle* obstacle = nullptr);
+  /// For a job outside the queues that is large or locked. nullopt: try it again.
+  runtime::Task<std::optional<std::string>> AwaitOrRunLarge(const Job* job, bool large,
+                                                            Instant* deadline);
   runtime::Task<Result<Happened>> TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
                                           Instant deadline);
   static std::vector<std::string> ExecuteSome(Objects& objects, const Jobs& jobs, std::size_t max);
@@ -220,6 +290,7 @@ class RaftJobs {
   EventClasses Events();
   /// That the first `n` of `jobs` have made a revision.
   void NoteWriters(const model::StateMachine::Answer& answer, const Jobs& jobs, std::size_t n);
+  void NoteWriter(kv::Revision revision, std::uint64_t client);
 
   runtime::World& world_;
   Cursors& cursors_;
@@ -237,6 +308,14 @@ class RaftJobs {
   std::map<std::string, Queue> queues_;   // "": of all keys that have none of their own
   std::map<std::string, Instant> apart_;  // keys that have one until then
   const std::shared_ptr<const int> blind_ = std::make_shared<int>();  // held by each SetBlindly
+  bool large_running_ = false;
+  const KvTransaction* lock_holder_ = nullptr;  // of the large job, if that may write
+  runtime::Notification large_ended_;
+  std::map<std::uint64_t, Forwarding*> forwardings_;  // by request
+  NodeId self_;                                       // known once a job was forwarded
+  std::shared_ptr<kv::ReceiptListener> receipts_;
+  std::set<std::string> sent_scripts_;  // to the leader of sent_scripts_term_
+  Term sent_scripts_term_;
   runtime::Scope scope_;
 };
 

@@ -75,7 +75,10 @@ std::vector<Scored> Objects::Scores(std::string_view key, std::string from, std:
   if (range.begin >= range.end) return out;
   const auto entries = kv_.Scan(range, max, side);
   out.reserve(entries.size());
-  for (const auto& entry : entries) out.push_back(ScoredOf(key, entry.record));
+  for (const auto& entry : entries) {
+    kv_.Tick();
+    out.push_back(ScoredOf(key, entry.record));
+  }
   return out;
 }
 

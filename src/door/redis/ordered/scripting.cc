@@ -12,6 +12,7 @@
 #include "clock/wall_interval.h"
 #include "door/redis/ordered/mutants.h"
 #include "door/redis/ordered/objects.h"
+#include "door/redis/ordered/sliced_run.h"
 #include "door/redis/ordered/waiting.h"
 #include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
@@ -23,6 +24,11 @@ namespace {
 constexpr std::size_t kSha1Size = 40;
 /// So many steps of a script take about as long as looking at a record.
 constexpr std::uint64_t kStepsOfRecord = 256;
+// A script that takes longer runs again in slices, where its transaction may grow.
+constexpr std::uint64_t kInlineStepsMax = 2'000'000;
+constexpr Duration kInlineTimeMax = 50ms;
+/// More than any machine takes. It ends a script in simulation, where no time passes.
+constexpr std::uint64_t kStepsOfCpuMs = 1'000'000;
 constexpr std::string_view kNoScriptWithin = "ERR This Redis command is not allowed from script";
 
 std::int64_t NextDate(View& view) {
@@ -80,23 +86,26 @@ bool Caller::Call(Words words, int protocol, std::string& out) {
   Reply reply(out, protocol);
   const Command* row = FindCommand(words[0]);
   const std::string_view refusal = Refuses(row, words);
+  if (view_.sliced != nullptr) view_.sliced->SetInCommand(true);
   try {
     refusal.empty() ? Run(*row, words, reply) : reply.Error(refusal);
   } catch (const NotRead& lacks) {
     lacks_ = lacks;
-    return false;
   } catch (const OverBudget&) {
     refusal_ = WorkingSetTooLarge();
-    return false;
   }
+  if (view_.sliced != nullptr) view_.sliced->SetInCommand(false);
+  if (lacks_ || refusal_) return false;
   if (ExceedsReplyLimit(out)) {
     refusal_ = ReplyTooLarge();
     return false;
   }
   if (view_.objects() == nullptr) return true;
-  const Status fits = view_.objects()->kv().Fits();
+  KvTransaction& kv = view_.objects()->kv();
+  const Status fits = kv.Fits();
+  if (!fits && kv.may_grow) kv.Outgrow();
   if (!fits) refusal_ = fits.error();
-  return fits.has_value();
+  return fits.has_value() && !kv.blocked();
 }
 
 bool Caller::IsOfItsKey(const Command& row, Words words) const {
@@ -276,17 +285,33 @@ std::int64_t Scripting::NextDate() {
 void RunScript(const Call& call, scripts::Interpreter::Run run, bool reads_only) {
   View& view = call.view;
   Caller caller(call, run.keys, reads_only);
-  run.steps_max = scripts::kStepsMax - std::min(scripts::kStepsMax, view.script_steps);
+  scripts::Interpreter* interpreter = &view.scripting()->interpreter;
+  const bool may_grow = view.objects() != nullptr && view.objects()->kv().may_grow;
+  std::uint64_t steps_max = may_grow ? kInlineStepsMax : scripts::kStepsMax;
+  if (may_grow) run.time_max = kInlineTimeMax;
+  if (view.sliced != nullptr) {
+    if (!interpreter->CopyTo(run.sha1, view.sliced->interpreter())) {
+      return view.Refuse({ErrorCode::kOverloaded, Outcome::kNotApplied, "compiling the script"});
+    }
+    interpreter = &view.sliced->interpreter();
+    const std::int64_t cpu_ms = ScriptCpuLimitMs(view.objects()->kv());
+    steps_max = static_cast<std::uint64_t>(cpu_ms) * kStepsOfCpuMs;
+    run.time_max = std::chrono::milliseconds(cpu_ms);
+  }
+  run.steps_max = steps_max - std::min(steps_max, view.script_steps);
   run.seed = view.random().Next() >> 16;
-  const auto taken = view.scripting()->interpreter.Execute(run, caller, call.reply);
+  const auto taken = interpreter->Execute(run, caller, call.reply);
   view.script_steps += taken.steps;
   if (view.objects() != nullptr) view.objects()->kv().AddWork(taken.steps / kStepsOfRecord);
   if (caller.lacks()) throw NotRead(*caller.lacks());
   if (!taken.ended) return;
+  if (may_grow && !caller.refusal()) return view.objects()->kv().Outgrow();
+  const auto ms = run.time_max / Duration(1ms);
   const Error error = caller.refusal().value_or(
       Error{ErrorCode::kTooLarge, Outcome::kNotApplied,
-            fmt::format("the script takes more than {} steps, or {} ms", scripts::kStepsMax,
-                        scripts::kTimeMax / Duration(1ms))});
+            view.sliced != nullptr
+                ? fmt::format("the script takes more than {} ms of CPU ({})", ms, kScriptCpuSetting)
+                : fmt::format("the script takes more than {} steps, or {} ms", steps_max, ms)});
   call.reply.Error(error);
   // Nothing of it happens.
   if (!COT_ORDERED_MUTANT(kHalfScripts)) view.Refuse(error);

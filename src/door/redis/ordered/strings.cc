@@ -84,7 +84,8 @@ void SetRange(const Call& call) {
   if (object == nullptr) return;
   if (call[3].empty()) return call.reply.Integer(static_cast<std::int64_t>(object->value.size()));
   const auto at = static_cast<std::size_t>(*offset);
-  if (at > kTransactionBytesMax || at + call[3].size() > kTransactionBytesMax) {
+  const std::size_t bytes_max = call.view.string_bytes_max();
+  if (at > bytes_max || at + call[3].size() > bytes_max) {
     return call.reply.Error("ERR string exceeds maximum allowed size (proto-max-bulk-len)");
   }
   std::string value = object->value;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "door/redis/ordered/objects.h"
+#include "door/redis/ordered/sliced_run.h"
 #include "door/redis/wire/text.h"
 
 namespace coterie::door::redis::ordered {
@@ -89,12 +90,34 @@ void SetEvents(const Call& call) {
   call.reply.Ok();
 }
 
-/// The one setting that a keyspace has: CONFIG GET and SET of `notify-keyspace-events`.
+void GetScriptCpuLimit(const Call& call) {
+  call.reply.Map(1);
+  call.reply.Bulk(kScriptCpuSetting);
+  call.reply.Bulk(std::to_string(ScriptCpuLimitMs(call.objects().kv())));
+}
+
+void SetScriptCpuLimit(const Call& call) {
+  const std::int64_t ms = ParseInteger(call[3]).value_or(0);
+  if (ms < 1 || ms > kScriptCpuMsMax) {
+    return call.reply.Error(
+        fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - argument must be "
+                    "between 1 and {} inclusive",
+                    kScriptCpuSetting, kScriptCpuMsMax));
+  }
+  call.objects().kv().Put(SettingRecord(kScriptCpuSetting), std::to_string(ms));
+  call.reply.Ok();
+}
+
+/// CONFIG GET and SET of the settings that a keyspace has.
 void Config(const Call& call) {
+  if (call.size() > 2 && IsWord(call[2], kScriptCpuSetting)) {
+    if (call.size() == 3 && IsWord(call[1], "get")) return GetScriptCpuLimit(call);
+    if (call.size() == 4 && IsWord(call[1], "set")) return SetScriptCpuLimit(call);
+  }
   const bool of_events = call.size() > 2 && IsWord(call[2], kEventsSetting);
   if (of_events && call.size() == 3 && IsWord(call[1], "get")) return GetEvents(call);
   if (of_events && call.size() == 4 && IsWord(call[1], "set")) return SetEvents(call);
-  call.reply.Error("ERR only notify-keyspace-events is a setting of a keyspace");
+  call.reply.Error("ERR a keyspace has the settings notify-keyspace-events and script-cpu-limit");
 }
 
 }  // namespace

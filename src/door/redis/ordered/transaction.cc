@@ -66,10 +66,13 @@ void Transaction::State::Queue(const Context& context, Words words, Reply& reply
     return reply.Error(
         fmt::format("ERR {} is not served inside MULTI", ToUpper(context.command->name)));
   }
-  if (queued.size() == kCommandsMax || bytes + size > kBytesMax) {
+  const bool large = context.map->active_version >= kv::kStagedTxnVersion &&
+                     KindOf(context.keyspace->promise) == kKv;
+  const std::size_t bytes_max = large ? kLargeBytesMax : kBytesMax;
+  if (queued.size() == kCommandsMax || bytes + size > bytes_max) {
     aborted = true;
     return reply.Error(fmt::format("ERR a transaction may have {} commands and {} bytes",
-                                   kCommandsMax, kBytesMax));
+                                   kCommandsMax, bytes_max));
   }
   bytes += size;
   queued.push_back({context.command, OwnedWords(words.begin(), words.end())});

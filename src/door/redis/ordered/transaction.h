@@ -15,6 +15,7 @@ class Transaction {
  public:
   static constexpr std::size_t kCommandsMax = 10'000;
   static constexpr std::size_t kBytesMax = 1536u << 10;
+  static constexpr std::size_t kLargeBytesMax = 128u << 20;  ///< on raft, from version 10 on
   static constexpr std::size_t kWatchedMax = 1000;
 
   Transaction();

@@ -18,6 +18,7 @@ namespace coterie::door::redis::ordered {
 
 class Counts;
 class Objects;
+class SlicedRun;
 struct Scripting;
 
 /// The keys of a keyspace at one moment, as commands see and change them. What has expired is not
@@ -32,6 +33,7 @@ class View : public KeyView {
     ListEnds list = {};               ///< of a list
     StreamState stream = {};          ///< of a stream
     std::uint64_t fields_due_ms = 0;  ///< of a hash: no field expires before; 0: none ever does
+    bool chunked = false;             ///< of a string: it is stored like a collection
   };
 
   /// What commands need besides the keys; outlives the view.
@@ -94,6 +96,10 @@ class View : public KeyView {
   std::uint64_t expired_keys = 0;  ///< removed by this transaction
   std::uint64_t script_steps = 0;  ///< that scripts have taken
   bool script_read = false;        ///< a script has called a read-only command
+  SlicedRun* sliced = nullptr;     ///< of a large transaction: where its scripts run
+  /// Whether a string that is too long for one record is stored in chunks.
+  bool chunks_strings = false;
+  std::size_t string_bytes_max() const;
 
   /// Milliseconds since the Unix epoch; the same for all of a transaction.
   std::int64_t now_ms() const final { return surroundings_.now_ms; }

@@ -20,9 +20,10 @@ bool VisitOne(const Objects::Element& element, ObjectType type, const KeyView::V
   return visit({name, value, type == ObjectType::kSortedSet ? DecodeScore(value) : 1});
 }
 
-void VisitEach(const std::vector<Objects::Element>& elements, ObjectType type,
-               const KeyView::Visitor& visit) {
+void VisitEach(const KvTransaction& kv, const std::vector<Objects::Element>& elements,
+               ObjectType type, const KeyView::Visitor& visit) {
   for (const Objects::Element& element : elements) {
+    kv.Tick();
     if (!VisitOne(element, type, visit)) return;
   }
 }
@@ -37,6 +38,10 @@ Result<std::int64_t> Plus(std::optional<std::string_view> text, std::int64_t amo
 }
 
 }  // namespace
+
+std::size_t View::string_bytes_max() const {
+  return chunks_strings ? kLongStringBytesMax : kTransactionBytesMax;
+}
 
 std::optional<std::string_view> View::StringOf(std::string_view key) {
   const Object& object = Find(key);
@@ -57,13 +62,13 @@ std::optional<double> View::ScoreOf(std::string_view key, std::string_view membe
 }
 
 void View::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
-  VisitEach(objects()->Elements(key), type, visit);
+  VisitEach(objects()->kv(), objects()->Elements(key), type, visit);
 }
 
 void View::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                       const Visitor& visit) {
   if (count >= -kCopiedDrawsMax)
-    return VisitEach(PickElements(*objects(), key, count), type, visit);
+    return VisitEach(objects()->kv(), PickElements(*objects(), key, count), type, visit);
   VisitSample(objects()->Elements(key), count, random(),
               [&](const Objects::Element& element) { return VisitOne(element, type, visit); });
 }

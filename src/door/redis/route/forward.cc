@@ -213,15 +213,21 @@ runtime::Task<std::string> Forwarder::PassOn(Context context, OwnedWords words) 
 }
 
 runtime::Task<std::string> Forwarder::RunAt(NodeId node, Context context, OwnedWords words) {
-  if (peers_ == nullptr)
-    co_return Encoded(context.protocol, Error{ErrorCode::kNotLeader, Outcome::kNotApplied, {}});
+  const int protocol = context.protocol;
+  Result<std::string> reply = co_await CallAt(node, std::move(context), std::move(words));
+  co_return reply ? std::move(*reply) : Encoded(protocol, reply.error());
+}
+
+runtime::Task<Result<std::string>> Forwarder::CallAt(NodeId node, Context context,
+                                                     OwnedWords words) {
+  if (peers_ == nullptr) co_return Fail(ErrorCode::kNotLeader);
   const placement::Shard& shard = context.keyspace->shards.front();
   ForwardedCommand command = CommandOf(context, std::move(words));
   command.shard = shard.id;
   command.epoch = shard.epoch;
   Result<std::string> reply = co_await peers_->Call(node, node::Method::kRedisCommand,
                                                     Encode(command), context.deadline, shard.id);
-  co_return reply ? std::move(*reply) : Encoded(context.protocol, reply.error());
+  co_return reply;
 }
 
 runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string body,

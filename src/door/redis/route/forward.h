@@ -53,6 +53,8 @@ class Forwarder {
   runtime::Task<std::string> PassOn(Context context, OwnedWords words);
   /// Has that replica of a keyspace in one shard run the command, once; the same answers.
   runtime::Task<std::string> RunAt(NodeId node, Context context, OwnedWords words);
+  /// The same, with a failure of the call as an error.
+  runtime::Task<Result<std::string>> CallAt(NodeId node, Context context, OwnedWords words);
 
   /// Runs here what another node passed on. Errors: kMalformed, and those of node::Router::InTime
   /// and Serve.

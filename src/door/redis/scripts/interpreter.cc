@@ -14,7 +14,9 @@ namespace coterie::door::redis::scripts {
 
 struct Interpreter::State {
   struct Kept {
-    std::size_t size = 0;  ///< of its text
+    std::string text;
+    std::size_t head_size = 0;  ///< of a first line that is no Lua
+    bool library = false;
     std::uint64_t used = 0;
     Declared declared;
   };
@@ -29,7 +31,7 @@ struct Interpreter::State {
 
   /// Has `text`, without a first line that is no Lua, compiled under a name: Lua's error, or "".
   std::string Compile(std::string_view text, const std::string& name, bool library);
-  void Add(const std::string& name, std::size_t size, Declared declared);
+  void Add(const std::string& name, Kept script);
   /// Forgets the function that was compiled under this name.
   void Drop(const std::string& name);
   /// Calls `function` within the bounds of a script: what it raised, "" if nothing did.
@@ -92,9 +94,10 @@ std::string Interpreter::State::Compile(std::string_view text, const std::string
   return compilation.error;
 }
 
-void Interpreter::State::Add(const std::string& name, std::size_t size, Declared declared) {
-  kept[name] = {size, ++uses, declared};
-  kept_bytes += size;
+void Interpreter::State::Add(const std::string& name, Kept script) {
+  script.used = ++uses;
+  kept_bytes += script.text.size();
+  kept[name] = std::move(script);
   MakeRoom();
 }
 
@@ -108,7 +111,7 @@ void Interpreter::State::MakeRoom() {
     const auto oldest =
         std::ranges::min_element(kept, {}, [](const auto& one) { return one.second.used; });
     Drop(oldest->first);
-    kept_bytes -= oldest->second.size;
+    kept_bytes -= oldest->second.text.size();
     kept.erase(oldest);
   }
 }
@@ -137,7 +140,8 @@ std::string Interpreter::Keep(std::string_view text, Reply& reply) {
     reply.Error("ERR Error compiling script (new function): " + error);
     return "";
   }
-  state_->Add(sha1, text.size(), first.declared);
+  state_->Add(sha1,
+              {.text = std::string(text), .head_size = first.size, .declared = first.declared});
   return sha1;
 }
 
@@ -159,6 +163,7 @@ std::optional<Interpreter::Library> Interpreter::KeepLibrary(std::string_view te
   const std::string wrong = state_->Compile(text.substr(head.size), id, true);
   if (!wrong.empty()) return fails("Error compiling function: " + wrong);
   Reading reading{id, {}, ""};
+  state_->machine.time_max = kTimeMax;
   const std::string raised = state_->RunBounded(ReadLibrary, &reading, host, kStepsMax - steps, 0);
   steps += state_->machine.steps;
   if (state_->machine.ended) reading.error = "FUNCTION LOAD timeout";
@@ -168,11 +173,28 @@ std::optional<Interpreter::Library> Interpreter::KeepLibrary(std::string_view te
   if (!known && !useful) state_->Drop(id);
   if (!reading.error.empty()) return fails("Error registering functions: " + reading.error);
   if (!useful) return fails("No functions registered");
-  if (!known) state_->Add(id, text.size(), {});
+  if (!known) state_->Add(id, {.text = std::string(text), .head_size = head.size, .library = true});
   return Library{std::move(head.name), id, std::move(reading.registration.functions)};
 }
 
 bool Interpreter::Keeps(const std::string& sha1) const { return state_->kept.contains(sha1); }
+
+std::optional<std::string_view> Interpreter::TextOf(const std::string& sha1) const {
+  const auto found = state_->kept.find(sha1);
+  if (found == state_->kept.end() || found->second.library) return std::nullopt;
+  return found->second.text;
+}
+
+bool Interpreter::CopyTo(const std::string& sha1, Interpreter& other) const {
+  if (other.Keeps(sha1)) return true;
+  const auto found = state_->kept.find(sha1);
+  if (found == state_->kept.end()) return false;
+  State::Kept script = found->second;  // compiling may suspend the fiber
+  const std::string_view body = std::string_view(script.text).substr(script.head_size);
+  if (!other.state_->Compile(body, sha1, script.library).empty()) return false;
+  other.state_->Add(sha1, std::move(script));
+  return true;
+}
 
 void Interpreter::Forget() {
   for (const auto& [sha1, kept] : state_->kept) state_->Drop(sha1);
@@ -231,6 +253,7 @@ Interpreter::Taken Interpreter::Execute(const Run& run, Host& host, Reply& reply
   if (run.steps_max < kStepsOfAnyScript) return {0, true};
   const std::size_t begin = reply.out().size();
   Execution execution{run, reply};
+  state_->machine.time_max = run.time_max;
   const auto function = run.function.empty() ? ExecuteScript : ExecuteFunction;
   const std::string raised =
       state_->RunBounded(function, &execution, host, run.steps_max, run.seed);

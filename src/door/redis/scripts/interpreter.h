@@ -47,7 +47,8 @@ std::uint32_t FlagOf(std::string_view name);
 /// Never suspends. Not for use out of a Host's functions.
 class Interpreter {
  public:
-  /// `now` is a clock that goes on during a turn; in simulation it may stand still.
+  /// `now` is a clock that goes on during a turn; in simulation it may stand still. A running
+  /// script calls it often, so it is also where an interpreter on a fiber can be suspended.
   explicit Interpreter(std::function<Instant()> now);
   ~Interpreter();
   Interpreter(const Interpreter&) = delete;
@@ -58,6 +59,10 @@ class Interpreter {
   /// `sha1` in lower case.
   bool Keeps(const std::string& sha1) const;
   void Forget();
+  /// The text of a script that is kept, until the next change; nullopt: it is not.
+  std::optional<std::string_view> TextOf(const std::string& sha1) const;
+  /// Has `other` keep a script or library that is kept here. False: it is not, or cannot be.
+  bool CopyTo(const std::string& sha1, Interpreter& other) const;
 
   /// What the first line of a script says of it ("#!lua flags=no-writes"). Requires: it is kept.
   struct Declared {
@@ -91,6 +96,7 @@ class Interpreter {
     Words keys, arguments;
     std::uint64_t steps_max = kStepsMax;
     std::uint64_t seed = 0;  ///< of math.random
+    Duration time_max = kTimeMax;
   };
   struct Taken {
     std::uint64_t steps = 0;

@@ -11,7 +11,7 @@ namespace {
 void CheckLimits(lua_State* lua, Machine& machine) {
   machine.ticks = 0;
   const bool over = machine.ended || machine.steps > machine.steps_max ||
-                    machine.now() - machine.began > kTimeMax;
+                    machine.now() - machine.began > machine.time_max;
   if (over) End(lua);
 }
 

@@ -43,6 +43,7 @@ struct Machine {
   std::uint64_t steps = 0;
   std::uint64_t steps_max = UINT64_MAX;
   Instant began{};
+  Duration time_max = kTimeMax;
   bool ended = false;
   /// Instructions, or calls of Tick, between two checks of the limits. One instruction can read a
   /// whole string or table, so the interval shrinks as the script allocates larger ones.

@@ -12,7 +12,7 @@ namespace coterie::door::redis {
 /// Bounds of one request. What a client claims costs nothing: memory grows with bytes that came.
 struct RequestLimits {
   std::size_t bulk_bytes_max = 64u << 20;      ///< of one word; at most 512 MiB
-  std::size_t words_max = 1u << 20;            ///< of one request
+  std::size_t words_max = 1u << 21;            ///< of one request
   std::size_t line_bytes_max = 64u << 10;      ///< of an inline request, and of a length line
   std::size_t request_bytes_max = 256u << 20;  ///< of a whole request
 };

@@ -52,7 +52,7 @@ TEST(RequestParser, FindsRequestsOfBothForms) {
 TEST(RequestParser, RefusesInRedissWords) {
   const auto error = [](std::string_view input) { return Parse(input).back(); };
   EXPECT_EQ(error("*x\r\n"), "ERR Protocol error: invalid multibulk length");
-  EXPECT_EQ(error("*1048577\r\n"), "ERR Protocol error: invalid multibulk length");
+  EXPECT_EQ(error("*2097153\r\n"), "ERR Protocol error: invalid multibulk length");
   EXPECT_EQ(error("*1\r\n:1\r\n"), "ERR Protocol error: expected '$', got ':'");
   EXPECT_EQ(error("*1\r\n$-1\r\n"), "ERR Protocol error: invalid bulk length");
   EXPECT_EQ(error("*1\r\n$67108865\r\n"), "ERR Protocol error: invalid bulk length");
