@@ -20,7 +20,8 @@ HERE = Path(__file__).resolve().parent
 BINARY = Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else None
 TESTS, TEST = sorted(HERE.rglob("*.py")), Path(sys.argv[0]).resolve()
 BUILD = zlib.crc32(str(BINARY).encode())
-NETWORK = f"127.{20 + (TESTS.index(TEST) if TEST in TESTS else len(TESTS)) + BUILD % 2 * 110}.{1 + BUILD // 2 % 250}"
+NUMBER = TESTS.index(TEST) if TEST in TESTS else len(TESTS)
+NETWORK = f"127.{20 + BUILD % 58 * 4 + NUMBER // 250}.{1 + NUMBER % 250}"
 
 
 # etcdctl would give up after 5 s, and after 2 s to log in: no claim is about speed. It refuses a flag for what stands here.
