@@ -27,7 +27,6 @@ extern "C" {
 namespace coterie::runtime {
 namespace {
 
-constexpr std::size_t kFiberStackBytes = 8U << 20;  // as a thread's; pages come when they are used
 constexpr std::size_t kFiberGuardBytes = 64U << 10;
 
 struct FiberContext {
@@ -73,6 +72,8 @@ struct Fiber::State {
 
   std::function<void()> body;
   void* mapping = nullptr;
+  std::size_t mapped_bytes = 0;
+  RecoveryPoint* recovery = nullptr;  // of the side that is not running
   FiberContext own;
   FiberContext caller;
   bool started = false;
@@ -80,18 +81,20 @@ struct Fiber::State {
   bool cancelled = false;
 };
 
-Fiber::Fiber(std::function<void()> body) : state_(std::make_unique<State>()) {
+Fiber::Fiber(std::function<void()> body, std::size_t stack_bytes)
+    : state_(std::make_unique<State>()) {
   State& state = *state_;
   state.body = std::move(body);
-  state.mapping = mmap(nullptr, kFiberGuardBytes + kFiberStackBytes, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+  state.mapped_bytes = kFiberGuardBytes + stack_bytes;
+  state.mapping = mmap(nullptr, state.mapped_bytes, PROT_READ | PROT_WRITE,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
   COT_ASSERT(state.mapping != MAP_FAILED);
   const bool ready = mprotect(state.mapping, kFiberGuardBytes, PROT_NONE) == 0 &&
                      getcontext(&state.own.registers) == 0;
   COT_ASSERT(ready);
   char* const stack = static_cast<char*>(state.mapping) + kFiberGuardBytes;
   state.own.stack = state.own.registers.uc_stack.ss_sp = stack;
-  state.own.stack_bytes = state.own.registers.uc_stack.ss_size = kFiberStackBytes;
+  state.own.stack_bytes = state.own.registers.uc_stack.ss_size = stack_bytes;
   if (__tsan_create_fiber != nullptr) state.own.tsan = __tsan_create_fiber(0);
   const auto address = reinterpret_cast<std::uintptr_t>(&state);
   makecontext(&state.own.registers, reinterpret_cast<void (*)()>(&State::Main), 2,
@@ -102,16 +105,19 @@ Fiber::~Fiber() {
   state_->cancelled = true;
   if (state_->started && !state_->done) Resume();
   if (__tsan_destroy_fiber != nullptr) __tsan_destroy_fiber(state_->own.tsan);
-  munmap(state_->mapping, kFiberGuardBytes + kFiberStackBytes);
+  munmap(state_->mapping, state_->mapped_bytes);
 }
 
 bool Fiber::Resume() {
   State& state = *state_;
   COT_ASSERT(!state.done);
   state.started = true;
+  // The thread's checks of depth and its recovery from bugs must refer to the stack in use.
   const std::uintptr_t stack_end = std::exchange(
       internal::stack_end, reinterpret_cast<std::uintptr_t>(state.mapping) + kFiberGuardBytes);
+  std::swap(recovery_point, state.recovery);
   SwitchContext(state.caller, state.own, /*last=*/false);
+  std::swap(recovery_point, state.recovery);
   internal::stack_end = stack_end;
   return state.done;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <memory>
 
@@ -9,8 +10,10 @@ namespace coterie::runtime {
 /// coroutine, such as an interpreter, can give up the reactor in the middle of its work.
 class Fiber {
  public:
+  static constexpr std::size_t kStackBytes = 8U << 20;  // pages come when they are used
+
   /// `body` starts with the first Resume. No exception may leave it.
-  explicit Fiber(std::function<void()> body);
+  explicit Fiber(std::function<void()> body, std::size_t stack_bytes = kStackBytes);
   Fiber(const Fiber&) = delete;
   Fiber& operator=(const Fiber&) = delete;
   /// Runs a suspended body to its end; Suspend returns false from then on.

@@ -18,7 +18,7 @@ coterie_library(coterie_sql
           serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
           serve/table_locks.cc serve/temporary.cc serve/transact.cc
           views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
-  DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
+  DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_mutants(coterie_sql_mutants sql/mutants.h COTERIE_SQL_MUTANTS coterie_sql)
 coterie_test(sql_test

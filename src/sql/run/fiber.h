@@ -1,13 +1,11 @@
 #pragma once
 
-#include <ucontext.h>
-
 #include <cstddef>
-#include <cstdint>
 #include <functional>
+#include <optional>
 #include <utility>
 
-#include "runtime/stack.h"
+#include "runtime/fiber.h"
 #include "runtime/world.h"
 #include "sql/error.h"
 
@@ -25,9 +23,9 @@ class Fiber {
   Fiber(const Fiber&) = delete;
   Fiber& operator=(const Fiber&) = delete;
   /// Runs an unfinished body to its end; all its calls of Step and Await fail.
-  ~Fiber();
+  ~Fiber() = default;
 
-  /// Returns what the body returns. Error: 53200.
+  /// Returns what the body returns.
   runtime::Task<SqlStatus> Run();
 
   // For the body, which must return their errors.
@@ -38,21 +36,15 @@ class Fiber {
   SqlStatus Await(Wait wait);
 
  private:
-  static void Enter(std::uint32_t high, std::uint32_t low);
-  void Resume();
-
   runtime::World& world_;
   const std::function<SqlStatus()> body_;
-  void* stack_ = nullptr;
-  std::size_t stack_bytes_ = 0;
-  ucontext_t caller_{};
-  ucontext_t own_{};
-  runtime::RecoveryPoint* recovery_point_ = nullptr;  // of the body, while it is suspended
-  Wait wait_;                                         // empty: it only yields
-  SqlStatus status_;                                  // of the last wait, and then of the body
+  Wait wait_;         // empty: it only yields
+  SqlStatus status_;  // of the last wait, and then of the body
   std::size_t steps_ = 0;
-  bool running_ = false;  // the body has begun and not ended
   bool abandoned_ = false;
+  runtime::Fiber* running_ = nullptr;
+  // The last member, since the body may run while it is destroyed.
+  std::optional<runtime::Fiber> stack_;
 };
 
 }  // namespace coterie::sql
