@@ -24,9 +24,9 @@ std::vector<Promise> Kinds() {
           Completed({.replication = Replication::kPaxos}),
           Completed({.replication = Replication::kLeaderless}),
           Completed({.replication = Replication::kPrimary, .ack = Ack::kSemiSync}),
-          Completed({.replication = kPbft, .replicas = 4}),
+          Completed({.replication = Replication::kPbft, .replicas = 4}),
           Completed({.partition = Partition::kRange, .split_at = {"m"}}),
-          Completed({.partition = kByStream})};
+          Completed({.partition = Partition::kByStream})};
 }
 
 // What is as it was may always stay so, whatever a keyspace has become since it was declared.

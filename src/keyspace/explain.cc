@@ -179,6 +179,8 @@ Section WhoAgrees(const Promise& promise, const Quorums& quorums) {
                                                      quorums.read, quorums.replicas)});
       break;
     case Replication::kPrimary:  // explain_primary.cc
+    case Replication::kPbft:
+    case Replication::kMultiLeader:
       break;
   }
   section.rows.push_back({"on disk", OnDisk(promise, quorums)});
@@ -233,6 +235,8 @@ std::string DamagedLog(const Promise& promise, const Quorums& quorums) {
           quorums.replicas - quorums.replicas / 2, others);
     case Replication::kLeaderless:
     case Replication::kPrimary:
+    case Replication::kPbft:
+    case Replication::kMultiLeader:
       break;
   }
   if (quorums.write > 1 || promise.conflict == Conflict::kLww) {
@@ -286,6 +290,8 @@ Section Faults(const Promise& promise, const Quorums& quorums) {
                               "until then the reconnected node refuses writes (COT-1015)"});
       break;
     case Replication::kPrimary:
+    case Replication::kPbft:
+    case Replication::kMultiLeader:
       break;
   }
   section.rows.push_back({"a log is damaged", DamagedLog(promise, quorums)});
@@ -341,6 +347,8 @@ Section Costs(const Promise& promise, const Quorums& quorums) {
       break;
     }
     case Replication::kPrimary:
+    case Replication::kPbft:
+    case Replication::kMultiLeader:
       break;
   }
   section.rows.push_back(
@@ -475,7 +483,7 @@ Section Reads(const Promise& promise) {
 
 Quorums QuorumsOf(const Promise& promise) {
   if (TraitsOf(promise).appointed) return PrimaryQuorums(promise);
-  if (promise.replication == kPbft) {
+  if (promise.replication == Replication::kPbft) {
     const std::uint32_t quorum = 2 * LiarsOf(promise) + 1;
     return {.replicas = promise.replicas, .read = quorum, .write = quorum};
   }
@@ -522,7 +530,7 @@ Explanation Explain(const Promise& promise) {
     if (promise.replicas == 1) explanation.notes.push_back("One replica survives no failure.");
     return explanation;
   }
-  if (promise.replication == kPbft) {
+  if (promise.replication == Replication::kPbft) {
     explanation.sections = ExplainPbft(promise);
     return explanation;
   }

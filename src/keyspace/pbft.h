@@ -8,10 +8,12 @@
 
 namespace coterie::keyspace {
 
-/// Ordered by replicas of which some may lie (consensus/pbft/).
-inline constexpr Replication kPbft{5};
-/// The cluster's version from which on there are such keyspaces.
+/// The cluster's version from which on there are pbft keyspaces.
 inline constexpr std::uint32_t kPbftSince = 6;
+
+constexpr bool IsByzantine(const Promise& promise) {
+  return promise.replication == Replication::kPbft;
+}
 
 /// Of 3f + 1 replicas, how many may lie.
 constexpr std::uint32_t LiarsOf(const Promise& promise) { return (promise.replicas - 1) / 3; }
@@ -22,13 +24,13 @@ inline constexpr std::uint32_t kPbftMovesSince = 7;
 inline constexpr std::uint32_t kPbftGrowsSince = 8;
 /// Whether its replicas stay on the machines where they were placed first.
 constexpr bool StaysPut(const Promise& promise, std::uint32_t active_version) {
-  return promise.replication == kPbft && active_version < kPbftMovesSince;
+  return IsByzantine(promise) && active_version < kPbftMovesSince;
 }
 /// Whether they move only off machines that go: each move is another roster that clients follow.
-constexpr bool MovesSeldom(const Promise& promise) { return promise.replication == kPbft; }
+constexpr bool MovesSeldom(const Promise& promise) { return IsByzantine(promise); }
 
 /// Its `write` is how many failure domains its replicas need: as many as there are replicas, or 1
-/// in a demo. Errors as Complete. Requires: `promise` is one of kPbft.
+/// in a demo. Errors as Complete. Requires: `promise` is one of Replication::kPbft.
 Status CompletePbft(Promise& promise);
 
 /// The sections on a pbft keyspace.

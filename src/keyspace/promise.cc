@@ -37,9 +37,9 @@ constexpr std::array kAcks = {Word{Ack::kSync, "sync"}, Word{Ack::kSemiSync, "se
                               Word{Ack::kAsync, "async"}};
 constexpr std::array kOnTimeouts = {Word{OnTimeout::kBlock, "block"},
                                     Word{OnTimeout::kDegrade, "degrade"}};
-constexpr std::array kPartitions = {Word{Partition::kUsual, "usual"},
-                                    Word{Partition::kRange, "range"}, Word{kByStream, "stream"},
-                                    Word{kByAggregate, "events"}};
+constexpr std::array kPartitions = {
+    Word{Partition::kUsual, "usual"}, Word{Partition::kRange, "range"},
+    Word{Partition::kByStream, "stream"}, Word{Partition::kByAggregate, "events"}};
 
 std::vector<Word<Replication>> Replications() {
   std::vector<Word<Replication>> words;
@@ -115,7 +115,7 @@ Status CheckRanges(const Promise& promise) {
 /// Agreement before the answer leaves nothing to choose.
 Status CheckAgreed(const Promise& promise) {
   const std::string_view kind = ToText(promise.replication);
-  const bool writes = promise.write != 0 && promise.replication != kPbft;
+  const bool writes = promise.write != 0 && promise.replication != Replication::kPbft;
   if (promise.read != 0 || writes) {
     return Contradiction(fmt::format(
         "replication {} conflicts with {} {}: {}; R and W are for leaderless.", kind,
@@ -264,7 +264,7 @@ Result<Promise> Complete(Promise promise) {
   COT_TRY(CheckAck(promise));
   if (HasSites(promise)) return CompleteSites(std::move(promise));
   if (!kind.has_quorums) {
-    if (promise.replication == kPbft) COT_TRY(CompletePbft(promise));
+    if (promise.replication == Replication::kPbft) COT_TRY(CompletePbft(promise));
     COT_TRY(CheckAgreed(promise));
     return promise;
   }

@@ -18,7 +18,16 @@ inline constexpr std::uint32_t kRedisDatabaseMax = 1023;
 inline constexpr std::size_t kSplitKeyBytesMax = 1024;
 
 /// Who orders the events of a keyspace, and when (design: one table of promises).
-enum class Replication : std::uint8_t { kRaft = 1, kPaxos = 2, kLeaderless = 3, kPrimary = 4 };
+enum class Replication : std::uint8_t {
+  kRaft = 1,
+  kPaxos = 2,
+  kLeaderless = 3,
+  kPrimary = 4,
+  kPbft = 5,  ///< ordered by replicas of which some may lie (consensus/pbft/)
+  /// Each site, the nodes of one failure domain, orders its own writes, and sites merge each
+  /// other's (replication/multi_leader/).
+  kMultiLeader = 6,
+};
 /// What becomes of concurrent writes in a leaderless keyspace.
 enum class Conflict : std::uint8_t { kNone = 0, kLww = 1, kSiblings = 2, kCrdt = 3 };
 /// When an acknowledged write is on disk, and on how many.
@@ -44,8 +53,10 @@ enum class OnTimeout : std::uint8_t {
 
 /// How keys are dealt to shards, where the kind of replication leaves a choice.
 enum class Partition : std::uint8_t {
-  kUsual = 0,  ///< as the kind does
-  kRange = 1,  ///< in their order, and transactions go over all of them
+  kUsual = 0,        ///< as the kind does
+  kRange = 1,        ///< in their order, and transactions go over all of them
+  kByStream = 2,     ///< each shard holds whole partitions of streams (model/streams/)
+  kByAggregate = 3,  ///< all events are in one order, each in a stream of its own (model/events/)
 };
 
 /// A keyspace as its owner declares it.

@@ -248,7 +248,7 @@ Lines LinesOf(const Promise& promise) {
   if (HoldsStreams(promise)) return kOfStreams;
   if (HoldsEvents(promise)) return kOfEvents;
   if (promise.partition == Partition::kRange) return kOfRanges;
-  if (promise.replication == kPbft) return kOfPbft;
+  if (promise.replication == Replication::kPbft) return kOfPbft;
   if (HasSites(promise)) return kOfSites;
   if (TraitsOf(promise).appointed) return kOfPrimary;
   if (promise.replication == Replication::kPaxos) return kOfPaxos;
@@ -297,7 +297,7 @@ Proof ProofOfRefusals() { return {"Guarantees.RefusalsNameTheReason", kTrials}; 
 const Proof* OwnReadTrial(const Promise& promise) {
   if (HoldsStreams(promise)) return &kStreamsSim;
   if (HoldsEvents(promise)) return &kEventsSim;
-  if (promise.replication == kPbft) return &kOneMayLie;
+  if (promise.replication == Replication::kPbft) return &kOneMayLie;
   return HasSites(promise) ? &kSites : nullptr;
 }
 

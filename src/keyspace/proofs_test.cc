@@ -29,12 +29,12 @@ std::vector<Promise> Promises() {
   };
   add({});
   add({.partition = Partition::kRange});
-  add({.partition = kByStream});
-  add({.partition = kByAggregate});
+  add({.partition = Partition::kByStream});
+  add({.partition = Partition::kByAggregate});
   add({.replication = Replication::kPaxos});
-  add({.replication = kPbft, .replicas = 4});
+  add({.replication = Replication::kPbft, .replicas = 4});
   for (const Conflict conflict : {Conflict::kLww, Conflict::kSiblings, Conflict::kCrdt}) {
-    add({.replication = kMultiLeader, .conflict = conflict});
+    add({.replication = Replication::kMultiLeader, .conflict = conflict});
     for (const std::uint32_t quorum : {1u, 2u}) {
       add({.replication = Replication::kLeaderless,
            .read = quorum,

@@ -36,10 +36,10 @@ constexpr Boundable kProven{.how =
 }  // namespace
 
 const Boundable& BoundableOf(const Promise& promise) {
-  if (promise.replication == kPbft) return kProven;
+  if (promise.replication == Replication::kPbft) return kProven;
   const Model model = TraitsOf(promise).model;
   if (model == Model::kRanges) return kByRange;
-  if (model == kStreams || model == kEvents) return kLogged;
+  if (model == Model::kStreams || model == Model::kEvents) return kLogged;
   return model == Model::kKv ? kLed : kWithoutLeader;
 }
 

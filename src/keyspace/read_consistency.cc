@@ -106,14 +106,14 @@ ReadOffer OfferOf(const Promise& promise, ReadLevel level) {
   if (kind.model == Model::kRanges) {
     return {level, false, "reads belong to transactions, which are serializable"};
   }
-  if (kind.model == kEvents) {
+  if (kind.model == Model::kEvents) {
     return {
         level, level == ReadLevel::kLinearizable,
         level == ReadLevel::kLinearizable
             ? "a round trip to the leader, then any replica serves it"
             : "reads are always linearizable; subscriptions deliver their node's events in order"};
   }
-  if (kind.model == kStreams) {
+  if (kind.model == Model::kStreams) {
     return {level, level == ReadLevel::kLinearizable,
             level == ReadLevel::kLinearizable
                 ? "no round trip at the leader"

@@ -21,7 +21,7 @@ std::vector<Promise> OneOfEachKind() {
           Completed({.name = "l", .replication = Replication::kLeaderless}),
           Completed({.name = "s", .replication = Replication::kPrimary}),
           Completed({.name = "t", .partition = Partition::kRange}),
-          Completed({.name = "m", .replication = kMultiLeader})};
+          Completed({.name = "m", .replication = Replication::kMultiLeader})};
 }
 
 // What is written reads back, in any case; anything else is refused with the words there are.

@@ -8,14 +8,13 @@
 
 namespace coterie::keyspace {
 
-/// Each site orders and answers its own writes, by a leader of its own, and sites merge what they
-/// hear of each other (replication/multi_leader/). A site is the machines of one failure domain.
-inline constexpr Replication kMultiLeader{6};
-/// The cluster's version from which on there are such keyspaces.
+/// The cluster's version from which on there are multi-leader keyspaces.
 inline constexpr std::uint32_t kMultiLeaderSince = 7;
 
 /// `replicas`, `read` and `write` of such a promise are about the copies in each site.
-constexpr bool HasSites(const Promise& promise) { return promise.replication == kMultiLeader; }
+constexpr bool HasSites(const Promise& promise) {
+  return promise.replication == Replication::kMultiLeader;
+}
 
 /// The rest of Complete. Requires: HasSites, and names and shards are checked.
 Result<Promise> CompleteSites(Promise promise);

@@ -10,16 +10,15 @@
 
 namespace coterie::keyspace {
 
-/// Its shards hold partitions of streams, each of them whole (model/streams/).
-inline constexpr Partition kByStream{2};
-inline constexpr Model kStreams{4};
-/// The cluster's version from which on there are such keyspaces.
+/// The cluster's version from which on there are keyspaces of streams.
 inline constexpr std::uint32_t kStreamsSince = 7;
 /// The one that streams are in which were made without naming any. It has the list of all streams,
 /// and the groups that consume them.
 inline constexpr std::string_view kStreamKeyspace = "streams";
 
-constexpr bool HoldsStreams(const Promise& promise) { return promise.partition == kByStream; }
+constexpr bool HoldsStreams(const Promise& promise) {
+  return promise.partition == Partition::kByStream;
+}
 
 /// The sections on a keyspace of streams.
 std::vector<Explanation::Section> ExplainStreams(const Promise& promise);

@@ -21,6 +21,8 @@ enum class Model : std::uint8_t {
   kRegisters,  ///< one value a key, decided key by key
   kCells,      ///< parts that merge
   kRanges,     ///< versions by time, ranges, transactions over any keys of all shards
+  kStreams,    ///< partitions of records with dense offsets
+  kEvents,     ///< streams of events in one order
 };
 
 /// How keys are dealt to shards.

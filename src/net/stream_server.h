@@ -33,6 +33,12 @@ class StreamServer {
   /// What it speaks, for clients that ask before they begin, the best first: each name after its
   /// length [RFC 7301 §3.1]. "": they need not ask.
   virtual std::string_view protocols() const { return {}; }
+  /// For protocols whose clients ask in plain text whether TLS comes next: the stream behind those
+  /// questions, which are answered when it is first read. `tls`: the answer may be yes.
+  virtual std::unique_ptr<runtime::Stream> Settle(std::unique_ptr<runtime::Stream> stream,
+                                                  bool /*tls*/) {
+    return stream;
+  }
 };
 
 }  // namespace coterie::net

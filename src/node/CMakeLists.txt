@@ -1,6 +1,6 @@
 coterie_library(coterie_node
   SOURCES control_keyspace.cc node.cc
-  DEPS coterie_node_ordered coterie_node_settings coterie_node_host coterie_node_control)
+  DEPS coterie_node_ordered coterie_node_route coterie_node_settings coterie_node_host coterie_node_control)
 coterie_test(node_test
   SOURCES control/apply_alter_test.cc control/apply_test.cc control/codec_test.cc control/needed_keyspace_test.cc
           control_machines_sim_test.cc control_moves_sim_test.cc control_sim_test.cc undrain_sim_test.cc

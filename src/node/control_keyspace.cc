@@ -43,7 +43,7 @@ std::uint32_t SinceOf(const keyspace::Promise& promise) {
   if (keyspace::HoldsStreams(promise)) return keyspace::kStreamsSince;
   if (keyspace::HoldsEvents(promise)) return keyspace::kEventsSince;
   if (promise.partition != keyspace::Partition::kUsual) return kRangeShards;
-  if (promise.replication == keyspace::kPbft) return keyspace::kPbftSince;
+  if (keyspace::IsByzantine(promise)) return keyspace::kPbftSince;
   if (keyspace::HasSites(promise)) return keyspace::kMultiLeaderSince;
   const auto* kind = keyspace::FindTraits(ToText(promise.replication));
   return kind != nullptr && kind->appointed ? kAppointedLeaders : 0;

@@ -19,6 +19,7 @@
 #include "node/host/mutants.h"
 #include "node/host/transport.h"
 #include "node/ordered/raft_groups.h"
+#include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
 #include "runtime/disk.h"
 #include "storage/durable_dir.h"
@@ -437,6 +438,9 @@ runtime::World& Node::world() { return parts_->world; }
 std::uint64_t Node::cluster_id() const { return parts_->identity.cluster_id; }
 
 KvKeyspace* Node::kv(ShardId shard) { return parts_->groups->kv(shard); }
+KvClient Node::main_client() {
+  return {world(), std::string(kMainKeyspace), [main = kv(kMainShard)] { return main; }};
+}
 Kind& Node::ordered() { return *parts_->groups; }
 RaftReplica* Node::raft_replica(ShardId shard) {
   if (shard == ShardId(0)) return &parts_->groups->control().replica();

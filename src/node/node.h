@@ -20,6 +20,7 @@
 namespace coterie::node {
 
 class Kind;
+class KvClient;
 class KvKeyspace;
 class LiveSettings;
 class LostMemory;
@@ -54,6 +55,8 @@ class Node final {
   /// This node's replica of a raft keyspace, kMainShard's at any time; nullptr: it has none, or the
   /// shard is not one's.
   KvKeyspace* kv(ShardId shard);
+  /// The way to `main`, which is there even before the first cluster map.
+  KvClient main_client();
   /// All of them, as one of the kinds that stand on this node.
   Kind& ordered();
   /// The Raft replica of any ordered shard, control's included; nullptr as for kv().

@@ -12,7 +12,7 @@ namespace {
 
 keyspace::Promise Promised(std::uint32_t copies) {
   return *keyspace::Complete(
-      {.name = "cart", .replication = keyspace::kMultiLeader, .replicas = copies});
+      {.name = "cart", .replication = keyspace::Replication::kMultiLeader, .replicas = copies});
 }
 
 /// Carries out all steps, each replica reporting as soon as it is asked; answers how many there

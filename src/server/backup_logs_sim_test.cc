@@ -17,9 +17,9 @@
 #include "model/streams/transaction_row.h"
 #include "node/backup/backups.h"
 #include "node/events/event_keyspaces.h"
-#include "node/kind/event_replica.h"
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 #include "runtime/scope.h"
 #include "storage/backup_block.h"
 
@@ -35,32 +35,22 @@ constexpr Duration kPatience = 20s;
 struct Served {
   explicit Served(Node& on)
       : node(on),
+        routes(on),
         streams({.world = on.world(),
                  .self = on.config().id,
                  .control = on.control(),
-                 .transport = on.transport(),
+                 .shards = routes.shards,
                  .replica = [&on](ShardId shard) { return on.stream(shard); }}),
-        events({.world = on.world(),
-                .control = on.control(),
-                .transport = on.transport(),
-                .replica = [&on](ShardId shard) { return EventReplicaOf(on.ordered(), shard); }}),
-        kinds(KindsOf(on)),
-        directory(on.config().id, on.control(), kinds),
-        backups({on.world(), directory, on.operators(), on.ordered(), &streams}) {
+        events({.world = on.world(), .control = on.control(), .shards = routes.shards}),
+        backups({on.world(), routes.directory, on.operators(), on.ordered(), &streams}) {
     streams.Start();
-  }
-  static Kinds KindsOf(Node& node) {
-    Kinds kinds;
-    kinds.Add(keyspace::Replication::kRaft, node.ordered());
-    return kinds;
   }
   Instant Deadline() const { return node.world().Now() + kPatience; }
 
   Node& node;
+  testing::NodeRoutes routes;
   StreamKeyspaces streams;
   EventKeyspaces events;
-  const Kinds kinds;
-  const Directory directory;
   Backups backups;
 };
 
@@ -179,7 +169,7 @@ Task<Status> WriteClicks(Served* served) {
 
 Task<Result<bool>> StreamsComeBack(Node* node) {
   Served served(*node);
-  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::kByStream));
+  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::Partition::kByStream));
   COT_CO_TRY(co_await WriteClicks(&served));
   COT_CO_ASSIGN(const Copy copy, co_await CopyOut(&served, {.keyspace = "streams"}));
   COT_CO_TRY(co_await CopyIn(&served, "copy", "copy.", &copy));
@@ -284,7 +274,7 @@ Task<Result<std::vector<std::string>>> ValuesToTheEnd(Served* served, StreamPart
 
 Task<Result<bool>> TransactionsComeBackWhole(Node* node) {
   Served served(*node);
-  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::kByStream));
+  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::Partition::kByStream));
   StreamInfo ledger{.name = "ledger", .partitions = kLedgerPartitions};
   ledger.settings["queue.dead.letters"] = "dead";
   COT_CO_TRY(co_await served.streams.Create(ledger, "", served.Deadline()));
@@ -337,8 +327,8 @@ events::Request AppendTo(const std::string& stream, std::int64_t expected, int n
 
 Task<Result<bool>> EventsComeBack(Node* node) {
   Served served(*node);
-  COT_CO_TRY(co_await MakeKeyspace(&served, "ledger", keyspace::kByAggregate));
-  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::kByAggregate));
+  COT_CO_TRY(co_await MakeKeyspace(&served, "ledger", keyspace::Partition::kByAggregate));
+  COT_CO_TRY(co_await MakeKeyspace(&served, "copy", keyspace::Partition::kByAggregate));
   for (int i = 0; i < 200; ++i) {
     COT_CO_TRY(
         co_await Ask(&served, "ledger", AppendTo(fmt::format("order-{}", i % 7), i / 7 - 1, i)));

@@ -46,6 +46,8 @@ struct OpenKinds::Parts {
   std::unique_ptr<node::PrimaryKeyspaces> primary;
   std::unique_ptr<Journal> pbft_journal;
   std::unique_ptr<node::PbftKeyspaces> pbft;
+  std::unique_ptr<node::Directory> directory;
+  std::unique_ptr<node::ShardClient> shards;
   std::unique_ptr<node::Transactions> transactions;
   std::unique_ptr<node::QuotaKeeper> quotas;
 };
@@ -139,12 +141,12 @@ node::LeaderlessReplicas::Host HostOfCells(node::Node* node, node::FailureDetect
   return host;
 }
 
-node::Transactions::Host HostOfTransactions(node::Node* node) {
+node::Transactions::Host HostOfTransactions(node::Node* node, node::ShardClient& shards) {
   return {.world = node->world(),
           .self = node->config().id,
           .control = node->control(),
           .transport = node->transport(),
-          .shards = node->ordered(),
+          .shards = shards,
           .is_strict = [node](const std::string& keyspace) {
             return node::RangeSettingsOf(*node->operators().policy(), keyspace).strict;
           }};
@@ -198,7 +200,7 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   list.Add(Replication::kLeaderless, *parts.leaderless);
   if (parts.lanes) parts.lanes->Serve();
   parts.sites = OpenSites(*node, *parts.leaderless);
-  list.Add(keyspace::kMultiLeader, *parts.sites);
+  list.Add(keyspace::Replication::kMultiLeader, *parts.sites);
 
   parts.paxos_journal = JournalAt(*node, Journal::kPaxos);
   node::PaxosKeyspaces::Host registers{.world = node->world(),
@@ -234,13 +236,26 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
                                    .engines = node->engines(),
                                    .dir = config.data_dir + "/pbft"};
   COT_CO_ASSIGN(parts.pbft, co_await node::PbftKeyspaces::Open(std::move(proven)));
-  list.Add(keyspace::kPbft, *parts.pbft);
+  list.Add(keyspace::Replication::kPbft, *parts.pbft);
 
-  parts.transactions = std::make_unique<node::Transactions>(HostOfTransactions(node));
-  list.Add(*parts.transactions);
+  made->OpenRoutes(node, detector, lanes);
   made->KeepQuotas(*node);
   co_return std::move(made);
 }
+
+void OpenKinds::OpenRoutes(node::Node* node, node::FailureDetector* detector, OpenLanes* lanes) {
+  parts_->directory =
+      std::make_unique<node::Directory>(node->config().id, node->control(), list_, detector, lanes);
+  node::Peers* peers = &node->transport();
+  if (lanes != nullptr) peers = &lanes->peers();
+  parts_->shards =
+      std::make_unique<node::ShardClient>(node->world(), *parts_->directory, peers, detector);
+  parts_->transactions =
+      std::make_unique<node::Transactions>(HostOfTransactions(node, *parts_->shards));
+  list_.Add(*parts_->transactions);
+}
+
+node::ShardClient& OpenKinds::shards() { return *parts_->shards; }
 
 /// Of keyspaces that nobody leads as a whole, each kind counts in its own way.
 std::optional<node::QuotaUse> OpenKinds::HeldIn(node::Node& node,
@@ -251,12 +266,12 @@ std::optional<node::QuotaUse> OpenKinds::HeldIn(node::Node& node,
   });
   if (!here) return std::nullopt;
   const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
-  if (model == keyspace::kStreams) {
+  if (model == keyspace::Model::kStreams) {
     const node::StreamReplica* const replica = node.stream(shard.id);
     if (replica == nullptr) return std::nullopt;
     return node::QuotaUse{.bytes = replica->store().bytes()};
   }
-  if (model == keyspace::kEvents) {
+  if (model == keyspace::Model::kEvents) {
     node::RaftReplica* const replica = node.raft_replica(shard.id);
     if (replica == nullptr) return std::nullopt;
     return node::QuotaUse{.bytes = replica->shared_engine()->ApproximateBytes({}, {})};

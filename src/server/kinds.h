@@ -9,6 +9,10 @@
 #include "node/node.h"
 #include "runtime/task.h"
 
+namespace coterie::node {
+class ShardClient;
+}
+
 namespace coterie::server {
 
 class OpenLanes;
@@ -27,6 +31,8 @@ class OpenKinds {
   ~OpenKinds();
 
   node::Kinds& list() { return list_; }
+  /// The way to their shards, from the first reactor.
+  node::ShardClient& shards();
   /// Stops what is on lanes beside the first, as Kind::PrepareToStop.
   runtime::Task<void> PrepareLanesToStop(Instant deadline);
   /// The cells of the lane that a shard is on, to be used on its reactor.
@@ -37,6 +43,7 @@ class OpenKinds {
   /// What this node's replica of a shard holds; nullopt: there is none, or it is not known yet.
   std::optional<node::QuotaUse> HeldIn(node::Node& node, const placement::Keyspace& keyspace,
                                        const placement::Shard& shard);
+  void OpenRoutes(node::Node* node, node::FailureDetector* detector, OpenLanes* lanes);
   void KeepQuotas(node::Node& node);
 
   struct Parts;

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "node/route/directory.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 #include "runtime/turns.h"
 
 namespace coterie::server {
@@ -27,12 +27,12 @@ struct LaneRoutes {
   }
   const node::Kinds kinds;
   const node::Directory directory;
-  node::Router router;
+  node::ShardClient router;
 };
 
-Task<Result<node::Router*>> OpenRoutes(runtime::Lane* lane, OpenLanes::Parts parts) {
+Task<Result<node::ShardClient*>> OpenRoutes(runtime::Lane* lane, OpenLanes::Parts parts) {
   auto routes = std::make_shared<LaneRoutes>(lane->world(), parts);
-  node::Router* const router = &routes->router;
+  node::ShardClient* const router = &routes->router;
   lane->Keep(std::move(routes));
   co_return router;
 }
@@ -62,8 +62,8 @@ std::vector<runtime::Lane*> OpenLanes::all() const {
 
 Task<Status> OpenLanes::Add(Parts parts) {
   runtime::Lane* const lane = lanes_[beside_.size() + 1].get();
-  COT_CO_ASSIGN(node::Router* const router,
-                co_await runtime::Ask<node::Router*>(
+  COT_CO_ASSIGN(node::ShardClient* const router,
+                co_await runtime::Ask<node::ShardClient*>(
                     lanes_.front().get(), lane, first().world().Now() + kOpenPatience,
                     [lane, parts] { return OpenRoutes(lane, parts); }));
   const bool own = beside_.size() + 1 < reactors_;

@@ -17,7 +17,7 @@
 #include "node/host/descriptors.h"
 #include "node/host/gossip.h"
 #include "node/host/transport.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 #include "node/saga/sagas.h"
 #include "node/settings/live_settings.h"
 #include "node/streams/stream_keyspaces.h"
@@ -69,8 +69,6 @@ struct Server::Parts {
   std::unique_ptr<node::Node> node;
   std::unique_ptr<node::Gossip> gossip;
   std::unique_ptr<OpenKinds> kinds;
-  std::unique_ptr<node::Directory> directory;
-  std::unique_ptr<node::Router> router;
   std::unique_ptr<node::AccessControl> access;
   std::unique_ptr<node::Commits> commits;
   std::unique_ptr<node::StreamKeyspaces> streams;
@@ -151,46 +149,39 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   COT_CO_TRY(co_await parts->MakeLanes(std::move(grounds)));
   OpenLanes* const lanes = parts->lanes.get();
   COT_CO_ASSIGN(parts->kinds, co_await OpenKinds::Open(node, parts->gossip.get(), lanes));
-  parts->directory = std::make_unique<node::Directory>(
-      node->config().id, node->control(), parts->kinds->list(), parts->gossip.get(), lanes);
-  node::Peers* peers = &node->transport();
-  if (lanes != nullptr) peers = &lanes->peers();
-  parts->router =
-      std::make_unique<node::Router>(world, *parts->directory, peers, parts->gossip.get());
+  node::ShardClient& shards = parts->kinds->shards();
+  const node::Directory& directory = shards.directory();
   parts->FollowSettings();
   parts->access =
       std::make_unique<node::AccessControl>(world, node->users(), node->config().data_dir);
   parts->commits =
       std::make_unique<node::Commits>(node::Commits::Host{.world = world,
-                                                          .directory = *parts->directory,
+                                                          .directory = directory,
                                                           .detector = *parts->gossip,
                                                           .credentials = parts->credentials.get()});
   parts->streams = std::make_unique<node::StreamKeyspaces>(node::StreamKeyspaces::Host{
       .world = world,
       .self = node->config().id,
       .control = node->control(),
-      .transport = node->transport(),
+      .shards = shards,
       .replica = [node](ShardId shard) { return node->stream(shard); }});
-  parts->events = std::make_unique<node::EventKeyspaces>(node::EventKeyspaces::Host{
-      .world = world,
-      .control = node->control(),
-      .transport = node->transport(),
-      .replica = [node](ShardId shard) { return node::EventReplicaOf(node->ordered(), shard); }});
+  parts->events = std::make_unique<node::EventKeyspaces>(
+      node::EventKeyspaces::Host{.world = world, .control = node->control(), .shards = shards});
   parts->outgoing = std::make_unique<net::Outgoing>(world, parts->credentials.get());
   parts->sagas =
       std::make_unique<node::Sagas>(node::Sagas::Host{.world = world,
-                                                      .directory = *parts->directory,
+                                                      .directory = directory,
                                                       .control = node->control(),
                                                       .detector = *parts->gossip,
                                                       .peers = node->transport(),
                                                       .outgoing = *parts->outgoing,
                                                       .streams = parts->streams.get(),
                                                       .speaks_tls = parts->credentials != nullptr});
-  parts->feeds = std::make_unique<node::KeyspaceFeeds>(world, *parts->directory, node->transport());
-  parts->feeds->ShowRanges([&world, directory = parts->directory.get()](
-                               const std::string& keyspace, std::unique_ptr<node::Feed> changes,
-                               std::string_view within) {
-    return std::make_unique<sql::RowFeed>(world, *directory->ranges(), keyspace, std::move(changes),
+  parts->feeds = std::make_unique<node::KeyspaceFeeds>(world, shards, node->transport());
+  parts->feeds->ShowRanges([&world, &directory](const std::string& keyspace,
+                                                std::unique_ptr<node::Feed> changes,
+                                                std::string_view within) {
+    return std::make_unique<sql::RowFeed>(world, *directory.ranges(), keyspace, std::move(changes),
                                           within);
   });
   parts->MakeViews();
@@ -205,7 +196,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
 }
 
 void Server::Parts::MakeViews() {
-  const node::ViewHost host{&node->world(), directory.get(), feeds.get(), events.get(),
+  const node::ViewHost host{&node->world(), &kinds->shards().directory(), feeds.get(), events.get(),
                             streams.get()};
   views = std::make_unique<sql::ViewWorkers>(
       node::ViewControl{host, &node->control(), &node->operators()}, *gossip);
@@ -227,12 +218,12 @@ void Server::Parts::MakeDoors() {
                  .version = kVersion,
                  .settings = node->settings(),
                  .node = *node,
-                 .main = *node->kv(node::kMainShard),
+                 .cluster_id = node->cluster_id(),
                  .control = node->control(),
                  .access = *access,
                  .transport = node->transport(),
                  .detector = *gossip,
-                 .router = *router,
+                 .shards = kinds->shards(),
                  .commits = *commits,
                  .lanes = lanes.get(),
                  .queues = streams.get(),

@@ -56,7 +56,7 @@ struct Run {
     plan.seed = seed;
     plan.replicas = kNodes;
     cluster = EtcdClusterFactory({{.name = "vault",
-                                   .replication = keyspace::kPbft,
+                                   .replication = keyspace::Replication::kPbft,
                                    .replicas = kReplicas,
                                    .redis_database = 9}},
                                  0, /*slow_storage=*/true)(sim, plan);

@@ -48,7 +48,7 @@ node::DoorAddresses DoorsOn(const std::string& host) {
 
 /// Whether all nodes must be known to have the kind first.
 bool IsMadeLater(const keyspace::Promise& promise) {
-  return keyspace::TraitsOf(promise).appointed || promise.replication == keyspace::kPbft ||
+  return keyspace::TraitsOf(promise).appointed || keyspace::IsByzantine(promise) ||
          keyspace::HasSites(promise) || promise.partition != keyspace::Partition::kUsual;
 }
 

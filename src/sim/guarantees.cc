@@ -65,11 +65,11 @@ std::span<const Way> Ways() {
       Way{"primary, semi-sync",
           Completed({.replication = Replication::kPrimary, .ack = Ack::kSemiSync, .copies = 1})},
       Way{"primary, async", Completed({.replication = Replication::kPrimary, .ack = Ack::kAsync})},
-      Way{"multi-leader", Completed({.replication = keyspace::kMultiLeader})},
-      Way{"pbft", Completed({.replication = keyspace::kPbft})},
+      Way{"multi-leader", Completed({.replication = keyspace::Replication::kMultiLeader})},
+      Way{"pbft", Completed({.replication = keyspace::Replication::kPbft})},
       Way{"raft, partitioned by range", Completed({.partition = keyspace::Partition::kRange})},
-      Way{"raft, streams", Completed({.partition = keyspace::kByStream})},
-      Way{"raft, events", Completed({.partition = keyspace::kByAggregate})}};
+      Way{"raft, streams", Completed({.partition = keyspace::Partition::kByStream})},
+      Way{"raft, events", Completed({.partition = keyspace::Partition::kByAggregate})}};
   return kWays;
 }
 

@@ -69,8 +69,8 @@ std::vector<keyspace::Promise> Promises(bool all) {
     promises.back().redis_database = kFirstDatabase + number;
   }
   const auto is_read = [](const keyspace::Promise& promise) {
-    return promise.partition == keyspace::Partition::kUsual &&
-           promise.replication != keyspace::kPbft && !keyspace::HasSites(promise);
+    return promise.partition == keyspace::Partition::kUsual && !keyspace::IsByzantine(promise) &&
+           !keyspace::HasSites(promise);
   };
   if (!all) std::erase_if(promises, std::not_fn(is_read));
   return promises;

@@ -94,8 +94,8 @@ Result<keyspace::Promise> FromFlags(const KeyspaceOptions& options) {
   if (!options.partition.empty()) {
     COT_ASSIGN(promise.partition, keyspace::ParsePartition(options.partition));
   }
-  if (options.model == "stream") promise.partition = keyspace::kByStream;
-  if (options.model == "events") promise.partition = keyspace::kByAggregate;
+  if (options.model == "stream") promise.partition = keyspace::Partition::kByStream;
+  if (options.model == "events") promise.partition = keyspace::Partition::kByAggregate;
   if (options.colocated) promise.write = 1;
   if (!options.redis_database.empty()) {
     COT_ASSIGN(promise.redis_database, ParseRedisDatabase(options.redis_database));

@@ -8,7 +8,7 @@
 #include "door/common/host.h"
 #include "node/access/logins.h"
 #include "node/backup/backups.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 #include "sql/views/live.h"
 #include "storage/backup_block.h"
 
@@ -48,7 +48,7 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
 
 AdminParts PartsOf(const Host& host) {
   return {.control = &host.control,
-          .directory = &host.router.directory(),
+          .directory = &host.shards.directory(),
           .detector = &host.detector,
           .access = &host.access,
           .lanes = host.lanes,

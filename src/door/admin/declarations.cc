@@ -13,10 +13,10 @@
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/control/alter_keyspace.h"
-#include "node/kind/kv_keyspace.h"
 #include "node/kind/replica.h"
 #include "node/node.h"
 #include "node/route/directory.h"
+#include "node/route/kv_client.h"
 #include "node/settings/read_default.h"
 
 namespace coterie::door::admin {
@@ -167,17 +167,16 @@ AsyncResponse TransferLeader(Call* call) {
                                "shard and primary ones have.",
                                name));
   }
-  node::KvKeyspace* const here = call->parts.directory->kv(name);
-  if (here == nullptr || !here->replica().status().leading) {
-    co_return Fail(ErrorCode::kNotLeader, name);
-  }
+  const node::KvClient here(call->node.world(), *call->parts.directory, name);
+  const auto status = here.status();
+  if (!status || !status->leading) co_return Fail(ErrorCode::kNotLeader, name);
   // Where leaders are appointed another one would be, after a pause.
   const std::vector<NodeId>& in_sync = keyspace->shards.front().leadership.in_sync;
   if (!in_sync.empty() && std::ranges::find(in_sync, node->first) == in_sync.end()) {
     co_return Fail(ErrorCode::kBadTransferee, fmt::format("{} is not in sync", wanted));
   }
-  if (node->first != here->replica().status().self) {
-    COT_CO_TRY(co_await here->replica().TransferLeadership(node->first, call->deadline));
+  if (node->first != status->self) {
+    COT_CO_TRY(co_await here.TransferLeadership(node->first, call->deadline));
   }
   co_return JsonReply({{"keyspace", name}, {"leader", wanted}});
 }

@@ -8,7 +8,7 @@
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
 #include "node/host/transport.h"
-#include "node/kind/kv_keyspace.h"
+#include "node/route/kv_client.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -57,7 +57,8 @@ Status CheckReplicas(const placement::ClusterMap& map, const placement::Keyspace
 /// What the doors would meet: a read barrier of every ordered keyspace with a replica here, and of
 /// the others enough replicas that are reached.
 runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
-  COT_CO_TRY(co_await call->node.kv(node::kMainShard)->replica().ReadBarrier(deadline));
+  const node::KvClient main = call->node.main_client();
+  COT_CO_TRY(co_await main.ReadBarrier({.deadline = deadline}));
   COT_CO_TRY(CheckKeyspaces(call->node, call->parts));
   if (call->parts.control == nullptr) co_return Ok();
   const placement::ClusterMapPtr map = call->parts.control->map();
@@ -68,10 +69,10 @@ runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
       COT_CO_TRY(CheckReplicas(*map, keyspace, reachable));
       continue;
     }
-    node::KvKeyspace* const here =
-        call->parts.directory == nullptr ? nullptr : call->parts.directory->kv(name);
-    if (here == nullptr) continue;  // requests are passed on
-    Status read = co_await here->replica().ReadBarrier(deadline);
+    if (call->parts.directory == nullptr) continue;
+    const node::KvClient here(call->node.world(), *call->parts.directory, name);
+    if (!here.status()) continue;  // requests are passed on
+    Status read = co_await here.ReadBarrier({.deadline = deadline});
     if (read) continue;
     read.error().message = name + ": " + read.error().message;
     co_return read;

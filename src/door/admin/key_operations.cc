@@ -16,10 +16,8 @@
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "model/kv/command_codec.h"
-#include "model/kv/range_reader.h"
-#include "model/kv/store.h"
 #include "node/kind/key_commands.h"
-#include "node/kind/kv_keyspace.h"
+#include "node/route/kv_client.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -38,34 +36,36 @@ net::HttpResponse Committed(const json::Array& results) {
 /// The store reads "" as "this key only", and a zero byte as "no end".
 std::string RangeEnd(const std::string& end) { return end.empty() ? std::string(1, '\0') : end; }
 
-Result<net::HttpResponse> ScanStore(const kv::Store& store, const RangeOperation& scan) {
-  const std::size_t limit = scan.limit == 0 ? node::kScanItemsMax : scan.limit;
+Task<Result<net::HttpResponse>> ScanStore(const node::KvClient* keyspace, RangeOperation scan) {
+  node::KvItems found;
+  if (scan.end.empty() || scan.key < scan.end) {
+    node::KvScan part{.key = scan.key,
+                      .range_end = RangeEnd(scan.end),
+                      .reverse = scan.reverse,
+                      .items_max = scan.limit == 0 ? node::kScanItemsMax : scan.limit,
+                      .bytes_max = kScanBytesMax};
+    COT_CO_ASSIGN(found, co_await keyspace->Scan(std::move(part)));
+  }
   json::Array items;
   std::size_t count = 0;
-  const kv::Store::Visit add = [&](std::string_view key, std::string_view value, kv::Revision) {
-    items.Add({{"key", key}, {"value", value}});
-    return ++count < limit && items.text().size() <= kScanBytesMax;
-  };
-  const std::string end = RangeEnd(scan.end);
-  if (scan.end.empty() || scan.key < scan.end) {
-    COT_TRY(scan.reverse ? kv::RangeReader::VisitBackwards(store, scan.key, end, add)
-                         : store.VisitRange(scan.key, end, add));
+  for (; count < found.size() && items.text().size() <= kScanBytesMax; ++count) {
+    items.Add({{"key", found[count].first}, {"value", found[count].second}});
   }
   if (items.text().size() > kScanBytesMax) {
-    return Fail(ErrorCode::kTooLarge,
-                fmt::format("The scan's result exceeds {} bytes. Use a limit below {}.",
-                            kScanBytesMax, count));
+    co_return Fail(ErrorCode::kTooLarge,
+                   fmt::format("The scan's result exceeds {} bytes. Use a limit below {}.",
+                               kScanBytesMax, count));
   }
-  return Committed(json::Array().Add({{"items", items}}));
+  co_return Committed(json::Array().Add({{"items", items}}));
 }
 
-Result<std::optional<std::string>> ValueIn(const kv::Store& store, const std::string& key) {
-  std::optional<std::string> found;
-  COT_TRY(store.VisitRange(key, "", [&](std::string_view, std::string_view value, kv::Revision) {
-    found = value;
-    return false;
-  }));
-  return found;
+std::vector<std::string> KeysReadBy(const std::vector<RangeOperation>& operations) {
+  std::vector<std::string> keys;
+  for (const RangeOperation& operation : operations) {
+    if (operation.kind != Kind::kPut && operation.kind != Kind::kDelete)
+      keys.push_back(operation.key);
+  }
+  return keys;
 }
 
 /// It compares values, not revisions: a new primary may reuse the revisions of lost writes.
@@ -94,23 +94,6 @@ etcdserverpb::TxnRequest TxnOf(const OptimisticAttempt& attempt) {
   return txn;
 }
 
-/// This node's replica, once it has every acknowledged write. It may close at any suspension.
-Task<Result<node::KvKeyspace*>> CurrentReplica(KeysHost host, std::string name) {
-  node::KvKeyspace* here = host.directory->kv(name);
-  if (here == nullptr) co_return Fail(ErrorCode::kNotReplica, name);
-  COT_CO_TRY(co_await here->replica().ReadBarrier(host.deadline));
-  if (host.directory->kv(name) != here) co_return Fail(ErrorCode::kNotReplica, name);
-  co_return here;
-}
-
-template <class Response>
-Task<Result<Response>> ProposeTo(node::KvKeyspace* here, std::string command, Instant deadline) {
-  COT_CO_ASSIGN(const auto answer, co_await here->replica().Propose(std::move(command), deadline));
-  auto& response = static_cast<kv::Answer&>(*answer).response;
-  if (!response) co_return std::unexpected(std::move(response.error()));
-  co_return std::get<Response>(std::move(*response));
-}
-
 Task<Result<net::HttpResponse>> TransactOnStore(KeysHost host, std::string name,
                                                 std::vector<RangeOperation> operations) {
   const bool scans = std::ranges::count(operations, Kind::kScan, &RangeOperation::kind) > 0;
@@ -118,11 +101,13 @@ Task<Result<net::HttpResponse>> TransactOnStore(KeysHost host, std::string name,
     co_return Fail(ErrorCode::kUnimplemented,
                    "A scan must be the only step, except in a keyspace partitioned by range.");
   }
+  const node::KvClient keyspace(*host.world, *host.directory, name);
   do {
-    COT_CO_ASSIGN(node::KvKeyspace* const here, co_await CurrentReplica(host, name));
-    if (scans) co_return ScanStore(here->store(), operations.front());
+    COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = host.deadline}));
+    if (scans) co_return co_await ScanStore(&keyspace, operations.front());
+    COT_CO_ASSIGN(auto values, co_await keyspace.GetMany(KeysReadBy(operations)));
     OptimisticAttempt attempt{
-        .peek = [here](const std::string& key) { return ValueIn(here->store(), key); }};
+        .peek = [&values](const std::string& key) { return std::move(values[key]); }};
     for (const RangeOperation& operation : operations) COT_CO_TRY(attempt.Do(operation));
     // All reads saw one state, so only writes need validation.
     if (attempt.written.empty() || !attempt.unexpected.empty()) co_return attempt.Response();
@@ -133,29 +118,31 @@ Task<Result<net::HttpResponse>> TransactOnStore(KeysHost host, std::string name,
           fmt::format("A transaction in '{}' may read {} keys and write as many.", name, keys_max));
     }
     std::string command = kv::EncodeTxn(TxnOf(attempt).SerializeAsString());
-    COT_CO_ASSIGN(const auto done, co_await ProposeTo<etcdserverpb::TxnResponse>(
-                                       here, std::move(command), host.deadline));
-    if (done.succeeded()) co_return attempt.Response();
+    COT_CO_ASSIGN(const auto done,
+                  co_await keyspace.Propose(std::move(command), {.deadline = host.deadline}));
+    if (std::get<etcdserverpb::TxnResponse>(done).succeeded()) co_return attempt.Response();
   } while (host.world->Now() < host.deadline);
   co_return Fail(ErrorCode::kContended);
 }
 
 Task<Result<net::HttpResponse>> RemoveFromStore(KeysHost host, std::string name, std::string body) {
   COT_CO_ASSIGN(const access::Range keys, KeysToRemove(body));
-  COT_CO_ASSIGN(node::KvKeyspace* const here, co_await CurrentReplica(host, name));
+  const node::KvClient keyspace(*host.world, *host.directory, name);
+  COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = host.deadline}));
+  node::KvScan first{.key = keys.begin,
+                     .range_end = RangeEnd(keys.end),
+                     .keys_only = true,
+                     .items_max = kDeletedAtOnce + 1};
+  COT_CO_ASSIGN(const node::KvItems found, co_await keyspace.Scan(std::move(first)));
+  const bool more = found.size() > kDeletedAtOnce;
   etcdserverpb::DeleteRangeRequest part;
   part.set_key(keys.begin);
-  part.set_range_end(RangeEnd(keys.end));
-  std::size_t seen = 0;
-  const kv::Store::Visit count = [&](std::string_view key, std::string_view, kv::Revision) {
-    if (++seen > kDeletedAtOnce) part.set_range_end(std::string(key));
-    return seen <= kDeletedAtOnce;
-  };
-  COT_CO_TRY(here->store().VisitRange(keys.begin, RangeEnd(keys.end), count));
+  part.set_range_end(more ? found.back().first : RangeEnd(keys.end));
   std::string command = kv::EncodeDeleteRange(part.SerializeAsString());
-  COT_CO_ASSIGN(const auto done, co_await ProposeTo<etcdserverpb::DeleteRangeResponse>(
-                                     here, std::move(command), host.deadline));
-  co_return JsonReply({{"removed", done.deleted()}, {"more", seen > kDeletedAtOnce}});
+  COT_CO_ASSIGN(const auto done,
+                co_await keyspace.Propose(std::move(command), {.deadline = host.deadline}));
+  const std::int64_t removed = std::get<etcdserverpb::DeleteRangeResponse>(done).deleted();
+  co_return JsonReply({{"removed", removed}, {"more", more}});
 }
 
 /// The Redis command that does what the step does; empty if there is none.
@@ -169,10 +156,7 @@ std::vector<std::string> RedisCommandOf(const RangeOperation& step) {
 
 /// The Redis front end defines how these keyspaces store a string, and routes it to its shard.
 Task<Result<net::HttpResponse>> RunAsRedis(KeysHost host, std::string name, RangeOperation step) {
-  node::KeyCommands* commands = nullptr;
-  for (std::size_t i = 0; host.doors != nullptr && i < host.doors->size() && !commands; ++i) {
-    commands = dynamic_cast<node::KeyCommands*>((*host.doors)[i].get());
-  }
+  node::KeyCommands* const commands = host.doors == nullptr ? nullptr : KeyCommandsOf(*host.doors);
   if (commands == nullptr) {
     co_return Fail(ErrorCode::kUnimplemented,
                    fmt::format("Keys of '{}' are served only by nodes that have a Redis listener "
@@ -256,7 +240,7 @@ net::HttpResponse OptimisticAttempt::Response() const {
 }
 
 bool IsServedByKeyOperations(const keyspace::Promise& promise) {
-  return promise.partition != keyspace::Partition::kRange && promise.replication != keyspace::kPbft;
+  return promise.partition != keyspace::Partition::kRange && !keyspace::IsByzantine(promise);
 }
 
 Task<net::HttpResponse> ServeKeys(KeysHost host, keyspace::Promise promise, bool removes,

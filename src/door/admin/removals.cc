@@ -1,5 +1,5 @@
 // Many keys at once. They go as any others do, in transactions, and not by one record a shard
-// (node/kind/range_removal.h), which takes what nobody looks for any more: who follows the
+// (Ranges::DeleteRange), which takes what nobody looks for any more: who follows the
 // keyspace's changes, views among them, is told of each key.
 #include "door/admin/removals.h"
 

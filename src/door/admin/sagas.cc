@@ -202,7 +202,7 @@ AsyncResponse DefineSaga(Call* call) {
 
 AsyncResponse ListSagaDefinitions(Call* call) {
   COT_CO_ASSIGN(const auto sagas, call->parts.sagas->In(call->name()));
-  COT_CO_ASSIGN(const auto all, co_await sagas->store().Definitions(call->deadline));
+  COT_CO_ASSIGN(const auto all, co_await sagas->records().Definitions(call->deadline));
   json::Array list;
   for (const auto& [name, version] : all) list.Add({{"saga", name}, {"version", version}});
   co_return JsonReply({{"definitions", list}});

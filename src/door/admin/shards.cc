@@ -6,7 +6,7 @@
 
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
-#include "node/kind/range_spread.h"
+#include "node/kind/ranges.h"
 #include "placement/range_steps.h"
 
 namespace coterie::door::admin {
@@ -91,7 +91,7 @@ AsyncResponse MergeShards(Call* call) { return ChangeBorder(call, /*merge=*/true
 
 AsyncResponse ScatterShards(Call* call) {
   COT_CO_ASSIGN(node::Ranges* const ranges, call->ranges());
-  COT_CO_TRY(co_await node::SpreadOf(*ranges).Scatter(call->name(), call->deadline));
+  COT_CO_TRY(co_await ranges->Scatter(call->name(), call->deadline));
   co_return co_await GetHeat(call);
 }
 

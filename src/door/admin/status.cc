@@ -13,10 +13,9 @@
 #include "node/host/join.h"
 #include "node/host/transport.h"
 #include "node/kind/cells.h"
-#include "node/kind/kv_keyspace.h"
 #include "node/kind/log_health.h"
-#include "node/kind/relays.h"
 #include "node/kind/site_copies.h"
+#include "node/route/kv_client.h"
 #include "placement/sites.h"
 #include "runtime/turns.h"
 
@@ -67,19 +66,18 @@ json::Array SummariesJson(const placement::ClusterMap& map, const node::GroupVie
 json::Array IdsJson(const std::vector<NodeId>& ids) { return json::ArrayOf(ids, &NodeId::value); }
 
 /// By whose way copies get the log, where the leader does not send it to them.
-json::Array RelaysJson(node::Replica& replica) {
+json::Array RelaysJson(const std::map<NodeId, NodeId>& relays) {
   std::map<NodeId, std::vector<NodeId>> served;
-  const node::RelayedLog* const log = node::RelayedLogOf(replica);
-  if (log == nullptr) return {};
-  for (const auto& [node, relay] : log->relays()) served[relay].push_back(node);
+  for (const auto& [node, relay] : relays) served[relay].push_back(node);
   json::Array list;
   for (const auto& [relay, nodes] : served) list.Add({{"id", relay.value}, {"to", IdsJson(nodes)}});
   return list;
 }
 
-json::Object GroupJson(std::string_view keyspace, node::Replica& replica, bool ready) {
-  const node::ReplicaStatus status = replica.status();
-  const node::GroupView group = replica.group();
+json::Object GroupJson(std::string_view keyspace, const node::KvClient& replica, bool ready) {
+  const node::KvStatus status = *replica.status();
+  const node::KvDetails details = *replica.details();
+  const node::GroupView& group = details.group;
   return {{"keyspace", keyspace},
           {"role", group.role},
           {"leader", status.leader.value},
@@ -88,20 +86,19 @@ json::Object GroupJson(std::string_view keyspace, node::Replica& replica, bool r
           {"voters", IdsJson(group.voters)},
           {"outgoing", IdsJson(group.outgoing)},
           {"learners", IdsJson(group.learners)},
-          {"relays", RelaysJson(replica)}};
+          {"relays", RelaysJson(details.relays)}};
 }
 
 /// Of every keyspace with a log, this node's replica if it has one.
 json::Array GroupsJson(node::Node& node, const AdminParts& parts,
                        const placement::ClusterMap& map) {
   json::Array list;
-  list.Add(GroupJson("main", node.kv(node::kMainShard)->replica(), node.ready()));
+  list.Add(GroupJson("main", node.main_client(), node.ready()));
   if (parts.directory == nullptr) return list;
   for (const auto& [name, keyspace] : map.keyspaces) {
-    node::KvKeyspace* const here = name == "main" ? nullptr : parts.directory->kv(name);
-    if (here == nullptr) continue;
-    node::Replica& replica = here->replica();
-    list.Add(GroupJson(name, replica, replica.status().leader != NodeId()));
+    const node::KvClient here(node.world(), *parts.directory, name);
+    const auto status = here.status();
+    if (name != "main" && status) list.Add(GroupJson(name, here, status->leader != NodeId()));
   }
   return list;
 }
@@ -141,15 +138,15 @@ json::Array SitesJson(node::Node& node, const AdminParts& parts, const placement
   json::Array list;
   if (parts.directory == nullptr || parts.directory->cells() == nullptr) return list;
   node::Cells& cells = *parts.directory->cells();
-  const node::SiteCopies* const copies = node::SiteCopiesOf(&cells);
+  const node::SiteCopies* const copies = cells.site_copies();
   if (copies == nullptr) return list;
   const NodeId self = node.config().id;
   for (const auto& [name, keyspace] : map.keyspaces) {
     const placement::Shard& shard = keyspace.shards.front();
-    if (!keyspace::HasSites(keyspace.promise) || !cells.store().HasShard(shard.id)) continue;
+    if (!keyspace::HasSites(keyspace.promise) || !cells.Holds(shard.id)) continue;
     json::Array behind;
     for (const auto& [site, ms] :
-         placement::BehindOf(map, self, cells.store().wall_ms(), copies->HeardUntil(shard.id))) {
+         placement::BehindOf(map, self, cells.WallMs(), copies->HeardUntil(shard.id))) {
       behind.Add({{"site", site}, {"ms", ms}});
     }
     list.Add({{"keyspace", name},
@@ -219,8 +216,8 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
         return replica.node == node.config().id && replica.phase == placement::Phase::kActive;
       });
       // Of a site's copies one alone serves.
-      const bool copy = keyspace::HasSites(keyspace.promise) &&
-                        parts.directory->cells()->store().HasShard(shard.id);
+      const bool copy =
+          keyspace::HasSites(keyspace.promise) && parts.directory->cells()->Holds(shard.id);
       if (wanted && !copy && !parts.directory->IsOpen(keyspace, shard)) {
         return Fail(ErrorCode::kNotReplica, fmt::format("A shard of {} is not open yet.", name));
       }
@@ -232,9 +229,9 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
 AsyncResponse GetStatus(Call* call) {
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
-  node::KvKeyspace& main = *node.kv(node::kMainShard);
-  const node::ReplicaStatus status = main.replica().status();
-  const node::GroupView group = main.replica().group();
+  const node::KvStatus status = *node.main_client().status();
+  const node::KvDetails details = *node.main_client().details();
+  const node::GroupView& group = details.group;
   const node::NodeConfig& config = node.config();
   json::Array peers;
   for (const node::PeerStatus& peer : node.transport().peers()) peers.Add(PeerJson(peer, group));
@@ -252,7 +249,7 @@ AsyncResponse GetStatus(Call* call) {
                    {"term", status.term.value},
                    {"commit", status.commit.value},
                    {"applied", status.applied.value},
-                   {"revision", main.store().revision()},
+                   {"revision", status.revision},
                    {"ready", node.ready() && CheckKeyspaces(node, parts).has_value()},
                    {"demo", config.demo},
                    {"clock", ClockJson(node.world())}};
@@ -268,7 +265,7 @@ AsyncResponse GetStatus(Call* call) {
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
            {"logs", LogsJson(node, *map)},
-           {"state_bytes", main.store().approximate_bytes()}});
+           {"state_bytes", details.bytes}});
   co_return JsonReply(out);
 }
 

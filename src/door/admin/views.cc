@@ -13,7 +13,6 @@
 #include "door/admin/call.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
-#include "node/kind/kv_keyspace.h"
 #include "node/views/building.h"
 #include "node/views/live_views.h"
 #include "node/views/rows.h"
@@ -187,7 +186,7 @@ Task<Status> AwaitProgress(Call* call) {
   const auto after = call->Query("after");
   if (!after) co_return Ok();
   const node::ViewHost views = ViewsOf(*call);
-  COT_CO_ASSIGN(node::ViewNeed need, NeedIn(*after, call->node.kv(node::kMainShard)->cluster_id()));
+  COT_CO_ASSIGN(node::ViewNeed need, NeedIn(*after, call->node.cluster_id()));
   const Instant began = call->Now();
   const Instant until = began + call->QueryMs("wait_ms", kWaitUsualMs, kViewWaitMaxMs);
   Status there = co_await node::AwaitView(views, call->name(), std::move(need), until);

@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "net/plain_opening.h"
 #include "security/credentials.h"
 
 namespace coterie::door {
@@ -68,9 +67,7 @@ runtime::Task<void> Acceptor::AcceptFrom(std::unique_ptr<runtime::Listener> list
 
 void Acceptor::Admit(std::unique_ptr<runtime::Stream> stream) {
   ++accepted_;
-  if (auto* const opening = dynamic_cast<net::PlainOpening*>(&server_)) {
-    stream = opening->Settle(std::move(stream), credentials_ != nullptr);
-  }
+  stream = server_.Settle(std::move(stream), credentials_ != nullptr);
   if (std::optional<Slot> slot = world_.connections().Admit(door_, from_)) {
     serving_.Spawn(ServeClient(std::move(stream), std::move(*slot)));
     return;

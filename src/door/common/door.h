@@ -1,8 +1,13 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "door/common/acceptor.h"
+
+namespace coterie::node {
+class KeyCommands;
+}
 
 namespace coterie::door {
 
@@ -16,7 +21,17 @@ class Door {
   virtual ~Door() = default;
   /// Where its clients come in: whoever runs the door serves and drains it there.
   virtual Acceptor& acceptor() = 0;
+  /// Its commands on keys, for other front ends to run; null: it offers none.
+  virtual node::KeyCommands* key_commands() { return nullptr; }
 };
+
+/// Of the first front end that offers them; null: none does.
+inline node::KeyCommands* KeyCommandsOf(const std::vector<std::unique_ptr<Door>>& doors) {
+  for (const auto& door : doors) {
+    if (node::KeyCommands* const commands = door->key_commands()) return commands;
+  }
+  return nullptr;
+}
 
 /// Each door's folder defines this: the door as a node opens it. Nothing is accepted yet.
 #define COT_DOOR(name, port, serves, examples)     \

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -19,13 +20,12 @@ class Control;
 class Events;
 class FailureDetector;
 class Feeds;
-class KvKeyspace;
 class Lanes;
 class LiveSettings;
 class Node;
 class Queues;
-class Router;
 class Sagas;
+class ShardClient;
 class Streams;
 class Transport;
 }  // namespace coterie::node
@@ -41,12 +41,12 @@ struct Host {
   std::string_view version;      ///< of this program
   node::LiveSettings& settings;  ///< of `config`: for doors that keep copies of it
   node::Node& node;
-  node::KvKeyspace& main;  ///< the keyspace that is always there
+  std::uint64_t cluster_id;
   node::Control& control;
   node::AccessControl& access;  ///< who a client is, and what it may do
   node::Transport& transport;
   const node::FailureDetector& detector;
-  node::Router& router;               ///< and its directory: every keyspace, by its name
+  node::ShardClient& shards;          ///< and its directory: every keyspace, by its name
   node::Commits& commits;             ///< transactions with participants outside of the cluster
   node::Lanes* lanes;                 ///< null: the node has one
   node::Queues* queues = nullptr;     ///< on the same streams (node/kind/queues.h)

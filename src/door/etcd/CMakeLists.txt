@@ -1,6 +1,6 @@
 find_package(OpenSSL REQUIRED)
 coterie_library(coterie_door_etcd
-  SOURCES etcd_door.cc service.cc headers.cc errors.cc range.cc read_level.cc kv.cc watch.cc lease.cc cluster.cc
+  SOURCES etcd_door.cc service.cc errors.cc range.cc read_level.cc kv.cc watch.cc lease.cc cluster.cc
           maintenance.cc auth.cc health_service.cc http.cc contender.cc lock.cc election.cc json.cc
           gateway.cc metrics.cc bolt_file.cc snapshot.cc guard.cc touched.cc
   DEPS coterie_access coterie_node_access coterie_node_route coterie_session coterie_door_common coterie_net coterie_model_kv coterie_runtime coterie_proto_coterie OpenSSL::Crypto)

@@ -61,7 +61,7 @@ Task<GrpcReply> Change(Shared* shared, const GrpcContext* context, node::AccessC
   if (!refusal) co_return std::unexpected(StatusOf(refusal.error()));
   if (*refusal != access::Refusal::kNone) co_return Refuse(ErrorOf(*refusal));
   etcdserverpb::AuthDisableResponse response;
-  response.mutable_header()->set_revision(shared->keyspace.store().revision());
+  response.mutable_header()->set_revision(shared->status().revision);
   co_return Encode(*shared, response);
 }
 
@@ -132,7 +132,7 @@ Task<GrpcReply> Authenticate(Shared* shared, const GrpcContext* context,
                                     : StatusOf(identity.error()));
   }
   etcdserverpb::AuthenticateResponse response;
-  response.mutable_header()->set_revision(shared->keyspace.store().revision());
+  response.mutable_header()->set_revision(shared->status().revision);
   response.set_token(access.MakeToken(*identity));
   co_return Encode(*shared, response);
 }
@@ -207,7 +207,7 @@ Task<GrpcReply> RevokePermission(Shared* shared, const GrpcContext* context,
 
 GrpcReply TellStatus(Shared& shared, const etcdserverpb::AuthStatusRequest&) {
   etcdserverpb::AuthStatusResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   response.set_enabled(shared.options.access->users().enabled);
   response.set_authrevision(shared.options.access->users().revision);
   return Encode(shared, response);
@@ -216,13 +216,13 @@ GrpcReply TellUser(Shared& shared, const etcdserverpb::AuthUserGetRequest& reque
   const access::User* const user = shared.options.access->users().Find(request.name());
   if (user == nullptr) return Refuse(EtcdError::kUserNotFound);
   etcdserverpb::AuthUserGetResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   for (const std::string& role : user->roles) response.add_roles(AsUtf8(role));
   return Encode(shared, response);
 }
 GrpcReply TellUsers(Shared& shared, const etcdserverpb::AuthUserListRequest&) {
   etcdserverpb::AuthUserListResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   for (const auto& [name, user] : shared.options.access->users().users)
     response.add_users(AsUtf8(name));
   return Encode(shared, response);
@@ -232,7 +232,7 @@ GrpcReply TellRole(Shared& shared, const etcdserverpb::AuthRoleGetRequest& reque
   const auto role = roles.find(request.role());
   if (role == roles.end()) return Refuse(EtcdError::kRoleNotFound);
   etcdserverpb::AuthRoleGetResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   if (request.role() == access::kRoot) {
     etcdserverpb::AuthPermission& all = *response.add_perm();
     all.set_permtype(etcdserverpb::AuthPermission::READWRITE);
@@ -244,7 +244,7 @@ GrpcReply TellRole(Shared& shared, const etcdserverpb::AuthRoleGetRequest& reque
 }
 GrpcReply TellRoles(Shared& shared, const etcdserverpb::AuthRoleListRequest&) {
   etcdserverpb::AuthRoleListResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   for (const auto& [name, role] : shared.options.access->users().roles)
     response.add_roles(AsUtf8(name));
   return Encode(shared, response);

@@ -195,9 +195,9 @@ Task<void> Contender::AwaitDeletion(std::string other, kv::Revision after) {
   runtime::Executor& executor = shared_.keyspace.world().executor();
   runtime::Notification wake(executor);
   kv::WatchSpec spec{.key = std::move(other), .start = after + 1, .no_put = true};
-  const auto theirs = shared_.keyspace.store().Watch(spec, wake);
+  const auto theirs = shared_.keyspace.Watch(spec, wake);
   spec.key = place_->key;
-  const auto ours = shared_.keyspace.store().Watch(spec, wake);
+  const auto ours = shared_.keyspace.Watch(spec, wake);
   while (!HasNews(*theirs) && !HasNews(*ours)) {
     if (theirs->pending() || ours->pending()) {
       co_await runtime::Yield(executor);  // a long history, in turns

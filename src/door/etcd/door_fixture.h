@@ -17,7 +17,8 @@ namespace coterie::door::etcd {
 
 class DoorTest : public testing::Test {
  protected:
-  explicit DoorTest(EtcdDoorOptions options = {}) : door(node, WithUsers(std::move(options))) {
+  explicit DoorTest(EtcdDoorOptions options = {})
+      : door(node.client(), WithUsers(std::move(options))) {
     context.headers = &headers;
   }
   EtcdDoorOptions WithUsers(EtcdDoorOptions options) {

@@ -120,8 +120,7 @@ Task<std::optional<kv::Watcher::Events>> NextEvents(runtime::Executor* executor,
 Task<void> FollowKey(Shared* shared, net::GrpcStream* stream, std::string key, kv::Revision after) {
   runtime::Executor& executor = shared->keyspace.world().executor();
   runtime::Notification wake(executor);
-  const auto watcher =
-      shared->keyspace.store().Watch({.key = std::move(key), .start = after + 1}, wake);
+  const auto watcher = shared->keyspace.Watch({.key = std::move(key), .start = after + 1}, wake);
   for (;;) {
     auto next = co_await NextEvents(&executor, watcher.get(), &wake);
     if (!next) co_return;
@@ -138,11 +137,11 @@ Task<void> FollowKey(Shared* shared, net::GrpcStream* stream, std::string key, k
 Task<void> AwaitCandidate(Shared* shared, std::string prefix, std::string end, kv::Revision after) {
   runtime::Executor& executor = shared->keyspace.world().executor();
   runtime::Notification wake(executor);
-  const auto watcher = shared->keyspace.store().Watch({.key = std::move(prefix),
-                                                       .range_end = std::move(end),
-                                                       .start = after + 1,
-                                                       .no_delete = true},
-                                                      wake);
+  const auto watcher = shared->keyspace.Watch({.key = std::move(prefix),
+                                               .range_end = std::move(end),
+                                               .start = after + 1,
+                                               .no_delete = true},
+                                              wake);
   (void)co_await NextEvents(&executor, watcher.get(), &wake);
 }
 

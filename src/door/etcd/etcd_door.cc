@@ -38,17 +38,17 @@ net::GrpcMethods MethodsOf(Shared& shared) {
 }  // namespace
 
 struct EtcdDoor::Services {
-  Services(node::KvKeyspace& keyspace, EtcdDoorOptions options)
-      : shared(keyspace, std::move(options)),
+  Services(node::KvClient keyspace, EtcdDoorOptions options)
+      : shared(std::move(keyspace), std::move(options)),
         methods(MethodsOf(shared)),
         served(Guarded(shared, methods)),
         pages(Guarded(shared, HealthPages(shared))),
-        server(keyspace.world(),
+        server(shared.keyspace.world(),
                {.message_bytes_max = shared.options.request_bytes_max + kMessageOverhead,
                 .body_bytes_max = 2 * (shared.options.request_bytes_max + kMessageOverhead),
                 .door = kName},
                served, pages),
-        acceptor(keyspace.world(), kName, server) {
+        acceptor(shared.keyspace.world(), kName, server) {
     shared.methods = &methods;
     shared.served = &served;
   }
@@ -60,8 +60,8 @@ struct EtcdDoor::Services {
   Acceptor acceptor;  // last: its connections use everything above
 };
 
-EtcdDoor::EtcdDoor(node::KvKeyspace& keyspace, EtcdDoorOptions options)
-    : services_(std::make_unique<Services>(keyspace, std::move(options))) {}
+EtcdDoor::EtcdDoor(node::KvClient keyspace, EtcdDoorOptions options)
+    : services_(std::make_unique<Services>(std::move(keyspace), std::move(options))) {}
 EtcdDoor::~EtcdDoor() = default;
 
 Acceptor& EtcdDoor::acceptor() { return services_->acceptor; }
@@ -109,7 +109,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
             return node::ForgetExpected(&host.node.operators(), std::move(peer), deadline);
           },
       .expected = [&host] { return node::ExpectedIn(*host.node.operators().policy()); }};
-  auto door = std::make_unique<EtcdDoor>(host.main, std::move(options));
+  auto door = std::make_unique<EtcdDoor>(host.node.main_client(), std::move(options));
   host.settings.Follow([made = door.get()](const node::NodeConfig& now) {
     made->SetTimes(now.request_timeout, now.watch_progress_interval);
   });

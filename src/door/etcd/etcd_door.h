@@ -19,7 +19,7 @@
 
 namespace coterie::node {
 class AccessControl;
-class KvKeyspace;
+class KvClient;
 }  // namespace coterie::node
 
 namespace coterie::door::etcd {
@@ -71,10 +71,10 @@ struct EtcdDoorOptions {
 /// Serves the etcd v3 API for one keyspace: KV, Watch, Lease, Cluster and Maintenance over gRPC,
 /// and the health pages over HTTP. README.md lists every method and limit.
 ///
-/// Handlers run on the keyspace's reactor; the keyspace must outlive the door.
+/// This node must have a replica of the keyspace for as long as the door lives.
 class EtcdDoor final : public Door {
  public:
-  EtcdDoor(node::KvKeyspace& keyspace, EtcdDoorOptions options);
+  EtcdDoor(node::KvClient keyspace, EtcdDoorOptions options);
   ~EtcdDoor() override;
 
   Acceptor& acceptor() override;

@@ -208,6 +208,22 @@ std::optional<GrpcStatus> RefusalOfChange(Shared& shared, const Rule& rule,
   return looks ? std::nullopt : std::optional(StatusOf(current.error()));
 }
 
+/// Why the user may not touch the keys that the lease has in this replica's state.
+Task<std::optional<GrpcStatus>> RefusalOfLease(Shared* shared, node::Identity identity,
+                                               Touched::Lease lease) {
+  const auto before = RightsAt(*shared, identity);
+  if (before && (*before)->root()) co_return std::nullopt;
+  const auto known = co_await shared->keyspace.FindLease(lease.id, /*with_keys=*/true);
+  if (!known) co_return StatusOf(known.error());
+  const auto rights = RightsAt(*shared, identity);
+  if (!rights) co_return rights.error();
+  const bool all = !*known || std::ranges::all_of((*known)->keys, [&](const std::string& key) {
+    return Allows(**rights, lease.access, key, {});
+  });
+  if (all) co_return std::nullopt;
+  co_return StatusOf(EtcdError::kPermissionDenied);
+}
+
 /// Why the call is not run. All outlive it.
 Task<std::optional<GrpcStatus>> Check(Shared* shared, const Rule* rule, const GrpcContext* context,
                                       const node::Identity* identity, const std::string* bytes) {
@@ -229,7 +245,11 @@ Task<std::optional<GrpcStatus>> Check(Shared* shared, const Rule* rule, const Gr
     auto failure = co_await Barrier(*shared, PatienceOf(*shared, *context));
     if (failure) co_return failure;
   }
-  co_return RefusalOf(*shared, *identity, touched);
+  auto denied = RefusalOf(*shared, *identity, touched);
+  for (const Touched::Lease& lease : touched.leases) {
+    if (!denied) denied = co_await RefusalOfLease(shared, *identity, lease);
+  }
+  co_return denied;
 }
 
 /// What a request says, but for passwords.
@@ -379,19 +399,9 @@ std::optional<GrpcStatus> RefusalOf(Shared& shared, const node::Identity& identi
                                     const Touched& touched) {
   const auto rights = RightsAt(shared, identity);
   if (!rights) return rights.error();
-  const auto allows = [&](access::Access access, std::string_view key, std::string_view end) {
-    return Allows(**rights, access, key, end);
-  };
-  bool all = std::ranges::all_of(touched.keys, [&](const Touched::Keys& keys) {
-    return allows(keys.access, keys.key, keys.range_end);
+  const bool all = std::ranges::all_of(touched.keys, [&](const Touched::Keys& keys) {
+    return Allows(**rights, keys.access, keys.key, keys.range_end);
   });
-  for (const Touched::Lease& lease : touched.leases) {
-    if (!all || (*rights)->root()) break;
-    const auto known = shared.keyspace.store().FindLease(lease.id, /*with_keys=*/true);
-    all = !known || std::ranges::all_of(known->keys, [&](const std::string& key) {
-      return allows(lease.access, key, {});
-    });
-  }
   if (all) return std::nullopt;
   return StatusOf(EtcdError::kPermissionDenied);
 }

@@ -20,8 +20,7 @@ inline bool IsGuarded(const Shared& shared) {
 std::expected<node::Identity, net::GrpcStatus> Identify(const Shared& shared,
                                                         const net::GrpcContext& context);
 
-/// Why the user may not touch all of that; nullopt: it may. The keys of leases are those of this
-/// replica's state. Requires: IsGuarded.
+/// Why the user may not touch all of `touched.keys`; nullopt: it may. Requires: IsGuarded.
 std::optional<net::GrpcStatus> RefusalOf(Shared& shared, const node::Identity& identity,
                                          const Touched& touched);
 

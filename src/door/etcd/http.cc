@@ -30,7 +30,7 @@ Task<std::optional<std::string>> SerializableRead(Shared* shared) {
   request.set_key(std::string(1, '\0'));
   request.set_limit(1);
   request.set_serializable(true);
-  const auto response = shared->keyspace.store().Range(request);
+  const auto response = co_await shared->keyspace.Range(std::move(request));
   if (!response) co_return StatusOf(response.error()).message;
   co_return std::nullopt;
 }
@@ -43,7 +43,7 @@ Task<std::optional<std::string>> LinearizableRead(Shared* shared) {
 }
 
 Task<std::optional<std::string>> NonLearner(Shared* shared) {
-  if (shared->keyspace.replica().status().learner) {
+  if (shared->status().learner) {
     co_return std::string(TextOf(EtcdError::kNotSupportedForLearner));
   }
   co_return std::nullopt;
@@ -84,7 +84,7 @@ bool HasParameter(std::string_view query, std::string_view parameter) {
 Task<HttpResponse> Health(Shared* shared, std::string query) {
   std::string reason;
   const bool serializable = HasValue(query, "serializable", "true");
-  if (!serializable && shared->keyspace.replica().status().leader == NodeId(0)) {
+  if (!serializable && shared->status().leader == NodeId(0)) {
     reason = "RAFT NO LEADER";
   } else if (auto condition = CriticalCondition(*shared, query)) {
     reason = std::move(*condition);

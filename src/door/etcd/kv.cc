@@ -9,7 +9,6 @@
 #include "door/etcd/services.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/command_options.h"
-#include "storage/nonblocking_read.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -56,8 +55,7 @@ Task<GrpcReply> ReadTxn(Shared& shared, const GrpcContext& context,
                         std::unique_ptr<etcdserverpb::TxnRequest> request) {
   auto failure = co_await AwaitState(&shared, &context, kv::Store::IsSerializable(*request));
   if (failure) co_return std::unexpected(std::move(*failure));
-  auto response = co_await storage::ReadWithoutBlocking(
-      [&] { return shared.keyspace.store().ReadTxn(*request); });
+  auto response = co_await shared.keyspace.ReadTxn(std::move(*request));
   if (!response) co_return Fails(response.error());
   co_return Encode(shared, *response);
 }

@@ -16,11 +16,23 @@ using runtime::Task;
 
 /// A random positive id that no lease of this replica has. Two nodes may still draw the same one;
 /// then the log orders them and the second is refused as a duplicate.
-std::int64_t FreshLeaseId(Shared& shared) {
+Task<Result<std::int64_t>> FreshLeaseId(Shared* shared) {
   for (;;) {
-    const auto id = static_cast<std::int64_t>(shared.keyspace.world().random().Next() >> 1);
-    if (id != 0 && !shared.keyspace.store().FindLease(id, /*with_keys=*/false)) return id;
+    const auto id = static_cast<std::int64_t>(shared->keyspace.world().random().Next() >> 1);
+    COT_CO_ASSIGN(const auto taken, co_await shared->keyspace.FindLease(id, /*with_keys=*/false));
+    if (id != 0 && !taken) co_return id;
   }
+}
+
+Task<GrpcReply> GrantLease(Shared* shared, std::int64_t id, std::int64_t ttl, Patience patience) {
+  if (id == 0) {
+    const auto fresh = co_await FreshLeaseId(shared);
+    if (!fresh) co_return std::unexpected(StatusOf(fresh.error()));
+    id = *fresh;
+  }
+  GrpcReply reply = co_await Propose<etcdserverpb::LeaseGrantResponse>(
+      shared, kv::EncodeLeaseGrant(id, ttl), patience);
+  co_return reply;
 }
 
 Task<GrpcReply> Grant(Shared& shared, const GrpcContext& context, std::string bytes) {
@@ -30,10 +42,8 @@ Task<GrpcReply> Grant(Shared& shared, const GrpcContext& context, std::string by
   etcdserverpb::LeaseGrantRequest request;
   if (!Decode(bytes, request)) return Ready(std::unexpected(MalformedRequest("LeaseGrantRequest")));
   if (request.ttl() > kTtlMaxSeconds) return Ready(Refuse(EtcdError::kLeaseTtlTooLarge));
-  request.set_ttl(std::max(request.ttl(), shared.options.lease_ttl_min_seconds));
-  if (request.id() == 0) request.set_id(FreshLeaseId(shared));
-  return Propose<etcdserverpb::LeaseGrantResponse>(
-      &shared, kv::EncodeLeaseGrant(request.id(), request.ttl()), PatienceOf(shared, context));
+  const std::int64_t ttl = std::max(request.ttl(), shared.options.lease_ttl_min_seconds);
+  return GrantLease(&shared, request.id(), ttl, PatienceOf(shared, context));
 }
 
 Task<GrpcReply> Revoke(Shared& shared, const GrpcContext& context, std::string bytes) {
@@ -62,13 +72,15 @@ Task<GrpcReply> TimeToLive(Shared& shared, const GrpcContext& context, std::stri
   etcdserverpb::LeaseTimeToLiveResponse response;
   response.set_id(request.id());
   response.set_ttl(-1);
-  const auto lease = shared.keyspace.store().FindLease(request.id(), request.keys());
+  const auto found = co_await shared.keyspace.FindLease(request.id(), request.keys());
+  if (!found) co_return std::unexpected(StatusOf(found.error()));
+  const std::optional<kv::LeaseInfo>& lease = *found;
   if (*remaining >= 0 && lease) {
     response.set_ttl(*remaining);
     response.set_grantedttl(lease->granted_ttl_seconds);
     for (const std::string& key : lease->keys) response.add_keys(key);
   }
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   co_return Encode(shared, response);
 }
 
@@ -78,8 +90,10 @@ Task<GrpcReply> Leases(Shared& shared, const GrpcContext& context, std::string) 
   auto failure = co_await Barrier(shared, PatienceOf(shared, context));
   if (failure) co_return std::unexpected(std::move(*failure));
   etcdserverpb::LeaseLeasesResponse response;
-  for (const std::int64_t id : shared.keyspace.LeasesByEnd()) response.add_leases()->set_id(id);
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  const auto ids = co_await shared.keyspace.LeasesByEnd();
+  if (!ids) co_return std::unexpected(StatusOf(ids.error()));
+  for (const std::int64_t id : *ids) response.add_leases()->set_id(id);
+  response.mutable_header()->set_revision(shared.status().revision);
   co_return Encode(shared, response);
 }
 
@@ -92,7 +106,7 @@ Task<GrpcReply> Renew(Shared* shared, std::string bytes) {
   // Taken before the renewal: a client that reads at this revision must see the lease as renewed,
   // so the header may be older than the renewal but never newer [etcd v3rpc/lease.go,
   // leaseKeepAlive].
-  response.mutable_header()->set_revision(shared->keyspace.store().revision());
+  response.mutable_header()->set_revision(shared->status().revision);
   const Instant deadline = shared->keyspace.world().Now() + shared->options.request_timeout;
   const auto ttl = co_await shared->keyspace.LeaseRenew(request.id(), deadline);
   if (!ttl) co_return std::unexpected(StatusOf(ttl.error()));

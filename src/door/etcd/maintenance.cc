@@ -21,10 +21,10 @@ std::unexpected<GrpcStatus> Unimplemented(std::string_view what) {
 
 GrpcReply StatusPage(Shared& shared, const GrpcContext& context, const std::string&) {
   if (auto refusal = Refusal(shared, context, OnLearner::kServed)) return std::unexpected(*refusal);
-  const node::ReplicaStatus status = shared.keyspace.replica().status();
-  const auto bytes = static_cast<std::int64_t>(shared.keyspace.store().approximate_bytes());
+  const node::KvStatus status = shared.status();
+  const auto bytes = static_cast<std::int64_t>(shared.keyspace.details()->bytes);
   etcdserverpb::StatusResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   response.set_version(shared.options.version);
   response.set_dbsize(bytes);
   response.set_dbsizeinuse(bytes);
@@ -46,11 +46,11 @@ constexpr std::size_t kHashRecordsPerTurn = 1'000;
 Task<Result<kv::Store::HashAt>> HashInTurns(Shared& shared, kv::Revision revision) {
   kv::Store::HashProgress progress;
   progress.revision = revision;
-  shared.keyspace.replica().CatchUp();
+  COT_CO_TRY(co_await shared.keyspace.CatchUp());
   for (;;) {
-    auto hash = shared.keyspace.store().HashKv(progress, kHashRecordsPerTurn);
-    if (!hash) co_return std::unexpected(std::move(hash.error()));
-    if (*hash) co_return **hash;
+    COT_CO_ASSIGN(auto step, co_await shared.keyspace.HashSome(progress, kHashRecordsPerTurn));
+    if (step.hash) co_return *step.hash;
+    progress = std::move(step.progress);
     co_await shared.turns.Next();
   }
 }
@@ -63,7 +63,7 @@ Task<GrpcReply> HashKv(Shared& shared, const GrpcContext& context, std::string b
   const auto hash = co_await HashInTurns(shared, request.revision());
   if (!hash) co_return std::unexpected(StatusOf(hash.error()));
   etcdserverpb::HashKVResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   response.set_hash(hash->hash);
   response.set_compact_revision(hash->compact_revision);
   response.set_hash_revision(hash->hash_revision);
@@ -76,7 +76,7 @@ Task<GrpcReply> Hash(Shared& shared, const GrpcContext& context, std::string) {
   const auto hash = co_await HashInTurns(shared, 0);
   if (!hash) co_return std::unexpected(StatusOf(hash.error()));
   etcdserverpb::HashResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   response.set_hash(hash->hash);
   co_return Encode(shared, response);
 }
@@ -91,7 +91,7 @@ GrpcReply Alarm(Shared& shared, const GrpcContext& context, const std::string& b
     return Unimplemented("Alarm: alarms cannot be raised by hand");
   }
   etcdserverpb::AlarmResponse response;
-  response.mutable_header()->set_revision(shared.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared.status().revision);
   if (request.action() == etcdserverpb::AlarmRequest::DEACTIVATE) return Encode(shared, response);
   std::set<etcdserverpb::AlarmType> alarms;
   for (const auto& [key, condition] : shared.keyspace.world().conditions().all()) {
@@ -101,7 +101,7 @@ GrpcReply Alarm(Shared& shared, const GrpcContext& context, const std::string& b
   for (const etcdserverpb::AlarmType alarm : alarms) {
     if (request.alarm() != etcdserverpb::NONE && request.alarm() != alarm) continue;
     auto& row = *response.add_alarms();
-    row.set_memberid(shared.keyspace.replica().status().self.value);
+    row.set_memberid(shared.status().self.value);
     row.set_alarm(alarm);
   }
   return Encode(shared, response);
@@ -121,7 +121,7 @@ Task<GrpcReply> MoveLeader(Shared& shared, const GrpcContext& context, std::stri
   if (refusal) co_return std::unexpected(std::move(*refusal));
   etcdserverpb::MoveLeaderRequest request;
   if (!Decode(bytes, request)) co_return std::unexpected(MalformedRequest("MoveLeaderRequest"));
-  if (!shared.keyspace.replica().status().leading) co_return Refuse(EtcdError::kNotLeader);
+  if (!shared.status().leading) co_return Refuse(EtcdError::kNotLeader);
   const std::vector<node::Member> members = shared.keyspace.members();
   const bool eligible =
       std::any_of(members.begin(), members.end(), [&](const node::Member& member) {
@@ -129,10 +129,9 @@ Task<GrpcReply> MoveLeader(Shared& shared, const GrpcContext& context, std::stri
       });
   if (!eligible) co_return Refuse(EtcdError::kBadLeaderTransferee);
   // The leader leads already.
-  if (NodeId(request.targetid()) == shared.keyspace.replica().status().self)
-    co_return std::string();
-  const Status moved = co_await shared.keyspace.replica().TransferLeadership(
-      NodeId(request.targetid()), DeadlineOf(shared, context));
+  if (NodeId(request.targetid()) == shared.status().self) co_return std::string();
+  const Status moved = co_await shared.keyspace.TransferLeadership(NodeId(request.targetid()),
+                                                                   DeadlineOf(shared, context));
   if (!moved) co_return std::unexpected(StatusOf(moved.error()));
   co_return std::string();  // as etcd's: without a header
 }

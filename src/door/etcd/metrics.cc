@@ -79,7 +79,7 @@ void AppendFamily(std::string_view name, std::string_view type, std::string_view
 }
 
 std::string OwnState(Shared& shared) {
-  const node::ReplicaStatus status = shared.keyspace.replica().status();
+  const node::KvStatus status = shared.status();
   const std::string& version = shared.options.version;
   const std::string_view minor = std::string_view(version).substr(0, version.rfind('.'));
   std::string out;

@@ -4,8 +4,6 @@
 #include "base/coding.h"
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
-#include "model/kv/range_reader.h"
-#include "storage/nonblocking_read.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -34,7 +32,7 @@ class LongRange {
 
 /// The parts of a measured answer, as the client takes them, or all of it where the caller cannot
 /// take parts.
-Task<GrpcReply> SendRange(Shared* shared, kv::RangeReader* reader, net::GrpcParts* parts) {
+Task<GrpcReply> SendRange(Shared* shared, node::KvCursor* reader, net::GrpcParts* parts) {
   std::string whole;
   etcdserverpb::RangeResponse header;
   header.mutable_header()->set_revision(reader->store_revision());
@@ -54,7 +52,7 @@ Task<GrpcReply> SendRange(Shared* shared, kv::RangeReader* reader, net::GrpcPart
       whole += bytes;
     }
     if (in_parts) co_await shared->turns.Next();
-    auto part = co_await storage::ReadWithoutBlocking([reader] { return reader->NextPart(); });
+    auto part = co_await reader->NextPart();
     if (!part) co_return Fails(part.error());
     if (!*part) co_return whole;
     bytes = std::move(**part);
@@ -63,11 +61,10 @@ Task<GrpcReply> SendRange(Shared* shared, kv::RangeReader* reader, net::GrpcPart
 
 /// Prepares a range's answer: most are measured, and held, in two steps at once; the others take
 /// their turns, and are one of those in `long_range`.
-Task<std::optional<net::GrpcStatus>> MeasureRange(Shared* shared, kv::RangeReader* reader,
+Task<std::optional<net::GrpcStatus>> MeasureRange(Shared* shared, node::KvCursor* reader,
                                                   std::optional<LongRange>* long_range) {
   for (bool first = true;; first = false) {
-    const auto measured =
-        co_await storage::ReadWithoutBlocking([reader] { return reader->Measure(); });
+    const auto measured = co_await reader->Measure();
     if (!measured) co_return StatusOf(measured.error());
     if (*measured) break;
     if (first) continue;
@@ -79,15 +76,12 @@ Task<std::optional<net::GrpcStatus>> MeasureRange(Shared* shared, kv::RangeReade
     }
     co_await shared->turns.Next();
   }
-  if (auto order = reader->OrderWork()) {
-    co_await shared->keyspace.world().Offload(std::move(order));
-  }
   co_return std::nullopt;
 }
 
 Task<GrpcReply> ReadRange(Shared* shared, const GrpcContext& context,
                           etcdserverpb::RangeRequest request) {
-  auto reader = kv::RangeReader::Open(shared->keyspace.store(), std::move(request));
+  auto reader = co_await shared->keyspace.OpenRange(std::move(request));
   if (!reader) co_return Fails(reader.error());
   std::optional<LongRange> long_range;
   auto failure = co_await MeasureRange(shared, reader->get(), &long_range);
@@ -114,8 +108,7 @@ Task<GrpcReply> Range(Shared& shared, const GrpcContext& context, std::string by
   auto failure = co_await AwaitState(&shared, &context, request.serializable());
   if (failure) co_return std::unexpected(std::move(*failure));
   if (request.range_end().empty()) {
-    auto response = co_await storage::ReadWithoutBlocking(
-        [&] { return shared.keyspace.store().Range(request); });
+    auto response = co_await shared.keyspace.Range(std::move(request));
     if (!response) co_return Fails(response.error());
     co_return Encode(shared, *response);
   }
@@ -152,11 +145,11 @@ std::optional<net::GrpcStatus> RefusalOfStream(const etcdserverpb::RangeRequest&
 
 /// Together the messages are Range's answer; the last has the header, as `more` and `count` have
 /// their place there.
-Task<net::GrpcStatus> SendChunks(Shared* shared, kv::RangeReader* reader, net::GrpcStream* stream) {
+Task<net::GrpcStatus> SendChunks(Shared* shared, node::KvCursor* reader, net::GrpcStream* stream) {
   runtime::World& world = shared->keyspace.world();
   std::string waiting;  // until it is known whether it is the last
   for (;;) {
-    auto part = co_await storage::ReadWithoutBlocking([reader] { return reader->NextPart(); });
+    auto part = co_await reader->NextPart();
     if (!part) co_return StatusOf(part.error());
     if (!*part) break;
     const std::string chunk = std::exchange(waiting, std::move(**part));
@@ -188,7 +181,7 @@ Task<net::GrpcStatus> RangeStream(Shared& shared, net::GrpcStream& stream) {
   auto failure = RefusalOfRange(shared, stream.context(), request);
   if (!failure) failure = co_await AwaitState(&shared, &stream.context(), request.serializable());
   if (failure) co_return std::move(*failure);
-  auto reader = kv::RangeReader::Open(shared.keyspace.store(), std::move(request));
+  auto reader = co_await shared.keyspace.OpenRange(std::move(request));
   if (!reader) co_return StatusOf(reader.error());
   std::optional<LongRange> long_range;
   failure = co_await MeasureRange(&shared, reader->get(), &long_range);

@@ -48,13 +48,14 @@ Task<std::optional<net::GrpcStatus>> AwaitLevel(Shared* shared, const net::GrpcC
                                                 std::string_view level, std::string_view token) {
   const auto need = NeedOf(*shared, level, token);
   if (!need) co_return StatusOf(need.error());
-  const Status ready = co_await shared->reads.Await(*need, DeadlineOf(*shared, *context));
+  const Status ready = co_await shared->keyspace.AwaitRead(*need, DeadlineOf(*shared, *context));
   if (!ready) co_return StatusOf(ready.error());
   co_return std::nullopt;
 }
 
 Task<std::optional<net::GrpcStatus>> CatchUp(Shared* shared) {
-  shared->keyspace.replica().CatchUp();
+  const Status ready = co_await shared->keyspace.CatchUp();
+  if (!ready) co_return StatusOf(ready.error());
   co_return std::nullopt;
 }
 

@@ -13,12 +13,6 @@ namespace coterie::door::etcd {
 namespace {
 
 constexpr int kNoLeaderChecksMax = 3;
-constexpr Duration kLeaderCheckInterval = 50ms;
-
-/// Whether a request that failed so may be made again, later, with another answer.
-bool LacksLeader(const Error& error) {
-  return error.code == ErrorCode::kNoLeader && error.outcome == Outcome::kNotApplied;
-}
 
 /// The length of the UTF-8 sequence that `text` begins with; 0: it is not valid [RFC 3629 §4].
 std::size_t SequenceLength(std::string_view text) {
@@ -75,7 +69,7 @@ bool AsksForLeader(const net::GrpcContext& context) {
 
 std::optional<net::GrpcStatus> Refusal(const Shared& shared, const net::GrpcContext& context,
                                        OnLearner on_learner) {
-  const node::ReplicaStatus status = shared.keyspace.replica().status();
+  const node::KvStatus status = shared.status();
   if (status.learner && on_learner == OnLearner::kRefused) {
     return StatusOf(EtcdError::kNotSupportedForLearner);
   }
@@ -97,34 +91,19 @@ Patience PatienceOf(const Shared& shared, const net::GrpcContext& context) {
 }
 
 runtime::Task<std::optional<net::GrpcStatus>> Barrier(Shared& shared, Patience patience) {
-  runtime::World& world = shared.keyspace.world();
-  for (;;) {
-    const Status ready = co_await shared.keyspace.replica().ReadBarrier(patience.deadline);
-    if (ready) co_return std::nullopt;
-    const bool again = LacksLeader(ready.error()) && patience.for_leader;
-    if (again && world.Now() + kLeaderCheckInterval < patience.deadline) {
-      co_await runtime::Sleep(world.executor(), kLeaderCheckInterval);
-      continue;
-    }
-    // The client's own deadline is its business; ours is a state that may pass, which clients
-    // retry.
-    if (ready.error().code != ErrorCode::kTimedOut) co_return StatusOf(ready.error());
-    const bool own = patience.client_deadline > patience.deadline;
-    co_return StatusOf(own ? EtcdError::kTimedOut : EtcdError::kDeadlineExceeded);
-  }
+  const Status ready = co_await shared.keyspace.ReadBarrier(patience.options());
+  if (ready) co_return std::nullopt;
+  // The client's own deadline is its business; ours is a state that may pass, which clients retry.
+  if (ready.error().code != ErrorCode::kTimedOut) co_return StatusOf(ready.error());
+  const bool own = patience.client_deadline > patience.deadline;
+  co_return StatusOf(own ? EtcdError::kTimedOut : EtcdError::kDeadlineExceeded);
 }
 
-runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> ProposeWithLeader(
-    Shared* shared, std::string command, Patience patience) {
-  runtime::World& world = shared->keyspace.world();
-  for (;;) {
-    auto applied = co_await shared->keyspace.replica().Propose(command, patience.deadline);
-    const bool again = !applied && LacksLeader(applied.error()) && patience.for_leader;
-    if (!again || world.Now() + kLeaderCheckInterval >= patience.deadline) {
-      co_return std::move(applied);
-    }
-    co_await runtime::Sleep(world.executor(), kLeaderCheckInterval);
-  }
+void CompleteHeader(etcdserverpb::ResponseHeader& header, const Shared& shared) {
+  const node::KvStatus status = shared.status();
+  header.set_cluster_id(shared.keyspace.cluster_id());
+  header.set_member_id(status.self.value);
+  header.set_raft_term(status.term.value);
 }
 
 bool HasMistypedField(const google::protobuf::Message& message) {
@@ -148,7 +127,7 @@ runtime::Task<void> EndWithoutLeader(Shared* shared, runtime::Slot<net::GrpcStat
   int missed = 0;
   while (missed < kNoLeaderChecksMax) {
     co_await runtime::Sleep(shared->keyspace.world().executor(), shared->options.election_timeout);
-    missed = shared->keyspace.replica().status().leader == NodeId(0) ? missed + 1 : 0;
+    missed = shared->status().leader == NodeId(0) ? missed + 1 : 0;
   }
   done->Set(StatusOf(EtcdError::kNoLeader));
 }

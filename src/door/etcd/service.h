@@ -10,10 +10,7 @@
 #include "base/assert.h"
 #include "door/etcd/errors.h"
 #include "door/etcd/etcd_door.h"
-#include "door/etcd/headers.h"
-#include "node/kind/kv_keyspace.h"
-#include "node/kind/replica.h"
-#include "node/route/log_reads.h"
+#include "node/route/kv_client.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -39,16 +36,15 @@ class Turns {
 
 /// What every service of the door stands on. Lives as long as the door.
 struct Shared {
-  Shared(node::KvKeyspace& k, EtcdDoorOptions o)
-      : keyspace(k),
-        options(std::move(o)),
-        turns(k.world().executor()),
-        reads(k.world(), [this] { return &keyspace; }) {}
+  Shared(node::KvClient k, EtcdDoorOptions o)
+      : keyspace(std::move(k)), options(std::move(o)), turns(keyspace.world().executor()) {}
 
-  node::KvKeyspace& keyspace;
+  /// Of this node's replica, which is always there.
+  node::KvStatus status() const { return *keyspace.status(); }
+
+  node::KvClient keyspace;
   EtcdDoorOptions options;
   Turns turns;
-  node::LogReads reads;
   std::size_t long_ranges = 0;                ///< being answered now
   bool snapshot_busy = false;                 ///< one is being sent
   const net::GrpcMethods* methods = nullptr;  ///< the door's own, once it is made: nobody is asked
@@ -73,15 +69,16 @@ struct Patience {
   Instant client_deadline = Instant::max();
   Instant deadline{};  ///< not after it
   bool for_leader = true;
+
+  node::CallOptions options() const {
+    return {.deadline = deadline,
+            .retry = for_leader ? node::Retry::kIfMisrouted : node::Retry::kNever};
+  }
 };
 Patience PatienceOf(const Shared& shared, const net::GrpcContext& context);
 
 /// Waits until local reads are linearizable; the status to answer with if that fails.
 runtime::Task<std::optional<net::GrpcStatus>> Barrier(Shared& shared, Patience patience);
-
-/// Proposes a command, again while it is known not to have happened for want of a leader.
-runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> ProposeWithLeader(
-    Shared* shared, std::string command, Patience patience);
 
 /// Calls a method of the door from within, for services that are made of others. Without a deadline
 /// of its own it waits for a leader as long as the door's request timeout.
@@ -120,22 +117,22 @@ bool Decode(std::string_view bytes, Message& message) {
          !HasMistypedField(message);
 }
 
+/// Sets everything but the revision: which cluster and member responded, in which term.
+void CompleteHeader(etcdserverpb::ResponseHeader& header, const Shared& shared);
+
 /// Serialises an answer after completing its header, whose revision is set.
 template <class Response>
 std::string Encode(Shared& shared, Response& response) {
-  CompleteHeader(*response.mutable_header(), shared.keyspace);
+  CompleteHeader(*response.mutable_header(), shared);
   return response.SerializeAsString();
 }
 
 /// Proposes a command and answers with what applying it gave, a `Response`.
 template <class Response>
 runtime::Task<net::GrpcReply> Propose(Shared* shared, std::string command, Patience patience) {
-  auto applied = co_await ProposeWithLeader(shared, std::move(command), patience);
+  auto applied = co_await shared->keyspace.Propose(std::move(command), patience.options());
   if (!applied) co_return std::unexpected(StatusOf(applied.error()));
-  COT_ASSERT(*applied != nullptr);
-  auto& answer = static_cast<kv::Answer&>(**applied);
-  if (!answer.response) co_return std::unexpected(StatusOf(answer.response.error()));
-  auto* response = std::get_if<Response>(&*answer.response);
+  auto* response = std::get_if<Response>(&*applied);
   COT_ASSERT(response != nullptr);
   co_return Encode(*shared, *response);
 }

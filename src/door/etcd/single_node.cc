@@ -27,7 +27,7 @@ int main(int argc, char** argv) {
   door::FakeNode node(**world);
   node.member_list[0].addresses["etcd"] = at;
   door::FakeAccess users(**world);
-  door::etcd::EtcdDoor door(node, {.access = &users.access});
+  door::etcd::EtcdDoor door(node.client(), {.access = &users.access});
   door.acceptor().Serve(std::move(*listener));
   fmt::print("{}\n", at);
   std::fflush(stdout);

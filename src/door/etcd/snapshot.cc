@@ -87,30 +87,26 @@ std::string LeaseRecord(const kv::LeaseInfo& lease) {
 }
 
 /// What etcd has beside its keys [etcd server/storage/schema].
-void AddSmallRecords(Shared& shared, Plan& plan) {
-  for (const std::int64_t id : shared.keyspace.store().LeaseIds()) {
-    const auto lease = shared.keyspace.store().FindLease(id, /*with_keys=*/false);
-    if (lease) {
-      plan.small[0].emplace_back(BigEndian(static_cast<std::uint64_t>(id)), LeaseRecord(*lease));
-    }
+void AddSmallRecords(Shared& shared, const std::vector<kv::LeaseInfo>& leases, Plan& plan) {
+  for (const kv::LeaseInfo& lease : leases) {
+    plan.small[0].emplace_back(BigEndian(static_cast<std::uint64_t>(lease.id)), LeaseRecord(lease));
   }
   std::ranges::sort(plan.small[0]);
-  plan.small[1] = {
-      {"consistent_index", BigEndian(shared.keyspace.replica().status().applied.value)},
-      {"finishedCompactRev", RevisionKey(plan.revision, 0)},
-      {"scheduledCompactRev", RevisionKey(plan.revision, 0)}};
+  plan.small[1] = {{"consistent_index", BigEndian(shared.status().applied.value)},
+                   {"finishedCompactRev", RevisionKey(plan.revision, 0)},
+                   {"scheduledCompactRev", RevisionKey(plan.revision, 0)}};
 }
 
 /// Which keys there are, and how large. `reader` keeps their versions from being purged.
-Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, kv::RangeReader* reader, Plan* plan) {
+Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, node::KvCursor* reader, Plan* plan) {
   for (;;) {
-    const auto measured = reader->Measure();
+    const auto measured = co_await reader->Measure();
     if (!measured) co_return StatusOf(measured.error());
     if (*measured) break;
     co_await shared->turns.Next();
   }
   for (std::size_t held = 0;;) {
-    const auto part = reader->NextPart();
+    const auto part = co_await reader->NextPart();
     if (!part) co_return StatusOf(part.error());
     if (!*part) co_return std::nullopt;
     etcdserverpb::RangeResponse some;
@@ -129,22 +125,22 @@ Task<std::optional<GrpcStatus>> ReadEntries(Shared* shared, kv::RangeReader* rea
 }
 
 /// The records of one of the keys' leaves, as they were at the plan's revision.
-std::expected<std::vector<std::string>, GrpcStatus> ReadValues(const Shared& shared,
-                                                               const Plan& plan,
-                                                               const BoltFile::Leaf& leaf) {
+Task<std::expected<std::vector<std::string>, GrpcStatus>> ReadValues(const Shared* shared,
+                                                                     const Plan* plan,
+                                                                     BoltFile::Leaf leaf) {
   std::vector<std::string> values;
   for (std::size_t i = leaf.first; i < leaf.first + leaf.count; ++i) {
     etcdserverpb::RangeRequest request;
-    request.set_key(plan.entries[i].key);
-    request.set_revision(plan.revision);
-    const auto found = shared.keyspace.store().Range(request);
-    if (!found) return std::unexpected(StatusOf(found.error()));
-    if (found->kvs_size() != 1 || found->kvs(0).ByteSizeLong() != plan.entries[i].bytes) {
-      return std::unexpected(StatusOf(EtcdError::kCorrupt));
+    request.set_key(plan->entries[i].key);
+    request.set_revision(plan->revision);
+    const auto found = co_await shared->keyspace.Range(std::move(request));
+    if (!found) co_return std::unexpected(StatusOf(found.error()));
+    if (found->kvs_size() != 1 || found->kvs(0).ByteSizeLong() != plan->entries[i].bytes) {
+      co_return std::unexpected(StatusOf(EtcdError::kCorrupt));
     }
     values.push_back(found->kvs(0).SerializeAsString());
   }
-  return values;
+  co_return values;
 }
 
 /// Sends the file's bytes in blobs, and then their digest.
@@ -211,7 +207,7 @@ Task<GrpcStatus> SendFile(Shared* shared, std::shared_ptr<Plan> plan, net::GrpcS
     for (std::size_t leaf = 0; leaf < leaves.size() && taken; ++leaf) {
       std::vector<std::string> values;
       if (bucket == 0) {
-        auto read = ReadValues(*shared, *plan, leaves[leaf]);
+        auto read = co_await ReadValues(shared, plan.get(), leaves[leaf]);
         if (!read) co_return std::move(read.error());
         values = std::move(*read);
       } else {
@@ -255,11 +251,13 @@ Task<GrpcStatus> Snapshot(Shared& shared, net::GrpcStream& stream) {
   etcdserverpb::RangeRequest everything;
   everything.set_key(std::string(1, '\0'));
   everything.set_range_end(std::string(1, '\0'));
-  const auto reader = kv::RangeReader::Open(shared.keyspace.store(), std::move(everything));
+  const auto reader = co_await shared.keyspace.OpenRange(std::move(everything));
   if (!reader) co_return StatusOf(reader.error());
   const auto plan = std::make_shared<Plan>();
   plan->revision = (*reader)->store_revision();
-  AddSmallRecords(shared, *plan);
+  const auto leases = co_await shared.keyspace.Leases();
+  if (!leases) co_return StatusOf(leases.error());
+  AddSmallRecords(shared, *leases, *plan);
   failure = co_await ReadEntries(&shared, reader->get(), plan.get());
   if (failure) co_return std::move(*failure);
   co_await shared.keyspace.world().Offload([plan] { plan->Make(); });

@@ -140,9 +140,9 @@ void WatchSession::Create(const etcdserverpb::WatchCreateRequest& request) {
   created.set_created(true);
   // The revision the watch starts after: a client that saw no event resumes from it
   // [clientv3/watch.go].
-  created.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  created.mutable_header()->set_revision(shared_.status().revision);
   QueueAnswer(std::move(created));
-  entry.watcher = shared_.keyspace.store().Watch(std::move(spec), entry.wake);
+  entry.watcher = shared_.keyspace.Watch(std::move(spec), entry.wake);
   entry.scope.Spawn(FollowWakes(&entry));
   if (entry.watcher->pending()) MarkReady(entry);
   if (entry.progress_notify && notified_entries_++ == 0) ScheduleProgress();
@@ -156,7 +156,7 @@ std::int64_t WatchSession::ChooseId(std::int64_t wanted) {
 
 void WatchSession::RefuseCreate(std::string_view reason) {
   etcdserverpb::WatchResponse refused;
-  refused.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  refused.mutable_header()->set_revision(shared_.status().revision);
   refused.set_watch_id(kInvalidWatchId);
   refused.set_created(true);
   refused.set_canceled(true);
@@ -170,7 +170,7 @@ void WatchSession::Cancel(std::int64_t id) {
   if (found->second->progress_notify) --notified_entries_;
   entries_.erase(found);
   etcdserverpb::WatchResponse canceled;
-  canceled.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  canceled.mutable_header()->set_revision(shared_.status().revision);
   canceled.set_watch_id(id);
   canceled.set_canceled(true);
   QueueAnswer(std::move(canceled));
@@ -203,7 +203,7 @@ bool WatchSession::MayGoOn(Entry& entry) {
   entry.allowed_at = revision;
   if (reason.empty()) return true;
   etcdserverpb::WatchResponse canceled;
-  canceled.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  canceled.mutable_header()->set_revision(shared_.status().revision);
   canceled.set_watch_id(entry.id);
   canceled.set_canceled(true);
   canceled.set_cancel_reason(std::move(reason));
@@ -288,7 +288,7 @@ std::deque<std::string> WatchSession::TakeEvents(std::size_t room) {
     return messages;
   }
   if (polled->events.empty()) {
-    entry.caught_up_at = shared_.keyspace.store().revision();
+    entry.caught_up_at = shared_.status().revision;
     return messages;
   }
   entry.quiet = false;
@@ -324,7 +324,7 @@ std::string WatchSession::EncodeEvents(std::int64_t id, kv::Revision revision,
 
 void WatchSession::EndCompacted(Entry& entry, const Error& error) {
   etcdserverpb::WatchResponse canceled;
-  canceled.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  canceled.mutable_header()->set_revision(shared_.status().revision);
   canceled.set_watch_id(entry.id);
   canceled.set_canceled(true);
   if (error.code == ErrorCode::kCompacted) {
@@ -340,7 +340,7 @@ void WatchSession::EndCompacted(Entry& entry, const Error& error) {
 // ---- progress: "you have seen everything up to this revision"
 
 bool WatchSession::Synced(Entry& entry) const {
-  const kv::Revision now = shared_.keyspace.store().revision();
+  const kv::Revision now = shared_.status().revision;
   if (entry.linked() || now < entry.start) return false;
   return !entry.watcher->pending() || entry.caught_up_at == now;
 }
@@ -367,7 +367,7 @@ Instant WatchSession::NextLook() const {
 
 std::string WatchSession::Progress(std::int64_t id) {
   etcdserverpb::WatchResponse response;
-  response.mutable_header()->set_revision(shared_.keyspace.store().revision());
+  response.mutable_header()->set_revision(shared_.status().revision);
   response.set_watch_id(id);
   return Encode(shared_, response);
 }

@@ -13,7 +13,7 @@
 #include "keyspace/traits.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
-#include "node/kind/kv_keyspace.h"
+#include "node/route/kv_client.h"
 
 namespace coterie::door::kafka {
 
@@ -127,8 +127,8 @@ node::StreamPlace ChangeTopics::PlaceOf(const StreamPartition& partition) const 
   const std::string_view keyspace = KeyspaceOfChanges(partition.stream);
   if (keyspace.empty()) return streams_.PlaceOf(partition);
   const node::View view = Followed(partition.stream);
-  const bool here =
-      view.keyspace == nullptr || IsByTime(view) || directory_.kv(keyspace) != nullptr;
+  const bool here = view.keyspace == nullptr || IsByTime(view) ||
+                    node::KvClient(world_, directory_, std::string(keyspace)).status().has_value();
   const NodeId node =
       here ? directory_.self() : view.keyspace->shards.front().replicas.front().node;
   return {.leader = node, .epoch = Term(1), .replicas = {node}};
@@ -165,12 +165,12 @@ Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partit
     extent.start = merges ? 0 : OffsetAt(now_ms - kHistoryMs);
     extent.end = OffsetAt(now_ms);
   } else {
-    node::KvKeyspace* const here = directory_.kv(view.keyspace->promise.name);
-    if (here == nullptr) co_return Fail(ErrorCode::kNotLeader);
-    const kv::Revision begin = std::max<kv::Revision>(here->store().compact_revision(), 1);
+    const auto here = node::KvClient(world_, directory_, view.keyspace->promise.name).status();
+    if (!here) co_return Fail(ErrorCode::kNotLeader);
+    const kv::Revision begin = std::max<kv::Revision>(here->compact_revision, 1);
     extent.start = OffsetAt(static_cast<std::uint64_t>(begin));
     // Behind all of the last revision: of the next one there is nothing that could be followed.
-    extent.end = OffsetAt(static_cast<std::uint64_t>(here->store().revision()) + 1) - 1;
+    extent.end = OffsetAt(static_cast<std::uint64_t>(here->revision) + 1) - 1;
   }
   extent.stable = extent.end;
   co_return extent;

@@ -6,8 +6,7 @@
 
 #include "door/kafka/call.h"
 #include "door/kafka/leaders.h"
-#include "node/kind/partition_admin.h"
-#include "node/kind/stream_lag.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::door::kafka {
 

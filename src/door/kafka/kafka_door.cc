@@ -9,10 +9,8 @@
 #include "door/kafka/connection.h"
 #include "door/kafka/door_state.h"
 #include "node/host/transport.h"
-#include "node/kind/kv_keyspace.h"
-#include "node/kind/partition_admin.h"
-#include "node/kind/stream_lag.h"
-#include "node/route/router.h"
+#include "node/kind/stream_admin.h"
+#include "node/route/shard_client.h"
 
 namespace coterie::door::kafka {
 namespace {
@@ -96,7 +94,7 @@ namespace {
 class NodesDoor final : public Door {
  public:
   NodesDoor(const Host& host, KafkaDoorOptions options)
-      : topics_(host.world, *host.streams, *host.feeds, host.router.directory()),
+      : topics_(host.world, *host.streams, *host.feeds, host.shards.directory()),
         door_(host.world, With(std::move(options), topics_)) {}
   Acceptor& acceptor() override { return door_.acceptor(); }
 
@@ -112,7 +110,7 @@ class NodesDoor final : public Door {
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
   KafkaDoorOptions options{.queues = host.queues, .access = &host.access};
-  const node::Directory& directory = host.router.directory();
+  const node::Directory& directory = host.shards.directory();
   options.brokers = [&directory, &transport = host.transport] {
     return BrokersOf(*directory.map(), transport, directory.self());
   };
@@ -122,10 +120,10 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.all_share_records = [&directory] {
     return directory.map()->active_version >= kSharesRecordsSince;
   };
-  options.lag = dynamic_cast<node::StreamLag*>(host.streams);
-  options.admin = dynamic_cast<node::PartitionAdmin*>(host.streams);
+  options.lag = host.streams->stream_lag();
+  options.admin = host.streams->partition_admin();
   options.self = directory.self();
-  options.cluster_id = fmt::format("{:016x}", host.main.cluster_id());
+  options.cluster_id = fmt::format("{:016x}", host.cluster_id);
   options.data_dir = host.config.data_dir;
   options.limits.request_timeout = host.config.request_timeout;
   return std::make_unique<NodesDoor>(host, std::move(options));

@@ -4,7 +4,7 @@
 
 #include "door/kafka/door_state.h"
 #include "door/kafka/epochs.h"
-#include "node/kind/stream_lag.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::door::kafka {
 namespace {

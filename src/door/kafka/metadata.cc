@@ -8,8 +8,7 @@
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/topics.h"
-#include "node/kind/partition_admin.h"
-#include "node/kind/stream_lag.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::door::kafka {
 

@@ -10,7 +10,7 @@
 #include "door/kafka/call.h"
 #include "door/kafka/leaders.h"
 #include "model/streams/batch.h"
-#include "node/kind/stream_lag.h"
+#include "node/kind/stream_admin.h"
 #include "runtime/scope.h"
 
 namespace coterie::door::kafka {

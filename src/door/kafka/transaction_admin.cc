@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "door/kafka/call.h"
-#include "node/kind/partition_admin.h"
+#include "node/kind/stream_admin.h"
 #include "runtime/at_once.h"
 
 namespace coterie::door::kafka {

@@ -7,7 +7,7 @@
 #include "door/kurrent/service.h"
 #include "net/http.h"
 #include "node/host/failure_detector.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 
 namespace coterie::door::kurrent {
 namespace {
@@ -66,7 +66,7 @@ Acceptor& KurrentDoor::acceptor() { return services_->acceptor; }
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
   KurrentDoorOptions options{.events = host.events, .access = &host.access};
-  const node::Directory& directory = host.router.directory();
+  const node::Directory& directory = host.shards.directory();
   const node::FailureDetector& detector = host.detector;
   options.members = [&directory, &detector] { return MembersOf(*directory.map(), detector); };
   options.request_timeout = host.config.request_timeout;

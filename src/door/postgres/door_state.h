@@ -8,7 +8,6 @@
 #include "door/common/acceptor.h"
 #include "door/postgres/postgres_door.h"
 #include "door/postgres/records.h"
-#include "net/plain_opening.h"
 #include "net/stream_server.h"
 #include "runtime/world.h"
 
@@ -17,7 +16,7 @@ namespace coterie::door::postgres {
 class Connection;
 
 /// What the connections of one door share.
-struct DoorState final : net::StreamServer, net::PlainOpening {
+struct DoorState final : net::StreamServer {
   using Client = net::StreamServer::Connection;
 
   DoorState(runtime::World& the_world, PostgresDoorOptions options);

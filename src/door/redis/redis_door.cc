@@ -245,8 +245,8 @@ RedisDoorStats RedisDoor::stats() const {
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
   RedisDoorOptions options{
-      .router = &host.router, .transport = &host.transport, .access = &host.access};
-  options.cluster_id = host.main.cluster_id();
+      .router = &host.shards, .transport = &host.transport, .access = &host.access};
+  options.cluster_id = host.cluster_id;
   if (host.lanes != nullptr) {
     options.lanes = host.lanes;
     options.peers = &host.lanes->peers();

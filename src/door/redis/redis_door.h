@@ -22,7 +22,7 @@ namespace coterie::node {
 class AccessControl;
 class Lanes;
 class Peers;
-class Router;
+class ShardClient;
 class Transport;
 }  // namespace coterie::node
 
@@ -48,7 +48,7 @@ struct LanePlace;
 
 /// What the door stands on. All outlive it.
 struct RedisDoorOptions {
-  node::Router* router = nullptr;          ///< never null
+  node::ShardClient* router = nullptr;     ///< never null
   node::Transport* transport = nullptr;    ///< null: a node alone
   node::AccessControl* access = nullptr;   ///< who a client is; null: there are no users
   node::Peers* peers = nullptr;            ///< for commands that are passed on; null: `transport`
@@ -94,6 +94,7 @@ class RedisDoor final : public Door, public node::KeyCommands {
   ~RedisDoor() override;
 
   Acceptor& acceptor() override;
+  node::KeyCommands* key_commands() override { return this; }
   RedisDoorStats stats() const;
   /// Commands that name their keys; no scripts, and none that wait.
   runtime::Task<Result<std::optional<std::string>>> RunIn(node::RangeTransaction* transaction,

@@ -133,7 +133,7 @@ session::Seen SessionCommands::SeenOfCells(const Context& context) const {
   for (const placement::Shard& shard : context.keyspace->shards) {
     if (door_.directory.Serves(*context.keyspace, shard)) {
       node::Cells* const cells = door_.directory.cells();
-      node::SiteCopies* const copies = node::SiteCopiesOf(cells);
+      node::SiteCopies* const copies = cells->site_copies();
       seen[shard.id] =
           copies != nullptr ? copies->Shown(shard.id) : cells->store().Applied(shard.id);
     } else if (const auto found = context.session->seen.find(shard.id);

@@ -9,7 +9,7 @@
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/backup/cut.h"
-#include "node/kind/stream_places.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::node {
 
@@ -66,7 +66,7 @@ backup::Place Backups::PlaceOf(std::string keyspace, std::string prefix) const {
           .directory = host_.directory,
           .operators = host_.operators,
           .ordered = host_.ordered,
-          .places = StreamPlacesOf(host_.streams),
+          .places = host_.streams == nullptr ? nullptr : host_.streams->stream_places(),
           .streams = host_.streams,
           .feeds = host_.feeds,
           .keyspace = std::move(keyspace),
@@ -90,9 +90,9 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
     cut = co_await backup::CutRangeChanges(std::move(place), *what.since);
   } else if (what.since) {
     cut = Fail(ErrorCode::kUnimplemented, "what was changed in such keyspaces");
-  } else if (model == keyspace::kStreams) {
+  } else if (model == keyspace::Model::kStreams) {
     cut = co_await backup::CutStreams(std::move(place), std::move(what.shards), deadline);
-  } else if (model == keyspace::kEvents) {
+  } else if (model == keyspace::Model::kEvents) {
     cut = co_await backup::CutEvents(std::move(place), deadline);
   } else if (model == Model::kKv) {
     cut = co_await backup::CutKv(std::move(place), what.revision, deadline);
@@ -176,9 +176,9 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   const backup::Place place = PlaceOf(std::move(part.keyspace), std::move(part.prefix));
   Status done = Fail(ErrorCode::kUnimplemented, "backups of such keyspaces");
   const Model model = keyspace::TraitsOf(view.keyspace->promise).model;
-  if (model == keyspace::kStreams) {
+  if (model == keyspace::Model::kStreams) {
     done = co_await backup::RestoreStreams(&place, &returned, deadline);
-  } else if (model == keyspace::kEvents) {
+  } else if (model == keyspace::Model::kEvents) {
     done = co_await backup::RestoreEvents(&place, &returned, deadline);
   } else if (model == Model::kKv) {
     done = co_await backup::RestoreKv(&place, &returned, deadline);

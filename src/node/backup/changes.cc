@@ -12,7 +12,7 @@
 #include "model/kv/import.h"
 #include "node/backup/cut.h"
 #include "node/kind/feeds.h"
-#include "node/kind/kv_keyspace.h"
+#include "node/route/kv_client.h"
 
 namespace coterie::node::backup {
 
@@ -29,25 +29,34 @@ constexpr std::int64_t kEndsSoon = 60;
 
 class KvChanges final : public Cut {
  public:
-  KvChanges(Place place, KvKeyspace& keyspace, std::int64_t since)
+  KvChanges(Place place, KvClient keyspace, const KvStatus& status, std::int64_t since)
       : place_(std::move(place)),
-        keyspace_(&keyspace),
-        revision_(keyspace.store().revision()),
+        keyspace_(std::move(keyspace)),
+        instance_(status.instance),
+        revision_(status.revision),
         wake_(place_.world.executor()),
-        watcher_(
-            keyspace.store().Watch({.key = kAll, .range_end = kAll, .start = since + 1}, wake_)),
+        watcher_(keyspace_.Watch({.key = kAll, .range_end = kAll, .start = since + 1}, wake_)),
         over_(since >= revision_) {}
 
   std::string moment() const override { return fmt::format("revision {}", revision_); }
   std::int64_t revision() const override { return revision_; }
-  bool IsHere() const override { return place_.directory.kv(place_.keyspace) == keyspace_; }
+  bool IsHere() const override {
+    const auto status = keyspace_.status();
+    return status && status->instance == instance_;
+  }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
     while (!over_ && !block->full()) {
       if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
       const Instant began = place_.world.BootNow();
       COT_CO_ASSIGN(const kv::Watcher::Events events, watcher_->Poll(kReadBytes));
-      for (const mvccpb::Event& event : events.events) Add(event, *block);
+      for (const mvccpb::Event& event : events.events) {
+        over_ = over_ || event.kv().mod_revision() > revision_;
+        if (over_) break;
+        const bool new_lease = event.kv().lease() != 0 && leases_.insert(event.kv().lease()).second;
+        if (new_lease) COT_CO_TRY(co_await AddLease(&event.kv(), block));
+        Add(event, *block);
+      }
       over_ = over_ || !watcher_->pending();
       co_await Rest(place_.world, began);
     }
@@ -55,23 +64,24 @@ class KvChanges final : public Cut {
   }
 
  private:
-  void Add(const mvccpb::Event& event, storage::BackupBlockWriter& block) {
+  Task<Status> AddLease(const mvccpb::KeyValue* kv, storage::BackupBlockWriter* block) {
+    COT_CO_ASSIGN(const auto lease, co_await keyspace_.FindLease(kv->lease(), /*with_keys=*/false));
+    const std::string bytes =
+        kv::EncodeImportedLease({kv->lease(), lease ? lease->granted_ttl_seconds : kEndsSoon});
+    block->Add(kv->key(), {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
+    co_return Ok();
+  }
+
+  static void Add(const mvccpb::Event& event, storage::BackupBlockWriter& block) {
     const mvccpb::KeyValue& kv = event.kv();
-    over_ = over_ || kv.mod_revision() > revision_;
-    if (over_) return;
-    if (kv.lease() != 0 && leases_.insert(kv.lease()).second) {
-      const auto lease = keyspace_->store().FindLease(kv.lease(), /*with_keys=*/false);
-      const std::string bytes =
-          kv::EncodeImportedLease({kv.lease(), lease ? lease->granted_ttl_seconds : kEndsSoon});
-      block.Add(kv.key(), {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
-    }
     const bool put = event.type() == mvccpb::Event::PUT;
     block.Add(kv.key(), {.kind = put ? BackupKind::kKeyValue : BackupKind::kDeleted,
                          .bytes = kv.SerializeAsString()});
   }
 
   const Place place_;
-  KvKeyspace* const keyspace_;
+  const KvClient keyspace_;
+  const std::uintptr_t instance_;
   const std::int64_t revision_;
   runtime::Notification wake_;
   const std::unique_ptr<kv::Watcher> watcher_;
@@ -120,15 +130,11 @@ class RangeChanges final : public Cut {
 }  // namespace
 
 Task<Result<CutPtr>> CutKvChanges(Place place, std::int64_t since, Instant deadline) {
-  const auto here = [&place] { return place.directory.kv(place.keyspace); };
-  if (here() == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
-  COT_CO_TRY(co_await here()->replica().ReadBarrier(deadline));
-  KvKeyspace* const keyspace = here();
-  if (keyspace == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
-  if (since > keyspace->store().revision()) {
-    co_return Fail(ErrorCode::kFutureRevision, fmt::format("{}", since));
-  }
-  co_return std::make_unique<KvChanges>(std::move(place), *keyspace, since);
+  KvClient keyspace(place.world, place.directory, place.keyspace);
+  COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = deadline}));
+  COT_CO_ASSIGN(const KvStatus status, keyspace.status());
+  if (since > status.revision) co_return Fail(ErrorCode::kFutureRevision, fmt::format("{}", since));
+  co_return std::make_unique<KvChanges>(std::move(place), std::move(keyspace), status, since);
 }
 
 Task<Result<CutPtr>> CutRangeChanges(Place place, std::uint64_t since_ms) {

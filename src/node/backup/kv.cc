@@ -7,8 +7,7 @@
 #include "model/kv/range_reader.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
-#include "node/kind/kv_keyspace.h"
-#include "storage/nonblocking_read.h"
+#include "node/route/kv_client.h"
 
 namespace coterie::node::backup {
 
@@ -24,34 +23,25 @@ constexpr std::uint32_t kImports = 6;
 
 class KvCut final : public Cut {
  public:
-  KvCut(Place place, KvKeyspace& keyspace, std::unique_ptr<kv::RangeReader> reader,
-        std::int64_t revision)
-      : place_(std::move(place)),
-        keyspace_(&keyspace),
-        reader_(std::move(reader)),
-        revision_(revision) {
-    for (const std::int64_t id : keyspace.store().LeaseIds()) {
-      const auto lease = keyspace.store().FindLease(id, /*with_keys=*/false);
-      if (lease) leases_.push_back({id, lease->granted_ttl_seconds});
-    }
+  KvCut(Place place, std::unique_ptr<KvCursor> reader, std::int64_t revision,
+        const std::vector<kv::LeaseInfo>& leases)
+      : place_(std::move(place)), reader_(std::move(reader)), revision_(revision) {
+    for (const kv::LeaseInfo& lease : leases)
+      leases_.push_back({lease.id, lease.granted_ttl_seconds});
   }
 
   std::string moment() const override { return fmt::format("revision {}", revision_); }
   std::int64_t revision() const override { return revision_; }
-  bool IsHere() const override { return place_.directory.kv(place_.keyspace) == keyspace_; }
+  bool IsHere() const override { return reader_->IsOpen(); }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
     for (; !block->full() && next_lease_ < leases_.size(); ++next_lease_) {
       const std::string bytes = kv::EncodeImportedLease(leases_[next_lease_]);
       block->Add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
     }
-    const auto read = [this]() -> Result<std::optional<std::string>> {
-      if (!IsHere()) return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      return reader_->NextPart();
-    };
     while (!block->full()) {
       const Instant began = place_.world.BootNow();
-      COT_CO_ASSIGN(const auto part, co_await storage::ReadWithoutBlocking(read));
+      COT_CO_ASSIGN(const auto part, co_await reader_->NextPart());
       if (!part) co_return false;
       std::string_view rest = *part;
       while (const auto next = kv::RangeReader::NextKeyValue(rest)) {
@@ -64,38 +54,31 @@ class KvCut final : public Cut {
 
  private:
   const Place place_;
-  KvKeyspace* const keyspace_;
-  const std::unique_ptr<kv::RangeReader> reader_;
+  const std::unique_ptr<KvCursor> reader_;
   const std::int64_t revision_;
   std::vector<kv::ImportedLease> leases_;
   std::size_t next_lease_ = 0;
 };
 
-/// Error kNotReplica: this node has none.
-Result<KvKeyspace*> Here(const Place& place) {
-  KvKeyspace* const keyspace = place.directory.kv(place.keyspace);
-  if (keyspace == nullptr) return Fail(ErrorCode::kNotReplica, place.keyspace);
-  return keyspace;
-}
-
 }  // namespace
 
 Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline) {
-  COT_CO_ASSIGN(KvKeyspace* const keyspace, Here(place));
-  if (!place.alone) COT_CO_TRY(co_await keyspace->replica().ReadBarrier(deadline));
-  COT_CO_TRY(Here(place));
+  const KvClient keyspace(place.world, place.directory, place.keyspace);
+  if (!place.alone) COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = deadline}));
   etcdserverpb::RangeRequest everything;
   everything.set_key(std::string(1, '\0'));
   everything.set_range_end(std::string(1, '\0'));
   everything.set_revision(revision);
-  COT_CO_ASSIGN(auto reader, kv::RangeReader::Open(keyspace->store(), std::move(everything),
-                                                   {.unmeasured = true}));
+  COT_CO_ASSIGN(auto reader,
+                co_await keyspace.OpenRange(std::move(everything), {.unmeasured = true}));
+  COT_CO_ASSIGN(const auto leases, co_await keyspace.Leases());
   if (revision == 0) revision = reader->store_revision();
-  co_return std::make_unique<KvCut>(std::move(place), *keyspace, std::move(reader), revision);
+  co_return std::make_unique<KvCut>(std::move(place), std::move(reader), revision, leases);
 }
 
 Task<Status> RestoreKv(const Place* place, const Returned* returned, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(place, kImports, deadline));
+  const KvClient keyspace(place->world, place->directory, place->keyspace);
   std::string_view rest = returned->block.records;
   do {
     const char* const begin = rest.data();
@@ -106,11 +89,7 @@ Task<Status> RestoreKv(const Place* place, const Returned* returned, Instant dea
         .revision = returned->revision,
         .last = (returned->last && rest.empty()) || COT_BACKUP_MUTANT(kShowParts),
         .records = {begin, static_cast<std::size_t>(rest.data() - begin)}};
-    COT_CO_ASSIGN(KvKeyspace* const keyspace, Here(*place));
-    auto answer = co_await keyspace->replica().Propose(kv::EncodeImport(part), deadline);
-    if (!answer) co_return std::unexpected(std::move(answer.error()));
-    const auto& response = static_cast<const kv::Answer&>(**answer).response;
-    if (!response) co_return std::unexpected(response.error());
+    COT_CO_TRY(co_await keyspace.Propose(kv::EncodeImport(part), {.deadline = deadline}));
   } while (!rest.empty());
   co_return Ok();
 }

@@ -11,7 +11,6 @@
 #include "clock/wall_interval.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
-#include "node/kind/large_values.h"
 #include "node/settings/range_settings.h"
 
 namespace coterie::node::backup {
@@ -129,7 +128,7 @@ std::optional<Item> Decode(const storage::BackupRecord& record) {
 }
 
 Task<Status> PutAll(RangeTransaction* transaction, const std::vector<Item>* items) {
-  AllowLargeValues(transaction);
+  transaction->AllowLargeValues();
   for (const Item& item : *items) COT_CO_TRY(transaction->Put(item.key, item.value));
   co_return Ok();
 }

@@ -18,7 +18,7 @@
 #include "model/streams/store.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
-#include "node/kind/stream_places.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::node::backup {
 

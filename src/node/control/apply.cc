@@ -522,7 +522,7 @@ bool HasUnknownKinds(const control::Promise& promise) {
          above(promise.durability(), keyspace::Durability::kMemory) ||
          above(promise.ack(), keyspace::Ack::kAsync) ||
          above(promise.on_timeout(), keyspace::OnTimeout::kDegrade) ||
-         above(promise.partition(), keyspace::kByAggregate);
+         above(promise.partition(), keyspace::Partition::kByAggregate);
 }
 
 }  // namespace
@@ -542,10 +542,10 @@ Status Understands(const control::Command& command, std::uint32_t version) {
     }
   }
   if (version < keyspace::kPbftSince) {
-    newer = newer || IsOf(command.create_keyspace(), keyspace::kPbft);
+    newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kPbft);
   }
   if (version < keyspace::kMultiLeaderSince) {
-    newer = newer || IsOf(command.create_keyspace(), keyspace::kMultiLeader);
+    newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kMultiLeader);
   }
   if (version < kUsers) newer = newer || command.has_change_users();
   if (version < kRangeShards) {
@@ -554,7 +554,7 @@ Status Understands(const control::Command& command, std::uint32_t version) {
   }
   if (version < keyspace::kStreamsSince) {
     newer = newer || command.create_keyspace().partition() >=
-                         static_cast<std::uint32_t>(keyspace::kByStream);
+                         static_cast<std::uint32_t>(keyspace::Partition::kByStream);
   }
   if (version < kPolicies) {
     newer = newer || command.operation_case() >= control::Command::kUndrainNode ||

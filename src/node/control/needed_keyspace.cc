@@ -20,7 +20,8 @@ bool MayCome(const Error& error) {
 }  // namespace
 
 runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* control,
-                                         keyspace::Promise promise, Instant deadline) {
+                                         keyspace::Promise promise, Instant deadline,
+                                         std::optional<std::uint32_t> redis_database) {
   for (;;) {
     const placement::ClusterMapPtr map = control->map();
     if (map->Find(promise.name) != nullptr) co_return Ok();
@@ -32,7 +33,7 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
     const auto stays = [](const auto& node) { return !node.second.draining; };
     const auto nodes = static_cast<std::uint32_t>(std::ranges::count_if(map->nodes, stays));
     promise.replicas = std::clamp(nodes, 1u, 3u);
-    promise.redis_database = DefaultRedisDatabase(*map);
+    promise.redis_database = redis_database.value_or(DefaultRedisDatabase(*map));
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;
     const Instant next = executor->Now() + kAskAgain;

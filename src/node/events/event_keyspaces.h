@@ -1,15 +1,13 @@
 #pragma once
 
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "node/control/control.h"
-#include "node/host/transport.h"
-#include "node/kind/event_replica.h"
 #include "node/kind/events.h"
+#include "node/route/shard_client.h"
 #include "runtime/world.h"
 
 namespace coterie::node {
@@ -25,12 +23,9 @@ class EventKeyspaces final : public Events {
   struct Host {
     runtime::World& world;
     Control& control;
-    Transport& transport;
-    /// This node's replica of a shard; null: it has none.
-    std::function<EventReplica*(ShardId)> replica;
+    ShardClient& shards;
   };
-  /// Before Transport::Start.
-  explicit EventKeyspaces(Host host);
+  explicit EventKeyspaces(Host host) : host_(host) {}
 
   runtime::Task<Result<events::Reply>> Ask(std::string keyspace, events::Request request,
                                            Instant deadline) override;
@@ -39,9 +34,7 @@ class EventKeyspaces final : public Events {
  private:
   /// The shard that a keyspace of events is; the default one is made if there is none.
   runtime::Task<Result<ShardId>> Find(std::string keyspace, Instant deadline);
-  runtime::Task<Result<events::Reply>> AskOnce(ShardId shard, events::Request request,
-                                               Instant deadline);
-  /// Again and again, where that does no harm. Events are as they are kept.
+  /// Retries where that does no harm. Events are as they are kept.
   runtime::Task<Result<events::Reply>> AskShard(ShardId shard, const events::Request* request,
                                                 Instant deadline);
 
@@ -58,7 +51,6 @@ class EventKeyspaces final : public Events {
   runtime::Task<Result<events::Reply>> Shred(ShardId shard, events::Append shred, Instant deadline);
 
   const Host host_;
-  std::map<ShardId, NodeId> leaders_;  // of shards without a replica here, as they were heard of
 };
 
 }  // namespace coterie::node

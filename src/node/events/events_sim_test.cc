@@ -14,6 +14,7 @@
 #include "model/events/errors.h"
 #include "node/events/event_keyspaces.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 
 namespace coterie::node {
 namespace {
@@ -224,16 +225,14 @@ Task<void> ConsumeInOrder(Events* events, runtime::World* world, SeenPtr seen) {
   }
 }
 
-EventKeyspaces::Host HostOf(Node* node) {
-  return {.world = node->world(),
-          .control = node->control(),
-          .transport = node->transport(),
-          .replica = [node](ShardId shard) { return EventReplicaOf(node->ordered(), shard); }};
+EventKeyspaces::Host HostOf(Node* node, testing::NodeRoutes& routes) {
+  return {.world = node->world(), .control = node->control(), .shards = routes.shards};
 }
 
 /// A node's part, as long as it lives.
 Task<void> RunOn(Node* node, SeenPtr seen) {
-  EventKeyspaces events(HostOf(node));
+  testing::NodeRoutes routes(*node);
+  EventKeyspaces events(HostOf(node, routes));
   runtime::World& world = node->world();
   std::vector<Request> first(3);
   for (const bool in_order : {false, true}) {
@@ -289,7 +288,8 @@ class EventsSim : public ::testing::TestWithParam<std::uint64_t> {
 
   using All = std::vector<events::Event>;
   static Task<Result<All>> ReadAll(Node* node) {
-    EventKeyspaces events(HostOf(node));
+    testing::NodeRoutes routes(*node);
+    EventKeyspaces events(HostOf(node, routes));
     All all;
     for (bool more = true; more;) {
       Request request;

@@ -7,7 +7,6 @@
 #include "clock/wall_interval.h"
 #include "node/feeds/cell_row.h"
 #include "node/feeds/mutants.h"
-#include "node/kind/cell_changes.h"
 #include "runtime/at_once.h"
 
 namespace coterie::node {
@@ -26,11 +25,10 @@ constexpr std::uint64_t kAnyTimeMs = 1'000'000'000;
 
 }  // namespace
 
-CellsFeed::CellsFeed(runtime::World& world, const Directory& directory, Peers& peers,
-                     std::string keyspace, From from)
+CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from)
     : world_(world),
-      directory_(directory),
-      peers_(peers),
+      directory_(shards.directory()),
+      shards_(shards),
       keyspace_(std::move(keyspace)),
       position_(from.position.value_or(CellsPosition{.shard = from.shard})),
       start_(from.start || (from.offset && from.offset->at < kAnyTimeMs)),
@@ -121,44 +119,30 @@ Task<void> CellsFeed::AskShard(Round* round, std::size_t i) {
 /// taken for gone.
 Task<Result<leaderless::ChangesReply>> CellsFeed::AskAny(const placement::Shard* shard,
                                                          std::string request) {
-  Error why{ErrorCode::kTooFewReplicas, Outcome::kNotApplied, "no replica can be reached"};
   std::size_t behind = 0;
-  const std::vector<NodeId> nodes = WhomToAsk(*shard);
-  for (const NodeId node : nodes) {
-    const Instant deadline = world_.Now() + kAnswerWithin;
-    const auto answer = co_await peers_.Call(node, kCellChanges, request, deadline, shard->id);
-    if (answer) {
-      auto told = leaderless::DecodeChangesReply(*answer);
-      if (!told) co_return Fail(ErrorCode::kMalformed, "changes");
-      asked_[shard->id] = node;
-      co_return std::move(*told);
+  std::optional<Error> other;
+  const auto is_final = [&](const Error& error) {
+    if (error.code == errors::kFeedBehind) {
+      ++behind;
+    } else {
+      other = error;
     }
-    if (answer.error().code == errors::kFeedPosition) co_return std::unexpected(answer.error());
-    const bool too_old = answer.error().code == errors::kFeedBehind;
-    behind += too_old ? 1 : 0;
-    if (!too_old) why = answer.error();
-  }
-  asked_.erase(shard->id);
-  if (behind == nodes.size() && behind * 2 > shard->replicas.size()) {
-    co_return Fail(errors::kFeedBehind);
-  }
-  co_return std::unexpected(std::move(why));
-}
-
-/// Who was asked last, for it needs not wait for what it has told; this node; the others.
-std::vector<NodeId> CellsFeed::WhomToAsk(const placement::Shard& shard) const {
-  std::vector<NodeId> nodes;
-  const auto add = [&](NodeId node) {
-    const bool reached = node == directory_.self() || peers_.connected(node);
-    const bool holds = std::ranges::find(shard.replicas, node, &placement::ShardReplica::node) !=
-                       shard.replicas.end();
-    if (holds && reached && std::ranges::find(nodes, node) == nodes.end()) nodes.push_back(node);
+    return error.code == errors::kFeedPosition;
   };
-  const auto asked = asked_.find(shard.id);
-  if (asked != asked_.end()) add(asked->second);
-  add(directory_.self());
-  for (const NodeId node : directory_.Others(shard)) add(node);
-  return nodes;
+  // The replica that responded last comes first: it need not wait for what it has reported.
+  ShardClient::ReplicaRead read{.method = Method::kCellChanges,
+                                .body = std::move(request),
+                                .timeout = kAnswerWithin,
+                                .is_final = is_final};
+  const auto answer = co_await shards_.CallAnyReplica(shard->id, std::move(read));
+  if (answer) {
+    auto told = leaderless::DecodeChangesReply(*answer);
+    if (!told) co_return Fail(ErrorCode::kMalformed, "changes");
+    co_return std::move(*told);
+  }
+  if (other) co_return std::unexpected(std::move(*other));
+  if (behind * 2 > shard->replicas.size()) co_return Fail(errors::kFeedBehind);
+  co_return Fail(ErrorCode::kTooFewReplicas, "no replica can be reached");
 }
 
 /// Whether there is more at once.

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -8,9 +7,8 @@
 
 #include "node/feeds/cells_position.h"
 #include "node/feeds/position.h"
-#include "node/host/peers.h"
 #include "node/kind/feeds.h"
-#include "node/route/directory.h"
+#include "node/route/shard_client.h"
 #include "replication/leaderless/changes.h"
 #include "runtime/world.h"
 
@@ -31,8 +29,7 @@ class CellsFeed final : public Feed {
     std::optional<Position> offset{};
   };
   /// All outlive it.
-  CellsFeed(runtime::World& world, const Directory& directory, Peers& peers, std::string keyspace,
-            From from);
+  CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from);
   runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
 
  private:
@@ -49,20 +46,18 @@ class CellsFeed final : public Feed {
   runtime::Task<void> AskShard(Round* round, std::size_t i);
   runtime::Task<Result<leaderless::ChangesReply>> AskAny(const placement::Shard* shard,
                                                          std::string request);
-  std::vector<NodeId> WhomToAsk(const placement::Shard& shard) const;
   Result<bool> Take(Round& round, feed::Page& page);
   void Place(feed::Page& page, CellsPosition from);
   std::string Text() const;
 
   runtime::World& world_;
   const Directory& directory_;
-  Peers& peers_;
+  ShardClient& shards_;
   const std::string keyspace_;
   CellsPosition position_;  // without shards: it has not begun
   bool start_;
   std::optional<Position> offset_;
   std::uint64_t caught_up_ms_ = 0;  // when those who were asked had nothing more
-  std::map<ShardId, NodeId> asked_;
 };
 
 }  // namespace coterie::node

@@ -30,7 +30,8 @@ struct Parts {
   explicit Parts(const ReplicaCluster::Node& node)
       : kinds(KindsOf(node.replicas)),
         directory(node.id, node.control, kinds),
-        feeds(node.world, directory, node.transport) {}
+        shards(node.world, directory, &node.transport, nullptr),
+        feeds(node.world, shards, node.transport) {}
   static Kinds KindsOf(LeaderlessReplicas& replicas) {
     Kinds kinds;
     kinds.Add(keyspace::Replication::kLeaderless, replicas);
@@ -38,6 +39,7 @@ struct Parts {
   }
   Kinds kinds;
   Directory directory;
+  ShardClient shards;
   KeyspaceFeeds feeds;
 };
 

@@ -36,19 +36,13 @@ int NumberOf(std::string_view text) {
 /// What of a node feeds stand on.
 struct Parts {
   explicit Parts(Node& node)
-      : transactions(RangeCluster::HostOf(node)),
-        kinds(KindsOf(node, transactions)),
-        directory(node.config().id, node.control(), kinds),
-        feeds(node.world(), directory, node.transport()) {}
-  static Kinds KindsOf(Node& node, Transactions& transactions) {
-    Kinds kinds;
-    kinds.Add(keyspace::Replication::kRaft, node.ordered());
-    kinds.Add(transactions);
-    return kinds;
+      : routes(node),
+        transactions(RangeCluster::HostOf(node, routes)),
+        feeds(node.world(), routes.shards, node.transport()) {
+    routes.kinds.Add(transactions);
   }
+  testing::NodeRoutes routes;
   Transactions transactions;
-  Kinds kinds;
-  Directory directory;
   KeyspaceFeeds feeds;
 };
 
@@ -216,7 +210,8 @@ class FollowedBank {
 
  private:
   static Task<Result<bool>> FillOn(Node* node) {
-    Transactions transactions(RangeCluster::HostOf(*node));
+    testing::NodeRoutes routes(*node);
+    Transactions transactions(RangeCluster::HostOf(*node, routes));
     const auto body = [](RangeTransaction& transaction) { return Fill(&transaction); };
     COT_CO_TRY(co_await transactions.Run("bank", body, node->world().Now() + 60s));
     co_return true;

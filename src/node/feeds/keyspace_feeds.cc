@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "base/feed_errors.h"
@@ -12,7 +13,6 @@
 #include "node/feeds/kv_feed.h"
 #include "node/feeds/position.h"
 #include "node/feeds/range_feed.h"
-#include "node/host/whom_to_ask.h"
 
 namespace coterie::node {
 
@@ -29,11 +29,10 @@ constexpr std::size_t kBytesMax = 4u << 20;
 /// Of a keyspace that this node has no replica of, from one that has.
 class DistantFeed final : public Feed {
  public:
-  DistantFeed(runtime::World& world, const Directory& directory, Peers& peers, std::string keyspace,
+  DistantFeed(runtime::World& world, ShardClient& shards, std::string keyspace,
               std::string position)
       : world_(world),
-        directory_(directory),
-        peers_(peers),
+        shards_(shards),
         keyspace_(std::move(keyspace)),
         position_(std::move(position)) {}
 
@@ -47,10 +46,9 @@ class DistantFeed final : public Feed {
 
  private:
   Task<Result<feed::Page>> Ask(std::size_t bytes, Instant until) {
-    const View view = directory_.Find(keyspace_);
+    const View view = shards_.directory().Find(keyspace_);
     if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
     const ShardId shard = view.keyspace->shards.front().id;
-    if (!peers_.connected(node_)) node_ = AnyReplicaOf(shard, *view.map, peers_, world_.random());
     const Duration wait = std::clamp(until - world_.Now(), Duration::zero(), kAwayMax);
     feed::Ask ask;
     ask.set_keyspace(keyspace_);
@@ -58,23 +56,22 @@ class DistantFeed final : public Feed {
     ask.set_bytes(static_cast<std::uint32_t>(bytes));
     ask.set_wait_ms(static_cast<std::uint32_t>(
         std::chrono::duration_cast<std::chrono::milliseconds>(wait).count()));
-    const auto answer = co_await peers_.Call(node_, kFeedPage, ask.SerializeAsString(),
-                                             world_.Now() + wait + kOnTheWay);
-    if (!answer) {
-      node_ = NodeId();
-      co_return std::unexpected(answer.error());
-    }
+    // A replica that has waited in vain has used up the caller's time.
+    ShardClient::ReplicaRead read{.method = Method::kFeedPage,
+                                  .body = ask.SerializeAsString(),
+                                  .timeout = wait + kOnTheWay,
+                                  .is_final = std::not_fn(IsMisrouted)};
+    COT_CO_ASSIGN(const std::string answer,
+                  co_await shards_.CallAnyReplica(shard, std::move(read)));
     feed::Page page;
-    if (!page.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "changes");
+    if (!page.ParseFromString(answer)) co_return Fail(ErrorCode::kMalformed, "changes");
     co_return page;
   }
 
   runtime::World& world_;
-  const Directory& directory_;
-  Peers& peers_;
+  ShardClient& shards_;
   const std::string keyspace_;
   std::string position_;
-  NodeId node_;
 };
 
 /// Behind a position, or an offset; or where its word says.
@@ -97,13 +94,10 @@ bool IsOver(const Error& error) {
          error.code == errors::kFeedPosition;
 }
 
-KeyspaceFeeds::KeyspaceFeeds(runtime::World& world, const Directory& directory, Peers& peers)
-    : world_(world), directory_(directory), peers_(peers) {
-  peers.OnCall(kFeedPage, [this](NodeId, std::string body, Instant deadline) {
+KeyspaceFeeds::KeyspaceFeeds(runtime::World& world, ShardClient& shards, Peers& peers)
+    : world_(world), directory_(shards.directory()), shards_(shards) {
+  peers.OnCall(Method::kFeedPage, [this](NodeId, std::string body, Instant deadline) {
     return OnPage(std::move(body), deadline);
-  });
-  peers.OnCall(kRangeChanges, [](NodeId, std::string, Instant) {
-    return []() -> Task<Result<std::string>> { co_return Fail(ErrorCode::kNotReplica); }();
   });
 }
 
@@ -125,7 +119,7 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
   const keyspace::Traits& traits = keyspace::TraitsOf(view.keyspace->promise);
   if (traits.model == Model::kCells) {
     COT_ASSIGN(CellsFeed::From cells, CellsFrom(*view.keyspace, position));
-    return std::make_unique<CellsFeed>(world_, directory_, peers_, keyspace, std::move(cells));
+    return std::make_unique<CellsFeed>(world_, shards_, keyspace, std::move(cells));
   }
   Position from{.shard = view.keyspace->shards.front().id.value};
   if (position == kStart) {
@@ -138,19 +132,18 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
     from = *parsed;
   }
   if (traits.model == Model::kRanges && directory_.ranges() != nullptr) {
-    auto changes =
-        std::make_unique<RangeFeed>(world_, directory_, peers_, keyspace, std::move(from));
+    auto changes = std::make_unique<RangeFeed>(world_, shards_, keyspace, std::move(from));
     if (!show) return changes;
     const std::size_t within = std::min(position.find('.'), position.size() - 1) + 1;
     return show(keyspace, std::move(changes), std::string_view(position).substr(within));
   }
   if (traits.model == Model::kKv) {
-    if (directory_.kv(keyspace) != nullptr) {
-      return std::make_unique<KvFeed>(world_, directory_, keyspace, std::move(from),
-                                      traits.appointed);
+    KvClient local(world_, directory_, keyspace);
+    if (local.status()) {
+      return std::make_unique<KvFeed>(std::move(local), std::move(from), traits.appointed);
     }
     if (asked) return Fail(ErrorCode::kNotReplica, keyspace);
-    return std::make_unique<DistantFeed>(world_, directory_, peers_, keyspace, position);
+    return std::make_unique<DistantFeed>(world_, shards_, keyspace, position);
   }
   return Fail(
       ErrorCode::kUnimplemented,

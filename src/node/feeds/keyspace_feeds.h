@@ -9,7 +9,7 @@
 
 #include "node/host/peers.h"
 #include "node/kind/feeds.h"
-#include "node/route/directory.h"
+#include "node/route/shard_client.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 
@@ -20,7 +20,7 @@ class KeyspaceFeeds final : public Feeds {
  public:
   /// All outlive it, and so do the kinds that the directory knows. Before anything comes from
   /// `peers`.
-  KeyspaceFeeds(runtime::World& world, const Directory& directory, Peers& peers);
+  KeyspaceFeeds(runtime::World& world, ShardClient& shards, Peers& peers);
 
   /// Makes what users see of the changes of a keyspace that is partitioned by range. `within`: what
   /// its positions have behind the first '.'. Before anybody asks; without it they are as they are.
@@ -57,7 +57,7 @@ class KeyspaceFeeds final : public Feeds {
 
   runtime::World& world_;
   const Directory& directory_;
-  Peers& peers_;
+  ShardClient& shards_;
   Show show_;
   std::deque<Kept> kept_;  // the oldest first
   bool forgetting_ = false;

@@ -31,20 +31,12 @@ Error Judged(Error error) {
 
 }  // namespace
 
-KvFeed::KvFeed(runtime::World& world, const Directory& directory, std::string keyspace,
-               Position from, bool forgets)
-    : world_(world),
-      directory_(directory),
+KvFeed::KvFeed(KvClient keyspace, Position from, bool forgets)
+    : world_(keyspace.world()),
       keyspace_(std::move(keyspace)),
       forgets_(forgets),
       position_(std::move(from)),
-      wake_(world.executor()) {}
-
-Result<KvKeyspace*> KvFeed::Here() const {
-  KvKeyspace* const here = directory_.kv(keyspace_);
-  if (here == nullptr) return Fail(ErrorCode::kNotReplica, keyspace_);
-  return here;
-}
+      wake_(world_.executor()) {}
 
 void KvFeed::Tell(feed::Change change) {
   change.set_shard(position_.shard);
@@ -55,7 +47,7 @@ void KvFeed::Tell(feed::Change change) {
 Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
   if (position_.at == 0) COT_CO_TRY(co_await Begin());
   for (;;) {
-    if (ready_.empty() && position_.scan) COT_CO_TRY(Scan());
+    if (ready_.empty() && position_.scan) COT_CO_TRY(co_await Scan());
     if (ready_.empty() && !position_.scan) COT_CO_TRY(co_await Follow(until));
     if (!ready_.empty() || world_.Now() >= until) break;
     co_await runtime::Yield(world_.executor());
@@ -72,58 +64,56 @@ Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
 
 /// Nothing that was acknowledged before is told as a change.
 Task<Status> KvFeed::Begin() {
-  COT_CO_ASSIGN(KvKeyspace* const here, Here());
-  COT_CO_TRY(co_await here->replica().ReadBarrier(world_.Now() + kPatience));
-  COT_CO_TRY(Here());
-  position_.at = static_cast<std::uint64_t>(here->store().revision());
+  COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
+  COT_CO_ASSIGN(const KvStatus here, keyspace_.status());
+  position_.at = static_cast<std::uint64_t>(here.revision);
   position_.given = Position::kAll;
   co_return Ok();
 }
 
-Status KvFeed::Scan() {
-  COT_ASSIGN(KvKeyspace* const here, Here());
+Task<Status> KvFeed::Scan() {
   scanning_.revision = static_cast<kv::Revision>(position_.at);
-  const std::string from = position_.scan->empty() ? kNoEnd : *position_.scan;
-  std::size_t bytes = 0;
-  const auto visit = [&](std::string_view key, std::string_view value, kv::Revision) {
+  KvScan rest{.key = position_.scan->empty() ? kNoEnd : *position_.scan,
+              .range_end = kNoEnd,
+              .bytes_max = kPageBytes};
+  auto step = co_await keyspace_.ScanSome(std::move(rest), scanning_, kScannedAtOnce);
+  if (!step) co_return std::unexpected(Judged(step.error()));
+  scanning_ = std::move(step->progress);
+  for (auto& [key, value] : step->items) {
+    position_.scan = key + '\0';
     feed::Change change;
     change.set_at(position_.at);
-    change.set_key(std::string(key));
-    change.set_after(std::string(value));
+    change.set_key(std::move(key));
+    change.set_after(std::move(value));
     change.set_scanned(true);
-    position_.scan = std::string(key) + '\0';
     Tell(std::move(change));
-    bytes += key.size() + value.size();
-    return bytes < kPageBytes;
-  };
-  const Status visited = here->store().VisitSome(from, kNoEnd, scanning_, kScannedAtOnce, visit);
-  if (!visited) return std::unexpected(Judged(visited.error()));
-  if (!scanning_.done) return Ok();
+  }
+  if (!scanning_.done) co_return Ok();
   position_.scan.reset();
   if (!ready_.empty()) ready_.back().set_position(ToText(position_));
-  return Ok();
+  co_return Ok();
 }
 
-bool KvFeed::Watches(KvKeyspace& here) const {
-  return watcher_ != nullptr && watched_ == &here && term_ == here.replica().status().term;
+bool KvFeed::Watches(const KvStatus& here) const {
+  return watcher_ != nullptr && watched_ == here.instance && term_ == here.term;
 }
 
 Task<Status> KvFeed::Watch() {
   watcher_.reset();
-  COT_CO_ASSIGN(KvKeyspace * here, Here());
+  COT_CO_ASSIGN(KvStatus here, keyspace_.status());
   const auto at = static_cast<kv::Revision>(position_.at);
-  if (at > here->store().revision()) {  // this replica may lag
-    COT_CO_TRY(co_await here->replica().ReadBarrier(world_.Now() + kPatience));
-    COT_CO_ASSIGN(here, Here());
-    const bool there = at <= here->store().revision() || COT_FEED_MUTANT(kTrustPlace);
+  if (at > here.revision) {  // this replica may lag
+    COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
+    COT_CO_ASSIGN(here, keyspace_.status());
+    const bool there = at <= here.revision || COT_FEED_MUTANT(kTrustPlace);
     if (!there) co_return Fail(errors::kFeedPosition, "that revision is not there");
   }
-  watched_ = here;
-  term_ = here->replica().status().term;
+  watched_ = here.instance;
+  term_ = here.term;
   known_ = position_.mark == 0 || COT_FEED_MUTANT(kTrustPlace);
   used_ = world_.Now();
-  watcher_ = here->store().Watch({.key = kNoEnd, .range_end = kNoEnd, .start = at, .prev_kv = true},
-                                 wake_);
+  watcher_ =
+      keyspace_.Watch({.key = kNoEnd, .range_end = kNoEnd, .start = at, .prev_kv = true}, wake_);
   if (scope_.empty()) scope_.Spawn(LetGo());
   co_return Ok();
 }
@@ -137,12 +127,14 @@ Task<void> KvFeed::LetGo() {
 }
 
 Task<Status> KvFeed::Follow(Instant until) {
-  COT_CO_ASSIGN(KvKeyspace* const here, Here());
-  if (forgets_ || !Watches(*here)) COT_CO_TRY(co_await Watch());
+  COT_CO_ASSIGN(const KvStatus before, keyspace_.status());
+  if (forgets_ || !Watches(before)) COT_CO_TRY(co_await Watch());
   const Instant look = std::min(until, world_.Now() + kLook);
   for (;;) {
+    const auto here = keyspace_.status();
+    if (!here || !Watches(*here)) co_return Ok();
     used_ = world_.Now();
-    COT_CO_TRY(Poll(here->store().compact_revision()));
+    COT_CO_TRY(Poll(here->compact_revision));
     if (!ready_.empty()) co_return Ok();
     if (watcher_->pending()) {
       co_await runtime::Yield(world_.executor());
@@ -150,8 +142,6 @@ Task<Status> KvFeed::Follow(Instant until) {
       if (world_.Now() >= look) co_return Ok();
       co_await wake_.WaitUntil(look);
     }
-    const auto still = Here();
-    if (!still || !Watches(**still)) co_return Ok();
   }
 }
 

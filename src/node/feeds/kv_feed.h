@@ -7,8 +7,7 @@
 #include "etcd/rpc.pb.h"
 #include "node/feeds/position.h"
 #include "node/kind/feeds.h"
-#include "node/kind/kv_keyspace.h"
-#include "node/route/directory.h"
+#include "node/route/kv_client.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -21,20 +20,18 @@ namespace coterie::node {
 /// whether the last change that was taken is still there.
 class KvFeed final : public Feed {
  public:
-  /// `world` and `directory` outlive it. `from.at` 0: now; with `from.scan` after all that is
+  /// `from.at` 0: now; with `from.scan` after all that is
   /// there. `forgets`: a primary that dies may take along what was told, so each Next looks anew.
-  KvFeed(runtime::World& world, const Directory& directory, std::string keyspace, Position from,
-         bool forgets);
+  KvFeed(KvClient keyspace, Position from, bool forgets);
   runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
 
  private:
-  Result<KvKeyspace*> Here() const;
   runtime::Task<Status> Begin();
-  Status Scan();
+  runtime::Task<Status> Scan();
   runtime::Task<Status> Follow(Instant until);
   runtime::Task<Status> Watch();
   /// Whether its watch is of that replica, and of all that this has held since.
-  bool Watches(KvKeyspace& here) const;
+  bool Watches(const KvStatus& here) const;
   runtime::Task<void> LetGo();
   /// Errors end the watch. `compacted`: before that revision there is no past any more.
   Status Poll(kv::Revision compacted);
@@ -43,8 +40,7 @@ class KvFeed final : public Feed {
   void Tell(feed::Change change);
 
   runtime::World& world_;
-  const Directory& directory_;
-  const std::string keyspace_;
+  const KvClient keyspace_;
   const bool forgets_;
   Position position_;   // behind what is ready
   bool known_ = false;  // the last change that was taken is there
@@ -53,7 +49,7 @@ class KvFeed final : public Feed {
 
   runtime::Notification wake_;
   std::unique_ptr<kv::Watcher> watcher_;  // null: there is none now
-  const KvKeyspace* watched_ = nullptr;
+  std::uintptr_t watched_ = 0;            // KvStatus::instance
   Term term_;       // in which it began
   Instant used_{};  // last
   runtime::Scope scope_;

@@ -9,7 +9,6 @@
 #include "clock/hybrid_source.h"
 #include "clock/wall_interval.h"
 #include "node/feeds/mutants.h"
-#include "node/host/whom_to_ask.h"
 #include "node/kind/ranges.h"
 #include "node/txn/routes.h"
 #include "runtime/at_once.h"
@@ -23,7 +22,7 @@ namespace {
 // Few transactions take longer, and those that do are a little later for it.
 constexpr std::uint64_t kLagMs = 200;
 constexpr std::uint64_t kWindowMs = 100;  // at least
-constexpr Duration kAskAgain = 20ms;
+constexpr Duration kClockPoll = 20ms;
 constexpr Duration kAnswerWithin = 5s;  // one that is asked first may have to look at all its keys
 constexpr Duration kPatience = 10s;
 constexpr Duration kSettleWithin = 1s;
@@ -47,11 +46,11 @@ Task<std::uint64_t> PresentMs(runtime::World* world, Ranges* ranges, std::string
 
 }  // namespace
 
-RangeFeed::RangeFeed(runtime::World& world, const Directory& directory, Peers& peers,
-                     std::string keyspace, Position from)
+RangeFeed::RangeFeed(runtime::World& world, ShardClient& shards, std::string keyspace,
+                     Position from)
     : world_(world),
-      directory_(directory),
-      peers_(peers),
+      directory_(shards.directory()),
+      shards_(shards),
       keyspace_(std::move(keyspace)),
       position_(std::move(from)),
       taken_(COT_FEED_MUTANT(kRepeat) ? 0 : position_.given) {}
@@ -123,14 +122,9 @@ Task<Status> RangeFeed::Begin() {
   std::uint64_t latest_ms = 0;
   COT_CO_ASSIGN(const auto routes, RoutesNow());
   for (const txn::Routes::Part& part : routes->parts) {
-    const NodeId node = NodeToAsk(part.shard, 0);
-    const auto answer =
-        co_await peers_.Call(node, kRangeChanges, feed::Wanted().SerializeAsString(),
-                             world_.Now() + kSettleWithin, part.shard);
-    feed::Found found;
-    if (!answer || !found.ParseFromString(*answer)) continue;
-    asked_[part.shard] = node;
-    const std::uint64_t known_ms = clock::PhysicalMs(clock::HybridTime(found.at())) + 1;
+    const auto found = co_await Call(part.shard, feed::Wanted(), kSettleWithin);
+    if (!found) continue;
+    const std::uint64_t known_ms = clock::PhysicalMs(clock::HybridTime(found->at())) + 1;
     if (known_ms < begin_ms + kLagMs) begin_ms = std::max(begin_ms, known_ms);
     latest_ms = std::max(latest_ms, known_ms);
   }
@@ -147,7 +141,7 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
     const std::uint64_t now_ms =
         co_await PresentMs(&world_, ranges, keyspace_, position_.at, clock::MiddleMs(wall));
     if (now_ms > position_.at) break;
-    co_await runtime::Sleep(world_.executor(), kAskAgain);
+    co_await runtime::Sleep(world_.executor(), kClockPoll);
   }
   COT_CO_ASSIGN(const auto reader,
                 ranges->Begin(keyspace_, {.as_of = at}, world_.Now() + kPatience));
@@ -206,8 +200,8 @@ Task<Status> RangeFeed::AskHungry() {
 
 Task<void> RangeFeed::AskFor(Merge::Part* part, std::optional<Error>* failure) {
   const Instant patience = world_.Now() + kPatience;
-  for (int tries = 0;; ++tries) {
-    auto told = co_await AskOnce(part, tries);
+  for (Backoff backoff;;) {
+    auto told = co_await AskOnce(part);
     if (told && *told) break;
     const bool late = world_.Now() >= patience;
     if (told && late) told = Fail(ErrorCode::kTimedOut, "transactions before are not over");
@@ -215,25 +209,15 @@ Task<void> RangeFeed::AskFor(Merge::Part* part, std::optional<Error>* failure) {
       *failure = std::move(told.error());
       break;
     }
-    co_await runtime::Sleep(world_.executor(), kAskAgain);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 
-Task<Result<bool>> RangeFeed::AskOnce(Merge::Part* part, int tries) {
+Task<Result<bool>> RangeFeed::AskOnce(Merge::Part* part) {
   COT_CO_ASSIGN(const auto routes, RoutesNow());
   if (merge_.Divide(*part, *routes)) co_return true;
   const ShardId shard = routes->ShardOf(part->begin);
-  const NodeId node = NodeToAsk(shard, tries);
-  const feed::Wanted wanted = merge_.WantedOf(*part);
-  auto answer = co_await peers_.Call(node, kRangeChanges, wanted.SerializeAsString(),
-                                     world_.Now() + kAnswerWithin, shard);
-  if (!answer) {
-    asked_.erase(shard);
-    co_return std::unexpected(std::move(answer.error()));
-  }
-  asked_[shard] = node;
-  feed::Found found;
-  if (!found.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "changes");
+  COT_CO_ASSIGN(feed::Found found, co_await Call(shard, merge_.WantedOf(*part), kAnswerWithin));
   if (found.blocked_size() > 0) {
     co_await Settle({found.blocked().begin(), found.blocked().end()});
     co_return false;
@@ -247,18 +231,16 @@ Task<Result<bool>> RangeFeed::AskOnce(Merge::Part* part, int tries) {
   co_return true;
 }
 
-/// This node, if it has a replica: it goes on where it was. Else who was asked last, else any.
-NodeId RangeFeed::NodeToAsk(ShardId shard, int tries) {
-  const placement::ClusterMapPtr map = directory_.map();
-  const placement::Shard* const placed = map->FindShard(shard);
-  const bool here =
-      placed != nullptr && std::ranges::any_of(placed->replicas, [&](const auto& one) {
-        return one.node == directory_.self() && one.phase == placement::Phase::kActive;
-      });
-  if (here && tries == 0) return directory_.self();
-  const auto asked = asked_.find(shard);
-  if (asked != asked_.end()) return asked->second;
-  return AnyReplicaOf(shard, *map, peers_, world_.random());
+Task<Result<feed::Found>> RangeFeed::Call(ShardId shard, feed::Wanted wanted, Duration timeout) {
+  ShardClient::ReplicaRead read{.method = Method::kRangeChanges,
+                                .body = wanted.SerializeAsString(),
+                                .timeout = timeout,
+                                .local_first = true,
+                                .is_final = IsOver};
+  COT_CO_ASSIGN(const std::string answer, co_await shards_.CallAnyReplica(shard, std::move(read)));
+  feed::Found found;
+  if (!found.ParseFromString(answer)) co_return Fail(ErrorCode::kMalformed, "changes");
+  co_return found;
 }
 
 /// Reading them decides about transactions whose coordinators are gone, and hurries the others.

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -9,9 +8,8 @@
 #include "clock/hybrid.h"
 #include "node/feeds/merge.h"
 #include "node/feeds/position.h"
-#include "node/host/peers.h"
 #include "node/kind/feeds.h"
-#include "node/route/directory.h"
+#include "node/route/shard_client.h"
 #include "runtime/world.h"
 
 namespace coterie::node {
@@ -23,8 +21,7 @@ namespace coterie::node {
 class RangeFeed final : public Feed {
  public:
   /// All outlive it. `from.at` 0: now; with `from.scan` after all that is there.
-  RangeFeed(runtime::World& world, const Directory& directory, Peers& peers, std::string keyspace,
-            Position from);
+  RangeFeed(runtime::World& world, ShardClient& shards, std::string keyspace, Position from);
   runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
 
  private:
@@ -38,8 +35,8 @@ class RangeFeed final : public Feed {
   runtime::Task<Status> AskHungry();
   runtime::Task<void> AskFor(Merge::Part* part, std::optional<Error>* failure);
   /// True: the part has been told something, or has become several.
-  runtime::Task<Result<bool>> AskOnce(Merge::Part* part, int tries);
-  NodeId NodeToAsk(ShardId shard, int tries);
+  runtime::Task<Result<bool>> AskOnce(Merge::Part* part);
+  runtime::Task<Result<feed::Found>> Call(ShardId shard, feed::Wanted wanted, Duration timeout);
   /// What these keys were at the window's end is known afterwards.
   runtime::Task<void> Settle(std::vector<std::string> keys);
   /// False: it was taken before, or is not for users.
@@ -47,7 +44,7 @@ class RangeFeed final : public Feed {
 
   runtime::World& world_;
   const Directory& directory_;
-  Peers& peers_;
+  ShardClient& shards_;
   const std::string keyspace_;
   Position position_;
   std::uint32_t taken_;  // of position_.at, and still to be met
@@ -55,7 +52,6 @@ class RangeFeed final : public Feed {
   std::shared_ptr<const txn::Routes> routes_;
   std::uint64_t routes_map_ = 0;     // the version of the map that they are made of
   std::uint64_t window_ms_ = 0;      // it ends where this millisecond begins
-  std::map<ShardId, NodeId> asked_;  // who knows where the newest changes are
 };
 
 }  // namespace coterie::node

@@ -20,7 +20,8 @@ constexpr Duration kBulkWriteTimeout = 30s;
 BulkConnection::BulkConnection(runtime::World& world, Options options)
     : world_(world), options_(std::move(options)), wake_(world.executor()) {
   std::string hello;
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(kBulkHello)}, options_.hello, hello);
+  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)}, options_.hello,
+                   hello);
   Push(std::move(hello));
   scope_.Spawn(Run());
 }

@@ -21,15 +21,10 @@ namespace coterie::node {
 /// The cluster version from which nodes accept bulk connections and the methods below.
 inline constexpr std::uint32_t kBulkSince = 10;
 
-/// The first frame of a bulk connection. Its body is a Hello.
-inline constexpr FrameType kBulkHello{13};
-inline constexpr Method kLogEntries{62};
-inline constexpr Method kBulkSnapshotChunk{63};
-
 /// Whether Transport::Call sends requests of `method` on the bulk connection. Responses return on
 /// the main connection, so the bulk data belongs in the request.
 constexpr bool IsBulkMethod(Method method) {
-  return method == kLogEntries || method == kBulkSnapshotChunk;
+  return method == Method::kLogEntries || method == Method::kBulkSnapshotChunk;
 }
 
 /// A second connection to a peer, so that heartbeats never wait behind large requests. It connects

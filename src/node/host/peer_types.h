@@ -4,7 +4,8 @@
 
 namespace coterie::node {
 
-/// Frame types between nodes. Numbers never change.
+/// Every frame type between nodes. Numbers never change. Transport::OnFrame has a case for each, so
+/// a number that is used twice does not compile.
 enum class FrameType : std::uint16_t {
   kHello = 1,
   kRaft = 2,
@@ -15,11 +16,15 @@ enum class FrameType : std::uint16_t {
   kGossip = 7,     ///< membership: SWIM messages
   kMutations = 8,  ///< leaderless: a batch of mutations
   kMutationAcks = 9,
-  kPublish = 10,  ///< PUBLISH to subscribers on other nodes
-  kRefusal = 11,  ///< why a connection is not taken, and its end
+  kPublish = 10,      ///< PUBLISH to subscribers on other nodes
+  kRefusal = 11,      ///< why a connection is not taken, and its end
+  kPbft = 12,         ///< a shard, then a message of consensus/pbft
+  kBulkHello = 13,    ///< the first frame of a bulk connection: a Hello
+  kSiteLeaders = 17,  ///< replication/multi_leader/wire.h
 };
 
-/// What one node may ask another. Numbers never change.
+/// Every RPC between nodes. Numbers never change. IsShardMethod has a case for each, so a number
+/// that is used twice does not compile.
 enum class Method : std::uint32_t {
   kForwardProposal = 1,
   kReadIndex = 2,
@@ -31,18 +36,64 @@ enum class Method : std::uint32_t {
   kCells = 8,         ///< leaderless: whole cells, dot ranges, digests
   kRedisCommand = 9,  ///< a command passed to a node that can run it
   kPaxosKeys = 10,
-  kPaxosRecall = 11,   ///< what another acceptor has, asked by one that may have forgotten
-  kLeaseCounts = 16,   ///< how long the leader lets leases live
-  kSubscribers = 20,   ///< PUBLISH and PUBSUB: how many there are on the other node
-  kFounding = 24,      ///< a machine with a new data directory asks whether it may begin
-  kPrimaryLease = 28,  ///< whether a node still leads what it was told to lead
-  kRange = 32,         ///< a transaction's request to the leader of a range shard
+  kPaxosRecall = 11,        ///< what another acceptor has, asked by one that may have forgotten
+  kLeaseCounts = 16,        ///< how long the leader lets leases live
+  kSubscribers = 20,        ///< PUBLISH and PUBSUB: how many there are on the other node
+  kFounding = 24,           ///< a machine with a new data directory asks whether it may begin
+  kPrimaryLease = 28,       ///< whether a node still leads what it was told to lead
+  kLostWrites = 29,         ///< a piece of LostTails::Export
+  kRange = 32,              ///< a transaction's request to the leader of a range shard
+  kPbft = 36,               ///< the keys and the state of a replica (node/pbft/wire.h)
+  kStream = 40,             ///< a streams::Request
+  kStreamLag = 41,          ///< StreamReplica::Lagging, as varints; since version 10
+  kStreamHandOver = 42,     ///< StreamReplica::HandOver to a node, as a varint; since version 10
+  kEvents = 48,             ///< an events::Request
+  kRangeChanges = 52,       ///< a feed::Wanted, to any replica of a range shard
+  kFeedPage = 53,           ///< a feed::Ask, to a node that has a replica of the keyspace
+  kCellChanges = 54,        ///< a leaderless::ChangesRequest, to any replica
+  kNotify = 56,             ///< SQL's NOTIFY
+  kQuotaUse = 60,           ///< what a node's replicas hold of a keyspace
+  kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
+  kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
 };
 
-/// Asked of one shard's replica: the call names the shard.
+/// Whether the replica of an ordered shard handles it, rather than the node. A node without that
+/// replica responds with kNotReplica.
 constexpr bool IsShardMethod(Method method) {
-  return (method >= Method::kForwardProposal && method <= Method::kSnapshotChunk) ||
-         method == Method::kLeaseCounts || method == Method::kRange;
+  switch (method) {
+    case Method::kForwardProposal:
+    case Method::kReadIndex:
+    case Method::kLeaseRenew:
+    case Method::kLeaseRemaining:
+    case Method::kSnapshotChunk:
+    case Method::kLeaseCounts:
+    case Method::kRange:
+    case Method::kStream:
+    case Method::kStreamLag:
+    case Method::kStreamHandOver:
+    case Method::kEvents:
+    case Method::kRangeChanges:
+    case Method::kLogEntries:
+    case Method::kBulkSnapshotChunk:
+      return true;
+    case Method::kControl:
+    case Method::kPaxos:
+    case Method::kCells:
+    case Method::kRedisCommand:
+    case Method::kPaxosKeys:
+    case Method::kPaxosRecall:
+    case Method::kSubscribers:
+    case Method::kFounding:
+    case Method::kPrimaryLease:
+    case Method::kLostWrites:
+    case Method::kPbft:
+    case Method::kFeedPage:
+    case Method::kCellChanges:
+    case Method::kNotify:
+    case Method::kQuotaUse:
+      return false;
+  }
+  return false;  // a method of a newer version
 }
 
 }  // namespace coterie::node

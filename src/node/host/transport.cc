@@ -278,6 +278,8 @@ void Transport::OnFrame(NodeId from, std::uint16_t type, std::uint32_t deadline_
     case FrameType::kMutations:
     case FrameType::kMutationAcks:
     case FrameType::kPublish:
+    case FrameType::kPbft:
+    case FrameType::kSiteLeaders:
       break;
     case FrameType::kCall:
       OnCallFrame(from, deadline_ms, body);
@@ -286,6 +288,7 @@ void Transport::OnFrame(NodeId from, std::uint16_t type, std::uint32_t deadline_
       OnReplyFrame(from, body);
       return;
     case FrameType::kHello:
+    case FrameType::kBulkHello:
     case FrameType::kPing:
     case FrameType::kPong:
     case FrameType::kRefusal:

@@ -67,7 +67,7 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   using Kind = Introduction::Kind;
   peer::Hello hello;
   const auto type = static_cast<FrameType>(frame.type);
-  if (type != FrameType::kHello && type != kBulkHello) return {};
+  if (type != FrameType::kHello && type != FrameType::kBulkHello) return {};
   if (!hello.ParseFromString(frame.body)) return {};
   const NodeId from(hello.from());
   if (from == NodeId() && hello.to() == 0) {
@@ -202,7 +202,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
       if (!*next) break;
       net::Frame frame = std::move(**next);
       if (connection.from == NodeId()) {
-        connection.bulk = static_cast<FrameType>(frame.type) == kBulkHello;
+        connection.bulk = static_cast<FrameType>(frame.type) == FrameType::kBulkHello;
         Introduction who = Introduced(frame);
         if (who.kind == Introduction::Kind::kPeer) {
           connection.stranger.Leave();

@@ -85,10 +85,10 @@ class TransportTest : public ::testing::Test {
     transport.OnCall(kEcho, [machine](NodeId, std::string body, Instant) {
       return Echo(machine, std::move(body));
     });
-    transport.OnCall(kLogEntries, [machine](NodeId, std::string body, Instant) {
+    transport.OnCall(Method::kLogEntries, [machine](NodeId, std::string body, Instant) {
       return Echo(machine, std::to_string(body.size()));
     });
-    transport.OnCall(kBulkSnapshotChunk,
+    transport.OnCall(Method::kBulkSnapshotChunk,
                      [world](NodeId, std::string, Instant) { return Never(world); });
     transport.OnCall(kNever, [world](NodeId, std::string, Instant) { return Never(world); });
     transport.OnCall(kRefuse, [](NodeId, std::string, Instant) { return Refuse(); });
@@ -373,7 +373,7 @@ TEST_F(TransportTest, BulkRequestsHaveTheirOwnConnection) {
   machines_[2].limits.accepted_max = 2;
   StartBoth();
   for (int round = 0; round < 3; ++round) {
-    const Answer bulk = Call(kLogEntries, std::string(4'000'000, 'x'));
+    const Answer bulk = Call(Method::kLogEntries, std::string(4'000'000, 'x'));
     Send(1, "heartbeat");
     ASSERT_TRUE(sim_.RunUntil([&] { return !machines_[2].got.empty(); }, 10s));
     machines_[2].got.clear();
@@ -388,9 +388,9 @@ TEST_F(TransportTest, BulkRequestsHaveTheirOwnConnection) {
 TEST_F(TransportTest, InjectedFaultsApplyToBulkRequests) {
   StartBoth();
   machines_[1].transport->SetFault(NodeId(2), {.cut = true});
-  EXPECT_EQ(Await(Call(kLogEntries, "x")).error().code, ErrorCode::kTimedOut);
+  EXPECT_EQ(Await(Call(Method::kLogEntries, "x")).error().code, ErrorCode::kTimedOut);
   machines_[1].transport->SetFault(NodeId(2), {.delay = 2s});
-  const Answer delayed = Call(kLogEntries, "x");
+  const Answer delayed = Call(Method::kLogEntries, "x");
   sim_.RunFor(1s);
   EXPECT_EQ(machines_[2].answers_given, 0);
   EXPECT_EQ(Await(delayed).value_or(""), "echo 1");
@@ -399,15 +399,16 @@ TEST_F(TransportTest, InjectedFaultsApplyToBulkRequests) {
 // A bulk connection is admitted like a main one. When it breaks, only its own calls fail.
 TEST_F(TransportTest, BulkConnectionIsCheckedAndFailsAlone) {
   StartBoth();
-  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster + 1, 1, 2, kBulkHello)));
-  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster, 7, 2, kBulkHello)));
-  const Answer bulk = Call(kBulkSnapshotChunk, "x");
+  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster + 1, 1, 2, FrameType::kBulkHello)));
+  EXPECT_TRUE(EndsConnectionOf(Hello(kCluster, 7, 2, FrameType::kBulkHello)));
+  const Answer bulk = Call(Method::kBulkSnapshotChunk, "x");
   const Answer other = Call(kNever, "x");
   sim_.RunFor(100ms);
-  EXPECT_FALSE(EndsConnectionOf(Hello(kCluster, 1, 2, kBulkHello), 100ms));  // replaces node 1's
+  EXPECT_FALSE(
+      EndsConnectionOf(Hello(kCluster, 1, 2, FrameType::kBulkHello), 100ms));  // replaces node 1's
   EXPECT_EQ(Await(bulk).error().code, ErrorCode::kConnectionClosed);
   EXPECT_EQ(Await(other).error().code, ErrorCode::kTimedOut);
-  EXPECT_EQ(Await(Call(kLogEntries, "x")).value_or(""), "echo 1");
+  EXPECT_EQ(Await(Call(Method::kLogEntries, "x")).value_or(""), "echo 1");
   EXPECT_EQ(machines_[1].lost + machines_[2].lost, 0);
 }
 

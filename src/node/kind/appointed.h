@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -65,6 +66,11 @@ class AppointedReplica {
     bool replicating = false;  ///< it takes entries as they come
   };
   virtual std::vector<Copy> copies() const = 0;
+  /// By copy, the copy that relays the log to it (replication/primary/cascade.h). The others get it
+  /// from here.
+  virtual void SetRelays(const std::map<NodeId, NodeId>& relays) = 0;
+  /// The same, without copies that have refused something since. Empty: this one does not lead.
+  virtual std::map<NodeId, NodeId> relays() const = 0;
 };
 
 /// A change that was made durable by a primary and that no successor had got.

@@ -15,6 +15,8 @@
 
 namespace coterie::node {
 
+class SiteCopies;
+
 /// Where the acknowledgement of a write stands. A value; wait for it with Acknowledged.
 struct WriteTicket {
   std::uint64_t number = 0;  ///< 0: promised already
@@ -37,6 +39,12 @@ class Cells {
   /// Whether this node may read and coordinate for the shard: its replica is active here.
   virtual bool Serves(const placement::Shard& shard) const = 0;
   virtual cells::Store& store() = 0;
+  /// Whether this node has a replica of the shard, also one that does not serve.
+  bool Holds(ShardId shard) { return store().HasShard(shard); }
+  /// The time that edits are stamped by, in milliseconds since the epoch.
+  std::uint64_t WallMs() { return store().wall_ms(); }
+  /// The same replicas, as the copies of a site; null: they never are.
+  virtual SiteCopies* site_copies() { return nullptr; }
 
   /// Runs `make` on an edit of `shard` and, unless it stays empty, journals and sends what it made.
   /// The ticket is of W = `keyspace`.promise.write acknowledgements, each as durable as it says.

@@ -4,17 +4,10 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "coterie/events.pb.h"
-#include "node/host/peer_types.h"
 #include "node/kind/replica.h"
 #include "runtime/task.h"
 
 namespace coterie::node {
-
-class Kind;
-
-/// An events::Request to a replica of a keyspace of events. Numbers among those of peer_types.h
-/// never change.
-inline constexpr Method kEventCall{48};
 
 /// This node's replica of a keyspace of events.
 class EventReplica {
@@ -30,8 +23,5 @@ class EventReplica {
   virtual runtime::Task<Result<events::Reply>> Ask(events::Request request, Instant deadline) = 0;
   virtual Replica& replica() = 0;
 };
-
-/// Null: there is none. `ordered`: of the node (Node::ordered).
-EventReplica* EventReplicaOf(Kind& ordered, ShardId shard);
 
 }  // namespace coterie::node

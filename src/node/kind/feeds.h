@@ -9,16 +9,9 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "coterie/feed.pb.h"
-#include "node/host/peer_types.h"
 #include "runtime/task.h"
 
 namespace coterie::node {
-
-/// A feed::Wanted to any replica of a range shard. Numbers among those of peer_types.h never
-/// change.
-inline constexpr Method kRangeChanges{52};
-/// A feed::Ask to a node that has a replica of a keyspace.
-inline constexpr Method kFeedPage{53};
 
 /// The changes of one keyspace on their way to somebody who takes them one after the other: every
 /// change of a key, in an order in which it can have happened, and whole transactions one after the

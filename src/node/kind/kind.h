@@ -14,10 +14,13 @@
 namespace coterie::node {
 
 class Cells;
+class EventReplica;
 class KvKeyspace;
 class RangeReplica;
 class Ranges;
 class Registers;
+class Replica;
+class StreamReplica;
 
 /// One kind of replication as it stands on a node: its replicas here, and the way to those
 /// elsewhere. What the rest of the house asks of any kind is here; what only some can tell is asked
@@ -41,6 +44,10 @@ class Kind {
   /// The same replica, if the cluster map names who leads it; null: it does not, or there is none.
   virtual AppointedReplica* appointed(ShardId) { return nullptr; }
   virtual RangeReplica* range(ShardId) { return nullptr; }
+  virtual StreamReplica* stream(ShardId) { return nullptr; }
+  virtual EventReplica* events(ShardId) { return nullptr; }
+  /// The replica of a shard that has a log, whatever it holds.
+  virtual Replica* log_replica(ShardId) { return nullptr; }
   /// What this node knows to be lost with primaries. Error kUnimplemented: its kind loses nothing
   /// so.
   virtual runtime::Task<Result<LostWrites>> Lost(placement::Keyspace) {
@@ -70,6 +77,14 @@ class Kinds {
     return all_.size() == keyspace::AllTraits().size() &&
            std::ranges::all_of(all_,
                                [&](const auto& kind) { return kind.second->HasFollowed(shard); });
+  }
+  /// This node's replica of a shard, by one of Kind's accessors; null: there is none.
+  template <class T>
+  T* Local(T* (Kind::*find)(ShardId), ShardId shard) const {
+    for (const auto& [replication, kind] : all_) {
+      if (T* const found = (kind->*find)(shard)) return found;
+    }
+    return nullptr;
   }
   /// Who offers them: for conditional writes that is another kind than the keyspace's.
   Registers* registers(std::string_view keyspace) const {

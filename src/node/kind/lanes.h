@@ -16,7 +16,7 @@ class Lane;
 namespace coterie::node {
 
 class Peers;
-class Router;
+class ShardClient;
 
 /// What a lane has told of a shard that it serves, a moment ago.
 struct LaneShard {
@@ -48,7 +48,7 @@ class Lanes : public ShardLanes {
   /// What a door needs to stand on a lane; what it points to is used on the lane's reactor alone.
   struct Beside {
     runtime::Lane* lane;
-    Router* router;
+    ShardClient* router;
     Peers* peers;
     const ShardLanes* shards;
     bool own_reactor;  ///< false: it shares the first lane's

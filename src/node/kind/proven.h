@@ -63,7 +63,7 @@ class ProvenRegisters {
 
 /// Null: these do not.
 inline ProvenRegisters* ProvenOf(Registers* registers) {
-  return dynamic_cast<ProvenRegisters*>(registers);
+  return registers == nullptr ? nullptr : registers->proven();
 }
 
 }  // namespace coterie::node

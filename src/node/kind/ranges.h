@@ -19,6 +19,9 @@
 
 namespace coterie::node {
 
+class LargeTransaction;
+class TwoSteps;
+
 /// One replica of a shard of a keyspace that is partitioned by range.
 class RangeReplica {
  public:
@@ -101,6 +104,16 @@ class RangeTransaction {
   virtual runtime::Task<Status> RollBackTo(Savepoint savepoint) = 0;
   /// Nobody goes back to it any more, or to those after it.
   virtual void Release(Savepoint savepoint) = 0;
+
+  /// From version 10 on, raises the limit on a key with its value from 1 MiB to 3 MiB.
+  virtual void AllowLargeValues() {}
+  /// Whether nobody has written in these spans since `since`, not even the same value. Also false
+  /// if the history does not reach back that far. Requires: it has read all of the spans. Error
+  /// kUnimplemented: it is not a transaction of Ranges::Run.
+  virtual runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> /*spans*/,
+                                                clock::HybridTime /*since*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
 };
 
 /// A transaction that its owner leads step by step, as a client does who thinks in between.
@@ -116,6 +129,8 @@ class OpenTransaction : public RangeTransaction {
   virtual clock::HybridTime began() const = 0;
   /// What is asked of it from now on must be done by then.
   virtual void SetDeadline(Instant deadline) = 0;
+  /// Its operations for work on whole tables; null: it has none.
+  virtual LargeTransaction* large() { return nullptr; }
 };
 
 /// Transactions over any keys of a keyspace that is partitioned by range, from any node.
@@ -158,6 +173,22 @@ class Ranges {
   };
   /// What its shards hold and have to do. Errors: kNoKeyspace, kUnimplemented.
   virtual runtime::Task<Result<Heat>> HeatOf(std::string keyspace, Instant deadline) = 0;
+  /// Spreads the leaders of a keyspace's shards evenly over its nodes. Waits for replicas that are
+  /// moving, while there is time. No request fails for it. Errors: kNoKeyspace, kUnimplemented (it
+  /// is not partitioned by range); kTimedOut (unknown): some shards are still led as before.
+  virtual runtime::Task<Status> Scatter(std::string /*keyspace*/, Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// Removes all keys in [begin, end) with one record in each shard, outside any transaction.
+  /// Historical reads still see them and feeds do not report it, so it is for keys that nobody
+  /// reads any more. May be repeated. Requires: `end` is not empty. Errors: kNoKeyspace,
+  /// kUnimplemented (not partitioned by range, or a node is older); kTimedOut may be unknown.
+  virtual runtime::Task<Status> DeleteRange(std::string /*keyspace*/, std::string /*begin*/,
+                                            std::string /*end*/, Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
+  /// Prepared transactions; null: there are none.
+  virtual TwoSteps* two_steps() { return nullptr; }
 };
 
 }  // namespace coterie::node

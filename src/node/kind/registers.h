@@ -12,6 +12,8 @@
 
 namespace coterie::node {
 
+class ProvenRegisters;
+
 /// Linearizable registers, one a key: what a paxos keyspace is; on a leaderless keyspace, the order
 /// that its conditional writers agree on. A register that was never set, or was deleted, holds
 /// nothing.
@@ -44,6 +46,8 @@ class Registers {
   /// something throughout the scan is found.
   virtual runtime::Task<Result<std::vector<std::string>>> Keys(std::string after, std::size_t max,
                                                                Instant deadline) = 0;
+  /// The same registers, with proofs; null: they have none.
+  virtual ProvenRegisters* proven() { return nullptr; }
 };
 
 }  // namespace coterie::node

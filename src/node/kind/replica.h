@@ -54,6 +54,10 @@ class Replica {
   /// before this call: reading it then is linearizable [Raft-thesis §6.4]. Errors: kNoLeader,
   /// kTimedOut (not applied).
   virtual runtime::Task<Status> ReadBarrier(Instant deadline) = 0;
+  /// As ReadBarrier, but up to `entries` of the log may be missing here.
+  virtual runtime::Task<Status> ReadBarrierWithin(std::uint64_t /*entries*/, Instant deadline) {
+    return ReadBarrier(deadline);
+  }
 
   /// Applies at once what is committed here. A replica where nobody waits gathers that for some
   /// milliseconds; a reader that asks for no barrier calls this to see what the replica knows.
@@ -65,6 +69,8 @@ class Replica {
 
   virtual ReplicaStatus status() const = 0;
   virtual GroupView group() const = 0;
+  /// As AppointedReplica::relays; empty where leaders are elected.
+  virtual std::map<NodeId, NodeId> relays() const { return {}; }
 };
 
 }  // namespace coterie::node

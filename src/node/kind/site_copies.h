@@ -45,7 +45,4 @@ class SiteCopies {
   virtual std::map<NodeId, clock::HybridTime> HeardUntil(ShardId shard) const = 0;
 };
 
-/// The same replicas as doors use them; null: they are never of one site.
-inline SiteCopies* SiteCopiesOf(Cells* cells) { return dynamic_cast<SiteCopies*>(cells); }
-
 }  // namespace coterie::node

@@ -7,7 +7,6 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "coterie/streams.pb.h"
-#include "node/host/peer_types.h"
 #include "node/kind/replica.h"
 #include "runtime/task.h"
 
@@ -16,14 +15,6 @@ class Store;
 }
 
 namespace coterie::node {
-
-/// A streams::Request to a stream shard's replica. Numbers among those of peer_types.h never
-/// change.
-inline constexpr Method kStreamCall{40};
-/// To a stream shard's leader, since version 10: StreamReplica::Lagging, as varints.
-inline constexpr Method kStreamLagCall{41};
-/// To a stream shard's leader, since version 10: StreamReplica::HandOver to a node, as a varint.
-inline constexpr Method kStreamHandOverCall{42};
 
 /// Is told that a partition which it watches may have more than before.
 class StreamWatcher {

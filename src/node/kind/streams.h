@@ -16,6 +16,10 @@
 
 namespace coterie::node {
 
+class PartitionAdmin;
+class StreamLag;
+class StreamPlaces;
+
 /// A UUID.
 using StreamId = std::array<std::uint8_t, 16>;
 
@@ -50,6 +54,11 @@ struct StreamPartition {
 class Streams {
  public:
   virtual ~Streams() = default;
+
+  // For backups and administration (stream_admin.h). Null: not offered.
+  virtual StreamPlaces* stream_places() { return nullptr; }
+  virtual StreamLag* stream_lag() { return nullptr; }
+  virtual PartitionAdmin* partition_admin() { return nullptr; }
 
   // Streams.
 

@@ -80,7 +80,4 @@ inline std::optional<TwoSteps::Prepared> TwoSteps::Prepared::Parse(std::string_v
                   .keys = {written.keys().begin(), written.keys().end()}};
 }
 
-/// Null: a test's own ranges, which have no such.
-inline TwoSteps* TwoStepsOf(Ranges& ranges) { return dynamic_cast<TwoSteps*>(&ranges); }
-
 }  // namespace coterie::node

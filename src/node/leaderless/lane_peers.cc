@@ -3,7 +3,6 @@
 #include <utility>
 #include <variant>
 
-#include "node/kind/cell_changes.h"
 #include "replication/leaderless/changes.h"
 
 namespace coterie::node {
@@ -63,10 +62,10 @@ LaneExchange::LaneExchange(Transport& transport, NodeId self, std::vector<runtim
     const std::size_t lane = request ? LaneOf(leaderless::ShardOf(*request)) : 0;
     return CallLane(lane, from, Method::kCells, std::move(body), deadline);
   });
-  transport_.OnCall(kCellChanges, [this](NodeId from, std::string body, Instant deadline) {
+  transport_.OnCall(Method::kCellChanges, [this](NodeId from, std::string body, Instant deadline) {
     const auto request = leaderless::DecodeChangesRequest(body);
     const std::size_t lane = request ? LaneOf(request->shard) : 0;
-    return CallLane(lane, from, kCellChanges, std::move(body), deadline);
+    return CallLane(lane, from, Method::kCellChanges, std::move(body), deadline);
   });
   // The door on the first lane reads whose it is (LanePeers::Call).
   transport_.OnCall(Method::kRedisCommand, [this](NodeId from, std::string body, Instant deadline) {
@@ -86,7 +85,9 @@ Task<Result<std::string>> LaneExchange::CallLane(std::size_t lane, NodeId from, 
 
 Task<Result<std::string>> LaneExchange::Call(NodeId to, Method method, std::string body,
                                              Instant deadline, ShardId shard) {
-  if (to != self_) return transport_.Call(to, method, std::move(body), deadline, shard);
+  // Ordered shards are on the first lane, and their handlers are the transport's.
+  if (to != self_ || IsShardMethod(method))
+    return transport_.Call(to, method, std::move(body), deadline, shard);
   return CallLane(LaneOf(shard), self_, method, std::move(body), deadline);
 }
 

@@ -135,7 +135,7 @@ class LedCopies : public testing::ReplicaCluster {
       for (auto& [id, node] : map.nodes) node.failure_domain = site;
     });
     AddKeyspace(*keyspace::Complete({.name = "ks",
-                                     .replication = keyspace::kMultiLeader,
+                                     .replication = keyspace::Replication::kMultiLeader,
                                      .replicas = site.empty() ? 1u : 3u}),
                 Nodes());
     for (const NodeId node : Nodes()) Start(node);

@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include "base/coding.h"
-#include "node/kind/cell_changes.h"
 #include "node/leaderless/changes.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
@@ -127,9 +126,10 @@ void LeaderlessReplicas::State::Serve() {
     return OnCells(from, std::move(body), deadline);
   });
   const auto changes = std::make_shared<CellChanges>(*this);
-  host.transport.OnCall(kCellChanges, [changes](NodeId, std::string body, Instant deadline) {
-    return changes->Answer(std::move(body), deadline);
-  });
+  host.transport.OnCall(Method::kCellChanges,
+                        [changes](NodeId, std::string body, Instant deadline) {
+                          return changes->Answer(std::move(body), deadline);
+                        });
   scope.Spawn(CellChanges::Watch(changes));
   if (losing) scope.Spawn(Recover());
   scope.Spawn(FollowMap());

@@ -93,6 +93,7 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
   /// Everything is written back, and the journal trimmed.
   runtime::Task<void> PrepareToStop(Instant deadline) override;
   Cells* cells() override { return this; }
+  SiteCopies* site_copies() override { return this; }
 
   // Kind, and Cells
   bool Serves(const placement::Shard& shard) const override;

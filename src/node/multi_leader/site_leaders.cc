@@ -35,7 +35,7 @@ SiteLeaders::SiteLeaders(Host host)
     : host_(std::move(host)),
       begun_(host_.world.BootNow()),
       told_(host_.world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
-  host_.transport.OnMessage(kFrame,
+  host_.transport.OnMessage(FrameType::kSiteLeaders,
                             [this](NodeId from, std::string_view body) { OnFrame(from, body); });
   scope_.Spawn(Run());
 }
@@ -101,7 +101,8 @@ void SiteLeaders::Look(const SiteCopies::Copy& copy) {
 void SiteLeaders::Send(ShardId shard, Lease& lease) {
   Lease::Output output = lease.TakeOutput();
   const auto say = [&](NodeId to, auto& what) {
-    host_.transport.Send(to, kFrame, multi_leader::Encode({shard, std::move(what)}));
+    host_.transport.Send(to, FrameType::kSiteLeaders,
+                         multi_leader::Encode({shard, std::move(what)}));
   };
   for (auto& [to, claim] : output.claims) say(to, claim);
   for (auto& [to, grant] : output.grants) say(to, grant);

@@ -24,8 +24,6 @@ class SiteConditions;
 /// agree on who leads them, without any other site. The copies are those of another kind.
 class SiteLeaders final : public Kind {
  public:
-  static constexpr FrameType kFrame{17};  ///< replication/multi_leader/wire.h; never changes
-
   /// What it stands on; all of it outlives it.
   struct Host {
     runtime::World& world;
@@ -36,7 +34,7 @@ class SiteLeaders final : public Kind {
     SiteCopies& copies;
     Cells& cells;  ///< the same, as doors use them
   };
-  /// Takes the transport's handler of kFrame; the transport is stopped first.
+  /// Takes the transport's handler of FrameType::kSiteLeaders; the transport is stopped first.
   explicit SiteLeaders(Host host);
   ~SiteLeaders() override;
 

@@ -16,16 +16,11 @@ constexpr Duration kUpkeepLook = 1s;
 constexpr Duration kUpkeepWithin = 5s;
 }  // namespace
 
-EventReplica* EventReplicaOf(Kind& ordered, ShardId shard) {
-  ModelGroup* const here = static_cast<RaftGroups&>(ordered).Find(shard);
-  return here == nullptr ? nullptr : here->events();
-}
-
 EventGroup::EventGroup(const GroupHost& host, ShardId shard)
     : host_(host),
       world_(host.world),
       shard_(shard),
-      leader_(host, shard, kEventCall,
+      leader_(host, shard, Method::kEvents,
               [](const Request& request) { return request.SerializeAsString(); }),
       changed_(world_.executor()) {
   store_.OnChanged([this] { changed_.NotifyAll(); });
@@ -51,7 +46,7 @@ void EventGroup::Start() {
     }
   });
   group_->Start();
-  host_.transport.OnShardCall(shard_, kEventCall,
+  host_.transport.OnShardCall(shard_, Method::kEvents,
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });

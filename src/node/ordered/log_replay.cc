@@ -35,7 +35,7 @@ std::optional<Message> DecodeAs(std::string_view body) {
 }  // namespace
 
 void LogReplay::Start() {
-  replica_.transport_.OnShardCall(replica_.options_.shard, kLogEntries,
+  replica_.transport_.OnShardCall(replica_.options_.shard, Method::kLogEntries,
                                   [this](NodeId from, std::string body, Instant deadline) {
                                     return OnEntries(from, std::move(body), deadline);
                                   });
@@ -144,8 +144,9 @@ runtime::Task<Result<raft::AppendEntriesReply>> LogReplay::Call(NodeId to, const
                                               .leader_commit = replica_.core_.commit_index()});
   body += run->records;
   const Instant deadline = replica_.world_.Now() + kReplayTimeout;
-  COT_CO_ASSIGN(const std::string response, co_await replica_.transport_.Call(
-                                                to, kLogEntries, std::move(body), deadline, shard));
+  COT_CO_ASSIGN(
+      const std::string response,
+      co_await replica_.transport_.Call(to, Method::kLogEntries, std::move(body), deadline, shard));
   const auto reply = DecodeAs<raft::AppendEntriesReply>(response);
   if (!reply) co_return Fail(ErrorCode::kMalformed, "response to log entries");
   co_return *reply;

@@ -272,7 +272,17 @@ KvGroup* RaftGroups::kv(ShardId shard) {
   return here == nullptr ? nullptr : here->kv();
 }
 
-StreamReplica* RaftGroups::stream(ShardId shard) const {
+EventReplica* RaftGroups::events(ShardId shard) {
+  ModelGroup* const here = Find(shard);
+  return here == nullptr ? nullptr : here->events();
+}
+
+Replica* RaftGroups::log_replica(ShardId shard) {
+  ModelGroup* const here = Find(shard);
+  return here == nullptr ? nullptr : &here->group().replica();
+}
+
+StreamReplica* RaftGroups::stream(ShardId shard) {
   ModelGroup* const here = Find(shard);
   return here == nullptr ? nullptr : here->stream();
 }
@@ -455,10 +465,11 @@ runtime::Task<Status> RaftGroups::Follow() {
       if (founders.birth != Epoch()) {
         COT_CO_TRY(co_await BeginAnew(shard.id, founders.birth, &start));
       }
-      auto opened = by_range                           ? OpenRange(shard.id, std::move(start))
-                    : kind.model == keyspace::kStreams ? OpenStreams(shard.id, std::move(start))
-                    : kind.model == keyspace::kEvents  ? OpenEvents(shard.id, std::move(start))
-                                                       : OpenKv(shard.id, std::move(start));
+      auto opened =
+          by_range                                  ? OpenRange(shard.id, std::move(start))
+          : kind.model == keyspace::Model::kStreams ? OpenStreams(shard.id, std::move(start))
+          : kind.model == keyspace::Model::kEvents  ? OpenEvents(shard.id, std::move(start))
+                                                    : OpenKv(shard.id, std::move(start));
       COT_CO_TRY(co_await std::move(opened));
       if (started) StartGroup(shard.id);
     }

@@ -51,8 +51,9 @@ class RaftGroups final : public Kind {
   KvGroup* kv(ShardId shard) override;
   RangeReplica* range(ShardId shard) override;
   AppointedReplica* appointed(ShardId shard) override;
-  /// Null: there is none here.
-  StreamReplica* stream(ShardId shard) const;
+  StreamReplica* stream(ShardId shard) override;
+  EventReplica* events(ShardId shard) override;
+  Replica* log_replica(ShardId shard) override;
 
   storage::WalShard TakeJournal(ShardId place);
 

@@ -14,8 +14,6 @@
 #include "model/state_machine.h"
 #include "node/host/transport.h"
 #include "node/kind/appointed.h"
-#include "node/kind/late_reads.h"
-#include "node/kind/relays.h"
 #include "node/kind/replica.h"
 #include "node/ordered/proposals.h"
 #include "node/ordered/raft_metrics.h"
@@ -68,10 +66,7 @@ struct RaftReplicaOptions {
 /// A turn: messages and proposals change the core; at the end of the turn Pump takes its output,
 /// sends what may go at once, gives the rest to the WAL (one batch, one fdatasync), and applies
 /// what is committed, or, where nobody waits for it, gathers it for some milliseconds.
-class RaftReplica final : public Replica,
-                          public AppointedReplica,
-                          public RelayedLog,
-                          public LateReads {
+class RaftReplica final : public Replica, public AppointedReplica {
  public:
   RaftReplica(runtime::World& world, storage::Wal& wal, Transport& transport,
               storage::EngineHome& home, std::unique_ptr<storage::Engine> engine,

@@ -94,7 +94,7 @@ void RangeGroup::Start() {
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
-  host_.transport.OnShardCall(shard_, kRangeChanges,
+  host_.transport.OnShardCall(shard_, Method::kRangeChanges,
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnChanges(std::move(body), deadline);
                               });

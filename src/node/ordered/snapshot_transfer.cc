@@ -59,7 +59,7 @@ SnapshotTransfer::SnapshotTransfer(RaftReplica& replica)
 SnapshotTransfer::~SnapshotTransfer() { scope_.Cancel(); }
 
 void SnapshotTransfer::Start() {
-  for (const Method method : {Method::kSnapshotChunk, kBulkSnapshotChunk}) {
+  for (const Method method : {Method::kSnapshotChunk, Method::kBulkSnapshotChunk}) {
     replica_.transport_.OnShardCall(replica_.options_.shard, method,
                                     [this](NodeId from, std::string body, Instant deadline) {
                                       return OnChunk(from, std::move(body), deadline);
@@ -145,7 +145,7 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     message.set_chunk(std::move(chunk.bytes));
     message.set_last(chunk.last);
     const Instant deadline = replica_.world_.Now() + kTimeout;
-    const Method method = replay_->enabled() ? kBulkSnapshotChunk : Method::kSnapshotChunk;
+    const Method method = replay_->enabled() ? Method::kBulkSnapshotChunk : Method::kSnapshotChunk;
     auto answer = co_await replica_.transport_.Call(to, method, message.SerializeAsString(),
                                                     deadline, replica_.options_.shard);
     if (!answer) {

@@ -51,7 +51,7 @@ StreamGroup::StreamGroup(const GroupHost& host, ShardId shard)
     : host_(host),
       world_(host.world),
       shard_(shard),
-      leader_(host, shard, kStreamCall, streams::CommandOf),
+      leader_(host, shard, Method::kStream, streams::CommandOf),
       streams_changed_(world_.executor()) {
   store_.OnStreams([this] { streams_changed_.NotifyAll(); });
   store_.OnChanged([this](const std::string& partition) {
@@ -81,13 +81,13 @@ void StreamGroup::Start() {
     (void)store_.IsSilent(partition, head->producer, 0);
   });
   group_->Start();
-  host_.transport.OnShardCall(shard_, kStreamCall,
+  host_.transport.OnShardCall(shard_, Method::kStream,
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
-  host_.transport.OnShardCall(shard_, kStreamLagCall,
+  host_.transport.OnShardCall(shard_, Method::kStreamLag,
                               [this](NodeId, std::string, Instant) { return OnAskForLag(); });
-  host_.transport.OnShardCall(shard_, kStreamHandOverCall,
+  host_.transport.OnShardCall(shard_, Method::kStreamHandOver,
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnStreamHandOver(this, std::move(body), deadline);
                               });

@@ -42,8 +42,8 @@ runtime::Task<bool> Replica::AgreeOnKeys() {
       roster.keys.emplace_back(replica, host_.key.public_key());
       continue;
     }
-    const auto answer =
-        co_await host_.transport.Call(replica, kCall, question, host_.world.Now() + kPatience);
+    const auto answer = co_await host_.transport.Call(replica, Method::kPbft, question,
+                                                      host_.world.Now() + kPatience);
     if (!answer) co_return false;
     std::string_view in = *answer;
     const auto key = GetLengthPrefixed(in);

@@ -46,7 +46,7 @@ void Replica::Overhear(std::string_view bytes) {
 
 runtime::Task<void> Replica::SendLate(NodeId to, std::string header, std::string bytes) {
   co_await runtime::Sleep(host_.world.executor(), kJustInTime);
-  host_.transport.Send(to, kFrame, header, bytes);
+  host_.transport.Send(to, FrameType::kPbft, header, bytes);
 }
 
 void Replica::SendAsTold(const pbft::Envelope& envelope, const std::string& header) {
@@ -56,7 +56,7 @@ void Replica::SendAsTold(const pbft::Envelope& envelope, const std::string& head
       std::holds_alternative<pbft::PrePrepare>(*envelope.message)) {
     return scope_.Spawn(SendLate(envelope.to, header, std::move(bytes)));
   }
-  host_.transport.Send(envelope.to, kFrame, header, bytes);
+  host_.transport.Send(envelope.to, FrameType::kPbft, header, bytes);
   if (behaviour_ == Behaviour::kReplay) Overhear(bytes);
   if (host_.world.random().Chance(0.2)) Disturb(header);
 }
@@ -67,7 +67,7 @@ void Replica::Disturb(const std::string& header) {
   const std::vector<NodeId> others = Others();
   const NodeId to = others[random.Below(others.size())];
   if (behaviour_ == Behaviour::kReplay && !overheard_.empty()) {
-    host_.transport.Send(to, kFrame, header, overheard_[random.Below(overheard_.size())]);
+    host_.transport.Send(to, FrameType::kPbft, header, overheard_[random.Below(overheard_.size())]);
   }
   if (behaviour_ != Behaviour::kBadViewChange) return;
   pbft::ViewChange change{.view = core_->view() + 1 + random.Below(3),
@@ -76,7 +76,8 @@ void Replica::Disturb(const std::string& header) {
                           .prepared = {},
                           .signature = {}};
   change.signature = keys_->Sign(pbft::BytesOf(found_.lineage->current().group(), change));
-  host_.transport.Send(to, kFrame, header, pbft::Encode(pbft::Message(std::move(change))));
+  host_.transport.Send(to, FrameType::kPbft, header,
+                       pbft::Encode(pbft::Message(std::move(change))));
 }
 
 pbft::Message Replica::Twisted(const pbft::Envelope& envelope) const {

@@ -82,6 +82,7 @@ struct PbftKeyspaces::Parts {
   class Front final : public Registers, public ProvenRegisters {
    public:
     Front(Parts& parts, std::string name) : parts_(parts), name_(std::move(name)) {}
+    ProvenRegisters* proven() override { return this; }
     Task<Result<std::string>> Ask(std::string request, Instant deadline) override {
       auto replica = Here();
       if (!replica) co_return std::unexpected(std::move(replica.error()));
@@ -215,9 +216,9 @@ Task<Result<std::unique_ptr<PbftKeyspaces>>> PbftKeyspaces::Open(Host host) {
 }
 
 void PbftKeyspaces::Parts::Begin() {
-  host.transport.OnMessage(bft::kFrame,
+  host.transport.OnMessage(FrameType::kPbft,
                            [this](NodeId from, std::string_view body) { OnFrame(from, body); });
-  host.transport.OnCall(bft::kCall, [this](NodeId from, std::string body, Instant) {
+  host.transport.OnCall(Method::kPbft, [this](NodeId from, std::string body, Instant) {
     return OnCall(from, std::move(body));
   });
   host.journal.OnDurable([this] {
@@ -231,7 +232,7 @@ void PbftKeyspaces::Parts::Begin() {
 bool PbftKeyspaces::Parts::IsNeeded(const placement::ClusterMap& map) const {
   return std::ranges::any_of(map.keyspaces, [this](const auto& entry) {
     const placement::Keyspace& keyspace = entry.second;
-    return keyspace.promise.replication == keyspace::kPbft &&
+    return keyspace.promise.replication == keyspace::Replication::kPbft &&
            FindIn(keyspace.shards.front(), host.self) != nullptr;
   });
 }
@@ -239,7 +240,7 @@ bool PbftKeyspaces::Parts::IsNeeded(const placement::ClusterMap& map) const {
 void PbftKeyspaces::Parts::FollowMap() {
   const placement::ClusterMapPtr map = host.control.map();
   for (const auto& [name, keyspace] : map->keyspaces) {
-    if (keyspace.promise.replication != keyspace::kPbft) continue;
+    if (keyspace.promise.replication != keyspace::Replication::kPbft) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       if (FindIn(shard, host.self) == nullptr) continue;
       const bft::Replica::Place place = PlaceIn(*map, shard, host.self);
@@ -377,7 +378,8 @@ bool PbftKeyspaces::Serves(const placement::Shard& shard) const {
 Registers* PbftKeyspaces::registers(std::string_view name) {
   const placement::ClusterMapPtr map = parts_->host.control.map();
   const placement::Keyspace* const keyspace = map->Find(name);
-  if (keyspace == nullptr || keyspace->promise.replication != keyspace::kPbft) return nullptr;
+  if (keyspace == nullptr || keyspace->promise.replication != keyspace::Replication::kPbft)
+    return nullptr;
   if (!Serves(keyspace->shards.front())) return nullptr;  // one that does is asked
   const auto known = parts_->fronts.find(name);
   if (known != parts_->fronts.end()) return known->second.get();

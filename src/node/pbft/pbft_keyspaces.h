@@ -17,7 +17,7 @@
 namespace coterie::node {
 
 /// Keyspaces whose replicas may lie, on one node: the replicas that the cluster map places here.
-/// Serves bft::kFrame and bft::kCall.
+/// Serves FrameType::kPbft and Method::kPbft.
 class PbftKeyspaces final : public Kind {
  public:
   /// What it stands on; all of it outlives it.

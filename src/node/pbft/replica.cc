@@ -163,7 +163,7 @@ void Replica::Deliver(const std::vector<pbft::Envelope>& messages) {
     }
     if (encoded != envelope.message.get()) bytes = pbft::Encode(*envelope.message);
     encoded = envelope.message.get();
-    host_.transport.Send(envelope.to, kFrame, header, bytes);
+    host_.transport.Send(envelope.to, FrameType::kPbft, header, bytes);
   }
 }
 
@@ -177,7 +177,7 @@ void Replica::OnMessage(NodeId from, std::string_view body) {
   late_ = late_ || number > own;
   if (number < own && !body.empty()) {
     // It has missed that another roster took over: the number says so.
-    host_.transport.Send(from, kFrame, Header());
+    host_.transport.Send(from, FrameType::kPbft, Header());
   }
   if (!core_ || number != own) return;
   const auto message = pbft::DecodeMessage(body);

@@ -99,7 +99,7 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
     PutVarint(question, proof ? proof->statement.sequence.value : 0);
     PutLengthPrefixed(question, after);
     COT_CO_ASSIGN(const std::string answer,
-                  co_await host_.transport.Call(from, kCall, std::move(question),
+                  co_await host_.transport.Call(from, Method::kPbft, std::move(question),
                                                 host_.world.Now() + kPatience));
     std::string_view in = answer;
     const auto told = GetLengthPrefixed(in);

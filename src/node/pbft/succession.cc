@@ -128,7 +128,7 @@ Task<void> Replica::AskForKeys() {
   for (const NodeId replica : asked) {
     if (replica == host_.self) continue;
     const Instant deadline = host_.world.Now() + kPatience;
-    const auto answer = co_await host_.transport.Call(replica, kCall, question, deadline);
+    const auto answer = co_await host_.transport.Call(replica, Method::kPbft, question, deadline);
     if (!answer || other) continue;
     std::string_view in = *answer;
     const auto key = GetLengthPrefixed(in);
@@ -223,7 +223,7 @@ Task<bool> Replica::LearnLineage() {
     PutVarint(question, shard_.value);
     const Instant deadline = host_.world.Now() + kPatience;
     const auto answer =
-        co_await host_.transport.Call(replica, kCall, std::move(question), deadline);
+        co_await host_.transport.Call(replica, Method::kPbft, std::move(question), deadline);
     const auto lineage = answer ? proven::DecodeLineage(*answer) : std::nullopt;
     if (!lineage) continue;
     const std::vector<proven::Roster>& rosters = lineage->rosters();
@@ -261,7 +261,8 @@ Task<bool> Replica::FollowOne(NodeId from) {
   std::string question(1, static_cast<char>(Asked::kLineage));
   PutVarint(question, shard_.value);
   const Instant deadline = host_.world.Now() + kPatience;
-  const auto answer = co_await host_.transport.Call(from, kCall, std::move(question), deadline);
+  const auto answer =
+      co_await host_.transport.Call(from, Method::kPbft, std::move(question), deadline);
   const auto told = answer ? proven::DecodeLineage(*answer) : std::nullopt;
   if (!told) co_return false;
   proven::Lineage lineage = *found_.lineage;

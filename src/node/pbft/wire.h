@@ -5,13 +5,9 @@
 
 namespace coterie::node::bft {
 
-// Numbers that this kind has among those of peer_types.h and journal.h. They never change.
+inline constexpr ShardId kJournal{4};  ///< a WAL place, among those of journal.h; never changes
 
-inline constexpr FrameType kFrame{12};  ///< shard, then a message of consensus/pbft
-inline constexpr Method kCall{36};      ///< keys, and the state, of a shard's replica
-inline constexpr ShardId kJournal{4};   ///< a WAL place
-
-/// What a kCall asks for: its first byte.
+/// What a Method::kPbft asks for: its first byte.
 enum class Asked : char {
   kKey = 'k',    ///< shard: the replica's public key, and the roster that it knows
   kState = 's',  ///< shard, place, last row: a proof of the state, and the rows after that one

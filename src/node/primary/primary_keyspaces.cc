@@ -8,7 +8,6 @@
 #include "model/kv/store.h"
 #include "node/control/apply_alter.h"
 #include "node/kind/kv_keyspace.h"
-#include "node/kind/relays.h"
 #include "placement/sites.h"
 #include "replication/primary/succession.h"
 
@@ -27,8 +26,6 @@ constexpr std::uint64_t kLevelEntries = 256;
 constexpr std::uint64_t kLateEntries = 16384;
 // Older programs do not know what to pass on.
 constexpr std::uint32_t kRelaysSince = 8;
-/// Carries a piece of LostTails::Export.
-constexpr Method kLostWritesCall{29};
 constexpr std::uint32_t kLostWritesCallSince = 10;
 
 /// Whether the key is as the lost change would have left it.
@@ -54,7 +51,7 @@ runtime::Task<Result<std::unique_ptr<PrimaryKeyspaces>>> PrimaryKeyspaces::Open(
                                [self](NodeId from, std::string body, Instant deadline) {
                                  return self->rulings_.Confirm(from, std::move(body), deadline);
                                });
-  self->host_.transport.OnCall(kLostWritesCall, [self](NodeId, std::string body, Instant) {
+  self->host_.transport.OnCall(Method::kLostWrites, [self](NodeId, std::string body, Instant) {
     return self->OnLostWrites(std::move(body));
   });
   self->rulings_.Start();
@@ -187,8 +184,7 @@ void PrimaryKeyspaces::MindRelays(const placement::ClusterMap& map, AppointedRep
                       .streams = copy.replicating && !late});
   }
   const std::string site = placement::SiteOf(map, host_.self);
-  RelayedLog& log = *RelayedLogOf(replica);
-  log.SetRelays(here.cascade.Next(site, copies, log.relays(), host_.world.Now()));
+  replica.SetRelays(here.cascade.Next(site, copies, replica.relays(), host_.world.Now()));
 }
 
 void PrimaryKeyspaces::Ask(ShardId shard, Here& here, primary::Change change) {
@@ -253,7 +249,7 @@ runtime::Task<void> PrimaryKeyspaces::HandOverLost(NodeId to) {
   for (std::string& piece : *pieces) {
     const Instant deadline = host_.world.Now() + kPatience;
     const auto sent =
-        co_await host_.transport.Call(to, kLostWritesCall, std::move(piece), deadline);
+        co_await host_.transport.Call(to, Method::kLostWrites, std::move(piece), deadline);
     if (sent) continue;
     host_.world.log().Warn("primary", "handing lost writes to node {}: {}", to.value,
                            Describe(sent.error()));

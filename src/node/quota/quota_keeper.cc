@@ -17,9 +17,6 @@ using placement::Shard;
 using runtime::Task;
 
 namespace {
-/// What a node's replicas hold of the keyspace that is named. Numbers among those of peer_types.h
-/// never change.
-constexpr Method kHeld{60};
 constexpr Duration kLook = 1s;
 constexpr Duration kTellWithin = 1s;
 constexpr Duration kPatience = 5s;
@@ -50,7 +47,7 @@ std::optional<HeldByShard> DecodeHeld(std::string_view in) {
 QuotaKeeper::QuotaKeeper(Host host)
     : host_(std::move(host)),
       told_(host_.world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
-  host_.peers.OnCall(kHeld, [this](NodeId, std::string keyspace, Instant) {
+  host_.peers.OnCall(Method::kQuotaUse, [this](NodeId, std::string keyspace, Instant) {
     return OnAsked(std::move(keyspace));
   });
   scope_.Spawn(FollowPolicy());
@@ -125,7 +122,7 @@ Task<HeldByShard> QuotaKeeper::HeldByAll(std::string keyspace) {
   for (const auto& [node, info] : map->nodes) {
     if (node == host_.self || !host_.peers.connected(node)) continue;
     const Instant deadline = host_.world.Now() + kTellWithin;
-    const auto answer = co_await host_.peers.Call(node, kHeld, keyspace, deadline);
+    const auto answer = co_await host_.peers.Call(node, Method::kQuotaUse, keyspace, deadline);
     const auto held = answer ? DecodeHeld(*answer) : std::nullopt;
     if (!held) continue;
     for (const auto& [shard, use] : *held) {

@@ -44,6 +44,11 @@ class Directory {
   /// In the newest map.
   View Find(std::string_view keyspace, std::uint32_t read = 0, std::uint32_t write = 0) const;
 
+  /// As Kinds::Local. For this module; front ends use ShardClient and KvClient.
+  template <class T>
+  T* Local(T* (Kind::*find)(ShardId), ShardId shard) const {
+    return kinds_.Local(find, shard);
+  }
   /// This node's replica of a keyspace that holds kv; null: it has none.
   KvKeyspace* kv(std::string_view keyspace) const;
   /// What this node knows to be lost of the keyspace with its primaries. Errors: kNoKeyspace,

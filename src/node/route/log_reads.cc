@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include "node/kind/late_reads.h"
 #include "node/route/mutants.h"
 #include "runtime/sync.h"
 
@@ -81,13 +80,8 @@ Task<bool> LogReads::AwaitRevision(std::uint64_t revision, Instant until) {
 Task<Status> LogReads::AwaitAllBut(std::uint32_t versions, Instant deadline) {
   KvKeyspace* const keyspace = find_();
   if (keyspace == nullptr) co_return std::unexpected(Moved());
-  LateReads* const late = LateReadsOf(keyspace->replica());
-  if (late == nullptr) {
-    Status newest = co_await AskLeader(deadline);
-    co_return newest;
-  }
   const std::uint64_t entries = COT_ROUTE_MUTANT(kBoundedForever) ? UINT32_MAX : versions;
-  Status near = co_await late->ReadBarrierWithin(entries, deadline);
+  Status near = co_await keyspace->replica().ReadBarrierWithin(entries, deadline);
   if (find_() == nullptr) co_return std::unexpected(Moved());
   co_return near;
 }

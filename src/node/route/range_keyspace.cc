@@ -2,31 +2,7 @@
 
 #include <utility>
 
-#include "node/control/default_database.h"
-
 namespace coterie::node {
-
-namespace {
-constexpr std::uint32_t kReplicas = 3;
-}  // namespace
-
-runtime::Task<Status> MakeRangeKeyspace(const Directory* directory, Control* control,
-                                        std::string name, Instant deadline,
-                                        std::uint32_t redis_database) {
-  // Of a new cluster it is not known at once how many copies there can be.
-  while (directory->map()->nodes.empty()) {
-    const bool notified = co_await directory->changed().WaitUntil(deadline);
-    if (!notified) co_return Fail(ErrorCode::kNoLeader, "the cluster map is not there yet");
-  }
-  const auto nodes = static_cast<std::uint32_t>(directory->map()->nodes.size());
-  keyspace::Promise promise{.name = std::move(name), .partition = keyspace::Partition::kRange};
-  promise.redis_database = redis_database == keyspace::kNoRedisDatabase
-                               ? DefaultRedisDatabase(*directory->map())
-                               : redis_database;
-  promise.replicas = nodes >= kReplicas ? kReplicas : 1;
-  const Status made = co_await control->CreateKeyspace(std::move(promise), deadline);
-  co_return made || made.error().code == ErrorCode::kKeyspaceExists ? Ok() : made;
-}
 
 runtime::Task<Status> RemoveSome(RangeTransaction* transaction, std::string begin, std::string end,
                                  std::size_t enough, RemovedPart* removed) {

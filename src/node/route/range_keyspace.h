@@ -1,25 +1,12 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <string>
 
 #include "base/status.h"
-#include "base/time.h"
-#include "keyspace/redis_database.h"
-#include "node/control/control.h"
 #include "node/kind/ranges.h"
-#include "node/route/directory.h"
 
 namespace coterie::node {
-
-/// Makes a keyspace that is partitioned by range, as a room needs one that nobody has declared:
-/// with three copies, if there are so many machines, and by default no Redis database. Good if
-/// there is one of that name by then. All outlive the call. Errors: those of
-/// Control::CreateKeyspace; kNoLeader, the cluster has no map yet.
-runtime::Task<Status> MakeRangeKeyspace(const Directory* directory, Control* control,
-                                        std::string name, Instant deadline,
-                                        std::uint32_t redis_database = keyspace::kNoRedisDatabase);
 
 /// What one transaction has removed.
 struct RemovedPart {

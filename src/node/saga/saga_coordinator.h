@@ -39,7 +39,7 @@ class SagaCoordinator {
   SagaCoordinator(Host host, std::string keyspace, ShardId first_shard);
   ~SagaCoordinator();
 
-  SagaStore& store() { return store_; }
+  SagaStore& records() { return store_; }
   /// Which keyspace of that name it is for.
   ShardId first_shard() const { return first_shard_; }
   /// How many it works on.

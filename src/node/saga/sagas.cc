@@ -5,7 +5,7 @@
 
 #include "base/more_metrics.h"
 #include "keyspace/traits.h"
-#include "node/route/range_keyspace.h"
+#include "node/control/needed_keyspace.h"
 
 namespace coterie::node {
 
@@ -72,10 +72,12 @@ Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string
                    "Steps with 'grpc' or 'hedge' need all nodes to be upgraded.");
   }
   if (keyspace == kSagaKeyspace && host_.directory.map()->Find(keyspace) == nullptr) {
-    COT_CO_TRY(co_await MakeRangeKeyspace(&host_.directory, &host_.control, keyspace, deadline));
+    keyspace::Promise promise{.name = keyspace, .partition = keyspace::Partition::kRange};
+    COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,
+                                           std::move(promise), deadline));
   }
   COT_CO_ASSIGN(const auto coordinator, In(keyspace));
-  auto defined = co_await coordinator->store().Define(std::move(json), deadline);
+  auto defined = co_await coordinator->records().Define(std::move(json), deadline);
   co_return defined;
 }
 

@@ -34,7 +34,7 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
       if (report.asked + kLagReportValid > host_.world.Now()) continue;
       const NodeId leader = PlaceOfShard(shard.id).leader;
       if (map->active_version < kLagCallSince) report.lagging.clear();
-      if (map->active_version < kLagCallSince || !host_.transport.connected(leader)) continue;
+      if (map->active_version < kLagCallSince || !host_.shards.IsConnected(leader)) continue;
       report.asked = host_.world.Now();
       report.pending = true;
       asked.push_back(shard.id);
@@ -48,7 +48,8 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
 
 runtime::Task<void> StreamKeyspaces::AskForLag(ShardId shard, NodeId leader) {
   const Instant deadline = host_.world.Now() + kLagCallTimeout;
-  const auto response = co_await host_.transport.Call(leader, kStreamLagCall, "", deadline, shard);
+  const auto response =
+      co_await host_.shards.CallNode(leader, shard, Method::kStreamLag, "", deadline);
   LagReport& report = lag_[shard];
   report.pending = false;
   if (!response) co_return;

@@ -11,6 +11,7 @@
 #include "model/streams/records.h"
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 #include "runtime/scope.h"
 
 namespace coterie::node {
@@ -22,10 +23,11 @@ using runtime::Task;
 struct Served {
   explicit Served(Node& node)
       : world(node.world()),
+        routes(node),
         streams({.world = node.world(),
                  .self = node.config().id,
                  .control = node.control(),
-                 .transport = node.transport(),
+                 .shards = routes.shards,
                  .replica = [&node](ShardId shard) { return node.stream(shard); }}) {
     streams.Start();
   }
@@ -39,6 +41,7 @@ struct Served {
   }
 
   runtime::World& world;
+  testing::NodeRoutes routes;
   StreamKeyspaces streams;
 };
 

@@ -63,8 +63,8 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
     std::string to;
     PutVarint(to, preferred.value);
     // Whatever the response, what counts is who leads afterwards.
-    (void)co_await host_.transport.Call(leader, kStreamHandOverCall, std::move(to), deadline,
-                                        place.shard);
+    (void)co_await host_.shards.CallNode(leader, place.shard, Method::kStreamHandOver,
+                                         std::move(to), deadline);
   }
   while (PlaceOfShard(place.shard).leader != preferred) {
     if (host_.world.Now() >= deadline)

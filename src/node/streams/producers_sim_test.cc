@@ -14,6 +14,7 @@
 #include "model/streams/records.h"
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 #include "runtime/at_once.h"
 
 namespace coterie::node {
@@ -112,16 +113,17 @@ Task<void> Serve(StreamKeyspaces* streams, runtime::World* world, NodeId self, C
   }
 }
 
-StreamKeyspaces::Host HostOf(Node* node) {
+StreamKeyspaces::Host HostOf(Node* node, testing::NodeRoutes& routes) {
   return {.world = node->world(),
           .self = node->config().id,
           .control = node->control(),
-          .transport = node->transport(),
+          .shards = routes.shards,
           .replica = [node](ShardId shard) { return node->stream(shard); }};
 }
 
 Task<void> RunOn(Node* node, ClientPtr client) {
-  StreamKeyspaces streams(HostOf(node));
+  testing::NodeRoutes routes(*node);
+  StreamKeyspaces streams(HostOf(node, routes));
   streams.Start();
   runtime::World& world = node->world();
   const Instant deadline = world.Now() + 10s;
@@ -136,7 +138,8 @@ Task<void> RunOn(Node* node, ClientPtr client) {
 
 /// All numbers of a partition, if the node leads it.
 Task<Result<std::vector<int>>> ReadAll(Node* node, StreamPartition partition) {
-  StreamKeyspaces streams(HostOf(node));
+  testing::NodeRoutes routes(*node);
+  StreamKeyspaces streams(HostOf(node, routes));
   streams.Start();
   const Instant deadline = node->world().Now() + 10s;
   while (streams.Find("s") == nullptr) co_await runtime::Sleep(node->world().executor(), 10ms);

@@ -75,11 +75,7 @@ StreamKeyspaces::StreamKeyspaces(Host host)
       catalog_(host_.world, host_.control,
                [this](ShardId shard, Request request, Instant deadline) {
                  return Ask(shard, std::move(request), deadline);
-               }) {
-  host_.transport.OnCall(kStreamCall, [](NodeId, std::string, Instant) {
-    return []() -> runtime::Task<Result<std::string>> { co_return Fail(ErrorCode::kNotReplica); }();
-  });
-}
+               }) {}
 
 StreamKeyspaces::~StreamKeyspaces() {
   backlog_.reset();
@@ -113,7 +109,7 @@ runtime::Task<Result<ShardId>> StreamKeyspaces::ListShard(Instant deadline) {
           "Keyspace 'streams' must hold the stream catalog, but it is not a stream keyspace.");
     }
     keyspace::Promise promise{.name = std::string(keyspace::kStreamKeyspace),
-                              .partition = keyspace::kByStream};
+                              .partition = keyspace::Partition::kByStream};
     COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,
                                            std::move(promise), deadline));
   }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -11,13 +12,11 @@
 
 #include "model/streams/batch.h"
 #include "node/control/control.h"
-#include "node/host/transport.h"
-#include "node/kind/partition_admin.h"
 #include "node/kind/queues.h"
-#include "node/kind/stream_lag.h"
-#include "node/kind/stream_places.h"
+#include "node/kind/stream_admin.h"
 #include "node/kind/stream_replica.h"
 #include "node/kind/streams.h"
+#include "node/route/shard_client.h"
 #include "node/streams/catalog.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -40,11 +39,10 @@ class StreamKeyspaces final : public Streams,
     runtime::World& world;
     NodeId self;
     Control& control;
-    Transport& transport;
-    /// This node's replica of a shard; null: it has none.
+    ShardClient& shards;
+    /// This node's replica of a shard, for the work of its leader; null: it has none.
     std::function<StreamReplica*(ShardId)> replica;
   };
-  /// Before Transport::Start.
   explicit StreamKeyspaces(Host host);
   ~StreamKeyspaces() override;
   /// Follows the list of streams, and looks after the shards that are led here.
@@ -54,6 +52,9 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<void> AwaitList(Instant until);
 
   // Streams
+  StreamPlaces* stream_places() override { return this; }
+  StreamLag* stream_lag() override { return this; }
+  PartitionAdmin* partition_admin() override { return this; }
   runtime::Task<Result<StreamInfo>> Create(StreamInfo wanted, std::string keyspace,
                                            Instant deadline) override;
   runtime::Task<Status> Remove(std::string name, Instant deadline) override;
@@ -156,11 +157,17 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<void> AwaitQueue(ShardId shard, Request request, Instant until,
                                  std::shared_ptr<runtime::Slot<bool>> woken);
 
-  // asking.cc
   /// One try to ask whoever leads the shard.
-  runtime::Task<Result<Reply>> Ask(ShardId shard, Request request, Instant deadline);
+  runtime::Task<Result<Reply>> Ask(ShardId shard, Request request, Instant deadline) {
+    return host_.shards.Call(shard, std::move(request), {.deadline = deadline});
+  }
   /// As often as it is refused for want of a leader.
-  runtime::Task<Result<Reply>> AskFirmly(ShardId shard, Request request, Instant deadline);
+  runtime::Task<Result<Reply>> AskFirmly(ShardId shard, Request request, Instant deadline) {
+    return host_.shards.Call(shard, std::move(request),
+                             {.deadline = deadline, .retry = Retry::kIfMisrouted});
+  }
+
+  // leaders.cc
   /// Only this node's replica, if it leads.
   runtime::Task<Result<Reply>> AskHere(ShardId shard, Request request, Instant deadline);
   StreamPlace PlaceOfShard(ShardId shard) const;
@@ -210,14 +217,7 @@ class StreamKeyspaces final : public Streams,
   runtime::Task<Status> DropUnknown(ShardId shard, std::vector<std::string> names);
 
   const Host host_;
-  /// Who leads shards that have no replica here, as far as was heard.
-  struct Led {
-    NodeId leader;
-    Term term;
-    Instant heard = Instant::min();
-    bool asking = false;
-  };
-  mutable std::map<ShardId, Led> led_;
+  mutable std::set<ShardId> finding_leader_;
   struct LagReport {
     std::vector<NodeId> lagging;
     Instant asked = Instant::min();

@@ -14,6 +14,7 @@
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/lost_log.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 
 namespace coterie::node {
 namespace {
@@ -245,10 +246,11 @@ Task<void> Commit(StreamKeyspaces* streams, runtime::World* world, SeenPtr seen)
 
 /// A node's part, as long as it lives.
 Task<void> RunOn(Node* node, SeenPtr seen, bool commits) {
+  testing::NodeRoutes routes(*node);
   StreamKeyspaces streams({.world = node->world(),
                            .self = node->config().id,
                            .control = node->control(),
-                           .transport = node->transport(),
+                           .shards = routes.shards,
                            .replica = [node](ShardId shard) { return node->stream(shard); }});
   streams.Start();
   runtime::World& world = node->world();
@@ -326,10 +328,11 @@ class StreamsSim : public ::testing::TestWithParam<std::uint64_t> {
 
   /// All of a partition, from whichever node leads it.
   static Task<Result<std::int64_t>> ReadAll(Node* node, std::uint32_t partition, SeenPtr seen) {
+    testing::NodeRoutes routes(*node);
     StreamKeyspaces streams({.world = node->world(),
                              .self = node->config().id,
                              .control = node->control(),
-                             .transport = node->transport(),
+                             .shards = routes.shards,
                              .replica = [node](ShardId shard) { return node->stream(shard); }});
     streams.Start();
     const Instant deadline = node->world().Now() + 10s;

@@ -10,7 +10,6 @@
 #include "model/streams/layout.h"
 #include "model/streams/once.h"
 #include "model/streams/store.h"
-#include "node/host/whom_to_ask.h"
 #include "node/streams/stream_keyspaces.h"
 
 namespace coterie::node {
@@ -91,7 +90,7 @@ void StreamKeyspaces::NoteReturns() {
   const placement::ClusterMapPtr map = host_.control.map();
   for (const auto& [id, node] : map->nodes) {
     Presence& known = presences_[id];
-    const bool there = host_.transport.connected(id);
+    const bool there = host_.shards.IsConnected(id);
     if (there && !known.there && known.left) known.back_at = host_.world.Now();
     known.left = known.left || (known.there && !there);
     known.there = there;
@@ -100,7 +99,7 @@ void StreamKeyspaces::NoteReturns() {
 
 bool StreamKeyspaces::HasClients(NodeId node) const {
   const auto known = presences_.find(node);
-  return known != presences_.end() && known->second.there && host_.transport.connected(node) &&
+  return known != presences_.end() && known->second.there && host_.shards.IsConnected(node) &&
          known->second.back_at + kClientsBackWithin < host_.world.Now();
 }
 
@@ -124,7 +123,7 @@ runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t lo
     const Status done = co_await LookAfterOne(shard, name, stream->limits, look);
     if (done) continue;
     all = done;
-    if (WantsLeader(done.error()) || done.error().code == ErrorCode::kTimedOut) co_return all;
+    if (IsMisrouted(done.error()) || done.error().code == ErrorCode::kTimedOut) co_return all;
   }
   if (unknown.empty()) co_return all;
   Status dropped = co_await DropUnknown(shard, std::move(unknown));

@@ -47,8 +47,8 @@ txn::Reply Transactions::OnWaits(const txn::Waits& ask) {
 runtime::Task<Result<txn::Reply>> Transactions::AskCoordinator(NodeId node, txn::Request request,
                                                                Instant deadline) {
   if (node == host_.self) co_return OnWaits(request.waits());
-  const auto answer = co_await host_.transport.Call(
-      node, Method::kRange, request.SerializeAsString(), deadline, txn::kCoordinators);
+  const auto answer = co_await host_.shards.CallNode(node, txn::kCoordinators, Method::kRange,
+                                                     request.SerializeAsString(), deadline);
   txn::Reply reply;
   if (answer) {
     silent_.erase(node);
@@ -59,7 +59,7 @@ runtime::Task<Result<txn::Reply>> Transactions::AskCoordinator(NodeId node, txn:
   Silence& silence = silent_.try_emplace(node, now, now).first->second;
   if (now - silence.last > kAskedLately) silence.since = now;
   silence.last = now;
-  const Duration patience = host_.transport.connected(node) ? kSilentFor : kCutOffFor;
+  const Duration patience = host_.shards.IsConnected(node) ? kSilentFor : kCutOffFor;
   if (now - silence.since < patience) co_return std::unexpected(answer.error());
   reply.set_state(txn::ABORTED);
   co_return reply;

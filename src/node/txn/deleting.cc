@@ -13,7 +13,6 @@ namespace {
 /// From this version on nodes know range tombstones.
 constexpr std::uint32_t kRangeTombstones = 8;
 constexpr Duration kAnswerWithin = 1s;
-constexpr Duration kAskAgain = 20ms;
 
 /// Who has left an intent there and is gone is ended by whoever looks.
 runtime::Task<Status> Look(RangeTransaction* transaction, std::string key) {
@@ -31,6 +30,7 @@ runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::strin
   txn::Span span;
   span.set_begin(std::move(begin));
   COT_CO_ASSIGN(const RoutesPtr first, RoutesOf(keyspace));
+  Backoff backoff;
   while (host_.world.Now() < deadline) {
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
     // It was dropped, and another one has its name.
@@ -50,7 +50,7 @@ runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::strin
       continue;
     }
     if (!reply || reply->result() != txn::Reply::DONE) {
-      co_await runtime::Sleep(host_.world.executor(), kAskAgain);
+      co_await runtime::Sleep(host_.world.executor(), backoff.Next());
       continue;
     }
     if (span.end() == end) co_return Ok();

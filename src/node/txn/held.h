@@ -11,7 +11,7 @@
 namespace coterie::node {
 
 /// A session in somebody's hands: what it leaves behind is ended once those let go of it.
-class Held final : public OpenTransaction, public LargeTransaction, public LargeValues {
+class Held final : public OpenTransaction, public LargeTransaction {
  public:
   Held(Transactions& owner, std::shared_ptr<Session> session)
       : owner_(owner), session_(std::move(session)) {}
@@ -53,15 +53,14 @@ class Held final : public OpenTransaction, public LargeTransaction, public Large
     return session_->RollBackTo(savepoint);
   }
   void Release(Savepoint savepoint) override { session_->Release(savepoint); }
+  void AllowLargeValues() override { session_->AllowLargeValues(); }
 
   // OpenTransaction
   runtime::Task<Status> Commit() override { return session_->Commit(); }
   clock::HybridTime at() const override { return session_->at(); }
   clock::HybridTime began() const override { return session_->began(); }
   void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
-
-  // LargeValues
-  void AllowLargeValues() override { session_->AllowLargeValues(); }
+  LargeTransaction* large() override { return this; }
 
   // LargeTransaction
   bool IsAvailable() const override { return session_->AllStream(); }

@@ -80,7 +80,8 @@ Task<void> RunClient(Node* node, Transactions* transactions, std::shared_ptr<See
 }
 
 Task<void> RunClients(Node* node, std::shared_ptr<Seen> seen) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   runtime::Scope scope;
   for (int client = 0; client < 3; ++client) scope.Spawn(RunClient(node, &transactions, seen));
   for (;;) co_await runtime::Sleep(node->world().executor(), std::chrono::hours(1));

@@ -229,7 +229,8 @@ TEST_F(PastSim, IsKeptAsLongAsItsKeyspaceSays) {
 
 /// What a client is told that has read once, and goes on when that is not kept any more.
 Task<Result<bool>> ThinkForLong(Node* node) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   const Instant until = node->world().Now() + std::chrono::hours(1);
   COT_CO_ASSIGN(const auto old, transactions.Begin("bank", {}, until));
   COT_CO_TRY(co_await old->Get("key"));

@@ -10,7 +10,6 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kBeatInterval = 1s;
-constexpr Duration kAskAgain = 20ms;
 constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
 constexpr std::size_t kScanBytesMax = 64u << 20;
 constexpr std::size_t kPartsMax = 1000;
@@ -296,10 +295,11 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
   const Instant until = world.Now() + kAnswerWithin;
   const auto reply = co_await owner_.AskLeader(shard, std::move(together), until);
   const bool gone = owner_.host_.control.map()->FindShard(shard) == nullptr;
+  if (reply) backoff_.Reset();
   if (!reply && !gone) {
     last_error_ = reply.error();
     failed_at_ = world.Now();
-    co_await runtime::Sleep(world.executor(), kAskAgain);
+    co_await runtime::Sleep(world.executor(), backoff_.Next());
   }
   for (std::size_t n = 0; n < calls.size(); ++n) {
     const bool answered = reply && std::cmp_less(n, reply->replies_size());
@@ -334,6 +334,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
                    : owner_.Ask(&keyspace_, call.shard, std::move(call.request), until);
   const auto reply = co_await std::move(asked);
   if (reply) {
+    backoff_.Reset();
     core_.Step(number, *reply);
   } else if (once && storage::IsWriteStalled(reply.error())) {
     // It has waited long enough. A retry cut off by the deadline would have no known outcome.
@@ -345,7 +346,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   } else {
     last_error_ = reply.error();
     failed_at_ = world.Now();
-    co_await runtime::Sleep(world.executor(), kAskAgain);
+    co_await runtime::Sleep(world.executor(), backoff_.Next());
     core_.Lost(number, reply.error().outcome);
   }
   Dispatch();

@@ -7,15 +7,14 @@
 #include <string>
 #include <vector>
 
-#include "node/kind/large_values.h"
-#include "node/kind/range_comparison.h"
+#include "node/kind/ranges.h"
 #include "node/txn/transactions.h"
 #include "runtime/sync.h"
 
 namespace coterie::node {
 
 /// One try of a transaction: its core, and the calls that it has under way.
-class Session final : public RangeTransaction, public RangeComparison, public LargeValues {
+class Session final : public RangeTransaction {
  public:
   Session(Transactions& owner, std::string keyspace, const txn::Id& id,
           std::shared_ptr<const txn::Routes> routes, txn::Options options, Instant deadline);
@@ -41,13 +40,9 @@ class Session final : public RangeTransaction, public RangeComparison, public La
   void Release(Savepoint savepoint) override {
     if (Usable()) core_.Release(savepoint);
   }
-
-  // LargeValues
   void AllowLargeValues() override {
     if (AllStream()) core_.AllowLargeValues();
   }
-
-  // RangeComparison
   runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
                                         clock::HybridTime since) override;
 
@@ -130,6 +125,7 @@ class Session final : public RangeTransaction, public RangeComparison, public La
   std::vector<std::string> written_;
   std::map<std::string, std::optional<std::string>> known_;
   runtime::Notification changed_;
+  Backoff backoff_;
   std::optional<Error> last_error_;
   Instant failed_at_{};  // that
   runtime::Scope scope_;

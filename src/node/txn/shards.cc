@@ -39,7 +39,7 @@ runtime::Task<Status> Transactions::ChangeBorder(std::string keyspace, std::stri
   if (!merge) {
     change.set_kept_until_ms(clock::MiddleMs(host_.world.WallNow()) + kKeptAfterHandMs);
   }
-  COT_CO_TRY(co_await host_.shards.range(kNoShard)->Ask(Changing(command), deadline));
+  COT_CO_TRY(co_await host_.shards.Call(kNoShard, Changing(command), {.deadline = deadline}));
   co_return Ok();
 }
 
@@ -51,7 +51,7 @@ runtime::Task<Status> Transactions::SetLimits(std::string keyspace, RangeLimits 
   wanted.set_split_bytes(limits.split_bytes);
   wanted.set_split_requests(limits.split_requests);
   wanted.set_merge(limits.merge);
-  COT_CO_TRY(co_await host_.shards.range(kNoShard)->Ask(Changing(command), deadline));
+  COT_CO_TRY(co_await host_.shards.Call(kNoShard, Changing(command), {.deadline = deadline}));
   co_return Ok();
 }
 
@@ -65,14 +65,14 @@ runtime::Task<Result<Ranges::Heat>> Transactions::HeatOf(std::string keyspace, I
     request.mutable_tell()->set_keyspace(keyspace);
     Result<txn::Reply> told;
     if (node == host_.self) {
-      told = co_await host_.shards.range(kNoShard)->Ask(std::move(request), until);
+      told = co_await host_.shards.Call(kNoShard, std::move(request), {.deadline = until});
       if (!told) co_return std::unexpected(std::move(told.error()));
       heat.limits = {.split_bytes = told->limits().split_bytes(),
                      .split_requests = told->limits().split_requests(),
                      .merge = told->limits().merge()};
-    } else if (host_.transport.connected(node)) {
-      const auto answer = co_await host_.transport.Call(
-          node, Method::kRange, request.SerializeAsString(), until, kNoShard);
+    } else if (host_.shards.IsConnected(node)) {
+      const auto answer = co_await host_.shards.CallNode(node, kNoShard, Method::kRange,
+                                                         request.SerializeAsString(), until);
       if (!answer || !told->ParseFromString(*answer)) continue;
     }
     for (const txn::ShardLoad& load : told->loads()) heat.loads[ShardId(load.shard())] = load;
@@ -95,7 +95,7 @@ runtime::Task<Status> Transactions::Scatter(std::string name, Instant deadline) 
       unsettled = unsettled || loads.back().busy || leader == NodeId();
     }
     const auto reached = [this](NodeId node) {
-      return node == host_.self || host_.transport.connected(node);
+      return node == host_.self || host_.shards.IsConnected(node);
     };
     const std::vector<placement::RangeStep> steps =
         placement::SpreadLeaders(placement::OnlyOn(reached, *keyspace), loads);

@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "keyspace/traits.h"
-#include "node/host/whom_to_ask.h"
 #include "node/txn/held.h"
 #include "node/txn/routes.h"
 #include "node/txn/session.h"
@@ -105,42 +104,14 @@ runtime::Task<void> Transactions::CleanUp(std::shared_ptr<Session> session) {
   co_await session->CleanUp();
 }
 
-/// This node, if it has a replica, which knows who leads; else who answered last, else any.
-NodeId Transactions::NodeToAsk(ShardId id, bool past) {
-  if (host_.shards.range(id) != nullptr) return host_.self;
-  const auto known = leaders_.find(id);
-  if (known != leaders_.end() && !past) return known->second;
-  return AnyReplicaOf(id, *host_.control.map(), host_.transport, host_.world.random());
-}
-
 runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Request request,
                                                           Instant deadline) {
   request.set_clock(Tick().value);
-  const NodeId node = NodeToAsk(shard, request.read().past());
-  if (node == NodeId()) co_return Fail(ErrorCode::kNoLeader, "no replica of the shard is reached");
-  Result<txn::Reply> reply;
-  if (node == host_.self) {
-    RangeReplica* const here = host_.shards.range(shard);
-    if (here != nullptr) {
-      reply = co_await here->Ask(std::move(request), deadline);
-    } else {
-      reply = Fail(ErrorCode::kNotReplica);  // it has left, and who leads it now is asked next
-    }
-  } else {
-    auto answer = co_await host_.transport.Call(node, Method::kRange, request.SerializeAsString(),
-                                                deadline, shard);
-    if (!answer) {
-      reply = std::unexpected(std::move(answer.error()));
-    } else if (!reply->ParseFromString(*answer)) {
-      reply = FailUnknown(ErrorCode::kMalformed, "range reply");
-    }
-  }
-  if (!reply) {
-    leaders_.erase(shard);
-    co_return reply;
-  }
-  if (reply->leader() != 0) leaders_[shard] = NodeId(reply->leader());
-  (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
+  const CallOptions options{
+      .deadline = deadline,
+      .target = request.read().past() ? Target::kAnyReplica : Target::kLeader};
+  auto reply = co_await host_.shards.Call(shard, std::move(request), options);
+  if (reply) (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
   co_return reply;
 }
 

@@ -14,11 +14,9 @@
 #include "clock/hybrid_source.h"
 #include "node/control/control.h"
 #include "node/host/transport.h"
-#include "node/kind/kind.h"
-#include "node/kind/range_removal.h"
-#include "node/kind/range_spread.h"
 #include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
+#include "node/route/shard_client.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -30,15 +28,15 @@ class Session;
 
 /// Coordinates transactions over keyspaces that are partitioned by range, on the node that was
 /// asked for them. If it dies, whoever meets what it left behind ends it.
-class Transactions final : public Ranges, public RangeSpread, public RangeRemoval, public TwoSteps {
+class Transactions final : public Ranges, public TwoSteps {
  public:
-  /// All outlive it. `shards`: where this node's own replicas are.
+  /// All outlive it.
   struct Host {
     runtime::World& world;
     NodeId self;
     Control& control;
-    Transport& transport;
-    Kind& shards;
+    Transport& transport;  ///< on which it serves other coordinators
+    ShardClient& shards;
     /// Whether a keyspace's transactions are ordered as in time; null: none's are.
     std::function<bool(const std::string& keyspace)> is_strict{};
   };
@@ -63,6 +61,7 @@ class Transactions final : public Ranges, public RangeSpread, public RangeRemova
   runtime::Task<Status> DeleteRange(std::string keyspace, std::string begin, std::string end,
                                     Instant deadline) override;
   // two_steps.cc
+  TwoSteps* two_steps() override { return this; }
   runtime::Task<Status> Prepare(OpenTransaction* transaction, std::string name, std::string note,
                                 Instant deadline) override;
   runtime::Task<Result<clock::HybridTime>> CommitPrepared(std::string keyspace, std::string key,
@@ -101,8 +100,6 @@ class Transactions final : public Ranges, public RangeSpread, public RangeRemova
   /// Error kOverloaded: transactions of this node keep too much to themselves already.
   Status HasRoom(std::size_t bytes) const;
 
-  /// `past`: any replica will do.
-  NodeId NodeToAsk(ShardId shard, bool past);
   /// As the newest map has them.
   Result<RoutesPtr> RoutesOf(const std::string& keyspace);
   clock::HybridTime Tick();
@@ -121,7 +118,6 @@ class Transactions final : public Ranges, public RangeSpread, public RangeRemova
   const Host host_;
   clock::HybridClock clock_{std::chrono::years(100)};
   clock::HybridSource source_;
-  std::map<ShardId, NodeId> leaders_;  // as they last answered
   placement::ClusterMapPtr map_;       // that routes_ are made of, by keyspace
   std::map<std::string, RoutesPtr> routes_;
   std::map<std::uint64_t, Session*> sessions_;  // by the number of the transaction

@@ -192,7 +192,8 @@ Task<void> RunSplitter(Node* node, Transactions* transactions, std::shared_ptr<S
 
 /// All that is asked of one node, as long as that lives.
 Task<void> RunClients(Node* node, std::uint64_t first_client, std::shared_ptr<Seen> seen) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   runtime::Scope scope;
   scope.Spawn(RunClient(node, &transactions, first_client, seen));
   scope.Spawn(RunClient(node, &transactions, first_client + 1, seen));

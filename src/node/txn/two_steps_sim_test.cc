@@ -128,7 +128,8 @@ Task<void> RunClient(Node* node, Transactions* transactions, std::shared_ptr<Tol
 }
 
 Task<void> RunClients(Node* node, std::shared_ptr<Told> told) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   runtime::Scope scope;
   for (std::uint64_t which = 0; which < 3; ++which)
     scope.Spawn(RunClient(node, &transactions, told, which));
@@ -136,7 +137,8 @@ Task<void> RunClients(Node* node, std::shared_ptr<Told> told) {
 }
 
 Task<Result<std::vector<txn::Item>>> Finish(Node* node, std::shared_ptr<Told> told) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   for (Status done; done;) done = co_await Decide(node, &transactions, told.get(), true);
   auto all = co_await ListAll(&transactions, "", "", node->world().Now() + 60s);
   co_return all;

@@ -6,7 +6,7 @@
 
 #include "base/feed_errors.h"
 #include "node/control/apply_alter.h"
-#include "node/route/range_keyspace.h"
+#include "node/control/needed_keyspace.h"
 #include "node/views/rows.h"
 
 namespace coterie::node {
@@ -118,8 +118,10 @@ Task<Status> BeginView(ViewControl host, view::Definition definition, Instant de
   }
   const std::string building = BuildingNameOf(definition.name());
   // Redis clients read views, so it takes the lowest free number.
-  COT_CO_TRY(co_await MakeRangeKeyspace(&directory, host.control, building, deadline,
-                                        /*redis_database=*/0));
+  keyspace::Promise promise{.name = building, .partition = keyspace::Partition::kRange};
+  COT_CO_TRY(co_await MakeNeededKeyspace(&host.views.world->executor(), host.control,
+                                         std::move(promise), deadline,
+                                         /*redis_database=*/0));
   const placement::ClusterMapPtr map = directory.map();
   const placement::Keyspace* const made = map->Find(building);
   if (made == nullptr) co_return Fail(ErrorCode::kNoKeyspace, building);

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "node/route/range_keyspace.h"
+#include "node/control/needed_keyspace.h"
 
 namespace coterie::node {
 
@@ -27,7 +27,9 @@ Task<Status> Write(ViewHost host, std::string name, std::optional<std::string> t
 }  // namespace
 
 Task<Status> PutLiveView(ViewControl host, view::Definition definition, Instant deadline) {
-  COT_CO_TRY(co_await MakeRangeKeyspace(host.views.directory, host.control, kKeyspace, deadline));
+  keyspace::Promise promise{.name = kKeyspace, .partition = keyspace::Partition::kRange};
+  COT_CO_TRY(co_await MakeNeededKeyspace(&host.views.world->executor(), host.control,
+                                         std::move(promise), deadline));
   Status written =
       co_await Write(host.views, definition.name(), definition.SerializeAsString(), deadline);
   co_return written;

@@ -35,7 +35,7 @@ Result<Count> CountOf(const Directory& directory, const std::string& name) {
   const placement::Keyspace* const keyspace = map->Find(name);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, name);
   const keyspace::Model model = keyspace::TraitsOf(keyspace->promise).model;
-  return model == keyspace::kEvents          ? Count::kEvents
+  return model == keyspace::Model::kEvents   ? Count::kEvents
          : model == keyspace::Model::kRanges ? Count::kMilliseconds
                                              : Count::kRevisions;
 }

@@ -6,7 +6,7 @@
 
 #include "base/more_errors.h"
 #include "base/prefix_end.h"
-#include "node/kind/range_removal.h"
+#include "node/kind/ranges.h"
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/advisory_locks.h"
@@ -193,8 +193,8 @@ Task<void> Database::SweepAll(std::vector<std::uint32_t> storages) {
 
 Task<Status> Database::SweepPrefix(std::string begin) {
   for (;;) {
-    const Status done = co_await node::RemovalBy(ranges_).DeleteRange(
-        keyspace(), begin, PrefixEnd(begin), world_.Now() + kPatience);
+    const Status done =
+        co_await ranges_.DeleteRange(keyspace(), begin, PrefixEnd(begin), world_.Now() + kPatience);
     if (done || done.error().code != ErrorCode::kUnimplemented) co_return done;
     co_await runtime::Sleep(world_.executor(), kUpgradeLook);
   }

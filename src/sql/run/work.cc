@@ -6,7 +6,7 @@
 
 #include "base/more_errors.h"
 #include "base/prefix_end.h"
-#include "node/kind/large_values.h"
+#include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
 
 #include "sql/catalog/layout.h"
@@ -27,7 +27,7 @@ constexpr Duration kLongLockWait = 100ms;
 using Portion = std::map<std::string, std::optional<std::string>>;
 
 Task<Status> WriteAll(RangeTransaction* transaction, std::shared_ptr<const Portion> portion) {
-  node::AllowLargeValues(transaction);
+  transaction->AllowLargeValues();
   for (const auto& [key, value] : *portion) {
     COT_CO_TRY(value ? transaction->Put(key, *value) : transaction->Remove(key));
   }
@@ -61,8 +61,8 @@ SqlResult<node::OpenTransaction*> Work::Open() {
     }
     if (!begun) return std::unexpected(ErrorOf(begun.error()));
     transaction_ = std::move(*begun);
-    node::AllowLargeValues(transaction_.get());
-    large_ = dynamic_cast<node::LargeTransaction*>(transaction_.get());
+    transaction_->AllowLargeValues();
+    large_ = transaction_->large();
     if (large_ != nullptr && !large_->IsAvailable()) large_ = nullptr;
   }
   transaction_->SetDeadline(deadline);
@@ -378,7 +378,7 @@ SqlStatus Work::EndStorage(std::uint32_t storage) {
 }
 
 Task<SqlStatus> Work::Prepare(std::string name, std::string note) {
-  node::TwoSteps* const steps = node::TwoStepsOf(database_.ranges());
+  node::TwoSteps* const steps = database_.ranges().two_steps();
   if (steps == nullptr) co_return Refuse("0A000", "PREPARE TRANSACTION is not supported here");
   COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
   const Status done = co_await steps->Prepare(transaction, std::move(name), std::move(note),
@@ -392,7 +392,7 @@ Task<SqlStatus> Work::Prepare(std::string name, std::string note) {
 
 void Work::PassPrepared(bool passes) {
   if (passes == std::exchange(passes_, passes) || transaction_ == nullptr) return;
-  if (node::TwoSteps* const steps = node::TwoStepsOf(database_.ranges()))
+  if (node::TwoSteps* const steps = database_.ranges().two_steps())
     steps->PassPrepared(transaction_.get(), passes);
 }
 

@@ -11,8 +11,6 @@ using runtime::Task;
 
 namespace {
 
-/// Beside those of node/host/peer_types.h. Nodes of older versions refuse it: nobody listens there.
-constexpr node::Method kNotify{56};
 constexpr Duration kPatience = 2s;
 constexpr Duration kAgain = 100ms;
 constexpr std::size_t kCallBytes = 1u << 20;
@@ -28,7 +26,7 @@ std::int32_t ProcessOf(NodeId node, std::int32_t process) {
 
 Notifier::Notifier(Surroundings around)
     : around_(std::move(around)), start_(around_.world.random().Next()) {
-  around_.peers.OnCall(kNotify, [this](NodeId from, std::string body, Instant) {
+  around_.peers.OnCall(node::Method::kNotify, [this](NodeId from, std::string body, Instant) {
     return Take(from, std::move(body));
   });
 }
@@ -72,8 +70,8 @@ Task<void> Notifier::Move(NodeId to) {
       body += part.bytes;
       last = part.number;
     }
-    const auto taken =
-        co_await around_.peers.Call(to, kNotify, std::move(body), around_.world.Now() + kPatience);
+    const auto taken = co_await around_.peers.Call(to, node::Method::kNotify, std::move(body),
+                                                   around_.world.Now() + kPatience);
     const std::vector<NodeId> others = around_.others();
     const bool gone = std::ranges::find(others, to) == others.end();
     const bool older = !taken && taken.error().code == ErrorCode::kUnimplemented;

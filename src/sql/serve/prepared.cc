@@ -120,7 +120,7 @@ Task<SqlResult<std::string>> SqlSession::FinishPrepared(std::string gid, bool co
     error.hint = "Must be superuser or the user that prepared the transaction.";
     co_return std::unexpected(std::move(error));
   }
-  node::TwoSteps& steps = *node::TwoStepsOf(database.ranges());
+  node::TwoSteps& steps = *database.ranges().two_steps();
   const Instant deadline = database.world().Now() + kPatience;
   Status done;
   if (commits) {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/route/range_keyspace.h"
+#include "node/control/needed_keyspace.h"
 #include "sql/serve/sql_session.h"
 
 namespace coterie::sql {
@@ -35,6 +35,13 @@ std::unexpected<SqlError> RefuseForControl(std::string_view what, const Error& e
       : unknown ? "40003"
                 : "57P03",
       fmt::format("cannot {} the database: {}", what, bad_name ? error.message : Describe(error)));
+}
+
+Task<Status> MakeDatabaseKeyspace(runtime::World& world, node::Control& control, std::string name,
+                                  Instant deadline) {
+  return node::MakeNeededKeyspace(
+      &world.executor(), &control,
+      {.name = std::move(name), .partition = keyspace::Partition::kRange}, deadline);
 }
 }  // namespace
 
@@ -109,8 +116,8 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
 }
 
 Task<SqlStatus> Server::MakeKeyspace(std::string name) {
-  const Status made = co_await node::MakeRangeKeyspace(&directory_, &control_, std::move(name),
-                                                       world_.Now() + kPatience);
+  const Status made =
+      co_await MakeDatabaseKeyspace(world_, control_, std::move(name), world_.Now() + kPatience);
   if (made) co_return SqlStatus();
   SqlError error{.state = "57P03", .message = "the database cannot be made now"};
   error.detail = Describe(made.error());
@@ -131,7 +138,7 @@ Task<SqlStatus> Server::Create(std::string name) {
   Status done = co_await control_.Newest(deadline);
   if (done && control_.map()->Find(name) != nullptr)
     co_return Refuse("42P04", fmt::format("database \"{}\" already exists", name));
-  if (done) done = co_await node::MakeRangeKeyspace(&directory_, &control_, name, deadline);
+  if (done) done = co_await MakeDatabaseKeyspace(world_, control_, name, deadline);
   if (!done) co_return RefuseForControl("create", done.error());
   co_return SqlStatus();
 }

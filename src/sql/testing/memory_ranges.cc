@@ -6,7 +6,7 @@
 
 #include "base/coding.h"
 #include "base/more_errors.h"
-#include "node/kind/range_comparison.h"
+#include "node/kind/ranges.h"
 #include "sql/types/row_fold.h"
 #include "txn/only_values.h"
 
@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kMutationsMax = 1000;  // less than real ones have: portions are tried, too
 }
 
-class MemoryRanges::Open final : public node::OpenTransaction, public node::RangeComparison {
+class MemoryRanges::Open final : public node::OpenTransaction {
  public:
   Open(MemoryRanges& all, txn::Isolation isolation)
       : all_(all), isolation_(isolation), at_(all.now_) {}

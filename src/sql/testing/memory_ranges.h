@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "node/kind/range_removal.h"
+#include "node/kind/ranges.h"
 #include "runtime/executor.h"
 
 namespace coterie::sql::testing {
@@ -14,7 +14,7 @@ namespace coterie::sql::testing {
 /// A keyspace partitioned by range as a map in memory: what transactions over it mean, without
 /// shards, leaders and logs. Each reads one moment, at read committed one for each statement, and
 /// is committed if what it has read, or locked, is still so.
-class MemoryRanges final : public node::Ranges, public node::RangeRemoval {
+class MemoryRanges final : public node::Ranges {
  public:
   using Ranges::Run;
   runtime::Task<Result<clock::HybridTime>> Run(std::string keyspace, Body body, Instant deadline,

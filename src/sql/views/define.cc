@@ -41,7 +41,7 @@ Result<Definition::Rows> RowsOf(const placement::ClusterMap& map, const std::str
   const placement::Keyspace* const keyspace = map.Find(name);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, name);
   const keyspace::Traits& traits = keyspace::TraitsOf(keyspace->promise);
-  if (traits.model == keyspace::kEvents) return Definition::EVENTS;
+  if (traits.model == keyspace::Model::kEvents) return Definition::EVENTS;
   if (traits.model == keyspace::Model::kKv || traits.model == keyspace::Model::kRanges) {
     return Definition::KEYS;
   }

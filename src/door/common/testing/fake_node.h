@@ -15,6 +15,7 @@
 #include "model/kv/command_codec.h"
 #include "model/kv/store.h"
 #include "node/kind/kv_keyspace.h"
+#include "node/route/kv_client.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 #include "storage/engine.h"
@@ -56,6 +57,10 @@ class FakeNode final : public node::KvKeyspace, public node::Replica {
   void Release() {
     hold_proposals = false;
     held_.NotifyAll();
+  }
+
+  node::KvClient client() {
+    return {world_, "main", [this] { return this; }};
   }
 
   // node::KvKeyspace

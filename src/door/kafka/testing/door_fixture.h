@@ -15,7 +15,7 @@
 #include "door/kafka/testing/memory_queues.h"
 #include "door/kafka/testing/memory_streams.h"
 #include "model/streams/records.h"
-#include "node/kind/stream_lag.h"
+#include "node/kind/stream_admin.h"
 
 namespace coterie::door::kafka {
 

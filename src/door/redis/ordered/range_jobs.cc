@@ -10,7 +10,7 @@
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/reply_limits.h"
 #include "door/redis/words/command_keys.h"
-#include "node/kind/range_comparison.h"
+#include "node/kind/ranges.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -145,8 +145,7 @@ Task<Result<bool>> RangeJobs::IsAsWatched(RangeTransaction* transaction,
   for (auto& [since, all] : spans) {
     if (COT_ORDERED_MUTANT(kWatchNothing)) break;
     const clock::HybridTime then(static_cast<std::uint64_t>(since));
-    COT_CO_ASSIGN(const bool same,
-                  co_await node::ComparisonOf(*transaction).SameSince(std::move(all), then));
+    COT_CO_ASSIGN(const bool same, co_await transaction->SameSince(std::move(all), then));
     if (!same) co_return false;
   }
   co_return true;

@@ -44,8 +44,8 @@ ForwardedCommand CommandOf(const Context& context, OwnedWords words) {
 }
 
 /// `command` outlives it.
-node::Errand ErrandOf(const Context& context, ForwardedCommand& command) {
-  node::Errand errand;
+node::ForwardedRequest ErrandOf(const Context& context, ForwardedCommand& command) {
+  node::ForwardedRequest errand;
   errand.method = node::Method::kRedisCommand;
   errand.writes = MayChange(*context.command);
   if (command.whole_keyspace) errand.patience = kWholeShardPatience;
@@ -148,7 +148,7 @@ Result<ForwardedCommand> DecodeForwarded(std::string_view body) {
   return command;
 }
 
-Forwarder::Forwarder(node::Router& router, node::Peers* peers, FindExecutor find)
+Forwarder::Forwarder(node::ShardClient& router, node::Peers* peers, FindExecutor find)
     : router_(router), peers_(peers), find_(std::move(find)) {
   if (peers == nullptr) return;
   peers->OnCall(node::Method::kRedisCommand,
@@ -240,12 +240,12 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
                               std::move(body), deadline, command.shard);
     co_return answer;
   }
-  node::Router::Passed passed{.keyspace = command.keyspace,
-                              .shard = command.shard,
-                              .epoch = command.epoch,
-                              .read = command.read,
-                              .write = command.write,
-                              .seen = command.session};
+  node::ShardClient::Passed passed{.keyspace = command.keyspace,
+                                   .shard = command.shard,
+                                   .epoch = command.epoch,
+                                   .read = command.read,
+                                   .write = command.write,
+                                   .seen = command.session};
   const auto run = [&](node::View view, const placement::Shard& shard) {
     return Execute(std::move(view), &shard, &command, deadline);
   };

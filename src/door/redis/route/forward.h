@@ -8,7 +8,7 @@
 #include "clock/dot.h"
 #include "door/redis/words/command.h"
 #include "node/host/peers.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
 
@@ -40,7 +40,7 @@ class Forwarder {
  public:
   using FindExecutor = std::function<Executor*(const Command&, std::uint8_t kind, Words words)>;
   /// All outlive it. `peers` may be null: a node alone. Registers for Method::kRedisCommand.
-  Forwarder(node::Router& router, node::Peers* peers, FindExecutor find);
+  Forwarder(node::ShardClient& router, node::Peers* peers, FindExecutor find);
 
   /// Runs `here` if this node serves the shard of `key`, else has a replica run the command; again
   /// with a newer map if the shard has moved. Answers the encoded reply, errors included.
@@ -56,8 +56,8 @@ class Forwarder {
   /// The same, with a failure of the call as an error.
   runtime::Task<Result<std::string>> CallAt(NodeId node, Context context, OwnedWords words);
 
-  /// Runs here what another node passed on. Errors: kMalformed, and those of node::Router::InTime
-  /// and Serve.
+  /// Runs here what another node passed on. Errors: kMalformed, and those of
+  /// node::ShardClient::InTime and Serve.
   runtime::Task<Result<std::string>> Serve(NodeId from, std::string body, Instant deadline);
 
  private:
@@ -66,7 +66,7 @@ class Forwarder {
   runtime::Task<Result<std::string>> Execute(node::View view, const placement::Shard* shard,
                                              ForwardedCommand* command, Instant deadline);
 
-  node::Router& router_;
+  node::ShardClient& router_;
   node::Peers* const peers_;
   const FindExecutor find_;
 };

@@ -18,7 +18,7 @@
 #include "node/control/control.h"
 #include "node/host/transport.h"
 #include "node/kind/cells.h"
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
@@ -249,7 +249,7 @@ struct StandInRoutes {
   StandInOrdered ordered;
   node::Kinds kinds;
   node::Directory directory;
-  node::Router router;
+  node::ShardClient router;
 
  private:
   const node::Kinds& Open(StandInLeaderless& leaderless) {

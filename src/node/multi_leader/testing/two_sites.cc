@@ -60,7 +60,7 @@ class TwoSites {
       for (auto& [id, node] : map.nodes) node.failure_domain = SiteOf(id) == 0 ? "east" : "west";
     });
     cluster_.AddKeyspace(*keyspace::Complete({.name = "ks",
-                                              .replication = keyspace::kMultiLeader,
+                                              .replication = keyspace::Replication::kMultiLeader,
                                               .replicas = kSiteSize,
                                               .conflict = keyspace::Conflict::kLww}),
                          cluster_.Nodes());

@@ -53,7 +53,8 @@ class PbftCluster {
     map.next_shard = 17;
     map.active_version = version;
     placement::Keyspace keyspace;
-    keyspace.promise = {.name = "r", .replication = keyspace::kPbft, .replicas = kReplicas};
+    keyspace.promise = {
+        .name = "r", .replication = keyspace::Replication::kPbft, .replicas = kReplicas};
     placement::Shard shard{.id = ShardId(16), .epoch = Epoch(1), .replicas = {}};
     for (std::uint64_t i = 1; i <= kNodes; ++i) {
       const std::string host = "10.0.0." + std::to_string(i);

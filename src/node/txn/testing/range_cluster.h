@@ -10,6 +10,7 @@
 
 #include "node/control/codec.h"
 #include "node/testing/node_cluster.h"
+#include "node/testing/node_routes.h"
 #include "node/txn/transactions.h"
 
 namespace coterie::node::testing {
@@ -46,12 +47,12 @@ class RangeCluster {
     sim().Partition({{nodes_.handle(one)}, others});
   }
 
-  static Transactions::Host HostOf(Node& node) {
+  static Transactions::Host HostOf(Node& node, NodeRoutes& routes) {
     return {.world = node.world(),
             .self = node.config().id,
             .control = node.control(),
             .transport = node.transport(),
-            .shards = node.ordered()};
+            .shards = routes.shards};
   }
 
   NodeCluster& nodes() { return nodes_; }

@@ -21,7 +21,8 @@ class RangesSim : public ::testing::Test {
   }
   static runtime::Task<Result<bool>> DoOn(Node* node, const Work* work, bool strict,
                                           Duration rest) {
-    Transactions::Host host = RangeCluster::HostOf(*node);
+    NodeRoutes routes(*node);
+    Transactions::Host host = RangeCluster::HostOf(*node, routes);
     host.is_strict = [strict](const std::string&) { return strict; };
     Transactions transactions(std::move(host));
     COT_CO_TRY(co_await (*work)(*node, transactions));

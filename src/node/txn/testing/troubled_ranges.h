@@ -30,7 +30,8 @@ class TroubledRanges : public ::testing::TestWithParam<std::uint64_t> {
     return cluster_.Run<bool>(NodeId(1), [&body](Node& node) { return RunOn(&node, &body); });
   }
   static runtime::Task<Result<bool>> RunOn(Node* node, const Ranges::Body* body) {
-    Transactions transactions(RangeCluster::HostOf(*node));
+    NodeRoutes routes(*node);
+    Transactions transactions(RangeCluster::HostOf(*node, routes));
     const Instant deadline = node->world().Now() + 60s;
     COT_CO_TRY(co_await transactions.Run("bank", *body, deadline));
     co_return true;

@@ -1,4 +1,4 @@
-#include "node/route/router.h"
+#include "node/route/shard_client.h"
 
 #include <fmt/format.h>
 
@@ -27,15 +27,12 @@ namespace {
 constexpr std::uint32_t kSessionsSince = 3;
 constexpr std::uint32_t kLogSessionsSince = 6;
 constexpr Duration kSessionPause = 5ms;
-/// Between attempts at a shard that has just moved.
-constexpr Duration kMapPatience = 50ms;
 /// So long a write that is on its way waits for whoever nothing is heard of.
 constexpr Duration kSilentPatience = 1s;
 constexpr Duration kPatienceMax = 1s;
 /// A write that was under way for so long may have been given up.
 constexpr Duration kLate = kSilentPatience;
 constexpr Duration kDatePatience = 500ms;
-constexpr std::size_t kPreferredMax = 1u << 16;
 
 /// Whether a replica may lack what another has shown or acknowledged.
 bool Merges(const View& view) {
@@ -53,12 +50,13 @@ bool ReadsAsSeen(const ClientSession& session) {
 }
 
 /// Whether a reader may be shown less than it was shown before, elsewhere.
-bool NeedsSession(const Errand& errand, const View& view, const placement::Shard& shard) {
-  if (errand.session == nullptr) return false;
+bool NeedsSession(const ForwardedRequest& request, const View& view,
+                  const placement::Shard& shard) {
+  if (request.session == nullptr) return false;
   const std::uint32_t version = view.map->active_version;
-  if (IsLog(view)) return version >= kLogSessionsSince && ReadsAsSeen(*errand.session);
+  if (IsLog(view)) return version >= kLogSessionsSince && ReadsAsSeen(*request.session);
   if (!Merges(view) || version < kSessionsSince) return false;
-  if (errand.session->read) return ReadsAsSeen(*errand.session);
+  if (request.session->read) return ReadsAsSeen(*request.session);
   const keyspace::Promise& promise = view.keyspace->promise;
   return promise.read + promise.write <= shard.replicas.size();
 }
@@ -73,11 +71,6 @@ clock::VersionVector SeenBefore(const ClientSession& session, const View& view, 
   const auto found = session.seen.find(shard);
   const bool known = found != session.seen.end() && !session.unnoted.contains(shard);
   return !known ? clock::VersionVector() : found->second;
-}
-
-bool IsMoved(const Error& error) {
-  return error.outcome == Outcome::kNotApplied &&
-         (error.code == ErrorCode::kStaleEpoch || error.code == ErrorCode::kNotReplica);
 }
 
 /// Each site answers for itself; where it has no copy yet, any other does.
@@ -98,35 +91,40 @@ bool LacksLeader(const View& view, const Error& error) {
 
 }  // namespace
 
-Task<Result<std::string>> Router::Run(Errand errand, View view, std::string key, Here here) {
+Task<Result<std::string>> ShardClient::Run(ForwardedRequest request, View view, std::string key,
+                                           Here here) {
+  Retrier retrier(world_.executor(), {.deadline = request.deadline, .retry = Retry::kIfMisrouted});
   for (;;) {
     const placement::Shard& shard = view.keyspace->ShardOf(key);
     if (directory_.Serves(*view.keyspace, shard)) {
       std::string reply = co_await here(view);
       co_return reply;
     }
-    Result<std::string> answer = co_await PassOn(errand, view, shard);
-    const bool later = !answer && (IsMoved(answer.error()) || LacksLeader(view, answer.error()));
-    if (!later || world_.Now() + kMapPatience >= errand.deadline) co_return answer;
-    co_await runtime::Sleep(world_.executor(), kMapPatience);
+    Result<std::string> answer = co_await PassOn(request, view, shard);
+    if (answer) co_return answer;
+    const bool again =
+        LacksLeader(view, answer.error()) ? retrier.HasTime() : retrier.Allows(answer.error());
+    if (!again) co_return answer;
+    co_await retrier.Pause();
     const std::string name = view.keyspace->promise.name;
     view = directory_.Find(name, view.read, view.write);
     if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, name);
   }
 }
 
-Task<Result<std::string>> Router::PassOn(Errand errand, View view, placement::Shard shard) {
+Task<Result<std::string>> ShardClient::PassOn(ForwardedRequest request, View view,
+                                              placement::Shard shard) {
   if (peers_ == nullptr) co_return Fail(ErrorCode::kTooFewReplicas, "No other node is known.");
-  const bool in_session = NeedsSession(errand, view, shard);
-  Asking asking(world_.executor(), errand, shard);
+  const bool in_session = NeedsSession(request, view, shard);
+  Asking asking(world_.executor(), request, shard);
   if (in_session) {
-    asking.known = SeenBefore(*errand.session, view, shard.id);
-  } else if (errand.session != nullptr && IsLog(view)) {
-    errand.session->unnoted.insert(shard.id);
+    asking.known = SeenBefore(*request.session, view, shard.id);
+  } else if (request.session != nullptr && IsLog(view)) {
+    request.session->unnoted.insert(shard.id);
   }
-  asking.replicas = OthersOf(view, shard);
+  asking.replicas = OthersOf(view, shard, request.method);
   // Its call fails before that.
-  if (errand.listens) asking.patience = errand.deadline - world_.Now() + kPatienceMax;
+  if (request.listens) asking.patience = request.deadline - world_.Now() + kPatienceMax;
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
   Result<std::string> answer = co_await AskOneOf(&asking);
@@ -136,38 +134,39 @@ Task<Result<std::string>> Router::PassOn(Errand errand, View view, placement::Sh
   clock::VersionVector seen;
   if (!clock::Get(reply, seen)) {
     const std::string why = "the answer of another node";
-    if (errand.writes) co_return FailUnknown(ErrorCode::kMalformed, why);
+    if (request.writes) co_return FailUnknown(ErrorCode::kMalformed, why);
     co_return Fail(ErrorCode::kMalformed, why);
   }
   // One who was read, and lacked what was seen before, has waited for it: it may be lost. Who asked
   // for its session by name is not shown less.
-  const bool strict = errand.session->read && Merges(view);
-  if (strict && !errand.writes && !seen.Covers(*asking.known)) {
+  const bool strict = request.session->read && Merges(view);
+  if (strict && !request.writes && !seen.Covers(*asking.known)) {
     co_return Fail(errors::kBehindSession, fmt::format("shard {}", shard.id.value));
   }
-  auto& all = errand.session->seen;
+  auto& all = request.session->seen;
   if (all.size() > ClientSession::kShardsMax) all.clear();
-  if (errand.writes || TakesAnything(*errand.session)) seen.Join(all[shard.id]);
-  const bool shown = !errand.writes && !seen.empty();
-  if (shown && !TakesAnything(*errand.session)) errand.session->unnoted.erase(shard.id);
+  if (request.writes || TakesAnything(*request.session)) seen.Join(all[shard.id]);
+  const bool shown = !request.writes && !seen.empty();
+  if (shown && !TakesAnything(*request.session)) request.session->unnoted.erase(shard.id);
   all[shard.id] = std::move(seen);
   co_return std::string(reply);
 }
 
-std::vector<NodeId> Router::OthersOf(const View& view, const placement::Shard& shard) const {
+std::vector<NodeId> ShardClient::OthersOf(const View& view, const placement::Shard& shard,
+                                          Method method) const {
   std::vector<NodeId> others = directory_.Others(shard);
   if (!Merges(view)) return others;
   if (keyspace::HasSites(view.keyspace->promise))
     KeepSiteOf(directory_.self(), *view.map, shard, others);
   // Another replica may not have yet what clients of this node were shown, or wrote, at the last.
-  const auto preferred = preferred_.find(shard.id);
-  if (preferred == preferred_.end() || IsSuspected(preferred->second)) return others;
-  const auto found = std::ranges::find(others, preferred->second);
+  const NodeId preferred = Cached(shard.id, method).node;
+  if (preferred == NodeId() || IsSuspected(preferred)) return others;
+  const auto found = std::ranges::find(others, preferred);
   if (found != others.end()) std::rotate(others.begin(), found, found + 1);
   return others;
 }
 
-bool Router::IsSilent(NodeId node) const {
+bool ShardClient::IsSilent(NodeId node) const {
   if (!peers_->connected(node)) return true;
   if (detector_ == nullptr) return false;
   return std::ranges::any_of(detector_->view(), [&](const NodeHealth& of) {
@@ -175,7 +174,7 @@ bool Router::IsSilent(NodeId node) const {
   });
 }
 
-bool Router::IsSuspected(NodeId node) const {
+bool ShardClient::IsSuspected(NodeId node) const {
   if (!peers_->connected(node)) return true;
   if (detector_ == nullptr) return false;
   return std::ranges::any_of(detector_->view(), [&](const NodeHealth& of) {
@@ -185,14 +184,14 @@ bool Router::IsSuspected(NodeId node) const {
 
 /// Asks the replicas in order: the next when one has refused or, for what only reads, is late. The
 /// first answer counts. A write is not waited for at one of whom nothing is heard.
-Task<Result<std::string>> Router::AskOneOf(Asking* asking) {
+Task<Result<std::string>> ShardClient::AskOneOf(Asking* asking) {
   runtime::Scope scope;  // ends before this returns, with whoever has not answered
   std::size_t next = 0;
   const Instant begun = world_.Now();
   const auto ask_next = [&] { scope.Spawn(AskFor(asking, asking->replicas[next++])); };
   while (!asking->answer) {
     const bool maybe =
-        asking->errand.writes && asking->last && asking->last->outcome == Outcome::kUnknown;
+        asking->request.writes && asking->last && asking->last->outcome == Outcome::kUnknown;
     if (maybe) co_return std::unexpected(*asking->last);
     const bool more = next < asking->replicas.size();
     if (asking->waiting.empty()) {
@@ -208,7 +207,7 @@ Task<Result<std::string>> Router::AskOneOf(Asking* asking) {
     if (in_time || asking->answer) continue;
     for (const NodeId node : asking->waiting)
       if (detector_ != nullptr) detector_->OnLate(node);
-    const bool silent = asking->errand.writes && !COT_ROUTE_MUTANT(kWaitForSilent) &&
+    const bool silent = asking->request.writes && !COT_ROUTE_MUTANT(kWaitForSilent) &&
                         world_.Now() - begun >= kSilentPatience &&
                         std::ranges::all_of(asking->waiting, [&](NodeId n) { return IsSilent(n); });
     if (silent) {
@@ -217,33 +216,32 @@ Task<Result<std::string>> Router::AskOneOf(Asking* asking) {
                                         asking->waiting.begin()->value));
     }
     asking->patience = std::min(2 * asking->patience, kPatienceMax);
-    if (more && !asking->errand.writes) ask_next();
+    if (more && !asking->request.writes) ask_next();
   }
   co_return std::move(*asking->answer);
 }
 
-Task<void> Router::AskFor(Asking* asking, NodeId node) {
+Task<void> ShardClient::AskFor(Asking* asking, NodeId node) {
   asking->waiting.insert(node);
   const Instant asked = world_.Now();
   ++passed_on_;
-  const Errand& errand = asking->errand;
-  const std::uint64_t sent_ms = errand.writes ? clock::MiddleMs(world_.DateNow()) : 0;
-  std::string body = errand.encode(asking->shard, sent_ms, asking->known);
-  Result<std::string> answer = co_await peers_->Call(node, errand.method, std::move(body),
-                                                     errand.deadline, asking->shard.id);
-  if (!errand.listens) Note(node, answer, asked);
+  const ForwardedRequest& request = asking->request;
+  const std::uint64_t sent_ms = request.writes ? clock::MiddleMs(world_.DateNow()) : 0;
+  std::string body = request.encode(asking->shard, sent_ms, asking->known);
+  Result<std::string> answer = co_await peers_->Call(node, request.method, std::move(body),
+                                                     request.deadline, asking->shard.id);
+  if (!request.listens) Note(node, answer, asked);
   asking->waiting.erase(node);
   if (!answer) {
     asking->last = answer.error();
   } else if (!asking->answer) {
     asking->answer = std::move(*answer);
-    if (preferred_.size() >= kPreferredMax) preferred_.clear();
-    preferred_[asking->shard.id] = node;
+    Remember(asking->shard.id, request.method, node);
   }
   asking->changed.NotifyAll();
 }
 
-void Router::Note(NodeId node, const Result<std::string>& answer, Instant asked) {
+void ShardClient::Note(NodeId node, const Result<std::string>& answer, Instant asked) {
   if (detector_ == nullptr) return;
   const auto is = [&](ErrorCode code) { return !answer && answer.error().code == code; };
   if (is(ErrorCode::kTimedOut)) {
@@ -253,7 +251,7 @@ void Router::Note(NodeId node, const Result<std::string>& answer, Instant asked)
   }
 }
 
-Task<Status> Router::InTime(NodeId from, std::uint64_t sent_ms, std::string keyspace) {
+Task<Status> ShardClient::InTime(NodeId from, std::uint64_t sent_ms, std::string keyspace) {
   // Lanes of one node lose nothing that is on its way.
   const bool here = from == directory_.self();
   if (sent_ms == 0 || here || COT_ROUTE_MUTANT(kMakeWhatIsLate)) co_return Ok();
@@ -277,7 +275,7 @@ Task<Status> Router::InTime(NodeId from, std::uint64_t sent_ms, std::string keys
   co_return Fail(ErrorCode::kTimedOut, after + ": whoever sent it may have given it up");
 }
 
-Task<Result<std::string>> Router::Serve(Passed passed, Work work) {
+Task<Result<std::string>> ShardClient::Serve(Passed passed, Work work) {
   const View view = directory_.Find(passed.keyspace, passed.read, passed.write);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, passed.keyspace);
   const auto& shards = view.keyspace->shards;
@@ -296,14 +294,14 @@ Task<Result<std::string>> Router::Serve(Passed passed, Work work) {
   co_return with + *reply;
 }
 
-clock::VersionVector Router::SeenHere(const View& view, ShardId shard) const {
+clock::VersionVector ShardClient::SeenHere(const View& view, ShardId shard) const {
   if (!Merges(view)) return {};
   const bool sites = keyspace::HasSites(view.keyspace->promise);
-  SiteCopies* const copies = sites ? SiteCopiesOf(directory_.cells()) : nullptr;
+  SiteCopies* const copies = sites ? directory_.cells()->site_copies() : nullptr;
   return copies != nullptr ? copies->Shown(shard) : directory_.cells()->store().Applied(shard);
 }
 
-Task<bool> Router::AwaitSeen(ShardId shard, clock::VersionVector seen, Instant until) {
+Task<bool> ShardClient::AwaitSeen(ShardId shard, clock::VersionVector seen, Instant until) {
   for (;;) {
     cells::Store& store = directory_.cells()->store();
     if (!store.HasShard(shard) || store.Applied(shard).Covers(seen)) co_return true;

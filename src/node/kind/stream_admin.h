@@ -1,0 +1,85 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "node/kind/streams.h"
+#include "runtime/task.h"
+
+namespace coterie::streams {
+struct TransactionEnds;
+}
+
+namespace coterie::node {
+
+/// What backups ask of streams beside what doors do.
+class StreamPlaces {
+ public:
+  virtual ~StreamPlaces() = default;
+
+  /// Those of one keyspace, by name.
+  virtual std::vector<StreamInfo> In(std::string_view keyspace) const = 0;
+  struct Where {
+    ShardId shard;
+    std::string name;  ///< a streams::layout::PartitionName
+  };
+  /// Error errors::kNoStream.
+  virtual Result<Where> WhereIs(const StreamPartition& partition) const = 0;
+  /// Of consumers, whichever node coordinates them. Errors: kNoLeader, kTimedOut.
+  virtual runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) = 0;
+
+  /// As streams::Store::RecordEnds, of this node's replica; null: it has none.
+  virtual std::shared_ptr<const streams::TransactionEnds> RecordEnds(ShardId shard) const = 0;
+  /// By producer, a number (Streams::Decision). Its transactions up to that number include all that
+  /// were decided before the call, and have ended in all their partitions. Errors: as AllGroups.
+  using Decisions = std::map<std::int64_t, std::uint64_t>;
+  virtual runtime::Task<Result<Decisions>> AwaitDecisions(Instant deadline) = 0;
+};
+
+/// Which replicas of partitions are behind their leaders, as any node sees it.
+class StreamLag {
+ public:
+  virtual ~StreamLag() = default;
+
+  /// Asks the leaders whose last report is over a second old. Returns when all have responded, or
+  /// at `until`; later responses still count.
+  virtual runtime::Task<void> RefreshLag(Instant until) = 0;
+  /// By the leader's last report (StreamReplica::Lagging); empty if there was none.
+  virtual std::vector<NodeId> LaggingOf(const StreamPartition& partition) const = 0;
+};
+
+/// What administration tools ask about a stream's partition: its producers and its leadership.
+class PartitionAdmin {
+ public:
+  virtual ~PartitionAdmin() = default;
+
+  struct ProducerState {
+    std::int64_t id = -1;
+    std::int32_t epoch = -1;
+    std::int32_t last_sequence = -1;      ///< -1: it has written nothing in this epoch
+    std::int64_t last_ms = -1;            ///< when its last batch or marker was appended
+    std::int64_t transaction_start = -1;  ///< the offset; -1: no transaction is open
+  };
+  /// Up to `count` producers, by id, beginning with `from`. Errors: errors::kNoStream, kNotLeader.
+  virtual runtime::Task<Result<std::vector<ProducerState>>> ProducersOf(StreamPartition partition,
+                                                                        std::int64_t from,
+                                                                        std::size_t count,
+                                                                        Instant deadline) = 0;
+
+  /// The replica that leads when all nodes are up; 0: there is no such partition.
+  virtual NodeId PreferredLeaderOf(const StreamPartition& partition) const = 0;
+  /// Returns once the preferred replica leads the partition, and so all others of its shard.
+  /// Errors: errors::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version 10).
+  virtual runtime::Task<Status> ElectPreferredLeader(StreamPartition partition,
+                                                     Instant deadline) = 0;
+};
+
+}  // namespace coterie::node
