@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/prefix_end.h"
 #include "model/cells/state.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::cells {
 
@@ -237,7 +238,7 @@ Status VisitRange(Store::State& state, ShardId id, const std::string& from, cons
 Status Store::VisitCells(ShardId id, std::string from, std::string to,
                          const std::function<bool(std::string_view, std::string_view)>& visit) {
   Status visited = VisitRange(*state_, id, from, to, visit);
-  if (!visited) state_->Fail(visited);
+  if (!visited && !storage::CacheMissed()) state_->Fail(visited);
   return visited;
 }
 

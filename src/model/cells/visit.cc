@@ -4,6 +4,7 @@
 #include "base/coding.h"
 #include "base/prefix_end.h"
 #include "model/cells/state.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::cells {
 namespace {
@@ -198,7 +199,7 @@ std::vector<std::string> Store::Keys(ShardId id, std::string_view after, std::si
       at->Next();
     }
   }
-  if (auto status = at->status(); !status) state.Fail(status);
+  if (auto status = at->status(); !status && !storage::CacheMissed()) state.Fail(status);
   return keys;
 }
 

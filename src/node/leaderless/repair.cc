@@ -4,6 +4,8 @@
 #include "crdt/cell.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 // The asking side of whole cells: comparing ranges with another replica, fetching, giving.
 namespace coterie::node {
@@ -62,7 +64,13 @@ Task<Result<std::string>> LeaderlessReplicas::State::Ask(NodeId node,
 }
 
 Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCell visit) {
+  const auto touch = [&] {
+    std::size_t count = 0;
+    (void)store.VisitCells(id, range.from, range.to,
+                           [&](auto, auto) { return ++count < kSliceCells; });
+  };
   for (;;) {
+    if (storage::DiskIsCold(world)) co_await storage::Prefetch(touch);
     if (Find(id) == nullptr) co_return std::unexpected(Gone());
     std::size_t count = 0;
     std::string last;

@@ -10,6 +10,8 @@
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/reply_limits.h"
 #include "door/redis/wire/text.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -49,6 +51,20 @@ std::size_t RemoveKeys(cells::Edit& edit, cells::Store& store, ShardId shard,
 void Strings(const std::vector<std::string>& values, Reply& reply) {
   reply.Array(values.size());
   for (const std::string& value : values) reply.Bulk(value);
+}
+
+/// Reads what ScanHere will read, for storage::Prefetch.
+void TouchScanPage(cells::Store& store, Words words, ShardId shard) {
+  std::string_view after;
+  if (words.size() >= 4 && words[words.size() - 2] == kAfter) {
+    after = words.back();
+    words = words.first(words.size() - 2);
+  }
+  std::string ignored;
+  Reply reply(ignored);
+  if (const auto options = ParseScan(words, 1, true, reply)) {
+    (void)store.Keys(shard, after, std::min(options->count, kScanMax));
+  }
 }
 
 }  // namespace
@@ -100,6 +116,13 @@ runtime::Task<std::string> CellCommands::ReadShardHere(Context context, OwnedWor
       co_return out;
     case CommandId::kScan: {
       const std::vector<std::string_view> views(words.begin(), words.end());
+      if (storage::DiskIsCold(world_)) {
+        co_await storage::Prefetch([&] { TouchScanPage(leaderless_.store(), views, shard); });
+        if (!leaderless_.store().HasShard(shard)) {
+          co_return Encoded(context,
+                            {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+        }
+      }
       co_return ScanHere(context, views, shard);
     }
     case CommandId::kRandomkey:
@@ -115,7 +138,8 @@ runtime::Task<std::string> CellCommands::KeysHere(Context context, std::string p
   std::string after;
   for (;;) {
     if (!leaderless_.store().HasShard(shard)) break;
-    std::vector<std::string> keys = leaderless_.store().Keys(shard, after, kKeysAtOnce);
+    std::vector<std::string> keys = co_await storage::ReadWithoutBlocking(
+        [&] { return leaderless_.store().Keys(shard, after, kKeysAtOnce); });
     if (keys.empty()) break;
     after = keys.back();
     const bool last = keys.size() < kKeysAtOnce;
