@@ -15,7 +15,7 @@ from demo_cluster import DemoCluster, claim, main, run, wait_for
 from disk_faults import EtcdKeys, RedisKeys, Refused, SlowDisk, SqlKeys
 
 KEYS, BATCH = 3000, 100
-CART = 0  # the Redis database of the demo's leaderless keyspace
+CART, MAIN = 0, 1  # the Redis databases of the demo's leaderless and Raft keyspaces
 
 
 def value_of(number, size=1024):
@@ -32,7 +32,7 @@ def slow_cluster(nodes):
 
 def clients_of(demo, name="n1"):
     host = demo.nodes[name]["address"]
-    return {"etcd": EtcdKeys(host), "leaderless": RedisKeys(host, CART), "sql": SqlKeys(host)}
+    return {"etcd": EtcdKeys(host), "raft": RedisKeys(host, MAIN), "leaderless": RedisKeys(host, CART), "sql": SqlKeys(host)}
 
 
 def everything_answers(demo, name, clients, why):
@@ -78,9 +78,10 @@ def cold_reads_hold_up_nobody_else():
                 claim(not result.done(), f"{what} needs the disk", result.done() and result.exception())
             return result.result()
 
-        unread, some = itertools.count(100, 30), range(1000, 1020)
-        for protocol, client in cold.items():
-            found = while_the_disk_is_held(f"a read over {protocol}", lambda client=client: [client.get(number) for number in some])
+        unread = itertools.count(100, 30)
+        for first, (protocol, client) in zip(itertools.count(1000, 300), cold.items(), strict=False):
+            some = range(first, first + 20)  # etcd and Redis share the keyspace `main`
+            found = while_the_disk_is_held(f"a read over {protocol}", lambda get=client.get, some=some: list(map(get, some)))
             claim(found == [value_of(number) for number in some], f"cold keys are right over {protocol}")
         for protocol in ("etcd", "sql"):
             found = while_the_disk_is_held(f"a scan over {protocol}", cold[protocol].count)
@@ -89,7 +90,8 @@ def cold_reads_hold_up_nobody_else():
         consumed = while_the_disk_is_held("a Kafka fetch", lambda: run(*consume))
         claim(consumed.out == records, "every record is fetched, in order", consumed.err)
         with disk.fault("slow-reads"):
-            claim(cold["leaderless"].count() == KEYS, "SCAN sees every key on a slow disk")
+            for protocol in ("raft", "leaderless"):
+                claim(cold[protocol].count() == KEYS, f"SCAN sees every key of a {protocol} keyspace on a slow disk")
         claim("state_damaged" not in demo.conditions("n1"), "no miss is taken for damage")
 
 
@@ -102,7 +104,7 @@ def apply_prefetches_its_keys():
         with disk.fault("hold-reads"):
             written = threads.submit(cold["etcd"].put, {500: "new"})
             wait_for("the write waits for the key's old version", lambda: disk.read_waits() or written.done())
-            del hot["etcd"]  # a linearizable read of this shard has to wait for the write
+            del hot["etcd"], hot["raft"]  # a linearizable read of this shard has to wait for the write
             everything_answers(demo, "n1", hot, "while apply waits")
             claim(not written.done(), "the write needs the disk")
         written.result()
@@ -137,12 +139,13 @@ def a_held_flush_pushes_back_on_writers():
                 everything_answers(demo, name, clients[name], "while the flush is held")
             for error in forwarded:
                 claim("too many requests" in (error.result() or ""), "every node refuses etcd writes as overload", error.result())
-            for protocol in ("sql", "leaderless"):
+            for protocol in ("sql", "raft", "leaderless"):
                 error = others[protocol].result()
                 claim("write stall" in (error or ""), f"a write over {protocol} is refused with the reason", error)
             claim(others["etcd"].result(), "a write over etcd is refused")
         for protocol, client in writers.items():
             claim(client.get(refused) is None, f"the refused write over {protocol} was not applied")
+        for protocol, client in writers.items():
             wait_for(f"writes over {protocol} resume", lambda client=client: refusal_of(client, refused) is None)
         claim(writers["etcd"].count() == refused + 1, "every acknowledged write is there")
 

@@ -5,6 +5,7 @@
 #include "door/redis/ordered/raft.h"
 #include "door/redis/wire/text.h"
 #include "model/kv/command_codec.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -21,18 +22,25 @@ Task<Status> RaftJobs::VisitAll(
     KeyRange range, kv::Revision revision, Instant deadline,
     std::function<void(std::string_view record, std::string_view value)> visit) {
   kv::Store::VisitProgress progress{.revision = revision, .next = {}};
-  while (!progress.done) {
+  for (storage::ReadAttempts attempts; !progress.done;) {
     if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "reading all keys");
     node::KvKeyspace* keyspace = keyspace_();
     if (keyspace == nullptr) {
       co_return Fail(ErrorCode::kNotReplica, "the keyspace has no replica here");
     }
-    COT_CO_TRY(keyspace->store().VisitSome(
-        range.begin, range.end, progress, kRecordsPerStep,
-        [&](std::string_view record, std::string_view value, kv::Revision) {
-          visit(record, value);
-          return true;
-        }));
+    const auto each = [&](std::string_view record, std::string_view value, kv::Revision) {
+      visit(record, value);
+      return true;
+    };
+    const Status visited = attempts.Run([&] {
+      return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep, each);
+    });
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    attempts = {};
+    COT_CO_TRY(visited);
     if (!progress.done) co_await runtime::Yield(world_.executor());
   }
   co_return Ok();

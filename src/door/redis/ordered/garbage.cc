@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "door/redis/ordered/raft.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -53,10 +54,16 @@ runtime::Task<bool> RaftJobs::CollectGarbage() {
   const kv::Store& store = keyspace->store();
   const KeyRange all = Garbage();
   std::optional<std::string> key;
-  const Status found = store.VisitRange(all.begin, all.end, [&](auto record, auto, kv::Revision) {
+  const auto first = [&](std::string_view record, std::string_view, kv::Revision) {
     key = record.substr(all.begin.size());
     return false;
-  });
+  };
+  storage::ReadAttempts attempt;
+  const Status found = attempt.Run([&] { return store.VisitRange(all.begin, all.end, first); });
+  if (attempt.missed()) {
+    co_await attempt.Fetch();
+    co_return true;  // the caller tries again at once
+  }
   if (!found || !key) co_return false;
   Objects objects(store, surroundings());
   Prepare(objects, store);

@@ -11,6 +11,7 @@
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/reply_limits.h"
 #include "model/kv/minitransaction.h"
+#include "storage/nonblocking_read.h"
 
 namespace coterie::door::redis::ordered {
 namespace {
@@ -44,6 +45,18 @@ bool HoldsCollection(const kv::Store& store, std::string_view key) {
   bool found = false;
   const auto visit = [&found](auto, auto, kv::Revision) { return found = true; };
   return store.VisitRange(HeaderRecord(key), "", visit) && found;
+}
+
+void NoteShown(std::span<const Job* const> jobs, const kv::Store& store) {
+  for (const Job* const job : jobs) {
+    if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(store.revision());
+  }
+}
+
+void AddReceipt(Objects& objects, const std::string& receipt) {
+  kv::CommandOptions& options = objects.kv().options;
+  if (options.term == Term()) options.term = objects.leading_term;  // see OptionsFor
+  options.receipt = receipt;
 }
 
 /// Whether the transaction was dropped on its way, and nothing else is wrong.
@@ -196,23 +209,28 @@ bool RaftJobs::StopsDeferring(const Objects& objects, const Error& error) {
 
 Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
                                                    Instant deadline) {
-  node::KvKeyspace* keyspace = keyspace_();
-  if (keyspace == nullptr) co_return std::unexpected(NoReplica());
-  Objects objects(keyspace->store(), surroundings());
-  objects.fresh = fresh;
-  Prepare(objects, keyspace->store());
-  objects.kv().hopeful = !fresh;
-  objects.kv().may_grow = large_jobs;
-  objects.kv().lock_holder = lock_holder_;
-  Happened happened{.replies = ExecuteSome(objects, *jobs, max)};
+  node::KvKeyspace* keyspace = nullptr;
+  std::optional<Objects> executed;
+  Happened happened{};
+  for (storage::ReadAttempts attempts; !executed;) {
+    keyspace = keyspace_();
+    if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+    executed.emplace(keyspace->store(), surroundings()).fresh = fresh;
+    Prepare(*executed, keyspace->store());
+    executed->kv().hopeful = !fresh;
+    executed->kv().may_grow = large_jobs;
+    executed->kv().lock_holder = lock_holder_;
+    happened.replies = attempts.Run([&] { return ExecuteSome(*executed, *jobs, max); });
+    if (!attempts.missed()) break;
+    executed.reset();
+    co_await attempts.Fetch();
+  }
+  Objects& objects = *executed;
   if (objects.kv().blocked() || objects.kv().outgrown()) {
     happened.outcome = objects.kv().blocked() ? Happened::kLocked : Happened::kLarge;
     co_return happened;
   }
-  for (std::size_t i = 0; fresh && i < happened.replies.size(); ++i) {
-    std::uint64_t* const shown = (*jobs)[i]->shown;
-    if (shown != nullptr) *shown = static_cast<std::uint64_t>(keyspace->store().revision());
-  }
+  if (fresh) NoteShown(std::span(*jobs).first(happened.replies.size()), keyspace->store());
   if (!objects.overdue.empty()) {
     COT_CO_TRY(co_await RemoveExpired(std::move(objects.overdue), deadline));
     happened.outcome = Happened::kDropped;
@@ -231,11 +249,7 @@ Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t
     co_return happened;
   }
   const std::string receipt = EncodeReceipt(*jobs, happened.replies);
-  if (!receipt.empty()) {
-    kv::CommandOptions& options = objects.kv().options;
-    if (options.term == Term()) options.term = objects.leading_term;  // see OptionsFor
-    options.receipt = receipt;
-  }
+  if (!receipt.empty()) AddReceipt(objects, receipt);
   auto command = objects.kv().Encode();
   if (!command) co_return std::unexpected(std::move(command.error()));
   if (events_together) kv::PutEventsTogether(*command);
@@ -469,8 +483,14 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
     if (expiry && expiry->due_ms() <= objects.now_ms()) past.emplace_back(record);
     return past.size() < kRemoved;
   };
-  const Status visited =
-      keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt, visit);
+  storage::ReadAttempts attempt;
+  const Status visited = attempt.Run([&] {
+    return keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt, visit);
+  });
+  if (attempt.missed()) {  // the next round finds it cached
+    co_await attempt.Fetch();
+    co_return std::move(progress.next);
+  }
   if (!visited) co_return std::string();
   for (const std::string& record : past) {
     // Finding it removes it if it has expired; else the record is of an earlier state of the key.
