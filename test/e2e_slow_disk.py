@@ -24,7 +24,7 @@ def value_of(number, size=1024):
 
 @contextlib.contextmanager
 def slow_cluster(nodes):
-    with tempfile.TemporaryDirectory(prefix="coterie-slow-disk-") as directory, concurrent.futures.ThreadPoolExecutor() as threads:
+    with tempfile.TemporaryDirectory(prefix="coterie-slow-disk-") as directory, concurrent.futures.ThreadPoolExecutor(8) as threads:
         disk = SlowDisk(Path(directory))
         with DemoCluster(nodes=nodes, environment={**disk.environment, "COTERIE_MEMORY": "128MiB"}) as demo:
             yield demo, disk, threads
@@ -120,6 +120,14 @@ def refusal_of(client, number):
         return str(error)
 
 
+def write_until_refused(client, first):
+    """The refused key's number, and the error. Three memtables of 2 MiB are full after about 60 writes."""
+    refusals = ((number, error) for number in range(first, first + 300) if (error := refusal_of(client, number)))
+    refusal = next(refusals, None)
+    claim(refusal, "writes are refused before memory grows without a bound")
+    return refusal
+
+
 def a_held_flush_pushes_back_on_writers():
     with slow_cluster(nodes=3) as (demo, disk, threads):
         clients = {name: clients_of(demo, name) for name in demo.nodes}
@@ -130,24 +138,23 @@ def a_held_flush_pushes_back_on_writers():
         for name in demo.nodes:
             wait_for(f"{name} has the first key", lambda name=name: all(client.get(0) for client in clients[name].values()))
         with disk.fault("hold-writes"):
-            # Three memtables of 2 MiB are full after about 60 writes.
-            refused = next((number for number in range(1, 200) if refusal_of(writers["etcd"], number)), None)
-            claim(refused is not None, "writes are refused before memory grows without a bound")
-            others = {protocol: threads.submit(refusal_of, client, refused) for protocol, client in writers.items()}
-            forwarded = [threads.submit(refusal_of, EtcdKeys(node["address"]), refused) for node in demo.nodes.values()]
+            refused = {"etcd": write_until_refused(writers["etcd"], 1)}
+            # Another shard's leader may be a few writes away from its own stall.
+            others = {protocol: threads.submit(write_until_refused, writers[protocol], 1000) for protocol in ("sql", "raft", "leaderless")}
+            forwarded = [threads.submit(refusal_of, EtcdKeys(node["address"]), 999) for node in demo.nodes.values()]
             for name in demo.nodes:
                 everything_answers(demo, name, clients[name], "while the flush is held")
             for error in forwarded:
                 claim("too many requests" in (error.result() or ""), "every node refuses etcd writes as overload", error.result())
-            for protocol in ("sql", "raft", "leaderless"):
-                error = others[protocol].result()
-                claim("write stall" in (error or ""), f"a write over {protocol} is refused with the reason", error)
-            claim(others["etcd"].result(), "a write over etcd is refused")
-        for protocol, client in writers.items():
-            claim(client.get(refused) is None, f"the refused write over {protocol} was not applied")
-        for protocol, client in writers.items():
-            wait_for(f"writes over {protocol} resume", lambda client=client: refusal_of(client, refused) is None)
-        claim(writers["etcd"].count() == refused + 1, "every acknowledged write is there")
+            for protocol, result in others.items():
+                refused[protocol] = result.result()
+                claim("write stall" in refused[protocol][1], f"a write over {protocol} is refused with the reason", refused[protocol])
+        for protocol, (number, _) in refused.items():
+            client = writers[protocol]
+            claim(client.get(number) is None, f"the refused write over {protocol} was not applied")
+            wait_for(f"writes over {protocol} resume", lambda client=client: refusal_of(client, 2000) is None)
+        for number in range(1, refused["etcd"][0]):
+            claim(writers["etcd"].get(number) == value_of(number, 100_000), "every acknowledged write is there", number)
 
 
 if __name__ == "__main__":
