@@ -243,7 +243,8 @@ Task<Result<bool>> ThinkForLong(Node* node) {
 
 /// Reads one shard for longer than the history, and then another one that was written meanwhile.
 Task<Result<std::string>> ReadForLong(Node* node) {
-  Transactions transactions(RangeCluster::HostOf(*node));
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
   const Instant until = node->world().Now() + std::chrono::hours(1);
   COT_CO_TRY(co_await node->operators().Set({"bank", "history"}, "60s", until));
   COT_CO_ASSIGN(const auto old, transactions.Begin("bank", {}, until));
