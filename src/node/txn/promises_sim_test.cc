@@ -266,6 +266,36 @@ TEST_F(PastSim, ATransactionThatKeepsReadingKeepsItsSnapshot) {
   EXPECT_EQ(*value, "early");
 }
 
+/// Scans some twenty pages of removed keys twice, the second time with half of the time it needs.
+Task<Result<bool>> ScanRemovedKeys(Node* node) {
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(RangeCluster::HostOf(*node, routes));
+  runtime::World& world = node->world();
+  for (int first = 0; first < 6000; first += 200) {
+    COT_CO_ASSIGN(const auto removal, transactions.Begin("bank", {}, world.Now() + 10s));
+    for (int n = first; n < first + 200; ++n) {
+      COT_CO_TRY(removal->Remove(std::string(1000, 'f') + std::to_string(n)));
+    }
+    COT_CO_TRY(co_await removal->Commit());
+  }
+  Duration patience = 10s;
+  for (int round = 0; round < 2; ++round) {
+    const Instant began = world.Now();
+    COT_CO_ASSIGN(const auto scan, transactions.Begin("bank", {}, began + patience));
+    COT_CO_ASSIGN(const auto items, co_await scan->Scan("f", "g", 0));
+    if (!items.empty()) co_return false;
+    patience = (world.Now() - began) / 2;
+  }
+  co_return true;
+}
+
+TEST_F(PastSim, AScanThatAdvancesDoesNotTimeOut) {
+  const auto empty = cluster_.nodes().Run<bool>(
+      NodeId(1), [](Node& node) { return ScanRemovedKeys(&node); }, std::chrono::minutes(5));
+  ASSERT_TRUE(empty.has_value()) << Describe(empty.error());
+  EXPECT_TRUE(*empty);
+}
+
 TEST_F(PastSim, WhoThinksForTooLongBeginsAnew) {
   Put("early");
   const auto done = cluster_.nodes().Run<bool>(

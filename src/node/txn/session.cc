@@ -23,8 +23,14 @@ constexpr Duration kLastWord = 300ms;
 // What is left after that is met by others, and ended by them.
 constexpr Duration kCleanUpFor = 10s;
 constexpr Duration kCleanUpKey = 1ms;
+// A scan goes on by itself over pages without a result. While it advances, it does not time out.
+constexpr Duration kNextPageWithin = 10s;
 // A commit may have to read again all that a large transaction has read.
 constexpr Duration kCommitFlushedKey = std::chrono::microseconds(50);
+
+bool IsEmptyPage(const txn::Reply& reply) {
+  return reply.result() == txn::Reply::DONE && reply.items().empty() && !reply.next().empty();
+}
 
 /// Not a matter of who leads or who was first: the same would be answered again.
 bool IsFinal(ErrorCode code) {
@@ -250,6 +256,7 @@ runtime::Task<Status> Session::Drive() {
   for (Instant until = deadline_; core_.busy() && core_.fate() == txn::Fate::kOpen;) {
     const bool notified = co_await changed_.WaitUntil(until);
     const bool hopeless = !ending && last_error_ && IsFinal(last_error_->code) && core_.may_end();
+    if (!ending) until = std::max(until, deadline_);
     if (notified && !hopeless) continue;
     if (ending || !core_.deciding() || !core_.may_end()) {
       const Outcome outcome = core_.deciding() ? Outcome::kUnknown : Outcome::kNotApplied;
@@ -311,7 +318,9 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
       calls[n].request = *asked;
       scope_.Spawn(Deliver(std::move(calls[n])));
     } else if (answered) {
-      core_.Step(calls[n].number, reply->replies(static_cast<int>(n)));
+      const txn::Reply& one = reply->replies(static_cast<int>(n));
+      if (IsEmptyPage(one)) deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
+      core_.Step(calls[n].number, one);
     } else {
       core_.Lost(calls[n].number, Outcome::kNotApplied);
     }
@@ -325,6 +334,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const std::uint64_t number = call.number;
   // A write for good is sent once: its answer is waited for as long as its client waits.
   const bool once = call.request.has_write() && call.request.write().final();
+  const bool reads = call.request.has_read() || call.request.has_refresh();
   const Instant until = once ? deadline_ : world.Now() + kAnswerWithin;
   auto asked = call.coordinator != 0
                    ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
@@ -335,6 +345,8 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const auto reply = co_await std::move(asked);
   if (reply) {
     backoff_.Reset();
+    if (reads && IsEmptyPage(*reply))
+      deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
     core_.Step(number, *reply);
   } else if (once && storage::IsWriteStalled(reply.error())) {
     // It has waited long enough. A retry cut off by the deadline would have no known outcome.
