@@ -11,6 +11,7 @@
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 #include <rocksdb/write_buffer_manager.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
@@ -40,6 +41,7 @@ using runtime::World;
 // A flush is looked at so often.
 constexpr Duration kFlushLook = 1ms;
 constexpr Duration kFlushLookMax = 100ms;
+constexpr int kCompactionNiceness = 5;
 constexpr std::size_t kFirstLevelBytes = 256u << 20;
 /// Of a value that is written to a file for such, where the Engine has them.
 constexpr std::size_t kLargeValueBytes = 4u << 10;
@@ -197,6 +199,10 @@ class Events final : public rocksdb::EventListener {
     while (before < flush.largest_seqno &&
            !flushed_.compare_exchange_weak(before, flush.largest_seqno)) {
     }
+  }
+  // Where cores are scarce, heartbeats and requests come first. On Linux this affects one thread.
+  void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
+    [[maybe_unused]] static thread_local const int niceness = ::nice(kCompactionNiceness);
   }
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     ++compactions_;
