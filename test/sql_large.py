@@ -25,15 +25,16 @@ def peak_mib(demo):
 
 
 def elections(demo):
-    """The times that a replica gave up on its leader. Neither a transfer for balancing nor a new shard's first election is one."""
+    """The times that a majority gave up on a leader. A transfer for balancing has no pre-vote, and a new shard has had no leader."""
     found = set()
     for log in demo.directory.glob("n*.log"):
-        led = set()
+        led, last_role = set(), {}
         for shard, role, term, leader in re.findall(r"shard (\d+): (\S+) in term (\d+), leader (\w+)", log.read_text(errors="replace")):
             if leader != "unknown":
                 led.add(shard)
-            elif role == "pre-candidate" and shard in led:
+            elif role == "candidate" and last_role.get(shard) == "pre-candidate" and shard in led:
                 found.add((shard, term))
+            last_role[shard] = role
     return found
 
 
@@ -41,10 +42,10 @@ def all_of_it():
     with SqlCluster(environment={"COTERIE_MEMORY": f"{MEMORY_MIB}MiB"}) as demo:
         wait_for("a node serves SQL", lambda: run("psql", "-X", *demo.at("n1"), "-c", "SELECT 1", "postgres").code == 0)
         writer, reader = Client(demo, "n1", "256MB"), Client(demo, "n2")
-        writer.expect("CREATE TABLE t (id int PRIMARY KEY, n int, note text)", "CREATE TABLE")
+        writer.expect("CREATE TABLE t (id int PRIMARY KEY, n int, code int, note text)", "CREATE TABLE")
         source = demo.path / "rows"
         with source.open("w") as out:
-            out.writelines(f"{n}\t{n}\trow {n}\n" for n in range(ROWS))
+            out.writelines(f"{n}\t{n}\t{3 * n}\trow {n}\n" for n in range(ROWS))
         waits, before = [], elections(demo)
 
         def read():
@@ -62,7 +63,7 @@ def all_of_it():
             return lambda: writer.expect(text, wanted)
         with repeated(read):
             for name, step in (("COPY", copy),
-                               ("CREATE INDEX", statement("CREATE INDEX ON t (note)", "CREATE INDEX")),
+                               ("CREATE INDEX", statement("CREATE INDEX ON t (code)", "CREATE INDEX")),
                                ("GROUP BY", statement("SELECT count(*) FROM (SELECT note, count(*) FROM t GROUP BY note) g", [(ROWS,)])),
                                ("UPDATE", statement("UPDATE t SET n = n + 1", f"UPDATE {ROWS}")),
                                ("sum", statement("SELECT sum(n - id) FROM t", [(ROWS,)])),
