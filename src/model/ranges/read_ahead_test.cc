@@ -49,7 +49,8 @@ TEST(ReadAhead, FindsWhatLookupsFindOrNothing) {
     ahead.ReadVersions(engine);
     for (const std::string& key : wanted) {
       if (const ReadAhead::Record* const intent = ahead.Intent(key)) {
-        EXPECT_EQ(ValueOrNone(*intent), engine.Get(layout::IntentKey(key))->value_or("none"));
+        EXPECT_EQ(ValueOrNone(*intent),
+                  engine.Get(layout::IntentKey(key), nullptr)->value_or("none"));
       }
       const ReadAhead::Record* const version = ahead.NewestVersion(key);
       ++(version == nullptr ? left : read);

@@ -280,7 +280,7 @@ Task<void> KeepParts(Node* node, AllParts* all) {
 
 Task<Result<kv::Revision>> Change(Node* node, Parts* parts, kv::Command command) {
   const Instant deadline = node->world().Now() + 10s;
-  KvKeyspace* const stock = parts->directory.kv("stock");
+  KvKeyspace* const stock = parts->routes.directory.kv("stock");
   if (stock == nullptr) co_return Fail(ErrorCode::kNotReplica);
   COT_CO_ASSIGN(const auto answer,
                 co_await stock->replica().Propose(command.SerializeAsString(), deadline));
