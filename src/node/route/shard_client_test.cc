@@ -54,7 +54,10 @@ struct CountingClient {
 
   Task<Result<txn::Reply>> Read(Retry retry, Duration timeout = 10s) {
     txn::Request request;
-    request.mutable_many();
+    txn::Read& read = *request.mutable_read();  // of the present, which only the leader serves
+    read.mutable_id()->set_number(1);
+    read.mutable_span()->set_begin("a");
+    read.mutable_span()->set_end("b");
     return shards.Call(shard, std::move(request),
                        {.deadline = node.world().Now() + timeout, .retry = retry});
   }
