@@ -277,11 +277,14 @@ def a_bad_block_stops_what_it_is_part_of_and_nothing_else():
         wait_for("it is told", lambda: "state_damaged" in demo.conditions("n2"), evidence=lambda: demo.conditions("n2"))
         for key in keys[::20]:
             for database in (CART, MAIN, LOCK):
-                at = "n1" if database == MAIN else "n2"  # who asks n2 for main is refused, with the reason
+                at = "n1" if database == MAIN else "n2"  # who reads main at n2 is refused, with the reason
                 done(demo, at, database, "SET", key, "new")
                 wait_for("it is read elsewhere", lambda: done(demo, "n3", database, "GET", key) == "new")
-        error = attempt(demo, "n2", MAIN, "SET", keys[0], "newer")[1]
-        claim("state_damaged" in str(error), "main is refused at n2, and says why", error)
+        error = attempt(demo, "n2", MAIN, "SET", keys[0], "newer")[1]  # it runs at the leader, if n2 still knows that
+        claim(error is None or "state_damaged" in str(error), "a write at n2 succeeds, or says why not", error)
+        claim(done(demo, "n3", MAIN, "GET", keys[0]) == ("new" if error else "newer"), "its response is true")
+        error = attempt(demo, "n2", MAIN, "GET", keys[0])[1]
+        claim("state_damaged" in str(error), "a read of main is refused at n2, and says why", error)
         claim(not demo.process_gone("n2"), "n2 goes on")
 
 

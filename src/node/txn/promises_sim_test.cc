@@ -248,6 +248,7 @@ Task<Result<std::string>> ReadForLong(Node* node) {
   const Instant until = node->world().Now() + std::chrono::hours(1);
   COT_CO_TRY(co_await node->operators().Set({"bank", "history"}, "60s", until));
   COT_CO_ASSIGN(const auto old, transactions.Begin("bank", {}, until));
+  COT_CO_TRY(co_await old->Get("keys"));  // later writes in that shard are after its snapshot
   for (int step = 0; step < 15; ++step) {
     COT_CO_TRY(co_await old->Get("a"));
     co_await runtime::Sleep(node->world().executor(), 10s);
