@@ -11,6 +11,7 @@
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 #include <rocksdb/write_buffer_manager.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -202,7 +203,8 @@ class Events final : public rocksdb::EventListener {
   }
   // Where cores are scarce, heartbeats and requests come first. On Linux this affects one thread.
   void OnCompactionBegin(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
-    [[maybe_unused]] static thread_local const int niceness = ::nice(kCompactionNiceness);
+    const int main_thread = ::getpriority(PRIO_PROCESS, static_cast<id_t>(::getpid()));
+    (void)::setpriority(PRIO_PROCESS, 0, main_thread + kCompactionNiceness);
   }
   void OnCompactionCompleted(rocksdb::DB*, const rocksdb::CompactionJobInfo&) override {
     ++compactions_;
