@@ -47,7 +47,13 @@ def new_files(root: Path, base: str) -> list[Path]:
 
     names = listed("diff", "-z", "--name-only", "--find-renames", "--diff-filter=A", base)
     names += listed("ls-files", "-z", "--others", "--exclude-standard")
-    return sorted(root / name for name in set(names) if (root / name).is_file())
+    # An older file that was edited and then moved is no longer similar to what it was, so its renames are followed commit by commit.
+    older = set(listed("ls-tree", "-z", "-r", "--name-only", base))
+    renames = listed("log", "-z", "--reverse", "--format=", "--name-status", "--find-renames", "--diff-filter=R", f"{base}..HEAD")
+    for source, target in zip(renames[1::3], renames[2::3], strict=True):
+        if source in older:
+            older.add(target)
+    return sorted(root / name for name in set(names) - older if (root / name).is_file())
 
 
 def is_python(path: Path) -> bool:
@@ -94,6 +100,12 @@ class CppFile:
         self.passed = PASSED / digest.hexdigest()
 
 
+def note_passed(files: Sequence[CppFile]) -> None:
+    PASSED.mkdir(parents=True, exist_ok=True)
+    for file in files:
+        file.passed.touch()
+
+
 def clang_tidy(files: Sequence[CppFile]) -> str:
     """Checks files, and the new headers that they include, as one translation unit: nearly all of the time goes to library headers.
 
@@ -107,13 +119,15 @@ def clang_tidy(files: Sequence[CppFile]) -> str:
     if found and len(files) > 1:
         suspects = [file for file in files if any(f"{path}:" in found for path in file.checked)] or files
         others = [file for file in files if file not in suspects]
-        return "".join(clang_tidy(group) for group in [*([file] for file in suspects), others] if group)
-    if found:
-        return found
-    PASSED.mkdir(parents=True, exist_ok=True)
-    for file in files:
-        file.passed.touch()
-    return ""
+        groups = [[file] for file in suspects]
+        if "[clang-diagnostic-" in found:  # after a compiler error, checks may have been skipped
+            groups.append(others)
+        else:
+            note_passed(others)
+        return "".join(clang_tidy(group) for group in groups if group)
+    if not found:
+        note_passed(files)
+    return found
 
 
 def cpp_checks(files: Sequence[Path], build: Path) -> Iterator[Check]:
