@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::size_t kPageItemsMax = 1000;
 constexpr std::size_t kPageBytesMax = 256u << 10;
+constexpr std::size_t kSpansUnmergedMax = 32;
 constexpr std::size_t kPageStepsMax = 5000;
 constexpr std::uint32_t kLongScan = 100;  // items
 
@@ -253,6 +254,9 @@ void Transaction::MoveTo(std::uint64_t at, Stage next) {
   const bool stays = options_.isolation == Isolation::kSnapshot && next == Stage::kChecking;
   if (at <= at_ || stays || COT_TXN_MUTANT(kNoRefresh)) return GoOn();
   stage_ = Stage::kRefreshing;
+  // A scan that reads several shards in turns leaves a span for each page. Asking for all of them
+  // at once would overload the leaders.
+  if (read_.size() > kSpansUnmergedMax) Coalesce(read_, read_.size());
   for (const Span& span : read_) LookAgain(span, at_, at);
   // A commit looks at its locks by itself.
   const bool sees_more = next == Stage::kReading || next == Stage::kLocking;

@@ -73,6 +73,26 @@ class Shard {
   std::uint64_t now = std::uint64_t{1'000'000'000} << 16;
 };
 
+// A refresh of a whole shard in one turn would keep the leader from its heartbeats.
+TEST(RangeBounds, ARefreshReadsALargeSpanInPages) {
+  MapEngine engine;
+  Shard shard(engine);
+  for (std::uint64_t n = 0; n < 6000; ++n) shard.Put(KeyAt(n), "v");
+  txn::Refresh refresh;
+  refresh.mutable_span()->set_begin("key");
+  refresh.mutable_span()->set_end("kez");
+  refresh.set_after(shard.now);
+  refresh.set_upto(~0ull >> 1);
+  EXPECT_EQ(shard.store.Refresh(refresh)->next(), "");  // nothing in the shard is newer
+  shard.Put("other", "v");
+  const auto first = shard.store.Refresh(refresh);
+  ASSERT_NE(first->next(), "");
+  refresh.mutable_span()->set_begin(first->next());
+  EXPECT_EQ(shard.store.Refresh(refresh)->result(), Reply::DONE);
+  shard.Put(KeyAt(999), "w");
+  EXPECT_EQ(shard.store.Refresh(refresh)->result(), Reply::CHANGED);
+}
+
 TEST(RangeBounds, ASplitAndAMergeLoseNothing) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     Random random(seed);

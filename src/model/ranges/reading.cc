@@ -394,13 +394,17 @@ Result<Reply> Store::Refresh(const txn::Refresh& refresh) const {
     reply.set_result(Reply::CHANGED);
     return reply;
   }
+  if (meta_.newest() <= refresh.after()) {  // nothing in the whole shard is newer
+    if (way.span.end() != refresh.span().end()) reply.set_next(way.span.end());
+    return reply;
+  }
   Walk walk(*engine_, way.span, HybridTime(refresh.upto()));
-  for (; walk.Valid(); walk.Next()) {
+  for (std::size_t keys = 1; walk.Valid(); walk.Next(), ++keys) {
     if (walk.time().value > refresh.after()) {
       reply.set_result(Reply::CHANGED);
       return reply;
     }
-    if (walk.work() < kRecordsMax) continue;
+    if (keys + walk.work() < kRecordsMax) continue;
     reply.set_next(walk.key().append(1, '\0'));
     return reply;
   }
