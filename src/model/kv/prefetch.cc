@@ -1,5 +1,7 @@
 #include "model/kv/prefetch.h"
 
+#include <tuple>
+
 #include "model/kv/command_codec.h"
 #include "model/kv/store.h"
 
@@ -12,7 +14,7 @@ constexpr int kPrefetchedKeysMax = 256;
 void PrefetchKeys(const Store& store, std::string_view key, std::string_view range_end = {}) {
   if (key.empty()) return;
   int left = kPrefetchedKeysMax;
-  (void)store.VisitRange(key, range_end, [&](auto, auto, Revision) { return --left > 0; });
+  std::ignore = store.VisitRange(key, range_end, [&](auto, auto, Revision) { return --left > 0; });
 }
 
 void PrefetchTxn(const Store& store, const etcdserverpb::TxnRequest& txn) {

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <tuple>
 
 #include "model/kv/command_options.h"
 #include "model/kv/receipts.h"
@@ -123,7 +124,7 @@ TEST_F(StagedTxnTest, ReceiptsAreHeard) {
 TEST_F(StagedTxnTest, SnapshotsKeepTheirRevision) {
   kv.Put("h", "1");
   const Snapshot snapshot(kv.store);
-  kv.Delete("guard");
+  std::ignore = kv.Delete("guard");
   kv.Put("i", "1");
   for (const bool backwards : {false, true}) {
     std::string keys;

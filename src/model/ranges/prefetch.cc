@@ -1,6 +1,7 @@
 #include "model/ranges/prefetch.h"
 
 #include <string>
+#include <tuple>
 
 #include "model/ranges/layout.h"
 #include "storage/nonblocking_read.h"
@@ -12,12 +13,12 @@ void PrefetchKey(const Store& store, const std::string& key) {
   // An attempt that can start no more fetches would only waste CPU on the remaining keys.
   const storage::ReadAttempts* const attempts = storage::ReadAttempts::Current();
   if (attempts == nullptr || !attempts->may_fetch()) return;
-  (void)store.IntentOn(key);
-  (void)store.Newest(key);
+  std::ignore = store.IntentOn(key);
+  std::ignore = store.Newest(key);
 }
 
 void PrefetchRecord(const Store& store, const txn::Owner& owner) {
-  (void)store.engine().Get(layout::RecordKey(owner));
+  std::ignore = store.engine().Get(layout::RecordKey(owner));
 }
 
 }  // namespace
