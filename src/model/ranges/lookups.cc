@@ -64,6 +64,9 @@ Status Lookups::FindIntents() {
   COT_TRY(SkipResolved());
   if (knows_intents_) return Ok();
   COT_ASSIGN(const std::string first, FirstIntentIn({}));
+  // A transaction that streams has too many, and SkipResolved notices when the last one is gone.
+  COT_ASSIGN(const auto intent, IntentOn(first));
+  if (intent && intent->sequence() != 0) return Ok();
   const storage::SkipLimit limit(intents_max_);
   const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd({}));
   for (at->SeekToFirst(); at->Valid() && intents_.size() < intents_max_; at->Next()) {
