@@ -17,6 +17,7 @@ constexpr std::uint64_t kClosedAfterMs = 3000;
 constexpr Duration kKeepWithin = 5s;
 constexpr Duration kKeepAgain = 1s;
 constexpr Duration kOldReaderToldFor = 5s;
+constexpr std::uint32_t kOldReadersSince = 10;  // of the cluster's versions
 /// Longer than any backup takes.
 constexpr std::uint64_t kHeldHistoryMs = 30ull * 24 * 60 * 60 * 1000;
 
@@ -102,7 +103,8 @@ void RangeGroup::SetHistory(std::uint64_t history_ms, std::uint64_t held_until_m
 void RangeGroup::NoteOldReader(const txn::Request& request) {
   const clock::HybridTime at(request.has_read() ? request.read().at() : request.refresh().after());
   if (request.read().past() || at == clock::HybridTime() || at < store_.history_begin()) return;
-  if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last())) {
+  if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last()) &&
+      among_.active_version() >= kOldReadersSince) {
     old_reader_until_ = world_.Now() + kOldReaderToldFor;
   }
 }
