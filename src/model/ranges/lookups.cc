@@ -143,11 +143,9 @@ void Lookups::Follow(const Batch& batch) {
       if (!put) {
         const auto found = intents_.find(key);
         if (found != intents_.end()) intents_.erase(found);
-      } else if (intents_.size() < intents_max_) {
-        intents_.emplace(key);
       } else {
         intents_.emplace(key);
-        ForgetIntents();
+        if (intents_.size() > intents_max_) ForgetIntents();
       }
     } else if (change.key[0] == kv::layout::kKeys && !slots_.empty()) {
       const auto record = kv::layout::ParseKeyRecord(change.key);
