@@ -206,7 +206,7 @@ AsyncResponse RefuseUnmatched(Call* call) {
       .body = fmt::format("{}\n", fmt::join(neighbors.empty() ? sections : neighbors, " "))};
 }
 
-/// Who is told that a request matches no route. Other clients get 401 or 403.
+/// The permission needed to learn that a request matches no route. Other clients get 401 or 403.
 Permission UnmatchedPermission(const net::HttpRequest& request,
                                std::vector<std::string>& arguments) {
   if (request.path == "/login") return kPublic;

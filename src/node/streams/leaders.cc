@@ -6,7 +6,7 @@
 namespace coterie::node {
 
 namespace {
-/// Who leads elsewhere is asked for again, when somebody wants to know, after so long.
+/// The cached leader of a remote shard is refreshed on its next use after this time.
 constexpr Duration kHeardFor = 1s;
 constexpr Duration kFindWithin = 2s;
 }  // namespace

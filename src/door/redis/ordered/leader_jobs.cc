@@ -134,8 +134,8 @@ void RaftJobs::OnReceipt(std::string_view bytes, kv::Revision revision) {
   }
 }
 
-// Clients expect EVALSHA to find what they sent with EVAL on this connection, whoever leads by
-// then.
+// Clients expect EVALSHA to find a script that they sent with EVAL on this connection, even after
+// a change of leader.
 std::vector<std::string> RaftJobs::ScriptsForLeader(const std::vector<Job>& jobs, Term term) {
   if (std::exchange(sent_scripts_term_, term) != term || sent_scripts_.size() > kSentScriptsMax) {
     sent_scripts_.clear();
