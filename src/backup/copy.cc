@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "backup/writer.h"
-#include "base/more_errors.h"
 #include "client/keyspace_view.h"
 #include "clock/wall_interval.h"
 #include "keyspace/traits.h"
@@ -369,7 +368,7 @@ Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace
       const std::string& bytes = stored.bytes;
       const auto read = storage::ReadBackupBlock(bytes);
       if (!read || read->number != number) {
-        return Fail(errors::kDamagedBackup,
+        return Fail(ErrorCode::kDamagedBackup,
                     fmt::format("{}/{} lacks a block", backup.dir(), part.file));
       }
       const storage::BackupBlock& block = *read;

@@ -40,7 +40,7 @@ class ChangesReader {
   using Take = std::function<Status(const storage::BackupRecord& record)>;
   /// Hands out all that was written since (BackupMoment::since), in order, and up to the moment
   /// that it answers; if a node failed meanwhile, from the begin once more. Errors: kCompacted,
-  /// errors::kFeedBehind: that is not kept any more; those of the nodes and of `take`.
+  /// ErrorCode::kFeedBehind: that is not kept any more; those of the nodes and of `take`.
   Result<BackupMoment> Read(std::uint64_t since, const Take& take);
 
  private:

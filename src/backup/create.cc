@@ -11,7 +11,6 @@
 #include "backup/copy.h"
 #include "backup/files.h"
 #include "backup/restore.h"
-#include "base/more_errors.h"
 #include "client/keyspace_view.h"
 #include "client/listed.h"
 #include "client/process.h"
@@ -67,7 +66,7 @@ Result<std::unique_ptr<OpenBackup>> BeginIn(const BackupSpec& spec, BackupPlaces
   }
   COT_ASSIGN(const std::vector<std::string> files, places.List(dir));
   if (there || !files.empty()) {
-    return Fail(errors::kNotEmpty,
+    return Fail(ErrorCode::kNotEmpty,
                 fmt::format("{} already contains {}. Choose another directory.", dir,
                             BackupIdIn(places, dir) != 0 ? "a backup" : "other files"));
   }

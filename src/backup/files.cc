@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "base/utf8.h"
 #include "security/authority.h"
 
@@ -19,12 +18,12 @@ constexpr std::size_t kWindowBytes = 1u << 20;
 constexpr int kDepthMax = 4;
 
 std::unexpected<Error> DamagedFile(std::string message) {
-  return Fail(errors::kDamagedBackup, std::move(message));
+  return Fail(ErrorCode::kDamagedBackup, std::move(message));
 }
 
 /// And not that nothing can be read now.
 bool IsDamage(const Error& error) {
-  return error.code == errors::kDamagedBackup || error.code == ErrorCode::kNotFound ||
+  return error.code == ErrorCode::kDamagedBackup || error.code == ErrorCode::kNotFound ||
          error.code == ErrorCode::kIo;
 }
 
@@ -108,7 +107,7 @@ Result<StoredBlock> OpenBackup::Load(const BlockPlace& place, int depth) {
     return earlier->Load(place, depth);
   }
   const auto in_file = [&](Error error) {
-    if (depth > 0 && error.code == errors::kDamagedBackup) {
+    if (depth > 0 && error.code == ErrorCode::kDamagedBackup) {
       error.message = fmt::format("{}/{}: {}", dir_, place.file, error.message);
     }
     return std::unexpected(std::move(error));
@@ -120,7 +119,7 @@ Result<StoredBlock> OpenBackup::Load(const BlockPlace& place, int depth) {
   const auto plain = seal() == nullptr ? storage::BackupBlockLength(bytes) : std::nullopt;
   const auto length = plain ? plain : FrameLength(bytes);
   if (!length)
-    return in_file({errors::kDamagedBackup, Outcome::kNotApplied, "invalid block header"});
+    return in_file({ErrorCode::kDamagedBackup, Outcome::kNotApplied, "invalid block header"});
   block.stored = *length;
   COT_ASSIGN(bytes, Read(place.file, place.offset, *length));
   if (plain) {

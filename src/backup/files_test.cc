@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "backup/writer.h"
-#include "base/more_errors.h"
 #include "base/random.h"
 #include "client/admin_session.h"
 #include "client/process.h"

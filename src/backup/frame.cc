@@ -8,7 +8,6 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "security/seal.h"
 #include "storage/backup_block.h"
 
@@ -24,7 +23,7 @@ constexpr int kWindowLogMax = 27;  // what unpackers take without being told
 constexpr std::size_t kFrameBytesMax = storage::kBackupBlockBytesMax + (1u << 20);
 
 std::unexpected<Error> DamagedFrame(std::string_view what) {
-  return Fail(errors::kDamagedBackup, std::string(what));
+  return Fail(ErrorCode::kDamagedBackup, std::string(what));
 }
 
 template <auto kFree>

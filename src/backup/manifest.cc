@@ -7,7 +7,6 @@
 
 #include "backup/place.h"
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "client/hex.h"
 #include "client/process.h"
 #include "security/base64.h"
@@ -24,7 +23,7 @@ constexpr std::string_view kManifest = "/manifest.json";
 constexpr std::string_view kChecksum = R"(,"checksum":")";
 
 std::unexpected<Error> Damaged(std::string message) {
-  return Fail(errors::kDamagedBackup, std::move(message));
+  return Fail(ErrorCode::kDamagedBackup, std::move(message));
 }
 
 std::uint64_t Number(const std::string& hex) {

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "client/process.h"
 #include "etcd/kv.pb.h"
 #include "model/kv/import.h"
@@ -107,7 +106,7 @@ Status ReadPart(OpenBackup& backup, const BackupPart& part, Take take) {
     COT_ASSIGN(const StoredBlock stored, reader.Next());
     const auto block = storage::ReadBackupBlock(stored.bytes);
     if (!block || block->number != number) {
-      return Fail(errors::kDamagedBackup,
+      return Fail(ErrorCode::kDamagedBackup,
                   fmt::format("{}/{} lacks a block", backup.dir(), part.file));
     }
     std::string_view records = block->records;

@@ -33,7 +33,7 @@ class NewFile {
   virtual Status End() = 0;
 };
 
-/// Errors of all: kIo, kDiskFull; of a bucket errors::kLeftAlone, kPermissionDenied, and those of
+/// Errors of all: kIo, kDiskFull; of a bucket ErrorCode::kLeftAlone, kPermissionDenied, and those of
 /// reaching it.
 class BackupPlace {
  public:

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "backup/copy.h"
-#include "base/more_errors.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
 #include "keyspace/redis_database.h"
@@ -51,7 +50,7 @@ Status ReclaimRedisDatabase(const BackupCopy& copy, const std::string& name, std
   const Result<Json> stock = DeclaredKeyspace(copy.cluster, keyspace::kRedisKeyspace);
   if (number != keyspace::kNoRedisDatabase && stock && RedisDatabaseOf(*stock) == number) {
     COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *stock, nullptr));
-    if (held.digest().records + held.digest().passing != 0) return Fail(errors::kNotEmpty);
+    if (held.digest().records + held.digest().passing != 0) return Fail(ErrorCode::kNotEmpty);
     COT_TRY(SetRedisDatabase(copy.cluster, keyspace::kRedisKeyspace, keyspace::kNoRedisDatabase));
     fmt::print(stderr, "Note: the empty keyspace '{}' gives Redis database {} to '{}'.\n",
                keyspace::kRedisKeyspace, number, name);
@@ -77,13 +76,13 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
       COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
       const storage::BackupDigest digest = held.digest();
       if (digest.records + digest.passing == 0) return Ok();
-      return Fail(errors::kNotEmpty, fmt::format("Keyspace '{}' is not empty: it holds {} records.",
+      return Fail(ErrorCode::kNotEmpty, fmt::format("Keyspace '{}' is not empty: it holds {} records.",
                                                  name, digest.records));
     }
     // Nothing is dropped for what cannot come back.
     for (const BackupPart& part : from.parts) {
       COT_ASSIGN(const std::vector<std::string> damage, DamageOf(backup, from.name, part));
-      if (!damage.empty()) return Fail(errors::kDamagedBackup, damage.front());
+      if (!damage.empty()) return Fail(ErrorCode::kDamagedBackup, damage.front());
     }
     COT_TRY(AskCluster(spec.cluster,
                        {.method = "DELETE", .path = "/keyspaces/" + name, .query = "keep_grants=1"},
@@ -151,7 +150,7 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
     COT_ASSIGN(const BackedUpKeyspace now,
                CopyOut(reading, declared, nullptr, from.parts.front().revision));
     if (now.digest().SameAs(want)) return Ok();
-    return Fail(errors::kDamagedBackup,
+    return Fail(ErrorCode::kDamagedBackup,
                 fmt::format("Restored keyspace '{}' differs from the backup: found {}, expected "
                             "{}. A client may have written to it during the restore.",
                             name, now.digest().ToText(), want.ToText()));

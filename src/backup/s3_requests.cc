@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "client/process.h"
 #include "runtime/real/real_world.h"
 #include "security/credentials.h"
@@ -228,7 +227,7 @@ Result<net::HttpAnswer> S3Requests::CallWithRetry(const Ask& ask) {
     if (failure.empty()) return answer;
     const Duration pause = resilience::BackoffAfter(kPolicy, attempt, world_.random());
     if (attempt == kPolicy.max_attempts || world_.Now() + pause >= deadline) {
-      return Fail(errors::kLeftAlone, fmt::format("s3://{}: {}", ask.object, failure));
+      return Fail(ErrorCode::kLeftAlone, fmt::format("s3://{}: {}", ask.object, failure));
     }
     SleepFor(pause);
   }
@@ -240,7 +239,7 @@ Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
   if (status / 100 == 2 || status == 404 || status == 416) return answer;
   const std::string why = fmt::format("s3://{}: {}", ask.object, WhyRefused(answer));
   if (status == 401 || status == 403) return Fail(ErrorCode::kPermissionDenied, why);
-  if (status == 429 || status >= 500) return Fail(errors::kLeftAlone, why);
+  if (status == 429 || status >= 500) return Fail(ErrorCode::kLeftAlone, why);
   return Fail(
       ErrorCode::kInvalidArgument,
       fmt::format("{}. The region is {}; set AWS_REGION to use another.", why, access_.key.region));

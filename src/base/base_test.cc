@@ -108,12 +108,6 @@ TEST(Errors, HintsAgreeWithOutcomes) {
 #define COT_ERROR(name, number, cause, hint) ErrorCode::name,
 #include "base/error_table.inc"
 #undef COT_ERROR
-#define COT_ERROR(name, number, cause, hint) ErrorCode{number},
-#include "base/event_errors.inc"
-#include "base/feed_errors.inc"
-#include "base/more_errors.inc"
-#include "base/transaction_errors.inc"
-#undef COT_ERROR
   };
   for (const ErrorCode code : kAll) {
     const std::string refused = Describe({code, Outcome::kNotApplied, {}});

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "base/more_conditions.h"
-
 namespace coterie {
 namespace {
 
@@ -12,10 +10,6 @@ constexpr auto kTable = std::to_array<ConditionInfo>({
 #define COT_CONDITION(kind, name, severity, meaning, hint) \
   {ConditionKind::kind, name, Severity::severity, meaning, hint},
 #include "base/condition_table.inc"
-#undef COT_CONDITION
-#define COT_CONDITION(kind, name, severity, meaning, hint) \
-  {conditions::kind, name, Severity::severity, meaning, hint},
-#include "base/more_conditions.inc"
 #undef COT_CONDITION
 });
 

@@ -6,7 +6,6 @@
 #include <iterator>
 
 #include "base/assert.h"
-#include "base/more_metrics.h"
 
 namespace coterie {
 namespace {
@@ -15,10 +14,6 @@ constexpr auto kTable = std::to_array<MetricInfo>({
 #define COT_METRIC(kind, type, name, labels, help) \
   {Metric::kind, MetricType::type, name, labels, help},
 #include "base/metric_table.inc"
-#undef COT_METRIC
-#define COT_METRIC(kind, type, name, labels, help) \
-  {metrics::kind, MetricType::type, name, labels, help},
-#include "base/more_metrics.inc"
 #undef COT_METRIC
 });
 

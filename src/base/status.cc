@@ -15,12 +15,6 @@ constexpr std::array kTable = {
 #define COT_ERROR(name, number, cause, hint) ErrorInfo{ErrorCode::name, #name, cause, hint},
 #include "base/error_table.inc"
 #undef COT_ERROR
-#define COT_ERROR(name, number, cause, hint) ErrorInfo{ErrorCode{number}, #name, cause, hint},
-#include "base/event_errors.inc"
-#include "base/feed_errors.inc"
-#include "base/more_errors.inc"
-#include "base/transaction_errors.inc"
-#undef COT_ERROR
 };
 
 // What a node of a newer version may answer another one.

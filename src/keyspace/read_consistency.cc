@@ -8,7 +8,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "base/utf8.h"
 #include "keyspace/events.h"
 #include "keyspace/explain.h"
@@ -194,7 +193,7 @@ Status CheckRead(const Promise& promise, ReadLevel level) {
   const auto nearest = std::find_if(asked, offers.end(), [](const auto& o) { return o.kept; });
   if (nearest != offers.end())
     why += fmt::format("; the nearest supported level is {}", ToText(nearest->level));
-  return Fail(errors::kReadLevel, why);
+  return Fail(ErrorCode::kReadLevel, why);
 }
 
 }  // namespace coterie::keyspace

@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "base/more_errors.h"
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
 
@@ -61,7 +60,7 @@ TEST(ReadConsistency, OffersAgreeWithEachOther) {
       const Status checked = CheckRead(promise, offer.level);
       EXPECT_EQ(checked.has_value(), offer.kept);
       if (checked) continue;
-      EXPECT_EQ(checked.error().code, errors::kReadLevel);
+      EXPECT_EQ(checked.error().code, ErrorCode::kReadLevel);
       EXPECT_TRUE(checked.error().message.contains(offer.how));
     }
   }

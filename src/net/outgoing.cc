@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
-#include "base/more_metrics.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -81,7 +79,7 @@ Outgoing::Outgoing(runtime::World& world, security::Credentials* credentials)
       told_(world.metrics().AddSource([this](MetricSamples& samples) {
         for (const Breaker& one : breakers()) {
           const double open = one.state == CircuitBreaker::State::kClosed ? 0 : 1;
-          samples.Add(metrics::kBreakerOpen, open, {one.service});
+          samples.Add(Metric::kBreakerOpen, open, {one.service});
         }
       })) {}
 
@@ -111,7 +109,7 @@ Task<Result<HttpAnswer>> Outgoing::Once(OutgoingRequest request, Instant deadlin
   service.last = world_.Now();
   if (!service.breaker.Admit(world_.Now())) {
     ++service.refused;
-    co_return Fail(errors::kLeftAlone, ToText(request.to.address));
+    co_return Fail(ErrorCode::kLeftAlone, ToText(request.to.address));
   }
   if (request.attempt == 1) service.budget.NoteCall();
   UnderWay call(*this, request.to.address);
@@ -125,7 +123,7 @@ Task<Result<HttpAnswer>> Outgoing::Once(OutgoingRequest request, Instant deadlin
                       MayBeRepeated(request);
   auto answer = co_await (hedges ? SendTwice(&request, deadline) : Send(&request, deadline));
   call.End(IsWell(answer));
-  world_.metrics().counter(metrics::kCallsOut, {IsWell(answer) ? "ok" : "failed"}).Add();
+  world_.metrics().counter(Metric::kCallsOut, {IsWell(answer) ? "ok" : "failed"}).Add();
   co_return answer;
 }
 

@@ -48,7 +48,7 @@ class Outgoing {
   Outgoing(runtime::World& world, security::Credentials* credentials);
 
   /// One attempt. Whatever the service answers is an answer, its refusals, too. Errors: those of
-  /// ServiceClient::Call; errors::kLeftAlone: the service has failed too often (not applied);
+  /// ServiceClient::Call; ErrorCode::kLeftAlone: the service has failed too often (not applied);
   /// kOverloaded: more than kCallsMax.
   runtime::Task<Result<HttpAnswer>> Once(OutgoingRequest request, Instant deadline);
 

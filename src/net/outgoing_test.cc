@@ -6,7 +6,6 @@
 
 #include <algorithm>
 
-#include "base/more_errors.h"
 #include "door/common/acceptor.h"
 #include "runtime/sim/simulation.h"
 #include "runtime/sync.h"
@@ -142,7 +141,7 @@ TEST_F(OutgoingTest, WhoFailsIsLeftAloneForAWhile) {
   const std::size_t seen = seen_.size();
   Call("POST", "", 1s);
   ASSERT_FALSE(*answer_);
-  EXPECT_EQ(answer_->error().code, errors::kLeftAlone);
+  EXPECT_EQ(answer_->error().code, ErrorCode::kLeftAlone);
   EXPECT_EQ(answer_->error().outcome, Outcome::kNotApplied);
   EXPECT_EQ(seen_.size(), seen);
   failures_ = 0;

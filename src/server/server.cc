@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "base/more_conditions.h"
 #include "door/admin/admin_door.h"
 #include "net/outgoing.h"
 #include "node/access/access_control.h"
@@ -317,9 +316,9 @@ void Server::Parts::JudgeUsers() {
   const bool far = std::ranges::any_of(
       config.listen, [](const auto& door) { return !runtime::IsLoopback(door.second.host); });
   if (far && credentials != nullptr && !node->users().users()->enabled) {
-    world.Raise(conditions::kNoUsers, {}, {});
+    world.Raise(ConditionKind::kNoUsers, {}, {});
   } else {
-    world.Clear(conditions::kNoUsers);
+    world.Clear(ConditionKind::kNoUsers);
   }
 }
 

@@ -6,7 +6,6 @@
 #include <iterator>
 #include <string>
 
-#include "base/more_metrics.h"
 #include "base/testing/metrics_text.h"
 #include "node/host/transport.h"
 #include "server/testing/cluster.h"
@@ -64,10 +63,10 @@ void MakeKeyspaces(Cluster& cluster) {
 /// They tell of conditions, quotas, TLS, sites, views and services outside, of sagas that have
 /// ended, and of consumers, queues and backups.
 constexpr Metric kOfWhatMayNotBe[] = {
-    Metric::kCondition,    Metric::kTlsRefused,     Metric::kCertificateLeft, metrics::kQuotaUsed,
-    metrics::kSiteLeads,   metrics::kSiteBehind,    metrics::kBreakerOpen,    metrics::kCallsOut,
-    metrics::kSagasEnded,  metrics::kSagasStuck,    metrics::kViewBehind,     metrics::kViewChanges,
-    metrics::kConsumerLag, metrics::kQueueMessages, metrics::kBackupTime};
+    Metric::kCondition,    Metric::kTlsRefused,     Metric::kCertificateLeft, Metric::kQuotaUsed,
+    Metric::kSiteLeads,   Metric::kSiteBehind,    Metric::kBreakerOpen,    Metric::kCallsOut,
+    Metric::kSagasEnded,  Metric::kSagasStuck,    Metric::kViewBehind,     Metric::kViewChanges,
+    Metric::kConsumerLag, Metric::kQueueMessages, Metric::kBackupTime};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

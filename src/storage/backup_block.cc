@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 
 namespace coterie::storage {
 namespace {
@@ -23,7 +22,7 @@ constexpr std::size_t kBytesLeast = 128u << 10;
 constexpr std::size_t kBytesBetweenEnds = 256u << 10;
 
 std::unexpected<Error> Damaged(std::string_view what) {
-  return Fail(errors::kDamagedBackup, std::string(what));
+  return Fail(ErrorCode::kDamagedBackup, std::string(what));
 }
 
 }  // namespace

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "base/more_errors.h"
 #include "base/random.h"
 
 namespace coterie::storage {
@@ -56,7 +55,7 @@ TEST(BackupBlock, NoticesEveryFlippedBit) {
     bytes[bit / 8] = static_cast<char>(bytes[bit / 8] ^ 1 << bit % 8);
     const auto block = ReadBackupBlock(bytes);
     ASSERT_FALSE(block) << bit;
-    EXPECT_EQ(block.error().code, errors::kDamagedBackup);
+    EXPECT_EQ(block.error().code, ErrorCode::kDamagedBackup);
     EXPECT_EQ(FindBackupBlock(bytes), sound.size()) << bit;
   }
   for (std::size_t size = 0; size < sound.size(); ++size) {

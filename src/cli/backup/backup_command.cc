@@ -16,7 +16,6 @@
 #include "backup/past.h"
 #include "backup/restore.h"
 #include "backup/text.h"
-#include "base/feed_errors.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -248,7 +247,7 @@ Result<std::set<std::string>> ViewsAmong(const ClusterChoice& cluster,
   for (const std::string& keyspace : keyspaces) {
     const Result<Json> shown =
         AskCluster(cluster, {.method = "GET", .path = "/views/" + keyspace}, kChangePatience);
-    if (!shown && shown.error().code == errors::kNoView) continue;
+    if (!shown && shown.error().code == ErrorCode::kNoView) continue;
     if (!shown) return std::unexpected(shown.error());
     for (const Json& view : (*shown)["views"].items()) {
       const std::string& name = view["name"].Text();

@@ -11,7 +11,6 @@
 #include "backup/copy.h"
 #include "backup/restore.h"
 #include "backup/writer.h"
-#include "base/more_errors.h"
 #include "cli/backup/import_command.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"

@@ -12,7 +12,6 @@
 #include "backup/cluster.h"
 #include "backup/copy.h"
 #include "backup/files.h"
-#include "base/more_errors.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -118,7 +117,7 @@ Status RecoverInto(const RecoverOptions& options) {
   BackupPlaces places(session->world());
   COT_ASSIGN(const std::vector<std::string> there, places.List(options.dir));
   if (!there.empty())
-    return Fail(errors::kNotEmpty, options.dir + " is not empty. Choose another directory.");
+    return Fail(ErrorCode::kNotEmpty, options.dir + " is not empty. Choose another directory.");
   std::vector<std::string> silent, refusing;
   for (const NodeView& node : nodes) {
     if (node.report || node.standing == Standing::kOutside) continue;

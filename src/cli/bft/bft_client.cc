@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "client/hex.h"
 #include "client/process.h"
 #include "runtime/real/wall_clock.h"
@@ -44,7 +43,7 @@ std::string TextOf(const proven::Lineage& lineage) {
 }
 
 std::unexpected<Error> Untrusted(std::string why) {
-  return Fail(errors::kUnproven, std::move(why));
+  return Fail(ErrorCode::kUnproven, std::move(why));
 }
 
 }  // namespace
@@ -201,7 +200,7 @@ Result<BftClient::Outcome> BftClient::Judge(const proven::Asker& asker,
   const std::string& keyspace = asker.lineage().current().keyspace;
   Result<proven::Asker::Outcome> outcome = asker.Judge(request, bytes);
   // It may be signed by others than those who ordered when this client last asked.
-  if (!outcome && outcome.error().code == errors::kUnproven &&
+  if (!outcome && outcome.error().code == ErrorCode::kUnproven &&
       FollowRosters(keyspace, asker.lineage())) {
     outcome = asker.Judge(request, bytes);
   }
@@ -239,7 +238,7 @@ Result<BftClient::Outcome> BftClient::Ask(const std::string& keyspace, proven::R
                                        : Result<Outcome>(std::unexpected(answer.error()));
       if (outcome || outcome.error().code == ErrorCode::kContended) return outcome;
       Error& error = outcome.error();
-      if (error.code == errors::kUnproven) {
+      if (error.code == ErrorCode::kUnproven) {
         fmt::print(stderr, "Invalid proof from {}: {}\n", node.name, error.message);
       }
       maybe = maybe || error.outcome == coterie::Outcome::kUnknown;

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "cli/bft/bft_asking.h"
 #include "cli/bft/bft_save.h"
 #include "cli/common/command_line.h"
@@ -132,12 +131,12 @@ Result<proven::Lineage> TrustedFor(const BftOptions& options, const ProofFile& p
       COT_TRY(trusted.Follow(proof.lineage));
       return trusted;
     }
-    return Fail(errors::kUnproven, "The proof is signed by a different replica set.");
+    return Fail(ErrorCode::kUnproven, "The proof is signed by a different replica set.");
   }
   COT_ASSIGN(const BftClient client, BftClient::Open(options.cluster, options.keys));
   auto known = client.KnownLineage(keyspace);
   if (!known) {
-    return Fail(errors::kUnproven,
+    return Fail(ErrorCode::kUnproven,
                 fmt::format("The replica set of '{}' is unknown. Pass --replicas with the value "
                             "that `coterie bft evidence` prints for an existing client.",
                             keyspace));

@@ -4,14 +4,12 @@
 
 #include <cstdio>
 
-#include "base/more_errors.h"
-
 namespace coterie::cli {
 
 ExitCode ExitCodeFor(const Error& error) {
   if (error.outcome == Outcome::kUnknown) return kExitOutcomeUnknown;
-  if (error.code == errors::kDamagedBackup) return kExitCheckFailed;
-  if (error.code == errors::kReadLevel || error.code == errors::kBehindSession) return kExitPromise;
+  if (error.code == ErrorCode::kDamagedBackup) return kExitCheckFailed;
+  if (error.code == ErrorCode::kReadLevel || error.code == ErrorCode::kBehindSession) return kExitPromise;
   switch (error.code) {
     case ErrorCode::kInvalidArgument:
     case ErrorCode::kUnknownConfigKey:

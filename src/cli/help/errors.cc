@@ -26,12 +26,6 @@ constexpr ErrorCode kAllCodes[] = {
 #define COT_ERROR(name, number, cause, hint) ErrorCode::name,
 #include "base/error_table.inc"
 #undef COT_ERROR
-#define COT_ERROR(name, number, cause, hint) ErrorCode{number},
-#include "base/event_errors.inc"
-#include "base/feed_errors.inc"
-#include "base/more_errors.inc"
-#include "base/transaction_errors.inc"
-#undef COT_ERROR
 };
 
 Json ToJson(const ErrorInfo& info) {

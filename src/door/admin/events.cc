@@ -13,7 +13,6 @@
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "model/events/applier.h"
-#include "model/events/errors.h"
 #include "model/events/ids.h"
 #include "model/events/prepare.h"
 #include "model/events/store.h"
@@ -171,13 +170,13 @@ Status ParseSnapshot(std::string_view body, events::Append& out) {
 
 Error ErrorOf(const events::Conflict& conflict) {
   if (conflict.tombstone()) {
-    return {errors::kStreamGone, Outcome::kNotApplied, conflict.stream()};
+    return {ErrorCode::kStreamGone, Outcome::kNotApplied, conflict.stream()};
   }
   const std::string current = conflict.current() < 0 ? std::string("never began")
                               : conflict.deleted()
                                   ? fmt::format("was deleted at revision {}", conflict.current())
                                   : fmt::format("is at revision {}", conflict.current());
-  return {errors::kWrongRevision, Outcome::kNotApplied,
+  return {ErrorCode::kWrongRevision, Outcome::kNotApplied,
           fmt::format("'{}' {}; expected was {}", conflict.stream(), current,
                       TextOfExpected(conflict.expected()))};
 }
@@ -295,7 +294,7 @@ AsyncResponse ReadEvents(Call* call) {
     call->deadline += wait;
   }
   COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
-  if (reply.state().tombstone()) co_return Fail(errors::kStreamGone, read.stream());
+  if (reply.state().tombstone()) co_return Fail(ErrorCode::kStreamGone, read.stream());
   json::Object out;
   if (reply.has_snapshot()) {
     json::Object snapshot{{"revision", reply.snapshot().revision()}};

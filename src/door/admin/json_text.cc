@@ -2,10 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "base/feed_errors.h"
 #include "base/hint.h"
-#include "base/more_errors.h"
-#include "base/transaction_errors.h"
 #include "json/writer.h"
 
 namespace coterie::door::admin {
@@ -33,7 +30,7 @@ int HttpStatusOf(const Error& error) {
   switch (error.code) {
     case ErrorCode::kInvalidArgument:
     case ErrorCode::kPromiseContradiction:
-    case errors::kBadBatch:
+    case ErrorCode::kBadBatch:
       return 400;
     case ErrorCode::kPermissionDenied:
     case ErrorCode::kRefusedOutsideDemo:
@@ -41,24 +38,24 @@ int HttpStatusOf(const Error& error) {
     case ErrorCode::kNoKeyspace:
     case ErrorCode::kNoNode:
     case ErrorCode::kKeyNotFound:
-    case errors::kNoStream:
-    case errors::kNoSaga:
-    case errors::kNoTransaction:
-    case errors::kOffsetOutOfRange:
-    case errors::kNoView:
+    case ErrorCode::kNoStream:
+    case ErrorCode::kNoSaga:
+    case ErrorCode::kNoTransaction:
+    case ErrorCode::kOffsetOutOfRange:
+    case ErrorCode::kNoView:
       return 404;
     case ErrorCode::kKeyspaceExists:
     case ErrorCode::kTooFewNodes:
-    case errors::kTransactionExists:
-    case errors::kStreamExists:
-    case errors::kSagaState:
+    case ErrorCode::kTransactionExists:
+    case ErrorCode::kStreamExists:
+    case ErrorCode::kSagaState:
       return 409;
-    case errors::kFeedBehind:
-    case errors::kFeedPosition:
+    case ErrorCode::kFeedBehind:
+    case ErrorCode::kFeedPosition:
       return 410;
     case ErrorCode::kTooLarge:
       return 413;
-    case errors::kSagaExists:
+    case ErrorCode::kSagaExists:
       return 422;
     case ErrorCode::kUnimplemented:
       return 501;

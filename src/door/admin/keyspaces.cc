@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -59,7 +58,7 @@ runtime::Task<Status> RunNamed(node::RangeTransaction* transaction, Named* named
 }
 
 net::HttpResponse DoneBefore(const commit::Record& record) {
-  if (record.participants_size() > 0) return Refuse(errors::kTransactionExists, record.id());
+  if (record.participants_size() > 0) return Refuse(ErrorCode::kTransactionExists, record.id());
   const bool committed = node::DecisionOf(record) == atomic_commit::Decision::kCommit;
   return JsonReply({{"committed", committed}, {"before", true}, {"results", json::Array()}});
 }

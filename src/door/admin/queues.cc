@@ -7,7 +7,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "door/admin/call.h"
 #include "door/common/record_json.h"
 #include "model/streams/in_order.h"

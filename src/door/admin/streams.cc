@@ -5,7 +5,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -41,7 +40,7 @@ json::Object InfoJson(const StreamInfo& info) {
 
 Result<StreamInfo> StreamInPath(const Call& call) {
   if (const StreamInfo* const found = call.parts.streams->Find(call.name())) return *found;
-  return Fail(errors::kNoStream, call.name());
+  return Fail(ErrorCode::kNoStream, call.name());
 }
 
 /// What a body says of a stream: all but `name`, `keyspace` and `partitions` are settings.
@@ -119,7 +118,7 @@ Result<net::HttpResponse> RecordsReply(const Streams::Read& read, std::int64_t f
   for (const Streams::Aborted& one : read.aborted) aborted.Add(one.producer, one.first);
   for (std::string_view left = read.batches; !left.empty() && seen < count;) {
     const auto head = streams::ReadHead(left);
-    if (!head) return Fail(errors::kBadBatch, "what was read");
+    if (!head) return Fail(ErrorCode::kBadBatch, "what was read");
     const std::string_view bytes = left.substr(0, head->bytes);
     left.remove_prefix(head->bytes);
     if (!aborted.IsAborted(*head) && !head->control()) {
@@ -217,7 +216,7 @@ AsyncResponse ProduceRecords(Call* call) {
   const auto& key = produced.records.front().key;
   const std::uint64_t spread = key ? streams::HashOfKey(*key) : now_ms;
   const std::uint64_t number = call->QueryNumber("partition").value_or(spread % info.partitions);
-  if (number >= info.partitions) co_return Fail(errors::kNoStream, "it has fewer partitions");
+  if (number >= info.partitions) co_return Fail(ErrorCode::kNoStream, "it has fewer partitions");
   const StreamPartition partition{info.name, static_cast<std::uint32_t>(number)};
   COT_CO_ASSIGN(const auto appended,
                 co_await call->parts.streams->Append(

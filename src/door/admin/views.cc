@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "access/revoke.h"
-#include "base/feed_errors.h"
 #include "door/admin/call.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
@@ -140,7 +139,7 @@ Task<Result<json::Array>> StoredViewsJson(Call* call, std::vector<std::string> k
   json::Array list;
   for (std::string& keyspace : keyspaces) {
     const auto view = co_await node::FindView(ViewsOf(*call), keyspace, call->deadline);
-    if (!view && view.error().code == errors::kNoView) continue;
+    if (!view && view.error().code == ErrorCode::kNoView) continue;
     if (!view) co_return std::unexpected(view.error());
     const json::Object one = co_await ViewJson(ViewsOf(*call), &*view, std::move(keyspace));
     list.Add(one);
@@ -191,7 +190,7 @@ Task<Status> AwaitProgress(Call* call) {
   const Instant until = began + call->QueryMs("wait_ms", kWaitUsualMs, kViewWaitMaxMs);
   Status there = co_await node::AwaitView(views, call->name(), std::move(need), until);
   call->deadline += call->Now() - began;
-  if (there || there.error().code != errors::kViewBehind) co_return there;
+  if (there || there.error().code != ErrorCode::kViewBehind) co_return there;
   auto view = co_await node::FindView(views, call->name(), call->deadline);
   if (!view) co_return there;
   const Result<std::string> why = co_await sql::WhyViewStopped(views, std::move(view->definition));
@@ -259,7 +258,7 @@ AsyncResponse GetView(Call* call) {
   COT_CO_TRY(co_await AwaitProgress(call));
   std::vector<std::string> keyspaces = {call->name(), node::BuildingNameOf(call->name())};
   COT_CO_ASSIGN(const json::Array all, co_await StoredViewsJson(call, std::move(keyspaces)));
-  if (all.empty()) co_return Fail(errors::kNoView, call->name());
+  if (all.empty()) co_return Fail(ErrorCode::kNoView, call->name());
   co_return JsonReply({{"views", all}});
 }
 
@@ -270,7 +269,7 @@ AsyncResponse GetViewRow(Call* call) {
   COT_CO_ASSIGN(std::optional<view::Definition> computed, co_await FindLive(call, name));
   if (!computed) {
     const Status there = co_await AwaitProgress(call);
-    const bool behind = !there && there.error().code == errors::kViewBehind;
+    const bool behind = !there && there.error().code == ErrorCode::kViewBehind;
     if (!behind || call->Query("else") != "source") COT_CO_TRY(there);
     COT_CO_ASSIGN(node::ViewState view, co_await node::FindView(views, name, call->deadline));
     if (there) {

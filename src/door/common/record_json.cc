@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 
 namespace coterie::door {
 
@@ -16,7 +15,7 @@ std::string TextOrNull(std::optional<std::string_view> text) {
 
 Result<std::string> RecordJson(const streams::BatchHead& head, const streams::Record& record) {
   const auto headers = streams::HeadersOf(record);
-  if (!headers) return Fail(errors::kBadBatch, "headers");
+  if (!headers) return Fail(ErrorCode::kBadBatch, "headers");
   std::string list;
   for (const auto& [name, value] : *headers) {
     list += fmt::format("{}{}:{}", list.empty() ? "" : ",", Quote(name), TextOrNull(value));

@@ -8,7 +8,7 @@
 
 namespace coterie::door {
 
-/// {"offset":..,"time_ms":..,"key":..,"value":..,"headers":{..}}. Error errors::kBadBatch.
+/// {"offset":..,"time_ms":..,"key":..,"value":..,"headers":{..}}. Error ErrorCode::kBadBatch.
 Result<std::string> RecordJson(const streams::BatchHead& head, const streams::Record& record);
 
 }  // namespace coterie::door

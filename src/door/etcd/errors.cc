@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/more_errors.h"
 #include "model/kv/answer_budget.h"
 
 namespace coterie::door::etcd {
@@ -77,10 +76,10 @@ GrpcStatus StatusOf(const Error& error) {
     case ErrorCode::kLeaseExists:
       return StatusOf(EtcdError::kLeaseExists);
     case ErrorCode::kDiskFull:
-    case errors::kQuota:
+    case ErrorCode::kQuota:
       return StatusOf(EtcdError::kNoSpace);
     case ErrorCode::kOverloaded:
-    case errors::kWriteRate:
+    case ErrorCode::kWriteRate:
       return StatusOf(EtcdError::kTooManyRequests);
     case ErrorCode::kNotLeader:
       return StatusOf(EtcdError::kNotLeader);
@@ -116,7 +115,7 @@ GrpcStatus StatusOf(const Error& error) {
       return Unexpected(GrpcCode::kUnimplemented, error);
     default:
       return Unexpected(
-          error.code == errors::kBeingRestored ? GrpcCode::kUnavailable : GrpcCode::kInternal,
+          error.code == ErrorCode::kBeingRestored ? GrpcCode::kUnavailable : GrpcCode::kInternal,
           error);
   }
 }

@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_conditions.h"
 #include "door/etcd/services.h"
 
 namespace coterie::door::etcd {
@@ -142,7 +141,7 @@ etcdserverpb::AlarmType AlarmOf(const Conditions::Key& condition) {
   switch (condition.first) {
     case ConditionKind::kDiskFull:
       return etcdserverpb::NOSPACE;
-    case conditions::kQuota:  // as of etcd's own quota; other keyspaces are no business of its
+    case ConditionKind::kQuota:  // as of etcd's own quota; other keyspaces are no business of its
                               // clients
       return condition.second == "main" ? etcdserverpb::NOSPACE : etcdserverpb::NONE;
     case ConditionKind::kStateDamaged:

@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "base/feed_errors.h"
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "door/common/change_json.h"
 #include "keyspace/traits.h"
@@ -156,7 +154,7 @@ Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partit
     co_return extent;
   }
   const node::View view = Followed(partition.stream);
-  if (view.keyspace == nullptr || partition.number != 0) co_return Fail(errors::kNoStream);
+  if (view.keyspace == nullptr || partition.number != 0) co_return Fail(ErrorCode::kNoStream);
   Extent extent{.epoch = Term(1)};
   if (IsByTime(view)) {
     const std::uint64_t now_ms = clock::MiddleMs(world_.DateNow());
@@ -185,13 +183,13 @@ Task<Result<ChangeTopics::Read>> ChangeTopics::Fetch(StreamPartition partition, 
     co_return read;
   }
   const node::View view = Followed(partition.stream);
-  if (view.keyspace == nullptr || partition.number != 0) co_return Fail(errors::kNoStream);
+  if (view.keyspace == nullptr || partition.number != 0) co_return Fail(ErrorCode::kNoStream);
   const std::string& keyspace = view.keyspace->promise.name;
   std::string position = fmt::format("{}-{}", view.keyspace->shards.front().id.value, from);
   if (ModelOf(view) == keyspace::Model::kRanges) position += node::kWithoutFilling;
   const auto page = co_await feeds_.Read(
       keyspace, std::move(position), std::clamp<std::size_t>(bytes, 1, kPageBytes), world_.Now());
-  if (!page && node::IsOver(page.error())) co_return Fail(errors::kOffsetOutOfRange);
+  if (!page && node::IsOver(page.error())) co_return Fail(ErrorCode::kOffsetOutOfRange);
   if (!page) co_return std::unexpected(page.error());
   Batches batches;
   for (const feed::Change& change : page->changes()) batches.Add(keyspace, change);

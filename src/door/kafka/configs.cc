@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "door/kafka/call.h"
 #include "door/kafka/topics.h"
 #include "model/streams/settings.h"
@@ -151,7 +150,7 @@ Task<Status> Alter(Call* call, std::int8_t type, std::string name,
     co_return Fail(ErrorCode::kUnimplemented, "Only topics' settings can be changed here.");
   if (!call->May(access::kAdmin, name)) co_return Fail(ErrorCode::kPermissionDenied);
   const node::StreamInfo* const stream = call->door.streams.Find(name);
-  if (stream == nullptr) co_return Fail(errors::kNoStream, "There is no such topic.");
+  if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, "There is no such topic.");
   streams::Settings merged = settings;
   merged.merge(streams::Settings(stream->settings));
   COT_CO_TRY(streams::CheckSettings(merged));

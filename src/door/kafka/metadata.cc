@@ -3,7 +3,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "door/kafka/call.h"
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
@@ -73,7 +72,7 @@ Task<std::expected<node::StreamInfo, KafkaError>> FindOrMake(const Call* call, s
   const auto made = co_await call->door.streams.Create({.name = name}, "", call->Until());
   if (made) co_return *made;
   // Somebody was faster, or it takes a moment: the client asks again.
-  co_return std::unexpected(made.error().code == errors::kStreamExists ||
+  co_return std::unexpected(made.error().code == ErrorCode::kStreamExists ||
                                     made.error().outcome == Outcome::kUnknown
                                 ? KafkaError::kLeaderNotAvailable
                                 : ErrorOf(made.error()));

@@ -6,7 +6,6 @@
 #include <set>
 #include <string>
 
-#include "base/more_errors.h"
 #include "door/kafka/testing/door_fixture.h"
 
 namespace coterie::door::kafka {
@@ -15,7 +14,6 @@ namespace {
 constexpr std::array kAllErrors{
 #define COT_ERROR(name, number, cause, hint) ErrorCode{number},
 #include "base/error_table.inc"
-#include "base/more_errors.inc"
 #undef COT_ERROR
 };
 
@@ -125,7 +123,7 @@ TEST_F(OutcomesTest, NoBatchOvertakesOneThatWasRefused) {
 // By OUT_OF_ORDER_SEQUENCE_NUMBER a client numbers all anew, and what is stored of it comes twice.
 TEST_F(OutcomesTest, WhatFollowsARefusedBatchIsNotOutOfOrder) {
   KafkaClient client = Connect();
-  streams.refuses = {ErrorCode::kProposalDropped, errors::kOutOfSequence};
+  streams.refuses = {ErrorCode::kProposalDropped, ErrorCode::kOutOfSequence};
   const std::string first = Numbered(0);
   const std::string second = Numbered(1);
   client.Tell(7, Produce("t", first));
@@ -135,7 +133,7 @@ TEST_F(OutcomesTest, WhatFollowsARefusedBatchIsNotOutOfOrder) {
   EXPECT_EQ(ErrorOf(client.Take<ProduceRequest>(7)), "NOT_LEADER_OR_FOLLOWER");
   // One that is missing for no such reason is told of.
   EXPECT_EQ(ErrorOf(client.Ask(7, Produce("t", first))), "NONE");
-  streams.refuses = {errors::kOutOfSequence};
+  streams.refuses = {ErrorCode::kOutOfSequence};
   EXPECT_EQ(ErrorOf(client.Ask(7, Produce("t", Numbered(2)))), "OUT_OF_ORDER_SEQUENCE_NUMBER");
 }
 

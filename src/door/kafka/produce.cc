@@ -5,7 +5,6 @@
 #include <memory>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "door/kafka/batch_validation.h"
 #include "door/kafka/call.h"
 #include "door/kafka/leaders.h"
@@ -174,7 +173,7 @@ Task<Result<node::Streams::Appended>> Store(Call* call, Part* part, streams::Bat
   if (LacksReplicas(call->door, *part, place))
     co_return Fail(ErrorCode::kTooFewReplicas, "Fewer than min.insync.replicas are in sync.");
   auto appended = co_await streams.Append(part->partition, std::move(part->batch), deadline);
-  const bool lacks_earlier = !appended && appended.error().code == errors::kOutOfSequence &&
+  const bool lacks_earlier = !appended && appended.error().code == ErrorCode::kOutOfSequence &&
                              refused.Precede(part->partition, head, call->place);
   if (lacks_earlier) co_return RefuseForEarlier();
   co_return appended;

@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/more_errors.h"
 #include "door/kafka/epochs.h"
 #include "node/kind/queues.h"
 
@@ -45,7 +44,7 @@ Uuid IdOf(const Call& call, std::string_view topic) {
 KafkaError ErrorOfMove(const Status& moved) {
   if (moved) return KafkaError::kNone;
   if (moved.error().code == ErrorCode::kUnimplemented) return KafkaError::kInvalidRequest;
-  if (moved.error().code == errors::kNoStream) return KafkaError::kUnknownTopicOrPartition;
+  if (moved.error().code == ErrorCode::kNoStream) return KafkaError::kUnknownTopicOrPartition;
   return CoordinatorErrorOf(moved.error());
 }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "runtime/sync.h"
 
 namespace coterie::door::kafka {
@@ -38,8 +37,8 @@ Task<void> EndOn(node::Streams* streams, node::StreamPartition partition,
   const Status ended =
       co_await streams->EndTransaction(std::move(partition), producer, decision, deadline);
   // A partition that is gone has nothing to end, and where a later epoch was it has ended.
-  const bool done = ended || ended.error().code == errors::kNoStream ||
-                    ended.error().code == errors::kProducerFenced;
+  const bool done = ended || ended.error().code == ErrorCode::kNoStream ||
+                    ended.error().code == ErrorCode::kProducerFenced;
   if (!done) ending->error = CoordinatorErrorOf(ended.error());
   if (--ending->left == 0) ending->all.NotifyAll();
 }

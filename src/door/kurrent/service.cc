@@ -8,12 +8,10 @@
 #include "access/denial.h"
 #include "access/rights.h"
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "base/utf8.h"
 #include "keyspace/events.h"
 #include "model/events/applier.h"
 #include "model/events/chain.h"
-#include "model/events/errors.h"
 #include "model/events/ids.h"
 #include "net/grpc_trailers.h"
 
@@ -128,13 +126,13 @@ GrpcStatus StatusOf(const Error& error) {
       return {GrpcCode::kDeadlineExceeded, text};
     case ErrorCode::kDiskFull:
     case ErrorCode::kOverloaded:
-    case errors::kQuota:
+    case ErrorCode::kQuota:
       return {GrpcCode::kResourceExhausted, text};
-    case errors::kNoSubscription:
+    case ErrorCode::kNoSubscription:
       return Named(GrpcCode::kNotFound, text, "persistent-subscription-does-not-exist", "", "");
-    case errors::kSubscriptionExists:
+    case ErrorCode::kSubscriptionExists:
       return Named(GrpcCode::kAlreadyExists, text, "persistent-subscription-exists", "", "");
-    case errors::kTooManyConsumers:
+    case ErrorCode::kTooManyConsumers:
       return Named(GrpcCode::kFailedPrecondition, "Maximum subscriptions reached: " + text,
                    "maximum-subscribers-reached", "", "");
     case ErrorCode::kNoLeader:

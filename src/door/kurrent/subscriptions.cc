@@ -8,7 +8,6 @@
 #include "base/utf8.h"
 #include "door/kurrent/service.h"
 #include "kurrent/persistent.pb.h"
-#include "model/events/errors.h"
 #include "model/events/filter.h"
 
 namespace coterie::door::kurrent {
@@ -212,7 +211,7 @@ Task<GrpcReply> GetInfo(Shared* shared, const net::GrpcContext* context, std::st
   auto found = co_await Find(shared, context, std::move(list), group.group());
   if (!found) co_return std::unexpected(found.error());
   if (found->subscriptions().empty()) {
-    co_return Fails(Error{errors::kNoSubscription, Outcome::kNotApplied, group.group()}, group);
+    co_return Fails(Error{ErrorCode::kNoSubscription, Outcome::kNotApplied, group.group()}, group);
   }
   persistent::GetInfoResp answer;
   *answer.mutable_subscription_info() = std::move(*found->mutable_subscriptions(0));

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "door/common/record_json.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -117,7 +116,7 @@ Task<void> Follow(Following* all, std::uint32_t partition) {
 
 Task<net::HttpResponse> ServeEvents(Call* call, std::string stream) {
   const node::StreamInfo* const info = call->options.streams->Find(stream);
-  if (info == nullptr) co_return Refuse(errors::kNoStream, std::move(stream));
+  if (info == nullptr) co_return Refuse(ErrorCode::kNoStream, std::move(stream));
   if (info->partitions > kFollowedMax)
     co_return Refuse(ErrorCode::kInvalidArgument, "It has more than 256 partitions.");
   std::string from(HeaderOf(call->request, "last-event-id"));

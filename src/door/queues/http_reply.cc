@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 
 namespace coterie::door::queues {
 namespace {
@@ -17,7 +16,7 @@ int StatusOf(ErrorCode code) {
       return 400;
     case ErrorCode::kPermissionDenied:
       return 403;
-    case errors::kNoStream:
+    case ErrorCode::kNoStream:
       return 404;
     case ErrorCode::kTooLarge:
       return 413;

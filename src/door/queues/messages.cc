@@ -7,7 +7,6 @@
 #include <charconv>
 #include <chrono>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
 #include "model/streams/in_order.h"
@@ -129,7 +128,7 @@ Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
                                                       std::span<const NewMessage> messages,
                                                       Instant deadline, std::string_view once) {
   const node::StreamInfo* const stream = streams_.Find(queue);
-  if (stream == nullptr) co_return Fail(errors::kNoStream, std::move(queue));
+  if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(queue));
   COT_CO_TRY(CheckDelays(messages, streams::LimitsOf(stream->settings)));
   const auto& key = messages.front().key;
   // One that is sent again has to come to the same partition.
@@ -168,7 +167,7 @@ Task<Result<bool>> Messages::Renew(std::string queue, const std::vector<Message>
 Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wish,
                                                      Instant deadline) {
   const node::StreamInfo* const stream = streams_.Find(queue);
-  if (stream == nullptr) co_return Fail(errors::kNoStream, std::move(queue));
+  if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(queue));
   const streams::QueueLimits limits = streams::QueueLimitsOf(stream->settings);
   const Queues::Wish all{.max = std::clamp(wish.max, 1u, kReceivedMax),
                          .lock = wish.lock.value_or(std::chrono::milliseconds(limits.lock_ms)),

@@ -6,7 +6,6 @@
 #include <chrono>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "base/utf8.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -170,7 +169,7 @@ Task<net::HttpResponse> Make(Call* call, std::string queue) {
     wanted.partitions *= static_cast<std::uint32_t>(levels);
   }
   const auto made = co_await call->options.streams->Create(std::move(wanted), "", call->Deadline());
-  const bool there = made || made.error().code == errors::kStreamExists;
+  const bool there = made || made.error().code == ErrorCode::kStreamExists;
   call->Note("create queue", queue, there ? Ok() : std::unexpected(made.error()));
   if (!there) co_return Refuse(made.error());
   co_return JsonReply(fmt::format("{{\"name\":{}}}\n", Quote(queue)));

@@ -7,7 +7,6 @@
 #include <array>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "door/queues/http_reply.h"
 #include "security/aws_signature.h"
 
@@ -100,7 +99,7 @@ Task<SqsAnswer> Serve(Call* call) {
   if (const node::StreamInfo* const queue = call->options.streams->Find(served.in.queue)) {
     served.queue = *queue;
   } else if (action->serve != CreateQueue && action->serve != ListQueues) {
-    co_return std::unexpected(RefusalOf({errors::kNoStream, Outcome::kNotApplied, {}}));
+    co_return std::unexpected(RefusalOf({ErrorCode::kNoStream, Outcome::kNotApplied, {}}));
   }
   // A batch action without a list of entries is an empty batch.
   if (name.ends_with("Batch") && !served.in.entries) served.in.entries.emplace();
@@ -117,9 +116,9 @@ const SqsAction* FindSqsAction(std::string_view name) {
 
 SqsRefusal RefusalOf(const Error& error) {
   switch (error.code) {
-    case errors::kNoStream:
+    case ErrorCode::kNoStream:
       return {"QueueDoesNotExist", "The specified queue does not exist."};
-    case errors::kStreamExists:
+    case ErrorCode::kStreamExists:
       return {"QueueNameExists", "A queue of that name has other attributes."};
     case ErrorCode::kPermissionDenied:
       return {"AccessDenied", error.message, 403};
@@ -128,7 +127,7 @@ SqsRefusal RefusalOf(const Error& error) {
       return {"InvalidParameterValue", error.message};
     case ErrorCode::kTooLarge:
       return {"BatchRequestTooLong", error.message};
-    case errors::kQuota:  // clients try again what is a service's fault
+    case ErrorCode::kQuota:  // clients try again what is a service's fault
       return {"OverLimit", Describe(error), 403};
     default:
       return {"ServiceUnavailable", Describe(error), 503};

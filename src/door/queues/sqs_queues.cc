@@ -6,7 +6,6 @@
 #include <charconv>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "door/queues/sqs.h"
 #include "door/queues/sqs_metadata.h"
 #include "model/streams/settings.h"
@@ -253,7 +252,7 @@ Task<SqsAnswer> CreateQueue(SqsCall* call) {
   if (there != nullptr) {
     wanted->settings.insert(there->settings.begin(), there->settings.end());
     if (AttributesOfQueue(*wanted) == AttributesOfQueue(*there)) co_return UrlJson(*call);
-    co_return std::unexpected(RefusalOf({errors::kStreamExists, Outcome::kNotApplied, name}));
+    co_return std::unexpected(RefusalOf({ErrorCode::kStreamExists, Outcome::kNotApplied, name}));
   }
   std::erase_if(wanted->settings, [](const auto& setting) { return setting.second.empty(); });
   wanted->settings.emplace(kDeliveriesMax, "0");  // without a policy they are given for ever
@@ -261,7 +260,7 @@ Task<SqsAnswer> CreateQueue(SqsCall* call) {
   wanted->settings.emplace("retention.ms", kUsualRetentionMs);
   AddTimestamps(*call, /*creates=*/true, wanted->settings);
   const auto made = co_await streams.Create(std::move(*wanted), "", call->call.Deadline());
-  const bool exists = made || made.error().code == errors::kStreamExists;
+  const bool exists = made || made.error().code == ErrorCode::kStreamExists;
   call->call.Note("create queue", name, exists ? Ok() : std::unexpected(made.error()));
   if (!exists) co_return std::unexpected(RefusalOf(made.error()));
   co_return UrlJson(*call);

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feed_errors.h"
-#include "base/more_errors.h"
 #include "door/redis/door_state.h"
 #include "door/redis/wire/text.h"
 #include "keyspace/traits.h"
@@ -45,7 +43,7 @@ std::optional<std::uint64_t> RevisionIn(std::string_view token) {
 }
 
 /// On a view a token is of what that is made from, and answered once it is there: reads of the view
-/// are of its newest state. Error errors::kNoView: it is none, or the token is its own.
+/// are of its newest state. Error ErrorCode::kNoView: it is none, or the token is its own.
 Task<Status> AwaitOnView(DoorState* door, const placement::Keyspace* keyspace, std::string token,
                          node::KnownViews* known, Instant until) {
   node::ViewNeed need;
@@ -54,7 +52,7 @@ Task<Status> AwaitOnView(DoorState* door, const placement::Keyspace* keyspace, s
   } else {
     COT_CO_ASSIGN(need.seen, session::ReadToken(token, door->options.cluster_id));
     for (const placement::Shard& shard : keyspace->shards) need.seen.erase(shard.id);
-    if (need.seen.empty()) co_return Fail(errors::kNoView);
+    if (need.seen.empty()) co_return Fail(ErrorCode::kNoView);
   }
   const node::ViewHost host{
       .world = &door->world, .directory = &door->directory, .feeds = nullptr, .events = nullptr};
@@ -170,7 +168,7 @@ Task<std::string> SessionCommands::Take(Context context, std::string token) {
   const Instant until = std::min(context.deadline, door_.world.Now() + kPatience);
   if (keyspace::TraitsOf(context.keyspace->promise).model == keyspace::Model::kRanges) {
     const Status there = co_await AwaitOnView(&door_, context.keyspace, token, &views_, until);
-    if (there || there.error().code != errors::kNoView) {
+    if (there || there.error().code != ErrorCode::kNoView) {
       std::string out;
       there ? Reply(out, context.protocol).Ok() : Reply(out, context.protocol).Error(there.error());
       co_return out;
@@ -201,7 +199,7 @@ Task<std::string> SessionCommands::Take(Context context, std::string token) {
     const bool here = co_await door_.options.router->AwaitSeen(shard.id, named->second, until);
     if (!here) {
       co_return Encoded(
-          context, {errors::kBehindSession, Outcome::kNotApplied, "This node has not got it yet."});
+          context, {ErrorCode::kBehindSession, Outcome::kNotApplied, "This node has not got it yet."});
     }
   }
   std::string out;

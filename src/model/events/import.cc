@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "model/events/layout.h"
 #include "model/events/store.h"
 #include "model/streams/layout.h"
@@ -89,8 +88,8 @@ Status Store::LoadImport() {
 /// Giving a part again does no harm.
 Status Store::Judge(const ImportPart& part) const {
   if (import_.id == part.id) return Ok();
-  if (import_.running()) return Fail(errors::kBeingRestored);
-  return shard_.slots() == 0 ? Ok() : Status(Fail(errors::kNotEmpty));
+  if (import_.running()) return Fail(ErrorCode::kBeingRestored);
+  return shard_.slots() == 0 ? Ok() : Status(Fail(ErrorCode::kNotEmpty));
 }
 
 Result<Reply> Store::Import(const ImportPart& part, const Command& command) {

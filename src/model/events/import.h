@@ -8,7 +8,7 @@
 // What a backup held, on its way back into a keyspace of events in which nothing ever happened:
 // commands of the log, each with some of its rows. Positions, revisions, times, sums and what
 // subscriptions have settled are as they were. Nobody reads before the last part is there, nor
-// changes anything else (errors::kBeingRestored).
+// changes anything else (ErrorCode::kBeingRestored).
 namespace coterie::events {
 
 struct ImportPart {

@@ -3,7 +3,6 @@
 #include <limits>
 
 #include "base/prefix_end.h"
-#include "model/events/errors.h"
 #include "model/events/layout.h"
 #include "model/events/store.h"
 #include "model/streams/layout.h"
@@ -53,7 +52,7 @@ Result<Reply> Store::PageOfStreams(const ListStreams& list) const {
 Result<SubscriptionRecord> Store::SubscriptionOf(const Group& group) const {
   COT_ASSIGN(const auto bytes, engine_->Get(layout::GroupKey(group.stream(), group.group())));
   SubscriptionRecord record;
-  if (!bytes) return Fail(errors::kNoSubscription, group.group());
+  if (!bytes) return Fail(ErrorCode::kNoSubscription, group.group());
   if (!record.ParseFromString(*bytes)) return Corrupt("events: subscription");
   return record;
 }

@@ -4,7 +4,6 @@
 #include <tuple>
 
 #include "base/assert.h"
-#include "base/more_errors.h"
 #include "model/events/layout.h"
 #include "model/events/sealing.h"
 
@@ -54,7 +53,7 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
     }
     if (!answers.empty() && Applier::IsFirst(request)) break;
     std::tie(upto, upto_term) = std::pair(command.index, command.term);
-    COT_ASSIGN(Reply reply, import_.running() ? Result<Reply>(Refused(errors::kBeingRestored))
+    COT_ASSIGN(Reply reply, import_.running() ? Result<Reply>(Refused(ErrorCode::kBeingRestored))
                                               : applier.Run(request, command.index, command.term));
     answers.push_back(command.answer_wanted ? std::make_unique<events::Answer>(std::move(reply))
                                             : nullptr);
@@ -85,7 +84,7 @@ Result<std::optional<Reply>> Store::FindUnsealed(const Request& command) const {
 
 Result<Reply> Store::Read(const Request& request) const {
   COT_ASSERT(engine_ != nullptr);
-  if (import_.running()) return Fail(errors::kBeingRestored);
+  if (import_.running()) return Fail(ErrorCode::kBeingRestored);
   const auto answer = [&]() -> Result<Reply> {
     switch (request.ask_case()) {
       case Request::kRead:

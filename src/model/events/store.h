@@ -48,7 +48,7 @@ class Store final : public model::StateMachine {
   /// What a command would be answered that has events which must not enter the log as they are.
   Result<std::optional<Reply>> FindUnsealed(const Request& command) const;
 
-  /// Error errors::kNoSubscription, of those below, too.
+  /// Error ErrorCode::kNoSubscription, of those below, too.
   Result<SubscriptionRecord> SubscriptionOf(const Group& group) const;
   /// What a queue of model/streams knows of it; until the next command.
   const streams::Deliveries& QueueOf(const SubscriptionRecord& subscription) const;

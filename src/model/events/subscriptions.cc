@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "model/events/applier.h"
-#include "model/events/errors.h"
 #include "model/events/layout.h"
 #include "model/streams/layout.h"
 
@@ -27,8 +26,8 @@ Result<Reply> Applier::Run(PutSubscription& put) {
   Subscription& wanted = *put.mutable_subscription();
   std::string key = layout::GroupKey(wanted.stream(), wanted.group());
   COT_ASSIGN(auto known, rows_.Read<SubscriptionRecord>(key));
-  if (known && !put.exists()) return Refused(errors::kSubscriptionExists, wanted.group());
-  if (!known && put.exists()) return Refused(errors::kNoSubscription, wanted.group());
+  if (known && !put.exists()) return Refused(ErrorCode::kSubscriptionExists, wanted.group());
+  if (!known && put.exists()) return Refused(ErrorCode::kNoSubscription, wanted.group());
   if (known && known->subscription().in_order() != wanted.in_order()) {
     return Refused(ErrorCode::kInvalidArgument,
                    "Whether it keeps the order of streams is said when a subscription is made.");
@@ -60,7 +59,7 @@ Result<Reply> Applier::Run(PutSubscription& put) {
 Result<Reply> Applier::Drop(const Group& group, LogIndex index, Term term, std::uint64_t at_ms) {
   std::string key = KeyOf(group);
   COT_ASSIGN(const auto known, rows_.Read<SubscriptionRecord>(key));
-  if (!known) return Refused(errors::kNoSubscription, group.group());
+  if (!known) return Refused(ErrorCode::kNoSubscription, group.group());
   rows_.Delete(std::move(key));
   streams::Request request;
   request.set_at_ms(at_ms);
@@ -74,7 +73,7 @@ Result<Reply> Applier::Drop(const Group& group, LogIndex index, Term term, std::
 
 Result<Reply> Applier::Deliver(Request& command, LogIndex index, Term term) {
   COT_ASSIGN(const auto known, rows_.Read<SubscriptionRecord>(KeyOf(command.group())));
-  if (!known) return Refused(errors::kNoSubscription, command.group().group());
+  if (!known) return Refused(ErrorCode::kNoSubscription, command.group().group());
   const Subscription& subscription = known->subscription();
   streams::Request request;
   request.set_at_ms(command.at_ms());

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/more_errors.h"
 #include "model/kv/command_options.h"
 #include "model/kv/range.h"
 
@@ -107,7 +106,7 @@ Result<std::unique_ptr<model::StateMachine::Answer>> Applier::Run(
 Result<Applier::Response> Applier::Decode(const model::StateMachine::Command& command) {
   std::string_view payload = command.payload;
   if (const auto part = DecodeImport(payload)) return Apply(*part, command.index);
-  if (writer_.state().import.running()) return Fail(errors::kBeingRestored);
+  if (writer_.state().import.running()) return Fail(ErrorCode::kBeingRestored);
   if (const auto put = DecodePut(payload)) {
     if (put->key.empty()) writer_.state().leases.Renew(put->lease, command.index);
     return Apply(*put);

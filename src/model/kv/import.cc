@@ -3,7 +3,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "model/kv/apply.h"
 #include "storage/backup_block.h"
 
@@ -119,10 +118,10 @@ Result<Applier::Response> Applier::Apply(const ImportPart& part, LogIndex index)
   }
   const bool fresh = state.meta.revision == kFresh && state.leases.all().empty();
   if (!state.import.running() && !fresh) {
-    return Fail(errors::kNotEmpty, "the keyspace has been written to");
+    return Fail(ErrorCode::kNotEmpty, "the keyspace has been written to");
   }
   if (state.import.running() && state.import.id != part.id) {
-    return Fail(errors::kBeingRestored, "from another backup");
+    return Fail(ErrorCode::kBeingRestored, "from another backup");
   }
   const auto parsed = Parse(part);
   if (!parsed) return Fail(ErrorCode::kMalformed, "records of a backup");

@@ -5,7 +5,6 @@
 
 #include <functional>
 
-#include "base/more_errors.h"
 #include "base/random.h"
 #include "model/kv/range_reader.h"
 #include "model/kv/test_support.h"
@@ -91,7 +90,7 @@ TEST_P(ImportTest, GivesBackTheStateOfItsRevision) {
     EXPECT_EQ(to.Range(kAll, kAll)->count(), 0);
     if (random.Chance(0.05)) ASSERT_TRUE(to.store.Load(to.engine).has_value());
     if (random.Chance(0.05)) {
-      EXPECT_EQ(to.Apply(EncodePut("")).error().code, errors::kBeingRestored);
+      EXPECT_EQ(to.Apply(EncodePut("")).error().code, ErrorCode::kBeingRestored);
     }
   }
   EXPECT_EQ(to.Range(kAll, kAll)->SerializeAsString(), expected);
@@ -122,15 +121,15 @@ TEST(Import, GoesOnlyWhereNothingWas) {
   AddRecord(record, storage::BackupKind::kKeyValue, key.SerializeAsString());
   Kv used;
   used.Put("x", "1");
-  EXPECT_EQ(Import(used, record, 9, true).error().code, errors::kNotEmpty);
+  EXPECT_EQ(Import(used, record, 9, true).error().code, ErrorCode::kNotEmpty);
   Kv fresh;
   ASSERT_TRUE(Import(fresh, record, 9, false).has_value());
-  EXPECT_EQ(Import(fresh, record, 9, false, kBackup + 1).error().code, errors::kBeingRestored);
+  EXPECT_EQ(Import(fresh, record, 9, false, kBackup + 1).error().code, ErrorCode::kBeingRestored);
   EXPECT_EQ(Import(fresh, "nonsense", 9, false).error().code, ErrorCode::kMalformed);
   EXPECT_EQ(Import(fresh, record, 2, false).error().code, ErrorCode::kMalformed);  // of later
   ASSERT_TRUE(Import(fresh, {}, 9, true).has_value());
   EXPECT_EQ(fresh.Get("a").mod_revision(), 3);
-  EXPECT_EQ(Import(fresh, record, 9, true, kBackup + 1).error().code, errors::kNotEmpty);
+  EXPECT_EQ(Import(fresh, record, 9, true, kBackup + 1).error().code, ErrorCode::kNotEmpty);
 }
 
 }  // namespace

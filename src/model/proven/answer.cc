@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "consensus/pbft/codec.h"
 
 namespace coterie::proven {
@@ -75,7 +74,7 @@ Status Check(Lineage& lineage, std::string_view client, std::string_view key,
              const Answer& answer) {
   const pbft::Statement& said = answer.proof.statement;
   if (said.phase != pbft::Phase::kCheckpoint || !lineage.IsProven(answer.proof)) {
-    return Fail(errors::kUnproven, "no quorum of the keyspace's replicas has signed the state");
+    return Fail(ErrorCode::kUnproven, "no quorum of the keyspace's replicas has signed the state");
   }
   const auto is_in_state = [&](const std::string& row, const std::optional<std::string>& value,
                                const Path& path) {
@@ -83,15 +82,15 @@ Status Check(Lineage& lineage, std::string_view client, std::string_view key,
     return root && StateHash(*root, answer.time_ms) == said.digest;
   };
   if (!is_in_state(ClientRow(client), answer.client, answer.client_path)) {
-    return Fail(errors::kUnproven, "the client's record is not what the signed state has");
+    return Fail(ErrorCode::kUnproven, "the client's record is not what the signed state has");
   }
   if (!is_in_state(ValueRow(key), answer.value, answer.value_path)) {
-    return Fail(errors::kUnproven, "the key's value is not what the signed state has");
+    return Fail(ErrorCode::kUnproven, "the key's value is not what the signed state has");
   }
   if (!answer.result) return Ok();
   const auto record = DecodeClient(answer.client.value_or(""));
   if (!record || record->result != security::HashOf(*answer.result)) {
-    return Fail(errors::kUnproven, "what was read is not what the client's record says");
+    return Fail(ErrorCode::kUnproven, "what was read is not what the client's record says");
   }
   return Ok();
 }

@@ -29,7 +29,7 @@ std::optional<Answer> DecodeAnswer(std::string_view bytes);
 Answer AnswerFrom(const State& state, pbft::Certificate proof, std::string_view client,
                   std::string_view key);
 /// Whether a quorum of the keyspace's replicas has signed a state in which the client's record and
-/// the key are what the answer says. Error errors::kUnproven, with what is wrong.
+/// the key are what the answer says. Error ErrorCode::kUnproven, with what is wrong.
 Status Check(Lineage& lineage, std::string_view client, std::string_view key, const Answer& answer);
 
 }  // namespace coterie::proven

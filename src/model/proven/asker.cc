@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "base/more_errors.h"
-
 namespace coterie::proven {
 
 std::string Asker::Sign(Request& request, std::uint64_t number) const {
@@ -15,20 +13,20 @@ std::string Asker::Sign(Request& request, std::uint64_t number) const {
 
 Result<Asker::Outcome> Asker::Judge(const Request& request, std::string_view answer) const {
   auto read = DecodeAnswer(answer);
-  if (!read) return Fail(errors::kUnproven, "the answer cannot be read");
+  if (!read) return Fail(ErrorCode::kUnproven, "the answer cannot be read");
   COT_TRY(Check(*lineage_, request.client, request.key, *read));
   const auto self = DecodeClient(read->client.value_or(""));
   if (!self || !self->allowed) {
     return Fail(ErrorCode::kPermissionDenied, "the keyspace's owner has not allowed this client");
   }
   if (self->number < request.number) {
-    return Fail(errors::kUnproven, "the answer is from before the request");
+    return Fail(ErrorCode::kUnproven, "the answer is from before the request");
   }
   if (self->request != security::HashOf(Encode(request))) {
     return FailUnknown(ErrorCode::kContended, "another request of the same key came between");
   }
   if (!self->result.empty() && !read->result) {
-    return Fail(errors::kUnproven, "the node does not tell what was read");
+    return Fail(ErrorCode::kUnproven, "the node does not tell what was read");
   }
   return Outcome{self->verdict, std::move(*read)};
 }

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "consensus/pbft/codec.h"
 #include "model/proven/state.h"
 
@@ -18,7 +17,7 @@ constexpr std::size_t kHashBytes = 32;
 constexpr std::size_t kProvenMax = 16;
 
 std::unexpected<Error> Unproven(std::string_view why) {
-  return Fail(errors::kUnproven, std::string(why));
+  return Fail(ErrorCode::kUnproven, std::string(why));
 }
 
 bool GetText(std::string_view& in, std::string& text) {

@@ -83,9 +83,9 @@ class Lineage {
   /// When that was, by the keyspace's time; 0: it is the first.
   std::uint64_t since_ms() const;
 
-  /// Error errors::kUnproven: the present roster has not decided that.
+  /// Error ErrorCode::kUnproven: the present roster has not decided that.
   Status Add(Succession succession);
-  /// All that `told` knows to come after the present roster. Errors: errors::kUnproven, also if it
+  /// All that `told` knows to come after the present roster. Errors: ErrorCode::kUnproven, also if it
   /// does not know this one.
   Status Follow(const Lineage& told);
 

@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "model/ranges/layout.h"
 #include "txn/routes.h"
 
@@ -120,7 +119,7 @@ Result<bool> Changes::AddValues(storage::Iterator& versions, feed::Change& chang
 }
 
 Result<std::optional<feed::Found>> Changes::Read(const feed::Wanted& wanted) {
-  if (HybridTime(wanted.at()) < store_.history_begin()) return Fail(errors::kFeedBehind);
+  if (HybridTime(wanted.at()) < store_.history_begin()) return Fail(ErrorCode::kFeedBehind);
   const ChangeWindow* const window = WindowOf(wanted);
   if (window == nullptr) return std::nullopt;
   const std::uint64_t end = std::min(wanted.before(), window->to.value);

@@ -53,7 +53,7 @@ class Changes final : private Store::Follower {
   Result<bool> LookForIntents(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked) const;
   /// Up to 1000 of them, or about 256 KiB. nullopt: it is not known where they are; call Find until
   /// that is true, and this again. Requires: nothing more is written before wanted.before().
-  /// Errors: errors::kFeedBehind, kCorruptState, kIo.
+  /// Errors: ErrorCode::kFeedBehind, kCorruptState, kIo.
   Result<std::optional<feed::Found>> Read(const feed::Wanted& wanted);
   Result<bool> Find(const feed::Wanted& wanted, Walk& walk);
 

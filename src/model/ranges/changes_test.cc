@@ -8,7 +8,6 @@
 #include <optional>
 #include <vector>
 
-#include "base/feed_errors.h"
 #include "base/random.h"
 #include "model/kv/test_support.h"
 #include "txn/range_removal.h"
@@ -77,7 +76,7 @@ class ShardWithHistory {
     for (;;) {
       const auto found = changes.Read(wanted);
       if (!found) {
-        EXPECT_EQ(found.error().code, errors::kFeedBehind);
+        EXPECT_EQ(found.error().code, ErrorCode::kFeedBehind);
         return std::nullopt;
       }
       if (!*found) {

@@ -5,7 +5,6 @@
 #include <cstring>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "model/streams/records.h"
 
 namespace coterie::streams {
@@ -45,7 +44,7 @@ void Store(std::string& bytes, std::size_t place, T value) {
   std::memcpy(bytes.data() + place, &value, sizeof value);
 }
 
-std::unexpected<Error> Bad(const char* why) { return Fail(errors::kBadBatch, why); }
+std::unexpected<Error> Bad(const char* why) { return Fail(ErrorCode::kBadBatch, why); }
 
 /// Whether the records are as many as the head says, each at its place.
 bool HasItsRecords(std::string_view batch, const BatchHead& head) {

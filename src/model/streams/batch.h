@@ -51,7 +51,7 @@ std::optional<BatchHead> ReadHead(std::string_view bytes);
 /// Requires: ReadHead knows it.
 bool HasRightSum(std::string_view batch);
 /// Checks what a producer has sent: one whole batch, undamaged, whose records are as many as it
-/// says. Those that are compressed are not looked into. Errors: errors::kBadBatch.
+/// says. Those that are compressed are not looked into. Errors: ErrorCode::kBadBatch.
 Result<BatchHead> CheckBatch(std::string_view batch);
 
 /// Gives a batch its place in a partition. Requires of these: ReadHead knows it.

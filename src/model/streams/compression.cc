@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/more_errors.h"
 #include "model/streams/batch.h"
 
 namespace coterie::streams {
@@ -132,7 +131,7 @@ Result<std::string> Decompressed(std::string_view batch, std::size_t bytes_max) 
                      : codec == kLz4    ? Unlz4(records, out)
                      : codec == kZstd   ? Unzstd(records, out)
                                         : false;
-  if (!whole) return Fail(errors::kBadBatch, "it cannot be decompressed");
+  if (!whole) return Fail(ErrorCode::kBadBatch, "it cannot be decompressed");
   return WithRecords(batch, plain, head->records, kNone);
 }
 

@@ -10,7 +10,7 @@ namespace coterie::streams {
 
 /// The same batch with its records as they were before their producer compressed them (gzip,
 /// snappy, lz4, zstd), for RecordReader. One that is not compressed comes back as it is. Requires:
-/// ReadHead knows it. Errors: errors::kBadBatch (damaged, or more than `bytes_max`).
+/// ReadHead knows it. Errors: ErrorCode::kBadBatch (damaged, or more than `bytes_max`).
 Result<std::string> Decompressed(std::string_view batch, std::size_t bytes_max);
 
 /// `batch`, which is not compressed, compressed as `as` is. Requires: ReadHead knows both.

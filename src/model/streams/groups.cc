@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <limits>
 
-#include "base/more_errors.h"
 #include "model/streams/applier.h"
 #include "model/streams/layout.h"
 #include "model/streams/mutants.h"
@@ -30,7 +29,7 @@ void Applier::PutStream(Stream stream, LogIndex index) {
 
 Result<Reply> Applier::Run(CreateStream& create, LogIndex index) {
   const std::string& name = create.stream().name();
-  if (state_.streams.contains(name)) return Refused(errors::kStreamExists, name);
+  if (state_.streams.contains(name)) return Refused(ErrorCode::kStreamExists, name);
   if (state_.streams.size() >= kStreamsMax) {
     return Refused(ErrorCode::kOverloaded, "there are as many streams as there may be");
   }
@@ -42,7 +41,7 @@ Result<Reply> Applier::Run(CreateStream& create, LogIndex index) {
 
 Result<Reply> Applier::Run(const ChangeStream& change, LogIndex index) {
   const auto found = state_.streams.find(change.name());
-  if (found == state_.streams.end()) return Refused(errors::kNoStream, change.name());
+  if (found == state_.streams.end()) return Refused(ErrorCode::kNoStream, change.name());
   Stream stream = found->second;
   if (change.partitions() != 0 && change.partitions() < stream.partitions()) {
     return Refused(ErrorCode::kInvalidArgument,
@@ -68,7 +67,7 @@ Result<Reply> Applier::Run(const ChangeStream& change, LogIndex index) {
 
 Result<Reply> Applier::Run(const RemoveStream& remove, LogIndex index) {
   const auto found = state_.streams.find(remove.name());
-  if (found == state_.streams.end()) return Refused(errors::kNoStream, remove.name());
+  if (found == state_.streams.end()) return Refused(ErrorCode::kNoStream, remove.name());
   state_.changes.erase(found->second.version());
   state_.streams.erase(found);
   Delete(layout::Key(layout::kStreams, remove.name()));

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "base/more_errors.h"
 #include "model/streams/applier.h"
 #include "model/streams/layout.h"
 #include "model/streams/mutants.h"
@@ -60,7 +59,7 @@ Result<Reply> Applier::Run(const AppendCommand& append, Term term) {
   const std::string& name = append.partition;
   const std::uint64_t at_ms = append.at_ms;
   const auto head = ReadHead(append.batch);
-  if (!head || head->bytes != append.batch.size()) return Refused(errors::kBadBatch);
+  if (!head || head->bytes != append.batch.size()) return Refused(ErrorCode::kBadBatch);
   PartitionRecord& partition = PartitionOf(name);
   Reply reply;
   reply.set_start(partition.start());
@@ -102,7 +101,7 @@ Result<Reply> Applier::Run(const EndTransaction& end, const std::string& name, T
   // It was sent twice, and comes late: the next transaction may be under way.
   const bool late = producer && end.decision() != 0 && end.decision() <= producer->decision();
   if (late && !COT_STREAMS_MUTANT(kEndTwice)) return Reply();
-  if (producer && end.epoch() < producer->epoch()) return Refused(errors::kProducerFenced);
+  if (producer && end.epoch() < producer->epoch()) return Refused(ErrorCode::kProducerFenced);
   if (!producer) producer.emplace();
   producer->set_decision(std::max(producer->decision(), end.decision()));
   if (end.epoch() != producer->epoch()) producer->clear_batches();
@@ -131,12 +130,12 @@ Result<Reply> Applier::Run(const Trim& trim, const std::string& name) {
   Reply reply;
   const auto found = state_.partitions.find(name);
   if (found == state_.partitions.end()) {
-    return trim.offset() > 0 ? Refused(errors::kOffsetOutOfRange) : reply;
+    return trim.offset() > 0 ? Refused(ErrorCode::kOffsetOutOfRange) : reply;
   }
   PartitionRecord& partition = found->second;
   const std::uint64_t slot = partition.slot();
   const std::int64_t to = trim.offset() < 0 ? partition.end() : trim.offset();
-  if (to > partition.end()) return Refused(errors::kOffsetOutOfRange);
+  if (to > partition.end()) return Refused(ErrorCode::kOffsetOutOfRange);
   if (to <= partition.start()) {
     reply.set_offset(partition.start());
     return reply;

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "base/more_errors.h"
 #include "model/streams/mutants.h"
 
 namespace coterie::streams {
@@ -20,13 +19,13 @@ Result<std::optional<std::int64_t>> FindRepeated(const std::optional<ProducerRec
                                                  const BatchHead& batch) {
   if (!known) return std::nullopt;
   if (batch.producer_epoch < known->epoch()) {
-    return Fail(errors::kProducerFenced,
+    return Fail(ErrorCode::kProducerFenced,
                 fmt::format("epoch {} after {}", batch.producer_epoch, known->epoch()));
   }
   if (known->batches().empty()) return std::nullopt;
   if (batch.producer_epoch > known->epoch()) {
     if (batch.sequence == 0 || COT_STREAMS_MUTANT(kTakeAnySequence)) return std::nullopt;
-    return Fail(errors::kOutOfSequence,
+    return Fail(ErrorCode::kOutOfSequence,
                 fmt::format("{} is the first of epoch {}", batch.sequence, batch.producer_epoch));
   }
   const std::int32_t last = After(batch.sequence, batch.last_delta);
@@ -37,7 +36,7 @@ Result<std::optional<std::int64_t>> FindRepeated(const std::optional<ProducerRec
   }
   const std::int32_t expected = After(known->batches().rbegin()->last(), 1);
   if (batch.sequence == expected || COT_STREAMS_MUTANT(kTakeAnySequence)) return std::nullopt;
-  return Fail(errors::kOutOfSequence, fmt::format("{} instead of {}", batch.sequence, expected));
+  return Fail(ErrorCode::kOutOfSequence, fmt::format("{} instead of {}", batch.sequence, expected));
 }
 
 void Remember(ProducerRecord& producer, const BatchHead& batch, std::int64_t offset) {

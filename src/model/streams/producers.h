@@ -13,8 +13,8 @@ namespace coterie::streams {
 inline constexpr int kRememberedBatches = 5;
 
 /// Where a producer's batch was stored before; nullopt: it is the next one. Of a producer that is
-/// not known any more, or not yet, whatever comes is. Errors: errors::kOutOfSequence,
-/// errors::kProducerFenced.
+/// not known any more, or not yet, whatever comes is. Errors: ErrorCode::kOutOfSequence,
+/// ErrorCode::kProducerFenced.
 Result<std::optional<std::int64_t>> FindRepeated(const std::optional<ProducerRecord>& known,
                                                  const BatchHead& batch);
 /// The batch was stored at `offset`.

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "model/streams/applier.h"
 #include "model/streams/layout.h"
 #include "model/streams/mutants.h"
@@ -213,7 +212,7 @@ void Applier::SettleOne(const Settle::One& one, std::uint64_t at_ms, QueueChange
 Result<Reply> Applier::Run(const Settle& settle, const std::string& name, std::uint64_t at_ms) {
   Reply reply;
   const auto found = state_.partitions.find(name);
-  if (found == state_.partitions.end()) return Refused(errors::kNoStream);
+  if (found == state_.partitions.end()) return Refused(ErrorCode::kNoStream);
   const std::uint64_t slot = found->second.slot();
   if (!state_.queues.contains(QueueKey(layout::kQueues, slot, settle.queue()))) {
     for (const Settle::One& one : settle.all()) reply.add_refused(one.offset());

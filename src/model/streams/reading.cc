@@ -1,7 +1,6 @@
 // Batches, from the tail or the engine, and where in them a time is.
 #include <algorithm>
 
-#include "base/more_errors.h"
 #include "model/streams/compression.h"
 #include "model/streams/layout.h"
 #include "model/streams/once.h"
@@ -60,7 +59,7 @@ Result<Reply> Store::ReadFrom(const Partition& which, const Fetch& fetch) const 
                                 ? std::clamp(fetch.offset(), partition.start(), partition.end())
                                 : fetch.offset();
   if (from < partition.start() || from > partition.end())
-    reply = Refused(errors::kOffsetOutOfRange);
+    reply = Refused(ErrorCode::kOffsetOutOfRange);
   reply.set_start(partition.start());
   reply.set_stable(StableOf(partition));
   reply.set_end(partition.end());

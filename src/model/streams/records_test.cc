@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "model/streams/batch.h"
 
 namespace coterie::streams {

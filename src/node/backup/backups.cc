@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_metrics.h"
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
@@ -54,7 +53,7 @@ Backups::Backups(Host host) : host_(host) {
       if (keyspace.shards.empty()) continue;
       const auto found = completed_s_.find(keyspace.shards.front().id);
       if (found == completed_s_.end()) continue;
-      out.Add(metrics::kBackupTime, static_cast<double>(found->second), {name});
+      out.Add(Metric::kBackupTime, static_cast<double>(found->second), {name});
     }
   });
 }

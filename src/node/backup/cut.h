@@ -78,7 +78,7 @@ runtime::Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shard
                                          Instant deadline);
 
 /// What was written since, up to now, instead of what is there: after a revision, or from a
-/// millisecond on. Errors: and kCompacted, errors::kFeedBehind: that is not kept any more.
+/// millisecond on. Errors: and kCompacted, ErrorCode::kFeedBehind: that is not kept any more.
 runtime::Task<Result<CutPtr>> CutKvChanges(Place place, std::int64_t since, Instant deadline);
 runtime::Task<Result<CutPtr>> CutRangeChanges(Place place, std::uint64_t since_ms);
 

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
@@ -373,14 +372,14 @@ class Restoring {
       letters->second.insert(0, place_.prefix);
     const auto made = co_await place_.streams->Create(info, place_.keyspace, deadline_);
     if (made) co_return Ok();
-    if (made.error().code != errors::kStreamExists) co_return std::unexpected(made.error());
+    if (made.error().code != ErrorCode::kStreamExists) co_return std::unexpected(made.error());
     // Or another try has made it.
     const std::vector<StreamInfo> own = place_.places->In(place_.keyspace);
     const bool ours = std::ranges::any_of(own, [&info](const StreamInfo& one) {
       return one.name == info.name && one.partitions == info.partitions;
     });
     if (ours) co_return Ok();
-    co_return Fail(errors::kNotEmpty,
+    co_return Fail(ErrorCode::kNotEmpty,
                    fmt::format("stream '{}' is there, in another keyspace", info.name));
   }
 

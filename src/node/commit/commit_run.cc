@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/transaction_errors.h"
 #include "clock/wall_interval.h"
 #include "node/commit/operations.h"
 
@@ -64,7 +63,7 @@ bool IsRefusal(ErrorCode code) {
 
 /// There is no record any more, or no keyspace.
 bool IsGone(ErrorCode code) {
-  return code == errors::kNoTransaction || code == ErrorCode::kNoKeyspace;
+  return code == ErrorCode::kNoTransaction || code == ErrorCode::kNoKeyspace;
 }
 
 Task<Status> ApplyOperations(RangeTransaction* transaction, std::string operations) {

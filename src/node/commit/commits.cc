@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "keyspace/traits.h"
 #include "net/http_url.h"
@@ -161,7 +160,7 @@ Task<Result<Record>> Commits::Begin(std::string keyspace, Record wanted, Duratio
     co_return std::unexpected(std::move(begun.error()));
   }
   if (!IsSameRequest(begun->record, wanted)) {
-    co_return Fail(errors::kTransactionExists, wanted.id());
+    co_return Fail(ErrorCode::kTransactionExists, wanted.id());
   }
   const auto found = running_.find(name);
   std::shared_ptr<CommitRun> run = found == running_.end() ? nullptr : found->second;

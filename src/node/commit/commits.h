@@ -53,7 +53,7 @@ class Commits {
   /// kUnimplemented, kTransactionExists (not applied), and those of a write (perhaps unknown).
   runtime::Task<Result<commit::Record>> Begin(std::string keyspace, commit::Record wanted,
                                               Duration vote_within, Instant deadline);
-  /// Errors: errors::kNoTransaction, kNoKeyspace, kUnimplemented, and those of a read.
+  /// Errors: ErrorCode::kNoTransaction, kNoKeyspace, kUnimplemented, and those of a read.
   runtime::Task<Result<commit::Record>> Find(std::string keyspace, std::string id,
                                              Instant deadline);
   /// Open ones, or those that ended within kKeptFor, by id; at most kListedMax after `after`.

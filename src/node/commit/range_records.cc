@@ -1,6 +1,5 @@
 #include <utility>
 
-#include "base/transaction_errors.h"
 #include "node/commit/records.h"
 #include "txn/commit_protocol.h"
 
@@ -53,7 +52,7 @@ Task<Status> DoChange(RangeTransaction* transaction, const std::string* id,
                       const CommitRecords::Edit* edit, const CommitRecords::Also* also,
                       Record* out) {
   COT_CO_ASSIGN(auto found, co_await GetAny(transaction, id));
-  if (!found) co_return Fail(errors::kNoTransaction, *id);
+  if (!found) co_return Fail(ErrorCode::kNoTransaction, *id);
   *out = std::move(*found);
   if (out->ended_ms() != 0 || !(*edit)(*out)) co_return Ok();
   if (*also) COT_CO_TRY(co_await (*also)(*transaction));
@@ -65,7 +64,7 @@ Task<Status> DoChange(RangeTransaction* transaction, const std::string* id,
 
 Task<Status> DoFind(RangeTransaction* transaction, const std::string* id, Record* out) {
   COT_CO_ASSIGN(auto found, co_await GetAny(transaction, id));
-  if (!found) co_return Fail(errors::kNoTransaction, *id);
+  if (!found) co_return Fail(ErrorCode::kNoTransaction, *id);
   *out = std::move(*found);
   co_return Ok();
 }

@@ -33,10 +33,10 @@ class CommitRecords {
   virtual ~CommitRecords() = default;
   virtual runtime::Task<Result<Begun>> Begin(commit::Record record, Instant deadline) = 0;
   /// Answers what stands. One that has ended does not change any more. Errors:
-  /// errors::kNoTransaction; those of `also`, and then nothing has happened.
+  /// ErrorCode::kNoTransaction; those of `also`, and then nothing has happened.
   virtual runtime::Task<Result<commit::Record>> Change(std::string id, Edit edit, Instant deadline,
                                                        Also also = {}) = 0;
-  /// Error errors::kNoTransaction.
+  /// Error ErrorCode::kNoTransaction.
   virtual runtime::Task<Result<commit::Record>> Find(std::string id, Instant deadline) = 0;
   /// Those that are open, or have ended, with ids greater than `after`, ascending; at most `max`.
   virtual runtime::Task<Result<std::vector<commit::Record>>> List(bool ended, std::string after,

@@ -1,7 +1,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/transaction_errors.h"
 #include "node/commit/records.h"
 
 namespace coterie::node {
@@ -16,7 +15,7 @@ using Value = std::optional<Registers::Value>;
 Result<Record> Parse(const Value& value) {
   Record record;
   if (value && record.ParseFromString(value->bytes)) return record;
-  if (!value) return Fail(errors::kNoTransaction);
+  if (!value) return Fail(ErrorCode::kNoTransaction);
   return Fail(ErrorCode::kCorruptState, "the record of a transaction");
 }
 

@@ -11,7 +11,6 @@
 #include <map>
 #include <set>
 
-#include "model/events/errors.h"
 #include "node/events/event_keyspaces.h"
 #include "node/testing/node_cluster.h"
 #include "node/testing/node_routes.h"
@@ -246,7 +245,7 @@ Task<void> RunOn(Node* node, SeenPtr seen) {
   for (const Request& request : first) {
     for (;; co_await runtime::Sleep(world.executor(), 50ms)) {
       const auto made = co_await events.Ask("eventstore", request, world.Now() + 5s);
-      if (made || made.error().code == errors::kSubscriptionExists) break;
+      if (made || made.error().code == ErrorCode::kSubscriptionExists) break;
     }
   }
   runtime::Scope scope;

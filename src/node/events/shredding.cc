@@ -7,7 +7,6 @@
 
 #include "base/coding.h"
 #include "model/events/applier.h"
-#include "model/events/errors.h"
 #include "model/events/ids.h"
 #include "model/events/prepare.h"
 #include "model/events/sealing.h"
@@ -112,7 +111,7 @@ Task<Result<bool>> EventKeyspaces::Seal(events::Append* append, Reply* asked, In
     if (!asked->to_seal().contains(i)) continue;
     events::Write& write = *append->mutable_writes(i);
     const std::string& stream = write.stream();
-    if (!keys->contains(stream)) co_return Fail(errors::kNoEventKey, stream);
+    if (!keys->contains(stream)) co_return Fail(ErrorCode::kNoEventKey, stream);
     if (keys->at(stream).empty()) {
       asked->mutable_conflict()->set_stream(stream);
       asked->mutable_conflict()->set_tombstone(true);
@@ -143,7 +142,7 @@ Task<Status> EventKeyspaces::Open(Reply* reply, Instant deadline) {
   for (events::Event* const event : sealed) {
     const auto key = keys.find(event->stream());
     const bool opened = key != keys.end() && Unseal(key->second, *event);
-    if (!opened) co_return Fail(errors::kNoEventKey, event->stream());
+    if (!opened) co_return Fail(ErrorCode::kNoEventKey, event->stream());
   }
   co_return Ok();
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "clock/wall_interval.h"
 #include "node/feeds/cell_row.h"
 #include "node/feeds/mutants.h"
@@ -85,7 +84,7 @@ Task<Status> CellsFeed::AskAll(Round* round) {
   }
   const std::size_t count = view.keyspace->shards.size();
   if (!position_.shards.empty() && position_.shards.size() != count) {
-    co_return Fail(errors::kFeedPosition, "of another number of shards");
+    co_return Fail(ErrorCode::kFeedPosition, "of another number of shards");
   }
   if (round->bytes > 0) round->bytes = round->bytes / count + 1;
   round->keyspace = view.keyspace;
@@ -122,12 +121,12 @@ Task<Result<leaderless::ChangesReply>> CellsFeed::AskAny(const placement::Shard*
   std::size_t behind = 0;
   std::optional<Error> other;
   const auto is_final = [&](const Error& error) {
-    if (error.code == errors::kFeedBehind) {
+    if (error.code == ErrorCode::kFeedBehind) {
       ++behind;
     } else {
       other = error;
     }
-    return error.code == errors::kFeedPosition;
+    return error.code == ErrorCode::kFeedPosition;
   };
   // The replica that responded last comes first: it need not wait for what it has reported.
   ShardClient::ReplicaRead read{.method = Method::kCellChanges,
@@ -141,7 +140,7 @@ Task<Result<leaderless::ChangesReply>> CellsFeed::AskAny(const placement::Shard*
     co_return std::move(*told);
   }
   if (other) co_return std::unexpected(std::move(*other));
-  if (behind * 2 > shard->replicas.size()) co_return Fail(errors::kFeedBehind);
+  if (behind * 2 > shard->replicas.size()) co_return Fail(ErrorCode::kFeedBehind);
   co_return Fail(ErrorCode::kTooFewReplicas, "no replica can be reached");
 }
 

@@ -9,7 +9,6 @@
 #include <memory>
 #include <optional>
 
-#include "base/feed_errors.h"
 #include "node/feeds/keyspace_feeds.h"
 #include "node/feeds/mutants.h"
 #include "node/leaderless/testing/replica_cluster.h"
@@ -158,7 +157,7 @@ class FollowedCells {
     if (!page) {
       refused_ = Describe(page.error());
       if (!IsOver(page.error())) return;
-      if (page.error().code != errors::kFeedBehind) wrong_ = Describe(page.error());
+      if (page.error().code != ErrorCode::kFeedBehind) wrong_ = Describe(page.error());
       position_ = Feeds::kStart;
       state_.clear();
       ++begun_anew_;

@@ -8,7 +8,6 @@
 #include <map>
 #include <optional>
 
-#include "base/feed_errors.h"
 #include "node/feeds/keyspace_feeds.h"
 #include "node/feeds/mutants.h"
 #include "node/feeds/position.h"
@@ -376,12 +375,12 @@ TEST_F(KvFeedTest, IsTheSameAtEveryNode) {
   EXPECT_EQ(ReadAll(position), "a:1>2 a:2>- b:1>- b:->3 ");
   EXPECT_EQ(ReadAll(position), "");
   // A position is of one keyspace, and of changes that are there.
-  EXPECT_EQ(FailureOf(1, position, "main"), errors::kFeedPosition);
-  EXPECT_EQ(FailureOf(1, "nowhere"), errors::kFeedPosition);
+  EXPECT_EQ(FailureOf(1, position, "main"), ErrorCode::kFeedPosition);
+  EXPECT_EQ(FailureOf(1, "nowhere"), ErrorCode::kFeedPosition);
   auto parsed = ParsePosition(position);
   ASSERT_TRUE(parsed && parsed->mark != 0);
   ++parsed->mark;
-  EXPECT_EQ(FailureOf(1, ToText(*parsed)), errors::kFeedPosition);
+  EXPECT_EQ(FailureOf(1, ToText(*parsed)), ErrorCode::kFeedPosition);
   active_feed_mutant = FeedMutant::kTrustPlace;
   EXPECT_TRUE(Read(1, ToText(*parsed)).has_value());
   active_feed_mutant = FeedMutant::kNone;
@@ -389,7 +388,7 @@ TEST_F(KvFeedTest, IsTheSameAtEveryNode) {
   command.mutable_compaction()->set_revision(static_cast<kv::Revision>(parsed->at));
   Do(command);
   nodes().sim().RunFor(1s);  // everywhere
-  EXPECT_EQ(FailureOf(1, before), errors::kFeedBehind);
+  EXPECT_EQ(FailureOf(1, before), ErrorCode::kFeedBehind);
   EXPECT_EQ(ReadAll(position), "");
 }
 

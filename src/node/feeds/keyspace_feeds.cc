@@ -7,7 +7,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "keyspace/traits.h"
 #include "node/feeds/cells_feed.h"
 #include "node/feeds/kv_feed.h"
@@ -83,15 +82,15 @@ Result<CellsFeed::From> CellsFrom(const placement::Keyspace& keyspace, const std
   const std::uint64_t shard = from.position ? from.position->shard
                               : from.offset ? from.offset->shard
                                             : 0;
-  if (shard != from.shard) return Fail(errors::kFeedPosition, text);
+  if (shard != from.shard) return Fail(ErrorCode::kFeedPosition, text);
   return from;
 }
 
 }  // namespace
 
 bool IsOver(const Error& error) {
-  return error.code == ErrorCode::kNoKeyspace || error.code == errors::kFeedBehind ||
-         error.code == errors::kFeedPosition;
+  return error.code == ErrorCode::kNoKeyspace || error.code == ErrorCode::kFeedBehind ||
+         error.code == ErrorCode::kFeedPosition;
 }
 
 KeyspaceFeeds::KeyspaceFeeds(runtime::World& world, ShardClient& shards, Peers& peers)
@@ -127,7 +126,7 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
   } else if (position != kNow) {
     const auto parsed = ParsePosition(position.substr(0, position.find('.')));
     if (!parsed || parsed->shard != from.shard || parsed->at == 0) {
-      return Fail(errors::kFeedPosition, position);
+      return Fail(ErrorCode::kFeedPosition, position);
     }
     from = *parsed;
   }

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feed_errors.h"
 #include "node/feeds/mutants.h"
 
 namespace coterie::node {
@@ -26,7 +25,7 @@ std::uint32_t MarkOf(const mvccpb::Event& event) {
 
 Error Judged(Error error) {
   if (error.code != ErrorCode::kCompacted) return error;
-  return {errors::kFeedBehind, Outcome::kNotApplied, "compacted at revision " + error.message};
+  return {ErrorCode::kFeedBehind, Outcome::kNotApplied, "compacted at revision " + error.message};
 }
 
 }  // namespace
@@ -106,7 +105,7 @@ Task<Status> KvFeed::Watch() {
     COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
     COT_CO_ASSIGN(here, keyspace_.status());
     const bool there = at <= here.revision || COT_FEED_MUTANT(kTrustPlace);
-    if (!there) co_return Fail(errors::kFeedPosition, "that revision is not there");
+    if (!there) co_return Fail(ErrorCode::kFeedPosition, "that revision is not there");
   }
   watched_ = here.instance;
   term_ = here.term;
@@ -149,7 +148,7 @@ Status KvFeed::Poll(kv::Revision compacted) {
   // The replica may have such events at hand, but not what was there before them.
   if (static_cast<kv::Revision>(position_.at) < compacted) {
     watcher_.reset();
-    return Fail(errors::kFeedBehind, "compacted at revision " + std::to_string(compacted));
+    return Fail(ErrorCode::kFeedBehind, "compacted at revision " + std::to_string(compacted));
   }
   const auto events = watcher_->Poll(kPageBytes);
   Status taken = events ? Take(*events, !watcher_->pending())
@@ -182,7 +181,7 @@ Status KvFeed::Take(const kv::Watcher::Events& events, bool caught_up) {
     Tell(std::move(change));
   }
   const bool looked = caught_up || !events.events.empty();
-  if (looked && !known_) return Fail(errors::kFeedPosition, "another change is there");
+  if (looked && !known_) return Fail(ErrorCode::kFeedPosition, "another change is there");
   // Of all changes of a revision it is known now which is the last.
   if (told.at == position_.at) position_ = std::move(told);
   return Ok();

@@ -35,7 +35,7 @@ class KvFeed final : public Feed {
   runtime::Task<void> LetGo();
   /// Errors end the watch. `compacted`: before that revision there is no past any more.
   Status Poll(kv::Revision compacted);
-  /// Those that were not taken yet. Error errors::kFeedPosition.
+  /// Those that were not taken yet. Error ErrorCode::kFeedPosition.
   Status Take(const kv::Watcher::Events& events, bool caught_up);
   void Tell(feed::Change change);
 

@@ -4,8 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/feed_errors.h"
-#include "base/more_errors.h"
 #include "clock/hybrid_source.h"
 #include "clock/wall_interval.h"
 #include "node/feeds/mutants.h"
@@ -146,8 +144,8 @@ Task<Result<feed::Page>> RangeFeed::Scan() {
   COT_CO_ASSIGN(const auto reader,
                 ranges->Begin(keyspace_, {.as_of = at}, world_.Now() + kPatience));
   auto scanned = co_await reader->ScanSome({.begin = *position_.scan});
-  if (!scanned && scanned.error().code == errors::kBeforeHistory)
-    co_return Fail(errors::kFeedBehind);
+  if (!scanned && scanned.error().code == ErrorCode::kBeforeHistory)
+    co_return Fail(ErrorCode::kFeedBehind);
   if (!scanned) co_return std::unexpected(std::move(scanned.error()));
   ScanPage& items = *scanned;
   feed::Page page;

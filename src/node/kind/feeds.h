@@ -20,7 +20,7 @@ class Feed {
  public:
   virtual ~Feed() = default;
   /// What comes next, about `bytes` of it; without changes if none came until `until`. Errors leave
-  /// it where it is: errors::kFeedBehind, errors::kFeedPosition, kNoKeyspace (there is nothing more
+  /// it where it is: ErrorCode::kFeedBehind, ErrorCode::kFeedPosition, kNoKeyspace (there is nothing more
   /// to be had); kNoLeader, kNotReplica, kTimedOut and others: later, perhaps.
   virtual runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) = 0;
 };
@@ -34,7 +34,7 @@ class Feeds {
 
   virtual ~Feeds() = default;
   /// Goes on behind `position`, a feed::Change's or a feed::Page's. Errors: kNoKeyspace,
-  /// kUnimplemented (its kind has no changes to follow), errors::kFeedPosition.
+  /// kUnimplemented (its kind has no changes to follow), ErrorCode::kFeedPosition.
   virtual Result<std::unique_ptr<Feed>> Open(const std::string& keyspace,
                                              const std::string& position) = 0;
   /// One page, for who comes again with `next`. Errors: as Open and Feed::Next.

@@ -16,7 +16,7 @@ namespace coterie::node {
 /// Consumers that share a stream record by record, from any node. A queue is a name on a stream: it
 /// begins to exist at the stream's first record when somebody receives from it. What one consumer
 /// was given nobody else gets until it is settled, or its time is over. Errors everywhere:
-/// errors::kNoStream, kNoLeader (not applied), kTimedOut, kLeaderChanged (perhaps unknown).
+/// ErrorCode::kNoStream, kNoLeader (not applied), kTimedOut, kLeaderChanged (perhaps unknown).
 class Queues {
  public:
   virtual ~Queues() = default;

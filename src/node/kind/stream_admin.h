@@ -31,7 +31,7 @@ class StreamPlaces {
     ShardId shard;
     std::string name;  ///< a streams::layout::PartitionName
   };
-  /// Error errors::kNoStream.
+  /// Error ErrorCode::kNoStream.
   virtual Result<Where> WhereIs(const StreamPartition& partition) const = 0;
   /// Of consumers, whichever node coordinates them. Errors: kNoLeader, kTimedOut.
   virtual runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) = 0;
@@ -68,7 +68,7 @@ class PartitionAdmin {
     std::int64_t last_ms = -1;            ///< when its last batch or marker was appended
     std::int64_t transaction_start = -1;  ///< the offset; -1: no transaction is open
   };
-  /// Up to `count` producers, by id, beginning with `from`. Errors: errors::kNoStream, kNotLeader.
+  /// Up to `count` producers, by id, beginning with `from`. Errors: ErrorCode::kNoStream, kNotLeader.
   virtual runtime::Task<Result<std::vector<ProducerState>>> ProducersOf(StreamPartition partition,
                                                                         std::int64_t from,
                                                                         std::size_t count,
@@ -77,7 +77,7 @@ class PartitionAdmin {
   /// The replica that leads when all nodes are up; 0: there is no such partition.
   virtual NodeId PreferredLeaderOf(const StreamPartition& partition) const = 0;
   /// Returns once the preferred replica leads the partition, and so all others of its shard.
-  /// Errors: errors::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version 10).
+  /// Errors: ErrorCode::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version 10).
   virtual runtime::Task<Status> ElectPreferredLeader(StreamPartition partition,
                                                      Instant deadline) = 0;
 };

@@ -63,12 +63,12 @@ class Streams {
   // Streams.
 
   /// Answers when it may be used. `keyspace` "": the default one. Errors: kInvalidArgument (name,
-  /// number, setting), errors::kStreamExists.
+  /// number, setting), ErrorCode::kStreamExists.
   virtual runtime::Task<Result<StreamInfo>> Create(StreamInfo wanted, std::string keyspace,
                                                    Instant deadline) = 0;
-  /// Errors: errors::kNoStream.
+  /// Errors: ErrorCode::kNoStream.
   virtual runtime::Task<Status> Remove(std::string name, Instant deadline) = 0;
-  /// More partitions, or other settings; those it does not name stay. Errors: errors::kNoStream,
+  /// More partitions, or other settings; those it does not name stay. Errors: ErrorCode::kNoStream,
   /// kInvalidArgument.
   virtual runtime::Task<Status> Change(StreamInfo wanted, Instant deadline) = 0;
   /// As this node knows them; of one that was just made elsewhere it may have yet to hear: see
@@ -93,8 +93,8 @@ class Streams {
   /// Appends one batch, durable on a quorum. A producer's batch that came before is answered as it
   /// was, and not stored again. Batches that are given to their leader one after the other, without
   /// awaiting the answers, are stored in that order; elsewhere they are passed on, once. Errors:
-  /// errors::kNoStream, kTooLarge, errors::kBadBatch, errors::kOutOfSequence,
-  /// errors::kProducerFenced.
+  /// ErrorCode::kNoStream, kTooLarge, ErrorCode::kBadBatch, ErrorCode::kOutOfSequence,
+  /// ErrorCode::kProducerFenced.
   virtual runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
                                                  Instant deadline) = 0;
 
@@ -117,7 +117,7 @@ class Streams {
     std::vector<Aborted> aborted;  ///< by `first`; if only what is committed was asked for
   };
   /// Up to `bytes` of batches, but at least one if there is one. Errors: kNotLeader,
-  /// errors::kOffsetOutOfRange.
+  /// ErrorCode::kOffsetOutOfRange.
   virtual runtime::Task<Result<Read>> Fetch(StreamPartition partition, std::int64_t from,
                                             std::size_t bytes, bool committed_only,
                                             Instant deadline) = 0;
@@ -150,7 +150,7 @@ class Streams {
   /// Ends what a producer has written to the partition in a transaction: a control batch there says
   /// how. Until then readers of what is committed wait before it. From now on `producer.epoch` is
   /// the least that is taken. Asking again changes nothing more, however late that comes. Errors:
-  /// errors::kNoStream, errors::kProducerFenced (a later epoch has been there).
+  /// ErrorCode::kNoStream, ErrorCode::kProducerFenced (a later epoch has been there).
   virtual runtime::Task<Status> EndTransaction(StreamPartition partition, Producer producer,
                                                Decision decision, Instant deadline) = 0;
 

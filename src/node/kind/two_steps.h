@@ -33,12 +33,12 @@ class TwoSteps {
   /// The first step. `transaction` must be destroyed afterwards, and whatever it has locked
   /// otherwise than for others to count on its staying as it is remains locked. `note` begins the
   /// value of the key that says that it is prepared; `name` is before all that it writes. Errors:
-  /// errors::kTransactionExists (there is a key that begins so), kContended, kInvalidArgument (it
+  /// ErrorCode::kTransactionExists (there is a key that begins so), kContended, kInvalidArgument (it
   /// is serializable), kTooLarge (its keys have more than 1 MiB), those of OpenTransaction::Commit.
   virtual runtime::Task<Status> Prepare(OpenTransaction* transaction, std::string name,
                                         std::string note, Instant deadline) = 0;
   /// The second step, from any node: `key` is where the first has left its note. Answers when it
-  /// took place. Errors: kNotFound (it is over, or there never was one), errors::kDamagedBackup
+  /// took place. Errors: kNotFound (it is over, or there never was one), ErrorCode::kDamagedBackup
   /// (what was prepared is not there, as after a restore: it can only be rolled back); kTimedOut
   /// may be unknown.
   virtual runtime::Task<Result<clock::HybridTime>> CommitPrepared(std::string keyspace,

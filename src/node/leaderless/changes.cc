@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/feed_errors.h"
 #include "clock/wall_interval.h"
 #include "model/cells/layout.h"
 
@@ -86,7 +85,7 @@ Task<Status> CellChanges::AwaitSeen(const Request* request, Instant deadline) co
     } else if (!nowhere) {
       nowhere = now;
     } else if (now - *nowhere >= kLostAfter) {
-      co_return coterie::Fail(errors::kFeedPosition,
+      co_return coterie::Fail(ErrorCode::kFeedPosition,
                               "what was told last is lost with its replicas");
     }
     if (now >= deadline) {
@@ -185,13 +184,13 @@ Status CellChanges::TellChanges(const Slot& slot, const Request& request, Reply&
     const std::uint64_t after = reply.told.Get(actor);
     if (counter <= after) continue;
     const leaderless::History& history = state_.history;
-    if (!history.Holds(slot.id, actor, after)) return coterie::Fail(errors::kFeedBehind);
+    if (!history.Holds(slot.id, actor, after)) return coterie::Fail(ErrorCode::kFeedBehind);
     history.Visit(slot.id, actor, after, [&, maker = actor](std::uint64_t n, std::string_view one) {
       return take(maker, n, one);
     });
     // Its cells may have come by a comparison, and the mutations not.
     if (bytes < request.bytes && reply.told.Get(actor) < counter) {
-      return coterie::Fail(errors::kFeedBehind);
+      return coterie::Fail(ErrorCode::kFeedBehind);
     }
   }
   reply.more = !reply.told.Covers(applied);

@@ -21,8 +21,8 @@ class CellChanges {
   /// `state` outlives every Answer.
   explicit CellChanges(LeaderlessReplicas::State& state) : state_(state) {}
 
-  /// To a ChangesRequest. Errors: errors::kFeedBehind (this replica keeps some of it no more),
-  /// errors::kFeedPosition (what was told last is lost with its replicas); kNotReplica, kTimedOut,
+  /// To a ChangesRequest. Errors: ErrorCode::kFeedBehind (this replica keeps some of it no more),
+  /// ErrorCode::kFeedPosition (what was told last is lost with its replicas); kNotReplica, kTimedOut,
   /// kTooFewReplicas: another one may know, or later.
   Task<Result<std::string>> Answer(std::string body, Instant deadline);
   /// Notes once a second since when all replicas have what they have; ends with its scope.

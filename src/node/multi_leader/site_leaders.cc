@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/more_metrics.h"
 #include "clock/wall_interval.h"
 #include "keyspace/sites.h"
 #include "node/multi_leader/site_conditions.h"
@@ -133,10 +132,10 @@ void SiteLeaders::Tell(MetricSamples& out) const {
     if (!keyspace::HasSites(keyspace.promise)) continue;
     const placement::Shard& shard = keyspace.shards.front();
     if (!leases_.contains(shard.id)) continue;
-    out.Add(metrics::kSiteLeads, host_.cells.Serves(shard) ? 1 : 0, {name});
+    out.Add(Metric::kSiteLeads, host_.cells.Serves(shard) ? 1 : 0, {name});
     for (const auto& [site, ms] :
          placement::BehindOf(*map, host_.self, now_ms, host_.copies.HeardUntil(shard.id))) {
-      out.Add(metrics::kSiteBehind, static_cast<double>(ms) / 1000, {name, site});
+      out.Add(Metric::kSiteBehind, static_cast<double>(ms) / 1000, {name, site});
     }
   }
 }

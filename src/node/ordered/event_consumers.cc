@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
-#include "model/events/errors.h"
 #include "model/events/layout.h"
 #include "node/ordered/event_group.h"
 #include "storage/nonblocking_read.h"
@@ -24,7 +23,7 @@ constexpr Duration kConsumerGone = 15s;
 constexpr Duration kTurnPause = 1ms;
 }  // namespace
 
-/// How many there are with the one that asks. Error errors::kTooManyConsumers.
+/// How many there are with the one that asks. Error ErrorCode::kTooManyConsumers.
 Result<std::size_t> EventGroup::Admit(const events::Group& group, const events::Receive& receive) {
   COT_ASSIGN(const auto subscription, Checked(store_.SubscriptionOf(group)));
   Consumers& consumers = consumers_[events::layout::GroupKey(group.stream(), group.group())];
@@ -37,7 +36,7 @@ Result<std::size_t> EventGroup::Admit(const events::Group& group, const events::
   const std::uint32_t max = subscription.subscription().consumers_max();
   const bool known = consumers.contains(receive.consumer());
   if (!known && max != 0 && consumers.size() >= max) {
-    return Fail(errors::kTooManyConsumers, std::to_string(max));
+    return Fail(ErrorCode::kTooManyConsumers, std::to_string(max));
   }
   if (!receive.consumer().empty()) consumers[receive.consumer()].asked = now;
   return consumers.size();

@@ -28,7 +28,7 @@ class QuotaCount {
   /// anew.
   [[nodiscard]] bool OnEvent(const mvccpb::Event& event, Instant now);
 
-  /// Errors: errors::kQuota, errors::kWriteRate.
+  /// Errors: ErrorCode::kQuota, ErrorCode::kWriteRate.
   Status Check(Instant now);
 
  private:

@@ -7,7 +7,6 @@
 #include <map>
 #include <string>
 
-#include "base/more_errors.h"
 #include "base/random.h"
 
 namespace coterie::node {
@@ -95,11 +94,11 @@ TEST(QuotaCount, RefusesWhenFull) {
   count.Add("a", "1");
   EXPECT_TRUE(count.Check(Instant()).has_value());
   count.Add("b", "1");
-  EXPECT_EQ(count.Check(Instant()).error().code, errors::kQuota);
+  EXPECT_EQ(count.Check(Instant()).error().code, ErrorCode::kQuota);
   count.Set({.bytes = 10, .keys = 3});
   EXPECT_TRUE(count.Check(Instant()).has_value());
   count.Add("c", "12345");
-  EXPECT_EQ(count.Check(Instant()).error().code, errors::kQuota);
+  EXPECT_EQ(count.Check(Instant()).error().code, ErrorCode::kQuota);
   count.Set({});
   EXPECT_TRUE(count.Check(Instant()).has_value());
 }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_conditions.h"
-#include "base/more_metrics.h"
 #include "node/settings/full.h"
 #include "storage/nonblocking_read.h"
 
@@ -31,7 +29,7 @@ QuotaWatch::QuotaWatch(runtime::World& world, std::string keyspace, kv::Store& s
         if (!count_) return;
         for (const QuotaSetting& setting : QuotaSettings()) {
           const double used = UsedOf(count_->quota(), count_->use(), setting);
-          if (used > 0) out.Add(metrics::kQuotaUsed, used, {keyspace_, setting.name});
+          if (used > 0) out.Add(Metric::kQuotaUsed, used, {keyspace_, setting.name});
         }
       })) {
   replica_.SetAdmission([this] { return count_ ? count_->Check(world_.Now()) : Ok(); });
@@ -41,7 +39,7 @@ QuotaWatch::QuotaWatch(runtime::World& world, std::string keyspace, kv::Store& s
 QuotaWatch::~QuotaWatch() {
   scope_.Cancel();
   replica_.SetAdmission(nullptr);
-  world_.Clear(conditions::kQuota, keyspace_);
+  world_.Clear(ConditionKind::kQuota, keyspace_);
 }
 
 void QuotaWatch::Set(const Quota& quota) {
@@ -61,10 +59,10 @@ void QuotaWatch::Judge() {
     if (!count_) break;
     used = std::max(used, UsedOf(count_->quota(), count_->use(), setting));
   }
-  if (used < kOver) world_.Clear(conditions::kQuota, keyspace_);
+  if (used < kOver) world_.Clear(ConditionKind::kQuota, keyspace_);
   if (used < 1) return;
   world_.Raise(
-      conditions::kQuota, keyspace_,
+      ConditionKind::kQuota, keyspace_,
       fmt::format("{} keys with {} bytes are in it.", count_->use().keys, count_->use().bytes));
 }
 

@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/more_conditions.h"
-#include "base/more_errors.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -35,22 +33,22 @@ constexpr std::size_t kTakenOverBytes = 256u << 10;  // in one turn
 /// A shard of a keyspace that is at its quota takes nothing that adds data.
 void SetFull(ModelGroup& shard, const std::string& keyspace, bool full) {
   std::function<Status()> admission;
-  if (full) admission = [keyspace]() -> Status { return Fail(errors::kQuota, keyspace); };
+  if (full) admission = [keyspace]() -> Status { return Fail(ErrorCode::kQuota, keyspace); };
   shard.group().replica().SetAdmission(std::move(admission));
 }
 
 void NoteQuota(runtime::World& world, const std::string& keyspace, bool full) {
-  if (full) world.Raise(conditions::kQuota, keyspace, "Its shards hold as much as it may.");
-  if (!full) world.Clear(conditions::kQuota, keyspace);
+  if (full) world.Raise(ConditionKind::kQuota, keyspace, "Its shards hold as much as it may.");
+  if (!full) world.Clear(ConditionKind::kQuota, keyspace);
 }
 
 void ForgetQuotasOfDropped(runtime::World& world, const placement::ClusterMap& map) {
   std::vector<std::string> dropped;
   for (const auto& [key, condition] : world.conditions().all()) {
-    const bool quota = key.first == conditions::kQuota;
+    const bool quota = key.first == ConditionKind::kQuota;
     if (quota && map.Find(key.second) == nullptr) dropped.push_back(key.second);
   }
-  for (const std::string& name : dropped) world.Clear(conditions::kQuota, name);
+  for (const std::string& name : dropped) world.Clear(ConditionKind::kQuota, name);
 }
 
 /// Terms of a group that began anew in epoch E lie above E << 32: so whatever is left somewhere of

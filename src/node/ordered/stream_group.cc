@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/batch.h"
 #include "model/streams/command.h"

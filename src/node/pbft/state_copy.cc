@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "consensus/pbft/codec.h"
 #include "node/pbft/replica.h"
 #include "node/pbft/wire.h"
@@ -110,7 +109,7 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
       proof = pbft::DecodeCertificate(*told);
       const bool good = proof && proof->statement.phase == pbft::Phase::kCheckpoint &&
                         proof->statement.sequence >= since && lineage.IsProven(*proof);
-      if (!good) co_return Fail(errors::kUnproven, "no quorum has signed it, or it is an old one");
+      if (!good) co_return Fail(ErrorCode::kUnproven, "no quorum has signed it, or it is an old one");
       fresh.SetTime(*time_ms);
     }
     more = *flag != 0 && !in.empty();
@@ -127,7 +126,7 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
     }
   }
   if (fresh.Hash() != proof->statement.digest) {
-    co_return Fail(errors::kUnproven, "it is not the state that was signed");
+    co_return Fail(ErrorCode::kUnproven, "it is not the state that was signed");
   }
   co_return Proven{std::move(fresh), std::move(*proof)};
 }

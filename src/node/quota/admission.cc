@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/host/disk_watch.h"
 
 namespace coterie::node {
@@ -16,7 +15,7 @@ void Admission::Set(Bounds bounds) {
 Status Admission::Check(std::string_view keyspace) {
   const auto found = bounds_.find(keyspace);
   if (found == bounds_.end()) return Ok();
-  if (found->second.full) return Fail(errors::kQuota, found->first);
+  if (found->second.full) return Fail(ErrorCode::kQuota, found->first);
   return rates_.find(keyspace)->second.Check(world_.Now());
 }
 

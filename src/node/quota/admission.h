@@ -29,7 +29,7 @@ class Admission {
   void Set(Bounds bounds);
   const Bounds& bounds() const { return bounds_; }
 
-  /// Errors: errors::kQuota, errors::kWriteRate.
+  /// Errors: ErrorCode::kQuota, ErrorCode::kWriteRate.
   Status Check(std::string_view keyspace);
   /// Something was added.
   void Count(std::string_view keyspace);

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "base/more_metrics.h"
 #include "keyspace/quota.h"
 #include "node/host/peer_types.h"
 #include "node/settings/full.h"
@@ -171,7 +170,7 @@ void QuotaKeeper::Tell(MetricSamples& out) const {
     const Quota quota = QuotaOf(*policy, name);
     for (const QuotaSetting& setting : QuotaSettings()) {
       const double used = UsedOf(quota, use, setting);
-      if (used > 0) out.Add(metrics::kQuotaUsed, used, {name, setting.name});
+      if (used > 0) out.Add(Metric::kQuotaUsed, used, {name, setting.name});
     }
   }
 }

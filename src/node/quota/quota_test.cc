@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "base/more_errors.h"
 #include "base/random.h"
 #include "node/quota/admission.h"
 #include "node/quota/quota_keeper.h"
@@ -32,7 +31,7 @@ runtime::Task<void> Admit(runtime::World* world) {
   Admission admission(*world);
   EXPECT_TRUE(admission.Check("cart"));
   admission.Set({{"cart", {.full = true}}, {"lock", {.writes_per_second = 10}}});
-  EXPECT_EQ(admission.Check("cart").error().code, errors::kQuota);
+  EXPECT_EQ(admission.Check("cart").error().code, ErrorCode::kQuota);
   EXPECT_TRUE(admission.Check("main"));
   int taken = 0;
   for (int i = 0; i < 1000; ++i) {

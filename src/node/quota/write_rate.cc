@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <chrono>
 
-#include "base/more_errors.h"
-
 namespace coterie::node {
 
 double WriteRate::Left(Instant now) {
@@ -23,7 +21,7 @@ double WriteRate::Left(Instant now) {
 
 Status WriteRate::Check(Instant now) {
   if (a_second_ == 0 || Left(now) > 0) return Ok();
-  return Fail(errors::kWriteRate, fmt::format("It allows {} writes per second.", a_second_));
+  return Fail(ErrorCode::kWriteRate, fmt::format("It allows {} writes per second.", a_second_));
 }
 
 }  // namespace coterie::node

@@ -15,7 +15,7 @@ class WriteRate {
   void Count(Instant now) {
     if (a_second_ > 0) left_ = Left(now) - 1;
   }
-  /// Error errors::kWriteRate.
+  /// Error ErrorCode::kWriteRate.
   Status Check(Instant now);
 
  private:

@@ -6,7 +6,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -141,7 +140,7 @@ Task<Result<std::string>> ShardClient::PassOn(ForwardedRequest request, View vie
   // for its session by name is not shown less.
   const bool strict = request.session->read && Merges(view);
   if (strict && !request.writes && !seen.Covers(*asking.known)) {
-    co_return Fail(errors::kBehindSession, fmt::format("shard {}", shard.id.value));
+    co_return Fail(ErrorCode::kBehindSession, fmt::format("shard {}", shard.id.value));
   }
   auto& all = request.session->seen;
   if (all.size() > ClientSession::kShardsMax) all.clear();

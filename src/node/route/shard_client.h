@@ -123,7 +123,7 @@ class ShardClient {
                                          Here here);
 
   /// Answers what one of the shard's replicas elsewhere did. Errors: kTooFewReplicas, kStaleEpoch,
-  /// kNotReplica, errors::kBehindSession (not applied); kTimedOut, kConnectionClosed (unknown, for
+  /// kNotReplica, ErrorCode::kBehindSession (not applied); kTimedOut, kConnectionClosed (unknown, for
   /// what writes).
   runtime::Task<Result<std::string>> PassOn(ForwardedRequest request, View view,
                                             placement::Shard shard);

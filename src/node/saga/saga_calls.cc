@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
@@ -132,7 +131,7 @@ Task<Answer> AskHttp(SagaCallers callers, net::OutgoingRequest request,
   }
   Judge(http.error(), answer);
   const ErrorCode code = http.error().code;
-  if (code == errors::kLeftAlone || code == ErrorCode::kOverloaded) {
+  if (code == ErrorCode::kLeftAlone || code == ErrorCode::kOverloaded) {
     answer.what = What::kNotSent;
     const Duration left = callers.outgoing.LeftAloneUntil(service) - world.Now();
     answer.again_ms = in(std::max(left, Duration::zero())) + world.random().Below(kAgainMs) + 10;
@@ -149,7 +148,7 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   const Instant deadline = world.Now() + kAppendWithin;
   const StreamInfo* const stream = callers.streams->Find(call.to);
   if (stream == nullptr) {
-    co_return Refused(std::move(answer), {errors::kNoStream, {}, "no stream " + call.to});
+    co_return Refused(std::move(answer), {ErrorCode::kNoStream, {}, "no stream " + call.to});
   }
   const std::uint32_t partitions = stream->partitions;
   if (part.producer() == 0) {
@@ -179,7 +178,7 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   }
   Judge(appended.error(), answer);
   const ErrorCode code = appended.error().code;
-  if (code == errors::kNoStream || code == ErrorCode::kTooLarge) answer.what = What::kRefused;
+  if (code == ErrorCode::kNoStream || code == ErrorCode::kTooLarge) answer.what = What::kRefused;
   co_return answer;
 }
 

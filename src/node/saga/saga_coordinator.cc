@@ -5,8 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
-#include "base/more_metrics.h"
 #include "node/saga/rows.h"
 #include "node/saga/saga_run.h"
 #include "txn/saga/template.h"
@@ -72,10 +70,10 @@ void SagaCoordinator::Count(const SagaChanged& changed) {
   runtime::World& world = host_.store.world;
   const Instance& instance = changed.instance;
   if (changed.ended) {
-    world.metrics().counter(metrics::kSagasEnded, {ToText(instance.state())}).Add();
+    world.metrics().counter(Metric::kSagasEnded, {ToText(instance.state())}).Add();
   }
   if (!changed.stuck) return;
-  world.metrics().counter(metrics::kSagasStuck).Add();
+  world.metrics().counter(Metric::kSagasStuck).Add();
   world.log().Warn("saga", "{}/{} is stuck: `coterie saga show` tells where", store_.keyspace(),
                    instance.id());
 }
@@ -169,7 +167,7 @@ Task<bool> SagaCoordinator::GoOn(Run* run) {
   auto changed = co_await store_.Change(std::move(change), world.Now() + kWriteWithin);
   if (!changed) {
     const ErrorCode code = changed.error().code;
-    if (code == errors::kNoSaga || code == ErrorCode::kNoKeyspace) co_return false;
+    if (code == ErrorCode::kNoSaga || code == ErrorCode::kNoKeyspace) co_return false;
     // If it has been written after all, these are late, and what followed was asked of nobody.
     run->answers.insert(run->answers.begin(), answers.begin(), answers.end());
     run->nudged = true;
@@ -199,13 +197,13 @@ Task<Result<SagaChanged>> SagaCoordinator::Begin(std::string name, std::string i
   SagaChange change{.id = id, .fresh = SagaChange::Fresh{name, input}, .leave = !room};
   auto begun = co_await store_.Change(std::move(change), deadline);
   if (!begun) {
-    if (begun.error().code != errors::kNoSaga) LookAgain();  // it may be there
+    if (begun.error().code != ErrorCode::kNoSaga) LookAgain();  // it may be there
     co_return std::unexpected(std::move(begun.error()));
   }
   if (!begun->created) {
     const Instance& there = begun->instance;
     if (there.definition() == name && there.input() == input) co_return std::move(*begun);
-    co_return Fail(errors::kSagaExists, std::move(id));
+    co_return Fail(ErrorCode::kSagaExists, std::move(id));
   }
   if (!room) LookAgain();
   Follow(*begun);

@@ -48,13 +48,13 @@ class SagaCoordinator {
   /// For a saga that nobody has named.
   std::uint64_t NewId() { return host_.store.world.random().Next(); }
   /// Begins one, with the newest version of its definition; with the id and input of one that there
-  /// is it answers that. Errors: errors::kNoSaga, errors::kSagaExists, kInvalidArgument, kTooLarge.
+  /// is it answers that. Errors: ErrorCode::kNoSaga, ErrorCode::kSagaExists, kInvalidArgument, kTooLarge.
   runtime::Task<Result<SagaChanged>> Begin(std::string definition, std::string id,
                                            std::string input, Instant deadline);
-  /// As it stands; if it has not ended, once it has, or at `until`. Error errors::kNoSaga.
+  /// As it stands; if it has not ended, once it has, or at `until`. Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaChanged>> Find(std::string id, Instant until, Instant deadline);
   using Edit = std::function<Status(saga::Fold&)>;
-  /// Tells a saga something, and has what follows begin. Errors: errors::kNoSaga, those of `edit`.
+  /// Tells a saga something, and has what follows begin. Errors: ErrorCode::kNoSaga, those of `edit`.
   runtime::Task<Result<SagaChanged>> Tell(
       std::string id, Edit edit, Instant deadline,
       std::function<runtime::Task<Status>(RangeTransaction&)> also = {});
@@ -76,7 +76,7 @@ class SagaCoordinator {
   runtime::Task<Result<std::vector<Given>>> TakeTasks(std::string queue, std::size_t max,
                                                       Duration lock, Instant until,
                                                       Instant deadline);
-  /// What has become of it. `answer.attempt` is filled in here. Errors: errors::kSagaState:
+  /// What has become of it. `answer.attempt` is filled in here. Errors: ErrorCode::kSagaState:
   /// somebody else has it by now, or it is not wanted any more.
   runtime::Task<Status> SettleTask(std::string receipt, saga::Answer answer, Instant deadline);
   /// Has it for longer; answers the new receipt. Errors: as SettleTask.

@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/saga/rows.h"
 #include "node/saga/saga_store.h"
 
@@ -44,7 +43,7 @@ Task<Result<SagaDefinitionPtr>> SagaStore::DefinitionOf(RangeTransaction* transa
   const auto known = definitions_.find(key);
   if (known != definitions_.end()) co_return known->second;
   COT_CO_ASSIGN(const auto json, co_await transaction->Get(saga_rows::Definition(name, version)));
-  if (!json) co_return Fail(errors::kNoSaga, fmt::format("version {} of '{}'", version, name));
+  if (!json) co_return Fail(ErrorCode::kNoSaga, fmt::format("version {} of '{}'", version, name));
   auto parsed = saga::ParseDefinition(*json);
   // It was one when it was written: by a newer version, perhaps.
   if (!parsed) co_return Fail(ErrorCode::kNewerCommand, std::move(parsed.error().message));
@@ -124,7 +123,7 @@ Task<Result<std::vector<SagaStore::Defined>>> SagaStore::Definitions(Instant dea
 Task<Result<SagaDefinitionPtr>> SagaStore::Newest(RangeTransaction* transaction, std::string name) {
   COT_CO_ASSIGN(const std::uint32_t version, co_await NewestVersion(transaction, name));
   if (version == 0) {
-    co_return Fail(errors::kNoSaga, fmt::format("There is no definition '{:.64}'.", name));
+    co_return Fail(ErrorCode::kNoSaga, fmt::format("There is no definition '{:.64}'.", name));
   }
   auto definition = co_await DefinitionOf(transaction, std::move(name), version);
   co_return definition;
@@ -133,7 +132,7 @@ Task<Result<SagaDefinitionPtr>> SagaStore::Newest(RangeTransaction* transaction,
 Task<Status> SagaStore::DoFind(RangeTransaction* transaction, const std::string* id,
                                SagaChanged* out) {
   COT_CO_ASSIGN(auto found, co_await Load(transaction, *id));
-  if (!found) co_return Fail(errors::kNoSaga, fmt::format("'{:.64}'", *id));
+  if (!found) co_return Fail(ErrorCode::kNoSaga, fmt::format("'{:.64}'", *id));
   COT_CO_ASSIGN(out->definition,
                 co_await DefinitionOf(transaction, found->definition(), found->version()));
   out->instance = std::move(*found);

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "node/commit/operations.h"
 #include "node/saga/rows.h"
@@ -93,7 +92,7 @@ Task<Status> SagaStore::DoChange(RangeTransaction* transaction, const SagaChange
   *out = {};
   COT_CO_ASSIGN(std::optional<Instance> found, co_await Load(transaction, change->id));
   if (!found && !change->fresh) {
-    co_return Fail(errors::kNoSaga, fmt::format("'{:.64}'", change->id));
+    co_return Fail(ErrorCode::kNoSaga, fmt::format("'{:.64}'", change->id));
   }
   out->created = !found;
   const Before before = found ? Before(*found) : Before();

@@ -81,9 +81,9 @@ class SagaStore {
   const std::string& keyspace() const { return keyspace_; }
   std::uint64_t NowMs() const;
 
-  /// Errors: errors::kNoSaga, those of `edit` and `also` (not applied), and those of a transaction.
+  /// Errors: ErrorCode::kNoSaga, those of `edit` and `also` (not applied), and those of a transaction.
   runtime::Task<Result<SagaChanged>> Change(SagaChange change, Instant deadline);
-  /// The saga, and its definition. Error errors::kNoSaga.
+  /// The saga, and its definition. Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaChanged>> Find(std::string id, Instant deadline);
 
   struct Defined {
@@ -130,7 +130,7 @@ class SagaStore {
                                                      std::string name);
   runtime::Task<Status> DoDefine(RangeTransaction* transaction, const saga::Definition* definition,
                                  const std::string* json, Defined* out);
-  /// Error errors::kNoSaga.
+  /// Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaDefinitionPtr>> Newest(RangeTransaction* transaction, std::string name);
   runtime::Task<Status> DoFind(RangeTransaction* transaction, const std::string* id,
                                SagaChanged* out);

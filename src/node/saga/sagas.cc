@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_metrics.h"
 #include "keyspace/traits.h"
 #include "node/control/needed_keyspace.h"
 
@@ -51,7 +50,7 @@ Task<void> Sagas::FollowMap() {
   told_ = host_.world.metrics().AddSource([this](MetricSamples& samples) {
     std::size_t here = 0;
     for (const auto& [name, coordinator] : coordinators_) here += coordinator->size();
-    samples.Add(metrics::kSagasHere, static_cast<double>(here));
+    samples.Add(Metric::kSagasHere, static_cast<double>(here));
   });
   for (;;) {
     const placement::ClusterMapPtr map = host_.directory.map();

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/saga/rows.h"
 #include "node/saga/saga_coordinator.h"
 
@@ -24,7 +23,7 @@ constexpr Duration kLookBackAgain = 60s;
 constexpr std::uint64_t kOverlapMs = 10'000;
 
 std::unexpected<Error> Lost() {
-  return Fail(errors::kSagaState,
+  return Fail(ErrorCode::kSagaState,
               "The task was claimed by another worker, or is no longer needed.");
 }
 

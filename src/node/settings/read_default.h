@@ -18,7 +18,7 @@ std::optional<keyspace::ReadConsistency> ReadDefaultOf(const Policy& policy,
                                                        const std::string& keyspace);
 
 /// The one form of a level that `promise` keeps; "" for "" and "default", which end it. Errors:
-/// kInvalidArgument, errors::kReadLevel.
+/// kInvalidArgument, ErrorCode::kReadLevel.
 Result<std::string> CheckedReadLevel(const keyspace::Promise& promise, std::string_view level);
 
 }  // namespace coterie::node

@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_metrics.h"
 #include "base/utf8.h"
 #include "runtime/sync.h"
 
@@ -36,13 +35,13 @@ Instant BacklogMetrics::Deadline() const { return host_.world.Now() + kSampleTim
 
 void BacklogMetrics::Report(MetricSamples& out) {
   for (const GroupLag& lag : groups_) {
-    out.Add(metrics::kConsumerLag, static_cast<double>(lag.records),
+    out.Add(Metric::kConsumerLag, static_cast<double>(lag.records),
             {utf8::Repaired(lag.group), lag.stream});
   }
   for (const QueueDepth& depth : queues_) {
     const std::string queue = utf8::Repaired(depth.state.name);
     const auto add = [&](std::string_view state, auto count) {
-      out.Add(metrics::kQueueMessages, static_cast<double>(count), {depth.stream, queue, state});
+      out.Add(Metric::kQueueMessages, static_cast<double>(count), {depth.stream, queue, state});
     };
     add("waiting", depth.state.waiting);
     add("in_flight", depth.state.given);

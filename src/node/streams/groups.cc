@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/kind/change_topics.h"
 #include "node/streams/stream_keyspaces.h"
 
@@ -90,7 +89,7 @@ runtime::Task<Status> StreamKeyspaces::CommitPositions(std::string group, Positi
   commit.set_group(std::move(group));
   for (auto& [partition, position] : positions) {
     std::string id = IdOf(partition.stream);
-    if (id.empty()) co_return Fail(errors::kNoStream, partition.stream);
+    if (id.empty()) co_return Fail(ErrorCode::kNoStream, partition.stream);
     streams::Position& one = *commit.add_positions();
     one.mutable_partition()->set_stream(std::move(id));
     one.mutable_partition()->set_number(partition.number);

@@ -7,7 +7,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "model/streams/in_order.h"
 #include "model/streams/priorities.h"
 #include "model/streams/store.h"
@@ -78,7 +77,7 @@ void AddPartition(const Reply& reply, Queues::State& state) {
 Result<std::vector<StreamKeyspaces::Place>> StreamKeyspaces::PlacesOf(
     const std::string& stream) const {
   const StreamInfo* const info = Find(stream);
-  if (info == nullptr) return Fail(errors::kNoStream, stream);
+  if (info == nullptr) return Fail(ErrorCode::kNoStream, stream);
   std::vector<Place> places;
   for (std::uint32_t number = 0; number < info->partitions; ++number) {
     COT_ASSIGN(Place place, Locate({stream, number}));
@@ -203,7 +202,7 @@ runtime::Task<Result<std::vector<Queues::Message>>> StreamKeyspaces::Receive(Que
                wish.partitions.end();
       });
     }
-    if (places.empty()) co_return Fail(errors::kNoStream, queue.stream);
+    if (places.empty()) co_return Fail(ErrorCode::kNoStream, queue.stream);
     // Each consumer begins elsewhere, so that none waits for the others' partitions.
     std::ranges::rotate(places, places.begin() + static_cast<std::ptrdiff_t>(
                                                      host_.world.random().Below(places.size())));
@@ -257,7 +256,7 @@ runtime::Task<Result<std::vector<Queues::Settlement>>> StreamKeyspaces::Settle(
   const auto settle = [&](std::size_t i) -> runtime::Task<void> {
     const std::uint32_t number = parts[i]->partition().number();
     const auto reply = co_await AskFirmly(shards[i], *parts[i], deadline);
-    if (!reply && reply.error().code == errors::kNoStream && Find(queue.stream) != nullptr) {
+    if (!reply && reply.error().code == ErrorCode::kNoStream && Find(queue.stream) != nullptr) {
       // The partition has never had a record, so none of its receipts is valid.
       for (const auto& one : parts[i]->settle().all()) late.emplace(number, one.offset());
       co_return;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "keyspace/streams.h"
 #include "model/streams/batch.h"
@@ -159,12 +158,12 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
     co_await runtime::Sleep(host_.world.executor(), kLook);
   }
   const StreamInfo* const made = Find(wanted.name);
-  if (made == nullptr) co_return Fail(errors::kNoStream, "it was removed again");
+  if (made == nullptr) co_return Fail(ErrorCode::kNoStream, "it was removed again");
   co_return *made;
 }
 
 runtime::Task<Status> StreamKeyspaces::Remove(std::string name, Instant deadline) {
-  if (Find(name) == nullptr) co_return Fail(errors::kNoStream, std::move(name));
+  if (Find(name) == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(name));
   COT_CO_ASSIGN(const ShardId list, co_await ListShard(deadline));
   Request request;
   request.mutable_remove_stream()->set_name(std::move(name));
@@ -174,7 +173,7 @@ runtime::Task<Status> StreamKeyspaces::Remove(std::string name, Instant deadline
 }
 
 runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadline) {
-  if (Find(wanted.name) == nullptr) co_return Fail(errors::kNoStream, std::move(wanted.name));
+  if (Find(wanted.name) == nullptr) co_return Fail(ErrorCode::kNoStream, std::move(wanted.name));
   streams::Settings merged = wanted.settings;
   merged.merge(streams::Settings(Find(wanted.name)->settings));
   COT_CO_TRY(streams::CheckSettings(merged));
@@ -226,7 +225,7 @@ Result<StreamKeyspaces::Place> StreamKeyspaces::Locate(const StreamPartition& pa
   const placement::Keyspace* const home =
       stream == nullptr ? nullptr : map->KeyspaceOf(stream->home);
   if (home == nullptr || partition.number >= stream->info.partitions) {
-    return Fail(errors::kNoStream, fmt::format("{}/{}", partition.stream, partition.number));
+    return Fail(ErrorCode::kNoStream, fmt::format("{}/{}", partition.stream, partition.number));
   }
   Place place{.stream = stream, .shard = {}, .partition = {}};
   const std::uint64_t first = placement::KeyHash(stream->id);

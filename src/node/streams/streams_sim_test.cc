@@ -8,7 +8,6 @@
 #include <map>
 #include <set>
 
-#include "base/more_errors.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
 #include "node/streams/stream_keyspaces.h"
@@ -102,8 +101,8 @@ Task<void> Produce(StreamKeyspaces* streams, runtime::World* world, SeenPtr seen
         }
         break;
       }
-      if (done.error().code == errors::kOutOfSequence ||
-          done.error().code == errors::kProducerFenced) {
+      if (done.error().code == ErrorCode::kOutOfSequence ||
+          done.error().code == ErrorCode::kProducerFenced) {
         seen->wrong.push_back(name + ": " + Describe(done.error()));
         co_return;
       }
@@ -258,7 +257,7 @@ Task<void> RunOn(Node* node, SeenPtr seen, bool commits) {
     const Instant deadline = world.Now() + 30s;
     const auto made =
         co_await streams.Create({.name = "events", .partitions = kPartitions}, "", deadline);
-    const bool there = made || made.error().code == errors::kStreamExists;
+    const bool there = made || made.error().code == ErrorCode::kStreamExists;
     if (!there) seen->wrong.push_back("create: " + Describe(made.error()));
   }
   while (streams.Find("events") == nullptr) co_await runtime::Sleep(world.executor(), 50ms);

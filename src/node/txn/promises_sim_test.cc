@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "base/more_errors.h"
 #include "node/control/operator_control.h"
 #include "node/txn/testing/ranges_sim.h"
 
@@ -179,7 +178,7 @@ class PastSim : public RangesSim {
     return done ? value : std::string(CodeText(done.error().code));
   }
   static std::string CodeText(ErrorCode code) {
-    return code == errors::kBeforeHistory ? "forgotten" : "unknown";
+    return code == ErrorCode::kBeforeHistory ? "forgotten" : "unknown";
   }
   /// Nodes with a replica of the shard of "key".
   std::vector<NodeId> Replicas() {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -34,7 +33,7 @@ bool IsEmptyPage(const txn::Reply& reply) {
 
 /// Not a matter of who leads or who was first: the same would be answered again.
 bool IsFinal(ErrorCode code) {
-  return code == ErrorCode::kDiskFull || code == errors::kQuota || code == ErrorCode::kTooLarge ||
+  return code == ErrorCode::kDiskFull || code == ErrorCode::kQuota || code == ErrorCode::kTooLarge ||
          code == ErrorCode::kClockTooFarAhead || code == ErrorCode::kMalformed;
 }
 }  // namespace
@@ -189,7 +188,7 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
   COT_CO_TRY(co_await Drive());
   auto taken = core_.TakeLocked();
-  if (!taken) co_return Fail(errors::kLocked);
+  if (!taken) co_return Fail(ErrorCode::kLocked);
   co_return std::move(*taken);
 }
 
@@ -273,7 +272,7 @@ runtime::Task<Status> Session::Drive() {
   const bool stalled = last_error_ && storage::IsWriteStalled(*last_error_) &&
                        owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
   if (ending || stalled) co_return fail(Outcome::kNotApplied);
-  if (reads_the_past_) co_return Fail(errors::kBeforeHistory);
+  if (reads_the_past_) co_return Fail(ErrorCode::kBeforeHistory);
   co_return Fail(ErrorCode::kContended);
 }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 
-#include "base/more_errors.h"
 #include "node/txn/transactions.h"
 
 namespace coterie::node {
@@ -40,19 +39,19 @@ WallInterval Transactions::WallOfAll() const {
 Result<clock::HybridTime> Transactions::NotBefore(const std::string& keyspace) {
   if (!host_.is_strict || !host_.is_strict(keyspace)) return clock::HybridTime();
   const WallInterval wall = WallOfAll();
-  if (!wall.synchronized) return Fail(errors::kClockUnsure, "It is not synchronised.");
+  if (!wall.synchronized) return Fail(ErrorCode::kClockUnsure, "It is not synchronised.");
   if (wall.latest_ns - wall.earliest_ns > kWidthMaxNs) {
-    return Fail(errors::kClockUnsure, "It may be wrong by more than 250 ms.");
+    return Fail(ErrorCode::kClockUnsure, "It may be wrong by more than 250 ms.");
   }
   const auto latest_ms = static_cast<std::uint64_t>(wall.latest_ns / kNsPerMs);
   // Its time would become every node's.
   if (LeadsOtherClocks(host_.world, *host_.control.map(), wall.latest_ns)) {
-    return Fail(errors::kClockUnsure, "It is over 10 s ahead of the other nodes' clocks.");
+    return Fail(ErrorCode::kClockUnsure, "It is over 10 s ahead of the other nodes' clocks.");
   }
   const clock::HybridTime now = Tick();
   // The commit would have to wait until this clock gets there.
   if (clock::PhysicalMs(now) > latest_ms + kApartMaxMs) {
-    return Fail(errors::kClockUnsure, "It is over 10 s behind the times of earlier transactions.");
+    return Fail(ErrorCode::kClockUnsure, "It is over 10 s behind the times of earlier transactions.");
   }
   return std::max(now, clock::MakeHybridTime(latest_ms, 0));
 }

@@ -105,7 +105,7 @@ class Transactions final : public Ranges, public TwoSteps {
   clock::HybridTime Tick();
   // strict_order.cc
   /// In a strict keyspace, a time later than all that have been answered by now, on any machine;
-  /// 0: it is not strict. Error errors::kClockUnsure: nobody here can tell.
+  /// 0: it is not strict. Error ErrorCode::kClockUnsure: nobody here can tell.
   Result<clock::HybridTime> NotBefore(const std::string& keyspace);
   /// What time it is, as the machines of the cluster can differ about it.
   WallInterval WallOfAll() const;

@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/more_errors.h"
 #include "node/txn/held.h"
 #include "node/txn/session.h"
 
@@ -83,7 +82,7 @@ runtime::Task<Status> Session::CommitPrepared(std::string anchor) {
   if (!prepared) co_return Fail(ErrorCode::kCorruptState, "a prepared transaction");
   core_.CommitPrepared(anchor, prepared->keys, owner_.Tick());
   Status done = co_await Decided();
-  if (core_.incomplete()) co_return Fail(errors::kDamagedBackup, "it was prepared elsewhere");
+  if (core_.incomplete()) co_return Fail(ErrorCode::kDamagedBackup, "it was prepared elsewhere");
   co_return done;
 }
 
@@ -116,7 +115,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
     std::string end = name;
     end.back() = static_cast<char>(end.back() + 1);
     COT_CO_ASSIGN(const auto others, co_await record.Scan(name, std::move(end), 1));
-    if (!others.empty()) co_return Fail(errors::kTransactionExists);
+    if (!others.empty()) co_return Fail(ErrorCode::kTransactionExists);
     COT_CO_TRY(record.Put(key, value));
     const Status announced = co_await record.Announce();
     if (!announced) {

@@ -9,7 +9,6 @@
 #include <set>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/kind/two_steps.h"
 #include "node/txn/testing/troubled_ranges.h"
 

@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "node/control/apply_alter.h"
 #include "node/control/needed_keyspace.h"
 #include "node/views/rows.h"
@@ -74,7 +73,7 @@ Task<Result<std::optional<view::Definition>>> FindRestored(ViewControl host, std
                                                            std::string name, Instant deadline) {
   if (IsView(*host.operators->policy(), keyspace)) co_return std::nullopt;
   auto found = co_await FindView(host.views, std::move(keyspace), deadline);
-  if (!found && found.error().code != errors::kNoView) co_return std::unexpected(found.error());
+  if (!found && found.error().code != ErrorCode::kNoView) co_return std::unexpected(found.error());
   if (!found || found->definition.name() != name) co_return std::nullopt;
   co_return std::move(found->definition);
 }
@@ -162,7 +161,7 @@ Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline)
   COT_CO_ASSIGN(const ViewState next, co_await FindView(host.views, building, deadline));
   // Another node may have begun it anew.
   const bool built = std::ranges::all_of(next.progress, &view::Progress::built);
-  if (!built) co_return Fail(errors::kViewBehind, std::move(building));
+  if (!built) co_return Fail(ErrorCode::kViewBehind, std::move(building));
   const std::string& name = next.definition.name();
   const placement::Keyspace* const before = map->Find(name);
   Ranges* const ranges = host.views.directory->ranges();
@@ -177,7 +176,7 @@ Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline)
     };
     COT_CO_TRY(co_await ranges->Run(name, note, deadline));
     const bool behind = !restored && !IsAsFarAs(next, known);
-    if (behind) co_return Fail(errors::kViewBehind, std::move(building));
+    if (behind) co_return Fail(ErrorCode::kViewBehind, std::move(building));
   }
   const auto write = [](RangeTransaction& transaction) { return WriteAnew(&transaction); };
   COT_CO_TRY(co_await ranges->Run(building, write, deadline));
@@ -194,7 +193,7 @@ Task<Status> DropView(ViewControl host, std::string name, Instant deadline) {
     found = true;
     COT_CO_TRY(co_await host.control->DropKeyspace(one, deadline));
   }
-  co_return found ? Ok() : Status(Fail(errors::kNoView, std::move(name)));
+  co_return found ? Ok() : Status(Fail(ErrorCode::kNoView, std::move(name)));
 }
 
 }  // namespace coterie::node

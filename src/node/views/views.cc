@@ -6,7 +6,6 @@
 #include <limits>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
 #include "node/views/rows.h"
@@ -136,7 +135,7 @@ Task<Result<std::shared_ptr<const ViewState>>> LookAt(ViewHost host, std::string
 Task<Status> ReadView(RangeTransaction* transaction, ViewState* out) {
   *out = {};
   COT_CO_ASSIGN(const auto text, co_await transaction->Get(view_rows::Definition()));
-  if (!text) co_return Fail(errors::kNoView);
+  if (!text) co_return Fail(ErrorCode::kNoView);
   if (!out->definition.ParseFromString(*text)) co_return Fail(ErrorCode::kCorruptState, "view");
   std::vector<std::string> keys;
   for (int i = 0; i < out->definition.from_size(); ++i) {
@@ -169,7 +168,7 @@ Task<Result<ViewState>> FindView(ViewHost host, std::string keyspace, Instant de
   if (read) co_return std::move(view);
   const ErrorCode code = read.error().code;
   const bool none = code == ErrorCode::kNoKeyspace || code == ErrorCode::kUnimplemented;
-  if (none || code == errors::kNoView) co_return Fail(errors::kNoView, std::move(keyspace));
+  if (none || code == ErrorCode::kNoView) co_return Fail(ErrorCode::kNoView, std::move(keyspace));
   co_return std::unexpected(read.error());
 }
 
@@ -197,14 +196,14 @@ Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant u
     }
     if (missing.empty()) co_return Ok();
     if (!std::exchange(recalled, false)) {
-      if (world.Now() >= until) co_return Fail(errors::kViewBehind, std::move(missing));
+      if (world.Now() >= until) co_return Fail(ErrorCode::kViewBehind, std::move(missing));
       co_await runtime::Sleep(world.executor(), pause);
       pause = std::min(2 * pause, kAskAgainMax);
     }
     COT_CO_ASSIGN(view, co_await LookAt(host, name, known, until + kReadWithin));
     // It may be another one by now, made from others.
     if (view->progress.size() != wanted.size())
-      co_return Fail(errors::kViewBehind, std::move(name));
+      co_return Fail(ErrorCode::kViewBehind, std::move(name));
   }
 }
 

@@ -35,7 +35,7 @@ struct ViewHost {
   Streams* streams = nullptr;  ///< for who works on an outbox
 };
 
-/// Errors: errors::kNoView; those of a transaction.
+/// Errors: ErrorCode::kNoView; those of a transaction.
 runtime::Task<Result<ViewState>> FindView(ViewHost host, std::string keyspace, Instant deadline);
 /// The same within a transaction; and how far it has come, written.
 runtime::Task<Status> ReadView(RangeTransaction* transaction, ViewState* out);
@@ -56,7 +56,7 @@ struct KnownView {
 };
 using KnownViews = std::map<ShardId, KnownView>;
 /// Answers once the view has it. `known` outlives the call; null: it asks in any case. Errors:
-/// errors::kViewBehind, by how much at `until`; kInvalidArgument, nothing of that is about its
+/// ErrorCode::kViewBehind, by how much at `until`; kInvalidArgument, nothing of that is about its
 /// keyspaces; those of FindView.
 runtime::Task<Status> AwaitView(ViewHost host, std::string name, ViewNeed need, Instant until,
                                 KnownViews* known = nullptr);

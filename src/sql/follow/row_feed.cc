@@ -5,8 +5,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/feed_errors.h"
-#include "base/more_errors.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
@@ -153,7 +151,7 @@ Task<Status> RowFeed::LookUpTables(const feed::Change* first) {
   const auto entries = co_await reader->Scan(kEntries, PrefixEnd(kEntries), 0);
   if (!version || !entries) {
     const Error& why = version ? entries.error() : version.error();
-    if (why.code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
+    if (why.code == ErrorCode::kBeforeHistory) co_return Fail(ErrorCode::kFeedBehind);
     co_return std::unexpected(why);
   }
   database_ = version->has_value();
@@ -217,9 +215,9 @@ Task<Status> RowFeed::LoadChunks(std::string* stored, std::uint64_t at) {
   COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace_, {.as_of = clock::HybridTime(at)},
                                                  world_.Now() + kLargeRowTimeout));
   auto row = co_await ReadChunks<Result<std::optional<std::string>>>(reader.get(), &*large);
-  if (!row && row.error().code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
+  if (!row && row.error().code == ErrorCode::kBeforeHistory) co_return Fail(ErrorCode::kFeedBehind);
   if (!row) co_return std::unexpected(std::move(row.error()));
-  if (!*row) co_return Fail(errors::kFeedBehind, "The chunks of a large row are gone.");
+  if (!*row) co_return Fail(ErrorCode::kFeedBehind, "The chunks of a large row are gone.");
   *stored = std::move(**row);
   co_return Ok();
 }
@@ -274,7 +272,7 @@ Task<Status> RowFeed::FillSome(feed::Page* page) {
   COT_CO_ASSIGN(const auto reader,
                 ranges_.Begin(keyspace_, {.as_of = filling_->at}, world_.Now() + kPatience));
   auto items = co_await reader->ScanSome({.begin = filling_->from, .end = end});
-  if (!items && items.error().code == errors::kBeforeHistory) co_return Fail(errors::kFeedBehind);
+  if (!items && items.error().code == ErrorCode::kBeforeHistory) co_return Fail(ErrorCode::kFeedBehind);
   if (!items) co_return std::unexpected(std::move(items.error()));
   for (txn::Item& item : items->items) {
     const bool large = IsLargeRow(item.value());

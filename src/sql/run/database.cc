@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
@@ -78,7 +77,7 @@ SqlError ErrorOf(const Error& error) {
     out.state = "40001";
     out.message = "could not serialize access due to concurrent update";
     out.hint = "The transaction might succeed if retried.";
-  } else if (error.code == errors::kLocked) {
+  } else if (error.code == ErrorCode::kLocked) {
     out.state = "55P03";
     out.message = "could not obtain a lock";
   } else if (error.code == ErrorCode::kTooManyOperations || error.code == ErrorCode::kTooLarge) {
@@ -86,10 +85,10 @@ SqlError ErrorOf(const Error& error) {
     out.message = "the transaction writes too much";
   } else if (error.code == ErrorCode::kUnimplemented) {
     out.state = "0A000";
-  } else if (error.code == errors::kBeforeHistory) {
+  } else if (error.code == ErrorCode::kBeforeHistory) {
     out.state = "72000";
     out.hint = "\"coterie set history 24h\" has the keyspace remember longer from then on.";
-  } else if (error.code == ErrorCode::kDiskFull || error.code == errors::kQuota) {
+  } else if (error.code == ErrorCode::kDiskFull || error.code == ErrorCode::kQuota) {
     out.state = "53100";
   }
   return out;

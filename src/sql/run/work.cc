@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
@@ -384,7 +383,7 @@ Task<SqlStatus> Work::Prepare(std::string name, std::string note) {
   const Status done = co_await steps->Prepare(transaction, std::move(name), std::move(note),
                                               database_.world().Now() + kPatience);
   if (done) co_return SqlStatus();
-  if (done.error().code == errors::kTransactionExists) {
+  if (done.error().code == ErrorCode::kTransactionExists) {
     co_return Refuse("42710", "transaction identifier is already in use");
   }
   co_return std::unexpected(ErrorOf(done.error()));

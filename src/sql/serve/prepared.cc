@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/advisory_locks.h"
@@ -132,7 +131,7 @@ Task<SqlResult<std::string>> SqlSession::FinishPrepared(std::string gid, bool co
   if (done) co_return tag;
   if (done.error().code == ErrorCode::kNotFound) co_return gone();
   SqlError error = ErrorOf(done.error());
-  if (done.error().code == errors::kDamagedBackup) {
+  if (done.error().code == ErrorCode::kDamagedBackup) {
     error = {.state = "55000",
              .message = fmt::format("what \"{}\" has prepared is not there", gid)};
     error.hint = "Backups have no rows of transactions that were open: ROLLBACK PREPARED ends it.";

@@ -7,7 +7,6 @@
 #include <map>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "model/streams/records.h"
 #include "node/kind/streams.h"
@@ -115,7 +114,7 @@ Task<Status> Letters::Send() {
           partition, streams::MakeBatch(batch.records), host_.world->Now() + kWithin);
       if (appended) continue;
       co_return Fail(
-          appended.error().code == ErrorCode::kTooLarge ? errors::kBadBatch : appended.error().code,
+          appended.error().code == ErrorCode::kTooLarge ? ErrorCode::kBadBatch : appended.error().code,
           partition.stream + ": " + appended.error().message);
     }
   }

@@ -16,7 +16,7 @@ Status CheckOutbox(const ViewSelect& select);
 /// not there: under the key aggregateid, with the payload as its value, and other columns as
 /// headers. In their order; some may be there after an error. Rows that no stream would ever take
 /// are counted in `*progress`. Requires: CheckOutbox. Errors: those of node::Streams;
-/// errors::kBadBatch also for a record that is larger than its stream allows.
+/// ErrorCode::kBadBatch also for a record that is larger than its stream allows.
 runtime::Task<Status> Publish(node::ViewHost host, ViewQuery* query,
                               std::span<const RowChange> changes, view::Progress* progress);
 

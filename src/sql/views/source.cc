@@ -7,7 +7,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/feed_errors.h"
 #include "keyspace/traits.h"
 #include "node/feeds/position.h"
 #include "sql/types/json.h"
@@ -87,7 +86,7 @@ class ChangeReader {
     } else {
       if (!change.has_before() && !change.has_after()) {
         if (definition_.mode() == Definition::OUTBOX) return Ok();  // what goes is nothing to it
-        return Fail(errors::kFeedBehind, "All rows of the table went at once.");
+        return Fail(ErrorCode::kFeedBehind, "All rows of the table went at once.");
       }
       std::string was;
       if (change.has_before())
@@ -122,7 +121,7 @@ class ChangeReader {
       const view::Column& column = table.columns(static_cast<int>(i));
       const auto found = std::ranges::find(json->keys, column.name());
       if (found == json->keys.end())
-        return Fail(errors::kFeedBehind, "The table has other columns by now.");
+        return Fail(ErrorCode::kFeedBehind, "The table has other columns by now.");
       row[i] =
           ValueOf(column.type(), json->items[static_cast<std::size_t>(found - json->keys.begin())]);
     }
@@ -266,7 +265,7 @@ Result<std::unique_ptr<RowSource>> OpenRows(const node::ViewHost& host,
     const std::string own = fmt::format("{}-", shard.value);
     std::uint64_t taken = 0;
     if (!position.empty()) {
-      if (!position.starts_with(own)) return Fail(errors::kFeedPosition, position);
+      if (!position.starts_with(own)) return Fail(ErrorCode::kFeedPosition, position);
       std::from_chars(position.data() + own.size(), position.data() + position.size(), taken);
     }
     events::Read read;

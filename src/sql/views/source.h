@@ -39,7 +39,7 @@ class RowSource {
  public:
   virtual ~RowSource() = default;
   /// What comes next; waits for something until then. Errors: as node::Feed::Next;
-  /// errors::kFeedBehind also if all rows of the table went at once, or it has lost a column.
+  /// ErrorCode::kFeedBehind also if all rows of the table went at once, or it has lost a column.
   virtual runtime::Task<Result<RowPage>> Next(Instant until) = 0;
 };
 

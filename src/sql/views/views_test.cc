@@ -8,7 +8,6 @@
 #include <map>
 #include <set>
 
-#include "base/feed_errors.h"
 #include "door/admin/fake_cluster.h"
 #include "node/feeds/position.h"
 #include "node/views/rows.h"
@@ -54,7 +53,7 @@ class LogFeed final : public node::Feed {
 
   Task<Result<feed::Page>> Next(std::size_t, Instant until) override {
     feed::Page page;
-    if (position_.at < kept_) co_return Fail(errors::kFeedBehind);
+    if (position_.at < kept_) co_return Fail(ErrorCode::kFeedBehind);
     while (page.changes().empty()) {
       position_.scan ? Scan(&page) : Tell(&page);
       if (position_.scan || world_.Now() >= until) break;

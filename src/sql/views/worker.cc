@@ -6,9 +6,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/feed_errors.h"
-#include "base/more_errors.h"
-#include "base/more_metrics.h"
 #include "node/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
@@ -40,7 +37,7 @@ constexpr std::size_t kMomentMax = 100'000;
 
 /// Only what there is now can tell it more.
 bool NeedsAnew(ErrorCode code) {
-  return code == errors::kFeedBehind || code == errors::kFeedPosition ||
+  return code == ErrorCode::kFeedBehind || code == ErrorCode::kFeedPosition ||
          code == ErrorCode::kTooLarge || code == ErrorCode::kTooManyOperations;
 }
 
@@ -188,13 +185,13 @@ Task<void> ViewWorker::Follow(std::size_t source) {
     // Another node that is further may be able to go on.
     const bool newest = stored.SerializeAsString() == view_.progress[source].SerializeAsString();
     view_.progress[source] = stored;
-    if (done.error().code == errors::kBadBatch) {  // an outbox waits until its stream takes it
+    if (done.error().code == ErrorCode::kBadBatch) {  // an outbox waits until its stream takes it
       world_.log().Warn("view", "{}: {}", keyspace_, done.error().message);
       co_await runtime::Sleep(world_.executor(), kNoteAgain);
     }
     if (!newest || !NeedsAnew(done.error().code)) continue;
     world_.log().Warn("view", "{} is built anew: {}", keyspace_, Describe(done.error()));
-    if (done.error().code == errors::kFeedPosition) co_await ForgetHowFar(source);
+    if (done.error().code == ErrorCode::kFeedPosition) co_await ForgetHowFar(source);
     begins_anew_ = true;
     changed_.NotifyAll();
     co_return;
@@ -221,7 +218,7 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
   const view::Definition& definition = view_.definition;
   const view::Progress& progress = view_.progress[source];
   if (IsReplaced(progress)) co_return Fail(ErrorCode::kStaleEpoch, "another takes its place");
-  if (progress.clearing()) co_return Fail(errors::kFeedPosition, "it was to begin anew");
+  if (progress.clearing()) co_return Fail(ErrorCode::kFeedPosition, "it was to begin anew");
   extents_.clear();  // others may have gone on with it
   auto query = ViewQuery::Open(world_, *host_.views.directory->ranges(), definition);
   if (!query) co_return std::unexpected(ErrorOf(query.error()));
@@ -359,7 +356,7 @@ Task<Status> ViewWorker::Take(std::size_t source, ViewQuery* query, const Batch*
     for (const auto& [begin, extent] : folding.extents()) extents_[begin] = extent;
   }
   written_[source] = world_.Now();
-  world_.metrics().counter(metrics::kViewChanges, {view_.definition.name()}).Add(cut->count);
+  world_.metrics().counter(Metric::kViewChanges, {view_.definition.name()}).Add(cut->count);
   co_return Ok();
 }
 
@@ -381,7 +378,7 @@ Task<void> ViewWorker::TakePlace() {
     if (!std::ranges::all_of(view_.progress, &view::Progress::built)) continue;
     const Status done = co_await node::TakePlace(host_, keyspace_, world_.Now() + kWriteWithin);
     if (done) co_return;
-    if (done.error().code == errors::kViewBehind) continue;
+    if (done.error().code == ErrorCode::kViewBehind) continue;
     world_.log().Warn("view", "{}: {}", keyspace_, Describe(done.error()));
     co_await runtime::Sleep(world_.executor(), kWait);
   }

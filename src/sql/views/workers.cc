@@ -4,8 +4,6 @@
 #include <chrono>
 #include <set>
 
-#include "base/more_metrics.h"
-
 namespace coterie::sql {
 
 namespace {
@@ -29,7 +27,7 @@ runtime::Task<void> ViewWorkers::FollowMap() {
   told_ = world.metrics().AddSource([this](MetricSamples& samples) {
     for (const auto& [of, worker] : workers_) {
       const auto behind = std::chrono::duration<double>(worker->behind());
-      samples.Add(metrics::kViewBehind, behind.count(), {of.first});
+      samples.Add(Metric::kViewBehind, behind.count(), {of.first});
     }
   });
   for (;;) {

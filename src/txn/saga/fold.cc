@@ -6,7 +6,6 @@
 #include <chrono>
 #include <utility>
 
-#include "base/more_errors.h"
 #include "txn/saga/mutants.h"
 
 namespace coterie::saga {

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "base/more_errors.h"
 #include "txn/saga/testing/simulated_saga.h"
 
 namespace coterie::saga {
@@ -93,7 +92,7 @@ TEST_F(ByHand, WaitsForTimeAndSignals) {
   Say(kDone);
   Advance();
   EXPECT_EQ(instance_.state(), Instance::COMPLETED);
-  EXPECT_EQ(Now().Signal("paid", "8").error().code, errors::kSagaState);
+  EXPECT_EQ(Now().Signal("paid", "8").error().code, ErrorCode::kSagaState);
 }
 
 TEST_F(ByHand, IsUndoneAtItsDeadline) {
@@ -139,7 +138,7 @@ TEST_F(ByHand, StuckHasAWayOn) {
   EXPECT_EQ(Advance(), "");
   Say(kDone);
   EXPECT_EQ(Advance(), "z");
-  EXPECT_EQ(Now().Cancel("by hand").error().code, errors::kSagaState);
+  EXPECT_EQ(Now().Cancel("by hand").error().code, ErrorCode::kSagaState);
   Say(kRefused);
   EXPECT_EQ(Advance(), "");
   EXPECT_EQ(instance_.state(), Instance::STUCK);

@@ -4,13 +4,12 @@
 #include <utility>
 
 #include "base/json_quote.h"
-#include "base/more_errors.h"
 #include "txn/saga/fold.h"
 
 namespace coterie::saga {
 
 namespace {
-std::unexpected<Error> Not(std::string why) { return Fail(errors::kSagaState, std::move(why)); }
+std::unexpected<Error> Not(std::string why) { return Fail(ErrorCode::kSagaState, std::move(why)); }
 }  // namespace
 
 Status Fold::Signal(std::string name, std::string value) {

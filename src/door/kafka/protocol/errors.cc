@@ -5,8 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "base/more_errors.h"
-
 namespace coterie::door::kafka {
 namespace {
 
@@ -37,18 +35,18 @@ std::string_view NameOf(KafkaError error) {
 KafkaError ErrorOf(const Error& error) {
   if (error.outcome == Outcome::kUnknown) return KafkaError::kRequestTimedOut;
   switch (error.code) {
-    case errors::kNoStream:
+    case ErrorCode::kNoStream:
       return KafkaError::kUnknownTopicOrPartition;
-    case errors::kStreamExists:
+    case ErrorCode::kStreamExists:
       return KafkaError::kTopicAlreadyExists;
-    case errors::kBadBatch:
+    case ErrorCode::kBadBatch:
     case ErrorCode::kMalformed:
       return KafkaError::kCorruptMessage;
-    case errors::kOutOfSequence:
+    case ErrorCode::kOutOfSequence:
       return KafkaError::kOutOfOrderSequenceNumber;
-    case errors::kProducerFenced:
+    case ErrorCode::kProducerFenced:
       return KafkaError::kInvalidProducerEpoch;
-    case errors::kOffsetOutOfRange:
+    case ErrorCode::kOffsetOutOfRange:
       return KafkaError::kOffsetOutOfRange;
     case ErrorCode::kNotLeader:
     case ErrorCode::kNoLeader:  // clients look for the next one
@@ -67,7 +65,7 @@ KafkaError ErrorOf(const Error& error) {
     case ErrorCode::kDiskFull:
     case ErrorCode::kIo:
       return KafkaError::kKafkaStorageError;
-    case errors::kQuota:  // to be told, not tried again
+    case ErrorCode::kQuota:  // to be told, not tried again
       return KafkaError::kPolicyViolation;
     case ErrorCode::kTimedOut:
     case ErrorCode::kOverloaded:

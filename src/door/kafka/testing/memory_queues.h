@@ -28,7 +28,7 @@ class MemoryQueues final : public node::Queues {
   Task<Result<std::vector<Message>>> Receive(Queue queue, Wish wish, Instant until,
                                              Instant deadline) override {
     const node::StreamInfo* const stream = streams_.Find(queue.stream);
-    if (stream == nullptr) co_return Fail(errors::kNoStream, queue.stream);
+    if (stream == nullptr) co_return Fail(ErrorCode::kNoStream, queue.stream);
     const std::uint32_t partitions = stream->partitions;
     for (;;) {
       std::vector<Message> given;

@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/more_errors.h"
 #include "model/streams/batch.h"
 #include "node/kind/streams.h"
 #include "runtime/sync.h"
@@ -45,18 +44,18 @@ class MemoryStreams final : public node::Streams {
   Task<Result<node::StreamInfo>> Create(node::StreamInfo wanted, std::string, Instant) override {
     co_await runtime::Sleep(world_.executor(), takes);
     if (fails) co_return std::unexpected(*fails);
-    if (streams_.contains(wanted.name)) co_return Fail(errors::kStreamExists, wanted.name);
+    if (streams_.contains(wanted.name)) co_return Fail(ErrorCode::kStreamExists, wanted.name);
     wanted.id[15] = static_cast<std::uint8_t>(++made_);
     co_return streams_[wanted.name] = wanted;
   }
   Task<Status> Remove(std::string name, Instant) override {
-    if (streams_.erase(name) == 0) co_return Fail(errors::kNoStream, name);
+    if (streams_.erase(name) == 0) co_return Fail(ErrorCode::kNoStream, name);
     std::erase_if(partitions_, [&](const auto& one) { return one.first.stream == name; });
     co_return Ok();
   }
   Task<Status> Change(node::StreamInfo wanted, Instant) override {
     const auto stream = streams_.find(wanted.name);
-    if (stream == streams_.end()) co_return Fail(errors::kNoStream, wanted.name);
+    if (stream == streams_.end()) co_return Fail(ErrorCode::kNoStream, wanted.name);
     stream->second.partitions = std::max(stream->second.partitions, wanted.partitions);
     for (const auto& [name, value] : wanted.settings) {
       if (value.empty()) {
@@ -107,7 +106,7 @@ class MemoryStreams final : public node::Streams {
     }
     if (!head) co_return std::unexpected(head.error());
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     const std::pair<std::int64_t, std::int32_t> sequence{head->producer, head->sequence};
     const auto repeated = partition->sequences.find(sequence);
     const bool known = head->producer >= 0 && repeated != partition->sequences.end();
@@ -127,7 +126,7 @@ class MemoryStreams final : public node::Streams {
   Task<Result<Extent>> ExtentOf(node::StreamPartition name, Instant) override {
     if (fails) co_return std::unexpected(*fails);
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     co_return ExtentOf(*partition);
   }
   Task<Result<Read>> Fetch(node::StreamPartition name, std::int64_t from, std::size_t bytes,
@@ -135,10 +134,10 @@ class MemoryStreams final : public node::Streams {
     ++fetches;
     if (fails) co_return std::unexpected(*fails);
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     Read read{.extent = ExtentOf(*partition)};
     if (from < partition->start || from > partition->end)
-      co_return Fail(errors::kOffsetOutOfRange, name.stream);
+      co_return Fail(ErrorCode::kOffsetOutOfRange, name.stream);
     auto batch = partition->batches.upper_bound(from);
     if (batch != partition->batches.begin()) --batch;
     const std::int64_t end = committed_only ? read.extent.stable : partition->end;
@@ -162,7 +161,7 @@ class MemoryStreams final : public node::Streams {
   }
   Task<Result<Timed>> FindTime(node::StreamPartition name, std::int64_t time_ms, Instant) override {
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     for (const auto& [base, batch] : partition->batches) {
       const auto head = streams::ReadHead(batch);
       if (head->newest_ms >= time_ms) co_return Timed{base, head->first_ms};
@@ -172,8 +171,8 @@ class MemoryStreams final : public node::Streams {
   Task<Result<std::int64_t>> Trim(node::StreamPartition name, std::int64_t offset,
                                   Instant) override {
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
-    if (offset > partition->end) co_return Fail(errors::kOffsetOutOfRange, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
+    if (offset > partition->end) co_return Fail(ErrorCode::kOffsetOutOfRange, name.stream);
     partition->start = offset < 0 ? partition->end : std::max(partition->start, offset);
     co_return partition->start;
   }
@@ -192,7 +191,7 @@ class MemoryStreams final : public node::Streams {
                               Instant) override {
     if (fails) co_return std::unexpected(*fails);
     Partition* const partition = PartitionOf(name);
-    if (partition == nullptr) co_return Fail(errors::kNoStream, name.stream);
+    if (partition == nullptr) co_return Fail(ErrorCode::kNoStream, name.stream);
     partition->open.erase(producer.id);
     ended.emplace_back(name.stream, decision.commits);
     decisions.insert(decision.number);

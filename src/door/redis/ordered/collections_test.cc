@@ -3,7 +3,6 @@
 #include <set>
 #include <string>
 
-#include "base/more_errors.h"
 #include "door/redis/ordered/testing/fixture.h"
 
 namespace coterie::door::redis {
@@ -567,7 +566,7 @@ TEST_F(DeferredRemovals, CreatingTheKeyAgainEndsTheRemoval) {
 // A full keyspace takes no record that marks garbage: there a deletion removes everything at once.
 TEST_F(DeferredRemovals, FullKeyspacesGetPlainDeletions) {
   Fill("SADD", "s");
-  node.propose_error = Error{errors::kQuota, Outcome::kNotApplied, ""};
+  node.propose_error = Error{ErrorCode::kQuota, Outcome::kNotApplied, ""};
   Do("DEL s");
   EXPECT_FALSE(node.store().Adds(node.proposed.back()));
 }

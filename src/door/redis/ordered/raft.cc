@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "base/more_errors.h"
 #include "clock/wall_interval.h"
 #include "door/redis/ordered/forwarded_jobs.h"
 #include "door/redis/ordered/mutants.h"
@@ -67,8 +66,8 @@ bool Dropped(const Error& error) {
 /// Whether the keyspace takes only deletions at the moment.
 bool IsFull(const Error& error) {
   return error.outcome == Outcome::kNotApplied &&
-         (error.code == ErrorCode::kDiskFull || error.code == errors::kQuota ||
-          error.code == errors::kWriteRate);
+         (error.code == ErrorCode::kDiskFull || error.code == ErrorCode::kQuota ||
+          error.code == ErrorCode::kWriteRate);
 }
 
 }  // namespace

@@ -5,7 +5,6 @@
 #include <charconv>
 #include <cmath>
 
-#include "base/more_errors.h"
 #include "door/redis/wire/reply_limits.h"
 
 namespace coterie::door::redis {
@@ -25,7 +24,7 @@ void Header(std::string& out, char type, std::int64_t number) {
 std::string_view WordOf(ErrorCode code) {
   switch (code) {
     case ErrorCode::kOverloaded:
-    case errors::kQuota:  // as Redis says of maxmemory
+    case ErrorCode::kQuota:  // as Redis says of maxmemory
       return "OOM";
     case ErrorCode::kNoLeader:
     case ErrorCode::kTooFewReplicas:
@@ -33,7 +32,7 @@ std::string_view WordOf(ErrorCode code) {
     case ErrorCode::kContended:
     case ErrorCode::kStaleEpoch:
     case ErrorCode::kNotReplica:
-    case errors::kWriteRate:
+    case ErrorCode::kWriteRate:
       return "TRYAGAIN";
     case ErrorCode::kNotAnInteger:
     case ErrorCode::kOverflow:

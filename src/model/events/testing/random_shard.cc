@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/more_errors.h"
 #include "base/random.h"
 #include "model/events/contents.h"
 #include "model/events/import.h"
@@ -212,7 +211,7 @@ class RandomShard {
     };
     while (*reader.ReadSome(take)) {
     }
-    COT_ASSERT(Import(parts.front(), true, ++backups_) == errors::kNotEmpty);
+    COT_ASSERT(Import(parts.front(), true, ++backups_) == ErrorCode::kNotEmpty);
     engine_ = kv::testing::MapEngine();
     COT_ASSERT(store_.Load(engine_).has_value());
     for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -222,10 +221,10 @@ class RandomShard {
       }
       if (random_.Chance(0.1)) COT_ASSERT(store_.Load(engine_).has_value());
       if (last) break;
-      COT_ASSERT(Import(parts[i], true, backups_ + 1) == errors::kBeingRestored);
+      COT_ASSERT(Import(parts[i], true, backups_ + 1) == ErrorCode::kBeingRestored);
       Request anything;
       anything.mutable_read();
-      COT_ASSERT(store_.Read(anything).error().code == errors::kBeingRestored);
+      COT_ASSERT(store_.Read(anything).error().code == ErrorCode::kBeingRestored);
     }
     for (Group& group : groups_) group.queue.FreeAll();
   }

@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "base/more_errors.h"
 #include "coterie/streams.pb.h"
 
 namespace coterie::streams::testing {
@@ -35,7 +34,7 @@ class NaiveLog {
   Result<std::int64_t> Append(Batch batch) {
     if (batch.producer >= 0) {
       Producer& producer = producers_[batch.producer];
-      if (batch.epoch < producer.epoch) return Fail(errors::kProducerFenced);
+      if (batch.epoch < producer.epoch) return Fail(ErrorCode::kProducerFenced);
       if (!producer.last.empty() && batch.epoch == producer.epoch) {
         for (const Batch& before : producer.last) {
           if (before.sequence == batch.sequence && before.times.size() == batch.times.size()) {
@@ -44,10 +43,10 @@ class NaiveLog {
         }
         const Batch& last = producer.last.back();
         if (batch.sequence != last.sequence + static_cast<int>(last.times.size())) {
-          return Fail(errors::kOutOfSequence);
+          return Fail(ErrorCode::kOutOfSequence);
         }
       } else if (!producer.last.empty() && batch.sequence != 0) {
-        return Fail(errors::kOutOfSequence);
+        return Fail(ErrorCode::kOutOfSequence);
       }
       if (batch.epoch != producer.epoch) producer.last.clear();
       producer.epoch = batch.epoch;

@@ -83,7 +83,7 @@ class RandomShard {
                                                 logs_[log].end() + (random_.Chance(0.1) ? 1 : 0));
       next.request.mutable_trim()->set_offset(to);
       if (to > logs_[log].end()) {
-        next.error = static_cast<std::uint32_t>(errors::kOffsetOutOfRange);
+        next.error = static_cast<std::uint32_t>(ErrorCode::kOffsetOutOfRange);
       } else {
         logs_[log].Trim(to);
         next.offset = logs_[log].start();
@@ -216,7 +216,7 @@ class RandomShard {
     const std::string marker = MakeMarker(end.producer(), 0, true, 0);
     const bool done = logs_[log].End(end.producer(), end.epoch(), end.decision(), end.committed(),
                                      static_cast<std::int64_t>(now_ms_), marker.size());
-    if (!done) next.error = static_cast<std::uint32_t>(errors::kProducerFenced);
+    if (!done) next.error = static_cast<std::uint32_t>(ErrorCode::kProducerFenced);
     if (end.epoch() > sent.epoch) sent = {end.epoch(), 0};
   }
 
