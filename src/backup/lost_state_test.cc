@@ -1,4 +1,4 @@
-#include "node/ordered/lost_state.h"
+#include "node/shards/lost_state.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>

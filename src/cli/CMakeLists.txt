@@ -36,7 +36,7 @@ coterie_test(cli_test
   SOURCES ../backup/files_test.cc ../backup/past_test.cc ../backup/lost_state_test.cc ../health/cluster_view_test.cc
           ../health/keyspace_judge_test.cc cli_test.cc config/config_test.cc config/etcd_flags_test.cc keyspace/keyspace_view_test.cc
           security/cert_files_test.cc
-  DEPS coterie_cli coterie_node_ordered)
+  DEPS coterie_cli coterie_node_shards)
 coterie_test(cli_rdb_file_test SOURCES ../import/rdb_file_test.cc DEPS coterie_cli)
 coterie_test(cli_demo_test SOURCES demo/demo_test.cc DEPS coterie_cli)
 coterie_fuzz(cli_config_fuzz SOURCES config/config_fuzz.cc DEPS coterie_cli)

@@ -1,12 +1,12 @@
 coterie_library(coterie_node
   SOURCES control_keyspace.cc node.cc
-  DEPS coterie_node_ordered coterie_node_route coterie_node_settings coterie_node_host coterie_node_control)
+  DEPS coterie_node_shards coterie_node_route coterie_node_settings coterie_node_host coterie_node_control)
 coterie_test(node_test
   SOURCES control/apply_alter_test.cc control/apply_test.cc control/codec_test.cc control/needed_keyspace_test.cc
           control_machines_sim_test.cc control_moves_sim_test.cc control_sim_test.cc undrain_sim_test.cc
           host/descriptors_test.cc host/disk_watch_test.cc host/gossip_test.cc host/identity_test.cc host/journal_test.cc host/memory_test.cc
           host/transport_restart_test.cc host/transport_test.cc kind/kind_test.cc
-          ordered/lease_service_test.cc ordered/log_bounds_sim_test.cc ordered/membership_test.cc ordered/proposals_test.cc ordered/quota_count_test.cc
+          shards/lease_service_test.cc ordered/log_bounds_sim_test.cc ordered/membership_test.cc ordered/proposals_test.cc shards/quota_count_test.cc
           ordered/raft_codec_test.cc ordered/raft_replica_sim_test.cc ordered/recovery_test.cc ordered/shared_engine_test.cc
   DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
 coterie_test(node_lost_log_test
@@ -14,9 +14,9 @@ coterie_test(node_lost_log_test
   DEPS coterie_node coterie_runtime_sim)
 
 coterie_mutants(coterie_node_mutants node/host/mutants.h COTERIE_MUTANTS
-  coterie_node_control coterie_node_host coterie_node_ordered coterie_node)
+  coterie_node_control coterie_node_host coterie_node_ordered coterie_node_shards coterie_node)
 coterie_test(node_mutants_test SOURCES ordered/catch_up_mutants_test.cc
-  ordered/lease_mutants_test.cc ordered/lost_log_mutants_test.cc ordered/slow_follower_mutants_test.cc
+  shards/lease_mutants_test.cc ordered/lost_log_mutants_test.cc ordered/slow_follower_mutants_test.cc
   DEPS coterie_node_mutants coterie_runtime_sim coterie_storage_testing)
 coterie_test(node_follow_mutant_test SOURCES follow_mutant_test.cc control_moves_sim_test.cc
   DEPS coterie_node_mutants coterie_runtime_sim coterie_storage_testing)

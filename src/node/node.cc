@@ -18,7 +18,7 @@
 #include "node/host/memory.h"
 #include "node/host/mutants.h"
 #include "node/host/transport.h"
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 #include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
 #include "runtime/disk.h"

@@ -16,7 +16,7 @@ namespace coterie::node {
 inline constexpr std::string_view kEventKeys = "event-keys";
 
 /// The keyspaces that hold events, on a node: who is asked. What is in them is their replicas'
-/// (node/ordered/event_group.h).
+/// (node/shards/event_group.h).
 class EventKeyspaces final : public Events {
  public:
   /// All outlive it.

@@ -27,7 +27,7 @@ namespace coterie::node {
 class BacklogMetrics;
 
 /// The streams of all keyspaces that hold such, on a node: who is asked for what. What is in them
-/// is their shards' (node/ordered/stream_group.h).
+/// is their shards' (node/shards/stream_group.h).
 class StreamKeyspaces final : public Streams,
                               public Queues,
                               public StreamPlaces,

@@ -1,4 +1,4 @@
-#include "node/ordered/kv_group.h"
+#include "node/shards/kv_group.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "node/ordered/range_borders.h"
+#include "node/shards/range_borders.h"
 
 #include <algorithm>
 #include <iterator>
@@ -6,7 +6,7 @@
 
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 
 namespace coterie::node {
 

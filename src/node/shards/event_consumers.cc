@@ -6,7 +6,7 @@
 
 #include "clock/wall_interval.h"
 #include "model/events/layout.h"
-#include "node/ordered/event_group.h"
+#include "node/shards/event_group.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "node/ordered/raft_codec.h"
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 #include "node/ordered/recovery.h"
 
 namespace coterie::node {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {

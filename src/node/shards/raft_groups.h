@@ -12,13 +12,13 @@
 #include "node/host/identity.h"
 #include "node/kind/kind.h"
 #include "node/kind/log_health.h"
-#include "node/ordered/kv_group.h"
+#include "node/shards/kv_group.h"
 #include "node/ordered/log_archive.h"
 #include "node/ordered/membership.h"
-#include "node/ordered/model_group.h"
+#include "node/shards/model_group.h"
 #include "node/ordered/raft_group.h"
-#include "node/ordered/range_borders.h"
-#include "node/ordered/stream_group.h"
+#include "node/shards/range_borders.h"
+#include "node/shards/stream_group.h"
 #include "storage/engine_space.h"
 
 namespace coterie::node {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "node/control/apply.h"
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 
 namespace coterie::node {
 

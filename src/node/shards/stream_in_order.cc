@@ -10,8 +10,8 @@
 #include "model/streams/in_order.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
-#include "node/ordered/stream_consumers.h"
-#include "node/ordered/stream_group.h"
+#include "node/shards/stream_consumers.h"
+#include "node/shards/stream_group.h"
 
 namespace coterie::node {
 

@@ -1,4 +1,4 @@
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 
 #include <algorithm>
 #include <utility>
@@ -11,11 +11,11 @@
 #include "node/host/bulk_connection.h"
 #include "node/host/mutants.h"
 #include "node/kind/logged_shard.h"
-#include "node/ordered/event_group.h"
+#include "node/shards/event_group.h"
 #include "node/ordered/log_replay.h"
-#include "node/ordered/lost_state.h"
+#include "node/shards/lost_state.h"
 #include "node/ordered/raft_codec.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 #include "node/ordered/recovery.h"
 #include "node/settings/full.h"
 #include "node/settings/range_settings.h"

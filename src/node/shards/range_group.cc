@@ -1,4 +1,4 @@
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "node/ordered/lease_service.h"
+#include "node/shards/lease_service.h"
 
 #include <algorithm>
 #include <optional>

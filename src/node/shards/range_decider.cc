@@ -9,8 +9,8 @@
 #include "clock/wall_interval.h"
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
-#include "node/ordered/range_borders.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/range_borders.h"
+#include "node/shards/range_group.h"
 #include "node/settings/full.h"
 #include "node/settings/range_settings.h"
 

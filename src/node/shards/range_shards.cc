@@ -7,8 +7,8 @@
 
 #include "consensus/raft/configuration.h"
 #include "node/control/apply.h"
-#include "node/ordered/raft_groups.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/raft_groups.h"
+#include "node/shards/range_group.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/settings/range_settings.h"
 

@@ -1,11 +1,11 @@
-#include "node/ordered/event_group.h"
+#include "node/shards/event_group.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "model/events/layout.h"
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {

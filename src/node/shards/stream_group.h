@@ -8,8 +8,8 @@
 
 #include "model/streams/store.h"
 #include "node/kind/stream_replica.h"
-#include "node/ordered/leader_calls.h"
-#include "node/ordered/model_group.h"
+#include "node/shards/leader_calls.h"
+#include "node/shards/model_group.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 

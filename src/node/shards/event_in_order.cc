@@ -10,7 +10,7 @@
 #include "clock/wall_interval.h"
 #include "model/events/layout.h"
 #include "model/streams/in_order.h"
-#include "node/ordered/event_group.h"
+#include "node/shards/event_group.h"
 
 namespace coterie::node {
 

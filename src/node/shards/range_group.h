@@ -12,7 +12,7 @@
 #include "model/ranges/lock_table.h"
 #include "model/ranges/store.h"
 #include "node/kind/ranges.h"
-#include "node/ordered/model_group.h"
+#include "node/shards/model_group.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 

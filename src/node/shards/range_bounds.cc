@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 #include "node/ordered/snapshot_transfer.h"
 
 namespace coterie::node {

@@ -10,8 +10,8 @@
 #include "model/streams/due.h"
 #include "model/streams/layout.h"
 #include "model/streams/records.h"
-#include "node/ordered/stream_consumers.h"
-#include "node/ordered/stream_group.h"
+#include "node/shards/stream_consumers.h"
+#include "node/shards/stream_group.h"
 #include "storage/nonblocking_read.h"
 
 namespace coterie::node {

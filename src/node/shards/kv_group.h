@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "node/kind/kv_keyspace.h"
-#include "node/ordered/lease_service.h"
-#include "node/ordered/model_group.h"
-#include "node/ordered/quota_watch.h"
+#include "node/shards/lease_service.h"
+#include "node/shards/model_group.h"
+#include "node/shards/quota_watch.h"
 
 namespace coterie::node {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
 #include "txn/parts.h"
 

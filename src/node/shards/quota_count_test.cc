@@ -1,6 +1,6 @@
 // What is counted from events is what is there, and a full keyspace takes nothing that adds.
 
-#include "node/ordered/quota_count.h"
+#include "node/shards/quota_count.h"
 
 #include <gtest/gtest.h>
 

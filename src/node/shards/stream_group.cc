@@ -1,4 +1,4 @@
-#include "node/ordered/stream_group.h"
+#include "node/shards/stream_group.h"
 
 #include <algorithm>
 #include <chrono>

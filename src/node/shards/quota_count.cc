@@ -1,4 +1,4 @@
-#include "node/ordered/quota_count.h"
+#include "node/shards/quota_count.h"
 
 #include <fmt/format.h>
 

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "model/kv/store.h"
-#include "node/ordered/quota_count.h"
+#include "node/shards/quota_count.h"
 #include "node/ordered/raft_replica.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"

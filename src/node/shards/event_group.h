@@ -6,8 +6,8 @@
 
 #include "model/events/store.h"
 #include "node/kind/event_replica.h"
-#include "node/ordered/leader_calls.h"
-#include "node/ordered/model_group.h"
+#include "node/shards/leader_calls.h"
+#include "node/shards/model_group.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 

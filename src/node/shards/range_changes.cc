@@ -8,7 +8,7 @@
 
 #include "clock/wall_interval.h"
 #include "node/kind/feeds.h"
-#include "node/ordered/range_group.h"
+#include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
 #include "txn/routes.h"
 

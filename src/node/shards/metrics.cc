@@ -1,6 +1,6 @@
 // What operators see of the raft groups: of all of them together, and more of `main`.
 
-#include "node/ordered/raft_groups.h"
+#include "node/shards/raft_groups.h"
 
 namespace coterie::node {
 

@@ -1,4 +1,4 @@
-#include "node/ordered/quota_watch.h"
+#include "node/shards/quota_watch.h"
 
 #include <algorithm>
 #include <utility>
