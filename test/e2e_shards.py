@@ -120,6 +120,9 @@ def grows_and_shrinks():
         claim(again.code != 0 and "begins at 'm' already" in again.err, "and not twice", again)
         claim(demo.coterie("shard", "merge", "bank", "m").code == 0 and shards() == 1, "and merged")
         claim(demo.coterie("shard", "merge", "bank", "m").code != 0, "and not twice")
+        claim(demo.coterie("shard", "split", "bank", "m\n\x1b").code == 0, "a key may have control characters")
+        listed = demo.coterie("shard", "list", "bank")
+        claim("m\\x0a\\x1b " in listed.out, "the list escapes them", listed)
         with Clients(demo) as clients:
             limited = demo.coterie("shard", "limit", "bank", "--split-bytes", "16KiB", "--split-requests", "0")
             claim(limited.code == 0, "shards are to be small", limited)

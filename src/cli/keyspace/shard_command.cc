@@ -45,12 +45,22 @@ std::string Reasons(const Json& limits) {
       limits["merge"].Bool() ? "small, idle shards merge" : "shards merge only manually");
 }
 
+/// The key at which a shard begins. Control characters, as in SQL keys, would break the table.
+std::string BeginText(const Json& shard) {
+  std::string text;
+  for (const char c : shard["begin"].Text()) {
+    const auto byte = static_cast<unsigned char>(c);
+    text += byte < 0x20 || byte == 0x7f ? fmt::format("\\x{:02x}", byte) : std::string(1, c);
+  }
+  return text;
+}
+
 std::string HeatText(const Json& heat) {
   double most = 1;
   std::size_t width = 4;
   for (const Json& shard : heat["shards"].items()) {
     most = std::max(most, shard["requests"].Double());
-    width = std::clamp(shard["begin"].Text().size(), width, std::size_t{40});
+    width = std::clamp(BeginText(shard).size(), width, std::size_t{40});
   }
   std::string text =
       fmt::format("{:<{}}  {:<8} {:>11} {:>11}\n", "from", width, "leader", "size", "requests/s");
@@ -59,7 +69,7 @@ std::string HeatText(const Json& heat) {
     const bool known = !shard["leader"].IsNull();
     const double requests = shard["requests"].Double();
     const auto bar = static_cast<std::size_t>(kBarWidth * requests / most);
-    text += fmt::format("{:<{}.40}  {:<8} {:>11} {:>11.1f}  {}\n", shard["begin"].Text(), width,
+    text += fmt::format("{:<{}.40}  {:<8} {:>11} {:>11.1f}  {}\n", BeginText(shard), width,
                         known ? shard["leader"].Text() : "none",
                         known ? Size(shard["bytes"].Int()) : "-", requests, std::string(bar, '#'));
     if (!shard["tail"].Bool()) continue;
@@ -67,7 +77,7 @@ std::string HeatText(const Json& heat) {
         "Most writes from '{}' on use increasing keys (a counter or a timestamp), so one shard "
         "takes them all wherever it is split. Spread them with a varying key prefix, such as a "
         "customer id or a short hash.\n",
-        shard["begin"].Text());
+        BeginText(shard));
   }
   if (const std::int64_t moving = heat["moving"].Int(); moving > 0) {
     tail += fmt::format("Replicas of {} shards are moving to other nodes.\n", moving);
