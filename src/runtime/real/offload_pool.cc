@@ -1,5 +1,6 @@
 #include "runtime/real/offload_pool.h"
 
+#include <pthread.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -45,6 +46,7 @@ void OffloadPool::Submit(Ticket* ticket) {
 }
 
 void OffloadPool::Work() {
+  ::pthread_setname_np(::pthread_self(), "pool");  // it would inherit the name of its reactor
   std::unique_lock lock(mutex_);
   for (;;) {
     wake_.wait(lock, [this] { return stop_ || !queue_.empty(); });

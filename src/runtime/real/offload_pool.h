@@ -33,6 +33,12 @@ class OffloadPool final : public Pollable {
     co_return std::move(*call->result);
   }
 
+  /// As Run, but nobody waits for the result.
+  template <class F>
+  void Post(F work) {
+    Submit(new Ticket{.operation = std::make_unique<Call<F>>(std::move(work))});
+  }
+
   void OnEvents(std::uint32_t events) override;
 
  private:

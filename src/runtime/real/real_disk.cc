@@ -108,6 +108,16 @@ class RealFile final : public File {
  public:
   RealFile(Reactor& reactor, OffloadPool& pool, SyncNs sync_ns, DescriptorPtr file)
       : reactor_(reactor), pool_(pool), sync_ns_(std::move(sync_ns)), file_(std::move(file)) {}
+  RealFile(const RealFile&) = delete;
+  // Closing a file that has no name any more frees its blocks, which can take seconds.
+  ~RealFile() override {
+    struct stat status{};
+    if (::fstat(file_->fd, &status) != 0 || status.st_nlink != 0) return;
+    pool_.Post([file = std::move(file_)]() mutable {
+      file.reset();
+      return true;
+    });
+  }
 
   Task<Result<std::string>> Read(std::uint64_t offset, std::size_t size) override;
   Task<Status> Write(std::uint64_t offset, std::string data) override;
