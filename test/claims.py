@@ -99,7 +99,7 @@ def in_short(text, most):
     return "\n".join(line if len(line) <= COLUMNS else f"{line[:COLUMNS]} [{len(line)} characters]" for line in lines)
 
 
-def main(*tests, cluster=None):
+def main(*tests, cluster=None, seconds=None):
     """Runs the tests, or those whose names hold a word of the command line; exits with 1 if one fails. `cluster`: one for all of them."""
     chosen = [test for test in tests if not sys.argv[2:] or any(word in test.__name__ for word in sys.argv[2:])]
     failures, dead = [], []
@@ -108,7 +108,7 @@ def main(*tests, cluster=None):
         dead.append(f"a thread ended at {places(traceback.extract_tb(what.exc_traceback))}: {reason(what.exc_value)}")
         threading.__excepthook__(what)
     threading.excepthook = died
-    end_after(SECONDS)
+    end_after(seconds or SECONDS)
     with cluster or contextlib.nullcontext():
         for test in chosen:
             dead.clear()

@@ -84,7 +84,7 @@ class DemoCluster:
         self.path = Path(self.home.name)
         self.directory = self.directory or self.path / "demo"
         self.environment = {"XDG_RUNTIME_DIR": self.home.name, "XDG_CONFIG_HOME": self.home.name,
-                             "ETCDCTL_API": "3", **self.more_environment}
+                             "ETCDCTL_API": "3", "COTERIE_REACTORS": os.environ.get("COTERIE_REACTORS", "2"), **self.more_environment}
         try:
             started = run(*self.launch, BINARY, "demo", "--detach", "--nodes", self.count, "--dir", self.directory,
                           "--first-address", f"{NETWORK}.1", "--output", "json", *self.options, environment=self.environment)

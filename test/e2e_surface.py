@@ -139,9 +139,9 @@ def add_command_line(surface):
 
 def add_metrics(surface):
     """A demo serves only the families that it has a value for; the table from which all of them are served has the rest."""
-    for table in (ROOT / "src/base").glob("*metric*.inc"):
-        for kind, name, labels in re.findall(r'^COT_METRIC\(\w+, k(\w+), "(\w+)", "([\w,]*)"', table.read_text(), re.M):
-            surface.add(f"metric {name}", [kind.lower(), *(f"label {label}" for label in labels.split(",") if label)])
+    table = (ROOT / "src/base/metric_table.inc").read_text()
+    for kind, name, labels in re.findall(r'^COT_METRIC\(\s*\w+,\s+k(\w+),\s+"(\w+)",\s+"([\w,]*)"', table, re.M):
+        surface.add(f"metric {name}", [kind.lower(), *(f"label {label}" for label in labels.split(",") if label)])
     served = next(surface.responses("GET /metrics", None, 200, 7070))
     families = {f"metric {name}: {kind}" for name, kind in re.findall(r"^# TYPE (\w+) (\w+)", served, re.M)}
     claim(families and families <= surface.found, "the tables have every metric that is served", families - surface.found)

@@ -79,4 +79,4 @@ def all_of_it():
 
 
 if __name__ == "__main__":
-    main(all_of_it)
+    main(all_of_it, seconds=max(1100, ROWS // 1000))

@@ -15,9 +15,8 @@ TEXT = r'"((?:[^"\\]|\\.)*)"'
 
 
 def rows(macro, file, fields):
-    """The rows of src/base/FILE, then of its addition; each of `fields` is a pattern with one group."""
-    more = f"more_{file.split('_')[0]}s.inc"
-    text = "".join((ROOT / "src" / "base" / part).read_text() for part in (file, more))
+    """The rows of src/base/FILE; each of `fields` is a pattern with one group."""
+    text = (ROOT / "src" / "base" / file).read_text()
     found = re.findall(rf"^{macro}\(\s*" + r",\s*".join(fields) + r"\)$", text, re.M)
     if len(found) != text.count(f"\n{macro}("):
         sys.exit(f"doc_tables: a row of {file} cannot be read")

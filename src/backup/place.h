@@ -33,8 +33,8 @@ class NewFile {
   virtual Status End() = 0;
 };
 
-/// Errors of all: kIo, kDiskFull; of a bucket ErrorCode::kLeftAlone, kPermissionDenied, and those of
-/// reaching it.
+/// Errors of all: kIo, kDiskFull; of a bucket ErrorCode::kLeftAlone, kPermissionDenied, and those
+/// of reaching it.
 class BackupPlace {
  public:
   virtual ~BackupPlace() = default;

@@ -76,8 +76,9 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
       COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
       const storage::BackupDigest digest = held.digest();
       if (digest.records + digest.passing == 0) return Ok();
-      return Fail(ErrorCode::kNotEmpty, fmt::format("Keyspace '{}' is not empty: it holds {} records.",
-                                                 name, digest.records));
+      return Fail(
+          ErrorCode::kNotEmpty,
+          fmt::format("Keyspace '{}' is not empty: it holds {} records.", name, digest.records));
     }
     // Nothing is dropped for what cannot come back.
     for (const BackupPart& part : from.parts) {

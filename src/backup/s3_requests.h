@@ -35,7 +35,8 @@ class S3Requests {
 
   /// What the store answers to `ask` if that is a success, or says that there is no such thing:
   /// 404, 416. Errors: kPermissionDenied, kInvalidArgument (another region, a malformed name),
-  /// ErrorCode::kLeftAlone, each with the store's words; those of net::Outgoing::Call; kUnknownHost.
+  /// ErrorCode::kLeftAlone, each with the store's words; those of net::Outgoing::Call;
+  /// kUnknownHost.
   Result<net::HttpAnswer> Send(const Ask& ask);
 
  private:

@@ -44,8 +44,8 @@ struct ReadOffer {
 };
 /// Of every level. Requires: `promise` is what Complete answers.
 std::vector<ReadOffer> ReadOffersOf(const Promise& promise);
-/// Whether the promise keeps the level. Error ErrorCode::kReadLevel (not applied), with the reason and
-/// the nearest level that it keeps.
+/// Whether the promise keeps the level. Error ErrorCode::kReadLevel (not applied), with the reason
+/// and the nearest level that it keeps.
 Status CheckRead(const Promise& promise, ReadLevel level);
 
 }  // namespace coterie::keyspace

@@ -18,9 +18,9 @@
 #include "node/host/memory.h"
 #include "node/host/mutants.h"
 #include "node/host/transport.h"
-#include "node/shards/raft_groups.h"
 #include "node/route/kv_client.h"
 #include "node/settings/live_settings.h"
+#include "node/shards/raft_groups.h"
 #include "runtime/disk.h"
 #include "storage/durable_dir.h"
 
@@ -39,6 +39,8 @@ struct Node::Parts {
       : world(w),
         config(std::move(c)),
         engines(std::move(e)),
+        locator(world.executor()),
+        control_state(world.executor(), config.version),
         ended(world.executor()),
         incarnation_taken(world.executor()) {}
   ~Parts() {
@@ -57,6 +59,8 @@ struct Node::Parts {
   std::unique_ptr<LostMemory> lost;
   std::unique_ptr<DiskWatch> disk_watch;
   std::unique_ptr<LiveSettings> settings;  // of `config`, which is whole once there is an identity
+  ShardLocator locator;
+  ControlState control_state;
   std::unique_ptr<Transport> transport;
   std::unique_ptr<GroupHost> host;
   std::unique_ptr<RaftGroups> groups;
@@ -81,7 +85,9 @@ struct Node::Parts {
   runtime::Task<Status> OpenStorage();
   void SetHandlers();
   runtime::Task<void> FollowLoop();
-  runtime::Task<void> ReportMoves();
+  storage::WalOptions WalOptions() const;
+  runtime::Task<Status> OpenGroups();
+  void ForgetRemovedPeers();
   void SyncPeers();
   Status OnStranger(NodeId id) const;
   placement::ClusterMapPtr KnownMap() const;
@@ -230,11 +236,29 @@ bool Node::Parts::WasRemoved(NodeId id) const {
   return map->version != 0 && !map->nodes.contains(id) && id.value < map->next_node;
 }
 
-runtime::Task<Status> Node::Parts::OpenStorage() {
+storage::WalOptions Node::Parts::WalOptions() const {
   storage::WalOptions wal_options;
   wal_options.segment_bytes = config.wal_segment_bytes;
   // All that may be proposed and not committed can come in one turn, and has headers on top.
   wal_options.batch_bytes_max = 4 * raft::Config{}.uncommitted_bytes_max;
+  return wal_options;
+}
+
+runtime::Task<Status> Node::Parts::OpenGroups() {
+  groups = std::make_unique<RaftGroups>(*host, control_state, locator, engines, identity.cluster_id,
+                                        identity.founders, wal->TakeRecovered(),
+                                        [this] { return Machines(); });
+  COT_CO_TRY(co_await groups->OpenControl());
+  COT_CO_ASSIGN(const auto stored, co_await ReadShardTable(&world.disk(), config.data_dir));
+  // A shard that the stored table lacks has its data, if it has any, on the first reactor.
+  auto table = std::make_shared<ShardTable>(stored.value_or(ShardTable()));
+  table->Follow(*control_state.published(), config.id, /*reactors=*/1);
+  locator.SetTable(std::move(table));
+  co_return co_await groups->Open(/*map_may_be_old=*/false);
+}
+
+runtime::Task<Status> Node::Parts::OpenStorage() {
+  storage::WalOptions wal_options = WalOptions();
   // Made after the log was opened for the first time, and never removed.
   COT_CO_ASSIGN(wal_options.used_before, co_await world.disk().Exists(config.data_dir + "/shards"));
   COT_CO_ASSIGN(wal, co_await storage::Wal::Open(world, config.data_dir + "/wal", wal_options));
@@ -255,9 +279,7 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   host = std::make_unique<GroupHost>(GroupHost{world, config, config.id, *wal, *transport,
                                                lost.get(), std::move(log_memory),
                                                std::make_shared<kv::KeyCacheMemory>(shares.keys)});
-  groups = std::make_unique<RaftGroups>(*host, engines, identity.cluster_id, identity.founders,
-                                        wal->TakeRecovered(), [this] { return Machines(); });
-  COT_CO_TRY(co_await groups->Open());
+  COT_CO_TRY(co_await OpenGroups());
 
   std::vector<placement::NodeInfo> first;
   for (const MemberConfig& member : config.members) {
@@ -275,9 +297,6 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
 }
 
 void Node::Parts::SetHandlers() {
-  transport->OnMessage(FrameType::kRaft,
-                       [this](NodeId from, std::string_view body) { groups->OnRaft(from, body); });
-  transport->OnLost([this](NodeId peer) { groups->OnUnreachable(peer); });
   transport->OnStranger([this](const MemberConfig& member) { return OnStranger(member.id); });
   transport->SetNameId(NameIdOf(config.cluster));
   transport->SetManifest({.birth = identity.birth, .version = config.version});
@@ -339,6 +358,9 @@ void Node::Parts::SyncPeers() {
     const auto member = id == config.id ? std::nullopt : MemberOf(info);
     if (member) transport->SetPeer(*member);
   }
+}
+
+void Node::Parts::ForgetRemovedPeers() {
   for (const PeerStatus& peer : transport->peers()) {
     // One that the map does not know yet may stay; so may one that a group still needs to go on.
     if (WasRemoved(peer.id) && !groups->IsMember(peer.id)) transport->RemovePeer(peer.id);
@@ -379,6 +401,7 @@ runtime::Task<void> Node::Parts::WatchControl() {
 runtime::Task<void> Node::Parts::FollowLoop() {
   for (;;) {
     SyncPeers();
+    ForgetRemovedPeers();
     groups->SampleLogs();
     settings->Apply(groups->control_state().policy());
     const Status followed = co_await groups->Follow();
@@ -388,22 +411,11 @@ runtime::Task<void> Node::Parts::FollowLoop() {
       co_return;
     }
     if (WasRemoved(config.id)) End({ErrorCode::kRemovedNode, Outcome::kNotApplied, {}});
-    co_await ReportMoves();
+    co_await groups->ReportMoves(control.get());
     if (map != groups->control_state().map()) continue;
     const Instant next = world.Now() + kLook;
     const bool news = co_await groups->control_state().changed().WaitUntil(next);
-    if (news) continue;
-    for (const PeerStatus& peer : transport->peers()) {
-      if (WasRemoved(peer.id)) groups->TakeOverFrom(peer.id);
-    }
-  }
-}
-
-runtime::Task<void> Node::Parts::ReportMoves() {
-  for (const RaftGroups::Move& move : groups->FinishedMoves()) {
-    const Instant deadline = world.Now() + kReportPatience;
-    auto told = co_await control->ReportReplica(move.shard, move.epoch, move.node, deadline);
-    if (!told) world.log().Warn("node", "report: {}", Describe(told.error()));
+    if (!news) groups->TakeOverFromRemoved();
   }
 }
 
@@ -442,6 +454,10 @@ KvClient Node::main_client() {
   return {world(), std::string(kMainKeyspace), [main = kv(kMainShard)] { return main; }};
 }
 Kind& Node::ordered() { return *parts_->groups; }
+RaftGroups& Node::groups() { return *parts_->groups; }
+const GroupHost& Node::group_host() const { return *parts_->host; }
+ShardLocator& Node::locator() { return parts_->locator; }
+storage::WalOptions Node::wal_options() const { return parts_->WalOptions(); }
 RaftReplica* Node::raft_replica(ShardId shard) {
   if (shard == ShardId(0)) return &parts_->groups->control().replica();
   ModelGroup* const here = parts_->groups->Find(shard);

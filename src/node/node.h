@@ -19,13 +19,16 @@
 
 namespace coterie::node {
 
+struct GroupHost;
 class Kind;
 class KvClient;
 class KvKeyspace;
 class LiveSettings;
 class LostMemory;
 class OperatorControl;
+class RaftGroups;
 class RaftReplica;
+class ShardLocator;
 class StreamReplica;
 class Transport;
 class UserStore;
@@ -59,7 +62,14 @@ class Node final {
   KvClient main_client();
   /// All of them, as one of the kinds that stand on this node.
   Kind& ordered();
-  /// The Raft replica of any ordered shard, control's included; nullptr as for kv().
+  /// The first reactor's Raft groups, what they share, and what it knows of the other reactors.
+  RaftGroups& groups();
+  const GroupHost& group_host() const;
+  ShardLocator& locator();
+  /// Of every reactor's log.
+  storage::WalOptions wal_options() const;
+  /// The Raft replica of any ordered shard on the first reactor, control's included; nullptr as for
+  /// kv().
   RaftReplica* raft_replica(ShardId shard);
   /// The one of a shard of a keyspace of streams; nullptr as for kv().
   StreamReplica* stream(ShardId shard);

@@ -29,6 +29,7 @@ void Lane::End() {
 }
 
 void Lane::Clear() {
+  cleared_ = true;
   scope_.Cancel();
   while (!kept_.empty()) kept_.pop_back();
 }
@@ -56,7 +57,7 @@ void Lane::RunOne() {
   letters_.pop_front();
   waiting_.fetch_sub(1, std::memory_order_relaxed);
   if (!letters_.empty()) world_.executor().Post(turn_);
-  letter->work();
+  if (!cleared_) letter->work();
 }
 
 namespace {

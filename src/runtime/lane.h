@@ -83,6 +83,7 @@ class Lane {
   const std::unique_ptr<LaneGround> ground_;  // outlives all else
   World& world_;
   bool ended_ = false;
+  bool cleared_ = false;                    // on its reactor: what posted work would use is gone
   std::atomic<Letter*> arrived_ = nullptr;  // the newest first
   std::atomic<std::size_t> waiting_ = 0;
   std::deque<std::unique_ptr<Letter>> letters_;  // from here on the reactor's own
@@ -115,28 +116,44 @@ Task<void> AnswerTo(Lane* asking, std::shared_ptr<Asked<T>> asked, Make make) {
   });
 }
 
+/// As Ask. `scope_of` returns, on `there`, the Scope to run in; null: the work is dropped.
+template <class T, class ScopeOf, class Make>
+Task<Result<T>> AskIn(Lane* here, Lane* there, Instant deadline, ScopeOf scope_of, Make make) {
+  const bool patient = deadline == Instant::max();
+  if (!patient && there->full())
+    co_return Fail(ErrorCode::kOverloaded, "another lane of this node");
+  Slot<Result<T>> slot(here->world().executor());
+  auto asked = std::make_shared<Asked<T>>();
+  asked->slot = &slot;
+  struct Waiting {  // withdrawn also when this frame is destroyed
+    std::shared_ptr<Asked<T>> asked;
+    ~Waiting() { asked->slot = nullptr; }
+  } const waiting{asked};
+  there->Post([here, asked, scope_of = std::move(scope_of), make = std::move(make)]() mutable {
+    Scope* const scope = scope_of();
+    if (scope != nullptr) scope->Spawn(AnswerTo<T>(here, std::move(asked), std::move(make)));
+  });
+  if (patient) co_return co_await slot.Wait();
+  std::optional<Result<T>> answer = co_await slot.WaitUntil(deadline);
+  if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "another lane of this node");
+  co_return std::move(*answer);
+}
+
 }  // namespace internal
 
 /// Runs on `there` the Task<Result<T>> that `make` answers there, and answers what that does.
 /// `make` owns what it needs, or names what lives on `there`. Errors: kOverloaded (not applied);
-/// kTimedOut (unknown): no answer by `deadline`; Instant::max(): there is none.
+/// kTimedOut (unknown): no answer by `deadline`. With Instant::max() neither happens.
 template <class T, class Make>
 Task<Result<T>> Ask(Lane* here, Lane* there, Instant deadline, Make make) {
-  if (there->full()) co_return Fail(ErrorCode::kOverloaded, "another lane of this node");
-  Slot<Result<T>> slot(here->world().executor());
-  auto asked = std::make_shared<internal::Asked<T>>();
-  asked->slot = &slot;
-  struct Waiting {  // withdrawn also when this frame is destroyed
-    std::shared_ptr<internal::Asked<T>> asked;
-    ~Waiting() { asked->slot = nullptr; }
-  } const waiting{asked};
-  there->Post([here, there, asked, make = std::move(make)]() mutable {
-    there->scope().Spawn(internal::AnswerTo<T>(here, std::move(asked), std::move(make)));
-  });
-  if (deadline == Instant::max()) co_return co_await slot.Wait();
-  std::optional<Result<T>> answer = co_await slot.WaitUntil(deadline);
-  if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "another lane of this node");
-  co_return std::move(*answer);
+  return internal::AskIn<T>(
+      here, there, deadline, [there] { return &there->scope(); }, std::move(make));
+}
+
+/// A task that is done already, for work on another lane that does not suspend.
+template <class T>
+Task<Result<T>> Ready(Result<T> result) {
+  co_return std::move(result);
 }
 
 }  // namespace coterie::runtime

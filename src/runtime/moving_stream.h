@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "runtime/network.h"
@@ -21,7 +22,8 @@ class MovingStream {
 /// A stream that need not stay on the reactor on which it was opened.
 class MovableStream : public Stream {
  public:
-  /// Takes the connection out of this stream, on which nothing is under way.
+  /// Takes the connection out of this stream, on which nothing is under way. Null: it cannot
+  /// move, and is as it was.
   virtual std::unique_ptr<MovingStream> Depart() = 0;
 };
 
@@ -29,5 +31,13 @@ class MovableStream : public Stream {
 /// under way on it. Null: it cannot move, and is as it was.
 std::unique_ptr<MovingStream> Depart(std::unique_ptr<Stream>* stream, const World& from,
                                      const World& to);
+
+// For a MovableStream that wraps another stream:
+
+/// As MovableStream::Depart; null also if `inner` is not movable.
+std::unique_ptr<MovingStream> DepartInner(Stream& inner);
+/// Calls `wrap` on the next reactor, once `inner` has arrived there.
+using Wrap = std::move_only_function<std::unique_ptr<Stream>(std::unique_ptr<Stream>, World&)>;
+std::unique_ptr<MovingStream> WrapOnArrival(std::unique_ptr<MovingStream> inner, Wrap wrap);
 
 }  // namespace coterie::runtime

@@ -40,6 +40,7 @@ std::string Shown(const std::vector<std::string>& words) {
 }  // namespace
 
 void SlowOperations::Note(SlowOperation operation) {
+  if (sink_) return sink_(std::move(operation));
   operation.id = next_id_++;
   operation.at_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.DateNow()));
   world_.metrics().counter(Metric::kSlowOperations, {operation.door}).Add();

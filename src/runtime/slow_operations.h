@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/time.h"
@@ -47,6 +49,8 @@ class SlowOperations {
   bool IsSlow(Duration took) const { return took >= threshold_; }
 
   void Note(SlowOperation operation);
+  /// Passes operations to `sink` instead of keeping them: a process has one list for all reactors.
+  void ForwardTo(std::function<void(SlowOperation)> sink) { sink_ = std::move(sink); }
   /// The newest last.
   const std::deque<SlowOperation>& kept() const { return kept_; }
   void Forget() { kept_.clear(); }
@@ -56,6 +60,7 @@ class SlowOperations {
 
   World& world_;
   Duration threshold_ = Duration::max();
+  std::function<void(SlowOperation)> sink_;
   std::deque<SlowOperation> kept_;
   std::uint64_t next_id_ = 0;
   Instant lines_since_{};

@@ -31,6 +31,7 @@ std::string AuditLog::PathOf(int age) const {
 }
 
 void AuditLog::Note(const AuditEntry& entry) {
+  if (sink_) return sink_(entry);
   if (directory_.empty()) return;
   const Instant now = world_.Now();
   if (now - refusals_since_ >= kRefusalsPeriod) {

@@ -2,9 +2,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/status.h"
 #include "runtime/scope.h"
@@ -35,6 +37,8 @@ class AuditLog {
   AuditLog(const AuditLog&) = delete;
 
   void Note(const AuditEntry& entry);
+  /// Passes entries to `sink` instead of writing them: a node has one file for all reactors.
+  void ForwardTo(std::function<void(const AuditEntry&)> sink) { sink_ = std::move(sink); }
   /// The newest lines, the oldest first; at most 1 MiB of them. Error kIo.
   runtime::Task<Result<std::string>> Newest(std::size_t lines);
 
@@ -51,6 +55,7 @@ class AuditLog {
 
   runtime::World& world_;
   const std::string directory_;
+  std::function<void(const AuditEntry&)> sink_;
   std::string pending_;
   std::uint64_t left_out_ = 0;  // entries that no line tells of
   std::size_t refusals_ = 0;    // since refusals_since_

@@ -6,12 +6,12 @@
 #include <string>
 #include <utility>
 
-#include "runtime/network.h"
+#include "runtime/moving_stream.h"
 
 namespace coterie::security {
 
 /// A Stream of which some bytes have been read already: they come first.
-class BegunStream final : public runtime::Stream {
+class BegunStream final : public runtime::MovableStream {
  public:
   BegunStream(std::string begin, std::unique_ptr<runtime::Stream> rest)
       : begin_(std::move(begin)), rest_(std::move(rest)) {}
@@ -27,6 +27,13 @@ class BegunStream final : public runtime::Stream {
   void ShutdownWrite() override { rest_->ShutdownWrite(); }
   void Close() override { rest_->Close(); }
   runtime::Address peer() const override { return rest_->peer(); }
+  std::unique_ptr<runtime::MovingStream> Depart() override {
+    return runtime::WrapOnArrival(
+        runtime::DepartInner(*rest_),
+        [begin = begin_](std::unique_ptr<runtime::Stream> rest, runtime::World&) {
+          return std::make_unique<BegunStream>(begin, std::move(rest));
+        });
+  }
 
  private:
   static runtime::Task<Result<std::size_t>> Answer(std::size_t count) { co_return count; }

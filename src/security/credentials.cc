@@ -69,7 +69,7 @@ std::unexpected<Error> AuthenticationIsOff() {
 
 /// The connection of a client without a certificate. Once authentication is disabled, its next
 /// request would run with full access, so the connection ends instead.
-class AnonymousStream final : public Stream {
+class AnonymousStream final : public runtime::MovableStream {
  public:
   AnonymousStream(std::unique_ptr<Stream> inner, std::function<bool()> allowed)
       : inner_(std::move(inner)), allowed_(std::move(allowed)) {}
@@ -80,6 +80,13 @@ class AnonymousStream final : public Stream {
   void ShutdownWrite() override { inner_->ShutdownWrite(); }
   void Close() override { inner_->Close(); }
   runtime::Address peer() const override { return inner_->peer(); }
+  std::unique_ptr<runtime::MovingStream> Depart() override {
+    return runtime::WrapOnArrival(
+        runtime::DepartInner(*inner_),
+        [allowed = allowed_](std::unique_ptr<Stream> inner, runtime::World&) {
+          return std::make_unique<AnonymousStream>(std::move(inner), allowed);
+        });
+  }
 
  private:
   // Static, because a stream may be destroyed while a read waits.

@@ -69,7 +69,8 @@ class Credentials {
 
   /// At `entrances`, a client without a certificate is served only while `allowed` returns true:
   /// Accept fails with kPermissionDenied, to be reported on the encrypted stream, and an open
-  /// connection ends with its next request. `allowed` must stay callable while they are open.
+  /// connection ends with its next request. `allowed` must stay callable while they are open,
+  /// on any reactor.
   void LimitAnonymous(std::vector<std::string> entrances, std::function<bool()> allowed) {
     limited_entrances_ = std::move(entrances);
     anonymous_allowed_ = std::move(allowed);

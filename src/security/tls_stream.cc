@@ -37,7 +37,7 @@ struct TlsStream::State {
       : inner(std::move(stream)), session(std::move(agreed)), changed(world.executor()) {}
 
   const std::unique_ptr<runtime::Stream> inner;
-  const std::unique_ptr<Session> session;
+  std::unique_ptr<Session> session;  // null once the connection has left for another reactor
   runtime::Notification changed;  // bytes have arrived, or a Write has ended
   bool writing = false;
   bool torn = false;   // a Write was given up in the middle: half a record has left
@@ -67,6 +67,20 @@ Task<Status> TlsStream::Secure(runtime::World* world, std::unique_ptr<runtime::S
 }
 
 TlsStream::~TlsStream() { Close(); }
+
+std::unique_ptr<runtime::MovingStream> TlsStream::Depart() {
+  if (state_->closed || state_->ended || state_->torn || state_->writing) return nullptr;
+  std::unique_ptr<runtime::MovingStream> inner = runtime::DepartInner(*state_->inner);
+  if (inner == nullptr) return nullptr;
+  state_->closed = true;
+  return runtime::WrapOnArrival(
+      std::move(inner),
+      [session = std::move(state_->session), name = peer_name_](
+          std::unique_ptr<runtime::Stream> stream, runtime::World& world) mutable {
+        auto state = std::make_shared<State>(world, std::move(stream), std::move(session));
+        return std::unique_ptr<runtime::Stream>(new TlsStream(std::move(state), std::move(name)));
+      });
+}
 
 std::string PeerNameOf(const runtime::Stream& stream) {
   const auto* const tls = dynamic_cast<const TlsStream*>(&stream);

@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-#include "runtime/network.h"
+#include "runtime/moving_stream.h"
 #include "runtime/world.h"
 #include "security/session.h"
 
@@ -14,7 +14,7 @@ namespace coterie::security {
 /// the same time; its owner may destroy it while they wait. One that ends without the other side's
 /// word that it has sent all reads as an error, not as the end. It holds at most 64 KiB that are
 /// not sent and 32 KiB that are not read, beside OpenSSL's own 34 KiB while there is traffic.
-class TlsStream final : public runtime::Stream {
+class TlsStream final : public runtime::MovableStream {
  public:
   /// Agrees over `*stream` who both sides are; then that is the encrypted one. It stays its
   /// caller's all the time, and to close it ends the attempt. Errors: as Session::failure.
@@ -28,6 +28,7 @@ class TlsStream final : public runtime::Stream {
   void ShutdownWrite() override;
   void Close() override;
   runtime::Address peer() const override;
+  std::unique_ptr<runtime::MovingStream> Depart() override;
   const std::string& peer_name() const { return peer_name_; }  ///< as Session::peer_name
 
  private:

@@ -1,4 +1,4 @@
-coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc server.cc
+coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc reactor_node.cc server.cc
   DEPS coterie_door_admin coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_security
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
        coterie_node_txn)
@@ -10,3 +10,5 @@ coterie_test(server_lane_clients_mutants_test SOURCES lane_clients_mutants_test.
   DEPS coterie_door_redis_migration_mutants coterie_server coterie_runtime_sim)
 coterie_test(server_backup_mutants_test SOURCES backup_logs_sim_test.cc backup_mutants_test.cc backup_sim_test.cc
   DEPS coterie_node_backup_mutants coterie_server coterie_runtime_sim)
+coterie_test(server_reactors_mutants_test SOURCES reactors_mutants_test.cc reactors_sim_test.cc
+  DEPS coterie_node_mutants coterie_server coterie_runtime_sim)

@@ -42,7 +42,7 @@ struct Served {
                  .shards = routes.shards,
                  .replica = [&on](ShardId shard) { return on.stream(shard); }}),
         events({.world = on.world(), .control = on.control(), .shards = routes.shards}),
-        backups({on.world(), routes.directory, on.operators(), on.ordered(), &streams}) {
+        backups({on.world(), routes.shards, on.operators(), on.ordered(), &streams}) {
     streams.Start();
   }
   Instant Deadline() const { return node.world().Now() + kPatience; }

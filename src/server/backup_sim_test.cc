@@ -27,7 +27,10 @@ using testing::Cluster;
 using testing::PutOne;
 
 /// The client machine is a stranger to nodes without certificates.
-void ServeClients(node::NodeConfig& config) { config.security.insecure = true; }
+void ServeClients(node::NodeConfig& config) {
+  config.security.insecure = true;
+  config.reactors = static_cast<std::uint32_t>(config.id.value);  // each node has another number
+}
 
 Task<std::string> Post(World* world, int node, std::string path, std::string body) {
   const std::size_t query = path.find('?');

@@ -10,15 +10,12 @@
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
-#include "model/streams/store.h"
 #include "node/control/operator_control.h"
 #include "node/host/journal.h"
 #include "node/host/memory.h"
-#include "node/kind/stream_replica.h"
 #include "node/leaderless/lanes.h"
 #include "node/leaderless/replicas.h"
 #include "node/multi_leader/site_leaders.h"
-#include "node/ordered/raft_replica.h"
 #include "node/paxos/paxos_keyspaces.h"
 #include "node/pbft/pbft_keyspaces.h"
 #include "node/pbft/wire.h"
@@ -26,6 +23,7 @@
 #include "node/quota/quota_keeper.h"
 #include "node/settings/live_settings.h"
 #include "node/settings/range_settings.h"
+#include "node/shards/raft_groups.h"
 #include "node/txn/transactions.h"
 #include "server/lanes.h"
 
@@ -62,55 +60,51 @@ Task<Result<clock::Actor>> NextActor(node::Node* node) {
   co_return clock::MakeActor(node->config().id, incarnation);
 }
 
-/// Each lane has its part of what all may take.
-node::LeaderlessOptions OptionsOfCells(const node::NodeConfig& config, std::size_t lanes) {
+/// A lane takes one of `parts` equal parts of what all may take.
+node::LeaderlessOptions OptionsOfCells(const node::NodeConfig& config, std::size_t parts) {
   const node::MemoryShares memory = node::SharesOfMemory(config.memory);
   node::LeaderlessOptions options;
-  options.store.cache_bytes_max = memory.cells / lanes;
-  options.store.dirty_bytes_max = memory.cells_dirty / lanes;
-  options.history_bytes_max = memory.mutations / lanes;
+  options.store.cache_bytes_max = memory.cells / parts;
+  options.store.dirty_bytes_max = memory.cells_dirty / parts;
+  options.history_bytes_max = memory.mutations / parts;
   options.write_back_interval = config.cells_write_back;
-  options.journal_bytes_max = config.cells_journal_bytes / lanes;
+  options.journal_bytes_max = config.cells_journal_bytes / parts;
   return options;
 }
 
-/// Opens the lanes beside the first, with their parts of the leaderless keyspaces.
+/// The first lane has all keyspaces with conditional writes or sites, so it gets half of the
+/// memory.
+constexpr std::size_t kPartsForFirstLane = 2;
+
+node::Kinds KindsOfLane(node::Kind& raft, node::Kind& leaderless) {
+  node::Kinds kinds;
+  kinds.Add(Replication::kRaft, raft);
+  kinds.Add(Replication::kLeaderless, leaderless);
+  return kinds;
+}
+
+/// Ends the lanes of a start that fails, before the parts that they use are destroyed.
+using LanesGuard = std::unique_ptr<OpenLanes, decltype([](OpenLanes* lanes) { lanes->End(); })>;
+
+/// Opens the lanes beside the first, with their Raft groups and leaderless replicas.
 Task<Result<std::unique_ptr<node::CellLanes>>> OpenCellLanes(node::Node* node,
                                                              node::FailureDetector* detector,
                                                              node::Admission* admission,
                                                              OpenLanes* lanes) {
   const node::NodeConfig& config = node->config();
-  const std::vector<runtime::Lane*> all = lanes->all();
-  node::CellLanes::Host host{.lanes = all,
-                             .reactors = lanes->reactors(),
+  COT_CO_TRY(co_await lanes->OpenNodes(node, detector));
+  const std::size_t others = lanes->reactors().size() - 1;
+  node::CellLanes::Host host{.reactors = lanes->reactors(),
+                             .bases = lanes->bases(),
                              .transport = node->transport(),
                              .control = node->control(),
-                             .detector = *detector,
                              .self = config.id,
                              .next_actor = [node] { return NextActor(node); },
-                             .newest_map = [node] { return node->lost_memory().NewestMap(); },
                              .data_dir = config.data_dir,
                              .engines = node->engines(),
-                             .wal = {.segment_bytes = config.wal_segment_bytes},
-                             .options = OptionsOfCells(config, all.size()),
+                             .options = OptionsOfCells(config, kPartsForFirstLane * others),
                              .admission = *admission};
-  COT_CO_ASSIGN(auto cells, co_await node::CellLanes::Open(std::move(host)));
-  node::CellLanes* const opened = cells.get();
-  lanes->SetPlaces({.lane_of = [opened](ShardId shard) { return opened->LaneOf(shard); },
-                    .find = [opened](ShardId shard) { return opened->Find(shard); },
-                    .reports = &opened->reports(),
-                    .peers = &opened->peers()});
-  for (std::size_t i = 1; i < all.size(); ++i) {
-    node::LaneCells& lane = opened->of(i);
-    COT_CO_TRY(co_await lanes->Add({.self = config.id,
-                                    .replication = Replication::kLeaderless,
-                                    .kind = &lane.replicas(),
-                                    .control = &lane.control(),
-                                    .detector = &lane.detector(),
-                                    .peers = &lane.peers(),
-                                    .shards = &lane}));
-  }
-  co_return std::move(cells);
+  co_return co_await node::CellLanes::Open(std::move(host));
 }
 
 std::unique_ptr<Journal> JournalAt(node::Node& node, ShardId place) {
@@ -181,6 +175,7 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
                                                          node::FailureDetector* detector,
                                                          OpenLanes* lanes) {
   std::unique_ptr<OpenKinds> made(new OpenKinds());
+  LanesGuard guard(lanes);
   Parts& parts = *made->parts_;
   node::Kinds& list = made->list_;
   const node::NodeConfig& config = node->config();
@@ -189,12 +184,13 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   node::Admission* const admission = parts.admission.get();
   if (lanes != nullptr) {
     COT_CO_ASSIGN(parts.lanes, co_await OpenCellLanes(node, detector, admission, lanes));
+    co_await lanes->OpenServices(parts.lanes.get(), KindsOfLane);
   }
   parts.leaderless_journal = JournalAt(*node, Journal::kLeaderless);
   auto cells =
       HostOfCells(node, *detector, *parts.leaderless_journal, list, *admission, parts.lanes.get());
   const node::LeaderlessOptions options =
-      OptionsOfCells(config, lanes == nullptr ? 1 : lanes->all().size());
+      OptionsOfCells(config, lanes == nullptr ? 1 : kPartsForFirstLane);
   COT_CO_ASSIGN(parts.leaderless,
                 co_await node::LeaderlessReplicas::Open(std::move(cells), options));
   list.Add(Replication::kLeaderless, *parts.leaderless);
@@ -240,18 +236,24 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
 
   made->OpenRoutes(node, detector, lanes);
   made->KeepQuotas(*node);
+  std::ignore = guard.release();
   co_return std::move(made);
 }
 
 void OpenKinds::OpenRoutes(node::Node* node, node::FailureDetector* detector, OpenLanes* lanes) {
   parts_->directory =
-      std::make_unique<node::Directory>(node->config().id, node->control(), list_, detector, lanes);
-  node::Peers* peers = &node->transport();
-  if (lanes != nullptr) peers = &lanes->peers();
+      std::make_unique<node::Directory>(node->config().id, node->control(), list_, detector, lanes,
+                                        lanes == nullptr ? nullptr : &node->locator());
+  node::Peers* const peers = lanes == nullptr ? &node->transport() : lanes->first().peers;
   parts_->shards =
       std::make_unique<node::ShardClient>(node->world(), *parts_->directory, peers, detector);
-  parts_->transactions =
-      std::make_unique<node::Transactions>(HostOfTransactions(node, *parts_->shards));
+  node::Transactions::Host host = HostOfTransactions(node, *parts_->shards);
+  if (lanes != nullptr) host.buffered = lanes->buffered();
+  parts_->transactions = std::make_unique<node::Transactions>(std::move(host));
+  if (lanes != nullptr) {
+    lanes->first().shards = parts_->shards.get();
+    lanes->first().transactions = parts_->transactions.get();
+  }
   list_.Add(*parts_->transactions);
 }
 
@@ -266,15 +268,10 @@ std::optional<node::QuotaUse> OpenKinds::HeldIn(node::Node& node,
   });
   if (!here) return std::nullopt;
   const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
-  if (model == keyspace::Model::kStreams) {
-    const node::StreamReplica* const replica = node.stream(shard.id);
-    if (replica == nullptr) return std::nullopt;
-    return node::QuotaUse{.bytes = replica->store().bytes()};
-  }
-  if (model == keyspace::Model::kEvents) {
-    node::RaftReplica* const replica = node.raft_replica(shard.id);
-    if (replica == nullptr) return std::nullopt;
-    return node::QuotaUse{.bytes = replica->shared_engine()->ApproximateBytes({}, {})};
+  if (model == keyspace::Model::kStreams || model == keyspace::Model::kEvents) {
+    const std::optional<std::uint64_t> bytes = node.groups().BytesOf(shard.id);
+    if (!bytes) return std::nullopt;
+    return node::QuotaUse{.bytes = *bytes};
   }
   if (model == keyspace::Model::kRegisters) return parts_->paxos->UseOf(shard.id);
   if (parts_->lanes && parts_->lanes->LaneOf(shard.id) != 0) return parts_->lanes->UseOf(shard.id);

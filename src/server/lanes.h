@@ -1,68 +1,84 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <vector>
 
-#include "keyspace/promise.h"
 #include "node/host/lane_view.h"
 #include "node/kind/kind.h"
 #include "node/kind/lanes.h"
+#include "node/leaderless/lanes.h"
+#include "node/shards/reactor_balancer.h"
 #include "runtime/lane.h"
+
+namespace coterie::node {
+class Node;
+}
 
 namespace coterie::server {
 
-/// The lanes of one process: how it comes by them, and what doors stand on there. Lives on the
-/// first.
+class ReactorNode;
+
+/// The reactors of a node that has several: opens, starts and stops them, and keeps them informed.
+/// Lives on the first. The calls up to Start are made once, in this order.
 class OpenLanes final : public node::Lanes {
  public:
-  /// The first `reactors` of `lanes` have one each, the others share the first.
+  /// The first `reactors` of `lanes` have a thread each, the others share the first.
   static Result<std::unique_ptr<OpenLanes>> Make(const runtime::NewGround& grounds,
                                                  std::size_t reactors, std::size_t lanes);
   ~OpenLanes() override { End(); }
   /// Ends them all: before anything goes that they ask for, or that asks them.
   void End();
 
-  std::size_t reactors() const { return reactors_; }
-  /// The first is this reactor's.
-  std::vector<runtime::Lane*> all() const;
+  /// Opens their logs and Raft groups. Errors: as ReactorNode::Open.
+  runtime::Task<Status> OpenNodes(node::Node* node, node::FailureDetector* detector);
+  /// For the leaderless replicas of each reactor but the first.
+  const std::vector<node::LaneBase>& bases() const { return bases_; }
+  /// `kinds_of` lists the replication protocols that run on a reactor.
+  using KindsOf = node::Kinds (*)(node::Kind& raft, node::Kind& leaderless);
+  runtime::Task<void> OpenServices(node::CellLanes* cells, KindsOf kinds_of);
+  /// The first reactor's entry, for the server to complete.
+  node::Reactor& first() { return reactors_.front(); }
+  /// After the front ends were created, and the first reactor's transport was started.
+  void Start();
 
-  /// What was opened on the next lane; all of it lives there, but for `self`.
-  struct Parts {
-    NodeId self;
-    keyspace::Replication replication;
-    node::Kind* kind;
-    node::Control* control;
-    node::FailureDetector* detector;
-    node::Peers* peers;
-    const node::ShardLanes* shards;
-  };
-  /// Makes the lane one that doors can stand on.
-  runtime::Task<Status> Add(Parts parts);
-  /// Who knows which shard is where, and what the lanes have told. Outlives this.
-  struct Places {
-    std::function<std::size_t(ShardId)> lane_of;
-    std::function<const node::LaneShard*(ShardId)> find;
-    const node::LaneReports* reports;
-    node::Peers* peers;
-  };
-  void SetPlaces(Places places) { places_ = std::move(places); }
+  /// Transfers the leaderships of the other reactors' groups.
+  runtime::Task<void> HandOver(Instant deadline);
+  runtime::Task<void> CloseLogs(Instant deadline);
 
-  runtime::Lane& first() override { return *lanes_.front(); }
-  node::Peers& peers() override { return *places_.peers; }
-  const std::vector<Beside>& beside() const override { return beside_; }
-  std::size_t LaneOf(ShardId shard) const override { return places_.lane_of(shard); }
-  const node::LaneShard* Find(ShardId shard) const override { return places_.find(shard); }
+  /// As Server::ReplicaOf.
+  node::RaftReplica* ReplicaOf(ShardId shard) const;
+  node::ReactorBalancer& balancer() { return *balancer_; }
+  /// As Transactions::Host::buffered.
+  const std::shared_ptr<std::atomic<std::size_t>>& buffered() const { return buffered_; }
+
+  // node::Lanes
+  const node::Reactors& reactors() const override { return reactors_; }
+  std::size_t LaneOf(ShardId shard) const override { return cells_->LaneOf(shard); }
+  const node::LaneShard* Find(ShardId shard) const override { return cells_->Find(shard); }
   std::vector<node::LaneLoad> loads() const override;
+  runtime::Task<void> Refresh() override;
 
  private:
-  explicit OpenLanes(std::size_t reactors) : reactors_(reactors) {}
+  OpenLanes() = default;
+  node::Surroundings Surroundings() const;
+  runtime::Task<Result<std::uint64_t>> NewestMap();
+  runtime::Task<void> ShareSurroundings();
+  runtime::Task<void> RefreshOften();
 
-  const std::size_t reactors_;
   std::vector<std::unique_ptr<runtime::Lane>> lanes_;
-  std::vector<Beside> beside_;
-  Places places_;
+  node::Reactors reactors_;
+  std::vector<ReactorNode*> nodes_;  // by reactor; the first is null
+  std::vector<node::LaneBase> bases_;
+  node::Node* node_ = nullptr;
+  node::FailureDetector* detector_ = nullptr;
+  node::CellLanes* cells_ = nullptr;
+  const std::shared_ptr<std::atomic<std::size_t>> buffered_ =
+      std::make_shared<std::atomic<std::size_t>>(0);
+  std::unique_ptr<node::LaneReports> reports_;
+  std::unique_ptr<node::ReactorBalancer> balancer_;
+  runtime::Scope scope_;
 };
 
 }  // namespace coterie::server

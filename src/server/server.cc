@@ -15,6 +15,7 @@
 #include "node/feeds/keyspace_feeds.h"
 #include "node/host/descriptors.h"
 #include "node/host/gossip.h"
+#include "node/host/reactor_count.h"
 #include "node/host/transport.h"
 #include "node/route/shard_client.h"
 #include "node/saga/sagas.h"
@@ -37,9 +38,6 @@ constexpr Duration kFirstAnswer = 1s;
 constexpr Duration kFirstAnswerLook = 5ms;
 // What more keyspaces than there are descriptors for are told of.
 constexpr std::string_view kKeyspaces = "keyspaces";
-
-/// Each lane beside the first has an engine and a log, which takes no more than an engine.
-std::size_t EnginesOfLanes(std::size_t lanes) { return 2 * (std::max<std::size_t>(lanes, 1) - 1); }
 }  // namespace
 
 struct Server::Parts {
@@ -124,8 +122,9 @@ Task<Status> Server::Parts::LoadCredentials(runtime::World* world, node::NodeCon
 Task<Status> Server::Parts::MakeLanes(runtime::NewGround grounds) {
   runtime::World* const world = &node->world();
   const std::size_t reactors = std::max(node->config().reactors, 1u);
+  const std::size_t needed = std::max(reactors, node->locator().table()->ReactorsNeeded());
   COT_CO_ASSIGN(const std::size_t count,
-                co_await node::CountLanes(world, node->config().data_dir, reactors));
+                co_await node::CountLanes(world, node->config().data_dir, needed));
   if (count == 1) co_return Ok();
   if (!grounds) grounds = [world](bool) { return runtime::GroundHere(*world); };
   COT_CO_ASSIGN(lanes, OpenLanes::Make(grounds, reactors, count));
@@ -137,7 +136,8 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                     runtime::NewGround grounds) {
   auto parts = std::make_unique<Parts>();
   const node::DescriptorShares shares = node::SharesOf(world.DescriptorsMax());
-  const std::size_t engines_max = node::EnginesOf({}, config.id) + EnginesOfLanes(config.reactors);
+  const std::size_t engines_max =
+      node::EnginesOf({}, config.id) + node::EnginesOfReactors(config.reactors);
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
   COT_CO_TRY(parts->doors.Listen(world, config));
@@ -187,6 +187,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   parts->NoteStrangers();
   parts->MakeDoors();
   parts->node->Serve();
+  if (lanes != nullptr) lanes->Start();
   parts->BeginWork();
   co_await HearSomebody(parts->node.get());
   co_await parts->streams->AwaitList(world.Now() + kFirstAnswer);
@@ -211,6 +212,10 @@ void Server::Parts::BeginWork() {
 }
 
 void Server::Parts::MakeDoors() {
+  if (lanes) {
+    lanes->first().streams = streams.get();
+    lanes->first().access = access.get();
+  }
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
                  .config = node->config(),
@@ -241,9 +246,10 @@ void Server::Parts::ShareDescriptors(const placement::ClusterMap& map) {
   runtime::World& world = node->world();
   const node::NodeConfig& config = node->config();
   const node::DescriptorShares shares = node::SharesOf(world.DescriptorsMax());
-  const std::size_t peers = std::max(map.nodes.size(), config.members.size());
-  const std::size_t engines =
-      node::EnginesOf(map, config.id) + EnginesOfLanes(lanes ? lanes->all().size() : 1);
+  const std::size_t reactors = lanes ? lanes->reactors().size() : 1;
+  // Every reactor has its own connections to each peer.
+  const std::size_t peers = std::max(map.nodes.size(), config.members.size()) * reactors;
+  const std::size_t engines = node::EnginesOf(map, config.id) + node::EnginesOfReactors(reactors);
   const auto room = node::RoomForClients(shares, engines, peers);
   if (room) {
     world.Clear(ConditionKind::kDescriptors, kKeyspaces);
@@ -341,15 +347,26 @@ Server::Server(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
 Server::~Server() = default;
 
 Task<void> Server::Stop(Instant deadline) {
+  if (parts_->lanes) co_await parts_->lanes->HandOver(deadline);
   co_await parts_->node->PrepareToStop(deadline);
   co_await parts_->doors.Drain(deadline);
   for (const auto& [replication, kind] : parts_->kinds->list().all()) {
     co_await kind->PrepareToStop(deadline);
   }
   co_await parts_->kinds->PrepareLanesToStop(deadline);
+  if (parts_->lanes) co_await parts_->lanes->CloseLogs(deadline);
 }
 
 node::Node& Server::node() { return *parts_->node; }
+node::RaftReplica* Server::ReplicaOf(ShardId shard) {
+  return parts_->lanes ? parts_->lanes->ReplicaOf(shard) : parts_->node->raft_replica(shard);
+}
+
+Task<Status> Server::MoveReplica(ShardId shard, std::size_t reactor) {
+  if (!parts_->lanes) co_return Fail(ErrorCode::kInvalidArgument, "This node has one reactor.");
+  co_return co_await parts_->lanes->balancer().Move(shard, reactor);
+}
+
 node::Kinds& Server::kinds() { return parts_->kinds->list(); }
 node::Cells& Server::CellsOf(ShardId shard) { return parts_->kinds->CellsOf(shard); }
 

@@ -38,6 +38,10 @@ class Server {
   node::Kinds& kinds();
   /// The cells of the lane that a shard is on, to be used on its reactor.
   node::Cells& CellsOf(ShardId shard);
+  /// The node's Raft replica of a shard, to be used on its reactor; null: it has none.
+  node::RaftReplica* ReplicaOf(ShardId shard);
+  /// As ReactorBalancer::Move. The task must end before the server does.
+  runtime::Task<Status> MoveReplica(ShardId shard, std::size_t reactor);
 
  private:
   struct Parts;

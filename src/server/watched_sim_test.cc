@@ -60,13 +60,13 @@ void MakeKeyspaces(Cluster& cluster) {
   cluster.sim().RunFor(3s);
 }
 
-/// They tell of conditions, quotas, TLS, sites, views and services outside, of sagas that have
-/// ended, and of consumers, queues and backups.
+/// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
+/// have ended, and of consumers, queues and backups.
 constexpr Metric kOfWhatMayNotBe[] = {
-    Metric::kCondition,    Metric::kTlsRefused,     Metric::kCertificateLeft, Metric::kQuotaUsed,
-    Metric::kSiteLeads,   Metric::kSiteBehind,    Metric::kBreakerOpen,    Metric::kCallsOut,
-    Metric::kSagasEnded,  Metric::kSagasStuck,    Metric::kViewBehind,     Metric::kViewChanges,
-    Metric::kConsumerLag, Metric::kQueueMessages, Metric::kBackupTime};
+    Metric::kReactorMoves, Metric::kCondition,   Metric::kTlsRefused,    Metric::kCertificateLeft,
+    Metric::kQuotaUsed,    Metric::kSiteLeads,   Metric::kSiteBehind,    Metric::kBreakerOpen,
+    Metric::kCallsOut,     Metric::kSagasEnded,  Metric::kSagasStuck,    Metric::kViewBehind,
+    Metric::kViewChanges,  Metric::kConsumerLag, Metric::kQueueMessages, Metric::kBackupTime};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

@@ -15,6 +15,7 @@
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/control.h"
+#include "node/host/shard_locator.h"
 #include "node/kind/cells.h"
 #include "node/kind/kind.h"
 #include "node/kind/kv_keyspace.h"
@@ -69,7 +70,9 @@ class EtcdCluster final : public Cluster {
  public:
   EtcdCluster(runtime::Simulation& simulation, const Plan& plan,
               const std::vector<keyspace::Promise>& more, std::uint32_t sites, bool slow_storage)
-      : simulation_(simulation), lanes_(Random(plan.seed ^ 0x6c616e65).Below(3) == 0) {
+      : simulation_(simulation),
+        reactor_random_(plan.seed ^ 0x6c616e65),
+        lanes_(reactor_random_.Below(3) == 0) {
     if (slow_storage && plan.seed % 2 == 1) storage_random_.emplace(plan.seed ^ 0x6469736b);
     std::vector<node::MemberConfig> members;  // of the spares, too
     for (std::uint32_t i = 0; i < plan.machines(); ++i) {
@@ -332,7 +335,7 @@ class EtcdCluster final : public Cluster {
     const placement::ClusterMapPtr map = NewestMap();
     const placement::Keyspace* const found = map->Find(keyspace);
     if (machine.server == nullptr || found == nullptr) return nullptr;
-    return machine.server->node().raft_replica(found->shards.front().id);
+    return machine.server->ReplicaOf(found->shards.front().id);
   }
 
   static Task<void> AskLost(node::Kind* kind, placement::Keyspace keyspace,
@@ -383,7 +386,7 @@ class EtcdCluster final : public Cluster {
     std::ranges::sort(planned);
     return std::ranges::any_of(machines_, [&](const Machine& machine) {
       if (machine.server == nullptr) return false;
-      node::RaftReplica* const replica = machine.server->node().raft_replica(shard.id);
+      node::RaftReplica* const replica = machine.server->ReplicaOf(shard.id);
       if (replica == nullptr || !replica->status().leading) return false;
       std::vector<NodeId> voters = replica->core().configuration().voters;
       std::ranges::sort(voters);
@@ -474,7 +477,7 @@ class EtcdCluster final : public Cluster {
   Task<void> RunNode(World* world, std::uint32_t i) {
     Machine& machine = machines_[i];
     // Each start may have more lanes than the last, or fewer.
-    if (lanes_) configs_[i].reactors = 1 + (machine.starts + i) % 3;
+    if (lanes_) configs_[i].reactors = 1 + static_cast<std::uint32_t>(reactor_random_.Below(4));
     ++machine.starts;
     machine.ended.reset();
     storage::EngineFactory engines = storage::MemoryEngineFactory();
@@ -503,12 +506,33 @@ class EtcdCluster final : public Cluster {
     scope.Spawn(WakeAtEnd(&server->node(), &wake));
     scope.Spawn(WakeOften(world, &wake));
     scope.Spawn(MakeLater(&server->node(), later_));
+    if (configs_[i].reactors > 1) scope.Spawn(MoveReplicas(server.get()));
     while (!server->node().end()) {
       Observe(server->node());
       for (; !jobs.empty(); jobs.pop_front()) scope.Spawn(jobs.front()(server->node()));
       co_await wake.Wait();
     }
     End(*world, machine, *server->node().end());
+  }
+
+  /// Moves replicas between a node's reactors far more often than its balancer would.
+  Task<void> MoveReplicas(server::Server* server) {
+    node::Node& node = server->node();
+    for (;;) {
+      const std::chrono::milliseconds pause(reactor_random_.Below(600));
+      co_await runtime::Sleep(node.world().executor(), pause);
+      std::vector<ShardId> shards;
+      for (const auto& [name, keyspace] : node.control().map()->keyspaces) {
+        for (const placement::Shard& shard : keyspace.shards) {
+          const node::ShardTable::Entry* const entry = node.locator().table()->Find(shard.id);
+          if (entry != nullptr && entry->local) shards.push_back(shard.id);
+        }
+      }
+      if (shards.empty()) continue;
+      const ShardId shard = shards[reactor_random_.Below(shards.size())];
+      const std::size_t reactor = reactor_random_.Below(node.config().reactors);
+      std::ignore = co_await server->MoveReplica(shard, reactor);
+    }
   }
 
   static Task<void> WakeAtEnd(node::Node* node, runtime::Notification* wake) {
@@ -538,6 +562,7 @@ class EtcdCluster final : public Cluster {
 
   runtime::Simulation& simulation_;
   std::uint32_t founders_ = 0;
+  Random reactor_random_;
   const bool lanes_;  // some nodes have several
   std::vector<runtime::NodeHandle> nodes_;
   std::vector<node::NodeConfig> configs_;

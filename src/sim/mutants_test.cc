@@ -123,7 +123,7 @@ INSTANTIATE_TEST_SUITE_P(
     Often, ClusterMutant,
     testing::Values(
         Case{"None", {}, 100},
-        Case{"AckBeforeDurable", {.driver = Mutant::kAckBeforeDurable}, 1000},
+        Case{"AckBeforeDurable", {.driver = Mutant::kAckBeforeDurable}, 5000, LosesUnsynced},
         Case{"ApplyBeforeCommit", {.driver = Mutant::kApplyBeforeCommit}, 1000},
         Case{"ReadBeforeApplied", {.driver = Mutant::kReadBeforeApplied}, 1000},
         Case{"ReadAsDeposedLeader", {.driver = Mutant::kReadAsDeposedLeader}, 2000},

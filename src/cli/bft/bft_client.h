@@ -32,8 +32,8 @@ class BftClient {
   const std::string& public_key() const { return key_.public_key(); }
 
   /// Who orders a keyspace: as it is known here, or, the first time, as a quorum of its replicas
-  /// and all others that answer tell it; it is remembered. Errors: as CallAdmin; ErrorCode::kUnproven:
-  /// they tell different things.
+  /// and all others that answer tell it; it is remembered. Errors: as CallAdmin;
+  /// ErrorCode::kUnproven: they tell different things.
   Result<proven::Lineage> LineageOf(const std::string& keyspace);
   /// As it is known here.
   Result<proven::Lineage> KnownLineage(const std::string& keyspace) const;

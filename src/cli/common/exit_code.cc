@@ -9,7 +9,8 @@ namespace coterie::cli {
 ExitCode ExitCodeFor(const Error& error) {
   if (error.outcome == Outcome::kUnknown) return kExitOutcomeUnknown;
   if (error.code == ErrorCode::kDamagedBackup) return kExitCheckFailed;
-  if (error.code == ErrorCode::kReadLevel || error.code == ErrorCode::kBehindSession) return kExitPromise;
+  if (error.code == ErrorCode::kReadLevel || error.code == ErrorCode::kBehindSession)
+    return kExitPromise;
   switch (error.code) {
     case ErrorCode::kInvalidArgument:
     case ErrorCode::kUnknownConfigKey:

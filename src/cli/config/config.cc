@@ -30,6 +30,7 @@ class Layers {
     config_.id = NodeId(1);
     config_.name = "n1";
     config_.data_dir = "coterie-data";
+    config_.reactors = 0;
     for (const door::DoorInfo& door : door::kDoors) {
       config_.listen.emplace(door.name, runtime::Address{kLoopbackHost, door.port});
     }

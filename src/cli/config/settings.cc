@@ -249,11 +249,10 @@ const std::array kSettings = {
     Setting{"health_listen", "HOST:PORT|none",
             "listen address for /livez and /readyz, in plain HTTP without authentication",
             SetHealthListen, HealthListenText},
-    Setting{
-        "advertise_host", "HOST",
-        "host name or IP address advertised to clients, if it is not the listen address",
-        [](Text t, NodeConfig& c) { return SetAdvertisedHost(t, c.advertise_host); },
-        [](const NodeConfig& c) { return c.advertise_host; }},
+    Setting{"advertise_host", "HOST",
+            "host name or IP address advertised to clients, if it is not the listen address",
+            [](Text t, NodeConfig& c) { return SetAdvertisedHost(t, c.advertise_host); },
+            [](const NodeConfig& c) { return c.advertise_host; }},
 #define COT_DOOR(name, port, serves, examples)                                      \
   Setting{                                                                          \
       #name "_advertise", "HOST[:PORT]",                                            \
@@ -353,13 +352,12 @@ const std::array kSettings = {
           return SetCount<0, 1'000'000'000>(t, c.redis_history_revisions);
         },
         [](const NodeConfig& c) { return fmt::to_string(c.redis_history_revisions); }},
-    Setting{
-        "reactors", "COUNT|auto",
-        "request threads, of which only CRDT keyspaces use more than one; auto means one per CPU",
-        [](Text t, NodeConfig& c) { return SetReactors(t, c.reactors); },
-        [](const NodeConfig& c) {
-          return c.reactors == 0 ? std::string("auto") : fmt::to_string(c.reactors);
-        }},
+    Setting{"reactors", "COUNT|auto",
+            "request threads; auto means one per CPU, but at most one per 256 MiB of memory",
+            [](Text t, NodeConfig& c) { return SetReactors(t, c.reactors); },
+            [](const NodeConfig& c) {
+              return c.reactors == 0 ? std::string("auto") : fmt::to_string(c.reactors);
+            }},
     Setting{
         "clock_source", "kernel|clockbound[:PATH]|DURATION",
         "source of the clock error bound: the kernel, the ClockBound daemon, or a fixed duration",

@@ -18,6 +18,7 @@
 #include "client/version.h"
 #include "node/host/descriptors.h"
 #include "node/host/memory.h"
+#include "node/host/reactor_count.h"
 #include "node/settings/live_settings.h"
 #include "runtime/real/clock_bound.h"
 #include "runtime/real/process_limits.h"
@@ -77,18 +78,18 @@ runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr
 }
 
 runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes engine) {
+  if (config.reactors == 0) {
+    config.reactors = node::AutomaticReactors(runtime::ProcessorsNow(), config.memory,
+                                              life->world.DescriptorsMax());
+  }
   storage::RocksOptions rocks;
-  const node::MemoryShares memory = node::SharesOfMemory(config.memory);
+  const node::MemoryShares memory = node::SharesOfMemory(config.memory, config.reactors);
   rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
   // Memtables are charged to the block cache, so an explicit size gets room for them on top.
   const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
   rocks.memory_bytes = engine.cache_bytes == 0 ? std::max(memory.engines, 2 * memtables)
                                                : engine.cache_bytes + memtables;
   rocks.files_max = static_cast<int>(node::SharesOf(life->world.DescriptorsMax()).engine_files);
-  if (config.reactors == 0) {
-    config.reactors = static_cast<std::uint32_t>(
-        std::min<std::size_t>(runtime::ProcessorsNow(), node::kReactorsMax));
-  }
   runtime::NewGround grounds =
       runtime::ReactorGrounds(life->world, OptionsOf(config, life->log_level));
   auto started = co_await server::Server::Start(

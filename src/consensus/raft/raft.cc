@@ -182,6 +182,10 @@ void Raft::Wake(Instant now) {
   const bool free = role() == Role::kFollower || role() == Role::kPreCandidate;
   if (begins && free && core_->Promotable()) core_->BecomePreCandidate();
 }
+void Raft::Campaign(Instant now) {
+  core_->Advance(now);
+  if (role() == Role::kFollower && core_->Promotable()) core_->BecomeCandidate(true);
+}
 bool Raft::quiesced() const { return core_->quiesced(); }
 void Raft::Compact(LogIndex index) { core_->log_.Compact(index); }
 

@@ -78,6 +78,9 @@ class Raft {
   /// A quiesced replica that has reason to doubt its leader, or its followers, wakes up: followers
   /// campaign unless they hear of a leader in time.
   void Wake(Instant now);
+  /// A follower campaigns at once, as if its leader had transferred leadership to it. For a replica
+  /// that led until it was reopened a moment ago.
+  void Campaign(Instant now);
   bool quiesced() const;
   /// The state up to `index` (applied, durable in the state machine) lets the log forget its
   /// entries. Requires: index <= emitted_index().

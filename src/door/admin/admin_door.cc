@@ -52,6 +52,7 @@ AdminParts PartsOf(const Host& host) {
           .detector = &host.detector,
           .access = &host.access,
           .lanes = host.lanes,
+          .shards = &host.shards,
           .commits = &host.commits,
           .events = host.events,
           .feeds = host.feeds,
@@ -77,10 +78,9 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
               Http()),
       acceptor_(node.world(), kName, server_, Acceptor::From::kOperator) {
   state_->live_reads = std::make_shared<sql::LiveReads>(node.world().executor());
-  if (parts.directory != nullptr) {
-    state_->backups = std::make_shared<node::Backups>(
-        node::Backups::Host{node.world(), *parts.directory, node.operators(), node.ordered(),
-                            parts.streams, parts.feeds});
+  if (parts.shards != nullptr) {
+    state_->backups = std::make_shared<node::Backups>(node::Backups::Host{
+        node.world(), *parts.shards, node.operators(), node.ordered(), parts.streams, parts.feeds});
   }
   if (parts_.access != nullptr) scope_.Spawn(KeepOwner());
 }

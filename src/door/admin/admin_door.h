@@ -43,7 +43,8 @@ struct AdminParts {
   const node::Directory* directory = nullptr;
   const node::FailureDetector* detector = nullptr;
   node::AccessControl* access = nullptr;
-  const node::Lanes* lanes = nullptr;
+  node::Lanes* lanes = nullptr;
+  node::ShardClient* shards = nullptr;  ///< null: no backups are made
   node::Commits* commits = nullptr;
   node::Events* events = nullptr;
   node::Feeds* feeds = nullptr;

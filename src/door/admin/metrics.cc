@@ -1,6 +1,7 @@
 #include <chrono>
 
 #include "door/admin/call.h"
+#include "node/kind/lanes.h"
 #include "runtime/turns.h"
 
 namespace coterie::door::admin {
@@ -43,6 +44,7 @@ std::string MetricsText(node::Node& node, std::string_view version, const AdminP
 }
 
 AsyncResponse GetMetrics(Call* call) {
+  if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
   co_return net::HttpResponse{.content_type = "text/plain; version=0.0.4",
                               .body = MetricsText(call->node, call->state.version, call->parts)};
 }

@@ -227,6 +227,7 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
 }
 
 AsyncResponse GetStatus(Call* call) {
+  if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
   const node::KvStatus status = *node.main_client().status();

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/lane.h"
 #include "security/credentials.h"
 
 namespace coterie::door {
@@ -24,11 +25,11 @@ struct Acceptor::Client final : runtime::ListNode {
   Client(Acceptor& the_owner, Connection& the_connection)
       : owner(the_owner), connection(the_connection) {
     owner.clients_.PushBack(*this);
-    ++owner.client_count_;
+    if (owner.branches_.size() <= 1) ++owner.client_count_;  // else Deal has counted it
   }
   ~Client() {
     Unlink();
-    --owner.client_count_;
+    if (owner.branches_.size() <= 1) --owner.client_count_;
     owner.ended_.NotifyAll();
   }
   Acceptor& owner;
@@ -85,6 +86,57 @@ runtime::Task<void> Acceptor::ServeClient(std::unique_ptr<runtime::Stream> strea
     const bool known = co_await Know(&stream);
     if (!known || draining_) co_return;
   }
+  co_await (branches_.size() > 1 ? Deal(std::move(stream)) : Run(std::move(stream)));
+}
+
+void Acceptor::SpreadOver(const node::Reactors& reactors, const MakeOnReactor& make) {
+  branches_.push_back({.lane = reactors.front().lane});
+  for (std::size_t i = 1; i < node::CountActive(reactors); ++i) {
+    branches_.push_back({.lane = reactors[i].lane, .acceptor = std::make_shared<Acceptor*>()});
+    reactors[i].lane->Post([make, reactor = &reactors[i], i, acceptor = branches_.back().acceptor] {
+      *acceptor = make(*reactor, i);
+    });
+  }
+}
+
+// This task lasts as long as the connection, so the client keeps its place among the node's.
+runtime::Task<void> Acceptor::Deal(std::unique_ptr<runtime::Stream> stream) {
+  Branch& branch = *std::ranges::min_element(branches_, {}, &Branch::clients);
+  struct Counted {
+    Acceptor& owner;
+    Branch& branch;
+    ~Counted() {
+      --branch.clients;
+      --owner.client_count_;
+      owner.ended_.NotifyAll();
+    }
+  } const counted{*this, branch};
+  ++branch.clients;
+  ++client_count_;
+  auto moving =
+      branch.acceptor == nullptr ? nullptr : runtime::Depart(&stream, world_, branch.lane->world());
+  if (moving == nullptr) co_return co_await Run(std::move(stream));
+  auto serve = [acceptor = branch.acceptor, moving = std::move(moving)]() mutable {
+    return (*acceptor)->ServeMoved(std::move(moving));
+  };
+  (void)co_await runtime::Ask<void>(branches_.front().lane, branch.lane, Instant::max(),
+                                    std::move(serve));
+}
+
+runtime::Task<Status> Acceptor::ServeMoved(std::unique_ptr<runtime::MovingStream> moving) {
+  COT_CO_ASSIGN(auto stream, moving->Arrive(world_));
+  co_await Run(std::move(stream));
+  co_return Ok();
+}
+
+void Acceptor::OnBranches(void (Acceptor::*action)()) {
+  for (const Branch& branch : branches_) {
+    if (branch.acceptor == nullptr) continue;
+    branch.lane->Post([acceptor = branch.acceptor, action] { ((*acceptor)->*action)(); });
+  }
+}
+
+runtime::Task<void> Acceptor::Run(std::unique_ptr<runtime::Stream> stream) {
   const std::unique_ptr<Connection> connection = server_.Open(std::move(stream));
   const Client client(*this, *connection);
   co_await connection->Run();
@@ -142,6 +194,7 @@ void Acceptor::Drain() {
   draining_ = true;
   while (newcomers_.size() > 0) newcomers_.SendOldestAway();
   ForEachClient([](Connection& connection) { connection.Drain(); });
+  OnBranches(&Acceptor::Drain);
 }
 
 runtime::Task<void> Acceptor::Drained(Instant deadline) {
@@ -149,7 +202,12 @@ runtime::Task<void> Acceptor::Drained(Instant deadline) {
     const bool in_time = co_await ended_.WaitUntil(deadline);
     if (!in_time) break;
   }
+  CloseAll();
+}
+
+void Acceptor::CloseAll() {
   ForEachClient([](Connection& connection) { connection.Close(); });
+  OnBranches(&Acceptor::CloseAll);
 }
 
 }  // namespace coterie::door

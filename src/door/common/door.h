@@ -21,14 +21,16 @@ class Door {
   virtual ~Door() = default;
   /// Where its clients come in: whoever runs the door serves and drains it there.
   virtual Acceptor& acceptor() = 0;
-  /// Its commands on keys, for other front ends to run; null: it offers none.
-  virtual node::KeyCommands* key_commands() { return nullptr; }
+  /// Its commands on keys, for other front ends to run on a reactor, where this is called; null:
+  /// it offers none.
+  virtual node::KeyCommands* key_commands(std::size_t /*reactor*/) { return nullptr; }
 };
 
 /// Of the first front end that offers them; null: none does.
-inline node::KeyCommands* KeyCommandsOf(const std::vector<std::unique_ptr<Door>>& doors) {
+inline node::KeyCommands* KeyCommandsOf(const std::vector<std::unique_ptr<Door>>& doors,
+                                        std::size_t reactor = 0) {
   for (const auto& door : doors) {
-    if (node::KeyCommands* const commands = door->key_commands()) return commands;
+    if (node::KeyCommands* const commands = door->key_commands(reactor)) return commands;
   }
   return nullptr;
 }

@@ -142,7 +142,7 @@ etcdserverpb::AlarmType AlarmOf(const Conditions::Key& condition) {
     case ConditionKind::kDiskFull:
       return etcdserverpb::NOSPACE;
     case ConditionKind::kQuota:  // as of etcd's own quota; other keyspaces are no business of its
-                              // clients
+                                 // clients
       return condition.second == "main" ? etcdserverpb::NOSPACE : etcdserverpb::NONE;
     case ConditionKind::kStateDamaged:
     case ConditionKind::kContradiction:

@@ -1,7 +1,9 @@
+#include <algorithm>
 #include <concepts>
 #include <utility>
 
 #include "door/kafka/call.h"
+#include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/unknown_topics.h"
 
@@ -10,6 +12,15 @@ namespace coterie::door::kafka {
 using runtime::Task;
 
 namespace {
+
+/// The feeds behind such topics are on the first reactor.
+bool ReadsChanges(const DoorState& door, const FetchRequest& request) {
+  return std::ranges::any_of(request.topics, [&door](const auto& topic) {
+    const std::string name =
+        topic.topic.empty() ? door.streams.NameOf(topic.topic_id) : std::string(topic.topic);
+    return !node::KeyspaceOfChanges(name).empty();
+  });
+}
 
 template <class Request>
 Task<std::optional<Pieces>> Run(Call* call, std::int32_t correlation, std::string_view body) {
@@ -26,6 +37,12 @@ Task<std::optional<Pieces>> Run(Call* call, std::int32_t correlation, std::strin
   Request request;
   if (!Read(in, call->version, request)) co_return std::nullopt;
   if (NamesUnknownTopic(call->door, request)) co_await call->CatchUp();
+  if constexpr (std::same_as<Request, FetchRequest>) {
+    if (call->forwarder != nullptr && ReadsChanges(call->door, request)) {
+      co_return co_await call->forwarder->Answer(call, std::int16_t(Api::kFetch), correlation,
+                                                 body);
+    }
+  }
   auto response = co_await Handle(call, std::move(request));
   if (call->overflows) co_return std::nullopt;
   if (call->silent) co_return Pieces();
@@ -97,11 +114,16 @@ Task<std::optional<Pieces>> Answer(Call* call, std::int16_t key, std::int32_t co
     if (Api(key) != Api::kApiVersions) return Close();
     return Say(UnknownVersion(*call, correlation));
   }
+  const bool any_reactor =
+      Api(key) == Api::kProduce || Api(key) == Api::kFetch || IsForStrangers(Api(key));
+  if (call->forwarder != nullptr && !any_reactor)
+    return call->forwarder->Answer(call, key, correlation, body);
   switch (Api(key)) {
 #define COT_KAFKA_API(name, number, oldest, newest) \
   case Api::k##name:                                \
     return Run<name##Request>(call, correlation, body);
 #include "door/kafka/protocol/apis.inc"
+#include "node/kind/change_topics.h"
 #undef COT_KAFKA_API
   }
   return Close();

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,6 +20,8 @@ namespace coterie::door::kafka {
 
 inline constexpr std::size_t kOffsetMetadataBytesMax = 4096;
 
+class Forwarder;
+
 /// One request on its way through the door.
 struct Call {
   DoorState& door;
@@ -32,6 +36,16 @@ struct Call {
   bool waited = false;     ///< ever
   bool overflows = false;  ///< Reserve has failed
   Budget::Share held{};    ///< records in the answer, or what was reserved, until the client has it
+  Forwarder* forwarder = nullptr;  ///< null on the first reactor
+  /// `waits` of a forwarded request, for the connection's reactor to read.
+  std::shared_ptr<std::atomic<bool>> waits_elsewhere{};
+
+  bool IsWaiting() const { return waits || (waits_elsewhere != nullptr && *waits_elsewhere); }
+  void SetWaiting(bool waiting) {
+    waits = waiting;
+    waited = waited || waiting;
+    if (waits_elsewhere != nullptr) *waits_elsewhere = waiting;
+  }
 
   /// Charges memory that the response is about to take, where that can be far more than the
   /// request's size. False: there is no room. The handler returns at once; as Kafka has no error
@@ -68,9 +82,9 @@ struct Call {
 /// As long as it lives the call waits for others.
 class Waiting {
  public:
-  explicit Waiting(Call& call) : call_(call) { call.waits = call.waited = true; }
+  explicit Waiting(Call& call) : call_(call) { call.SetWaiting(true); }
   Waiting(const Waiting&) = delete;
-  ~Waiting() { call_.waits = false; }
+  ~Waiting() { call_.SetWaiting(false); }
 
  private:
   Call& call_;

@@ -125,7 +125,7 @@ node::StreamPlace ChangeTopics::PlaceOf(const StreamPartition& partition) const 
   const std::string_view keyspace = KeyspaceOfChanges(partition.stream);
   if (keyspace.empty()) return streams_.PlaceOf(partition);
   const node::View view = Followed(partition.stream);
-  const bool here = view.keyspace == nullptr || IsByTime(view) ||
+  const bool here = view.keyspace == nullptr || feeds_ == nullptr || IsByTime(view) ||
                     node::KvClient(world_, directory_, std::string(keyspace)).status().has_value();
   const NodeId node =
       here ? directory_.self() : view.keyspace->shards.front().replicas.front().node;
@@ -187,7 +187,7 @@ Task<Result<ChangeTopics::Read>> ChangeTopics::Fetch(StreamPartition partition, 
   const std::string& keyspace = view.keyspace->promise.name;
   std::string position = fmt::format("{}-{}", view.keyspace->shards.front().id.value, from);
   if (ModelOf(view) == keyspace::Model::kRanges) position += node::kWithoutFilling;
-  const auto page = co_await feeds_.Read(
+  const auto page = co_await feeds_->Read(
       keyspace, std::move(position), std::clamp<std::size_t>(bytes, 1, kPageBytes), world_.Now());
   if (!page && node::IsOver(page.error())) co_return Fail(ErrorCode::kOffsetOutOfRange);
   if (!page) co_return std::unexpected(page.error());

@@ -20,8 +20,8 @@ namespace coterie::door::kafka {
 /// of the keyspace's feed, so there are gaps. They are not listed: who wants one knows its name.
 class ChangeTopics final : public node::Streams {
  public:
-  /// All outlive it.
-  ChangeTopics(runtime::World& world, node::Streams& streams, node::Feeds& feeds,
+  /// All outlive it. `feeds` is null on reactors other than the first, which do not read changes.
+  ChangeTopics(runtime::World& world, node::Streams& streams, node::Feeds* feeds,
                const node::Directory& directory)
       : world_(world), streams_(streams), feeds_(feeds), directory_(directory) {}
 
@@ -52,8 +52,9 @@ class ChangeTopics final : public node::Streams {
   std::vector<node::StreamInfo> All() const override { return streams_.All(); }
   std::string NameOf(const node::StreamId& id) const override { return streams_.NameOf(id); }
   runtime::Task<Status> CatchUp(Instant deadline) override { return streams_.CatchUp(deadline); }
-  std::optional<std::uint64_t> BytesOf(const node::StreamPartition& partition) const override {
-    return streams_.BytesOf(partition);
+  runtime::Task<Result<std::uint64_t>> BytesOf(node::StreamPartition partition,
+                                               Instant deadline) override {
+    return streams_.BytesOf(std::move(partition), deadline);
   }
   runtime::Task<Result<std::int64_t>> Trim(node::StreamPartition partition, std::int64_t offset,
                                            Instant deadline) override {
@@ -94,7 +95,7 @@ class ChangeTopics final : public node::Streams {
 
   runtime::World& world_;
   node::Streams& streams_;
-  node::Feeds& feeds_;
+  node::Feeds* const feeds_;
   const node::Directory& directory_;
   mutable std::map<std::string, node::StreamInfo, std::less<>> found_;
 };

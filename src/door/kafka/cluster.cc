@@ -95,8 +95,8 @@ Task<DescribeLogDirsResponse> Handle(Call* call, DescribeLogDirsRequest request)
     numbers.erase(std::ranges::unique(numbers).begin(), numbers.end());
     if (!call->Reserve(numbers.size() * sizeof(topic.partitions.front()))) co_return response;
     for (const std::int32_t index : numbers) {
-      if (static_cast<std::uint32_t>(index) >= stream->partitions) continue;
-      const auto bytes = streams.BytesOf({names[i], static_cast<std::uint32_t>(index)});
+      const auto bytes =
+          co_await streams.BytesOf({names[i], static_cast<std::uint32_t>(index)}, call->Until());
       if (bytes) topic.partitions.push_back({index, static_cast<std::int64_t>(*bytes)});
     }
     if (!topic.partitions.empty()) directory.topics.push_back(std::move(topic));

@@ -4,6 +4,7 @@
 #include <cstring>
 #include <utility>
 
+#include "door/kafka/forwarder.h"
 #include "door/kafka/protocol/apis.h"
 #include "security/tls_stream.h"
 
@@ -23,7 +24,9 @@ constexpr std::size_t kMiB = 1u << 20;
 }  // namespace
 
 struct Connection::Request {
-  explicit Request(Connection& connection) : call{connection.door_, connection.client_} {}
+  explicit Request(Connection& connection) : call{connection.door_, connection.client_} {
+    call.forwarder = connection.forwarder_.get();
+  }
 
   std::string bytes;
   Budget::Share held{};  // of `bytes`
@@ -52,6 +55,7 @@ Connection::Connection(DoorState& door, std::unique_ptr<runtime::Stream> stream)
   client_.address = runtime::ToText(peer);
   client_.host = peer.host;
   client_.certificate = security::PeerNameOf(*stream_);
+  if (door_.options.first) forwarder_ = std::make_unique<Forwarder>(door_, client_);
 }
 
 Connection::~Connection() = default;
@@ -74,8 +78,9 @@ void Connection::Drain() {
 }
 
 bool Connection::OnlyWaits() const {
-  return std::ranges::all_of(
-      requests_, [](const auto& request) { return !request->answered && request->call.waits; });
+  return std::ranges::all_of(requests_, [](const auto& request) {
+    return !request->answered && request->call.IsWaiting();
+  });
 }
 
 // ---- requests

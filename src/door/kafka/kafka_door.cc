@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "door/common/host.h"
@@ -11,6 +12,7 @@
 #include "node/host/transport.h"
 #include "node/kind/stream_admin.h"
 #include "node/route/shard_client.h"
+#include "node/streams/stream_keyspaces.h"
 
 namespace coterie::door::kafka {
 namespace {
@@ -34,7 +36,7 @@ class Refused final : public net::StreamServer::Connection {
 };
 
 /// A node that reaches no majority is the one that is away, and cannot say who else is gone.
-std::vector<Broker> BrokersOf(const placement::ClusterMap& map, const node::Transport& transport,
+std::vector<Broker> BrokersOf(const placement::ClusterMap& map, const node::Peers& transport,
                               NodeId self) {
   std::vector<Broker> brokers;
   std::size_t gone = 0;
@@ -63,7 +65,7 @@ DoorState::DoorState(runtime::World& the_world, KafkaDoorOptions the_options)
       fetched(world.executor(), options.limits.all_fetch_bytes_max),
       replies(world.executor(), options.limits.all_reply_bytes_max),
       coordinator(world, streams, options.self, options.limits.groups),
-      transactions(world, streams, options.self),
+      transactions(world, streams, options.self, /*coordinates=*/!options.first),
       acceptor(world, "kafka", *this) {}
 
 std::unique_ptr<net::StreamServer::Connection> DoorState::Open(
@@ -93,10 +95,12 @@ namespace {
 /// The door, and the topics that only it has.
 class NodesDoor final : public Door {
  public:
-  NodesDoor(const Host& host, KafkaDoorOptions options)
-      : topics_(host.world, *host.streams, *host.feeds, host.shards.directory()),
-        door_(host.world, With(std::move(options), topics_)) {}
+  NodesDoor(runtime::World& world, node::Streams& streams, node::Feeds* feeds,
+            const node::Directory& directory, KafkaDoorOptions options)
+      : topics_(world, streams, feeds, directory),
+        door_(world, With(std::move(options), topics_)) {}
   Acceptor& acceptor() override { return door_.acceptor(); }
+  DoorState& state() { return door_.state(); }
 
  private:
   static KafkaDoorOptions With(KafkaDoorOptions options, node::Streams& streams) {
@@ -106,13 +110,12 @@ class NodesDoor final : public Door {
   ChangeTopics topics_;
   KafkaDoor door_;
 };
-}  // namespace
 
-std::unique_ptr<Door> NewDoor(const Host& host) {
-  KafkaDoorOptions options{.queues = host.queues, .access = &host.access};
-  const node::Directory& directory = host.shards.directory();
-  options.brokers = [&directory, &transport = host.transport] {
-    return BrokersOf(*directory.map(), transport, directory.self());
+/// `options` with what belongs to one reactor.
+KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& directory,
+                           const node::Peers& peers, node::Streams& streams) {
+  options.brokers = [&directory, &peers] {
+    return BrokersOf(*directory.map(), peers, directory.self());
   };
   options.all_share_out = [&directory] {
     return directory.map()->active_version >= kSharesOutSince;
@@ -120,13 +123,49 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.all_share_records = [&directory] {
     return directory.map()->active_version >= kSharesRecordsSince;
   };
-  options.lag = host.streams->stream_lag();
-  options.admin = host.streams->partition_admin();
+  options.lag = streams.stream_lag();
+  options.admin = streams.partition_admin();
+  return options;
+}
+
+/// Each reactor gets a part of the node's budgets, but room for the largest request or response.
+void DivideBudgets(KafkaDoorLimits& limits, std::size_t reactors) {
+  limits.all_request_bytes_max =
+      std::max(limits.all_request_bytes_max / reactors, limits.produce_bytes_max);
+  limits.all_fetch_bytes_max =
+      std::max(limits.all_fetch_bytes_max / reactors, limits.fetch_bytes_max);
+  limits.all_reply_bytes_max =
+      std::max(limits.all_reply_bytes_max / reactors, limits.reply_bytes_max);
+}
+}  // namespace
+
+std::unique_ptr<Door> NewDoor(const Host& host) {
+  const node::Directory& directory = host.shards.directory();
+  KafkaDoorOptions options{.queues = host.queues, .access = &host.access};
   options.self = directory.self();
   options.cluster_id = fmt::format("{:016x}", host.cluster_id);
   options.data_dir = host.config.data_dir;
   options.limits.request_timeout = host.config.request_timeout;
-  return std::make_unique<NodesDoor>(host, std::move(options));
+  if (host.lanes != nullptr)
+    DivideBudgets(options.limits, node::CountActive(host.lanes->reactors()));
+  auto door =
+      std::make_unique<NodesDoor>(host.world, *host.streams, host.feeds, directory,
+                                  OnReactor(options, directory, host.transport, *host.streams));
+  if (host.lanes == nullptr) return door;
+  const node::Reactors& reactors = host.lanes->reactors();
+  options.first = FirstReactor{.there = reactors.front().lane, .door = &door->state()};
+  door->acceptor().SpreadOver(reactors, [options](const node::Reactor& at, std::size_t) {
+    const node::Directory& own_directory = at.shards->directory();
+    KafkaDoorOptions own = OnReactor(options, own_directory, *at.endpoint, *at.streams);
+    own.queues = at.streams;
+    own.access = at.access;
+    own.first->here = at.lane;
+    const auto made = std::make_shared<NodesDoor>(at.lane->world(), *at.streams, nullptr,
+                                                  own_directory, std::move(own));
+    at.lane->Keep(made);
+    return &made->acceptor();
+  });
+  return door;
 }
 
 }  // namespace coterie::door::kafka

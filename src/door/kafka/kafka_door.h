@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,9 @@
 #include "door/kafka/groups/group.h"
 #include "runtime/world.h"
 
+namespace coterie::runtime {
+class Lane;
+}
 namespace coterie::node {
 class AccessControl;
 class PartitionAdmin;
@@ -55,6 +59,15 @@ struct Broker {
   bool reached = true;  ///< by the node that tells of it
 };
 
+struct DoorState;
+
+/// The way from a door on another reactor to the first one's.
+struct FirstReactor {
+  runtime::Lane* here = nullptr;
+  runtime::Lane* there = nullptr;
+  DoorState* door = nullptr;  ///< used only there
+};
+
 /// What the door stands on. All outlive it.
 struct KafkaDoorOptions {
   node::Streams* streams = nullptr;              ///< never null
@@ -71,6 +84,7 @@ struct KafkaDoorOptions {
   /// The same of share groups.
   std::function<bool()> all_share_records = [] { return true; };
   KafkaDoorLimits limits;
+  std::optional<FirstReactor> first{};  ///< nullopt: this is the first reactor
 };
 
 /// Serves Kafka's protocol for streams. README.md lists the requests, and what differs.
@@ -79,9 +93,10 @@ class KafkaDoor final : public Door {
   KafkaDoor(runtime::World& world, KafkaDoorOptions options);
   ~KafkaDoor() override;
   Acceptor& acceptor() override;
+  DoorState& state() { return *state_; }
 
  private:
-  const std::unique_ptr<struct DoorState> state_;
+  const std::unique_ptr<DoorState> state_;
 };
 
 }  // namespace coterie::door::kafka

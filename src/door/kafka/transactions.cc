@@ -45,9 +45,10 @@ Task<void> EndOn(node::Streams* streams, node::StreamPartition partition,
 
 }  // namespace
 
-Transactions::Transactions(runtime::World& world, node::Streams& streams, NodeId self)
+Transactions::Transactions(runtime::World& world, node::Streams& streams, NodeId self,
+                           bool coordinates)
     : world_(world), streams_(streams), self_(self) {
-  scope_.Spawn(Sweep());
+  if (coordinates) scope_.Spawn(Sweep());
 }
 
 // ---- rows

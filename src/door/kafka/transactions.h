@@ -30,8 +30,8 @@ class Transactions {
   template <class T>
   using Answer = std::expected<T, KafkaError>;
 
-  /// `streams` outlives it.
-  Transactions(runtime::World& world, node::Streams& streams, NodeId self);
+  /// `streams` outlives it. Unless it `coordinates`, it is only asked to Find.
+  Transactions(runtime::World& world, node::Streams& streams, NodeId self, bool coordinates = true);
 
   /// A producer takes the id over: whoever had it is fenced, and what it left under way aborted.
   /// `before`: what the producer was so far; {-1, -1}: nothing.

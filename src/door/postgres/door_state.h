@@ -36,6 +36,9 @@ struct DoorState final : net::StreamServer {
   const ClientStyle::Of style_of;
   node::AccessControl* const access;  ///< null: there are no users
   const PostgresDoorLimits limits;
+  const std::int32_t reactor;
+  const std::int32_t reactors;
+  const std::function<void(std::size_t reactor, std::string request)> forward_cancel;
   Records records;
   std::map<std::int32_t, postgres::Connection*> connections;  ///< by process
   std::int32_t last_process = 0;

@@ -12,6 +12,17 @@ runtime::Task<Result<std::size_t>> OpeningStream::Read(std::span<char> into) {
   return settled_ && begun_.empty() ? stream_->Read(into) : ReadFirst(into);
 }
 
+std::unique_ptr<runtime::MovingStream> OpeningStream::Depart() {
+  return runtime::WrapOnArrival(
+      runtime::DepartInner(*stream_), [tls = tls_, settled = settled_, begun = begun_](
+                                          std::unique_ptr<runtime::Stream> inner, runtime::World&) {
+        auto stream = std::make_unique<OpeningStream>(std::move(inner), tls);
+        stream->settled_ = settled;
+        stream->begun_ = begun;
+        return stream;
+      });
+}
+
 runtime::Task<Result<std::size_t>> OpeningStream::ReadFirst(std::span<char> into) {
   constexpr std::size_t kQuestionBytes = 8;
   // Each may be asked once; what comes again is a start-up packet like any other.

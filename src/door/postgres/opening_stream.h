@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-#include "runtime/network.h"
+#include "runtime/moving_stream.h"
 
 namespace coterie::door::postgres {
 
@@ -12,7 +12,7 @@ namespace coterie::door::postgres {
 /// plain text, whether TLS or GSSAPI comes next [PG15 §55.2.10, §55.2.11]: the first Read answers
 /// that, and reads what comes behind it. Not a byte more than the question is taken before the
 /// answer, so nobody in the middle can put words before what is encrypted.
-class OpeningStream final : public runtime::Stream {
+class OpeningStream final : public runtime::MovableStream {
  public:
   /// `tls`: it will be spoken, if the client asks.
   OpeningStream(std::unique_ptr<runtime::Stream> stream, bool tls)
@@ -23,6 +23,7 @@ class OpeningStream final : public runtime::Stream {
   void ShutdownWrite() override { stream_->ShutdownWrite(); }
   void Close() override { stream_->Close(); }
   runtime::Address peer() const override { return stream_->peer(); }
+  std::unique_ptr<runtime::MovingStream> Depart() override;
 
  private:
   runtime::Task<Result<std::size_t>> ReadFirst(std::span<char> into);

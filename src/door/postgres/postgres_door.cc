@@ -67,12 +67,17 @@ DoorState::DoorState(runtime::World& the_world, PostgresDoorOptions options)
       style_of(std::move(options.style_of)),
       access(options.access),
       limits(options.limits),
+      reactor(static_cast<std::int32_t>(options.reactor)),
+      reactors(static_cast<std::int32_t>(options.reactors)),
+      forward_cancel(std::move(options.forward_cancel)),
       records(the_world),
       acceptor(the_world, "postgres", *this) {}
 
 std::unique_ptr<DoorState::Client> DoorState::Open(std::unique_ptr<runtime::Stream> stream) {
   do {
-    last_process = last_process % std::numeric_limits<std::int32_t>::max() + 1;
+    const bool wraps =
+        last_process == 0 || last_process > std::numeric_limits<std::int32_t>::max() - reactors;
+    last_process = wraps ? reactor + 1 : last_process + reactors;
   } while (connections.contains(last_process));
   return std::make_unique<postgres::Connection>(*this, last_process, std::move(stream));
 }
@@ -91,6 +96,10 @@ void DoorState::Cancel(std::string_view request) {
   FieldReader fields(request);
   const std::int32_t process = fields.Int32();
   const std::int32_t key = fields.Int32();
+  if (const std::int32_t owner = process > 0 ? (process - 1) % reactors : reactor;
+      owner != reactor) {
+    return forward_cancel(static_cast<std::size_t>(owner), std::string(request));
+  }
   const auto found = connections.find(process);
   if (fields.problem().empty() && found != connections.end()) found->second->Cancel(key);
 }
@@ -100,5 +109,6 @@ PostgresDoor::PostgresDoor(runtime::World& world, PostgresDoorOptions options)
 PostgresDoor::~PostgresDoor() = default;
 
 Acceptor& PostgresDoor::acceptor() { return state_->acceptor; }
+void PostgresDoor::Cancel(std::string_view request) { state_->Cancel(request); }
 
 }  // namespace coterie::door::postgres

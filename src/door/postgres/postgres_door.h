@@ -20,6 +20,11 @@ struct PostgresDoorOptions {
   ClientStyle::Of style_of{};
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
   PostgresDoorLimits limits;
+  /// Of so many reactors that serve this protocol. A connection's process ID tells which has it.
+  std::size_t reactor = 0;
+  std::size_t reactors = 1;
+  /// Has another reactor's door call Cancel.
+  std::function<void(std::size_t reactor, std::string request)> forward_cancel{};
 };
 
 /// Serves PostgreSQL's protocol 3 [PG15 §55]: sessions have the language, the door the
@@ -30,6 +35,8 @@ class PostgresDoor final : public Door {
   ~PostgresDoor() override;
 
   Acceptor& acceptor() override;
+  /// Obeys the body of a CancelRequest.
+  void Cancel(std::string_view request);
 
  private:
   const std::unique_ptr<struct DoorState> state_;

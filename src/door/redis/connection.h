@@ -192,7 +192,9 @@ class Connection final : public net::StreamServer::Connection {
   bool ReserveInput();
   void AskFor(const std::optional<keyspace::ReadConsistency>& read);
 
+  bool MayRunOnAnyLane(const Command& command);
   // On the first of several lanes:
+  bool HasCellsOnOtherLanes(const placement::Keyspace& keyspace) const;
 
   /// All that came was begun.
   void NoteRead();

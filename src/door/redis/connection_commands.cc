@@ -11,6 +11,7 @@
 #include "door/redis/migration.h"
 #include "door/redis/types/gather.h"
 #include "door/redis/wire/text.h"
+#include "door/redis/words/range_kind.h"
 #include "keyspace/redis_database.h"
 
 namespace coterie::door::redis {
@@ -155,7 +156,7 @@ bool Connection::BeginOne(Words words) {
   Reply reply(out_, context_.protocol);
   const Command* row = FindCommand(words[0]);
   begun_ = row;
-  if (traveller_ != nullptr && (row == nullptr || !RunsOnAnyLane(*row))) return leaving_ = true;
+  if (traveller_ != nullptr && (row == nullptr || !MayRunOnAnyLane(*row))) return leaving_ = true;
   ++door_.stats.commands;
   if (IsHttp(row, words)) {
     EndHttp();
@@ -365,7 +366,7 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     case Step::kSuspend:
       break;
   }
-  suspended_in_ = traveller_ == nullptr ? executor : door_.first_lane.get();
+  suspended_in_ = traveller_ == nullptr || kind == kRanges ? executor : door_.first_lane.get();
   suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
   suspended_at_.push_back(out_.size());
   return true;

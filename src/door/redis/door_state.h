@@ -51,13 +51,17 @@ struct KeyCount {
 };
 
 /// What the connections of one door share.
-struct DoorState final : net::StreamServer {
+struct DoorState final : net::StreamServer, node::KeyCommands {
   using Client = net::StreamServer::Connection;
   DoorState(runtime::World& the_world, RedisDoorOptions the_options);
 
   std::unique_ptr<Client> Open(std::unique_ptr<runtime::Stream> stream) override;
   std::unique_ptr<Client> Refuse(std::unique_ptr<runtime::Stream> stream,
                                  const Error& why) override;
+
+  /// Commands that name their keys; no scripts, and none that wait.
+  runtime::Task<Result<std::optional<std::string>>> RunIn(node::RangeTransaction* transaction,
+                                                          Asked asked) override;
 
   /// Removes what expires in keyspaces that hold kv, for as long as each is there.
   runtime::Task<void> SweepKeyspaces();

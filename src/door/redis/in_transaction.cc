@@ -101,15 +101,14 @@ runtime::Task<Result<std::string>> RunAlone(DoorState* door, Context context, Ow
 
 }  // namespace
 
-runtime::Task<Result<std::optional<std::string>>> RedisDoor::RunIn(
+runtime::Task<Result<std::optional<std::string>>> DoorState::RunIn(
     node::RangeTransaction* transaction, node::KeyCommands::Asked asked) {
-  Context context{.map = state_->directory.map(), .operation = {}, .fresh_ms = {}};
+  Context context{.map = directory.map(), .operation = {}, .fresh_ms = {}};
   COT_CO_ASSIGN(context.command, Admit(asked));
   context.keyspace = context.map->Find(asked.keyspace);
   if (context.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, asked.keyspace);
-  auto run = transaction == nullptr
-                 ? RunAlone(state_.get(), context, std::move(asked.words))
-                 : state_->ordered.RunIn(transaction, context, std::move(asked.words));
+  auto run = transaction == nullptr ? RunAlone(this, context, std::move(asked.words))
+                                    : ordered.RunIn(transaction, context, std::move(asked.words));
   COT_CO_ASSIGN(const std::string reply, co_await std::move(run));
   if (reply.starts_with('-')) co_return Fail(ErrorCode::kInvalidArgument, *ScalarOf(reply));
   const bool list = reply.starts_with('*') && !reply.starts_with("*-");

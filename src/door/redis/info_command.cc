@@ -75,10 +75,10 @@ runtime::Task<void> CountKeys(DoorState* door, placement::ClusterMapPtr map, std
 }
 
 /// Scans the shards of a leaderless keyspace that this reactor has.
-runtime::Task<void> CountExpiringCells(DoorState* door, placement::ClusterMapPtr map,
-                                       std::string keyspace) {
+runtime::Task<Result<ordered::ExpiringKeys>> CountExpiringHere(DoorState* door,
+                                                               placement::ClusterMapPtr map,
+                                                               std::string keyspace) {
   constexpr std::size_t kKeysPerTurn = 200;
-  const Instant begun = door->world.Now();
   node::Cells& replicas = *door->directory.cells();
   ordered::ExpiringKeys found;
   for (const placement::Shard& shard : map->Find(keyspace)->shards) {
@@ -93,6 +93,21 @@ runtime::Task<void> CountExpiringCells(DoorState* door, placement::ClusterMapPtr
       after = keys.back();
       co_await runtime::Yield(door->world.executor());
     }
+  }
+  co_return found;
+}
+
+runtime::Task<void> CountExpiringCells(DoorState* door, placement::ClusterMapPtr map,
+                                       std::string keyspace) {
+  const Instant begun = door->world.Now();
+  ordered::ExpiringKeys found = *co_await CountExpiringHere(door, map, keyspace);
+  for (std::size_t i = 1; door->lanes != nullptr && i < door->lanes->size(); ++i) {
+    LaneDoor* const there = door->lanes->at(i).get();
+    const ordered::ExpiringKeys more = *co_await runtime::Ask<ordered::ExpiringKeys>(
+        door->place->here().lane, there->lane, Instant::max(),
+        [there, map, keyspace] { return CountExpiringHere(there->state, map, keyspace); });
+    found.count += more.count;
+    found.ttl_sum_ms += more.ttl_sum_ms;
   }
   door->key_counts[keyspace] = {.expiring = found, .again = NextCountAfter(*door, begun)};
   door->keys_counted.NotifyAll();

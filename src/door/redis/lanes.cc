@@ -18,22 +18,23 @@ using runtime::Task;
 
 std::unique_ptr<const LaneDoors> OpenLaneDoors(const RedisDoorOptions& options, DoorState* state) {
   auto doors = std::make_unique<LaneDoors>();
-  doors->push_back(std::make_unique<LaneDoor>(LaneDoor{&options.lanes->first(), state}));
-  for (const node::Lanes::Beside& beside : options.lanes->beside()) {
+  const node::Reactors& reactors = options.lanes->reactors();
+  doors->push_back(std::make_unique<LaneDoor>(LaneDoor{reactors.front().lane, state}));
+  for (std::size_t i = 1; i < reactors.size(); ++i) {
     doors->push_back(std::make_unique<LaneDoor>(
-        LaneDoor{.lane = beside.lane, .own_reactor = beside.own_reactor}));
+        LaneDoor{.lane = reactors[i].lane, .own_reactor = reactors[i].active}));
   }
   for (std::size_t i = 1; i < doors->size(); ++i) {
-    const node::Lanes::Beside& beside = options.lanes->beside()[i - 1];
+    const node::Reactor& beside = reactors[i];
     RedisDoorOptions there = options;
-    there.router = beside.router;
+    there.router = beside.shards;
     there.peers = beside.peers;
     there.transport = nullptr;
     there.lanes = nullptr;
     there.access = nullptr;        // clients are asked on the first lane
     there.read_default = nullptr;  // whoever is there asks its own replicas only
     there.limits.all_output_bytes_max /= doors->size();
-    there.place = std::make_shared<const LanePlace>(LanePlace{i, doors.get(), beside.shards});
+    there.place = std::make_shared<const LanePlace>(LanePlace{i, doors.get(), beside.cell_lanes});
     beside.lane->Post([door = doors->at(i).get(), there = std::move(there)] {
       auto made = std::make_shared<DoorState>(door->lane->world(), there);
       door->state = made.get();

@@ -9,6 +9,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/migration_mutants.h"
 #include "door/redis/tracking.h"
+#include "door/redis/words/range_kind.h"
 
 namespace coterie::door::redis {
 
@@ -61,6 +62,17 @@ Task<Result<std::string>> RunForConnection(DoorState* door, std::uint64_t id, In
 
 }  // namespace
 
+bool RunsOnAnyLane(const Command& command, std::uint8_t kind) {
+  if (command.id == CommandId::kPing || command.id == CommandId::kEcho) return true;
+  if ((command.kinds & kDoor) != 0 || (command.flags & kBlocking) != 0) return false;
+  if (kind != kRanges) return (command.kinds & kCells) != 0;
+  // Cursors, scripts, transactions and the other keyspaces are the first lane's.
+  const bool local_state = command.name.ends_with("scan") || command.group == "scripting" ||
+                           command.group == "transactions" || command.id == CommandId::kCopy ||
+                           command.id == CommandId::kMove;
+  return (command.kinds & kKv) != 0 && command.first > 0 && !local_state;
+}
+
 std::size_t Residences::Join(const LaneDoors& doors) {
   std::size_t fewest = 0;
   for (std::size_t i = 1; i < doors.size(); ++i) {
@@ -82,9 +94,14 @@ Task<std::string> FirstLaneCommands::Run(Context context, OwnedWords words) {
 
 // -- on the first lane
 
+bool Connection::MayRunOnAnyLane(const Command& command) {
+  RefreshKeyspace();
+  return context_.keyspace != nullptr && RunsOnAnyLane(command, KindOf(context_.keyspace->promise));
+}
+
 void Connection::NoteRead() {
   Residence& residence = *residence_;
-  const bool plain = last_command != nullptr && RunsOnAnyLane(*last_command);
+  const bool plain = last_command != nullptr && MayRunOnAnyLane(*last_command);
   residence.settled = plain ? residence.settled + 1 : 0;
 }
 
@@ -101,18 +118,23 @@ bool Connection::MayMigrate() {
   if (!silent || !plain || watched) return false;
   RefreshKeyspace();
   const placement::Keyspace* const keyspace = context_.keyspace;
-  if (keyspace == nullptr || (KindOf(keyspace->promise) & kCells) == 0) return false;
+  if (keyspace == nullptr || !user_->MayUseAll(keyspace->promise.name)) return false;
   if (context_.read != 0) return false;  // its owner has just said what reads ask for
-  if (keyspace->promise.read > 1 || !user_->MayUseAll(keyspace->promise.name)) return false;
-  const bool all_here = std::ranges::all_of(keyspace->shards, [&](const placement::Shard& shard) {
-    return door_.directory.IsOpen(*keyspace, shard);
-  });
-  const bool spread = std::ranges::any_of(keyspace->shards, [&](const placement::Shard& shard) {
-    return door_.place->shards->LaneOf(shard.id) != 0;
-  });
-  if (!all_here || !spread) return false;
+  const bool ranges = KindOf(keyspace->promise) == kRanges;
+  if (ranges ? session_->read.has_value() : !HasCellsOnOtherLanes(*keyspace)) return false;
   if (!residence.lane) residence.lane = door_.residences->Join(*door_.lanes);
   return *residence.lane != 0;
+}
+
+bool Connection::HasCellsOnOtherLanes(const placement::Keyspace& keyspace) const {
+  if ((KindOf(keyspace.promise) & kCells) == 0 || keyspace.promise.read > 1) return false;
+  const bool all_here = std::ranges::all_of(keyspace.shards, [&](const placement::Shard& shard) {
+    return door_.directory.IsOpen(keyspace, shard);
+  });
+  const bool spread = std::ranges::any_of(keyspace.shards, [&](const placement::Shard& shard) {
+    return door_.place->shards->LaneOf(shard.id) != 0;
+  });
+  return all_here && spread;
 }
 
 Task<void> Connection::LiveElsewhere() {

@@ -18,13 +18,10 @@ namespace coterie::door::redis {
 
 class Connection;
 
-/// Whether a connection may run a command on whichever lane it lives: those on keys of keyspaces
-/// that hold cells, and what is about nothing. Any other takes it back to the first lane.
-constexpr bool RunsOnAnyLane(const Command& command) {
-  const bool on_cells = (command.kinds & kCells) != 0 && (command.kinds & kDoor) == 0;
-  const bool on_nothing = command.id == CommandId::kPing || command.id == CommandId::kEcho;
-  return (on_cells && (command.flags & kBlocking) == 0) || on_nothing;
-}
+/// Whether a connection may run a command on whichever lane it lives, in a keyspace of `kind`: most
+/// of those on keys of leaderless and range-partitioned keyspaces, and what is about nothing. Any
+/// other takes it back to the first lane.
+bool RunsOnAnyLane(const Command& command, std::uint8_t kind);
 
 /// What the first lane sees of a connection that lives on another.
 struct Sighting {

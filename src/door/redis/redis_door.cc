@@ -236,6 +236,10 @@ RedisDoor::~RedisDoor() = default;
 
 Acceptor& RedisDoor::acceptor() { return state_->acceptor; }
 
+node::KeyCommands* RedisDoor::key_commands(std::size_t reactor) {
+  return reactor == 0 ? state_.get() : state_->lanes->at(reactor)->state;
+}
+
 RedisDoorStats RedisDoor::stats() const {
   RedisDoorStats stats = state_->stats;
   stats.messages = state_->publisher.messages();
@@ -249,7 +253,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.cluster_id = host.cluster_id;
   if (host.lanes != nullptr) {
     options.lanes = host.lanes;
-    options.peers = &host.lanes->peers();
+    options.peers = host.lanes->reactors().front().peers;
   }
   const auto timeout = std::make_shared<std::atomic<Duration>>();
   host.settings.Follow(

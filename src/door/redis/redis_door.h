@@ -88,17 +88,14 @@ struct RedisDoorStats {
 /// README.md lists what is served where. When the World's Connections have no room a new client is
 /// told so, as Redis does: "-ERR max number of clients reached". Registers its handlers with
 /// `transport`: make it before Transport::Start, and destroy it after Transport::Stop.
-class RedisDoor final : public Door, public node::KeyCommands {
+class RedisDoor final : public Door {
  public:
   RedisDoor(runtime::World& world, RedisDoorOptions options);
   ~RedisDoor() override;
 
   Acceptor& acceptor() override;
-  node::KeyCommands* key_commands() override { return this; }
+  node::KeyCommands* key_commands(std::size_t reactor) override;
   RedisDoorStats stats() const;
-  /// Commands that name their keys; no scripts, and none that wait.
-  runtime::Task<Result<std::optional<std::string>>> RunIn(node::RangeTransaction* transaction,
-                                                          Asked asked) override;
 
  private:
   const std::unique_ptr<struct DoorState> state_;

@@ -198,8 +198,8 @@ Task<std::string> SessionCommands::Take(Context context, std::string token) {
     // From then on this node's replica has it for good: nobody needs to look again.
     const bool here = co_await door_.options.router->AwaitSeen(shard.id, named->second, until);
     if (!here) {
-      co_return Encoded(
-          context, {ErrorCode::kBehindSession, Outcome::kNotApplied, "This node has not got it yet."});
+      co_return Encoded(context, {ErrorCode::kBehindSession, Outcome::kNotApplied,
+                                  "This node has not got it yet."});
     }
   }
   std::string out;

@@ -28,8 +28,8 @@ class Asker {
     Verdict verdict = Verdict::kDone;
     Answer answer;
   };
-  /// What has come of the request. Errors: ErrorCode::kUnproven (the node says what is not so, or has
-  /// not heard of it); kPermissionDenied (the keyspace's owner has not allowed this client);
+  /// What has come of the request. Errors: ErrorCode::kUnproven (the node says what is not so, or
+  /// has not heard of it); kPermissionDenied (the keyspace's owner has not allowed this client);
   /// kContended (unknown: a later request of the same session came between).
   Result<Outcome> Judge(const Request& request, std::string_view answer) const;
 

@@ -85,8 +85,8 @@ class Lineage {
 
   /// Error ErrorCode::kUnproven: the present roster has not decided that.
   Status Add(Succession succession);
-  /// All that `told` knows to come after the present roster. Errors: ErrorCode::kUnproven, also if it
-  /// does not know this one.
+  /// All that `told` knows to come after the present roster. Errors: ErrorCode::kUnproven, also if
+  /// it does not know this one.
   Status Follow(const Lineage& told);
 
   /// Whether a quorum of one of its rosters has signed the statement. What was found to be so is

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -46,8 +47,9 @@ class AccessControl {
   AccessControl(const AccessControl&) = delete;
   void Start();
 
-  /// Whether users are asked for: all that this costs a request while they are not.
-  bool on() const { return on_; }
+  /// Whether users are asked for: all that this costs a request while they are not. The
+  /// only call that may be made on another reactor.
+  bool on() const { return on_.load(std::memory_order_relaxed); }
   const access::Users& users() const { return *users_; }
   /// Has `changed` called whenever what is known of users has changed, before who has changed them
   /// is told so. One at a time; it outlives this, or is replaced.
@@ -108,7 +110,7 @@ class AccessControl {
   runtime::World& world_;
   UserStore& store_;
   access::UsersPtr users_;  // never null
-  bool on_ = false;
+  std::atomic<bool> on_ = false;
   std::function<void()> on_change_;
   std::optional<Instant> current_at_;  // what is known is all that there was then
   std::map<std::string, access::Rights, std::less<>> rights_;

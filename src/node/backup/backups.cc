@@ -23,14 +23,10 @@ constexpr Duration kRestMax = 10ms;  // however long the process itself stood st
 constexpr std::size_t kRecordsAtOnce = 1000;
 constexpr std::size_t kBytesAtOnce = 256u << 10;
 
-/// What other reactors of this node have cannot be read from here.
-Status CheckReactor(const Directory& directory, const placement::Keyspace& keyspace) {
-  for (const placement::Shard& shard : keyspace.shards) {
-    if (!directory.IsBeside(shard.id)) continue;
-    return Fail(ErrorCode::kUnimplemented,
-                "backups of keyspaces that were made while `reactors` was more than 1");
-  }
-  return Ok();
+std::vector<ShardId> AllShardsOf(const placement::Keyspace& keyspace) {
+  std::vector<ShardId> shards;
+  for (const placement::Shard& shard : keyspace.shards) shards.push_back(shard.id);
+  return shards;
 }
 }  // namespace
 
@@ -48,7 +44,7 @@ struct Backups::Held {
 
 Backups::Backups(Host host) : host_(host) {
   metrics_ = host_.world.metrics().AddSource([this](MetricSamples& out) {
-    const placement::ClusterMapPtr map = host_.directory.map();
+    const placement::ClusterMapPtr map = host_.shards.directory().map();
     for (const auto& [name, keyspace] : map->keyspaces) {
       if (keyspace.shards.empty()) continue;
       const auto found = completed_s_.find(keyspace.shards.front().id);
@@ -62,7 +58,8 @@ Backups::~Backups() = default;
 
 backup::Place Backups::PlaceOf(std::string keyspace, std::string prefix) const {
   return {.world = host_.world,
-          .directory = host_.directory,
+          .shards = host_.shards,
+          .directory = host_.shards.directory(),
           .operators = host_.operators,
           .ordered = host_.ordered,
           .places = host_.streams == nullptr ? nullptr : host_.streams->stream_places(),
@@ -73,7 +70,7 @@ backup::Place Backups::PlaceOf(std::string keyspace, std::string prefix) const {
 }
 
 Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
-  const View view = host_.directory.Find(what.keyspace);
+  const View view = host_.shards.directory().Find(what.keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, std::move(what.keyspace));
   if (held_.size() >= kCutsMax) {
     co_return Fail(ErrorCode::kOverloaded, "as many backups are being made here as there may be");
@@ -92,7 +89,10 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   } else if (model == keyspace::Model::kStreams) {
     cut = co_await backup::CutStreams(std::move(place), std::move(what.shards), deadline);
   } else if (model == keyspace::Model::kEvents) {
-    cut = co_await backup::CutEvents(std::move(place), deadline);
+    const auto open = [deadline](backup::Place at, const std::vector<ShardId>&) {
+      return backup::CutEvents(std::move(at), deadline);
+    };
+    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
   } else if (model == Model::kKv) {
     cut = co_await backup::CutKv(std::move(place), what.revision, deadline);
   } else if (model == Model::kRanges) {
@@ -100,8 +100,11 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   } else if (model == Model::kRegisters) {
     cut = backup::CutRegisters(std::move(place));
   } else if (model == Model::kCells) {
-    COT_CO_TRY(CheckReactor(host_.directory, *view.keyspace));
-    cut = co_await backup::CutCells(std::move(place), std::move(what.shards), deadline);
+    if (what.shards.empty()) what.shards = AllShardsOf(*view.keyspace);
+    const auto open = [deadline](backup::Place at, std::vector<ShardId> shards) {
+      return backup::CutCells(std::move(at), std::move(shards), deadline);
+    };
+    cut = co_await backup::CutOnReactors(std::move(place), std::move(what.shards), open);
   }
   if (!cut) co_return std::unexpected(std::move(cut.error()));
   Begun begun{.cut = host_.world.random().Next() | 1,
@@ -141,7 +144,7 @@ Task<Result<std::string>> Backups::Block(std::uint64_t cut, std::uint64_t number
 }
 
 void Backups::RecordCompleted(std::string_view keyspace, std::uint64_t age_s) {
-  const View view = host_.directory.Find(keyspace);
+  const View view = host_.shards.directory().Find(keyspace);
   if (view.keyspace == nullptr || view.keyspace->shards.empty()) return;
   const std::uint64_t now_s = clock::MiddleMs(host_.world.WallNow()) / 1000;
   std::uint64_t& newest = completed_s_[view.keyspace->shards.front().id];
@@ -165,7 +168,7 @@ Task<void> Backups::Upkeep() {
 }
 
 Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
-  const View view = host_.directory.Find(part.keyspace);
+  const View view = host_.shards.directory().Find(part.keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, std::move(part.keyspace));
   backup::Returned returned{.backup = part.backup,
                             .revision = part.revision,
@@ -178,7 +181,9 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   if (model == keyspace::Model::kStreams) {
     done = co_await backup::RestoreStreams(&place, &returned, deadline);
   } else if (model == keyspace::Model::kEvents) {
-    done = co_await backup::RestoreEvents(&place, &returned, deadline);
+    returned.shards = AllShardsOf(*view.keyspace);
+    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
+                                              backup::RestoreEvents, deadline);
   } else if (model == Model::kKv) {
     done = co_await backup::RestoreKv(&place, &returned, deadline);
   } else if (model == Model::kRanges) {
@@ -186,8 +191,8 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   } else if (model == Model::kRegisters) {
     done = co_await backup::RestoreRegisters(&place, &returned, deadline);
   } else if (model == Model::kCells) {
-    COT_CO_TRY(CheckReactor(host_.directory, *view.keyspace));
-    done = co_await backup::RestoreCells(&place, &returned, deadline);
+    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
+                                              backup::RestoreCells, deadline);
   }
   co_return done;
 }

@@ -13,7 +13,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "node/control/operator_control.h"
-#include "node/route/directory.h"
+#include "node/route/shard_client.h"
 #include "runtime/scope.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
@@ -32,9 +32,9 @@ class Backups {
   /// All outlive it, and so do the kinds that the directory knows.
   struct Host {
     runtime::World& world;
-    const Directory& directory;
+    ShardClient& shards;
     OperatorControl& operators;
-    Kind& ordered;               ///< this node's shards that have logs
+    Kind& ordered;               ///< the first reactor's shards that have logs
     Streams* streams = nullptr;  ///< null: it serves none
     Feeds* feeds = nullptr;      ///< null: the same
   };

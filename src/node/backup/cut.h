@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 // What the files of this room share; no other room includes it.
 namespace coterie::node {
 class Feeds;
+class ShardClient;
 class StreamPlaces;
 class Streams;
 }  // namespace coterie::node
@@ -48,8 +50,9 @@ using CutPtr = std::unique_ptr<Cut>;
 /// What everything here stands on.
 struct Place {
   runtime::World& world;
+  ShardClient& shards;
   const Directory& directory;
-  OperatorControl& operators;
+  OperatorControl& operators;  ///< only for the first reactor
   Kind& ordered;
   StreamPlaces* places = nullptr;
   Streams* streams = nullptr;
@@ -102,5 +105,20 @@ runtime::Task<Status> RestoreRanges(const Place* place, const Returned* returned
 runtime::Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant deadline);
 runtime::Task<Status> RestoreStreams(const Place* place, const Returned* returned,
                                      Instant deadline);
+
+// Shards on other reactors (remote_cut.cc).
+
+/// The same keyspace as seen from a reactor, without streams and feeds. To be used there.
+Place PlaceOn(const Reactor& reactor, const Place& first);
+/// Whether this node's replica is open on that reactor.
+bool IsOnReactor(const Place& place, ShardId shard, std::size_t reactor);
+using OpenCut = std::function<runtime::Task<Result<CutPtr>>(Place, std::vector<ShardId>)>;
+/// Calls `open` on each reactor for its part of `shards`. The cut reads those one after the other.
+runtime::Task<Result<CutPtr>> CutOnReactors(Place place, std::vector<ShardId> shards, OpenCut open);
+using RestoreBlock = runtime::Task<Status> (*)(const Place*, const Returned*, Instant);
+/// Calls `restore` on each reactor for its part of `returned.shards`. `bytes` is the whole block.
+runtime::Task<Status> RestoreOnReactors(const Place* place, Returned returned,
+                                        const std::string* bytes, RestoreBlock restore,
+                                        Instant deadline);
 
 }  // namespace coterie::node::backup

@@ -9,6 +9,7 @@
 #include "model/events/layout.h"
 #include "model/events/store.h"
 #include "node/backup/cut.h"
+#include "node/route/shard_client.h"
 
 namespace coterie::node::backup {
 
@@ -69,6 +70,14 @@ Result<std::pair<ShardId, LoggedShard>> Here(const Place& place) {
   return std::pair(shard, std::move(*here));
 }
 
+Task<Status> ProposeEventImport(Replica* replica, std::string command, Instant deadline) {
+  if (replica == nullptr) co_return Fail(ErrorCode::kNotReplica);
+  COT_CO_ASSIGN(const auto answer, co_await replica->Propose(std::move(command), deadline));
+  const events::Reply& reply = static_cast<const events::Answer&>(*answer).reply;
+  if (reply.error() != 0) co_return Fail(ErrorCode(reply.error()), reply.message());
+  co_return Ok();
+}
+
 }  // namespace
 
 Task<Result<CutPtr>> CutEvents(Place place, Instant deadline) {
@@ -95,11 +104,12 @@ Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant
     }
     const events::ImportPart part{
         .id = returned->backup, .last = returned->last && rest.empty(), .rows = rows};
-    COT_CO_ASSIGN(const auto here, Here(*place));
-    const auto answer = co_await here.second.replica->Propose(events::EncodeImport(part), deadline);
-    if (!answer) co_return std::unexpected(answer.error());
-    const events::Reply& reply = static_cast<const events::Answer&>(**answer).reply;
-    if (reply.error() != 0) co_return Fail(ErrorCode(reply.error()), reply.message());
+    const ShardId shard = returned->shards.front();
+    auto import = [shard, command = events::EncodeImport(part),
+                   deadline](const Directory& at) mutable {
+      return ProposeEventImport(at.Local(&Kind::log_replica, shard), std::move(command), deadline);
+    };
+    COT_CO_TRY(co_await place->shards.RunAtReplica<void>(shard, deadline, std::move(import)));
   } while (!rest.empty());
   co_return Ok();
 }

@@ -17,7 +17,10 @@
 #include "model/streams/store.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
+#include "node/backup/stream_shard_reader.h"
 #include "node/kind/stream_admin.h"
+#include "node/route/shard_client.h"
+#include "runtime/remote.h"
 
 namespace coterie::node::backup {
 
@@ -110,8 +113,7 @@ class StreamsCut final : public Cut {
   }
   bool IsHere() const override {
     return std::ranges::all_of(here_, [this](const auto& each) {
-      const auto now = LoggedShardOf(place_.ordered, each.first);
-      return now && now->replica == each.second.shard.replica;
+      return IsOnReactor(place_, each.first, each.second.reactor);
     });
   }
 
@@ -130,9 +132,7 @@ class StreamsCut final : public Cut {
       if (here_.empty()) COT_CO_TRY(co_await TakeViews());
       if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
       if (next_ == partitions_.size()) co_return false;
-      const Instant began = place_.world.BootNow();
-      COT_CO_TRY(ReadSome(*block));
-      co_await Rest(place_.world, began);
+      COT_CO_TRY(co_await ReadSome(block));
     }
     co_return true;
   }
@@ -143,11 +143,11 @@ class StreamsCut final : public Cut {
     std::uint32_t number;
     StreamPlaces::Where where;
   };
-  struct Seen {
-    LoggedShard shard;
-    std::unique_ptr<storage::ReadView> view;
-    std::shared_ptr<const streams::TransactionEnds> ends;  // until the view is taken
+  struct Source {
+    std::size_t reactor;
+    std::unique_ptr<runtime::Remote<StreamShardReader>> reader;
   };
+  using Sources = std::map<ShardId, Source>;
 
   /// The name in backups: other keyspaces' streams may have it.
   std::string_view NameOf(std::size_t stream) const {
@@ -190,77 +190,82 @@ class StreamsCut final : public Cut {
     co_return Ok();
   }
 
-  Task<Status> CatchUpShards() {
-    const Instant deadline = place_.world.Now() + kReadPatience;
-    for (const ShardId shard : shards_) {
-      const auto here = LoggedShardOf(place_.ordered, shard);
-      if (!here) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      if (!place_.alone) COT_CO_TRY(co_await here->replica->ReadBarrier(deadline));
+  Source SourceOf(ShardId shard) const {
+    using Reader = runtime::Remote<StreamShardReader>;
+    const ShardLocator* const locator = place_.directory.locator();
+    const std::size_t index = place_.directory.ReactorOf(shard);
+    runtime::Lane* const here = locator == nullptr ? nullptr : locator->reactor(0).lane;
+    runtime::Lane* const there = locator == nullptr ? nullptr : locator->reactor(index).lane;
+    runtime::World* const world = there == nullptr ? &place_.world : &there->world();
+    Kind* const ordered = there == nullptr ? &place_.ordered : locator->reactor(index).ordered;
+    return {index, std::make_unique<Reader>(here, there, [world, ordered, shard] {
+              return std::make_unique<StreamShardReader>(*world, *ordered, shard);
+            })};
+  }
+
+  template <class Step>
+  static Task<Status> OnEach(Sources* sources, Step step) {
+    for (auto& [shard, source] : *sources) {
+      COT_CO_TRY(co_await source.reader->template Call<void>(Instant::max(), step));
     }
     co_return Ok();
+  }
+
+  Task<Status> CatchUpShards(Sources* sources) {
+    const Instant deadline = place_.world.Now() + kReadPatience;
+    return OnEach(sources, [deadline](StreamShardReader& at) { return at.CatchUp(deadline); });
   }
 
   /// A transaction's markers reach its partitions one by one, so no instant need have all
   /// transactions whole. The cut takes those that are decided now, waits until they have ended
   /// everywhere, and leaves out the later ones that end before the views are taken.
   Task<Status> TakeViews() {
-    COT_CO_TRY(co_await CatchUpShards());
-    std::map<ShardId, Seen> seen;
-    for (const ShardId shard : shards_) {
-      auto here = LoggedShardOf(place_.ordered, shard);
-      auto ends = place_.places->RecordEnds(shard);
-      if (!here || ends == nullptr) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      seen.emplace(shard, Seen{std::move(*here), nullptr, std::move(ends)});
-    }
+    Sources sources;
+    for (const ShardId shard : shards_) sources.emplace(shard, SourceOf(shard));
+    if (!place_.alone) COT_CO_TRY(co_await CatchUpShards(&sources));
+    const auto begin = [](StreamShardReader& at) { return runtime::Ready(at.Begin()); };
+    COT_CO_TRY(co_await OnEach(&sources, begin));
     StreamPlaces::Decisions decisions;
     if (!place_.alone) {
       const Instant deadline = place_.world.Now() + kReadPatience;
       COT_CO_ASSIGN(decisions, co_await place_.places->AwaitDecisions(deadline));
-      if (!decisions.empty()) COT_CO_TRY(co_await CatchUpShards());
+      if (!decisions.empty()) COT_CO_TRY(co_await CatchUpShards(&sources));
     }
-    omitted_.clear();
-    for (auto& [shard, one] : seen) {
-      const auto here = LoggedShardOf(place_.ordered, shard);
-      const auto ends = std::move(one.ends);
-      if (!here || here->replica != one.shard.replica || !ends->complete)
-        co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
-      one.shard = *here;
-      one.view = here->engine->View();
-      for (const streams::TransactionEnds::End& end : ends->all) {
-        if (end.decision > decisions[end.producer])
-          omitted_[end.partition].try_emplace(end.producer, end.first);
-      }
-    }
-    here_ = std::move(seen);
+    const auto take_view = [decisions](StreamShardReader& at) {
+      return runtime::Ready(at.TakeView(decisions));
+    };
+    COT_CO_TRY(co_await OnEach(&sources, take_view));
+    here_ = std::move(sources);
     co_return Ok();
   }
 
-  Status ReadSome(storage::BackupBlockWriter& block) {
-    const Partition& partition = partitions_[next_];
-    if (reader_ == nullptr) {
-      const Seen& seen = here_.at(partition.where.shard);
-      reader_ = std::make_unique<streams::ContentsReader>(*seen.shard.engine, seen.view.get(),
-                                                          partition.where.name,
-                                                          omitted_[partition.where.name]);
+  Task<Status> ReadSome(storage::BackupBlockWriter* block) {
+    // A read that was cancelled has taken rows along.
+    if (std::exchange(reading_, true)) {
+      co_return Fail(ErrorCode::kNotFound, "a read of this backup was interrupted");
     }
+    const Partition& partition = partitions_[next_];
+    const auto read = [name = partition.where.name](StreamShardReader& at) {
+      return at.ReadSome(name);
+    };
+    COT_CO_ASSIGN(const StreamShardReader::Rows some,
+                  co_await here_.at(partition.where.shard)
+                      .reader->Call<StreamShardReader::Rows>(Instant::max(), read));
+    reading_ = false;
     const std::string_view name = NameOf(partition.stream);
     const std::string head = PartitionText(name, partition.number);
     const std::string key = fmt::format("{}/{}", name, partition.number);
     const bool compacts = streams::LimitsOf(streams_[partition.stream].settings).compacts;
-    const auto visit = [&](const streams::ContentRow& row) {
-      std::string bytes = head;
-      Append(row, bytes);
+    for (const StreamShardReader::Rows::Row& row : some.rows) {
       // What queues know changes as soon as somebody consumes.
       const bool stays =
           row.space == streams::layout::kBatches || row.space == streams::layout::kAborted;
-      block.Add(key,
-                {.kind = BackupKind::kPartitionRow, .passing = compacts || !stays, .bytes = bytes});
-    };
-    COT_ASSIGN(const bool more, reader_->ReadSome(visit));
-    if (more) return Ok();
-    reader_.reset();
-    ++next_;
-    return Ok();
+      const std::string bytes = head + row.bytes;
+      block->Add(
+          key, {.kind = BackupKind::kPartitionRow, .passing = compacts || !stays, .bytes = bytes});
+    }
+    if (!some.more) ++next_;
+    co_return Ok();
   }
 
   const Place place_;
@@ -271,11 +276,18 @@ class StreamsCut final : public Cut {
   std::vector<std::string> groups_;
   std::size_t next_group_ = 0;
   std::vector<Partition> partitions_;
-  std::map<ShardId, Seen> here_;
-  std::map<std::string, streams::ContentsReader::Omitted> omitted_;  // by partition
-  std::size_t next_ = 0;                                             // of partitions_
-  std::unique_ptr<streams::ContentsReader> reader_;
+  Sources here_;
+  std::size_t next_ = 0;  // of partitions_
+  bool reading_ = false;
 };
+
+Task<Status> ProposeStreamImport(Replica* replica, std::string command, Instant deadline) {
+  if (replica == nullptr) co_return Fail(ErrorCode::kNotReplica);
+  COT_CO_ASSIGN(const auto answer, co_await replica->Propose(std::move(command), deadline));
+  const streams::Reply& reply = static_cast<const streams::Answer&>(*answer).reply;
+  if (reply.error() != 0) co_return Fail(ErrorCode(reply.error()), reply.message());
+  co_return Ok();
+}
 
 /// Writes a block's records in their order.
 class Restoring {
@@ -341,15 +353,13 @@ class Restoring {
     COT_CO_ASSIGN(const StreamPlaces::Where where, OwnPlaceOf(partition_));
     const std::string rows = std::exchange(rows_, {});
     if (!Has(returned_.shards, where.shard)) co_return Ok();
-    const auto here = LoggedShardOf(place_.ordered, where.shard);
-    if (!here) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
     std::string command = streams::EncodeImport(
         {.partition = where.name, .at_ms = clock::MiddleMs(place_.world.WallNow()), .rows = rows});
-    const auto answer = co_await here->replica->Propose(std::move(command), deadline_);
-    if (!answer) co_return std::unexpected(answer.error());
-    const streams::Reply& reply = static_cast<const streams::Answer&>(**answer).reply;
-    if (reply.error() != 0) co_return Fail(ErrorCode(reply.error()), reply.message());
-    co_return Ok();
+    auto import = [shard = where.shard, command = std::move(command),
+                   deadline = deadline_](const Directory& at) mutable {
+      return ProposeStreamImport(at.Local(&Kind::log_replica, shard), std::move(command), deadline);
+    };
+    co_return co_await place_.shards.RunAtReplica<void>(where.shard, deadline_, std::move(import));
   }
 
  private:

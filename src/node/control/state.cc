@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/coding.h"
 #include "node/control/apply.h"
@@ -34,10 +36,15 @@ PolicyPtr ControlState::policy() const { return published_->policy; }
 std::uint64_t ControlState::applied_version() const { return data_->map.version; }
 
 void ControlState::Publish(std::shared_ptr<const ControlData> durable) {
-  if (durable->map.version < map_->version) return;  // a snapshot was faster
+  if (durable->map.version < map_->version) return;
   published_ = std::move(durable);
   map_ = placement::ClusterMapPtr(published_, &published_->map);
   changed_.NotifyAll();
+}
+
+void ControlState::PublishShared(std::shared_ptr<const ControlData> durable) {
+  const ControlData* const data = durable.get();
+  Publish({std::make_shared<std::shared_ptr<const ControlData>>(std::move(durable)), data});
 }
 
 Status ControlState::Load(storage::Engine& engine) {
@@ -60,10 +67,12 @@ Status ControlState::Load(storage::Engine& engine) {
                                                         data.map.active_version, version_));
     }
   }
-  engine_ = &engine;
+  const bool at_start = std::exchange(engine_, &engine) == nullptr;
   applied_ = index;
   *data_ = std::move(data);
-  Publish(std::make_shared<const ControlData>(*data_));  // what can be loaded is durable
+  // A snapshot is published as any change is, because other reactors must get it too.
+  if (at_start) Publish(std::make_shared<const ControlData>(*data_));
+  if (!at_start) applied_more_.NotifyAll();
   return Ok();
 }
 

@@ -56,6 +56,10 @@ class ControlState final : public model::StateMachine {
   std::uint64_t applied_version() const;
   runtime::Notification& applied_more() { return applied_more_; }
   void Publish(std::shared_ptr<const ControlData> durable);
+  const std::shared_ptr<const ControlData>& published() const { return published_; }
+  /// Publish, on a reactor other than the first, where nothing is applied. The data is shared, but
+  /// gets a reference count of its own, which every request changes.
+  void PublishShared(std::shared_ptr<const ControlData> durable);
 
   /// The first replicas of a raft keyspace's shard.
   Founders FoundersOf(ShardId shard) const;

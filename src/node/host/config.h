@@ -122,7 +122,7 @@ struct NodeConfig {
   Duration redis_history_kept = 300s;
   std::uint64_t redis_history_revisions = 100'000;
   std::uint64_t connections_max = 20'000;  ///< of clients, over all doors, as descriptors allow
-  std::uint32_t reactors = 1;    ///< threads that requests run on, kReactorsMax; 0: one a processor
+  std::uint32_t reactors = 1;    ///< threads that requests run on, kReactorsMax; 0: reactor_count.h
   Duration slow_operation = 1s;  ///< a request that takes so long is noted; 0: none is
   /// Who says how wrong the system's date may be: the operator, if `clock_error_max` is not 0; else
   /// ClockBound's daemon in `clock_bound_file`, if that is named; else the kernel.

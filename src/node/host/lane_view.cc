@@ -7,13 +7,14 @@
 #include <chrono>
 #include <utility>
 
+#include "node/host/reactors.h"
+
 namespace coterie::node {
 
 using runtime::Task;
 
 namespace {
 constexpr char kLanesDir[] = "/lanes";
-constexpr std::size_t kLanesMax = 256;
 }  // namespace
 
 std::string DirOfLane(const std::string& data_dir, std::size_t lane) {
@@ -30,7 +31,7 @@ Task<Result<std::size_t>> CountLanes(runtime::World* world, std::string data_dir
     std::size_t number = 0;
     const char* const end = name.data() + name.size();
     const auto read = std::from_chars(name.data(), end, number);
-    const bool known = read.ec == std::errc() && read.ptr == end && number < kLanesMax;
+    const bool known = read.ec == std::errc() && read.ptr == end && number < kReactorIndexes;
     if (!known) co_return Fail(ErrorCode::kNewerData, data_dir + kLanesDir + "/" + name);
     lanes = std::max(lanes, number + 1);
   }
@@ -75,6 +76,19 @@ void LaneReports::Tell(MetricSamples& out) const {
     out.Add(Metric::kLaneBusy, seconds(report.turns.wall.sum()), {number});
     out.Add(Metric::kLaneLongestTurn, seconds(report.turns.longest), {number});
   }
+}
+
+// The first lane publishes last, so this one has whatever that one has when it replies.
+Task<Status> LaneControl::Newest(Instant deadline) {
+  return runtime::Ask<void>(&lane_, &home_, deadline,
+                            [&there = at_home_, deadline] { return there.Newest(deadline); });
+}
+
+Task<Status> LaneControl::ReplaceUsers(access::UsersPtr next, Instant deadline) {
+  return runtime::Ask<void>(&lane_, &home_, deadline,
+                            [&there = users_at_home_, next = std::move(next), deadline] {
+                              return there.ReplaceUsers(next, deadline);
+                            });
 }
 
 Task<Status> LaneControl::CreateKeyspace(keyspace::Promise promise, Instant deadline) {

@@ -3,38 +3,33 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "clock/cluster_date.h"
 #include "node/control/control.h"
+#include "node/control/state.h"
+#include "node/control/user_store.h"
 #include "node/host/failure_detector.h"
 #include "runtime/lane.h"
 #include "runtime/turns.h"
 
 namespace coterie::node {
 
-/// The control keyspace as a lane sees it that has none of its own: the map is a copy that the
-/// first lane hands over, and changes are asked for there.
-class LaneControl final : public Control {
+/// The control keyspace as a lane sees it that has no replica of it: the first lane publishes its
+/// data in `state`, and changes are asked for there.
+class LaneControl final : public Control, public UserStore {
  public:
-  /// `at_home` lives on `home`. All outlive it.
-  LaneControl(runtime::Lane& lane, runtime::Lane& home, Control& at_home)
-      : lane_(lane),
-        home_(home),
-        at_home_(at_home),
-        map_(std::make_shared<const placement::ClusterMap>()),
-        changed_(lane.world().executor()) {}
+  /// `at_home` and `users_at_home` live on `home`. All outlive it.
+  LaneControl(runtime::Lane& lane, runtime::Lane& home, ControlState& state, Control& at_home,
+              UserStore& users_at_home)
+      : lane_(lane), home_(home), state_(state), at_home_(at_home), users_at_home_(users_at_home) {}
 
-  /// A newer one. Nobody on another reactor has it.
-  void Take(placement::ClusterMapPtr map) {
-    map_ = std::move(map);
-    changed_.NotifyAll();
-  }
-
-  placement::ClusterMapPtr map() const override { return map_; }
-  runtime::Notification& changed() override { return changed_; }
+  placement::ClusterMapPtr map() const override { return state_.map(); }
+  runtime::Notification& changed() override { return state_.changed(); }
+  runtime::Task<Status> Newest(Instant deadline) override;
+  access::UsersPtr users() const override { return state_.users(); }
+  runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;
   runtime::Task<Result<NodeId>> AddNode(placement::NodeInfo info, Instant deadline) override;
@@ -46,9 +41,9 @@ class LaneControl final : public Control {
  private:
   runtime::Lane& lane_;
   runtime::Lane& home_;
+  ControlState& state_;
   Control& at_home_;
-  placement::ClusterMapPtr map_;
-  runtime::Notification changed_;
+  UserStore& users_at_home_;
 };
 
 /// Where a lane beside the first keeps what is its own.
@@ -63,7 +58,7 @@ struct Surroundings {
   clock::ClusterDate date;
   std::vector<NodeHealth> health;
   std::map<NodeId, std::uint64_t> costs;
-  std::set<NodeId> connected;
+  Duration slow_threshold{};
   std::string disk_full;  ///< the particulars; "": it is not
 };
 

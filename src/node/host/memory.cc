@@ -13,11 +13,11 @@ constexpr std::size_t kProgram = 64 * kMiB;
 constexpr std::size_t kMemtableMax = 32 * kMiB;
 }  // namespace
 
-MemoryShares SharesOfMemory(std::size_t memory) {
+MemoryShares SharesOfMemory(std::size_t memory, std::size_t reactors) {
   COT_ASSERT(memory >= kMemoryMin);
   const std::size_t part = (memory - kProgram) / 32;
   return {.engines = 8 * part,
-          .memtable = std::min(part, kMemtableMax),
+          .memtable = std::min({part, kMemtableMax, std::max(2 * part / reactors, kMiB)}),
           .raft_log = 4 * part,
           .keys = 4 * part,
           .cells = 6 * part,

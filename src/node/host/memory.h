@@ -20,7 +20,7 @@ struct MemoryShares {
 };
 inline constexpr std::size_t kMemoryMin = 128u << 20;
 /// Requires: memory >= kMemoryMin.
-MemoryShares SharesOfMemory(std::size_t memory);
+MemoryShares SharesOfMemory(std::size_t memory, std::size_t reactors = 1);
 
 /// What a node takes of a machine with `total` bytes unless it is told: a quarter, 256 MiB at least
 /// and 4 GiB at most.

@@ -35,6 +35,9 @@ enum class Mutant {
   kOnlyLeaderArchives,      ///< a follower keeps no entries for a member that is down
   kCompactBeforeArchive,    ///< the log on disk forgets entries that the archive has only in memory
   kTrustArchive,            ///< archived entries are sent without a look at their checksum
+  kMoveWithoutFlush,        ///< a replica moves to a reactor before its state is durable there
+  kMoveWithoutLog,          ///< the same for its log
+  kMoveWithoutTable,        ///< the stored shard table keeps the reactor that a replica has left
 };
 extern Mutant active_mutant;
 }  // namespace coterie::node

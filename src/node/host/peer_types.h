@@ -4,8 +4,8 @@
 
 namespace coterie::node {
 
-/// Every frame type between nodes. Numbers never change. Transport::OnFrame has a case for each, so
-/// a number that is used twice does not compile.
+/// Every frame type between nodes. Numbers never change. PeerEndpoint::OnFrame has a case for each,
+/// so a number that is used twice does not compile.
 enum class FrameType : std::uint16_t {
   kHello = 1,
   kRaft = 2,
@@ -16,11 +16,12 @@ enum class FrameType : std::uint16_t {
   kGossip = 7,     ///< membership: SWIM messages
   kMutations = 8,  ///< leaderless: a batch of mutations
   kMutationAcks = 9,
-  kPublish = 10,      ///< PUBLISH to subscribers on other nodes
-  kRefusal = 11,      ///< why a connection is not taken, and its end
-  kPbft = 12,         ///< a shard, then a message of consensus/pbft
-  kBulkHello = 13,    ///< the first frame of a bulk connection: a Hello
-  kSiteLeaders = 17,  ///< replication/multi_leader/wire.h
+  kPublish = 10,       ///< PUBLISH to subscribers on other nodes
+  kRefusal = 11,       ///< why a connection is not taken, and its end
+  kPbft = 12,          ///< a shard, then a message of consensus/pbft
+  kBulkHello = 13,     ///< the first frame of a bulk connection: a Hello
+  kReactorHello = 14,  ///< the first frame from a reactor other than the first; since version 10
+  kSiteLeaders = 17,   ///< replication/multi_leader/wire.h
 };
 
 /// Every RPC between nodes. Numbers never change. IsShardMethod has a case for each, so a number

@@ -7,7 +7,6 @@
 #include "coterie/peer.pb.h"
 #include "node/host/mutants.h"
 #include "node/host/transport_connections.h"
-#include "runtime/waits.h"
 #include "security/credentials.h"
 
 namespace coterie::node {
@@ -19,23 +18,12 @@ constexpr Duration kReconnectMax = 500ms;
 constexpr Duration kRefusedPause = 2s;
 }  // namespace
 
-std::string ErrorReply(std::uint64_t id, const Error& error) {
-  peer::Reply reply;
-  reply.set_id(id);
-  reply.set_error(static_cast<std::uint32_t>(error.code));
-  reply.set_outcome_unknown(error.outcome == Outcome::kUnknown);
-  reply.set_message(error.message);
-  return reply.SerializeAsString();
-}
-
 Transport::Transport(runtime::World& world, NodeId self, std::uint64_t cluster_id,
                      const std::vector<MemberConfig>& members, Limits limits)
-    : world_(world),
-      self_(self),
+    : PeerEndpoint(world, self, limits.calls_max),
       cluster_id_(cluster_id),
       limits_(limits),
       name_id_(cluster_id),
-      next_call_(world.random().Next() >> 16),
       told_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {
   self_info_.id = self;
   for (const MemberConfig& member : members) SetPeer(member);
@@ -67,6 +55,7 @@ void Transport::SetPeer(const MemberConfig& member) {
   if (peer == nullptr) {
     world_.date().Expect(member.id);
     peer = std::make_unique<Peer>(world_.executor(), member);
+    SharePeer(member.id);
     if (started_) peer->loop.Spawn(ConnectLoop(peer.get()));
     return;
   }
@@ -92,14 +81,15 @@ void Transport::RemovePeer(NodeId id) {
   if (peer->accepted != nullptr) peer->accepted->stream->Close();
   if (peer->accepted_bulk != nullptr) peer->accepted_bulk->stream->Close();
   FailCalls(id);
-  if (on_lost_) on_lost_(id);
+  SharePeer(id);
+  ReportLost(id);
 }
 
 Transport::~Transport() { Stop(); }
 
 void Transport::Stop() {
   scope_.Cancel();
-  for (auto& [id, calls] : on_shard_call_) calls->answers.Cancel();
+  StopServing();
   for (auto& [id, peer] : peers_) {
     peer->loop.Cancel();
     peer->reader.Cancel();
@@ -109,8 +99,9 @@ void Transport::Stop() {
 }
 
 void Transport::Start(std::shared_ptr<runtime::Listener> listener) {
-  scope_.Spawn(AcceptLoop(std::move(listener)));
   started_ = true;
+  for (const auto& [id, peer] : peers_) SharePeer(id);
+  scope_.Spawn(AcceptLoop(std::move(listener)));
   world_.date().Begin(world_.BootNow());
   for (auto& [id, peer] : peers_) peer->loop.Spawn(ConnectLoop(peer.get()));
 }
@@ -150,6 +141,7 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     peer->queue += answers;
     peer->bulk_options = {
         .address = to, .credentials = CredentialsFor(*peer), .hello = hello.SerializeAsString()};
+    SharePeer(peer->member.id);
     peer->reader.Spawn(ReadUntilClosed(peer));
     peer->reader.Spawn(Ping(peer));
     while (!peer->lost) {
@@ -167,7 +159,8 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     peer->bulk.reset();
     peer->queue.clear();
     FailCalls(peer->member.id);
-    if (on_lost_) on_lost_(peer->member.id);
+    SharePeer(peer->member.id);
+    ReportLost(peer->member.id);
     // A proxy takes connections for a machine that is gone, too, and ends them at once.
     if (peer->spoke) pause = kReconnectMin;
     if (!peer->spoke || peer->refused) ++turn;
@@ -253,7 +246,7 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
     peer->wake.NotifyAll();
     co_await runtime::Sleep(world_.executor(), limits_.ping_interval);
     silent = peer->answered ? 0 : silent + 1;
-    if (silent == limits_.silent_pings_late && on_lost_) on_lost_(peer->member.id);
+    if (silent == limits_.silent_pings_late) ReportLost(peer->member.id);
     if (silent < limits_.silent_pings_max) continue;
     world_.log().Warn("node", "node {} gives no sign of life: connecting anew",
                       peer->member.id.value);
@@ -263,124 +256,19 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
   }
 }
 
-void Transport::OnFrame(NodeId from, std::uint16_t type, std::uint32_t deadline_ms,
-                        std::string body) {
+bool Transport::NoteReceived(NodeId from, std::size_t bytes) {
   const auto known = peers_.find(from);
-  if (known == peers_.end()) return;  // removed while this was on its way
+  if (known == peers_.end()) return false;  // removed while this was on its way
   Peer& peer = *known->second;
   peer.heard = true;
   peer.last_heard = world_.Now();
   ++peer.received.messages;
-  peer.received.bytes += body.size();
-  switch (static_cast<FrameType>(type)) {
-    case FrameType::kRaft:
-    case FrameType::kGossip:
-    case FrameType::kMutations:
-    case FrameType::kMutationAcks:
-    case FrameType::kPublish:
-    case FrameType::kPbft:
-    case FrameType::kSiteLeaders:
-      break;
-    case FrameType::kCall:
-      OnCallFrame(from, deadline_ms, body);
-      return;
-    case FrameType::kReply:
-      OnReplyFrame(from, body);
-      return;
-    case FrameType::kHello:
-    case FrameType::kBulkHello:
-    case FrameType::kPing:
-    case FrameType::kPong:
-    case FrameType::kRefusal:
-      return;
-  }
-  // One without a handler is a newer version's: it does without an answer of ours.
-  const auto handler = on_message_.find(static_cast<FrameType>(type));
-  if (handler != on_message_.end()) handler->second(from, body);
-}
-
-void Transport::OnShardCall(ShardId shard, Method method, CallHandler handler) {
-  auto& calls = on_shard_call_[shard];
-  if (calls == nullptr) calls = std::make_unique<ShardCalls>();
-  calls->handlers[method] = std::move(handler);
-}
-
-void Transport::RemoveShard(ShardId shard) { on_shard_call_.erase(shard); }
-
-void Transport::OnCallFrame(NodeId from, std::uint32_t deadline_ms, std::string_view body) {
-  peer::Call call;
-  if (!call.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-  const auto method = static_cast<Method>(call.method());
-  CallHandler* handler = nullptr;
-  runtime::Scope* scope = &scope_;
-  if (const auto shard = on_shard_call_.find(ShardId(call.shard()));
-      shard != on_shard_call_.end()) {
-    const auto found = shard->second->handlers.find(method);
-    if (found != shard->second->handlers.end()) {
-      handler = &found->second;
-      scope = &shard->second->answers;
-    }
-  }
-  if (handler == nullptr) {
-    const auto found = on_call_.find(method);
-    if (found != on_call_.end()) handler = &found->second;
-  }
-  if (handler == nullptr) {
-    const ErrorCode code =
-        IsShardMethod(method) ? ErrorCode::kNotReplica : ErrorCode::kUnimplemented;
-    Enqueue(from, FrameType::kReply, ErrorReply(call.id(), {code, Outcome::kNotApplied, {}}), 0);
-    return;
-  }
-  const Instant deadline =
-      world_.Now() + std::chrono::milliseconds(deadline_ms == 0 ? 10000 : deadline_ms);
-  scope->Spawn(Serve(from, call.id(), handler, std::move(*call.mutable_body()), deadline));
-}
-
-void Transport::OnReplyFrame(NodeId from, std::string_view body) {
-  peer::Reply reply;
-  if (!reply.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
-  const auto pending = calls_.find(reply.id());
-  if (pending == calls_.end() || pending->second.to != from) return;
-  if (reply.error() == 0) {
-    pending->second.slot->Set(std::move(*reply.mutable_body()));
-    return;
-  }
-  pending->second.slot->Set(
-      std::unexpected(Error{static_cast<ErrorCode>(reply.error()),
-                            reply.outcome_unknown() ? Outcome::kUnknown : Outcome::kNotApplied,
-                            std::move(*reply.mutable_message())}));
-}
-
-runtime::Task<void> Transport::Serve(NodeId from, std::uint64_t call_id, CallHandler* handler,
-                                     std::string body, Instant deadline) {
-  auto answer = co_await (*handler)(from, std::move(body), deadline);
-  if (!answer) {
-    Enqueue(from, FrameType::kReply, ErrorReply(call_id, answer.error()), 0);
-    co_return;
-  }
-  peer::Reply reply;
-  reply.set_id(call_id);
-  reply.set_body(std::move(*answer));
-  Enqueue(from, FrameType::kReply, reply.SerializeAsString(), 0);
-}
-
-void Transport::Send(NodeId to, FrameType type, std::string_view body, std::string_view rest) {
-  Enqueue(to, type, body, 0, rest);
+  peer.received.bytes += bytes;
+  return true;
 }
 
 bool Transport::Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
                         std::string_view rest) {
-  const bool asks = type == FrameType::kCall || type == FrameType::kReply;
-  if (to == self_ && asks) {  // who leads a shard may ask who coordinates here
-    const auto hand_over = [](Transport* here, FrameType what, std::uint32_t within_ms,
-                              std::string frame) -> runtime::Task<void> {
-      co_await runtime::Yield(here->world_.executor());
-      what == FrameType::kCall ? here->OnCallFrame(here->self_, within_ms, frame)
-                               : here->OnReplyFrame(here->self_, frame);
-    };
-    scope_.Spawn(hand_over(this, type, deadline_ms, std::string(body).append(rest)));
-    return true;
-  }
   const auto found = peers_.find(to);
   if (found == peers_.end()) return false;
   Peer& peer = *found->second;
@@ -420,44 +308,6 @@ runtime::Task<void> Transport::SendLater(Peer* peer, FrameType type, std::string
     Push(*peer, type, body, deadline_ms);
 }
 
-runtime::Task<Result<std::string>> Transport::Call(NodeId to, Method method, std::string body,
-                                                   Instant deadline, ShardId shard) {
-  if (calls_.size() >= limits_.calls_max)
-    co_return Fail(ErrorCode::kOverloaded, "calls between nodes");
-  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - world_.Now());
-  if (left.count() <= 0) co_return Fail(ErrorCode::kTimedOut);
-  const std::uint64_t id = next_call_++;
-  peer::Call call;
-  call.set_id(id);
-  call.set_method(static_cast<std::uint32_t>(method));
-  call.set_shard(shard.value);
-  call.set_body(std::move(body));
-  const auto left_ms = static_cast<std::uint32_t>(std::min<std::int64_t>(left.count(), 3600000));
-  const bool bulk = IsBulkMethod(method) && peers_.contains(to);
-  const bool sent = bulk ? peers_.at(to)->EnqueueBulk(*this, call.SerializeAsString(), left_ms)
-                         : Enqueue(to, FrameType::kCall, call.SerializeAsString(), left_ms);
-  if (!sent) co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
-  runtime::Slot<Result<std::string>> slot(world_.executor());
-  struct Registration {  // withdrawn also when this frame is destroyed
-    Transport& owner;
-    NodeId to;
-    std::uint64_t id;
-    bool bulk;
-    ~Registration() {
-      owner.calls_.erase(id);
-      if (bulk && owner.peers_.contains(to)) owner.peers_.at(to)->bulk_calls.erase(id);
-    }
-  } registration{*this, to, id, bulk};
-  calls_.emplace(id, PendingCall{to, &slot});
-  if (bulk) peers_.at(to)->bulk_calls.insert(id);
-  runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
-  auto answer = co_await slot.WaitUntil(deadline);
-  runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
-  if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer from the other node");
-  co_return std::move(*answer);
-}
-
 void Transport::Tell(MetricSamples& out) const {
   for (const auto& [id, peer] : peers_) {
     const std::string_view name = peer->member.name;
@@ -471,22 +321,20 @@ void Transport::Tell(MetricSamples& out) const {
   }
 }
 
-void Transport::FailCalls(NodeId to) {
-  for (auto& [id, call] : calls_) {
-    if (call.to == to) call.slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
-  }
-}
-
 void Transport::SetFault(NodeId to, LinkFault fault) {
   const auto found = peers_.find(to);
   if (found == peers_.end()) return;
   found->second->fault = fault;
+  SharePeer(to);
   // Where nothing is said, nothing is missed: a real cut would have ended the connection.
-  if (fault.cut && on_lost_) on_lost_(to);
+  if (fault.cut) ReportLost(to);
 }
 
 void Transport::Heal() {
-  for (auto& [id, peer] : peers_) peer->fault = {};
+  for (auto& [id, peer] : peers_) {
+    peer->fault = {};
+    SharePeer(id);
+  }
 }
 
 std::vector<PeerStatus> Transport::peers() const {

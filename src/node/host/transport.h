@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "net/frame.h"
 #include "node/host/config.h"
-#include "node/host/peers.h"
+#include "node/host/peer_endpoint.h"
 #include "runtime/newcomers.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -41,12 +41,11 @@ struct PeerStatus {
   bool refused = false;       ///< it said that this node is not of its cluster (any more)
 };
 
-/// Messages to and from the other nodes. One connection per direction and peer; a node speaks only
-/// on the one it made, and answers pings on the other's; the answers tell what time it is there
-/// (World::date). Messages may be lost (no connection, a
-/// full queue, a fault) but are whole, in order per connection, and come from a node of the same
-/// cluster.
-class Transport final : public Peers {
+/// The first reactor's messages to and from the other nodes. One connection per direction and peer;
+/// a node speaks only on the one it made, and answers pings on the other's; the answers tell what
+/// time it is there (World::date). Messages may be lost (no connection, a full queue, a fault) but
+/// are whole, in order per connection, and come from a node of the same cluster.
+class Transport final : public PeerEndpoint {
  public:
   struct Limits {
     std::size_t queue_bytes_max = 64u << 20;  ///< per peer; over it messages are dropped
@@ -76,22 +75,6 @@ class Transport final : public Peers {
   /// Connections are TLS from both sides, and only nodes with a certificate of the cluster's
   /// authority are heard. Outlives this; nullptr: plain text. Before Start.
   void SetCredentials(security::Credentials* credentials) { credentials_ = credentials; }
-
-  /// Set before Start.
-  void OnMessage(FrameType type, MessageHandler handler) override {
-    on_message_[type] = std::move(handler);
-  }
-  void OnCall(Method method, CallHandler handler) override {
-    on_call_[method] = std::move(handler);
-  }
-  /// For calls that name `shard`, before those of OnCall; may be set at any time.
-  void OnShardCall(ShardId shard, Method method, CallHandler handler);
-  /// Takes a shard's handlers away and ends the answers under way in them: their callers are not
-  /// answered. Not from inside one of them.
-  void RemoveShard(ShardId shard);
-  /// Called when a connection to or from a peer is lost, or silent_pings_late were not answered.
-  /// This is all that groups which have quiesced know of each other's machines.
-  void OnLost(std::function<void(NodeId)> handler) { on_lost_ = std::move(handler); }
 
   /// A node of this cluster that is no peer introduces itself: to become one, or to be refused with
   /// the answer.
@@ -123,10 +106,6 @@ class Transport final : public Peers {
   /// Ends every connection and every answer under way. Before the objects that handlers use go.
   void Stop();
 
-  void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {}) override;
-  runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
-                                          Instant deadline, ShardId shard = {}) override;
-
   void SetFault(NodeId to, LinkFault fault);
   void Heal();
   std::vector<PeerStatus> peers() const;
@@ -135,14 +114,7 @@ class Transport final : public Peers {
  private:
   struct Peer;
   struct Accepted;
-  struct ShardCalls {
-    std::map<Method, CallHandler> handlers;
-    runtime::Scope answers;
-  };
-  struct PendingCall {
-    NodeId to;
-    runtime::Slot<Result<std::string>>* slot;
-  };
+  friend class ReactorTransport;
 
   runtime::Task<void> ConnectLoop(Peer* peer);
   security::Credentials* CredentialsFor(const Peer& peer) const;
@@ -162,6 +134,7 @@ class Transport final : public Peers {
     Error refusal{};
     Manifest manifest{};
     runtime::Address address{};
+    std::size_t reactor = 0;  // of the peer; 0: its first
   };
   Introduction Introduced(const net::Frame& frame);
   void Welcome(Accepted* connection, const Introduction& who);
@@ -171,41 +144,36 @@ class Transport final : public Peers {
   void OnRefusal(Peer* peer, std::string_view body);
   void OnPong(NodeId from, std::string_view body);
   std::string PongTo(std::string_view ping);
-  runtime::Task<void> Serve(NodeId from, std::uint64_t call_id, CallHandler* handler,
-                            std::string body, Instant deadline);
   runtime::Task<void> SendLater(Peer* peer, FrameType type, std::string body,
                                 std::uint32_t deadline_ms, Duration delay);
-  /// False if the message was dropped for sure.
   bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
-               std::string_view rest = {});
+               std::string_view rest) override;
+  bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
+  bool NoteReceived(NodeId from, std::size_t bytes) override;
   bool Push(Peer& peer, FrameType type, std::string_view body, std::uint32_t deadline_ms,
             std::string_view rest = {});
-  void OnFrame(NodeId from, std::uint16_t type, std::uint32_t deadline_ms, std::string body);
-  void OnCallFrame(NodeId from, std::uint32_t deadline_ms, std::string_view body);
-  void OnReplyFrame(NodeId from, std::string_view body);
-  void FailCalls(NodeId to);
   void Tell(MetricSamples& out) const;
 
-  runtime::World& world_;
-  const NodeId self_;
+  // transport_reactors.cc
+  /// Tells the other reactors how a peer stands now.
+  void SharePeer(NodeId id);
+  void FailBulkCalls(NodeId to);
+  /// A connection to a peer for another reactor, introduced already.
+  runtime::Task<Result<std::unique_ptr<runtime::MovingStream>>> ConnectReactor(NodeId to,
+                                                                               std::size_t reactor);
+
   const std::uint64_t cluster_id_;
   const Limits limits_;
   security::Credentials* credentials_ = nullptr;
   MemberConfig self_info_;
   bool started_ = false;
   std::map<NodeId, std::unique_ptr<Peer>> peers_;
-  std::map<FrameType, MessageHandler> on_message_;
-  std::map<Method, CallHandler> on_call_;
-  std::map<ShardId, std::unique_ptr<ShardCalls>> on_shard_call_;
-  std::function<void(NodeId)> on_lost_;
   std::function<Status(const MemberConfig&)> on_stranger_;
   std::map<Method, CallHandler> on_guest_;
   Acquaintance on_introduced_;
   std::function<void(NodeId, Error)> on_refused_;
   std::uint64_t name_id_;
   Manifest manifest_;
-  std::uint64_t next_call_;  // begins anywhere: an answer may outlive the process that asked
-  std::map<std::uint64_t, PendingCall> calls_;
   std::size_t accepted_ = 0;
   runtime::Newcomers strangers_;  // those of them that are no peer's, or not yet
   LogThrottle refusals_;

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "coterie/peer.pb.h"
+#include "node/host/reactors.h"
 #include "node/host/transport_connections.h"
 #include "security/credentials.h"
 
@@ -67,8 +68,10 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   using Kind = Introduction::Kind;
   peer::Hello hello;
   const auto type = static_cast<FrameType>(frame.type);
-  if (type != FrameType::kHello && type != FrameType::kBulkHello) return {};
+  const bool of_reactor = type == FrameType::kReactorHello;
+  if (type != FrameType::kHello && type != FrameType::kBulkHello && !of_reactor) return {};
   if (!hello.ParseFromString(frame.body)) return {};
+  if (of_reactor != (hello.reactor() != 0) || hello.reactor() >= kReactorIndexes) return {};
   const NodeId from(hello.from());
   if (from == NodeId() && hello.to() == 0) {
     if (hello.cluster_id() == name_id_ && !on_guest_.empty()) return {.kind = Kind::kGuest};
@@ -79,14 +82,22 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   const Manifest manifest{hello.birth(), std::max(1U, hello.version())};
   if (peers_.contains(from)) {
     const auto told = address.value_or(runtime::Address{});
-    return {.kind = Kind::kPeer, .from = from, .manifest = manifest, .address = told};
+    return {.kind = Kind::kPeer,
+            .from = from,
+            .manifest = manifest,
+            .address = told,
+            .reactor = hello.reactor()};
   }
   if (from == NodeId() || !on_stranger_ || !address) return {};
   const MemberConfig stranger{.id = from, .name = hello.name(), .peer = *address};
   Status known = on_stranger_(stranger);
   if (!known) return {.kind = Kind::kRefused, .from = from, .refusal = std::move(known.error())};
   SetPeer(stranger);
-  return {.kind = Kind::kPeer, .from = from, .manifest = manifest, .address = *address};
+  return {.kind = Kind::kPeer,
+          .from = from,
+          .manifest = manifest,
+          .address = *address,
+          .reactor = hello.reactor()};
 }
 
 void Transport::Welcome(Accepted* connection, const Introduction& who) {
@@ -173,7 +184,7 @@ std::string Transport::PongTo(std::string_view ping) {
 void Transport::OnHungUp(const Accepted& connection) {
   const auto peer = peers_.find(connection.from);
   const bool newest = peer != peers_.end() && peer->second->accepted == &connection;
-  if (newest && on_lost_) on_lost_(connection.from);
+  if (newest) ReportLost(connection.from);
 }
 
 runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream) {
@@ -209,6 +220,9 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
           Status known = Ok();
           if (on_introduced_) known = co_await on_introduced_(who.from, who.manifest);
           if (known && !peers_.contains(who.from)) co_return;  // removed meanwhile
+          if (known && who.reactor != 0) {
+            co_return DealConnection(who.from, who.reactor, &connection.stream, std::move(decoder));
+          }
           if (known) {
             Welcome(&connection, who);
             buffer.resize(kReadBytes);
@@ -235,7 +249,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
         if (!written) co_return;
         continue;
       }
-      OnFrame(connection.from, frame.type, frame.deadline_ms, std::move(frame.body));
+      OnFrame(connection.from, frame);
     }
   }
 }

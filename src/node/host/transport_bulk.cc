@@ -6,6 +6,11 @@
 
 namespace coterie::node {
 
+bool Transport::EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) {
+  const auto found = peers_.find(to);
+  return found != peers_.end() && found->second->EnqueueBulk(*this, std::move(call), deadline_ms);
+}
+
 bool Transport::Peer::EnqueueBulk(Transport& owner, std::string call, std::uint32_t deadline_ms) {
   if (stream == nullptr || lost) return false;
   if (fault.cut) return true;  // as on a real network, it looks sent
@@ -25,11 +30,7 @@ bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uin
   if (bulk == nullptr || bulk->closed()) {
     BulkConnection::Options options = bulk_options;
     options.idle_timeout = limits.ping_interval * limits.silent_pings_max / 2;
-    options.on_failed = [this, &owner] {
-      for (const std::uint64_t id : bulk_calls) {
-        owner.calls_.at(id).slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
-      }
-    };
+    options.on_failed = [this, &owner] { owner.FailBulkCalls(member.id); };
     bulk = std::make_unique<BulkConnection>(owner.world_, std::move(options));
   }
   if (bulk->queued_bytes() + call.size() > limits.queue_bytes_max) {

@@ -1,10 +1,9 @@
 #pragma once
 
-// What transport.cc, transport_accept.cc and transport_bulk.cc share.
+// What the source files of Transport share.
 
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <utility>
 
@@ -17,9 +16,6 @@ namespace coterie::node {
 
 /// What a node is told that speaks plain text where TLS is needed: a code that every version knows.
 inline constexpr ErrorCode kPlainTextRefused = ErrorCode::kPermissionDenied;
-
-/// The body of a kReply frame that says what went wrong.
-std::string ErrorReply(std::uint64_t id, const Error& error);
 
 /// Another node, and our connection to it.
 struct Transport::Peer {
@@ -58,7 +54,6 @@ struct Transport::Peer {
   LinkFault fault;
   BulkConnection::Options bulk_options;  // to connect as `stream` did
   std::unique_ptr<BulkConnection> bulk;  // only while `stream` stands
-  std::set<std::uint64_t> bulk_calls;    // that await a response
   Accepted* accepted_bulk = nullptr;     // its newest bulk connection to us
   runtime::Scope reader;
   runtime::Scope loop;  // goes before the reader, whose tasks it starts

@@ -20,8 +20,8 @@ class Feed {
  public:
   virtual ~Feed() = default;
   /// What comes next, about `bytes` of it; without changes if none came until `until`. Errors leave
-  /// it where it is: ErrorCode::kFeedBehind, ErrorCode::kFeedPosition, kNoKeyspace (there is nothing more
-  /// to be had); kNoLeader, kNotReplica, kTimedOut and others: later, perhaps.
+  /// it where it is: ErrorCode::kFeedBehind, ErrorCode::kFeedPosition, kNoKeyspace (there is
+  /// nothing more to be had); kNoLeader, kNotReplica, kTimedOut and others: later, perhaps.
   virtual runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) = 0;
 };
 

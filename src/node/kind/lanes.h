@@ -8,15 +8,10 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "clock/hybrid.h"
-
-namespace coterie::runtime {
-class Lane;
-}
+#include "node/host/reactors.h"
+#include "runtime/task.h"
 
 namespace coterie::node {
-
-class Peers;
-class ShardClient;
 
 /// What a lane has told of a shard that it serves, a moment ago.
 struct LaneShard {
@@ -45,18 +40,10 @@ class ShardLanes {
 /// A node's lanes beside the first, as that one sees them.
 class Lanes : public ShardLanes {
  public:
-  /// What a door needs to stand on a lane; what it points to is used on the lane's reactor alone.
-  struct Beside {
-    runtime::Lane* lane;
-    ShardClient* router;
-    Peers* peers;
-    const ShardLanes* shards;
-    bool own_reactor;  ///< false: it shares the first lane's
-  };
-  virtual runtime::Lane& first() = 0;
-  /// The other nodes, and the other lanes by this node's own id, from the first lane.
-  virtual Peers& peers() = 0;
-  virtual const std::vector<Beside>& beside() const = 0;
+  /// All of them, the first included.
+  virtual const Reactors& reactors() const = 0;
+  /// Fetches the metrics, conditions and health of the others, which are else up to a second old.
+  virtual runtime::Task<void> Refresh() = 0;
   /// Null: no lane beside the first serves it.
   virtual const LaneShard* Find(ShardId shard) const = 0;
   virtual std::vector<LaneLoad> loads() const = 0;

@@ -47,8 +47,8 @@ using txn::ScanPart;
 
 /// A transaction, as the code that runs in it sees it. It does one thing at a time. Errors of all
 /// that is asked of shards: kContended (others were faster, or it waited for one that waited for
-/// it: it may be begun anew, and does nothing else any more), ErrorCode::kBeforeHistory, kTimedOut and
-/// what the shards' leaders say. None has had an effect.
+/// it: it may be begun anew, and does nothing else any more), ErrorCode::kBeforeHistory, kTimedOut
+/// and what the shards' leaders say. None has had an effect.
 class RangeTransaction {
  public:
   virtual ~RangeTransaction() = default;
@@ -86,9 +86,10 @@ class RangeTransaction {
   /// need not hold anything. Answers those that it has now, in key order, with what they hold now,
   /// its own writes included: at kReadCommitted that may be newer than what the statement reads.
   /// Waiters are served in order. Splits and balancing hand locks over; a leader's failure or a
-  /// merge loses them, and then Commit fails with kContended. Errors: ErrorCode::kLocked (`if_locked`
-  /// is kFail; it may go on, though some of them may be locked by it now), kTooManyOperations
-  /// (1,000 keys at once), kEmptyKey, kUnimplemented (a node of an older version is there).
+  /// merge loses them, and then Commit fails with kContended. Errors: ErrorCode::kLocked
+  /// (`if_locked` is kFail; it may go on, though some of them may be locked by it now),
+  /// kTooManyOperations (1,000 keys at once), kEmptyKey, kUnimplemented (a node of an older version
+  /// is there).
   virtual runtime::Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys,
                                                           txn::LockMode mode,
                                                           txn::IfLocked if_locked) = 0;

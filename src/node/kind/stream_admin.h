@@ -14,10 +14,6 @@
 #include "node/kind/streams.h"
 #include "runtime/task.h"
 
-namespace coterie::streams {
-struct TransactionEnds;
-}
-
 namespace coterie::node {
 
 /// What backups ask of streams beside what doors do.
@@ -36,8 +32,6 @@ class StreamPlaces {
   /// Of consumers, whichever node coordinates them. Errors: kNoLeader, kTimedOut.
   virtual runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) = 0;
 
-  /// As streams::Store::RecordEnds, of this node's replica; null: it has none.
-  virtual std::shared_ptr<const streams::TransactionEnds> RecordEnds(ShardId shard) const = 0;
   /// By producer, a number (Streams::Decision). Its transactions up to that number include all that
   /// were decided before the call, and have ended in all their partitions. Errors: as AllGroups.
   using Decisions = std::map<std::int64_t, std::uint64_t>;
@@ -68,7 +62,8 @@ class PartitionAdmin {
     std::int64_t last_ms = -1;            ///< when its last batch or marker was appended
     std::int64_t transaction_start = -1;  ///< the offset; -1: no transaction is open
   };
-  /// Up to `count` producers, by id, beginning with `from`. Errors: ErrorCode::kNoStream, kNotLeader.
+  /// Up to `count` producers, by id, beginning with `from`. Errors: ErrorCode::kNoStream,
+  /// kNotLeader.
   virtual runtime::Task<Result<std::vector<ProducerState>>> ProducersOf(StreamPartition partition,
                                                                         std::int64_t from,
                                                                         std::size_t count,
@@ -77,7 +72,8 @@ class PartitionAdmin {
   /// The replica that leads when all nodes are up; 0: there is no such partition.
   virtual NodeId PreferredLeaderOf(const StreamPartition& partition) const = 0;
   /// Returns once the preferred replica leads the partition, and so all others of its shard.
-  /// Errors: ErrorCode::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version 10).
+  /// Errors: ErrorCode::kNoStream, kNoLeader, kTimedOut, kUnimplemented (before cluster version
+  /// 10).
   virtual runtime::Task<Status> ElectPreferredLeader(StreamPartition partition,
                                                      Instant deadline) = 0;
 };

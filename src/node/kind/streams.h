@@ -80,8 +80,9 @@ class Streams {
   /// Answers when this node knows all streams that were made before. Errors: kNoLeader, kTimedOut.
   virtual runtime::Task<Status> CatchUp(Instant deadline) = 0;
   virtual StreamPlace PlaceOf(const StreamPartition& partition) const = 0;
-  /// What this node's replica has of its records; nullopt: there is none here.
-  virtual std::optional<std::uint64_t> BytesOf(const StreamPartition& partition) const = 0;
+  /// What this node's replica has of its records. Errors: kNoStream, kNotReplica.
+  virtual runtime::Task<Result<std::uint64_t>> BytesOf(StreamPartition partition,
+                                                       Instant deadline) = 0;
 
   // Records.
 

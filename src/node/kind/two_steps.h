@@ -33,8 +33,9 @@ class TwoSteps {
   /// The first step. `transaction` must be destroyed afterwards, and whatever it has locked
   /// otherwise than for others to count on its staying as it is remains locked. `note` begins the
   /// value of the key that says that it is prepared; `name` is before all that it writes. Errors:
-  /// ErrorCode::kTransactionExists (there is a key that begins so), kContended, kInvalidArgument (it
-  /// is serializable), kTooLarge (its keys have more than 1 MiB), those of OpenTransaction::Commit.
+  /// ErrorCode::kTransactionExists (there is a key that begins so), kContended, kInvalidArgument
+  /// (it is serializable), kTooLarge (its keys have more than 1 MiB), those of
+  /// OpenTransaction::Commit.
   virtual runtime::Task<Status> Prepare(OpenTransaction* transaction, std::string name,
                                         std::string note, Instant deadline) = 0;
   /// The second step, from any node: `key` is where the first has left its note. Answers when it

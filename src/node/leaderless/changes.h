@@ -22,8 +22,8 @@ class CellChanges {
   explicit CellChanges(LeaderlessReplicas::State& state) : state_(state) {}
 
   /// To a ChangesRequest. Errors: ErrorCode::kFeedBehind (this replica keeps some of it no more),
-  /// ErrorCode::kFeedPosition (what was told last is lost with its replicas); kNotReplica, kTimedOut,
-  /// kTooFewReplicas: another one may know, or later.
+  /// ErrorCode::kFeedPosition (what was told last is lost with its replicas); kNotReplica,
+  /// kTimedOut, kTooFewReplicas: another one may know, or later.
   Task<Result<std::string>> Answer(std::string body, Instant deadline);
   /// Notes once a second since when all replicas have what they have; ends with its scope.
   static Task<void> Watch(std::shared_ptr<CellChanges> self);

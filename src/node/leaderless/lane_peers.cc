@@ -22,6 +22,7 @@ void LanePeers::Send(NodeId to, FrameType type, std::string_view body, std::stri
 
 Task<Result<std::string>> LanePeers::Call(NodeId to, Method method, std::string body,
                                           Instant deadline, ShardId shard) {
+  if (IsShardMethod(method)) return endpoint_.Call(to, method, std::move(body), deadline, shard);
   if (index_ == 0) return exchange_.Call(to, method, std::move(body), deadline, shard);
   return runtime::Ask<std::string>(
       &lane_, &home_, deadline,
@@ -30,10 +31,7 @@ Task<Result<std::string>> LanePeers::Call(NodeId to, Method method, std::string 
       });
 }
 
-bool LanePeers::connected(NodeId peer) const {
-  if (peer == self_) return true;
-  return index_ == 0 ? exchange_.connected(peer) : connected_.contains(peer);
-}
+bool LanePeers::connected(NodeId peer) const { return peer == self_ || endpoint_.connected(peer); }
 
 void LanePeers::Deliver(NodeId from, FrameType type, std::string_view body) {
   const auto handler = on_message_.find(type);
@@ -48,10 +46,11 @@ Task<Result<std::string>> LanePeers::Serve(NodeId from, Method method, std::stri
   co_return answer;
 }
 
-LaneExchange::LaneExchange(Transport& transport, NodeId self, std::vector<runtime::Lane*> lanes)
-    : transport_(transport), self_(self), lanes_(std::move(lanes)) {
-  for (std::size_t i = 0; i < lanes_.size(); ++i) {
-    peers_.push_back(std::make_unique<LanePeers>(*this, i, *lanes_[i], *lanes_[0], self_));
+LaneExchange::LaneExchange(Transport& transport, NodeId self, const Reactors& reactors)
+    : transport_(transport), self_(self) {
+  for (std::size_t i = 0; i < reactors.size(); ++i) {
+    lanes_.push_back(reactors[i].lane);
+    peers_.push_back(std::make_unique<LanePeers>(*this, i, reactors, self_));
   }
   transport_.OnMessage(FrameType::kMutations,
                        [this](NodeId from, std::string_view body) { OnMutations(from, body); });
@@ -85,9 +84,7 @@ Task<Result<std::string>> LaneExchange::CallLane(std::size_t lane, NodeId from, 
 
 Task<Result<std::string>> LaneExchange::Call(NodeId to, Method method, std::string body,
                                              Instant deadline, ShardId shard) {
-  // Ordered shards are on the first lane, and their handlers are the transport's.
-  if (to != self_ || IsShardMethod(method))
-    return transport_.Call(to, method, std::move(body), deadline, shard);
+  if (to != self_) return transport_.Call(to, method, std::move(body), deadline, shard);
   return CallLane(LaneOf(shard), self_, method, std::move(body), deadline);
 }
 

@@ -3,12 +3,12 @@
 #include <cstddef>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "node/host/peers.h"
+#include "node/host/reactors.h"
 #include "node/host/transport.h"
 #include "node/leaderless/batch_parts.h"
 #include "runtime/lane.h"
@@ -18,13 +18,18 @@ namespace coterie::node {
 class LaneExchange;
 
 /// The other nodes as one lane speaks to them, and this node, by its own id, as far as another lane
-/// has the shard: by the first lane's connections, and by its mailbox. Used on its lane.
+/// has the shard: by the first lane's connections, and by its mailbox. Calls for Raft groups go by
+/// the lane's own endpoint. Used on its lane.
 class LanePeers final : public Peers {
  public:
   /// All outlive it.
-  LanePeers(LaneExchange& exchange, std::size_t index, runtime::Lane& lane, runtime::Lane& home,
-            NodeId self)
-      : exchange_(exchange), index_(index), lane_(lane), home_(home), self_(self) {}
+  LanePeers(LaneExchange& exchange, std::size_t index, const Reactors& reactors, NodeId self)
+      : exchange_(exchange),
+        index_(index),
+        lane_(*reactors[index].lane),
+        home_(*reactors.front().lane),
+        endpoint_(*reactors[index].endpoint),
+        self_(self) {}
 
   /// Of mutations and their answers.
   void OnMessage(FrameType type, MessageHandler handler) override {
@@ -37,9 +42,7 @@ class LanePeers final : public Peers {
   void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest) override;
   runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
                                           Instant deadline, ShardId shard) override;
-  /// As of the last Take, on lanes beside the first.
   bool connected(NodeId peer) const override;
-  void Take(std::set<NodeId> connected) { connected_ = std::move(connected); }
 
   void Deliver(NodeId from, FrameType type, std::string_view body);
   /// Errors: those of the handler; kNotReplica: there is none yet.
@@ -51,10 +54,10 @@ class LanePeers final : public Peers {
   const std::size_t index_;
   runtime::Lane& lane_;
   runtime::Lane& home_;
+  PeerEndpoint& endpoint_;
   const NodeId self_;
   std::map<FrameType, MessageHandler> on_message_;
   std::map<Method, CallHandler> on_call_;
-  std::set<NodeId> connected_;
 };
 
 /// Where frames and calls about leaderless shards find their lane, and what those say finds its
@@ -62,7 +65,7 @@ class LanePeers final : public Peers {
 class LaneExchange {
  public:
   /// All outlive it. Takes the transport's handlers of mutations, their answers and cells.
-  LaneExchange(Transport& transport, NodeId self, std::vector<runtime::Lane*> lanes);
+  LaneExchange(Transport& transport, NodeId self, const Reactors& reactors);
 
   LanePeers& of(std::size_t lane) { return *peers_[lane]; }
   runtime::Lane& lane(std::size_t i) { return *lanes_[i]; }
@@ -80,7 +83,6 @@ class LaneExchange {
   void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {});
   runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
                                           Instant deadline, ShardId shard);
-  bool connected(NodeId peer) const { return transport_.connected(peer); }
 
  private:
   void OnMutations(NodeId from, std::string_view body);
@@ -91,7 +93,7 @@ class LaneExchange {
 
   Transport& transport_;
   const NodeId self_;
-  const std::vector<runtime::Lane*> lanes_;
+  std::vector<runtime::Lane*> lanes_;
   std::vector<std::unique_ptr<LanePeers>> peers_;
   std::map<ShardId, std::size_t> dealt_;
   std::map<NodeId, BatchParts> parts_;

@@ -3,9 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "node/host/disk_watch.h"
-#include "storage/durable_dir.h"
-
 namespace coterie::node {
 
 using runtime::Task;
@@ -15,31 +12,17 @@ namespace {
 constexpr Duration kOpenPatience = std::chrono::hours(24);
 constexpr Duration kLook = 100ms;
 constexpr Duration kTell = 1s;
-constexpr Duration kMapPatience = 1s;
 }  // namespace
 
-LaneCells::LaneCells(Host host)
-    : host_(std::move(host)),
-      control_(host_.lane, host_.home, host_.control),
-      detector_(host_.home, host_.detector),
-      admission_(host_.lane.world()) {}
+LaneCells::LaneCells(Host host) : host_(std::move(host)), admission_(host_.lane.world()) {}
 
 Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
   std::shared_ptr<LaneCells> made(new LaneCells(std::move(host)));
   LaneCells* const cells = made.get();
   const Host& at = cells->host_;
   runtime::World& world = cells->world();
-  COT_CO_TRY(co_await storage::MakeDirDurable(world.disk(), at.dir));
-  storage::WalOptions wal_options = at.wal;
-  COT_CO_ASSIGN(wal_options.used_before, co_await world.disk().Exists(at.dir + "/cells"));
-  COT_CO_ASSIGN(cells->wal_, co_await storage::Wal::Open(world, at.dir + "/wal", wal_options));
-  // The engine's directory is made next: from then on a log without a frame must have an end.
-  if (!wal_options.used_before) COT_CO_TRY(co_await cells->wal_->MarkEnd());
-  cells->lost_ = std::make_unique<LostMemory>(world, *cells->wal_);
-  cells->lost_->SetMapBarrier([cells] { return cells->NewestMap(); });
-  auto recovered = cells->wal_->TakeRecovered();
-  cells->journal_ = std::make_unique<Journal>(world, *cells->wal_, Journal::kLeaderless,
-                                              std::move(recovered[Journal::kLeaderless]));
+  cells->journal_ =
+      std::make_unique<Journal>(world, *at.base.wal, Journal::kLeaderless, at.base.take_journal());
   COT_CO_ASSIGN(const clock::Actor actor,
                 co_await runtime::Ask<clock::Actor>(&at.lane, &at.home, world.Now() + kOpenPatience,
                                                     at.next_actor));
@@ -47,8 +30,8 @@ Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
       .world = world,
       .transport = at.peers,
       .journal = *cells->journal_,
-      .control = cells->control_,
-      .detector = cells->detector_,
+      .control = *at.base.control,
+      .detector = *at.base.detector,
       .self = at.self,
       .actor = actor,
       .next_actor =
@@ -59,7 +42,7 @@ Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
           },
       .dir = at.dir + "/cells",
       .engines = at.engines,
-      .lost = cells->lost_.get(),
+      .lost = at.base.lost,
       .lane = at.number,
       .takes = [cells](ShardId shard,
                        bool here) { return here || cells->LaneOf(shard) == cells->host_.number; },
@@ -87,7 +70,7 @@ LaneShards LaneCells::Served() const {
 void LaneCells::TellUses() {
   if (admission_.bounds().empty()) return;
   std::map<ShardId, QuotaUse> uses;
-  const placement::ClusterMapPtr map = control_.map();
+  const placement::ClusterMapPtr map = host_.base.control->map();
   for (const auto& [name, bound] : admission_.bounds()) {
     const placement::Keyspace* const keyspace = bound.counted ? map->Find(name) : nullptr;
     if (keyspace == nullptr) continue;
@@ -102,7 +85,6 @@ void LaneCells::TellUses() {
 
 /// What the first lane shows of this one; that a shard is served, as soon as it is.
 Task<void> LaneCells::Tell() {
-  const bool own = &world() != &host_.home.world();
   std::set<ShardId> told;
   Instant last{};
   for (;;) {
@@ -119,56 +101,25 @@ Task<void> LaneCells::Tell() {
     }
     if (all) TellUses();
     if (all) last = world().Now();
-    if (all && own) {
-      host_.home.Post(
-          [&all = host_.all, lane = host_.number, report = ReportOf(world())]() mutable {
-            all.Take(lane, std::move(report));
-          });
-    }
     co_await runtime::Sleep(world().executor(), kLook);
   }
 }
 
-Task<void> LaneCells::NewestMap() {
-  for (;;) {
-    const auto version = co_await runtime::Ask<std::uint64_t>(
-        &host_.lane, &host_.home, world().Now() + kOpenPatience, host_.newest_map);
-    while (version && control_.map()->version < *version) co_await control_.changed().Wait();
-    if (version) co_return;
-    co_await runtime::Sleep(world().executor(), kMapPatience);
-  }
-}
-
-void LaneCells::Take(placement::ClusterMapPtr map, std::map<ShardId, std::size_t> lanes) {
+void LaneCells::Take(std::map<ShardId, std::size_t> lanes) {
+  if (lanes == lanes_) return;
   lanes_ = std::move(lanes);
-  control_.Take(std::move(map));
-}
-
-void LaneCells::Take(Surroundings around) {
-  detector_.Take(std::move(around.health), std::move(around.costs));
-  host_.peers.Take(std::move(around.connected));
-  wal_->NoteDisk(!around.disk_full.empty());
-  if (&world() == &host_.home.world()) return;
-  world().date() = std::move(around.date);
-  if (around.disk_full.empty()) {
-    world().Clear(ConditionKind::kDiskFull, host_.dir);
-  } else {
-    world().Raise(ConditionKind::kDiskFull, host_.dir, std::move(around.disk_full));
-  }
+  host_.base.control->changed().NotifyAll();
 }
 
 Task<Status> LaneCells::PrepareToStop(Instant deadline) {
   co_await replicas_->PrepareToStop(deadline);
-  co_await wal_->Flush();
-  const Status marked = co_await wal_->MarkEnd();
-  co_return marked;
+  co_return Ok();
 }
 
 CellLanes::CellLanes(Host host)
     : host_(std::move(host)),
-      world_(host_.lanes[0]->world()),
-      exchange_(host_.transport, host_.self, host_.lanes),
-      reports_(world_) {}
+      world_(host_.reactors.front().lane->world()),
+      exchange_(host_.transport, host_.self, host_.reactors) {}
 
 namespace {
 struct Opened {
@@ -189,25 +140,22 @@ Task<Result<std::unique_ptr<CellLanes>>> CellLanes::Open(Host host) {
   std::unique_ptr<CellLanes> made(new CellLanes(std::move(host)));
   CellLanes* const lanes = made.get();
   const Host& at = lanes->host_;
-  for (std::size_t i = 1; i < at.lanes.size(); ++i) {
-    const LaneCells::Host one{.lane = *at.lanes[i],
-                              .home = *at.lanes[0],
+  for (std::size_t i = 1; i < at.reactors.size(); ++i) {
+    const LaneCells::Host one{.lane = *at.reactors[i].lane,
+                              .home = *at.reactors[0].lane,
                               .number = static_cast<std::uint32_t>(i),
                               .peers = lanes->exchange_.of(i),
                               .self = at.self,
+                              .base = at.bases[i],
                               .all = *lanes,
-                              .control = at.control,
-                              .detector = at.detector,
                               .next_actor = at.next_actor,
-                              .newest_map = [lanes] { return lanes->NewestMap(); },
                               .dir = DirOfLane(at.data_dir, i),
                               .engines = at.engines,
-                              .wal = at.wal,
                               .options = at.options};
-    COT_CO_ASSIGN(
-        const Opened opened,
-        co_await runtime::Ask<Opened>(at.lanes[0], at.lanes[i], lanes->world_.Now() + kOpenPatience,
-                                      [lane = at.lanes[i], one] { return OpenOn(lane, one); }));
+    COT_CO_ASSIGN(const Opened opened,
+                  co_await runtime::Ask<Opened>(
+                      at.reactors[0].lane, at.reactors[i].lane, lanes->world_.Now() + kOpenPatience,
+                      [lane = at.reactors[i].lane, one] { return OpenOn(lane, one); }));
     lanes->cells_.push_back(opened.cells);
     for (const ShardId shard : opened.shards) lanes->exchange_.Deal(shard, i);
   }
@@ -224,7 +172,7 @@ bool CellLanes::Takes(ShardId shard, bool here) {
 /// Gives each new shard to the lane with the fewest. Conditional writes go by registers on the
 /// first lane: shards that have them are there, too.
 void CellLanes::Deal(const placement::ClusterMap& map) {
-  std::vector<std::size_t> shards(std::min(host_.reactors, host_.lanes.size()));
+  std::vector<std::size_t> shards(CountActive(host_.reactors));
   std::vector<ShardId> fresh;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if (keyspace.promise.replication != keyspace::Replication::kLeaderless) continue;
@@ -249,22 +197,12 @@ void CellLanes::Deal(const placement::ClusterMap& map) {
 }
 
 void CellLanes::Serve() {
-  scope_.Spawn(FollowMap());
-  scope_.Spawn(Look());
+  Assign(*host_.control.map());
+  scope_.Spawn(ShareBounds());
 }
 
-Task<void> CellLanes::FollowMap() {
-  for (;;) {
-    const placement::ClusterMapPtr map = host_.control.map();
-    Deal(*map);
-    TellMap(*map);
-    co_await host_.control.changed().Wait();
-  }
-}
-
-/// Each lane has a copy of its own: counting who holds one would be shared, too.
-void CellLanes::TellMap(const placement::ClusterMap& map) {
-  if (map.version == 0) return;
+void CellLanes::Assign(const placement::ClusterMap& map) {
+  Deal(map);
   std::map<ShardId, std::size_t> lanes;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if (keyspace.promise.replication != keyspace::Replication::kLeaderless) continue;
@@ -272,35 +210,17 @@ void CellLanes::TellMap(const placement::ClusterMap& map) {
       lanes[shard.id] = exchange_.LaneOf(shard.id);
     }
   }
-  for (std::size_t i = 1; i < host_.lanes.size(); ++i) {
-    host_.lanes[i]->Post([&cells = of(i), copy = std::make_shared<const placement::ClusterMap>(map),
-                          lanes]() mutable { cells.Take(std::move(copy), std::move(lanes)); });
+  for (std::size_t i = 1; i < host_.reactors.size(); ++i) {
+    host_.reactors[i].lane->Post([&cells = of(i), lanes] { cells.Take(lanes); });
   }
 }
 
-Task<void> CellLanes::Look() {
+Task<void> CellLanes::ShareBounds() {
   for (;;) {
-    TellSurroundings();
+    for (std::size_t i = 1; i < host_.reactors.size(); ++i) {
+      host_.reactors[i].lane->Post([&cells = of(i), bounds = BoundsOf(i)] { cells.Take(bounds); });
+    }
     co_await runtime::Sleep(world_.executor(), kLook);
-  }
-}
-
-void CellLanes::TellSurroundings() {
-  Surroundings around{.date = world_.date(),
-                      .health = host_.detector.view(),
-                      .costs = {},
-                      .connected = {},
-                      .disk_full = {}};
-  for (const auto& [id, info] : host_.control.map()->nodes) {
-    around.costs[id] = host_.detector.Cost(id);
-    if (host_.transport.connected(id)) around.connected.insert(id);
-  }
-  if (const Status room = CheckDiskSpace(world_); !room) around.disk_full = room.error().message;
-  for (std::size_t i = 1; i < host_.lanes.size(); ++i) {
-    host_.lanes[i]->Post([&cells = of(i), around, bounds = BoundsOf(i)] {
-      cells.Take(around);
-      cells.Take(bounds);
-    });
   }
 }
 
@@ -336,15 +256,10 @@ std::optional<QuotaUse> CellLanes::UseOf(ShardId shard) const {
   return found == lane->second.end() ? std::nullopt : std::optional(found->second);
 }
 
-Task<Result<std::uint64_t>> CellLanes::NewestMap() {
-  co_await host_.newest_map();
-  co_return host_.control.map()->version;
-}
-
 Task<void> CellLanes::PrepareToStop(Instant deadline) {
-  for (std::size_t i = 1; i < host_.lanes.size(); ++i) {
+  for (std::size_t i = 1; i < host_.reactors.size(); ++i) {
     const Status prepared = co_await runtime::Ask<void>(
-        host_.lanes[0], host_.lanes[i], deadline,
+        host_.reactors[0].lane, host_.reactors[i].lane, deadline,
         [cells = &of(i), deadline] { return cells->PrepareToStop(deadline); });
     if (!prepared) world_.log().Warn("leaderless", "lane {}: {}", i, Describe(prepared.error()));
   }

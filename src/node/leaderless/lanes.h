@@ -22,8 +22,17 @@ namespace coterie::node {
 
 class CellLanes;
 
-/// The leaderless replicas of one lane beside the first, and what they stand on there: a log, an
-/// engine and a journal of their own, and the node as a lane sees it. Used on its lane.
+/// What the leaderless replicas of a lane share with the rest of it. All of it lives there.
+struct LaneBase {
+  Control* control = nullptr;
+  FailureDetector* detector = nullptr;
+  storage::Wal* wal = nullptr;
+  LostMemory* lost = nullptr;
+  std::function<storage::WalShard()> take_journal;
+};
+
+/// The leaderless replicas of one lane beside the first, with an engine and a journal of their own.
+/// Used on its lane.
 class LaneCells final : public ShardLanes {
  public:
   struct Host {
@@ -32,53 +41,40 @@ class LaneCells final : public ShardLanes {
     std::uint32_t number = 0;
     LanePeers& peers;
     NodeId self;
+    LaneBase base;
     // These live on `home`:
     CellLanes& all;
-    Control& control;
-    FailureDetector& detector;
     std::function<runtime::Task<Result<clock::Actor>>()> next_actor;
-    /// Answers the version of the newest map, as LostMemory::NewestMap.
-    std::function<runtime::Task<Result<std::uint64_t>>()> newest_map;
 
-    std::string dir;  ///< made if missing
+    std::string dir;
     storage::EngineFactory engines;
-    storage::WalOptions wal;
     LeaderlessOptions options;
   };
-  /// Errors: as Wal::Open and LeaderlessReplicas::Open.
+  /// Errors: as LeaderlessReplicas::Open.
   static runtime::Task<Result<std::shared_ptr<LaneCells>>> Open(Host host);
 
   LeaderlessReplicas& replicas() { return *replicas_; }
-  LaneControl& control() { return control_; }
-  LaneDetector& detector() { return detector_; }
   LanePeers& peers() { return host_.peers; }
   runtime::World& world() { return host_.lane.world(); }
-  NodeId self() const { return host_.self; }
 
-  /// A newer map, and where the leaderless shards of it are.
-  void Take(placement::ClusterMapPtr map, std::map<ShardId, std::size_t> lanes);
+  /// Where the leaderless shards of the next map are.
+  void Take(std::map<ShardId, std::size_t> lanes);
   std::size_t LaneOf(ShardId shard) const override {
     const auto found = lanes_.find(shard);
     return found == lanes_.end() ? 0 : found->second;
   }
-  void Take(Surroundings around);
   void Take(Admission::Bounds bounds) { admission_.Set(std::move(bounds)); }
   runtime::Task<Status> PrepareToStop(Instant deadline);
 
  private:
   explicit LaneCells(Host host);
-  runtime::Task<void> NewestMap();
   LaneShards Served() const;
   void TellUses();
   runtime::Task<void> Tell();
 
   const Host host_;
-  LaneControl control_;
-  LaneDetector detector_;
   Admission admission_;
   std::map<ShardId, std::size_t> lanes_;
-  std::unique_ptr<storage::Wal> wal_;
-  std::unique_ptr<LostMemory> lost_;
   std::unique_ptr<Journal> journal_;
   std::unique_ptr<LeaderlessReplicas> replicas_;
   runtime::Scope scope_;
@@ -90,17 +86,14 @@ class LaneCells final : public ShardLanes {
 class CellLanes {
  public:
   struct Host {
-    std::vector<runtime::Lane*> lanes;  ///< the first is this reactor's
-    std::size_t reactors = 1;           ///< new shards are dealt to so many of them
+    const Reactors& reactors;
+    std::vector<LaneBase> bases;  ///< by lane
     Transport& transport;
     Control& control;
-    FailureDetector& detector;
     NodeId self;
     std::function<runtime::Task<Result<clock::Actor>>()> next_actor;
-    std::function<runtime::Task<void>()> newest_map;
     std::string data_dir;
     storage::EngineFactory engines;
-    storage::WalOptions wal;
     LeaderlessOptions options;  ///< of one lane
     Admission& admission;       ///< the first lane's
   };
@@ -112,8 +105,10 @@ class CellLanes {
   Peers& peers() { return exchange_.of(0); }
   bool Takes(ShardId shard, bool here);
 
-  /// Once those are open: the others follow the map from now on.
+  /// Once those are open.
   void Serve();
+  /// Gives the map's new shards a lane, and tells all lanes. Before any of them follows the map.
+  void Assign(const placement::ClusterMap& map);
   runtime::Task<void> PrepareToStop(Instant deadline);
 
   std::size_t LaneOf(ShardId shard) const { return exchange_.LaneOf(shard); }
@@ -122,22 +117,16 @@ class CellLanes {
   /// Of a shard that is not on the first lane; nullopt: nobody has counted it.
   std::optional<QuotaUse> UseOf(ShardId shard) const;
   void Take(std::size_t lane, std::map<ShardId, QuotaUse> uses) { uses_[lane] = std::move(uses); }
-  const LaneReports& reports() const { return reports_; }
   void Take(std::size_t lane, LaneShards shards) { served_[lane] = std::move(shards); }
-  void Take(std::size_t lane, LaneReport report) { reports_.Take(lane, std::move(report)); }
   /// Of the lane with that number, from 1 on; to be used there.
   LaneCells& of(std::size_t lane) { return *cells_[lane - 1]; }
 
  private:
   explicit CellLanes(Host host);
   void Deal(const placement::ClusterMap& map);
-  void TellMap(const placement::ClusterMap& map);
-  void TellSurroundings();
   /// Its share of what this node may take, by how many of each keyspace's shards it has.
   Admission::Bounds BoundsOf(std::size_t lane) const;
-  runtime::Task<void> FollowMap();
-  runtime::Task<void> Look();
-  runtime::Task<Result<std::uint64_t>> NewestMap();
+  runtime::Task<void> ShareBounds();
 
   const Host host_;
   runtime::World& world_;
@@ -145,7 +134,6 @@ class CellLanes {
   std::vector<LaneCells*> cells_;  // kept by their lanes
   std::map<std::size_t, LaneShards> served_;
   std::map<std::size_t, std::map<ShardId, QuotaUse>> uses_;
-  LaneReports reports_;
   runtime::Scope scope_;
 };
 

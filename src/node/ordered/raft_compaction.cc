@@ -36,6 +36,7 @@ std::optional<raft::Message> RaftReplica::Understated(const raft::Message& messa
 /// what is forgotten already gets it from the archive or as a whole state, and needs what follows.
 LogIndex RaftReplica::LackedAfter() const {
   LogIndex after = snapshots_->OldestSent().value_or(core_.last_index());
+  after = std::min(after, kept_after_.value_or(after));
   if (!leading()) return after;
   for (const NodeId member : raft::MembersOf(core_.configuration())) {
     const LogIndex match = core_.MatchIndex(member);
@@ -61,7 +62,7 @@ LogIndex RaftReplica::MayForget() const {
 void RaftReplica::ForgetEntries() {
   LogMemory& all = *options_.log_memory;
   const auto count = [&] {
-    all.bytes += core_.log_bytes() - log_bytes_;
+    if (core_.log_bytes() != log_bytes_) all.bytes += core_.log_bytes() - log_bytes_;
     log_bytes_ = core_.log_bytes();
   };
   count();

@@ -8,7 +8,7 @@
 #include "model/state_machine.h"
 #include "node/host/config.h"
 #include "node/host/lost_memory.h"
-#include "node/host/transport.h"
+#include "node/host/peer_endpoint.h"
 #include "node/ordered/raft_replica.h"
 #include "runtime/world.h"
 #include "storage/engine_home.h"
@@ -20,13 +20,13 @@ class KeyCacheMemory;
 
 namespace coterie::node {
 
-/// What the groups of one node share. All of it outlives them.
+/// What the groups of one reactor share. All of it outlives them.
 struct GroupHost {
   runtime::World& world;
   const NodeConfig& config;
   NodeId self;
   storage::Wal& wal;
-  Transport& transport;
+  PeerEndpoint& transport;
   LostMemory* lost;
   std::shared_ptr<LogMemory> log_memory;
   std::shared_ptr<kv::KeyCacheMemory> key_cache;

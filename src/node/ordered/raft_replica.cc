@@ -35,6 +35,8 @@ constexpr std::size_t kApplyBytesMax = 1u << 20;
 constexpr std::size_t kGatheredMax = 64;
 // How often a follower that has stopped applying looks whether its engine has caught up.
 constexpr Duration kStalledApplyPause = 10ms;
+// Writing this much costs about as much as a small entry or a read.
+constexpr std::size_t kBytesOfWork = 4096;
 // A batch becomes a frame of the log where it lies: a header and padding come to it.
 constexpr std::size_t kFrameRoom = 4096 + 64;
 
@@ -44,7 +46,7 @@ std::string_view WordFor(raft::Role role) {
 }
 }  // namespace
 
-RaftReplica::RaftReplica(runtime::World& world, storage::Wal& wal, Transport& transport,
+RaftReplica::RaftReplica(runtime::World& world, storage::Wal& wal, PeerEndpoint& transport,
                          storage::EngineHome& home, std::unique_ptr<storage::Engine> engine,
                          model::StateMachine& machine, RaftReplicaOptions options,
                          raft::Restored restored)
@@ -402,6 +404,7 @@ void RaftReplica::ApplyCommitted() {
   }
   for (const raft::EntryPtr& entry : taken) proposals_.OnApplied(entry->index, entry->term);
   unflushed_bytes_ += bytes;
+  work_ += taken.size() + bytes / kBytesOfWork;
   ForgetEntries();
   applied_changed_.NotifyAll();
   // By a timer, which fires once clients' bytes have been looked at.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
@@ -12,7 +13,7 @@
 #include "clock/hybrid.h"
 #include "consensus/raft/raft.h"
 #include "model/state_machine.h"
-#include "node/host/transport.h"
+#include "node/host/peer_endpoint.h"
 #include "node/kind/appointed.h"
 #include "node/kind/replica.h"
 #include "node/ordered/proposals.h"
@@ -28,10 +29,10 @@ namespace coterie::node {
 
 class SnapshotTransfer;
 
-/// What the raft groups of a node hold of their logs in memory, together.
+/// What the raft groups of a node hold of their logs in memory, over all reactors.
 struct LogMemory {
   std::size_t bytes_max = 64u << 20;
-  std::size_t bytes = 0;
+  std::atomic<std::size_t> bytes = 0;
 };
 
 struct RaftReplicaOptions {
@@ -68,7 +69,7 @@ struct RaftReplicaOptions {
 /// what is committed, or, where nobody waits for it, gathers it for some milliseconds.
 class RaftReplica final : public Replica, public AppointedReplica {
  public:
-  RaftReplica(runtime::World& world, storage::Wal& wal, Transport& transport,
+  RaftReplica(runtime::World& world, storage::Wal& wal, PeerEndpoint& transport,
               storage::EngineHome& home, std::unique_ptr<storage::Engine> engine,
               model::StateMachine& machine, RaftReplicaOptions options, raft::Restored restored);
   ~RaftReplica() override;
@@ -141,6 +142,19 @@ class RaftReplica final : public Replica, public AppointedReplica {
   void OnDamage(const Error& error);
   /// What a replica that was taken out must still remember: its vote, and that it is no member.
   std::string HardStateOfNonMember() const;
+
+  // Moving to another reactor (replica_export.cc).
+  /// Whether it is not busy with a snapshot, a recovery or a change of members.
+  bool CanMove() const;
+  /// Keeps the entries after `index` in memory, as for a member that lags; nullopt: no longer.
+  void KeepLogAfter(std::optional<LogIndex> index) { kept_after_ = index; }
+  /// The log and the hard state with which a copy of the state as of `applied` goes on. The replica
+  /// must be stopped in the same turn. Errors: kContended; kOverloaded: it is too long.
+  Result<storage::WalShard> ExportLog(LogIndex applied);
+  /// As raft::Raft::Campaign.
+  void Campaign();
+  /// A running total of entries, reads and log bytes, as a measure of its cost.
+  std::uint64_t work() const { return work_; }
 
   const raft::Raft& core() const { return core_; }
   /// Commands of this node's clients that are not applied yet.
@@ -264,7 +278,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
 
   runtime::World& world_;
   storage::Wal& wal_;
-  Transport& transport_;
+  PeerEndpoint& transport_;
   storage::EngineHome& home_;
   std::shared_ptr<storage::Engine> engine_;  // a snapshot being sent shares it
   model::StateMachine& machine_;
@@ -295,6 +309,8 @@ class RaftReplica final : public Replica, public AppointedReplica {
   std::optional<std::uint64_t> emptied_at_;
   std::function<Status()> admit_;
   std::function<void(std::string_view)> prefetch_;
+  std::optional<LogIndex> kept_after_;
+  std::uint64_t work_ = 0;
   LogIndex prefetched_;
   bool prefetching_ = false;
   bool sends_records_ = false;

@@ -30,6 +30,7 @@ struct RaftReplica::ReadRound {
 };
 
 runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Instant deadline) {
+  ++work_;
   // Who leads and votes alone need ask nobody whether all that is acknowledged is here.
   const LogIndex committed = core_.commit_index();
   if (IsAlone() && leading() && !IsAppointed() && !frozen_ && !damaged_ &&

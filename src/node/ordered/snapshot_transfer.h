@@ -6,7 +6,7 @@
 #include <string>
 
 #include "consensus/raft/messages.h"
-#include "node/host/transport.h"
+#include "node/host/peer_endpoint.h"
 #include "runtime/scope.h"
 #include "storage/engine.h"
 #include "storage/snapshot_stream.h"
@@ -46,6 +46,8 @@ class SnapshotTransfer {
   void Stop();
   /// A chunk is being written.
   bool busy() const { return busy_; }
+  /// Nothing is being sent or received.
+  bool idle() const { return !busy_ && incoming_ == nullptr && sending_.empty(); }
   /// Forgets the state that is on its way in. Requires: not busy.
   void DropIncoming();
   /// Begins to bring `to` up to date, unless that is under way.

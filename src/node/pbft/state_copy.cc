@@ -109,7 +109,8 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
       proof = pbft::DecodeCertificate(*told);
       const bool good = proof && proof->statement.phase == pbft::Phase::kCheckpoint &&
                         proof->statement.sequence >= since && lineage.IsProven(*proof);
-      if (!good) co_return Fail(ErrorCode::kUnproven, "no quorum has signed it, or it is an old one");
+      if (!good)
+        co_return Fail(ErrorCode::kUnproven, "no quorum has signed it, or it is an old one");
       fresh.SetTime(*time_ms);
     }
     more = *flag != 0 && !in.empty();

@@ -43,6 +43,18 @@ bool Directory::Serves(const placement::Keyspace& keyspace, const placement::Sha
   return kind != nullptr && kind->Serves(shard);
 }
 
+bool Directory::IsOpen(const placement::Keyspace& keyspace, const placement::Shard& shard) const {
+  if (Serves(keyspace, shard) || (lanes_ != nullptr && lanes_->Find(shard.id) != nullptr))
+    return true;
+  return locator_ != nullptr &&
+         (locator_->FindSibling(shard.id) != nullptr || locator_->IsHeld(shard.id));
+}
+
+std::size_t Directory::ReactorOf(ShardId shard) const {
+  if (IsBeside(shard)) return lanes_->LaneOf(shard);
+  return locator_ == nullptr ? 0 : locator_->ReactorOf(shard);
+}
+
 std::vector<NodeId> Directory::Others(const placement::Shard& shard) const {
   const bool beside = IsBeside(shard.id);
   std::vector<NodeId> others;

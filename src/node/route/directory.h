@@ -7,6 +7,7 @@
 
 #include "node/control/control.h"
 #include "node/host/failure_detector.h"
+#include "node/host/shard_locator.h"
 #include "node/kind/kind.h"
 #include "node/kind/lanes.h"
 #include "placement/cluster_map.h"
@@ -28,14 +29,17 @@ class Directory {
  public:
   /// All outlive it; no kind is added any more. `detector` null: replicas are as good as each
   /// other. `lanes` null: this node has no others, or they are not this one's to ask.
+  /// `locator` null: this node has one reactor.
   Directory(NodeId self, Control& control, const Kinds& kinds,
-            const FailureDetector* detector = nullptr, const Lanes* lanes = nullptr)
+            const FailureDetector* detector = nullptr, const Lanes* lanes = nullptr,
+            ShardLocator* locator = nullptr)
       : self_(self),
         control_(control),
         kinds_(kinds),
         detector_(detector),
         cells_(kinds.cells()),
-        lanes_(lanes) {}
+        lanes_(lanes),
+        locator_(locator) {}
 
   NodeId self() const { return self_; }
   placement::ClusterMapPtr map() const { return control_.map(); }
@@ -63,11 +67,13 @@ class Directory {
 
   /// Whether requests about the shard may run here.
   bool Serves(const placement::Keyspace& keyspace, const placement::Shard& shard) const;
-  /// Whether this node serves it, on this lane or another.
-  bool IsOpen(const placement::Keyspace& keyspace, const placement::Shard& shard) const {
-    return Serves(keyspace, shard) || (lanes_ != nullptr && lanes_->Find(shard.id) != nullptr);
-  }
-  /// Whether another lane of this node has the shard: calls to this node's own id reach it.
+  /// Whether this node serves it, on this reactor or another.
+  bool IsOpen(const placement::Keyspace& keyspace, const placement::Shard& shard) const;
+  /// Null: this node has one reactor.
+  ShardLocator* locator() const { return locator_; }
+  /// The reactor that has this node's replica of a shard of any model, or would have it.
+  std::size_t ReactorOf(ShardId shard) const;
+  /// Whether another lane has the leaderless shard: calls to this node's own id reach it.
   bool IsBeside(ShardId shard) const { return lanes_ != nullptr && lanes_->LaneOf(shard) != 0; }
   /// Active replicas elsewhere, the best to ask first. This node itself is among them if another
   /// lane has the shard.
@@ -80,6 +86,7 @@ class Directory {
   const FailureDetector* const detector_;
   Cells* const cells_;
   const Lanes* const lanes_;
+  ShardLocator* const locator_;
 };
 
 }  // namespace coterie::node

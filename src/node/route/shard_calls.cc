@@ -22,6 +22,8 @@ struct RangeService {
   static constexpr Method kMethod = Method::kRange;
   static constexpr auto kFind = &Kind::range;
   static Term TermOf(const Reply& /*reply*/) { return {}; }
+  /// Whether a follower would only forward it.
+  static bool IsForLeader(const Request& request) { return !request.read().past(); }
 };
 
 struct StreamService {
@@ -29,6 +31,7 @@ struct StreamService {
   using Reply = streams::Reply;
   static constexpr Method kMethod = Method::kStream;
   static constexpr auto kFind = &Kind::stream;
+  static bool IsForLeader(const Request& request) { return !request.has_list_streams(); }
   static Term TermOf(const Reply& reply) { return Term(reply.term()); }
 };
 
@@ -37,6 +40,7 @@ struct EventService {
   using Reply = events::Reply;
   static constexpr Method kMethod = Method::kEvents;
   static constexpr auto kFind = &Kind::events;
+  static bool IsForLeader(const Request& /*request*/) { return false; }
   static Term TermOf(const Reply& reply) { return Term(reply.term()); }
 };
 
@@ -46,11 +50,51 @@ Task<Result<std::string>> FailWithoutPeers() {
 
 }  // namespace
 
-// Not a coroutine, so a direct call costs no frame, copy or serialization.
+// These are no coroutines, so a direct call costs no frame, copy or serialization.
 template <class Service>
 Task<Result<typename Service::Reply>> ShardClient::Dispatch(ShardId shard,
                                                             typename Service::Request request,
                                                             CallOptions options) {
+  const ShardLocator* const locator = directory_.locator();
+  if (locator == nullptr) return DispatchHere<Service>(shard, std::move(request), options);
+  if (locator->IsHeld(shard))
+    return DispatchWhenReleased<Service>(shard, std::move(request), options);
+  return DispatchToReactor<Service>(shard, std::move(request), options);
+}
+
+template <class Service>
+Task<Result<typename Service::Reply>> ShardClient::DispatchWhenReleased(
+    ShardId shard, typename Service::Request request, CallOptions options) {
+  co_await directory_.locator()->AwaitRelease(shard);
+  co_return co_await DispatchToReactor<Service>(shard, std::move(request), options);
+}
+
+template <class Service>
+Task<Result<typename Service::Reply>> ShardClient::DispatchToReactor(
+    ShardId shard, typename Service::Request request, CallOptions options) {
+  const ShardLocator& locator = *directory_.locator();
+  const ShardTable::Entry* const entry = locator.table()->Find(shard);
+  const std::size_t owner = entry == nullptr ? 0 : entry->reactor;
+  if (owner == locator.index() || (entry != nullptr && !entry->local)) {
+    return DispatchHere<Service>(shard, std::move(request), options);
+  }
+  const ShardLocator::Sibling* const sibling = locator.FindSibling(shard);
+  if (sibling != nullptr && !request.passed() && Service::IsForLeader(request) &&
+      IsConnected(sibling->leader)) {
+    Remember(shard, Service::kMethod, sibling->leader);
+    return CallRemote<Service>(shard, request.SerializeAsString(), options);
+  }
+  return locator.Ask<typename Service::Reply>(
+      owner, options.deadline + kReactorSlack,
+      [shard, request = std::move(request), options](const Reactor& there) mutable {
+        return there.shards->DispatchHere<Service>(shard, std::move(request), options);
+      });
+}
+
+template <class Service>
+Task<Result<typename Service::Reply>> ShardClient::DispatchHere(ShardId shard,
+                                                                typename Service::Request request,
+                                                                CallOptions options) {
   if (auto* const local = directory_.Local(Service::kFind, shard)) {
     return local->Ask(std::move(request), options.deadline);
   }
@@ -175,9 +219,20 @@ bool ShardClient::IsConnected(NodeId node) const {
 
 ShardClient::Leader ShardClient::LeaderOf(ShardId shard, Method method) const {
   const Replica* const local = directory_.Local(&Kind::log_replica, shard);
-  if (local == nullptr) return Cached(shard, method);
+  if (local == nullptr) {
+    const ShardLocator* const locator = directory_.locator();
+    const auto* const sibling = locator == nullptr ? nullptr : locator->FindSibling(shard);
+    if (sibling == nullptr) return Cached(shard, method);
+    return {.node = sibling->leader, .term = sibling->term, .heard = world_.Now()};
+  }
   const ReplicaStatus status = local->status();
   return {.node = status.leader, .term = status.term, .heard = world_.Now()};
+}
+
+bool ShardClient::HasReplica(ShardId shard) const {
+  const ShardLocator* const locator = directory_.locator();
+  return directory_.Local(&Kind::log_replica, shard) != nullptr ||
+         (locator != nullptr && (locator->FindSibling(shard) != nullptr || locator->IsHeld(shard)));
 }
 
 ShardClient::Leader ShardClient::Cached(ShardId shard, Method method) const {

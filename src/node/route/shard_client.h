@@ -76,9 +76,10 @@ class ShardClient {
 
   // Requests of the data models (shard_calls.cc).
 
-  /// Calls this node's replica of the shard directly if there is one, which forwards to the leader
-  /// if it must. Otherwise sends an RPC. Await it at once. Errors: kNoLeader (no replica is
-  /// reachable), those of the model's replica (node/kind/), and those of Peers::Call.
+  /// Calls this node's replica of the shard if there is one, directly or by a message to its
+  /// reactor; it forwards to the leader if it must. Otherwise sends an RPC. Await it at once.
+  /// Errors: kNoLeader (no replica is reachable), those of the model's replica (node/kind/), and
+  /// those of Peers::Call.
   runtime::Task<Result<txn::Reply>> Call(ShardId shard, txn::Request request, CallOptions options);
   runtime::Task<Result<streams::Reply>> Call(ShardId shard, streams::Request request,
                                              CallOptions options);
@@ -92,6 +93,25 @@ class ShardClient {
   };
   /// By this node's replica, or else by the last reply to `method`. It may be out of date.
   Leader LeaderOf(ShardId shard, Method method) const;
+
+  /// Whether this node has an open replica of a shard with a log, on any reactor.
+  bool HasReplica(ShardId shard) const;
+
+  /// Runs `work` on the reactor that has this node's replica of a shard with a log, for what no
+  /// request expresses. It is given that reactor's Directory, and returns a Task<Result<T>>.
+  template <class T, class Work>
+  runtime::Task<Result<T>> RunAtReplica(ShardId shard, Instant deadline, Work work) {
+    ShardLocator* const locator = directory_.locator();
+    if (locator != nullptr && locator->IsHeld(shard)) co_await locator->AwaitRelease(shard);
+    if (locator == nullptr || locator->ReactorOf(shard) == locator->index()) {
+      co_return co_await work(directory_);
+    }
+    auto there = [work = std::move(work)](const Reactor& reactor) mutable {
+      return work(reactor.shards->directory());
+    };
+    co_return co_await locator->Ask<T>(locator->ReactorOf(shard), deadline + kReactorSlack,
+                                       std::move(there));
+  }
 
   /// An encoded read that any replica can serve.
   struct ReplicaRead {
@@ -123,8 +143,8 @@ class ShardClient {
                                          Here here);
 
   /// Answers what one of the shard's replicas elsewhere did. Errors: kTooFewReplicas, kStaleEpoch,
-  /// kNotReplica, ErrorCode::kBehindSession (not applied); kTimedOut, kConnectionClosed (unknown, for
-  /// what writes).
+  /// kNotReplica, ErrorCode::kBehindSession (not applied); kTimedOut, kConnectionClosed (unknown,
+  /// for what writes).
   runtime::Task<Result<std::string>> PassOn(ForwardedRequest request, View view,
                                             placement::Shard shard);
 
@@ -153,7 +173,21 @@ class ShardClient {
   runtime::Task<bool> AwaitSeen(ShardId shard, clock::VersionVector seen, Instant until);
 
  private:
-  /// One attempt. This is the only place that chooses between a direct call and an RPC.
+  /// Another reactor gets this much longer than the deadline, so that its own error arrives.
+  static constexpr Duration kReactorSlack = std::chrono::milliseconds(500);
+
+  /// One attempt. These are the only places that choose between a direct call, a message to
+  /// another reactor and an RPC.
+  template <class Service>
+  runtime::Task<Result<typename Service::Reply>> DispatchWhenReleased(
+      ShardId shard, typename Service::Request request, CallOptions options);
+  template <class Service>
+  runtime::Task<Result<typename Service::Reply>> DispatchToReactor(
+      ShardId shard, typename Service::Request request, CallOptions options);
+  template <class Service>
+  runtime::Task<Result<typename Service::Reply>> DispatchHere(ShardId shard,
+                                                              typename Service::Request request,
+                                                              CallOptions options);
   template <class Service>
   runtime::Task<Result<typename Service::Reply>> Dispatch(ShardId shard,
                                                           typename Service::Request request,

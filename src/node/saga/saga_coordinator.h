@@ -48,13 +48,15 @@ class SagaCoordinator {
   /// For a saga that nobody has named.
   std::uint64_t NewId() { return host_.store.world.random().Next(); }
   /// Begins one, with the newest version of its definition; with the id and input of one that there
-  /// is it answers that. Errors: ErrorCode::kNoSaga, ErrorCode::kSagaExists, kInvalidArgument, kTooLarge.
+  /// is it answers that. Errors: ErrorCode::kNoSaga, ErrorCode::kSagaExists, kInvalidArgument,
+  /// kTooLarge.
   runtime::Task<Result<SagaChanged>> Begin(std::string definition, std::string id,
                                            std::string input, Instant deadline);
   /// As it stands; if it has not ended, once it has, or at `until`. Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaChanged>> Find(std::string id, Instant until, Instant deadline);
   using Edit = std::function<Status(saga::Fold&)>;
-  /// Tells a saga something, and has what follows begin. Errors: ErrorCode::kNoSaga, those of `edit`.
+  /// Tells a saga something, and has what follows begin. Errors: ErrorCode::kNoSaga, those of
+  /// `edit`.
   runtime::Task<Result<SagaChanged>> Tell(
       std::string id, Edit edit, Instant deadline,
       std::function<runtime::Task<Status>(RangeTransaction&)> also = {});

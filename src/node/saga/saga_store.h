@@ -81,7 +81,8 @@ class SagaStore {
   const std::string& keyspace() const { return keyspace_; }
   std::uint64_t NowMs() const;
 
-  /// Errors: ErrorCode::kNoSaga, those of `edit` and `also` (not applied), and those of a transaction.
+  /// Errors: ErrorCode::kNoSaga, those of `edit` and `also` (not applied), and those of a
+  /// transaction.
   runtime::Task<Result<SagaChanged>> Change(SagaChange change, Instant deadline);
   /// The saga, and its definition. Error ErrorCode::kNoSaga.
   runtime::Task<Result<SagaChanged>> Find(std::string id, Instant deadline);

@@ -195,7 +195,7 @@ Task<Status> ForgetSome(RangeTransaction* transaction, std::uint64_t before_ms, 
 Task<Status> SagaCoordinator::ForgetOld() {
   const placement::ClusterMapPtr map = host_.directory.map();
   const placement::Keyspace* const keyspace = map->Find(store_.keyspace());
-  if (keyspace == nullptr || !host_.directory.Serves(*keyspace, keyspace->shards.front())) {
+  if (keyspace == nullptr || !host_.directory.IsOpen(*keyspace, keyspace->shards.front())) {
     co_return Ok();
   }
   const std::uint64_t before_ms = store_.NowMs() - kKeptMs;

@@ -20,7 +20,7 @@ constexpr std::size_t kCountsPerPage = 1024;
 }  // namespace
 
 LeaseService::LeaseService(runtime::World& world, ShardId shard, kv::Store& store,
-                           RaftReplica& replica, Transport& transport)
+                           RaftReplica& replica, PeerEndpoint& transport)
     : world_(world), shard_(shard), replica_(replica), transport_(transport), keeper_(store) {}
 
 void LeaseService::Start() {

@@ -13,7 +13,7 @@ namespace coterie::node {
 class LeaseService {
  public:
   LeaseService(runtime::World& world, ShardId shard, kv::Store& store, RaftReplica& replica,
-               Transport& transport);
+               PeerEndpoint& transport);
   void Start();
 
   /// Seconds granted again, 0 if there is no such lease. Errors: kNoLeader, kTimedOut.
@@ -45,7 +45,7 @@ class LeaseService {
   runtime::World& world_;
   const ShardId shard_;
   RaftReplica& replica_;
-  Transport& transport_;
+  PeerEndpoint& transport_;
   kv::LeaseKeeper keeper_;
   Term leading_term_;                // 0: not leading
   Term heard_term_;                  // leading in it, and everything of earlier terms was heard

@@ -29,7 +29,7 @@ void RaftGroups::SampleLogs() {
     }
     samples.emplace(shard, next);
   };
-  sample(kControlShard, *control_);
+  if (control_ != nullptr) sample(kControlShard, *control_);
   for (const auto& [shard, here] : groups_) sample(shard, here->group());
   log_samples_ = std::move(samples);
 }
@@ -51,8 +51,11 @@ std::vector<LogHealth> RaftGroups::log_health() const {
       if (voter != host_.self && core.MatchIndex(voter) < needed) health.behind.push_back(voter);
     }
   };
-  judge(kControlShard, *control_);
+  if (control_ != nullptr) judge(kControlShard, *control_);
   for (const auto& [shard, here] : groups_) judge(shard, here->group());
+  for (const auto& [reactor, report] : reports_) {
+    all.insert(all.end(), report.health.begin(), report.health.end());
+  }
   return all;
 }
 

@@ -5,7 +5,8 @@
 namespace coterie::node {
 
 void RaftGroups::Tell(MetricSamples& out) const {
-  std::vector<const RaftReplica*> replicas = {&control_->replica()};
+  std::vector<const RaftReplica*> replicas;
+  if (control_ != nullptr) replicas.push_back(&control_->replica());
   for (const auto& [shard, here] : groups_) {
     replicas.push_back(&here->group().replica());
     if (here->kv() == nullptr) continue;
@@ -13,6 +14,7 @@ void RaftGroups::Tell(MetricSamples& out) const {
     out.Add(Metric::kLeases, here->kv()->store().leases());
   }
   out.Add(Metric::kRaftGroups, replicas.size());
+  out.Add(Metric::kLaneRaftGroups, replicas.size(), {std::to_string(locator_.index())});
   for (const RaftReplica* replica : replicas) {
     const raft::Raft& core = replica->core();
     out.Add(Metric::kRaftGroupsLed, core.role() == raft::Role::kLeader ? 1 : 0);
@@ -22,6 +24,7 @@ void RaftGroups::Tell(MetricSamples& out) const {
     out.Add(Metric::kRaftLogBytes, core.log_bytes());
     out.Add(Metric::kRaftMalformed, replica->malformed_messages());
   }
+  if (control_ == nullptr) return;
   KvGroup& main = *groups_.at(main_shard_)->kv();
   const ReplicaStatus status = main.group().replica().status();
   out.Add(Metric::kRaftIsLeader, status.leading ? 1 : 0);

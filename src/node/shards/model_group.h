@@ -19,6 +19,13 @@ class ModelGroup {
   /// that still hold it.
   virtual void Stop() = 0;
   virtual RaftGroup& group() = 0;
+  /// Roughly what it stores.
+  virtual std::uint64_t bytes() { return group().replica().engine().ApproximateBytes({}, {}); }
+  /// Before it stops to move to another reactor: logs what a leader keeps only in memory, and
+  /// decides nothing more until Resume.
+  virtual runtime::Task<Status> Suspend(Instant /*deadline*/) { co_return Ok(); }
+  /// The move was given up.
+  virtual void Resume() {}
   /// Itself, by what it holds; else null.
   virtual KvGroup* kv() { return nullptr; }
   virtual RangeGroup* range() { return nullptr; }

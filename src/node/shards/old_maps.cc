@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "node/ordered/raft_codec.h"
-#include "node/shards/raft_groups.h"
 #include "node/ordered/recovery.h"
+#include "node/shards/raft_groups.h"
 
 namespace coterie::node {
 
@@ -26,6 +26,7 @@ runtime::Task<void> RaftGroups::AwaitNewestMap() {
   map_may_be_old_ = false;
   control_state_.changed().NotifyAll();  // whoever follows the map
   while (followed_ < newest) co_await runtime::Sleep(host_.world.executor(), kLook);
+  awaits_newest_map_ = false;
   host_.lost->Recovered(kGroupsOfNewestMap);
 }
 
@@ -45,8 +46,10 @@ runtime::Task<Status> RaftGroups::RemoveLeftovers() {
     batch.PutHardState(shard, found.hard_state);
   }
   if (!batch.empty()) COT_CO_TRY(co_await host_.wal.Append(std::move(batch)));
-  COT_CO_ASSIGN(const auto names,
-                co_await host_.world.disk().List(host_.config.data_dir + "/shards"));
+  std::vector<std::string> names;
+  if (control_ != nullptr) {
+    COT_CO_ASSIGN(names, co_await host_.world.disk().List(host_.config.data_dir + "/shards"));
+  }
   std::vector<std::uint64_t> found;
   for (const std::string& name : names) {
     std::uint64_t number = 0;

@@ -31,7 +31,8 @@ Status QuotaCount::Check(Instant now) {
   for (const auto& [most, used, what] : {std::tuple(quota_.bytes, use_.bytes, "bytes"),
                                          std::tuple(quota_.keys, use_.keys, "keys")}) {
     if (most == 0 || used < most) continue;
-    return Fail(ErrorCode::kQuota, fmt::format("It holds {} {}, and may hold {}.", used, what, most));
+    return Fail(ErrorCode::kQuota,
+                fmt::format("It holds {} {}, and may hold {}.", used, what, most));
   }
   return rate_.Check(now);
 }

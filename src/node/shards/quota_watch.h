@@ -5,8 +5,8 @@
 #include <string>
 
 #include "model/kv/store.h"
-#include "node/shards/quota_count.h"
 #include "node/ordered/raft_replica.h"
+#include "node/shards/quota_count.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"

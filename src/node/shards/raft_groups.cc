@@ -11,14 +11,14 @@
 #include "node/host/bulk_connection.h"
 #include "node/host/mutants.h"
 #include "node/kind/logged_shard.h"
-#include "node/shards/event_group.h"
 #include "node/ordered/log_replay.h"
-#include "node/shards/lost_state.h"
 #include "node/ordered/raft_codec.h"
-#include "node/shards/range_group.h"
 #include "node/ordered/recovery.h"
 #include "node/settings/full.h"
 #include "node/settings/range_settings.h"
+#include "node/shards/event_group.h"
+#include "node/shards/lost_state.h"
+#include "node/shards/range_group.h"
 #include "storage/large_values.h"
 #include "storage/snapshot_stream.h"
 
@@ -26,8 +26,8 @@ namespace coterie::node {
 
 namespace {
 
-/// Longer than any request waits for a replica.
-constexpr Duration kRetirement = 30s;
+constexpr Duration kMoveReportTimeout = 5s;
+constexpr Duration kSpaceOpenPoll = 10ms;
 constexpr std::size_t kTakenOverBytes = 256u << 10;  // in one turn
 
 /// A shard of a keyspace that is at its quota takes nothing that adds data.
@@ -85,8 +85,8 @@ bool IsEmpty(const storage::Engine& engine) {
   return !it->Valid();
 }
 
-std::string StreamsDir(const NodeConfig& config) {
-  return config.data_dir + "/streams" + std::string(storage::kForLargeValues);
+std::string SpaceDir(const std::string& dir, bool streams) {
+  return dir + (streams ? "/streams" + std::string(storage::kForLargeValues) : "/groups");
 }
 
 raft::Configuration FirstConfiguration(std::vector<NodeId> founders) {
@@ -99,9 +99,10 @@ raft::Configuration FirstConfiguration(std::vector<NodeId> founders) {
 
 }  // namespace
 
-RaftGroups::RaftGroups(const GroupHost& host, storage::EngineFactory engines,
-                       std::uint64_t cluster_id, std::vector<NodeId> founders,
-                       std::map<ShardId, storage::WalShard> recovered, KvGroup::Machines machines)
+RaftGroups::RaftGroups(const GroupHost& host, ControlState& control_state, ShardLocator& locator,
+                       storage::EngineFactory engines, std::uint64_t cluster_id,
+                       std::vector<NodeId> founders, std::map<ShardId, storage::WalShard> recovered,
+                       KvGroup::Machines machines)
     : host_(host),
       engines_(std::move(engines)),
       cluster_id_(cluster_id),
@@ -109,8 +110,13 @@ RaftGroups::RaftGroups(const GroupHost& host, storage::EngineFactory engines,
       main_shard_(kMainShard),
       machines_(std::move(machines)),
       recovered_(std::move(recovered)),
-      control_state_(host.world.executor(), host.config.version),
-      archive_(host.world, host.config, host.log_memory->bytes_max) {}
+      control_state_(control_state),
+      locator_(locator),
+      archive_(host.world, host.config, host.log_memory->bytes_max) {
+  host_.transport.OnMessage(FrameType::kRaft,
+                            [this](NodeId from, std::string_view body) { OnRaft(from, body); });
+  host_.transport.OnLost([this](NodeId peer) { OnUnreachable(peer); });
+}
 
 RaftGroups::~RaftGroups() { scope_.Cancel(); }
 
@@ -121,38 +127,52 @@ storage::WalShard RaftGroups::TakeRecovered(ShardId shard) {
 
 storage::WalShard RaftGroups::TakeJournal(ShardId place) { return TakeRecovered(place); }
 
-runtime::Task<Status> RaftGroups::Open() {
-  map_may_be_old_ = host_.lost->lost();
-  if (map_may_be_old_) host_.lost->Begin(kGroupsOfNewestMap);
+runtime::Task<Status> RaftGroups::OpenControl() {
   // A few records, rewritten whole when they change: no database is needed for them.
   auto control = std::make_unique<storage::DirectoryHome>(
       host_.world, storage::MemoryEngineFactory(), GroupDir(host_.config, kControlShard));
   COT_CO_ASSIGN(control_,
                 co_await RaftGroup::Open(&host_, kControlShard, &control_state_, std::move(control),
                                          TakeRecovered(kControlShard), GroupStart{first_}));
-  if (host_.config.version >= kSharedEngine) {
-    COT_CO_ASSIGN(space_, co_await storage::EngineSpace::Open(host_.world, engines_,
-                                                              host_.config.data_dir + "/groups"));
+  co_return Ok();
+}
+
+runtime::Task<Result<bool>> RaftGroups::HasStates(runtime::Disk* disk, std::string dir) {
+  COT_CO_ASSIGN(const bool groups, co_await disk->Exists(SpaceDir(dir, /*streams=*/false)));
+  COT_CO_ASSIGN(const bool streams, co_await disk->Exists(SpaceDir(dir, /*streams=*/true)));
+  co_return groups || streams;
+}
+
+runtime::Task<Status> RaftGroups::Open(bool map_may_be_old) {
+  awaits_newest_map_ = map_may_be_old_ = map_may_be_old || host_.lost->lost();
+  if (map_may_be_old_) host_.lost->Begin(kGroupsOfNewestMap);
+  for (const bool streams : {false, true}) {
+    COT_CO_ASSIGN(const bool exists,
+                  co_await host_.world.disk().Exists(SpaceDir(host_.config.data_dir, streams)));
+    const bool wanted =
+        streams || control_ == nullptr ? exists : host_.config.version >= kSharedEngine;
+    if (wanted) COT_CO_TRY(co_await SpaceFor(streams));
   }
-  COT_CO_ASSIGN(const bool streams, co_await host_.world.disk().Exists(StreamsDir(host_.config)));
-  if (streams) COT_CO_TRY(co_await OpenStreamsSpace());
-  COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
+  if (control_ != nullptr) COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
   co_await archive_.Open();
   COT_CO_TRY(co_await Follow());
   archive_.RemoveUnattached();
-  borders_ = std::make_unique<RangeBorders>(host_, control_state_, *control_,
+  borders_ = std::make_unique<RangeBorders>(host_, control_state_, locator_, control_.get(),
                                             [this](ShardId shard) { return FindRange(shard); });
   told_ = host_.world.metrics().AddSource([this](MetricSamples& out) { Tell(out); });
   co_return Ok();
 }
 
 void RaftGroups::Start() {
-  control_->Start();
-  scope_.Spawn(PublishLoop());
+  started_ = true;
+  if (control_ != nullptr) {
+    control_->Start();
+    scope_.Spawn(PublishLoop());
+    memberships_[kControlShard] = std::make_unique<Membership>(
+        host_.world, *control_, control_state_.changed(), [this] { return PlanOf(kControlShard); });
+    memberships_[kControlShard]->Start();
+  }
   if (map_may_be_old_) scope_.Spawn(AwaitNewestMap());
-  memberships_[kControlShard] = std::make_unique<Membership>(
-      host_.world, *control_, control_state_.changed(), [this] { return PlanOf(kControlShard); });
-  memberships_[kControlShard]->Start();
   borders_->Start();
   for (const auto& [shard, here] : groups_) StartGroup(shard);
 }
@@ -169,14 +189,25 @@ runtime::Task<void> RaftGroups::PublishLoop() {
     Status durable = Ok();
     if (!COT_NODE_MUTANT(kFollowBeforeDurable)) durable = co_await control_->Flush();
     if (!durable) co_return control_->replica().OnDamage(durable.error());
-    control_state_.Publish(std::move(next));
+    if (publish_) {
+      co_await publish_(std::move(next));
+    } else {
+      control_state_.Publish(std::move(next));
+    }
   }
 }
 
-runtime::Task<Status> RaftGroups::OpenStreamsSpace() {
-  const std::string dir = StreamsDir(host_.config);
-  COT_CO_ASSIGN(streams_space_, co_await storage::EngineSpace::Open(host_.world, engines_, dir));
-  co_return Ok();
+runtime::Task<Result<storage::EngineSpace*>> RaftGroups::SpaceFor(bool streams) {
+  std::unique_ptr<storage::EngineSpace>& space = streams ? streams_space_ : space_;
+  // A new map and a move may both need it first.
+  while (opening_space_) co_await runtime::Sleep(host_.world.executor(), kSpaceOpenPoll);
+  if (space != nullptr) co_return space.get();
+  opening_space_ = true;
+  auto opened = co_await storage::EngineSpace::Open(host_.world, engines_,
+                                                    SpaceDir(host_.config.data_dir, streams));
+  opening_space_ = false;
+  COT_CO_ASSIGN(space, std::move(opened));
+  co_return space.get();
 }
 
 runtime::Task<Status> RaftGroups::OpenKv(ShardId shard, GroupStart start) {
@@ -190,7 +221,6 @@ runtime::Task<Status> RaftGroups::OpenKv(ShardId shard, GroupStart start) {
 
 // Batches of records are large and never change: an engine for such has them.
 runtime::Task<Status> RaftGroups::OpenStreams(ShardId shard, GroupStart start) {
-  if (streams_space_ == nullptr) COT_CO_TRY(co_await OpenStreamsSpace());
   std::unique_ptr<storage::EngineHome> home = streams_space_->HomeOf(shard.value);
   COT_CO_ASSIGN(auto opened, co_await StreamGroup::Open(&host_, shard, std::move(home),
                                                         TakeRecovered(shard), std::move(start)));
@@ -251,6 +281,9 @@ void RaftGroups::StartGroup(ShardId shard) {
   membership = std::make_unique<Membership>(host_.world, here.group(), control_state_.changed(),
                                             [this, shard] { return PlanOf(shard); });
   membership->Start();
+  if (locator_.count() > 1 && locator_.table()->Find(shard) != nullptr) {
+    announcers_[shard].Spawn(AnnounceLeaders(shard, &here.group().replica()));
+  }
 }
 
 ModelGroup* RaftGroups::Find(ShardId shard) const {
@@ -295,25 +328,33 @@ AppointedReplica* RaftGroups::appointed(ShardId shard) {
 void RaftGroups::OnRaft(NodeId from, std::string_view body) {
   auto decoded = DecodeRaft(body);
   if (!decoded) {  // no shard can be named; counted where one looks first
-    main().group().replica().OnMessage(from, std::nullopt);
+    if (!groups_.empty()) groups_.begin()->second->group().replica().OnMessage(from, std::nullopt);
     return;
   }
-  if (decoded->shard == kControlShard) {
-    control_->replica().OnMessage(from, std::move(decoded->message));
+  if (locator_.ReactorOf(decoded->shard) == locator_.index()) {
+    Deliver(from, std::move(*decoded));
+  } else {
+    ForwardRaft(from, std::move(*decoded));
+  }
+}
+
+void RaftGroups::Deliver(NodeId from, DecodedRaft decoded) {
+  if (decoded.shard == kControlShard) {
+    if (control_ != nullptr) control_->replica().OnMessage(from, std::move(decoded.message));
     return;
   }
   // Before the message counts; however far ahead it is: who sent it may have read at that time.
-  (void)clock_.Observe(decoded->clock, host_.world.WallNow());
+  (void)clock_.Observe(decoded.clock, host_.world.WallNow());
   // One that is not here yet, or no more: as if lost.
-  const auto found = groups_.find(decoded->shard);
+  const auto found = groups_.find(decoded.shard);
   if (found == groups_.end()) return;
   RaftReplica& replica = found->second->group().replica();
-  if (BirthOf(TermOf(decoded->message)) != BirthOf(replica.core().term())) return;
-  replica.OnMessage(from, std::move(decoded->message), decoded->awaited);
+  if (BirthOf(TermOf(decoded.message)) != BirthOf(replica.core().term())) return;
+  replica.OnMessage(from, std::move(decoded.message), decoded.awaited);
 }
 
 void RaftGroups::OnUnreachable(NodeId peer) {
-  control_->replica().OnUnreachable(peer);
+  if (control_ != nullptr) control_->replica().OnUnreachable(peer);
   for (auto& [shard, here] : groups_) {
     RaftReplica& replica = here->group().replica();
     replica.OnUnreachable(peer);
@@ -326,15 +367,21 @@ bool RaftGroups::IsMember(NodeId node) const {
     const auto members = raft::MembersOf(group.replica().core().configuration());
     return std::binary_search(members.begin(), members.end(), node);
   };
+  const auto reported = [node](const auto& one) { return one.second.members.contains(node); };
+  if (std::ranges::any_of(reports_, reported)) return true;
   return in(*control_) || std::any_of(groups_.begin(), groups_.end(),
                                       [&](const auto& here) { return in(here.second->group()); });
 }
 
-void RaftGroups::TakeOverFrom(NodeId removed) {
+void RaftGroups::TakeOverFromRemoved() {
+  const placement::ClusterMapPtr map = control_state_.map();
   for (auto& [shard, here] : groups_) {
     RaftReplica& replica = here->group().replica();
     const raft::Raft& core = replica.core();
-    if (core.leader() == removed) replica.OnMessage(removed, raft::TimeoutNow{core.term()});
+    const NodeId leader = core.leader();
+    const bool removed =
+        leader != NodeId() && leader.value < map->next_node && !map->nodes.contains(leader);
+    if (removed && map->version != 0) replica.OnMessage(leader, raft::TimeoutNow{core.term()});
   }
 }
 
@@ -352,7 +399,7 @@ runtime::Task<void> RaftGroups::HandOver(Instant deadline) {
     ModelGroup* const here = Find(shard);
     if (here != nullptr) co_await here->group().HandOver({}, deadline);
   }
-  co_await control_->HandOver({}, deadline);
+  if (control_ != nullptr) co_await control_->HandOver({}, deadline);
 }
 
 std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
@@ -398,7 +445,16 @@ std::vector<RaftGroups::Move> RaftGroups::FinishedMoves() {
   return moves;
 }
 
+runtime::Task<void> RaftGroups::ReportMoves(Control* control) {
+  for (const Move& move : FinishedMoves()) {
+    const Instant deadline = host_.world.Now() + kMoveReportTimeout;
+    auto told = co_await control->ReportReplica(move.shard, move.epoch, move.node, deadline);
+    if (!told) host_.world.log().Warn("node", "report: {}", Describe(told.error()));
+  }
+}
+
 bool RaftGroups::IsHere(ShardId id) const {
+  if (locator_.ReactorOf(id) != locator_.index()) return false;
   const placement::Shard* const shard = control_state_.map()->FindShard(id);
   return shard != nullptr &&
          std::any_of(shard->replicas.begin(), shard->replicas.end(),
@@ -426,8 +482,7 @@ runtime::Task<Status> RaftGroups::BeginAnew(ShardId shard, Epoch birth, const Gr
 }
 
 runtime::Task<Status> RaftGroups::Follow() {
-  const bool started = memberships_.contains(kControlShard);
-  if (started && map_may_be_old_) co_return Ok();
+  if (started_ && map_may_be_old_) co_return Ok();
   if (!map_may_be_old_ && !std::exchange(leftovers_removed_, true)) {
     COT_CO_TRY(co_await RemoveLeftovers());
   }
@@ -447,45 +502,54 @@ runtime::Task<Status> RaftGroups::Follow() {
     for (const placement::Shard& shard : keyspace.shards) {
       const bool wanted = shard.id != kMainShard && IsHere(shard.id);
       if (!wanted || groups_.contains(shard.id) || retired_.contains(shard.id)) continue;
-      const bool by_range = kind.model == keyspace::Model::kRanges;
-      if (by_range && BeforeSplit(shard.id) != nullptr) {
+      if (importing_.contains(shard.id)) continue;
+      if (kind.model == keyspace::Model::kRanges && BeforeSplit(shard.id) != nullptr) {
         COT_CO_ASSIGN(const bool made, HasState(shard.id));
         if (!made) {
           AnswerBeforeSplit(shard.id);
           continue;
         }
       }
-      GroupStart start{.first = {}, .appointed = kind.appointed};
-      const Founders founders = control_state_.FoundersOf(shard.id);
-      if (std::ranges::find(founders.nodes, host_.self) != founders.nodes.end()) {
-        start.first.voters = founders.nodes;
-      }
-      if (founders.birth != Epoch()) {
-        COT_CO_TRY(co_await BeginAnew(shard.id, founders.birth, &start));
-      }
-      auto opened =
-          by_range                                  ? OpenRange(shard.id, std::move(start))
-          : kind.model == keyspace::Model::kStreams ? OpenStreams(shard.id, std::move(start))
-          : kind.model == keyspace::Model::kEvents  ? OpenEvents(shard.id, std::move(start))
-                                                    : OpenKv(shard.id, std::move(start));
-      COT_CO_TRY(co_await std::move(opened));
-      if (started) StartGroup(shard.id);
+      COT_CO_TRY(co_await OpenGroup(&keyspace, shard.id));
     }
   }
+  ApplyMap(*map);
+  followed_ = map->version;
+  co_return Ok();
+}
+
+runtime::Task<Status> RaftGroups::OpenGroup(const placement::Keyspace* keyspace, ShardId shard) {
+  const keyspace::Traits& kind = keyspace::TraitsOf(keyspace->promise);
+  const bool streams = kind.model == keyspace::Model::kStreams;
+  if (streams || control_ == nullptr) COT_CO_TRY(co_await SpaceFor(streams));
+  GroupStart start{.first = {}, .appointed = kind.appointed};
+  const Founders founders = control_state_.FoundersOf(shard);
+  if (std::ranges::find(founders.nodes, host_.self) != founders.nodes.end()) {
+    start.first.voters = founders.nodes;
+  }
+  if (founders.birth != Epoch()) COT_CO_TRY(co_await BeginAnew(shard, founders.birth, &start));
+  auto opened = kind.model == keyspace::Model::kRanges   ? OpenRange(shard, std::move(start))
+                : streams                                ? OpenStreams(shard, std::move(start))
+                : kind.model == keyspace::Model::kEvents ? OpenEvents(shard, std::move(start))
+                                                         : OpenKv(shard, std::move(start));
+  COT_CO_TRY(co_await std::move(opened));
+  if (started_ && groups_.contains(shard)) StartGroup(shard);
+  co_return Ok();
+}
+
+void RaftGroups::ApplyMap(const placement::ClusterMap& map) {
   const auto use_version = [&](RaftReplica& replica) {
-    if (map->active_version >= kRecordsOnWire) replica.SendRecords();
-    if (map->active_version >= kBulkSince) replica.snapshots().replay().Enable(archive_);
+    if (map.active_version >= kRecordsOnWire) replica.SendRecords();
+    if (map.active_version >= kBulkSince) replica.snapshots().replay().Enable(archive_);
   };
-  use_version(control_->replica());
+  if (control_ != nullptr) use_version(control_->replica());
   for (const auto& [shard, here] : groups_) use_version(here->group().replica());
-  if (map->active_version >= kQuiescence) {
+  if (map.active_version >= kQuiescence) {
     for (const auto& [shard, here] : groups_) {
       here->group().replica().SetQuiesceAfter(host_.config.quiesce_after);
     }
   }
-  ObeySettings(*map);
-  followed_ = map->version;
-  co_return Ok();
+  ObeySettings(map);
 }
 
 void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
@@ -507,23 +571,30 @@ void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
         range->SetHistory(told.history_ms, told.held_until_ms);
       }
     }
-    NoteQuota(host_.world, name, full);
+    if (control_ != nullptr) NoteQuota(host_.world, name, full);
   }
+}
+
+ModelGroup& RaftGroups::TakeOut(ShardId shard) {
+  memberships_.erase(shard);
+  announcers_.erase(shard);
+  auto taken = groups_.extract(shard);
+  COT_ASSERT(!taken.empty());
+  ModelGroup& group = *(retired_[shard] = std::move(taken.mapped()));
+  group.Stop();
+  return group;
 }
 
 // The map without it is durable, so that no restart takes the group for one that is here: first its
 // log is forgotten, then its state.
 runtime::Task<void> RaftGroups::Retire(ShardId shard) {
-  memberships_.erase(shard);
-  auto taken = groups_.extract(shard);
-  COT_ASSERT(!taken.empty());
-  ModelGroup& group = *(retired_[shard] = std::move(taken.mapped()));
+  ModelGroup& group = TakeOut(shard);
+  locator_.AnnounceClosed(shard);
   const bool lost = IsOfLostGroup(shard, group.group().replica());
   const placement::ClusterMapPtr map = control_state_.map();
   const std::string hard_state = lost || map->FindShard(shard) == nullptr
                                      ? std::string()
                                      : group.group().replica().HardStateOfNonMember();
-  group.Stop();
   host_.world.log().Info("node", "shard {} has left this node", shard.value);
   if (lost) co_await KeepLost(shard, &group);
   storage::WalBatch batch;

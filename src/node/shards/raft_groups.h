@@ -4,21 +4,26 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string_view>
 #include <vector>
 
 #include "clock/hybrid.h"
+#include "node/control/control.h"
 #include "node/control/state.h"
 #include "node/host/identity.h"
+#include "node/host/shard_locator.h"
 #include "node/kind/kind.h"
 #include "node/kind/log_health.h"
-#include "node/shards/kv_group.h"
 #include "node/ordered/log_archive.h"
 #include "node/ordered/membership.h"
-#include "node/shards/model_group.h"
+#include "node/ordered/raft_codec.h"
 #include "node/ordered/raft_group.h"
+#include "node/shards/kv_group.h"
+#include "node/shards/model_group.h"
 #include "node/shards/range_borders.h"
 #include "node/shards/stream_group.h"
+#include "placement/reactor_moves.h"
 #include "storage/engine_space.h"
 
 namespace coterie::node {
@@ -26,22 +31,33 @@ namespace coterie::node {
 /// Who is waited for where the log has lost its end, beside the groups that were found.
 inline constexpr char kGroupsOfNewestMap[] = "the groups of the newest map";
 
-/// Every Raft group that this node has a replica of: control and `main`, always, and those of the
-/// keyspaces with one log that the cluster map places here, which come and go with it. Who leads
-/// those whose kind appoints leaders is not decided here.
+/// The Raft groups of one reactor: those that the cluster map places on this node and the shard
+/// table on this reactor. They come and go with the map. The first reactor also has control and
+/// `main`, always. Who leads those whose kind appoints leaders is not decided here.
 class RaftGroups final : public Kind {
  public:
-  /// `recovered`: what the WAL held; what is no group's stays for TakeJournal. All outlive this.
-  RaftGroups(const GroupHost& host, storage::EngineFactory engines, std::uint64_t cluster_id,
-             std::vector<NodeId> founders, std::map<ShardId, storage::WalShard> recovered,
-             KvGroup::Machines machines);
+  /// `recovered`: what the WAL held; what is no group's stays for TakeJournal. `founders` and
+  /// `machines` are empty on reactors other than the first. All outlive this.
+  RaftGroups(const GroupHost& host, ControlState& control_state, ShardLocator& locator,
+             storage::EngineFactory engines, std::uint64_t cluster_id, std::vector<NodeId> founders,
+             std::map<ShardId, storage::WalShard> recovered, KvGroup::Machines machines);
   ~RaftGroups() override;
 
-  /// Opens what the map found on disk says. Errors: as RaftGroup::Open.
-  runtime::Task<Status> Open();
+  /// On the first reactor, before Open: loads the cluster map. Errors: as RaftGroup::Open.
+  runtime::Task<Status> OpenControl();
+  /// Opens what the map found on disk says. `map_may_be_old`: the first reactor's log has lost its
+  /// end. Errors: as RaftGroup::Open.
+  runtime::Task<Status> Open(bool map_may_be_old);
+  /// Whether a reactor's directory has the state of any group.
+  static runtime::Task<Result<bool>> HasStates(runtime::Disk* disk, std::string dir);
+  /// Has `publish` make durable control data visible, instead of ControlState::Publish.
+  using Publish = std::function<runtime::Task<void>(std::shared_ptr<const ControlData>)>;
+  void PublishWith(Publish publish) { publish_ = std::move(publish); }
   void Start();
 
   ControlState& control_state() { return control_state_; }
+  RangeBorders& borders() { return *borders_; }
+  /// Both only on the first reactor.
   RaftGroup& control() { return *control_; }
   KvGroup& main() { return *groups_.at(main_shard_)->kv(); }
   // Kind. Their leaderships are handed over while doors still ask: see HandOver.
@@ -59,23 +75,32 @@ class RaftGroups final : public Kind {
 
   void OnRaft(NodeId from, std::string_view body);
   void OnUnreachable(NodeId peer);
-  /// Whether `node` is in the newest configuration of a group that is here.
+  /// Whether `node` is in the newest configuration of a group on this or a reporting reactor.
   bool IsMember(NodeId node) const;
-  /// Has another replica lead whatever group here `removed` still leads: it has no map that tells
-  /// it to leave, and a group's members are its leader's to change.
-  void TakeOverFrom(NodeId removed);
+  /// Has another replica lead whatever group here a removed node still leads: that one has no map
+  /// that tells it to leave, and a group's members are its leader's to change.
+  void TakeOverFromRemoved();
   /// Whether `node` votes in one of the two groups that are on every node.
   bool HasVote(NodeId node) const;
   /// Hands over every group that this node leads.
   runtime::Task<void> HandOver(Instant deadline);
 
-  /// A replica that moved, as its group's leader knows it: joined, or gone.
-  struct Move {
-    ShardId shard;
-    Epoch epoch;
-    NodeId node;
+  /// Reports the replicas that have joined or left the groups that are led here.
+  runtime::Task<void> ReportMoves(Control* control);
+
+  // reactor_groups.cc
+  /// What the first reactor needs to know about another one's groups.
+  struct Report {
+    std::vector<LogHealth> health;
+    std::set<NodeId> members;
+    std::map<ShardId, std::uint64_t> bytes;
   };
-  std::vector<Move> FinishedMoves();
+  Report MakeReport() const;
+  void SetReport(std::size_t reactor, Report report) { reports_[reactor] = std::move(report); }
+  /// Of this node's replica, on this or a reporting reactor; nullopt: there is none.
+  std::optional<std::uint64_t> BytesOf(ShardId shard) const;
+  /// Each `load` is RaftReplica::work, a running total.
+  std::vector<placement::ReplicaLoad> TotalLoads() const;
 
   // log_health.cc
   /// Notes how far each group has committed. To be called at least once a second.
@@ -86,7 +111,34 @@ class RaftGroups final : public Kind {
   runtime::Task<Status> Follow();
 
  private:
+  friend class ReplicaExport;
+  friend class ReplicaImport;
+  /// Longer than any request waits for a replica.
+  static constexpr Duration kRetirement = 30s;
+  /// A replica that moved between nodes, as its group's leader knows it: joined, or gone.
+  struct Move {
+    ShardId shard;
+    Epoch epoch;
+    NodeId node;
+  };
+
+  std::vector<Move> FinishedMoves();
   runtime::Task<void> PublishLoop();
+  void Deliver(NodeId from, DecodedRaft decoded);
+  // reactor_groups.cc
+  void ForwardRaft(NodeId from, DecodedRaft decoded) const;
+  runtime::Task<void> AnnounceLeaders(ShardId shard, RaftReplica* replica);
+  bool CanMove(ShardId shard) const;
+  bool IsRecovering() const { return awaits_newest_map_ || host_.lost->lost(); }
+  // replica_move.cc
+  /// `calls` are kept as long as the stopped group is.
+  runtime::Task<void> ForgetMoved(ShardId shard, std::shared_ptr<void> calls);
+
+  /// Stops a group, and keeps it in retired_ for the requests that still hold it.
+  ModelGroup& TakeOut(ShardId shard);
+  runtime::Task<Status> OpenGroup(const placement::Keyspace* keyspace, ShardId shard);
+  /// Gives the open groups what the map's version and settings say.
+  void ApplyMap(const placement::ClusterMap& map);
   /// Quotas, and how long range shards keep their past.
   void ObeySettings(const placement::ClusterMap& map);
   /// After the log has lost its end: follows maps from the newest on.
@@ -110,7 +162,8 @@ class RaftGroups final : public Kind {
   void StartGroup(ShardId shard);
   runtime::Task<Result<std::unique_ptr<storage::EngineHome>>> HomeOf(ShardId shard);
   runtime::Task<Status> TakeOver(ShardId shard);
-  runtime::Task<Status> OpenStreamsSpace();
+  /// The engine for streams or for all other groups, which is opened when it is first needed.
+  runtime::Task<Result<storage::EngineSpace*>> SpaceFor(bool streams);
   runtime::Task<Status> RemoveLeftovers();
   runtime::Task<Status> RemoveStates(std::vector<ShardId> shards);
   runtime::Task<void> Retire(ShardId shard);
@@ -130,20 +183,28 @@ class RaftGroups final : public Kind {
   const ShardId main_shard_;
   const KvGroup::Machines machines_;
   std::map<ShardId, storage::WalShard> recovered_;
-  ControlState control_state_;
+  ControlState& control_state_;
+  ShardLocator& locator_;
+  Publish publish_;
   LogArchive archive_;                                   // outlives the groups
-  std::unique_ptr<storage::EngineSpace> space_;          // null: NodeConfig::version is below 3
+  std::unique_ptr<storage::EngineSpace> space_;          // null: none has needed it yet
   std::unique_ptr<storage::EngineSpace> streams_space_;  // null: no streams have been here
-  std::unique_ptr<RaftGroup> control_;
+  bool opening_space_ = false;
+  std::unique_ptr<RaftGroup> control_;  // null on reactors other than the first
   /// Of all range shards here, and heard of by the members of their groups.
   clock::HybridClock clock_{std::chrono::years(100)};
   std::map<ShardId, std::unique_ptr<ModelGroup>> groups_;   // but for control's
   std::map<ShardId, std::unique_ptr<ModelGroup>> retired_;  // still held by requests, perhaps
   std::map<ShardId, std::unique_ptr<Membership>> memberships_;
+  std::map<ShardId, runtime::Scope> announcers_;
+  std::set<ShardId> importing_;
+  std::map<std::size_t, Report> reports_;  // by reactor
   std::unique_ptr<RangeBorders> borders_;
+  bool started_ = false;
   /// The log has lost its end, and what it said of the map with it: one that comes may be older
   /// than what this node has promised something by.
   bool map_may_be_old_ = false;
+  bool awaits_newest_map_ = false;  // until that one is followed
   bool leftovers_removed_ = false;
   std::uint64_t followed_ = 0;  // the version of the newest map whose groups are here
   struct LogSample {

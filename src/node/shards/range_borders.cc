@@ -6,6 +6,7 @@
 
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
+#include "node/shards/raft_groups.h"
 #include "node/shards/range_group.h"
 
 namespace coterie::node {
@@ -35,11 +36,12 @@ std::optional<RangeBorders::Place> RangeBorders::PlaceOf(ShardId right) const {
 }
 
 void RangeBorders::Start() {
+  scope_.Spawn(Loop());
+  if (control_ == nullptr) return;
   host_.transport.OnShardCall(kControlShard, Method::kRange,
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnAsk(std::move(body), deadline);
                               });
-  scope_.Spawn(Loop());
   scope_.Spawn(DecideLoop());
 }
 
@@ -156,7 +158,7 @@ runtime::Task<Result<txn::Reply>> RangeBorders::AskShard(ShardId shard, txn::Req
   const Shard* const placed = map->FindShard(shard);
   const std::string body = request.SerializeAsString();
   for (const auto& replica : placed == nullptr ? decltype(placed->replicas)() : placed->replicas) {
-    if (!host_.transport.connected(replica.node)) continue;
+    if (replica.node != host_.self && !host_.transport.connected(replica.node)) continue;
     auto answer =
         co_await host_.transport.Call(replica.node, Method::kRange, body, deadline, shard);
     txn::Reply reply;
@@ -166,9 +168,14 @@ runtime::Task<Result<txn::Reply>> RangeBorders::AskShard(ShardId shard, txn::Req
 }
 
 runtime::Task<Status> RangeBorders::Propose(std::string command, Instant deadline) {
+  if (control_ == nullptr) {
+    co_return co_await locator_.Ask<void>(0, deadline, [command, deadline](const Reactor& first) {
+      return first.groups->borders().Propose(command, deadline);
+    });
+  }
   const Instant give_up = std::min(deadline, host_.world.Now() + kElection);
   for (;;) {
-    auto answer = co_await control_.replica().Propose(command, deadline);
+    auto answer = co_await control_->replica().Propose(command, deadline);
     if (answer) {
       auto& made = static_cast<ControlState::Answer&>(**answer);
       if (!made.status) co_return std::unexpected(std::move(made.status.error()));
@@ -192,7 +199,21 @@ runtime::Task<Result<std::string>> RangeBorders::OnAsk(std::string body, Instant
   co_return reply.SerializeAsString();
 }
 
-txn::Reply RangeBorders::Tell(const std::string& name) const {
+runtime::Task<Result<txn::Reply>> RangeBorders::Tell(std::string name) {
+  txn::Reply reply = TellHere(name);
+  for (std::size_t i = 1; i < locator_.count(); ++i) {
+    COT_CO_ASSIGN(const txn::Reply more,
+                  co_await locator_.Ask<txn::Reply>(
+                      i, host_.world.Now() + kPatience, [name](const Reactor& there) {
+                        return runtime::Ready<txn::Reply>(there.groups->borders().TellHere(name));
+                      }));
+    reply.mutable_loads()->MergeFrom(more.loads());
+    if (more.wanted()) reply.set_wanted(true);
+  }
+  co_return reply;
+}
+
+txn::Reply RangeBorders::TellHere(const std::string& name) const {
   txn::Reply reply;
   const RangeLimits limits = state_.RangeLimitsOf(name);
   reply.mutable_limits()->set_split_bytes(limits.split_bytes);
@@ -212,7 +233,7 @@ txn::Reply RangeBorders::Tell(const std::string& name) const {
 }
 
 runtime::Task<Result<txn::Reply>> RangeBorders::Ask(txn::Request request, Instant deadline) {
-  if (request.has_tell()) co_return Tell(request.tell().keyspace());
+  if (request.has_tell()) co_return co_await Tell(request.tell().keyspace());
   control::Command command;
   if (!request.has_change() || !command.ParseFromString(request.change().command())) {
     co_return Fail(ErrorCode::kMalformed, "a request about range shards");

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "node/control/state.h"
+#include "node/host/shard_locator.h"
 #include "node/kind/ranges.h"
 #include "node/ordered/raft_group.h"
 #include "placement/range_steps.h"
@@ -21,10 +22,12 @@ class RangeGroup;
 /// that leads it does it, and whoever leads next goes on from what the logs say.
 class RangeBorders final : public RangeReplica {
  public:
-  /// `find`: this node's replica of a range shard, or null. All outlive this.
+  /// `find`: this reactor's replica of a range shard, or null. `control` is null on reactors other
+  /// than the first, which carry out their shards' changes but decide nothing. All outlive this.
   using Find = std::function<RangeGroup*(ShardId)>;
-  RangeBorders(const GroupHost& host, ControlState& state, RaftGroup& control, Find find)
-      : host_(host), state_(state), control_(control), find_(std::move(find)) {}
+  RangeBorders(const GroupHost& host, ControlState& state, ShardLocator& locator,
+               RaftGroup* control, Find find)
+      : host_(host), state_(state), locator_(locator), control_(control), find_(std::move(find)) {}
   void Start();
 
   /// What is asked of no shard: Change and Tell. Errors: those of the command
@@ -51,7 +54,9 @@ class RangeBorders final : public RangeReplica {
   /// Errors: as RangeReplica::Ask.
   runtime::Task<Result<txn::Reply>> AskShard(ShardId shard, txn::Request request);
   runtime::Task<Status> Propose(std::string command, Instant deadline);
-  txn::Reply Tell(const std::string& keyspace) const;
+  /// The loads of the shards that this node leads, and that this reactor leads.
+  runtime::Task<Result<txn::Reply>> Tell(std::string keyspace);
+  txn::Reply TellHere(const std::string& keyspace) const;
   runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
 
   // What the control group's leader decides (range_decider.cc).
@@ -66,7 +71,8 @@ class RangeBorders final : public RangeReplica {
 
   const GroupHost& host_;
   ControlState& state_;
-  RaftGroup& control_;
+  ShardLocator& locator_;
+  RaftGroup* const control_;
   const Find find_;
   std::set<ShardId> carried_;
   runtime::Scope scope_;

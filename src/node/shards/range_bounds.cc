@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "node/shards/range_group.h"
 #include "node/ordered/snapshot_transfer.h"
+#include "node/shards/range_group.h"
 
 namespace coterie::node {
 
@@ -86,11 +86,11 @@ runtime::Task<void> RangeGroup::TransferWithLocks(Decision closing, Term term, I
     const auto logged = co_await Propose({.command = *handover}, term, deadline);
     if (!logged) moved = std::unexpected(logged.error());
   }
-  if (moved) {
-    const NodeId to(closing.command.lead().node());
-    moved = co_await replica().TransferLeadership(to, deadline);
-  }
+  const NodeId to(closing.command.lead().node());
+  const bool reopens = suspended_ && to == host_.self;
+  if (moved && !reopens) moved = co_await replica().TransferLeadership(to, deadline);
   done->Set(std::move(moved));
+  while (reopens && suspended_) co_await settled_.Wait();
   // It serves on only when the handover is not the last entry of its term any more.
   txn::Request retraction;
   retraction.mutable_many();
@@ -101,6 +101,26 @@ runtime::Task<void> RangeGroup::TransferWithLocks(Decision closing, Term term, I
     co_await runtime::Sleep(world_.executor(), kRetractAgain);
   }
   gate_.Settle(closing.write);
+  settled_.NotifyAll();
+}
+
+runtime::Task<Status> RangeGroup::Suspend(Instant deadline) {
+  const Term term = replica().status().term;
+  if (!Leads(term)) co_return Ok();
+  COT_CO_TRY(co_await CatchUp(term, deadline));
+  if (!Leads(term) || gate_.closed()) co_return Fail(ErrorCode::kContended, "its leader changes");
+  txn::Request request;
+  request.mutable_lead()->set_node(host_.self.value);
+  suspended_ = true;
+  const auto done = std::make_shared<runtime::Slot<Status>>(world_.executor());
+  scope_.Spawn(TransferWithLocks(gate_.Close(std::move(request), Tick()), term, deadline, done));
+  std::optional<Status> logged = co_await done->WaitUntil(deadline);
+  if (!logged) co_return Fail(ErrorCode::kContended, "its locks were not logged in time");
+  co_return std::move(*logged);
+}
+
+void RangeGroup::Resume() {
+  suspended_ = false;
   settled_.NotifyAll();
 }
 

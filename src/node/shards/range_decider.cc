@@ -9,10 +9,10 @@
 #include "clock/wall_interval.h"
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
-#include "node/shards/range_borders.h"
-#include "node/shards/range_group.h"
 #include "node/settings/full.h"
 #include "node/settings/range_settings.h"
+#include "node/shards/range_borders.h"
+#include "node/shards/range_group.h"
 
 namespace coterie::node {
 
@@ -33,7 +33,7 @@ constexpr std::uint64_t kHistoryHeldMs = 10 * 60 * 1000;
 runtime::Task<void> RangeBorders::DecideLoop() {
   for (;;) {
     co_await runtime::Sleep(host_.world.executor(), kLook);
-    if (!control_.replica().status().leading) continue;
+    if (!control_->replica().status().leading) continue;
     std::vector<std::string> names;
     for (const auto& [name, keyspace] : state_.map()->keyspaces) {
       if (keyspace.promise.partition == keyspace::Partition::kRange) names.push_back(name);
@@ -52,7 +52,7 @@ runtime::Task<std::map<ShardId, txn::ShardLoad>> RangeBorders::Loads(std::string
   for (const auto& [node, info] : map->nodes) {
     txn::Reply reply;
     if (node == host_.self) {
-      reply = Tell(keyspace);
+      reply = (co_await Tell(keyspace)).value_or(txn::Reply());
     } else if (host_.transport.connected(node)) {
       const Instant deadline = host_.world.Now() + kTellWithin;
       const auto answer =

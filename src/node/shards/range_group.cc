@@ -106,6 +106,7 @@ void RangeGroup::Stop() {
   scope_.Cancel();
   group_->Stop();
   settled_.NotifyAll();
+  locks_.ReleaseAll();
 }
 
 runtime::Task<Result<std::string>> RangeGroup::OnAsk(std::string body, Instant deadline) {

@@ -30,7 +30,7 @@ struct RangeStart {
   /// Its keys, until its log says otherwise: all from `begin` to `end`, "" being no end.
   std::string begin;
   std::string end;
-  /// The one of all range shards of this node; it outlives the group.
+  /// The one of all range shards of this reactor; it outlives the group.
   clock::HybridClock* clock = nullptr;
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
@@ -53,6 +53,9 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   void Stop() override;
   RaftGroup& group() override { return *group_; }
   RangeGroup* range() override { return this; }
+  std::uint64_t bytes() override { return store_.bytes(); }
+  runtime::Task<Status> Suspend(Instant deadline) override;
+  void Resume() override;
 
   // RangeReplica
   runtime::Task<Result<txn::Reply>> Ask(txn::Request request, Instant deadline) override;
@@ -111,7 +114,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<void> Hurry(txn::Owner owner);
   /// What is not about keys: its bounds, and who leads it (range_bounds.cc).
   runtime::Task<Result<txn::Reply>> Govern(txn::Request request, Term term, Instant deadline);
-  /// Transfers leadership together with the locks, and reopens the gate if that fails.
+  /// Transfers leadership together with the locks, and reopens the gate if that fails. A
+  /// transfer to this node only logs the locks, and keeps the gate closed until Resume.
   runtime::Task<void> TransferWithLocks(Decision closing, Term term, Instant deadline,
                                         std::shared_ptr<runtime::Slot<Status>> done);
   /// Waits until all that earlier leaders committed is applied. The first time in a term it then
@@ -150,6 +154,7 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Notification settled_;
   Instant waited_ = Instant::min();  // somebody, for another's intent
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
+  bool suspended_ = false;
   bool surveying_ = false;
   std::string middle_;  // as the last survey found it
   Instant surveyed_at_{};

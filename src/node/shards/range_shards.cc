@@ -7,10 +7,10 @@
 
 #include "consensus/raft/configuration.h"
 #include "node/control/apply.h"
-#include "node/shards/raft_groups.h"
-#include "node/shards/range_group.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/settings/range_settings.h"
+#include "node/shards/raft_groups.h"
+#include "node/shards/range_group.h"
 
 namespace coterie::node {
 
@@ -22,7 +22,7 @@ RangeGroup* RaftGroups::FindRange(ShardId shard) const {
 }
 
 RangeReplica* RaftGroups::range(ShardId shard) {
-  if (shard == kControlShard) return borders_.get();
+  if (shard == kControlShard) return control_ == nullptr ? nullptr : borders_.get();
   if (RangeGroup* const here = FindRange(shard)) return here;
   const auto border = control_state_.borders().find(shard);
   const bool splits =
@@ -78,6 +78,10 @@ Result<bool> RaftGroups::HasState(ShardId shard) {
 // on since: in both cases it is to stay.
 Result<std::unique_ptr<storage::Engine>> RaftGroups::BeginRightSide(const txn::Split& split) {
   const ShardId shard(split.shard());
+  // It has moved since, and this is the split applied once more.
+  const ShardTable::Entry* const entry = locator_.table()->Find(shard);
+  const bool elsewhere = entry != nullptr && entry->reactor != locator_.index();
+  if (elsewhere || importing_.contains(shard)) return nullptr;
   COT_ASSIGN(const bool made, HasState(shard));
   if (made || groups_.contains(shard) || retired_.contains(shard)) return nullptr;
   COT_ASSIGN(auto engine, space_->Replace(shard.value));
@@ -86,6 +90,7 @@ Result<std::unique_ptr<storage::Engine>> RaftGroups::BeginRightSide(const txn::S
 
 runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
   const placement::ClusterMapPtr map = control_state_.map();
+  if (map->FindShard(shard) == nullptr) co_return Ok();  // dropped meanwhile
   RangeStart among{.begin = map->FindShard(shard)->begin,
                    .end = control_state_.FoundersOf(shard).end,
                    .clock = &clock_,

@@ -98,6 +98,9 @@ void StreamGroup::Stop() {
   scope_.Cancel();
   group_->Stop();
   for (const auto& [partition, watcher] : watchers_) watcher->OnChange();
+  watchers_.clear();  // they cannot find this group any more to remove themselves
+  stopped_ = true;
+  streams_changed_.NotifyAll();
 }
 
 runtime::Task<Result<std::string>> StreamGroup::OnAsk(std::string body, Instant deadline) {
@@ -206,6 +209,7 @@ runtime::Task<Result<Reply>> StreamGroup::ListStreams(Request request, Instant d
     return version > list.after() && version >= list.since();
   };
   while (!has_more()) {
+    if (stopped_) co_return Fail(ErrorCode::kNotReplica);
     const bool notified = co_await streams_changed_.WaitUntil(until);
     if (!notified) break;
   }

@@ -27,6 +27,7 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   // ModelGroup
   void Start() override;
   void Stop() override;
+  std::uint64_t bytes() override { return store_.bytes(); }
   RaftGroup& group() override { return *group_; }
   StreamGroup* stream() override { return this; }
 
@@ -90,6 +91,7 @@ class StreamGroup final : public StreamReplica, public ModelGroup {
   streams::Store store_;
   std::multimap<std::string, StreamWatcher*, std::less<>> watchers_;
   runtime::Notification streams_changed_;
+  bool stopped_ = false;
   std::map<std::string, std::shared_ptr<Ordered>> ordered_;  // while it leads
   /// What consumers of a queue are about to be given of a partition.
   struct Taken {

@@ -125,9 +125,7 @@ runtime::Task<Result<std::vector<std::string>>> StreamKeyspaces::Groups(Instant 
   if (keyspace == nullptr) co_return groups;
   for (const placement::Shard& shard : keyspace->shards) {
     std::string after;
-    for (;;) {
-      StreamReplica* const here = host_.replica(shard.id);
-      if (here == nullptr || !here->replica().status().leading) break;
+    while (IsLedHere(shard.id)) {
       Request request;
       request.mutable_list_groups()->set_after(after);
       const auto reply = co_await AskHere(shard.id, std::move(request), deadline);

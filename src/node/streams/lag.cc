@@ -34,7 +34,8 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
       if (report.asked + kLagReportValid > host_.world.Now()) continue;
       const NodeId leader = PlaceOfShard(shard.id).leader;
       if (map->active_version < kLagCallSince) report.lagging.clear();
-      if (map->active_version < kLagCallSince || !host_.shards.IsConnected(leader)) continue;
+      const bool reachable = leader == host_.self || host_.shards.IsConnected(leader);
+      if (map->active_version < kLagCallSince || !reachable) continue;
       report.asked = host_.world.Now();
       report.pending = true;
       asked.push_back(shard.id);

@@ -13,7 +13,7 @@ constexpr Duration kFindWithin = 2s;
 
 runtime::Task<Result<streams::Reply>> StreamKeyspaces::AskHere(ShardId shard, Request request,
                                                                Instant deadline) {
-  if (host_.replica(shard) == nullptr) {
+  if (!host_.shards.HasReplica(shard)) {
     const NodeId leader = PlaceOfShard(shard).leader;
     co_return Fail(leader == NodeId() ? ErrorCode::kNoLeader : ErrorCode::kNotLeader,
                    "node " + std::to_string(leader.value) + " does");
@@ -32,13 +32,18 @@ StreamPlace StreamKeyspaces::PlaceOfShard(ShardId shard) const {
   const ShardClient::Leader leader = host_.shards.LeaderOf(shard, Method::kStream);
   place.leader = leader.node;
   place.epoch = leader.term;
-  if (host_.replica(shard) != nullptr) return place;
+  if (host_.shards.HasReplica(shard)) return place;
   const bool stale =
       !host_.shards.IsConnected(leader.node) || leader.heard + kHeardFor < host_.world.Now();
   if (stale && finding_leader_.insert(shard).second) {
     scope_.Spawn(const_cast<StreamKeyspaces*>(this)->FindLeader(shard));
   }
   return place;
+}
+
+bool StreamKeyspaces::IsLedHere(ShardId shard) const {
+  return host_.shards.HasReplica(shard) &&
+         host_.shards.LeaderOf(shard, Method::kStream).node == host_.self;
 }
 
 runtime::Task<void> StreamKeyspaces::FindLeader(ShardId shard) {

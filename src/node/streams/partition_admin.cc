@@ -12,19 +12,17 @@ namespace coterie::node {
 namespace {
 constexpr std::uint32_t kHandOverCallSince = 10;  // of the cluster's versions
 constexpr Duration kLeaderPoll = 20ms;
-}  // namespace
 
-runtime::Task<Result<std::vector<PartitionAdmin::ProducerState>>> StreamKeyspaces::ProducersOf(
-    StreamPartition partition, std::int64_t from, std::size_t count, Instant deadline) {
-  COT_CO_TRY(co_await ExtentOf(partition, deadline));  // proves that this replica leads
-  COT_CO_ASSIGN(const Place place, Locate(partition));
-  const StreamReplica* const here = host_.replica(place.shard);
-  if (here == nullptr) co_return Fail(ErrorCode::kNotLeader);
-  std::vector<ProducerState> producers;
+Result<std::vector<PartitionAdmin::ProducerState>> ReadProducers(const StreamReplica* here,
+                                                                 const std::string& partition,
+                                                                 std::int64_t from,
+                                                                 std::size_t count) {
+  if (here == nullptr) return Fail(ErrorCode::kNotLeader);
+  std::vector<PartitionAdmin::ProducerState> producers;
   const auto& partitions = here->store().state().partitions;
-  const auto found = partitions.find(streams::layout::PartitionName(place.partition));
-  if (found == partitions.end()) co_return producers;
-  COT_CO_ASSIGN(const auto records, here->store().Producers(found->second, from, count));
+  const auto found = partitions.find(partition);
+  if (found == partitions.end()) return producers;
+  COT_ASSIGN(const auto records, here->store().Producers(found->second, from, count));
   const auto& open = found->second.open();
   for (const auto& [id, record] : records) {
     const auto transaction = std::ranges::find(open, id, &streams::OpenTransaction::producer);
@@ -35,7 +33,20 @@ runtime::Task<Result<std::vector<PartitionAdmin::ProducerState>>> StreamKeyspace
          .last_ms = static_cast<std::int64_t>(record.seen_ms()),
          .transaction_start = transaction == open.end() ? -1 : transaction->first()});
   }
-  co_return producers;
+  return producers;
+}
+}  // namespace
+
+runtime::Task<Result<std::vector<PartitionAdmin::ProducerState>>> StreamKeyspaces::ProducersOf(
+    StreamPartition partition, std::int64_t from, std::size_t count, Instant deadline) {
+  COT_CO_TRY(co_await ExtentOf(partition, deadline));  // proves that this replica leads
+  COT_CO_ASSIGN(const Place place, Locate(partition));
+  const auto read = [shard = place.shard, name = streams::layout::PartitionName(place.partition),
+                     from, count](const Directory& directory) {
+    return runtime::Ready(ReadProducers(directory.Local(&Kind::stream, shard), name, from, count));
+  };
+  co_return co_await host_.shards.RunAtReplica<std::vector<ProducerState>>(place.shard, deadline,
+                                                                           read);
 }
 
 NodeId StreamKeyspaces::PreferredLeaderOf(const StreamPartition& partition) const {
@@ -54,9 +65,8 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
   const NodeId leader = PlaceOfShard(place.shard).leader;
   if (leader == preferred) co_return Ok();
   if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
-  if (leader == host_.self) {
-    if (StreamReplica* const here = host_.replica(place.shard))
-      co_await here->HandOver(preferred, deadline);
+  if (StreamReplica* const here = leader == host_.self ? host_.replica(place.shard) : nullptr) {
+    co_await here->HandOver(preferred, deadline);
   } else if (host_.control.map()->active_version < kHandOverCallSince) {
     co_return Fail(ErrorCode::kUnimplemented, "Leader election needs cluster version 10.");
   } else {

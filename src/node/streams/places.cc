@@ -44,11 +44,6 @@ runtime::Task<Result<std::vector<std::string>>> StreamKeyspaces::AllGroups(Insta
   co_return groups;
 }
 
-std::shared_ptr<const streams::TransactionEnds> StreamKeyspaces::RecordEnds(ShardId shard) const {
-  const StreamReplica* const here = host_.replica(shard);
-  return here == nullptr ? nullptr : here->store().RecordEnds();
-}
-
 // A decision's number is the version of the row that holds it, and the coordinator replaces that
 // row only when every partition has its marker.
 runtime::Task<Status> StreamKeyspaces::AwaitDecision(std::string row, Decisions* decisions,

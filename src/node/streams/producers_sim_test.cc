@@ -71,8 +71,9 @@ Task<void> SendAll(StreamKeyspaces* streams, runtime::World* world, Producer* pr
   std::size_t stored = 0;
   for (std::size_t i = 0; i < errors.size(); ++i) {
     if (!errors[i]) stored = i + 1;  // it tells of those before, too: the log has no gaps
-    const bool lost_count = errors[i] && (errors[i]->code == ErrorCode::kProducerFenced ||
-                                          (errors[i]->code == ErrorCode::kOutOfSequence && !refused));
+    const bool lost_count =
+        errors[i] && (errors[i]->code == ErrorCode::kProducerFenced ||
+                      (errors[i]->code == ErrorCode::kOutOfSequence && !refused));
     if (lost_count) producer->wrong = Describe(*errors[i]);
     refused = refused || errors[i];
   }

@@ -179,9 +179,8 @@ void StreamKeyspaces::PutFirst(std::vector<Place>& places, std::string_view stre
   const std::uint32_t priorities =
       streams::PrioritiesOf(Find(stream)->settings, static_cast<std::uint32_t>(places.size()));
   std::ranges::sort(places, std::greater(), [&](const Place& place) {
-    StreamReplica* const here = host_.replica(place.shard);
     return std::pair(streams::PriorityOf(place.partition.number(), priorities),
-                     here != nullptr && here->replica().status().leading);
+                     IsLedHere(place.shard));
   });
 }
 

@@ -85,6 +85,8 @@ StreamKeyspaces::~StreamKeyspaces() {
 void StreamKeyspaces::Start() {
   catalog_.Start();
   scope_.Spawn(UpkeepLoop());
+  const ShardLocator* const locator = host_.shards.directory().locator();
+  if (locator != nullptr && locator->index() != 0) return;
   backlog_ = std::make_unique<BacklogMetrics>(BacklogMetrics::Host{
       host_.world, host_.self, *this, *this, [this](StreamPartition partition, Instant deadline) {
         return EndOf(std::move(partition), deadline);
@@ -94,6 +96,16 @@ void StreamKeyspaces::Start() {
 runtime::Task<void> StreamKeyspaces::AwaitList(Instant until) {
   if (Catalog::DefaultIn(*host_.control.map()) == nullptr) co_return;
   (void)co_await catalog_.AwaitVersion(1, until);
+}
+
+runtime::Task<Status> StreamKeyspaces::AwaitCatalogs(std::uint64_t version, Instant deadline) {
+  const ShardLocator* const locator = host_.shards.directory().locator();
+  for (std::size_t i = 0; locator != nullptr && i < locator->count(); ++i) {
+    COT_CO_TRY(co_await locator->Ask<void>(i, deadline, [version, deadline](const Reactor& there) {
+      return there.streams->catalog_.AwaitVersion(version, deadline);
+    }));
+  }
+  co_return co_await catalog_.AwaitVersion(version, deadline);
 }
 
 runtime::Task<Result<ShardId>> StreamKeyspaces::ListShard(Instant deadline) {
@@ -149,7 +161,7 @@ runtime::Task<Result<StreamInfo>> StreamKeyspaces::Create(StreamInfo wanted, std
   AddSettings(wanted.settings, *stream.mutable_settings());
   stream.set_home(home->shards.front().id.value);
   COT_CO_ASSIGN(const Reply reply, co_await AskFirmly(list, std::move(request), deadline));
-  COT_CO_TRY(co_await catalog_.AwaitVersion(reply.version(), deadline));
+  COT_CO_TRY(co_await AwaitCatalogs(reply.version(), deadline));
   // Of a new keyspace leaders have yet to be elected.
   const auto led = [this](const placement::Shard& shard) {
     return PlaceOfShard(shard.id).leader != NodeId();
@@ -168,7 +180,7 @@ runtime::Task<Status> StreamKeyspaces::Remove(std::string name, Instant deadline
   Request request;
   request.mutable_remove_stream()->set_name(std::move(name));
   COT_CO_ASSIGN(const Reply reply, co_await AskFirmly(list, std::move(request), deadline));
-  Status known = co_await catalog_.AwaitVersion(reply.version(), deadline);
+  Status known = co_await AwaitCatalogs(reply.version(), deadline);
   co_return known;
 }
 
@@ -186,7 +198,7 @@ runtime::Task<Status> StreamKeyspaces::Change(StreamInfo wanted, Instant deadlin
   if (wanted.partitions > 1) change.set_partitions(wanted.partitions);
   AddSettings(wanted.settings, *change.mutable_settings());
   COT_CO_ASSIGN(const Reply reply, co_await AskFirmly(list, std::move(request), deadline));
-  Status known = co_await catalog_.AwaitVersion(reply.version(), deadline);
+  Status known = co_await AwaitCatalogs(reply.version(), deadline);
   co_return known;
 }
 
@@ -240,13 +252,20 @@ StreamPlace StreamKeyspaces::PlaceOf(const StreamPartition& partition) const {
   return place ? PlaceOfShard(place->shard) : StreamPlace();
 }
 
-std::optional<std::uint64_t> StreamKeyspaces::BytesOf(const StreamPartition& partition) const {
-  const auto place = Locate(partition);
-  StreamReplica* const here = place ? host_.replica(place->shard) : nullptr;
-  if (here == nullptr) return std::nullopt;
-  const auto& known = here->store().state().partitions;
-  const auto found = known.find(streams::layout::PartitionName(place->partition));
-  return found == known.end() ? 0 : found->second.written() - found->second.dropped();
+runtime::Task<Result<std::uint64_t>> StreamKeyspaces::BytesOf(StreamPartition partition,
+                                                              Instant deadline) {
+  COT_CO_ASSIGN(const Place place, Locate(partition));
+  if (!host_.shards.HasReplica(place.shard)) co_return Fail(ErrorCode::kNotReplica);
+  const auto measure = [shard = place.shard, name = streams::layout::PartitionName(
+                                                 place.partition)](const Directory& directory) {
+    const StreamReplica* const here = directory.Local(&Kind::stream, shard);
+    if (here == nullptr) return runtime::Ready<std::uint64_t>(Fail(ErrorCode::kNotReplica));
+    const auto& known = here->store().state().partitions;
+    const auto found = known.find(name);
+    return runtime::Ready<std::uint64_t>(
+        found == known.end() ? 0 : found->second.written() - found->second.dropped());
+  };
+  co_return co_await host_.shards.RunAtReplica<std::uint64_t>(place.shard, deadline, measure);
 }
 
 runtime::Task<Result<Streams::Appended>> StreamKeyspaces::Append(StreamPartition partition,
@@ -306,45 +325,6 @@ runtime::Task<Result<Streams::Read>> StreamKeyspaces::Fetch(StreamPartition part
   fetch.set_committed_only(committed_only);
   COT_CO_ASSIGN(Reply reply, co_await AskHere(place.shard, std::move(request), deadline));
   co_return ReadFrom(std::move(reply));
-}
-
-/// Somebody who waits for several partitions; woken by the first that changes.
-class StreamKeyspaces::Waiting final : public StreamWatcher {
- public:
-  explicit Waiting(StreamKeyspaces& owner) : owner_(owner), woken_(owner.host_.world.executor()) {}
-  ~Waiting() override {
-    for (const auto& [shard, partition] : watched_) {
-      if (StreamReplica* const here = owner_.host_.replica(shard)) here->Unwatch(partition, *this);
-    }
-  }
-  void Watch(StreamReplica& replica, ShardId shard, const std::string& partition) {
-    replica.Watch(partition, *this);
-    watched_.emplace_back(shard, partition);
-  }
-  void OnChange() override { woken_.Set(true); }
-  runtime::Slot<bool>& woken() { return woken_; }
-
- private:
-  StreamKeyspaces& owner_;
-  runtime::Slot<bool> woken_;
-  std::vector<std::pair<ShardId, std::string>> watched_;
-};
-
-runtime::Task<void> StreamKeyspaces::AwaitMore(
-    std::vector<std::pair<StreamPartition, std::int64_t>> from, Instant until) {
-  Waiting waiting(*this);
-  for (const auto& [partition, offset] : from) {
-    const auto place = Locate(partition);
-    if (!place) co_return;
-    StreamReplica* const here = host_.replica(place->shard);
-    if (here == nullptr || !here->replica().status().leading) co_return;
-    const std::string name = streams::layout::PartitionName(place->partition);
-    const auto& known = here->store().state().partitions;
-    const auto found = known.find(name);
-    if (found != known.end() && streams::StableOf(found->second) > offset) co_return;
-    waiting.Watch(*here, place->shard, name);
-  }
-  co_await waiting.woken().WaitUntil(until);
 }
 
 runtime::Task<Result<Streams::Timed>> StreamKeyspaces::FindTime(StreamPartition partition,

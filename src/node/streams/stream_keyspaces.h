@@ -40,7 +40,7 @@ class StreamKeyspaces final : public Streams,
     NodeId self;
     Control& control;
     ShardClient& shards;
-    /// This node's replica of a shard, for the work of its leader; null: it has none.
+    /// This reactor's replica of a shard, for the work of its leader; null: it has none.
     std::function<StreamReplica*(ShardId)> replica;
   };
   explicit StreamKeyspaces(Host host);
@@ -64,7 +64,8 @@ class StreamKeyspaces final : public Streams,
   std::string NameOf(const StreamId& id) const override;
   runtime::Task<Status> CatchUp(Instant deadline) override;
   StreamPlace PlaceOf(const StreamPartition& partition) const override;
-  std::optional<std::uint64_t> BytesOf(const StreamPartition& partition) const override;
+  runtime::Task<Result<std::uint64_t>> BytesOf(StreamPartition partition,
+                                               Instant deadline) override;
 
   runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
                                          Instant deadline) override;
@@ -110,7 +111,6 @@ class StreamKeyspaces final : public Streams,
   std::vector<StreamInfo> In(std::string_view keyspace) const override;
   Result<Where> WhereIs(const StreamPartition& partition) const override;
   runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) override;
-  std::shared_ptr<const streams::TransactionEnds> RecordEnds(ShardId shard) const override;
   runtime::Task<Result<Decisions>> AwaitDecisions(Instant deadline) override;
 
   // StreamLag (lag.cc)
@@ -134,7 +134,6 @@ class StreamKeyspaces final : public Streams,
   std::string NameOf(std::string_view id) const;
   using Reply = streams::Reply;
   using Request = streams::Request;
-  class Waiting;
   /// A partition that there is, and the shard that it is in.
   struct Place {
     const Catalog::Entry* stream;  // as Catalog::Find
@@ -171,12 +170,15 @@ class StreamKeyspaces final : public Streams,
   /// Only this node's replica, if it leads.
   runtime::Task<Result<Reply>> AskHere(ShardId shard, Request request, Instant deadline);
   StreamPlace PlaceOfShard(ShardId shard) const;
+  bool IsLedHere(ShardId shard) const;
   /// Has somebody say who leads a shard that has no replica here.
   runtime::Task<void> FindLeader(ShardId shard);
 
   /// Makes the default keyspace if there is none, and answers its first shard.
   runtime::Task<Result<ShardId>> ListShard(Instant deadline);
   runtime::Task<void> MakeDefault();
+  /// Until every reactor of this node has that version of the catalog.
+  runtime::Task<Status> AwaitCatalogs(std::uint64_t version, Instant deadline);
   /// The shard of the default keyspace that has the group.
   Result<ShardId> ShardOfGroup(std::string_view group) const;
 

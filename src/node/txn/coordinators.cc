@@ -22,10 +22,11 @@ constexpr std::size_t kBufferedMax = 256u << 20;
 
 Transactions::Transactions(Host host) : host_(std::move(host)), settle_(host_.world.executor()) {
   const auto answer = [this](NodeId, std::string body,
-                             Instant) -> runtime::Task<Result<std::string>> {
+                             Instant deadline) -> runtime::Task<Result<std::string>> {
     txn::Request request;
     if (!request.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "range request");
-    co_return OnWaits(request.waits()).SerializeAsString();
+    COT_CO_ASSIGN(const txn::Reply reply, co_await AskOwnCoordinator(request.waits(), deadline));
+    co_return reply.SerializeAsString();
   };
   host_.transport.OnShardCall(txn::kCoordinators, Method::kRange, answer);
 }
@@ -33,6 +34,25 @@ Transactions::Transactions(Host host) : host_(std::move(host)), settle_(host_.wo
 Transactions::~Transactions() {
   host_.transport.RemoveShard(txn::kCoordinators);
   scope_.Cancel();
+}
+
+// The lowest bit is set, so that no number is 0. The next eight are the reactor's index.
+std::uint64_t Transactions::NewNumber() {
+  const ShardLocator* const locator = host_.shards.directory().locator();
+  const std::uint64_t reactor = locator == nullptr ? 0 : locator->index();
+  return (host_.world.random().Next() * kReactorIndexes + reactor) << 1 | 1;
+}
+
+runtime::Task<Result<txn::Reply>> Transactions::AskOwnCoordinator(txn::Waits ask,
+                                                                  Instant deadline) {
+  const ShardLocator* const locator = host_.shards.directory().locator();
+  const std::size_t reactor = (ask.owner().id().number() >> 1) % kReactorIndexes;
+  if (locator == nullptr || reactor == locator->index() || reactor >= locator->count()) {
+    co_return OnWaits(ask);
+  }
+  co_return co_await locator->Ask<txn::Reply>(reactor, deadline, [ask](const Reactor& there) {
+    return runtime::Ready<txn::Reply>(there.transactions->OnWaits(ask));
+  });
 }
 
 txn::Reply Transactions::OnWaits(const txn::Waits& ask) {
@@ -46,7 +66,7 @@ txn::Reply Transactions::OnWaits(const txn::Waits& ask) {
 
 runtime::Task<Result<txn::Reply>> Transactions::AskCoordinator(NodeId node, txn::Request request,
                                                                Instant deadline) {
-  if (node == host_.self) co_return OnWaits(request.waits());
+  if (node == host_.self) co_return co_await AskOwnCoordinator(request.waits(), deadline);
   const auto answer = co_await host_.shards.CallNode(node, txn::kCoordinators, Method::kRange,
                                                      request.SerializeAsString(), deadline);
   txn::Reply reply;
@@ -69,8 +89,9 @@ bool Transactions::AllKnowLocks() const { return host_.control.map()->active_ver
 
 Status Transactions::HasRoom(std::size_t bytes) const {
   if (buffered_ + bytes <= kBufferedMax) return Ok();
-  return Fail(ErrorCode::kOverloaded,
-              fmt::format("transactions of this node are about to write {} MiB", buffered_ >> 20));
+  return Fail(
+      ErrorCode::kOverloaded,
+      fmt::format("transactions of this node are about to write {} MiB", buffered_.load() >> 20));
 }
 
 }  // namespace coterie::node

@@ -33,8 +33,9 @@ bool IsEmptyPage(const txn::Reply& reply) {
 
 /// Not a matter of who leads or who was first: the same would be answered again.
 bool IsFinal(ErrorCode code) {
-  return code == ErrorCode::kDiskFull || code == ErrorCode::kQuota || code == ErrorCode::kTooLarge ||
-         code == ErrorCode::kClockTooFarAhead || code == ErrorCode::kMalformed;
+  return code == ErrorCode::kDiskFull || code == ErrorCode::kQuota ||
+         code == ErrorCode::kTooLarge || code == ErrorCode::kClockTooFarAhead ||
+         code == ErrorCode::kMalformed;
 }
 }  // namespace
 
@@ -53,7 +54,7 @@ Session::Session(Transactions& owner, std::string keyspace, const txn::Id& id,
 
 Session::~Session() {
   owner_.sessions_.erase(id_.number());
-  owner_.buffered_ -= buffered_;
+  if (buffered_ != 0) owner_.buffered_ -= buffered_;
 }
 
 Status Session::Usable() const {
@@ -159,7 +160,7 @@ runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, s
 /// All that transactions of this node keep to themselves counts together.
 Status Session::Noted(Status set) {
   const std::size_t bytes = core_.writes().bytes();
-  owner_.buffered_ += bytes - buffered_;
+  if (bytes != buffered_) owner_.buffered_ += bytes - buffered_;
   buffered_ = bytes;
   return set;
 }

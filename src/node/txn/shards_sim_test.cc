@@ -65,7 +65,8 @@ Task<Status> LockTwice(Node* node, Transactions* transactions,
   const auto locked =
       co_await second->Lock(std::move(keys), txn::LockMode::kShared, txn::IfLocked::kFail);
   if (locked) COT_CO_TRY(co_await second->Commit());
-  if (!locked && locked.error().code != ErrorCode::kLocked) co_return std::unexpected(locked.error());
+  if (!locked && locked.error().code != ErrorCode::kLocked)
+    co_return std::unexpected(locked.error());
   const Status committed = co_await first->Commit();
   if (!committed && committed.error().code != ErrorCode::kContended) co_return committed;
   *story = fmt::format("second {}, first {}", locked ? "commits" : "is refused",

@@ -51,7 +51,8 @@ Result<clock::HybridTime> Transactions::NotBefore(const std::string& keyspace) {
   const clock::HybridTime now = Tick();
   // The commit would have to wait until this clock gets there.
   if (clock::PhysicalMs(now) > latest_ms + kApartMaxMs) {
-    return Fail(ErrorCode::kClockUnsure, "It is over 10 s behind the times of earlier transactions.");
+    return Fail(ErrorCode::kClockUnsure,
+                "It is over 10 s behind the times of earlier transactions.");
   }
   return std::max(now, clock::MakeHybridTime(latest_ms, 0));
 }

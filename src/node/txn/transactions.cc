@@ -42,7 +42,7 @@ std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uin
                                                   Instant deadline) {
   txn::Id id;
   id.set_began(began);
-  id.set_number(host_.world.random().Next() | 1);
+  id.set_number(NewNumber());
   if (AllKnowLocks()) options.coordinator = host_.self.value;
   return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,
                                    deadline);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -13,7 +14,7 @@
 #include "clock/hybrid.h"
 #include "clock/hybrid_source.h"
 #include "node/control/control.h"
-#include "node/host/transport.h"
+#include "node/host/peer_endpoint.h"
 #include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
 #include "node/route/shard_client.h"
@@ -35,12 +36,16 @@ class Transactions final : public Ranges, public TwoSteps {
     runtime::World& world;
     NodeId self;
     Control& control;
-    Transport& transport;  ///< on which it serves other coordinators
+    PeerEndpoint& transport;  ///< on which it serves other coordinators
     ShardClient& shards;
     /// Whether a keyspace's transactions are ordered as in time; null: none's are.
     std::function<bool(const std::string& keyspace)> is_strict{};
+    /// Bytes that transactions are about to write, over all reactors of the node.
+    std::shared_ptr<std::atomic<std::size_t>> buffered =
+        std::make_shared<std::atomic<std::size_t>>(0);
   };
-  /// One for each node at a time: it answers those of others that ask whom a transaction waits for.
+  /// One for each reactor at a time: it answers those of others that ask whom a transaction waits
+  /// for.
   explicit Transactions(Host host);
   ~Transactions() override;
 
@@ -93,7 +98,11 @@ class Transactions final : public Ranges, public TwoSteps {
   /// Asks about a transaction. Who has not answered for some time coordinates none any more.
   runtime::Task<Result<txn::Reply>> AskCoordinator(NodeId node, txn::Request request,
                                                    Instant deadline);
+  /// Asks the reactor of this node that coordinates the transaction.
+  runtime::Task<Result<txn::Reply>> AskOwnCoordinator(txn::Waits ask, Instant deadline);
   txn::Reply OnWaits(const txn::Waits& ask);
+  /// A random number for a transaction, which names this reactor.
+  std::uint64_t NewNumber();
   /// No node is there of a version that knows no locks, nor isolation that is less than
   /// serializable.
   bool AllKnowLocks() const;
@@ -121,7 +130,7 @@ class Transactions final : public Ranges, public TwoSteps {
   placement::ClusterMapPtr map_;       // that routes_ are made of, by keyspace
   std::map<std::string, RoutesPtr> routes_;
   std::map<std::uint64_t, Session*> sessions_;  // by the number of the transaction
-  std::size_t buffered_ = 0;                    // bytes that they are about to write
+  std::atomic<std::size_t>& buffered_ = *host_.buffered;
   struct Silence {
     Instant since;
     Instant last;  // that it was asked

@@ -29,15 +29,16 @@ std::string BuildingNameOf(std::string_view name);
 runtime::Task<Status> BeginView(ViewControl host, view::Definition definition, Instant deadline);
 /// The definition from which the view `name` is rebuilt. A view that a restore brought back has
 /// positions in keyspaces that no longer exist: they are cleared, and a successor that was half
-/// built at the backup is dropped and its definition returned. Errors: ErrorCode::kNoView; those of a
-/// transaction and of Control::DropKeyspace.
+/// built at the backup is dropped and its definition returned. Errors: ErrorCode::kNoView; those of
+/// a transaction and of Control::DropKeyspace.
 runtime::Task<Result<view::Definition>> PrepareRebuild(ViewControl host, std::string name,
                                                        Instant deadline);
 /// The built view in that keyspace takes its name. Nobody who reads it is shown less than by the
-/// one before. Errors: ErrorCode::kViewBehind, it is not that far yet; kKeyspaceExists, something that
-/// is no view has the name; those of a transaction and of the control keyspace.
+/// one before. Errors: ErrorCode::kViewBehind, it is not that far yet; kKeyspaceExists, something
+/// that is no view has the name; those of a transaction and of the control keyspace.
 runtime::Task<Status> TakePlace(ViewControl host, std::string building, Instant deadline);
-/// With what is being built to take its place. Errors: ErrorCode::kNoView; of Control::DropKeyspace.
+/// With what is being built to take its place. Errors: ErrorCode::kNoView; of
+/// Control::DropKeyspace.
 runtime::Task<Status> DropView(ViewControl host, std::string name, Instant deadline);
 
 }  // namespace coterie::node

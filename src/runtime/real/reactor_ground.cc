@@ -1,5 +1,6 @@
 #include "runtime/real/reactor_ground.h"
 
+#include <pthread.h>
 #include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -9,6 +10,8 @@
 #include <atomic>
 #include <cerrno>
 #include <cstring>
+#include <fstream>
+#include <string>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -67,6 +70,7 @@ class OwnGround final : private OwnWorld, public ReactorGround {
     COT_TRY(Open());
     try {
       thread_ = std::thread([this] {
+        ::pthread_setname_np(::pthread_self(), "reactor");
         begun_.wait(false);
         own_world->Run();
       });
@@ -112,7 +116,20 @@ NewGround ReactorGrounds(RealWorld& home, RealOptions options) {
 std::size_t ProcessorsNow() {
   cpu_set_t set;
   if (::sched_getaffinity(0, sizeof set, &set) != 0) return 1;
-  return static_cast<std::size_t>(std::max(CPU_COUNT(&set), 1));
+  auto processors = static_cast<std::size_t>(std::max(CPU_COUNT(&set), 1));
+  std::ifstream groups("/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    if (!line.starts_with("0::/")) continue;  // [cgroups(7), version 2]
+    for (std::string group = line.substr(3); !group.empty();
+         group.resize(group.find_last_of('/'))) {
+      std::size_t quota = 0, period = 0;
+      std::ifstream file("/sys/fs/cgroup" + group + "/cpu.max");
+      if (file >> quota >> period && period != 0) {
+        processors = std::clamp<std::size_t>(quota / period, 1, processors);
+      }
+    }
+  }
+  return processors;
 }
 
 }  // namespace coterie::runtime

@@ -10,7 +10,7 @@ namespace coterie::runtime {
 /// home's.
 NewGround ReactorGrounds(RealWorld& home, RealOptions options);
 
-/// How many processors this process may run on.
+/// How many processors this process may run on, or fewer by its control group's quota.
 std::size_t ProcessorsNow();
 
 }  // namespace coterie::runtime

@@ -272,7 +272,8 @@ Task<Status> RowFeed::FillSome(feed::Page* page) {
   COT_CO_ASSIGN(const auto reader,
                 ranges_.Begin(keyspace_, {.as_of = filling_->at}, world_.Now() + kPatience));
   auto items = co_await reader->ScanSome({.begin = filling_->from, .end = end});
-  if (!items && items.error().code == ErrorCode::kBeforeHistory) co_return Fail(ErrorCode::kFeedBehind);
+  if (!items && items.error().code == ErrorCode::kBeforeHistory)
+    co_return Fail(ErrorCode::kFeedBehind);
   if (!items) co_return std::unexpected(std::move(items.error()));
   for (txn::Item& item : items->items) {
     const bool large = IsLargeRow(item.value());

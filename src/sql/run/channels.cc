@@ -39,7 +39,7 @@ void Unsay(SessionState* session, std::size_t changes, std::size_t notifications
 }
 
 void Channels::Obey(SessionState* session) {
-  if (session->listening.changes.empty() && session->listening.notifications.empty()) return;
+  if (session->listening.empty()) return;
   const SessionState::Listening said = std::exchange(session->listening, {});
   for (const auto& [channel, listens] : said.changes) {
     if (listens) {

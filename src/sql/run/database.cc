@@ -1,6 +1,7 @@
 #include "sql/run/database.h"
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <utility>
 
@@ -113,6 +114,14 @@ SqlStatus Database::CheckExists() const {
   return Refuse("57P01", "terminating connection: database \"" + keyspace_ + "\" was dropped");
 }
 
+void Database::NoteCatalog(const CatalogPtr& catalog) {
+  const auto note = [catalog](Database& at) {
+    if (catalog->version() > at.catalog_->version()) at.catalog_ = catalog;
+  };
+  note(*this);
+  if (host.tell_siblings) host.tell_siblings(note);
+}
+
 Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   if (!std::exchange(swept_, true)) scope_.Spawn(SweepLost());
   COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
@@ -219,6 +228,12 @@ std::uint64_t Database::RowsOf(std::uint32_t storage) const {
   return found == rows_.end() ? 1000 : found->second;
 }
 
-void Database::NoteRows(std::uint32_t storage, std::uint64_t rows) { rows_[storage] = rows; }
+void Database::NoteRows(std::uint32_t storage, std::uint64_t rows) {
+  const std::uint64_t before = RowsOf(storage);
+  rows_[storage] = rows;
+  // A plan should not depend on the reactor that a client was given. Small changes affect none.
+  if (!host.tell_siblings || std::bit_width(rows) == std::bit_width(before)) return;
+  host.tell_siblings([storage, rows](Database& at) { at.rows_[storage] = rows; });
+}
 
 }  // namespace coterie::sql

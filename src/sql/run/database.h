@@ -29,7 +29,7 @@ class Work;
 /// happened, 54000 it is too large for a transaction, 58000 whatever else.
 SqlError ErrorOf(const Error& error);
 
-/// One database on one node: its keyspace, and what all sessions here share.
+/// One database on one reactor: its keyspace, and what all sessions here share.
 class Database {
  public:
   /// Both outlive it.
@@ -66,6 +66,10 @@ class Database {
     /// `force`: also if it has sessions on this node. Errors: 3D000, 55006, 57P03.
     std::function<runtime::Task<SqlStatus>(std::string name, bool force)> drop_database{};
     std::string temp_dir{};  ///< for spill files; "": statements do not spill
+    /// Runs work on the same database on the node's other reactors; empty: there are none.
+    std::function<void(std::function<void(Database&)>)> tell_siblings{};
+    /// Returns once the work that they have sent so far has run here; empty: as above.
+    std::function<runtime::Task<void>()> await_siblings{};
   };
   Host host;
   /// Never null. The databases of a reactor share one.
@@ -74,9 +78,7 @@ class Database {
   /// As last seen by anybody here; it may be old.
   const CatalogPtr& catalog() const { return catalog_; }
   /// What a transaction made of it that is committed.
-  void NoteCatalog(CatalogPtr catalog) {
-    if (catalog->version() > catalog_->version()) catalog_ = std::move(catalog);
-  }
+  void NoteCatalog(const CatalogPtr& catalog);
   /// The catalog that a transaction sees, which has read its version then: should that change, the
   /// transaction cannot be committed.
   runtime::Task<SqlResult<CatalogPtr>> CatalogOf(Work* work);

@@ -52,6 +52,7 @@ struct SessionState {
     std::vector<Session::Told::Notification> notifications{};
     std::set<std::pair<std::string, std::string>> said{};  ///< each of them once
     std::size_t bytes = 0;
+    bool empty() const { return changes.empty() && notifications.empty(); }
   };
   Listening listening;
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "node/control/needed_keyspace.h"
@@ -43,6 +44,12 @@ Task<Status> MakeDatabaseKeyspace(runtime::World& world, node::Control& control,
       &world.executor(), &control,
       {.name = std::move(name), .partition = keyspace::Partition::kRange}, deadline);
 }
+
+/// A lane runs posted work in the order of its arrival, whoever has posted it.
+Task<void> AwaitPosted(runtime::Lane* lane) {
+  std::ignore =
+      co_await runtime::Ask<void>(lane, lane, Instant::max(), [] { return runtime::Ready(Ok()); });
+}
 }  // namespace
 
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
@@ -58,15 +65,76 @@ Server::Server(runtime::World& world, const node::Directory& directory, node::Co
   };
   const auto deliver = [this](std::string_view database,
                               std::span<const Notifier::Notification> all) {
-    ForgetDropped();
-    const auto found = databases_.find(database);
-    if (found != databases_.end()) found->second->channels().Deliver(all);
+    Deliver(database, all);
+    TellSiblings([name = std::string(database), all = std::vector(all.begin(), all.end())](
+                     Server& other) { other.Deliver(name, all); });
   };
   const auto missed = [this] {
-    for (const auto& [name, database] : databases_) database->channels().Miss();
+    MissNotifications();
+    TellSiblings([](Server& other) { other.MissNotifications(); });
   };
   notifier_.emplace(Notifier::Surroundings{
       .world = world, .peers = *peers, .others = others, .deliver = deliver, .missed = missed});
+}
+
+void Server::Join(std::shared_ptr<Siblings> siblings, std::size_t index) {
+  siblings_ = std::move(siblings);
+  index_ = index;
+  siblings_->servers[index] = this;
+}
+
+void Server::TellSiblings(const std::function<void(Server&)>& work) const {
+  for (std::size_t i = 0; siblings_ != nullptr && i < siblings_->servers.size(); ++i) {
+    if (i == index_) continue;
+    siblings_->reactors[i].lane->Post([all = siblings_, i, work] { work(*all->servers[i]); });
+  }
+}
+
+void Server::TellSiblings(const std::string& name, ShardId identity,
+                          std::function<void(Database&)> work) const {
+  TellSiblings([name, identity, work = std::move(work)](Server& other) {
+    const placement::ClusterMapPtr map = other.directory_.map();
+    const placement::Keyspace* const keyspace = map->Find(name);
+    if (keyspace == nullptr || keyspace->shards.front().id != identity) return;
+    work(*other.DatabaseOf(name, identity, *other.directory_.ranges()));
+  });
+}
+
+void Server::Deliver(std::string_view database, std::span<const Notifier::Notification> all) {
+  ForgetDropped();
+  const auto found = databases_.find(database);
+  if (found != databases_.end()) found->second->channels().Deliver(all);
+}
+
+void Server::MissNotifications() {
+  for (const auto& [name, database] : databases_) database->channels().Miss();
+}
+
+void Server::Notify(const std::string& database, std::span<const Notifier::Notification> all) {
+  if (notifier_) notifier_->Tell(database, all);
+  if (siblings_ == nullptr) return;
+  TellSiblings([database, all = std::vector(all.begin(), all.end())](Server& other) {
+    if (other.notifier_) other.notifier_->Tell(database, all);
+    other.Deliver(database, all);
+  });
+}
+
+bool Server::HasSessions(const std::string& name) {
+  ForgetDropped();
+  const auto found = databases_.find(name);
+  return found != databases_.end() && found->second.use_count() > 1;
+}
+
+Task<bool> Server::IsInUse(std::string name) {
+  for (std::size_t i = 0; siblings_ != nullptr && i < siblings_->servers.size(); ++i) {
+    const auto used = co_await runtime::Ask<bool>(
+        siblings_->reactors[index_].lane, siblings_->reactors[i].lane, world_.Now() + kPatience,
+        [all = siblings_, i, name] {
+          return runtime::Ready<bool>(all->servers[i]->HasSessions(name));
+        });
+    if (used.value_or(true)) co_return true;
+  }
+  co_return HasSessions(name);
 }
 
 void Server::ForgetDropped() {
@@ -101,16 +169,21 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     const placement::Keyspace* const now = map->Find(name);
     return now == nullptr || now->shards.front().id != identity;
   };
-  database->host.key_commands = key_commands_;
   database->host.databases = [this] { return DatabaseNames(); };
   database->host.create_database = [this](std::string other) { return Create(std::move(other)); };
   database->host.drop_database = [this](std::string other, bool force) {
     return Drop(std::move(other), force);
   };
   database->host.temp_dir = temp_dir_;
-  if (notifier_) {
-    database->channels().OnNotify(
-        [this, name](std::span<const Notifier::Notification> all) { notifier_->Tell(name, all); });
+  database->channels().OnNotify(
+      [this, name](std::span<const Notifier::Notification> all) { Notify(name, all); });
+  if (siblings_ != nullptr) {
+    database->host.tell_siblings = [this, name, identity](std::function<void(Database&)> work) {
+      TellSiblings(name, identity, std::move(work));
+    };
+    database->host.await_siblings = [lane = siblings_->reactors[index_].lane] {
+      return AwaitPosted(lane);
+    };
   }
   return database;
 }
@@ -144,14 +217,10 @@ Task<SqlStatus> Server::Create(std::string name) {
 }
 
 Task<SqlStatus> Server::Drop(std::string name, bool force) {
-  const auto is_in_use = [&] {
-    const auto found = databases_.find(name);
-    return found != databases_.end() && found->second.use_count() > 1;
-  };
-  ForgetDropped();
   // A client that has just closed its connection may still have a session.
   const Instant until = world_.Now() + kSessionsEndWithin;
-  while (!force && is_in_use()) {
+  while (!force) {
+    if (const bool used = co_await IsInUse(name); !used) break;
     if (world_.Now() >= until) {
       co_return Refuse("55006",
                        fmt::format("database \"{}\" is being accessed by other users", name));
@@ -182,8 +251,9 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
     error.hint = "A database is a keyspace that is partitioned by range.";
     co_return std::unexpected(std::move(error));
   }
-  auto session = std::make_unique<SqlSession>(
-      DatabaseOf(name, keyspace->shards.front().id, *ranges), std::move(start));
+  std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
+  database->host.key_commands = key_commands_;
+  auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
   for (const auto& [setting, value] : state.start.settings)
     COT_CO_TRY(state.settings.Set(setting, value));

@@ -17,7 +17,7 @@
 
 namespace coterie::sql {
 
-/// Databases as one node serves them: each is the keyspace of its name, which is partitioned by
+/// Databases as one reactor serves them: each is the keyspace of its name, which is partitioned by
 /// range. `postgres` comes into being when somebody first wants it.
 class Server {
  public:
@@ -25,6 +25,15 @@ class Server {
   /// no users.
   Server(runtime::World& world, const node::Directory& directory, node::Control& control,
          node::Peers* peers = nullptr, node::AccessControl* access = nullptr);
+
+  /// The servers on the reactors of one node. Each element is used only on its reactor.
+  struct Siblings {
+    const node::Reactors& reactors;
+    std::vector<Server*> servers;
+  };
+  /// Makes this the server of one of several reactors, before its first session. They share
+  /// notifications, catalogs and row counts. Only the first has `peers`.
+  void Join(std::shared_ptr<Siblings> siblings, std::size_t index);
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
   void SetKeyCommands(node::KeyCommands* commands) { key_commands_ = commands; }
@@ -45,6 +54,18 @@ class Server {
                                        node::Ranges& ranges);
   /// Their sessions keep them until they end, at their next statement.
   void ForgetDropped();
+  /// Has the servers of the other reactors run `work`, soon and in order.
+  void TellSiblings(const std::function<void(Server&)>& work) const;
+  /// The same with their Database of that name, which is created if need be.
+  void TellSiblings(const std::string& name, ShardId identity,
+                    std::function<void(Database&)> work) const;
+  void Deliver(std::string_view database, std::span<const Notifier::Notification> all);
+  void MissNotifications();
+  /// Passes on what a transaction of this reactor has notified.
+  void Notify(const std::string& database, std::span<const Notifier::Notification> all);
+  bool HasSessions(const std::string& name);
+  /// On any reactor.
+  runtime::Task<bool> IsInUse(std::string name);
 
   runtime::World& world_;
   const node::Directory& directory_;
@@ -52,6 +73,8 @@ class Server {
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
   std::string temp_dir_;
+  std::shared_ptr<Siblings> siblings_;  // null: the node has one reactor
+  std::size_t index_ = 0;
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
   std::optional<Notifier> notifier_;  // last: it tells the databases

@@ -485,6 +485,9 @@ Task<SqlStatus> SqlSession::Commit() {
     if (done) done = co_await work->Commit();
     if (done && work->has_written()) state_.wrote_at = std::max(state_.wrote_at, work->at());
   }
+  // Notifications that other reactors have committed before come first.
+  if (done && !state_.listening.empty() && state_.database.host.await_siblings)
+    co_await state_.database.host.await_siblings();
   std::vector<RoleChange> roles = std::exchange(role_changes, {});
   Close(done.has_value());
   if (!state_.advisory.empty()) co_await LetGoOfLocks();

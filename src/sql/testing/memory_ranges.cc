@@ -121,7 +121,8 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     std::vector<Locked> out;
     for (std::string& key : keys) {
       if (IsHeld(key, mode) && if_locked == txn::IfLocked::kSkip) continue;
-      if (IsHeld(key, mode) && if_locked == txn::IfLocked::kFail) co_return Fail(ErrorCode::kLocked);
+      if (IsHeld(key, mode) && if_locked == txn::IfLocked::kFail)
+        co_return Fail(ErrorCode::kLocked);
       COT_CO_TRY(co_await WaitFor(key, mode));
       auto [held, first] = all_.holders_[key].try_emplace(this, mode);
       held->second = std::max(held->second, mode);

@@ -113,9 +113,9 @@ Task<Status> Letters::Send() {
       const auto appended = co_await host_.streams->Append(
           partition, streams::MakeBatch(batch.records), host_.world->Now() + kWithin);
       if (appended) continue;
-      co_return Fail(
-          appended.error().code == ErrorCode::kTooLarge ? ErrorCode::kBadBatch : appended.error().code,
-          partition.stream + ": " + appended.error().message);
+      co_return Fail(appended.error().code == ErrorCode::kTooLarge ? ErrorCode::kBadBatch
+                                                                   : appended.error().code,
+                     partition.stream + ": " + appended.error().message);
     }
   }
   co_return Ok();

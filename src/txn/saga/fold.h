@@ -68,8 +68,8 @@ class Fold {
   /// Of all attempts outside of the cluster that are said to be under way only these are: the
   /// others' coordinator is dead, or has not heard that it was to make them.
   void Lose(const std::set<Attempt>& under_way);
-  /// Errors of these: ErrorCode::kSagaState, which says what may be done; kInvalidArgument (there is
-  /// no such step), kTooLarge.
+  /// Errors of these: ErrorCode::kSagaState, which says what may be done; kInvalidArgument (there
+  /// is no such step), kTooLarge.
   Status Signal(std::string name, std::string value);
   /// It is to be undone; what is past its pivot is not. Of a pivot that is stuck it says that it
   /// has not happened.

@@ -87,12 +87,12 @@ class MemoryStreams final : public node::Streams {
     co_return Ok();
   }
   node::StreamPlace PlaceOf(const node::StreamPartition&) const override { return place_; }
-  std::optional<std::uint64_t> BytesOf(const node::StreamPartition& name) const override {
+  Task<Result<std::uint64_t>> BytesOf(node::StreamPartition name, Instant) override {
     const auto partition = partitions_.find(name);
-    if (partition == partitions_.end()) return std::nullopt;
+    if (partition == partitions_.end()) co_return Fail(ErrorCode::kNoStream);
     std::uint64_t bytes = 0;
     for (const auto& [base, batch] : partition->second.batches) bytes += batch.size();
-    return bytes;
+    co_return bytes;
   }
 
   Task<Result<Appended>> Append(node::StreamPartition name, std::string batch, Instant) override {

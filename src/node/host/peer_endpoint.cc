@@ -1,0 +1,313 @@
+#include "node/host/peer_endpoint.h"
+
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include "coterie/peer.pb.h"
+#include "node/host/bulk_connection.h"
+#include "node/host/shard_locator.h"
+#include "runtime/moving_stream.h"
+#include "runtime/waits.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr std::size_t kReactorReadBytes = std::size_t{128} << 10;
+constexpr std::chrono::milliseconds kDefaultCallTimeout = 10s;
+constexpr std::chrono::milliseconds kCallTimeoutMax = std::chrono::hours(1);
+}  // namespace
+
+std::string ErrorReply(std::uint64_t id, const Error& error) {
+  peer::Reply reply;
+  reply.set_id(id);
+  reply.set_error(static_cast<std::uint32_t>(error.code));
+  reply.set_outcome_unknown(error.outcome == Outcome::kUnknown);
+  reply.set_message(error.message);
+  return reply.SerializeAsString();
+}
+
+PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max)
+    : world_(world), self_(self), calls_max_(calls_max), next_call_(world.random().Next() >> 16) {}
+
+std::size_t PeerEndpoint::index() const { return locator_ == nullptr ? 0 : locator_->index(); }
+
+void PeerEndpoint::OnShardCall(ShardId shard, Method method, CallHandler handler) {
+  auto& calls = on_shard_call_[shard];
+  if (calls == nullptr) calls = std::make_unique<ShardCalls>();
+  calls->handlers[method] = std::move(handler);
+}
+
+void PeerEndpoint::RemoveShard(ShardId shard) { on_shard_call_.erase(shard); }
+
+std::shared_ptr<void> PeerEndpoint::DetachShard(ShardId shard) {
+  auto taken = on_shard_call_.extract(shard);
+  if (taken.empty()) return nullptr;
+  return std::move(taken.mapped());
+}
+
+void PeerEndpoint::StopServing() {
+  serving_.Cancel();
+  for (auto& [shard, calls] : on_shard_call_) calls->answers.Cancel();
+}
+
+void PeerEndpoint::ReportLost(NodeId peer) {
+  if (on_lost_) on_lost_(peer);
+  if (locator_ == nullptr) return;
+  locator_->Broadcast([peer](const Reactor& there) {
+    if (there.endpoint->on_lost_) there.endpoint->on_lost_(peer);
+  });
+}
+
+// ---- sending
+
+void PeerEndpoint::Send(NodeId to, FrameType type, std::string_view body, std::string_view rest) {
+  Enqueue(to, type, body, 0, rest);
+}
+
+bool PeerEndpoint::Post(NodeId to, FrameType type, std::string body, std::uint32_t deadline_ms) {
+  if (to != self_) return Enqueue(to, type, body, deadline_ms);
+  net::Frame frame;
+  frame.type = static_cast<std::uint16_t>(type);
+  frame.deadline_ms = deadline_ms;
+  frame.body = std::move(body);
+  serving_.Spawn(Loop(std::move(frame)));
+  return true;
+}
+
+runtime::Task<void> PeerEndpoint::Loop(net::Frame frame) {
+  co_await runtime::Yield(world_.executor());
+  if (static_cast<FrameType>(frame.type) == FrameType::kCall) {
+    OnCallFrame(self_, frame);
+  } else {
+    OnReplyFrame(self_, frame.body);
+  }
+}
+
+runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, std::string body,
+                                                      Instant deadline, ShardId shard) {
+  if (calls_.size() >= calls_max_) co_return Fail(ErrorCode::kOverloaded, "calls between nodes");
+  const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - world_.Now());
+  if (left.count() <= 0) co_return Fail(ErrorCode::kTimedOut);
+  // The reply may arrive on any reactor, which finds this one's index in the ID.
+  const std::uint64_t id = next_call_++ * kReactorIndexes + index();
+  peer::Call call;
+  call.set_id(id);
+  call.set_method(static_cast<std::uint32_t>(method));
+  call.set_shard(shard.value);
+  call.set_body(std::move(body));
+  const auto left_ms = static_cast<std::uint32_t>(std::min(left, kCallTimeoutMax).count());
+  const bool bulk = IsBulkMethod(method) && to != self_;
+  const bool sent = bulk ? EnqueueBulk(to, call.SerializeAsString(), left_ms)
+                         : Post(to, FrameType::kCall, call.SerializeAsString(), left_ms);
+  if (!sent) co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
+  runtime::Slot<Result<std::string>> slot(world_.executor());
+  struct Registration {  // withdrawn also when this frame is destroyed
+    PeerEndpoint& owner;
+    std::uint64_t id;
+    ~Registration() { owner.calls_.erase(id); }
+  } const registration{*this, id};
+  calls_.emplace(id, PendingCall{to, bulk, &slot});
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
+  auto answer = co_await slot.WaitUntil(deadline);
+  runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
+  if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "no answer from the other node");
+  co_return std::move(*answer);
+}
+
+void PeerEndpoint::FailCalls(NodeId to, bool only_bulk) {
+  for (auto& [id, call] : calls_) {
+    if (call.to != to || (only_bulk && !call.bulk)) continue;
+    call.slot->Set(FailUnknown(ErrorCode::kConnectionClosed));
+  }
+}
+
+// ---- receiving
+
+void PeerEndpoint::OnFrame(NodeId from, const net::Frame& frame) {
+  if (!NoteReceived(from, frame.body.size())) return;
+  const auto type = static_cast<FrameType>(frame.type);
+  switch (type) {
+    case FrameType::kRaft:
+    case FrameType::kGossip:
+    case FrameType::kMutations:
+    case FrameType::kMutationAcks:
+    case FrameType::kPublish:
+    case FrameType::kPbft:
+    case FrameType::kSiteLeaders:
+      break;
+    case FrameType::kCall:
+      return OnCallFrame(from, frame);
+    case FrameType::kReply:
+      return OnReplyFrame(from, frame.body);
+    case FrameType::kHello:
+    case FrameType::kBulkHello:
+    case FrameType::kReactorHello:
+    case FrameType::kPing:
+    case FrameType::kPong:
+    case FrameType::kRefusal:
+      return;
+  }
+  // One without a handler is a newer version's: it does without an answer of ours.
+  const auto handler = on_message_.find(type);
+  if (handler != on_message_.end()) handler->second(from, frame.body);
+}
+
+void PeerEndpoint::OnCallFrame(NodeId from, const net::Frame& frame) {
+  peer::Call parsed;
+  if (!parsed.ParseFromString(frame.body)) return;
+  const std::chrono::milliseconds timeout(frame.deadline_ms);
+  IncomingCall call{
+      .from = from,
+      .id = parsed.id(),
+      .method = static_cast<Method>(parsed.method()),
+      .shard = ShardId(parsed.shard()),
+      .body = std::move(*parsed.mutable_body()),
+      .deadline = world_.Now() + (timeout.count() == 0 ? kDefaultCallTimeout : timeout)};
+  if (locator_ != nullptr && locator_->IsHeld(call.shard)) {
+    serving_.Spawn(RouteWhenReleased(std::move(call)));
+  } else {
+    Route(std::move(call), /*forwarded=*/false);
+  }
+}
+
+runtime::Task<void> PeerEndpoint::RouteWhenReleased(IncomingCall call) {
+  co_await locator_->AwaitRelease(call.shard);
+  Route(std::move(call), /*forwarded=*/false);
+}
+
+void PeerEndpoint::Route(IncomingCall call, bool forwarded) {
+  if (const auto shard = on_shard_call_.find(call.shard); shard != on_shard_call_.end()) {
+    const auto found = shard->second->handlers.find(call.method);
+    if (found != shard->second->handlers.end()) {
+      return shard->second->answers.Spawn(Serve(std::move(call), &found->second));
+    }
+  }
+  if (const auto found = on_call_.find(call.method); found != on_call_.end()) {
+    return serving_.Spawn(Serve(std::move(call), &found->second));
+  }
+  const bool of_shard = IsShardMethod(call.method);
+  ErrorCode code = of_shard ? ErrorCode::kNotReplica : ErrorCode::kUnimplemented;
+  const std::size_t owner = of_shard && locator_ != nullptr ? locator_->ReactorOf(call.shard) : 0;
+  if (locator_ != nullptr && !forwarded && owner != index()) {
+    const Reactor& there = locator_->reactor(owner);
+    if (!there.lane->full()) {
+      return there.lane->Post([endpoint = there.endpoint, call = std::move(call)]() mutable {
+        endpoint->Route(std::move(call), /*forwarded=*/true);
+      });
+    }
+    code = ErrorCode::kOverloaded;
+  }
+  Post(call.from, FrameType::kReply, ErrorReply(call.id, {code, Outcome::kNotApplied, {}}), 0);
+}
+
+runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler) {
+  auto answer = co_await (*handler)(call.from, std::move(call.body), call.deadline);
+  if (!answer) {
+    Post(call.from, FrameType::kReply, ErrorReply(call.id, answer.error()), 0);
+    co_return;
+  }
+  peer::Reply reply;
+  reply.set_id(call.id);
+  reply.set_body(std::move(*answer));
+  Post(call.from, FrameType::kReply, reply.SerializeAsString(), 0);
+}
+
+void PeerEndpoint::OnReplyFrame(NodeId from, std::string_view body) {
+  peer::Reply reply;
+  if (!reply.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
+  Result<std::string> result = std::move(*reply.mutable_body());
+  if (reply.error() != 0) {
+    result =
+        std::unexpected(Error{static_cast<ErrorCode>(reply.error()),
+                              reply.outcome_unknown() ? Outcome::kUnknown : Outcome::kNotApplied,
+                              std::move(*reply.mutable_message())});
+  }
+  const std::size_t caller = reply.id() % kReactorIndexes;
+  if (caller == index()) return Resolve(from, reply.id(), std::move(result));
+  if (locator_ == nullptr || caller >= locator_->count()) return;
+  const Reactor& there = locator_->reactor(caller);
+  there.lane->Post(
+      [endpoint = there.endpoint, from, id = reply.id(), result = std::move(result)]() mutable {
+        endpoint->Resolve(from, id, std::move(result));
+      });
+}
+
+void PeerEndpoint::Resolve(NodeId from, std::uint64_t id, Result<std::string> result) {
+  const auto pending = calls_.find(id);
+  if (pending == calls_.end() || pending->second.to != from) return;
+  pending->second.slot->Set(std::move(result));
+}
+
+// ---- connections from the reactors of peers
+
+// Nodes with equally many reactors assign most shards alike, so most frames need no second hop.
+void PeerEndpoint::DealConnection(NodeId from, std::size_t sender,
+                                  std::unique_ptr<runtime::Stream>* stream,
+                                  net::FrameDecoder decoder) {
+  const std::size_t reader = locator_ == nullptr ? 0 : sender % locator_->count();
+  if (reader == 0) {
+    return serving_.Spawn(
+        ReadConnection(from, sender, runtime::Depart(stream, world_, world_), std::move(decoder)));
+  }
+  const Reactor& there = locator_->reactor(reader);
+  auto moving = runtime::Depart(stream, world_, there.lane->world());
+  if (moving == nullptr) return;  // it was closed meanwhile
+  there.lane->Post([endpoint = there.endpoint, from, sender, moving = std::move(moving),
+                    decoder = std::move(decoder)]() mutable {
+    endpoint->serving_.Spawn(
+        endpoint->ReadConnection(from, sender, std::move(moving), std::move(decoder)));
+  });
+}
+
+runtime::Task<void> PeerEndpoint::ReadConnection(NodeId from, std::size_t sender,
+                                                 std::unique_ptr<runtime::MovingStream> moving,
+                                                 net::FrameDecoder decoder) {
+  const Result<std::unique_ptr<runtime::Stream>> stream = moving->Arrive(world_);
+  if (!stream) co_return;
+  const std::pair key(from, sender);
+  if (runtime::Stream* const older = std::exchange(incoming_[key], stream->get())) older->Close();
+  bool heard = true;
+  runtime::Scope watch;
+  watch.Spawn(CloseIfSilent(stream->get(), &heard));
+  co_await ReadFrames(from, stream->get(), &decoder, &heard);
+  const auto newest = incoming_.find(key);
+  if (newest == incoming_.end() || newest->second != stream->get()) co_return;
+  incoming_.erase(newest);
+  // Its last frames may have come after the main connection was lost, and looked like signs of
+  // life.
+  ReportLost(from);
+}
+
+runtime::Task<void> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* stream,
+                                             net::FrameDecoder* decoder, bool* heard) {
+  std::vector<char> buffer(kReactorReadBytes);
+  for (;;) {
+    const auto next = decoder->Next();
+    if (!next) co_return;
+    if (!*next) {
+      const auto read = co_await stream->Read(buffer);
+      if (!read || *read == 0) co_return;
+      *heard = true;
+      decoder->Feed(std::string_view(buffer.data(), *read));
+    } else if (static_cast<FrameType>((*next)->type) == FrameType::kPing) {
+      std::string pong;
+      net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, {}, pong);
+      const Status written = co_await stream->Write(std::move(pong));
+      if (!written) co_return;
+    } else {
+      OnFrame(from, **next);
+    }
+  }
+}
+
+runtime::Task<void> PeerEndpoint::CloseIfSilent(runtime::Stream* stream, bool* heard) {
+  for (int silent = 0; silent < kReactorSilentPings; silent = *heard ? 0 : silent + 1) {
+    *heard = false;
+    co_await runtime::Sleep(world_.executor(), kReactorPingInterval);
+  }
+  stream->Close();
+}
+
+}  // namespace coterie::node

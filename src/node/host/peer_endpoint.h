@@ -1,0 +1,144 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "net/frame.h"
+#include "node/host/peers.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "runtime/world.h"
+
+namespace coterie::runtime {
+class MovingStream;
+}
+
+namespace coterie::node {
+
+class ShardLocator;
+
+/// One reactor's end of the messages and calls between nodes: its handlers, and the calls that it
+/// awaits. A call or a reply may arrive on any reactor, and is passed to the one that it is for.
+/// Subclasses own the outgoing connections.
+class PeerEndpoint : public Peers {
+ public:
+  /// `calls_max`: of calls that are awaited at once.
+  PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max);
+
+  /// The node has several reactors. `locator` outlives this. Before anything is sent or received.
+  void SetLocator(ShardLocator& locator) { locator_ = &locator; }
+
+  /// Set before anything is received.
+  void OnMessage(FrameType type, MessageHandler handler) override {
+    on_message_[type] = std::move(handler);
+  }
+  void OnCall(Method method, CallHandler handler) override {
+    on_call_[method] = std::move(handler);
+  }
+  /// For calls that name `shard`, before those of OnCall; may be set at any time.
+  void OnShardCall(ShardId shard, Method method, CallHandler handler);
+  /// Takes a shard's handlers away and ends the calls under way in them: their callers get no
+  /// reply. Not from inside one of them.
+  void RemoveShard(ShardId shard);
+  /// Takes a shard's handlers away, but lets the calls under way go on while the result is held.
+  std::shared_ptr<void> DetachShard(ShardId shard);
+  /// Called when a connection to or from a peer is lost or silent. This is all that groups which
+  /// have quiesced know of each other's machines.
+  void OnLost(std::function<void(NodeId)> handler) { on_lost_ = std::move(handler); }
+
+  void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {}) override;
+  runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
+                                          Instant deadline, ShardId shard = {}) override;
+
+ protected:
+  /// A reactor's own connection is pinged this often, and closed after so many silent intervals.
+  static constexpr Duration kReactorPingInterval = 1s;
+  static constexpr int kReactorSilentPings = 5;
+
+  /// To another node. False if the frame was dropped for sure.
+  virtual bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
+                       std::string_view rest = {}) = 0;
+  /// The same for the body of a kCall frame that goes on the bulk connection.
+  virtual bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) = 0;
+  /// Counts a frame. False: the sender is no peer any more.
+  virtual bool NoteReceived(NodeId from, std::size_t bytes) = 0;
+
+  void OnFrame(NodeId from, const net::Frame& frame);
+  /// Has a reactor of this node read the connection that reactor `sender` of a peer has made.
+  /// `decoder` has what followed its first frame.
+  void DealConnection(NodeId from, std::size_t sender, std::unique_ptr<runtime::Stream>* stream,
+                      net::FrameDecoder decoder);
+  void FailCalls(NodeId to, bool only_bulk = false);
+  /// Calls the OnLost handlers of all reactors.
+  void ReportLost(NodeId peer);
+  /// Ends the calls that are being served, and the connections that are being read.
+  void StopServing();
+
+  runtime::World& world() const { return world_; }
+  NodeId self() const { return self_; }
+  /// Null: the node has one reactor.
+  ShardLocator* locator() const { return locator_; }
+
+ private:
+  friend class Transport;  // the first reactor's endpoint, which acts on the others
+  struct ShardCalls {
+    std::map<Method, CallHandler> handlers;
+    runtime::Scope answers;
+  };
+  struct PendingCall {
+    NodeId to;
+    bool bulk;
+    runtime::Slot<Result<std::string>>* slot;
+  };
+  struct IncomingCall {
+    NodeId from;
+    std::uint64_t id;
+    Method method;
+    ShardId shard;
+    std::string body;
+    Instant deadline;
+  };
+
+  std::size_t index() const;
+  /// As Enqueue, but calls and replies may also go to this node.
+  bool Post(NodeId to, FrameType type, std::string body, std::uint32_t deadline_ms);
+  runtime::Task<void> Loop(net::Frame frame);
+  void OnCallFrame(NodeId from, const net::Frame& frame);
+  /// `forwarded`: by another reactor. It is served or refused here, so that it cannot circle.
+  void Route(IncomingCall call, bool forwarded);
+  runtime::Task<void> RouteWhenReleased(IncomingCall call);
+  runtime::Task<void> Serve(IncomingCall call, CallHandler* handler);
+  void OnReplyFrame(NodeId from, std::string_view body);
+  void Resolve(NodeId from, std::uint64_t id, Result<std::string> result);
+  runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
+                                     std::unique_ptr<runtime::MovingStream> moving,
+                                     net::FrameDecoder decoder);
+  runtime::Task<void> ReadFrames(NodeId from, runtime::Stream* stream, net::FrameDecoder* decoder,
+                                 bool* heard);
+  runtime::Task<void> CloseIfSilent(runtime::Stream* stream, bool* heard);
+
+  runtime::World& world_;
+  const NodeId self_;
+  const std::size_t calls_max_;
+  ShardLocator* locator_ = nullptr;
+  std::map<FrameType, MessageHandler> on_message_;
+  std::map<Method, CallHandler> on_call_;
+  std::map<ShardId, std::unique_ptr<ShardCalls>> on_shard_call_;
+  std::function<void(NodeId)> on_lost_;
+  std::uint64_t next_call_;  // begins anywhere: a reply may outlive the process that called
+  std::map<std::uint64_t, PendingCall> calls_;
+  /// The newest connection from each reactor of each peer.
+  std::map<std::pair<NodeId, std::size_t>, runtime::Stream*> incoming_;
+  runtime::Scope serving_;  // last: its tasks use everything above
+};
+
+/// The body of a kReply frame that says what went wrong.
+std::string ErrorReply(std::uint64_t id, const Error& error);
+
+}  // namespace coterie::node

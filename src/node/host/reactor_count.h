@@ -1,0 +1,19 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+namespace coterie::node {
+
+/// Each reactor has memtables and buffers of its own.
+inline constexpr std::size_t kMemoryPerReactor = std::size_t{256} << 20;
+
+/// What `reactors = "auto"` means: one for each processor, but no more than the memory budget
+/// allows, and no more than leave clients half of the descriptors that they would have with one.
+std::uint32_t AutomaticReactors(std::size_t processors, std::size_t memory,
+                                std::size_t descriptors);
+
+/// The descriptors of `reactors` beyond those of the first, as a number of engines.
+std::size_t EnginesOfReactors(std::size_t reactors);
+
+}  // namespace coterie::node

@@ -1,0 +1,195 @@
+#include "node/host/reactor_transport.h"
+
+#include <array>
+#include <utility>
+
+#include "node/host/shard_locator.h"
+#include "node/host/transport.h"
+#include "runtime/moving_stream.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr Duration kLinkConnectTimeout = 3s;
+constexpr Duration kLinkRetryPause = 1s;
+constexpr std::size_t kLinkQueueBytesMax = Transport::Limits{}.queue_bytes_max;
+}  // namespace
+
+struct ReactorTransport::Link {
+  explicit Link(runtime::Executor& executor) : wake(executor) {}
+  void Close() {
+    lost = true;
+    if (stream != nullptr) stream->Close();
+    wake.NotifyAll();
+  }
+
+  PeerState state;
+  std::unique_ptr<runtime::Stream> stream;  // null: frames go through the first reactor
+  std::string queue;
+  runtime::Notification wake;
+  bool lost = false;
+  bool answered = false;
+  std::uint64_t sent_messages = 0;
+  std::uint64_t sent_bytes = 0;
+  std::uint64_t received_messages = 0;
+  std::uint64_t received_bytes = 0;
+  std::uint64_t dropped = 0;
+  runtime::Scope scope;  // empty: no connection, and none is being made
+};
+
+ReactorTransport::ReactorTransport(runtime::World& world, NodeId self, Transport& first,
+                                   std::function<bool()> may_connect)
+    : PeerEndpoint(world, self, Transport::Limits{}.calls_max),
+      first_(first),
+      may_connect_(std::move(may_connect)),
+      metrics_(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })) {}
+
+ReactorTransport::~ReactorTransport() { Stop(); }
+
+void ReactorTransport::Stop() {
+  StopServing();
+  links_.clear();
+}
+
+void ReactorTransport::SetPeer(NodeId id, PeerState state) {
+  std::unique_ptr<Link>& link = links_[id];
+  if (link == nullptr) link = std::make_unique<Link>(world().executor());
+  const bool lost = link->state.connected && !state.connected;
+  link->state = std::move(state);
+  if (!lost) return;
+  link->scope.Cancel();
+  link->stream.reset();
+  link->queue.clear();
+  FailCalls(id);
+}
+
+void ReactorTransport::RemovePeer(NodeId id) {
+  links_.erase(id);
+  FailCalls(id);
+}
+
+bool ReactorTransport::connected(NodeId peer) const {
+  const auto found = links_.find(peer);
+  return found != links_.end() && found->second->state.connected;
+}
+
+bool ReactorTransport::NoteReceived(NodeId from, std::size_t bytes) {
+  const auto found = links_.find(from);
+  if (found == links_.end()) return false;
+  ++found->second->received_messages;
+  found->second->received_bytes += bytes;
+  return true;
+}
+
+bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
+                               std::uint32_t deadline_ms, std::string_view rest) {
+  const auto found = links_.find(to);
+  if (found == links_.end()) return false;
+  Link& link = *found->second;
+  const std::size_t bytes = body.size() + rest.size();
+  if (link.stream != nullptr && !link.lost && !link.state.faulty) {
+    if (link.queue.size() + bytes > kLinkQueueBytesMax) {
+      ++link.dropped;
+      return false;
+    }
+    ++link.sent_messages;
+    link.sent_bytes += bytes;
+    net::EncodeFrame({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
+                     link.queue, rest);
+    link.wake.NotifyAll();
+    return true;
+  }
+  // The first reactor keeps a reply for a peer that has restarted until it is connected.
+  if (!link.state.connected && type != FrameType::kReply) return false;
+  if (link.state.connected && link.scope.empty() && may_connect_()) {
+    link.scope.Spawn(Connect(to, &link));
+  }
+  runtime::Lane& first_lane = *locator()->reactor(0).lane;
+  if (first_lane.full()) return false;
+  std::string whole;
+  whole.reserve(bytes);
+  whole.append(body).append(rest);
+  first_lane.Post([&first = first_, to, type, deadline_ms, whole = std::move(whole)] {
+    first.Enqueue(to, type, whole, deadline_ms, {});
+  });
+  return true;
+}
+
+bool ReactorTransport::EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) {
+  if (!connected(to)) return false;
+  locator()->reactor(0).lane->Post(
+      [&first = first_, to, deadline_ms, call = std::move(call)]() mutable {
+        first.EnqueueBulk(to, std::move(call), deadline_ms);
+      });
+  return true;
+}
+
+// The first reactor has the addresses and the credentials, so it connects and hands the stream
+// over.
+runtime::Task<void> ReactorTransport::Connect(NodeId to, Link* link) {
+  const auto moving = co_await locator()->Ask<std::unique_ptr<runtime::MovingStream>>(
+      0, world().Now() + kLinkConnectTimeout,
+      [&first = first_, to, index = locator()->index()](const Reactor&) {
+        return first.ConnectReactor(to, index);
+      });
+  if (moving) {
+    if (auto arrived = (*moving)->Arrive(world())) link->stream = std::move(*arrived);
+  }
+  if (link->stream != nullptr) {
+    link->lost = false;
+    co_await WriteUntilLost(link);
+    link->stream.reset();
+    link->queue.clear();
+    FailCalls(to);
+    ReportLost(to);
+  }
+  co_await runtime::Sleep(world().executor(), kLinkRetryPause);
+}
+
+runtime::Task<void> ReactorTransport::WriteUntilLost(Link* link) {
+  runtime::Scope liveness;
+  liveness.Spawn(ReadPongs(link));
+  liveness.Spawn(Ping(link));
+  while (!link->lost) {
+    if (link->queue.empty()) {
+      co_await link->wake.Wait();
+      continue;
+    }
+    co_await runtime::Yield(world().executor());  // all frames of this turn leave in one write
+    const Status written = co_await link->stream->Write(std::exchange(link->queue, {}));
+    if (!written) link->lost = true;
+  }
+}
+
+runtime::Task<void> ReactorTransport::ReadPongs(Link* link) {
+  std::array<char, 256> bytes{};
+  for (;;) {
+    const auto read = co_await link->stream->Read(bytes);
+    if (!read || *read == 0) break;
+    link->answered = true;
+  }
+  link->Close();
+}
+
+runtime::Task<void> ReactorTransport::Ping(Link* link) {
+  for (int silent = 0; silent < kReactorSilentPings; silent = link->answered ? 0 : silent + 1) {
+    link->answered = false;
+    net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPing)}, {}, link->queue);
+    link->wake.NotifyAll();
+    co_await runtime::Sleep(world().executor(), kReactorPingInterval);
+  }
+  link->Close();
+}
+
+void ReactorTransport::Tell(MetricSamples& out) const {
+  for (const auto& [id, link] : links_) {
+    const std::string_view name = link->state.name;
+    out.Add(Metric::kPeerSentMessages, link->sent_messages, {name});
+    out.Add(Metric::kPeerSentBytes, link->sent_bytes, {name});
+    out.Add(Metric::kPeerReceivedMessages, link->received_messages, {name});
+    out.Add(Metric::kPeerReceivedBytes, link->received_bytes, {name});
+    out.Add(Metric::kPeerDroppedMessages, link->dropped, {name});
+  }
+}
+
+}  // namespace coterie::node

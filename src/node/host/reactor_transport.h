@@ -1,0 +1,61 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "node/host/peer_endpoint.h"
+
+namespace coterie::node {
+
+class Transport;
+
+/// The cluster version from which nodes accept a connection from each reactor of a peer.
+inline constexpr std::uint32_t kReactorConnectionsSince = 10;
+
+/// The way to the other nodes from a reactor other than the first. It connects to a peer when it
+/// first has something to send. Until then, and whenever that connection is down, its frames go
+/// through the first reactor's Transport, which alone decides whether a peer is reachable.
+class ReactorTransport final : public PeerEndpoint {
+ public:
+  /// `first` is used only on the first reactor. `may_connect`: all nodes accept such connections.
+  ReactorTransport(runtime::World& world, NodeId self, Transport& first,
+                   std::function<bool()> may_connect);
+  ~ReactorTransport() override;
+
+  /// A peer as the first reactor sees it.
+  struct PeerState {
+    std::string name;
+    bool connected = false;
+    bool faulty = false;  ///< a fault is injected, which only the first reactor applies
+  };
+  void SetPeer(NodeId id, PeerState state);
+  void RemovePeer(NodeId id);
+  /// Ends every connection and every call that is being served.
+  void Stop();
+
+  bool connected(NodeId peer) const override;
+
+ private:
+  struct Link;
+
+  bool Enqueue(NodeId to, FrameType type, std::string_view body, std::uint32_t deadline_ms,
+               std::string_view rest) override;
+  bool EnqueueBulk(NodeId to, std::string call, std::uint32_t deadline_ms) override;
+  bool NoteReceived(NodeId from, std::size_t bytes) override;
+
+  runtime::Task<void> Connect(NodeId to, Link* link);
+  runtime::Task<void> WriteUntilLost(Link* link);
+  runtime::Task<void> ReadPongs(Link* link);
+  runtime::Task<void> Ping(Link* link);
+  void Tell(MetricSamples& out) const;
+
+  Transport& first_;
+  const std::function<bool()> may_connect_;
+  std::map<NodeId, std::unique_ptr<Link>> links_;
+  const std::shared_ptr<const Metrics::Source> metrics_;
+};
+
+}  // namespace coterie::node

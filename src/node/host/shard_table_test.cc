@@ -1,0 +1,101 @@
+#include "node/host/shard_table.h"
+
+#include <gtest/gtest.h>
+
+#include "node/control/codec.h"
+
+namespace coterie::node {
+namespace {
+
+constexpr NodeId kSelf(1);
+
+/// A map with the key-value shard 1, and the range shards 2 to 5.
+ControlData FourRanges() {
+  ControlData data;
+  data.map.active_version = kShardTableSince;
+  data.map.keyspaces["main"].shards.push_back({.id = ShardId(1)});
+  placement::Keyspace& bank = data.map.keyspaces["bank"];
+  bank.promise.partition = keyspace::Partition::kRange;
+  for (std::uint64_t id = 2; id <= 5; ++id) {
+    bank.shards.push_back({.id = ShardId(id)});
+    bank.shards.back().replicas.push_back({.node = NodeId(id == 5 ? 2 : 1)});
+    data.founders[ShardId(id)].nodes = {kSelf};
+  }
+  data.map.next_shard = 6;
+  return data;
+}
+
+std::vector<std::size_t> ReactorsOfRanges(const ShardTable& table, const ControlData& data) {
+  std::vector<std::size_t> reactors;
+  for (const placement::Shard& shard : data.map.Find("bank")->shards) {
+    reactors.push_back(table.ReactorOf(shard.id));
+  }
+  return reactors;
+}
+
+TEST(ShardTable, SpreadsRangeShardsAndLeavesKeyValueShardsOnTheFirstReactor) {
+  const ControlData data = FourRanges();
+  ShardTable table;
+  EXPECT_TRUE(table.Follow(data, kSelf, 3));
+  EXPECT_EQ(ReactorsOfRanges(table, data), (std::vector<std::size_t>{2, 0, 1, 2}));
+  EXPECT_EQ(table.Find(ShardId(1)), nullptr);
+  EXPECT_TRUE(table.Find(ShardId(4))->local);
+  EXPECT_FALSE(table.Find(ShardId(5))->local);
+  EXPECT_EQ(table.ReactorsNeeded(), 3U);
+}
+
+TEST(ShardTable, UsesOneReactorWhileAnOlderReleaseMayReturn) {
+  ControlData data = FourRanges();
+  data.map.active_version = kShardTableSince - 1;
+  ShardTable table;
+  table.Follow(data, kSelf, 4);
+  EXPECT_EQ(table.ReactorsNeeded(), 1U);
+}
+
+TEST(ShardTable, KeepsItsEntriesWhenTheNumberOfReactorsChanges) {
+  const ControlData data = FourRanges();
+  ShardTable table;
+  table.Follow(data, kSelf, 3);
+  EXPECT_FALSE(table.Follow(data, kSelf, 1));
+  EXPECT_EQ(ReactorsOfRanges(table, data), (std::vector<std::size_t>{2, 0, 1, 2}));
+}
+
+TEST(ShardTable, PutsAShardThatWasSplitOffBesideItsParent) {
+  ControlData data = FourRanges();
+  ShardTable table;
+  table.Follow(data, kSelf, 3);
+  table.Move(ShardId(3), 1);
+  std::vector<placement::Shard>& shards = data.map.keyspaces["bank"].shards;
+  shards.insert(shards.begin() + 2, {.id = ShardId(data.map.next_shard++)});
+  EXPECT_TRUE(table.Follow(data, kSelf, 3));
+  EXPECT_EQ(ReactorsOfRanges(table, data), (std::vector<std::size_t>{2, 1, 1, 1, 2}));
+}
+
+TEST(ShardTable, ForgetsDroppedShardsButNotThoseThatAnOldMapLacks) {
+  ControlData data = FourRanges();
+  ShardTable table;
+  table.Follow(data, kSelf, 3);
+  data.map.keyspaces.erase("bank");
+  data.map.next_shard = 4;
+  table.Follow(data, kSelf, 3);
+  EXPECT_EQ(table.Find(ShardId(2)), nullptr);
+  EXPECT_EQ(table.ReactorOf(ShardId(5)), 2U);
+}
+
+TEST(ShardTable, DecodesWhatItEncodesAndRefusesAnyDamage) {
+  const ControlData data = FourRanges();
+  ShardTable table;
+  table.Follow(data, kSelf, 3);
+  const std::string text = table.Encode();
+  EXPECT_EQ(ReactorsOfRanges(ShardTable::Decode(text).value_or(ShardTable()), data),
+            ReactorsOfRanges(table, data));
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    EXPECT_FALSE(ShardTable::Decode(text.substr(0, at))) << "cut at " << at;
+    std::string damaged = text;
+    damaged[at] = static_cast<char>(damaged[at] ^ 1);
+    EXPECT_FALSE(ShardTable::Decode(damaged)) << "changed at " << at;
+  }
+}
+
+}  // namespace
+}  // namespace coterie::node

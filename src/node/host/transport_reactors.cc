@@ -1,0 +1,63 @@
+// What the first reactor's Transport does for the node's other reactors.
+
+#include <utility>
+
+#include "coterie/peer.pb.h"
+#include "node/host/reactor_transport.h"
+#include "node/host/shard_locator.h"
+#include "node/host/transport_connections.h"
+#include "runtime/moving_stream.h"
+#include "security/credentials.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr Duration kReactorConnectTimeout = 1s;
+
+ReactorTransport& TransportOf(const Reactor& reactor) {
+  return static_cast<ReactorTransport&>(*reactor.endpoint);
+}
+}  // namespace
+
+void Transport::SharePeer(NodeId id) {
+  if (locator() == nullptr || !started_) return;
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) {
+    return locator()->Broadcast([id](const Reactor& there) { TransportOf(there).RemovePeer(id); });
+  }
+  const Peer& peer = *found->second;
+  const ReactorTransport::PeerState state{
+      .name = peer.member.name,
+      .connected = connected(id),
+      .faulty = peer.fault.cut || peer.fault.delay != Duration::zero()};
+  locator()->Broadcast(
+      [id, state](const Reactor& there) { TransportOf(there).SetPeer(id, state); });
+}
+
+void Transport::FailBulkCalls(NodeId to) {
+  FailCalls(to, /*only_bulk=*/true);
+  if (locator() == nullptr) return;
+  locator()->Broadcast(
+      [to](const Reactor& there) { there.endpoint->FailCalls(to, /*only_bulk=*/true); });
+}
+
+runtime::Task<Result<std::unique_ptr<runtime::MovingStream>>> Transport::ConnectReactor(
+    NodeId to, std::size_t reactor) {
+  if (!connected(to)) co_return Fail(ErrorCode::kConnectFailed);
+  const BulkConnection::Options as_main = peers_.at(to)->bulk_options;
+  peer::Hello hello;
+  hello.ParseFromString(as_main.hello);
+  hello.set_reactor(static_cast<std::uint32_t>(reactor));
+  std::string frame;
+  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kReactorHello)},
+                   hello.SerializeAsString(), frame);
+  COT_CO_ASSIGN(auto stream,
+                co_await security::Connect(&world(), as_main.address, kReactorConnectTimeout,
+                                           as_main.credentials));
+  COT_CO_TRY(co_await stream->Write(std::move(frame)));
+  auto moving = runtime::Depart(&stream, world(), locator()->reactor(reactor).lane->world());
+  if (moving == nullptr) co_return Fail(ErrorCode::kConnectionClosed);
+  co_return moving;
+}
+
+}  // namespace coterie::node

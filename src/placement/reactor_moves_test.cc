@@ -1,0 +1,85 @@
+#include "placement/reactor_moves.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <set>
+
+#include "base/random.h"
+
+namespace coterie::placement {
+namespace {
+
+std::vector<ReplicaLoad> OnFirstReactor(const std::vector<std::uint64_t>& loads) {
+  std::vector<ReplicaLoad> replicas;
+  replicas.reserve(loads.size());
+  for (const std::uint64_t load : loads) {
+    replicas.push_back({.shard = ShardId(replicas.size()), .load = load});
+  }
+  return replicas;
+}
+
+std::vector<std::uint64_t> Totals(const std::vector<ReplicaLoad>& replicas, std::size_t reactors) {
+  std::vector<std::uint64_t> totals(reactors);
+  for (const ReplicaLoad& replica : replicas) totals[replica.reactor] += replica.load;
+  return totals;
+}
+
+TEST(ReactorMoves, EqualShardsAreSharedEqually) {
+  std::vector<ReplicaLoad> replicas = OnFirstReactor({900, 900, 900, 900, 900, 900});
+  for (const ReactorMove& move : PlanReactorMoves(replicas, 3, 8)) {
+    replicas[move.shard.value].reactor = move.to;
+  }
+  EXPECT_EQ(Totals(replicas, 3), (std::vector<std::uint64_t>{1800, 1800, 1800}));
+}
+
+TEST(ReactorMoves, ASingleBusyShardStays) {
+  EXPECT_TRUE(PlanReactorMoves(OnFirstReactor({50'000, 3, 0}), 2, 8).empty());
+}
+
+TEST(ReactorMoves, AnAlmostIdleNodeMovesNothing) {
+  EXPECT_TRUE(PlanReactorMoves(OnFirstReactor({40, 40, 40, 40}), 2, 8).empty());
+}
+
+TEST(ReactorMoves, OthersLeaveAReactorWhoseBusiestShardCannotMove) {
+  std::vector<ReplicaLoad> replicas = OnFirstReactor({1000, 900});
+  replicas[0].movable = false;
+  EXPECT_EQ(PlanReactorMoves(replicas, 2, 8), (std::vector<ReactorMove>{{ShardId(1), 1}}));
+}
+
+/// Returns the number of moves, each of which must narrow a gap.
+std::size_t PlanAndApply(std::vector<ReplicaLoad>& replicas, std::size_t reactors) {
+  const std::vector<ReactorMove> moves = PlanReactorMoves(replicas, reactors, 4);
+  EXPECT_LE(moves.size(), 4U);
+  std::set<ShardId> moved;
+  for (const ReactorMove& move : moves) {
+    ReplicaLoad& replica = replicas[move.shard.value];
+    const std::vector<std::uint64_t> totals = Totals(replicas, reactors);
+    EXPECT_TRUE(replica.movable && moved.insert(move.shard).second);
+    EXPECT_LT(totals[move.to] + replica.load, totals[replica.reactor]);
+    replica.reactor = move.to;
+  }
+  return moves.size();
+}
+
+TEST(ReactorMoves, ASteadyLoadComesToRest) {
+  for (std::uint64_t seed = 1; seed <= 500; ++seed) {
+    Random random(seed);
+    const std::size_t reactors = 2 + random.Below(7);
+    std::vector<ReplicaLoad> replicas;
+    for (std::uint64_t left = 1 + random.Below(60); left > 0; --left) {
+      replicas.push_back({.shard = ShardId(replicas.size()),
+                          .reactor = random.Below(1 + random.Below(reactors)),
+                          .load = random.Below(std::uint64_t{1} << random.Below(16)),
+                          .movable = random.Chance(0.9)});
+    }
+    std::size_t moves = 0;
+    while (const std::size_t more = PlanAndApply(replicas, reactors)) {
+      moves += more;
+      ASSERT_LE(moves, 2 * replicas.size()) << "seed " << seed;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace coterie::placement

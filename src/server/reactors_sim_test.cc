@@ -1,0 +1,211 @@
+// Raft groups on several reactors: clients see no difference, also while replicas move between
+// reactors and nodes crash.
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <array>
+#include <charconv>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "base/random.h"
+#include "node/host/shard_locator.h"
+#include "runtime/scope.h"
+#include "server/testing/cluster.h"
+
+namespace coterie::server {
+namespace {
+
+using runtime::Task;
+using runtime::World;
+using testing::AskRedis;
+using testing::Cluster;
+
+constexpr std::size_t kRangeCount = 6;
+
+/// Key `number` is in the range shard `number`.
+char KeyOfRange(std::size_t number) { return static_cast<char>('a' + number); }
+
+/// Bounds of a counter: increments that were acknowledged, and those that were sent.
+struct Tally {
+  std::int64_t acknowledged = 0;
+  std::int64_t sent = 0;
+};
+
+/// The reply to one command that returns an integer; nullopt: there was none.
+Task<std::optional<std::int64_t>> AskInteger(World* world, std::uint64_t node, std::string line) {
+  constexpr std::string_view kBefore = "+OK\r\n:";
+  std::string replies;
+  line = "SELECT 7\r\n" + line + "\r\n";
+  co_await AskRedis(world, fmt::format("10.0.0.{}", node), std::move(line), &replies);
+  if (!replies.starts_with(kBefore)) co_return std::nullopt;
+  std::int64_t number = 0;
+  std::from_chars(replies.data() + kBefore.size(), replies.data() + replies.size(), number);
+  co_return number;
+}
+
+Task<void> CreateRanges(node::Control* control, World* world) {
+  keyspace::Promise promise{.name = "bank", .partition = keyspace::Partition::kRange};
+  promise.replicas = static_cast<std::uint32_t>(control->map()->nodes.size());
+  promise.redis_database = 7;
+  for (std::size_t i = 1; i < kRangeCount; ++i) promise.split_at.emplace_back(1, KeyOfRange(i));
+  const Status made = co_await control->CreateKeyspace(std::move(promise), world->Now() + 10s);
+  EXPECT_TRUE(made) << Describe(made.error());
+}
+
+class ReactorsTest : public ::testing::Test {
+ protected:
+  void Begin(std::uint64_t seed, std::vector<std::uint32_t> reactors) {
+    cluster_.reset();
+    random_ = Random(seed);
+    nodes_ = reactors.size();
+    tallies_ = {};
+    cluster_ = std::make_unique<Cluster>(seed, nodes_, [&](node::NodeConfig& config) {
+      config.reactors = reactors[config.id.value - 1];
+    });
+    cluster_->StartAll();
+    node::Control& control = cluster_->servers().at(cluster_->AwaitLeader())->node().control();
+    cluster_->sim().RunFor(3s);
+    cluster_->Ask([&](World& world) { return CreateRanges(&control, &world); });
+    cluster_->sim().RunFor(3s);
+  }
+
+  Server& First() { return *cluster_->servers().at(NodeId(1)); }
+  ShardId Range(std::size_t number) {
+    return First().node().control().map()->Find("bank")->shards.at(number).id;
+  }
+  std::vector<std::size_t> Placement() {
+    std::vector<std::size_t> reactors(kRangeCount);
+    for (std::size_t i = 0; i < kRangeCount; ++i) {
+      reactors[i] = First().node().locator().ReactorOf(Range(i));
+      EXPECT_NE(First().ReplicaOf(Range(i)), nullptr);
+    }
+    return reactors;
+  }
+
+  void RestartFirst(std::uint32_t reactors) {
+    cluster_->Kill(NodeId(1), runtime::Death::kPowerOff);
+    cluster_->config(NodeId(1)).reactors = reactors;
+    cluster_->Start(NodeId(1));
+    ASSERT_TRUE(cluster_->sim().RunUntil([this] { return IsFirstUp(); }, 30s));
+  }
+  bool IsFirstUp() { return cluster_->servers().contains(NodeId(1)); }
+
+  Task<void> Increment(World* world, std::size_t range) {
+    Tally& tally = tallies_.at(range);
+    ++tally.sent;
+    const std::int64_t least = tally.acknowledged + 1;
+    const std::uint64_t node = 1 + random_.Below(nodes_);
+    const auto value = co_await AskInteger(world, node, fmt::format("INCR {}", KeyOfRange(range)));
+    if (!value) co_return;
+    ++tally.acknowledged;
+    EXPECT_GE(*value, least) << "an acknowledged increment was lost";
+    EXPECT_LE(*value, tally.sent) << "an increment was applied twice";
+  }
+  Task<void> IncrementForever(World* world, std::size_t range) {
+    for (;;) {
+      co_await Increment(world, range);
+      co_await runtime::Sleep(world->executor(), 5ms);
+    }
+  }
+  Task<void> IncrementAll(World* world, std::vector<std::size_t> ranges) {
+    runtime::Scope clients;
+    for (const std::size_t range : ranges) clients.Spawn(IncrementForever(world, range));
+    co_await runtime::Notification(world->executor()).Wait();
+  }
+  void StartClients(const std::vector<std::size_t>& ranges = {0, 1, 2, 3, 4, 5}) {
+    cluster_->sim().Start(cluster_->client(),
+                          [this, ranges](World& world) { return IncrementAll(&world, ranges); });
+  }
+  /// Whether every counter is incremented again.
+  bool AllProgress() {
+    const auto before = tallies_;
+    const auto later = [](const Tally& now, const Tally& then) {
+      return now.acknowledged > then.acknowledged + 1;
+    };
+    return cluster_->sim().RunUntil([&] { return std::ranges::equal(tallies_, before, later); },
+                                    30s);
+  }
+
+  /// On the first node; it ends with the node's process.
+  Task<void> MoveForever() {
+    for (;;) {
+      const ShardId shard = Range(random_.Below(kRangeCount));
+      const std::size_t reactors = First().node().config().reactors;
+      const std::size_t to = (First().node().locator().ReactorOf(shard) + 1) % reactors;
+      const Status moved = co_await First().MoveReplica(shard, to);
+      if (moved) ++moves_;
+      co_await runtime::Sleep(First().node().world().executor(), 2ms);
+    }
+  }
+  void StartMoves() { First().node().locator().reactor(0).lane->scope().Spawn(MoveForever()); }
+
+  Random random_{0};
+  std::size_t nodes_ = 0;
+  std::array<Tally, kRangeCount> tallies_{};
+  std::size_t moves_ = 0;
+  std::unique_ptr<Cluster> cluster_;
+};
+
+TEST_F(ReactorsTest, ShardsKeepTheirReactorsWhateverNumberANodeIsStartedWith) {
+  Begin(1, {3});
+  const std::vector<std::size_t> placed = Placement();
+  EXPECT_EQ(std::set(placed.begin(), placed.end()).size(), 3U);
+  for (const std::uint32_t reactors : {1U, 4U, 2U}) {
+    RestartFirst(reactors);
+    EXPECT_EQ(Placement(), placed);
+    StartClients();
+    EXPECT_TRUE(AllProgress()) << reactors;
+    cluster_->sim().Kill(cluster_->client(), runtime::Death::kProcess);
+  }
+}
+
+TEST_F(ReactorsTest, NoRequestFailsWhileReplicasMove) {
+  for (const auto& reactors : std::vector<std::vector<std::uint32_t>>{{2}, {3, 2, 1}}) {
+    Begin(2, reactors);
+    moves_ = 0;
+    StartClients();
+    StartMoves();
+    ASSERT_TRUE(cluster_->sim().RunUntil([this] { return moves_ >= 10; }, 60s));
+    EXPECT_TRUE(AllProgress());
+    for (const Tally& tally : tallies_) EXPECT_LE(tally.sent, tally.acknowledged + 1);
+  }
+}
+
+TEST_F(ReactorsTest, PowerLossDuringAMoveLosesNothing) {
+  constexpr std::uint64_t kSeeds = 30;
+  for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    SCOPED_TRACE(seed);
+    // A single node has no other replica that could repair a loss.
+    Begin(seed,
+          seed % 3 == 0 ? std::vector<std::uint32_t>{3, 2, 4} : std::vector<std::uint32_t>{3});
+    StartClients();
+    for (int round = 0; round < 3; ++round) {
+      StartMoves();
+      cluster_->sim().RunFor(std::chrono::microseconds(random_.Below(300'000)));
+      RestartFirst(2 + static_cast<std::uint32_t>(random_.Below(3)));
+      // They would wait forever for replies from before the power loss.
+      cluster_->sim().Kill(cluster_->client(), runtime::Death::kProcess);
+      StartClients();
+      ASSERT_TRUE(AllProgress());
+    }
+  }
+  EXPECT_GT(moves_, kSeeds);
+}
+
+TEST_F(ReactorsTest, BusyShardsSpreadToReactorsThatARestartHasAdded) {
+  Begin(3, {1});
+  RestartFirst(2);
+  StartClients();
+  cluster_->sim().RunFor(15s);
+  const std::vector<std::size_t> placed = Placement();
+  EXPECT_EQ(std::ranges::count(placed, 1U), 3);
+  cluster_->sim().RunFor(10s);
+  EXPECT_EQ(Placement(), placed);
+}
+
+}  // namespace
+}  // namespace coterie::server
