@@ -122,17 +122,32 @@ bool AllLead(rd_kafka_t* client, const std::string& topic) {
   return all;
 }
 
+int CountBrokers(rd_kafka_t* client) {
+  const struct rd_kafka_metadata* known = nullptr;
+  if (rd_kafka_metadata(client, 0, nullptr, &known, kPatienceMs) != RD_KAFKA_RESP_ERR_NO_ERROR)
+    throw std::runtime_error("no broker answers");
+  const int brokers = known->broker_cnt;
+  rd_kafka_metadata_destroy(known);
+  return brokers;
+}
+
 void Create(const std::string& brokers, const std::string& topic, int partitions) {
   rd_kafka_t* const client = Open(RD_KAFKA_PRODUCER, brokers, {});
   std::array<char, 512> why{};
+  const int replicas = std::min(CountBrokers(client), 3);
   rd_kafka_NewTopic_t* wanted =
-      rd_kafka_NewTopic_new(topic.c_str(), partitions, 3, why.data(), why.size());
+      rd_kafka_NewTopic_new(topic.c_str(), partitions, replicas, why.data(), why.size());
   rd_kafka_queue_t* const queue = rd_kafka_queue_new(client);
   rd_kafka_CreateTopics(client, &wanted, 1, nullptr, queue);
   rd_kafka_event_t* const done = rd_kafka_queue_poll(queue, kPatienceMs);
   if (done == nullptr) throw std::runtime_error("nobody answers");
   if (rd_kafka_event_error(done) != RD_KAFKA_RESP_ERR_NO_ERROR)
     throw std::runtime_error(rd_kafka_event_error_string(done));
+  std::size_t topics = 0;
+  const rd_kafka_topic_result_t* const result =
+      rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(done), &topics)[0];
+  if (rd_kafka_topic_result_error(result) != RD_KAFKA_RESP_ERR_NO_ERROR)
+    throw std::runtime_error(rd_kafka_topic_result_error_string(result));
   const Clock::time_point begin = Clock::now();
   bool settled = AllLead(client, topic);
   for (; !settled && Since(begin) < 30; settled = AllLead(client, topic))
