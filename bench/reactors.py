@@ -62,7 +62,9 @@ def output_of(*words: object) -> str:
 def pgbench(node: Node, *script: str) -> Load:
     command = [BIN / "pgbench", "-h", ADDRESS, "-U", "postgres", "postgres"]
     wait_until_ready(node)
-    output_of(*command, "-i", "-I", "dtpgv", "-q", "-s", 8)
+    output_of(*command, "-i", "-I", "dtp")
+    node.command("shard", "limit", "postgres", "--split-bytes", "8MiB", "--merge", "no")
+    output_of(*command, "-i", "-I", "gv", "-q", "-s", 8)
 
     def run(seconds: int) -> int:
         said = output_of(*command, "-n", "-M", "prepared", "-c", SHARDS, "-T", seconds, *script)
