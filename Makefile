@@ -76,8 +76,8 @@ judge: test-configure ## clients, faults and independent checkers over real sock
 
 OLD_COMMIT := eb00a6e
 redis-peer: test-configure ## ROUNDS=8 times as many random commands as the tests, 250,000 and more, to Redis and a raft keyspace
-	@ninja -C $(BUILD) -j $(JOBS) --quiet door_redis_ordered_peer_test
-	COTERIE_PEER_ROUNDS=$(or $(ROUNDS),8) $(BUILD)/bin/door_redis_ordered_peer_test --gtest_filter='*Answers*:*CommandsOfScripts*'
+	@ninja -C $(BUILD) -j $(JOBS) --quiet node_redis_peer_test
+	COTERIE_PEER_ROUNDS=$(or $(ROUNDS),8) $(BUILD)/bin/node_redis_peer_test --gtest_filter='*Answers*:*CommandsOfScripts*'
 
 upgrade: test-configure ## upgrade a live cluster of an older binary, OLD=path; without it $(OLD_COMMIT) is built first (20 minutes)
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie

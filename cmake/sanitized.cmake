@@ -3,9 +3,9 @@
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
 
-set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|node_ordered)$")
-set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis))_")
-set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered|range_commands")  # planted mistakes, other processes, and long runs
+set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|model_redis_.*|node_ordered|node_redis)$")
+set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis)|model_redis)_")
+set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered")  # planted mistakes, other processes, and long runs
 set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB
 
 set(COTERIE_SANITIZER_FLAGS -fsanitize=address,undefined -fno-sanitize-recover=all)
@@ -26,6 +26,7 @@ function(coterie_sanitized_library library)
   target_compile_definitions(${copy} PRIVATE $<TARGET_PROPERTY:${library},COMPILE_DEFINITIONS>)
   target_compile_options(${copy} PRIVATE ${COTERIE_SANITIZED_COMPILE_FLAGS})
   add_dependencies(${copy} ${library})  # for generated sources
+  target_link_libraries(${copy} INTERFACE ${library})  # for its dependencies
   coterie_use_precompiled(${copy} sanitized)
   coterie_batch(${copy})
   set_property(GLOBAL APPEND PROPERTY COTERIE_SANITIZED_ARCHIVES ${copy})

@@ -4,12 +4,12 @@
 #include <string_view>
 #include <utility>
 
-#include "door/redis/rdb/input.h"
+#include "model/redis/rdb/input.h"
 
 namespace coterie::cli {
 namespace {
 
-namespace rdb = door::redis::rdb;
+namespace rdb = redis::rdb;
 
 // What is no type of a value.
 enum : std::uint8_t {

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "door/redis/rdb/value.h"
+#include "model/redis/rdb/value.h"
 
 namespace coterie::cli {
 
@@ -13,7 +13,7 @@ namespace coterie::cli {
 struct RdbRecord {
   std::uint64_t database = 0;
   std::string key;
-  door::redis::rdb::Value value;
+  redis::rdb::Value value;
   std::uint64_t expires_at_ms = 0;  ///< 0: never
   std::string library;              ///< the text of a library of functions; "": it is a key
 };
@@ -28,7 +28,7 @@ enum class RdbStep : std::uint8_t {
 /// Takes the next record from `bytes` at `at`, which goes behind it. `database` is the one that was
 /// selected last. Total on any input. Bytes before `at` may have changed.
 RdbStep TakeRecord(std::string& bytes, std::size_t& at, std::uint64_t& database, RdbRecord& record,
-                   door::redis::rdb::Dialect dialect = door::redis::rdb::Dialect::kRedis);
+                   redis::rdb::Dialect dialect = redis::rdb::Dialect::kRedis);
 
 /// "REDIS0009" or "VALKEY080".
 inline constexpr std::size_t kRdbHeadBytes = 9;

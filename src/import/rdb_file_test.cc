@@ -11,7 +11,7 @@
 namespace coterie::cli {
 namespace {
 
-namespace rdb = door::redis::rdb;
+namespace rdb = redis::rdb;
 
 /// Type, then key, then the value: as a file has them.
 std::string Record(const std::string& key, const rdb::Value& value) {

@@ -16,7 +16,7 @@
 namespace coterie::cli {
 namespace {
 
-using door::redis::rdb::Value;
+using redis::rdb::Value;
 using runtime::Task;
 
 constexpr std::size_t kWindow = 4u << 20;        // read at once
@@ -52,7 +52,7 @@ void AddElements(Batch& batch, std::string_view command, const std::string& key,
 }
 
 /// What RESTORE would write for the stream.
-std::size_t RecordsIn(const door::redis::rdb::Stream& stream) {
+std::size_t RecordsIn(const redis::rdb::Stream& stream) {
   std::size_t records = stream.entries.size() + stream.groups.size();
   for (const auto& group : stream.groups) {
     for (const auto& consumer : group.consumers) records += 1 + consumer.pending.size();
@@ -70,7 +70,7 @@ void AddValue(Batch& batch, const RdbRecord& record) {
     return batch.Add(record.key, words);
   }
   if (value.type == Value::Type::kStream && RecordsIn(value.stream) <= kPartElements) {
-    const std::string payload = door::redis::rdb::Seal(door::redis::rdb::Encode(value));
+    const std::string payload = redis::rdb::Seal(redis::rdb::Encode(value));
     if (payload.size() <= kPartBytes) {
       return batch.Add(record.key, {"RESTORE", record.key, expires, payload, "REPLACE", "ABSTTL"});
     }
@@ -114,7 +114,7 @@ Task<Status> Send(RedisTarget* target, Batch* batch, ImportResult* result) {
 }
 
 /// Checks the header and the checksum. Errors: kMalformed.
-Task<Result<door::redis::rdb::Dialect>> Prove(runtime::File* file, std::uint64_t size) {
+Task<Result<redis::rdb::Dialect>> Prove(runtime::File* file, std::uint64_t size) {
   COT_CO_ASSIGN(const std::string head, co_await file->Read(0, kRdbHeadBytes));
   if (RdbVersionOf(head) == 0 || size < kRdbHeadBytes + 1 + kRdbSumBytes)
     co_return Fail(ErrorCode::kMalformed,
@@ -126,7 +126,7 @@ Task<Result<door::redis::rdb::Dialect>> Prove(runtime::File* file, std::uint64_t
     COT_CO_ASSIGN(const std::string bytes, co_await file->Read(at, part));
     if (bytes.empty())
       co_return Fail(ErrorCode::kMalformed, "The file was truncated while it was being read.");
-    sum = door::redis::rdb::Crc64(bytes, sum);
+    sum = redis::rdb::Crc64(bytes, sum);
     at += bytes.size();
   }
   COT_CO_ASSIGN(const std::string written, co_await file->Read(end, kRdbSumBytes));
@@ -137,7 +137,7 @@ Task<Result<door::redis::rdb::Dialect>> Prove(runtime::File* file, std::uint64_t
   if (expected != 0 && expected != sum)
     co_return Fail(ErrorCode::kMalformed,
                    "The file is damaged or truncated: its checksum is wrong.");
-  co_return *door::redis::rdb::DialectOfVersion(static_cast<std::uint64_t>(RdbVersionOf(head)));
+  co_return *redis::rdb::DialectOfVersion(static_cast<std::uint64_t>(RdbVersionOf(head)));
 }
 
 }  // namespace

@@ -45,7 +45,7 @@ constexpr std::string_view kOffsetField = "master_repl_offset:";
 /// PTTL, and TIME follows it.
 Result<RedisSource::Dump> ParseDump(const std::vector<std::string_view>& replies,
                                     const std::vector<std::string>& keys, bool relative) {
-  namespace rdb = door::redis::rdb;
+  namespace rdb = redis::rdb;
   const std::size_t per_key = relative ? 3 : 2;
   const bool whole = replies.size() == 1 + per_key * keys.size();
   const std::size_t field = whole ? replies[0].find(kOffsetField) : std::string_view::npos;

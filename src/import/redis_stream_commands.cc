@@ -8,8 +8,8 @@
 namespace coterie::cli {
 namespace {
 
-using RdbStream = door::redis::rdb::Stream;
-using RdbStreamId = door::redis::rdb::StreamId;
+using RdbStream = redis::rdb::Stream;
+using RdbStreamId = redis::rdb::StreamId;
 
 constexpr std::size_t kTrimmedAtOnce = 500;
 

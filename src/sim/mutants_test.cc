@@ -12,7 +12,7 @@
 
 #include "consensus/paxos/mutants.h"
 #include "consensus/raft/mutants.h"
-#include "door/redis/ordered/mutants.h"
+#include "model/redis/commands/mutants.h"
 #include "node/host/mutants.h"
 #include "node/leaderless/mutants.h"
 #include "node/paxos/mutants.h"
@@ -38,7 +38,7 @@ struct Planted {
   node::registers::Mutant registers = node::registers::Mutant::kNone;
   paxos::Mutant ballots = paxos::Mutant::kNone;
   node::LeaderlessMutant cells = node::LeaderlessMutant::kNone;
-  door::redis::ordered::Mutant ordered = door::redis::ordered::Mutant::kNone;
+  redis::ordered::Mutant ordered = redis::ordered::Mutant::kNone;
   friend bool operator==(const Planted&, const Planted&) = default;
 };
 
@@ -80,7 +80,7 @@ bool LosesLog(const Plan& plan) {
   node::registers::active_mutant = mutant.planted.registers;
   paxos::active_mutant = mutant.planted.ballots;
   node::active_leaderless_mutant = mutant.planted.cells;
-  door::redis::ordered::active_mutant = mutant.planted.ordered;
+  redis::ordered::active_mutant = mutant.planted.ordered;
   const ClusterFactory factory = EtcdClusterFactory();
   for (std::uint64_t seed = 1; seed <= mutant.seeds_max; ++seed) {
     const Plan plan = DrawPlan(seed);
@@ -115,7 +115,7 @@ using node::Mutant;
 using Registers = node::registers::Mutant;
 using Ballots = paxos::Mutant;
 using Cells = node::LeaderlessMutant;
-using Ordered = door::redis::ordered::Mutant;
+using Ordered = redis::ordered::Mutant;
 
 constexpr auto kNameOf = [](const testing::TestParamInfo<Case>& info) { return info.param.name; };
 
@@ -210,10 +210,10 @@ TEST(ScenarioMutant, MakeWhatIsLateIsKilled) {
 // Two who wait take the same element.
 TEST(ScenarioMutant, GuardNothingIsKilled) {
   for (const bool planted : {false, true}) {
-    door::redis::ordered::active_mutant = planted ? Ordered::kGuardNothing : Ordered::kNone;
+    redis::ordered::active_mutant = planted ? Ordered::kGuardNothing : Ordered::kNone;
     EXPECT_EQ(RunQueue(1).empty(), !planted);
   }
-  door::redis::ordered::active_mutant = Ordered::kNone;
+  redis::ordered::active_mutant = Ordered::kNone;
 }
 
 // These need a pause or a crash within a few milliseconds: minutes of search, in make test-long.

@@ -1,4 +1,4 @@
-// Reads the records that door/redis/ordered/README.md specifies, as far as people need them.
+// Reads the records that model/redis/commands/README.md specifies, as far as people need them.
 
 #include "door/admin/lost_records.h"
 

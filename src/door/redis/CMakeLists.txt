@@ -6,7 +6,7 @@ coterie_library(coterie_door_redis
           server_commands.cc
           session_commands.cc tool_commands.cc
           tracking.cc wait_command.cc waiting_commands.cc
-  DEPS coterie_door_common coterie_door_redis_convergent coterie_door_redis_ordered coterie_keyspace coterie_session coterie_access
+  DEPS coterie_door_common coterie_door_redis_wire coterie_door_redis_convergent coterie_node_redis coterie_keyspace coterie_session coterie_access
        coterie_node coterie_node_access coterie_node_views coterie_security)
 
 coterie_mutants(coterie_door_redis_migration_mutants door/redis/migration_mutants.h COTERIE_MIGRATION_MUTANTS coterie_door_redis)

@@ -8,7 +8,7 @@
 #include "base/coding.h"
 #include "door/redis/connection_user.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 #include "security/scram.h"
 
 namespace coterie::door::redis {

@@ -9,7 +9,7 @@
 #include <optional>
 
 #include "access/change.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 #include "security/saslprep.h"
 #include "security/scram.h"
 

@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "access/users.h"
-#include "door/redis/words/command_table.h"
+#include "door/redis/wire/namespace.h"
+#include "model/redis/words/command_table.h"
 
 namespace coterie::door::redis {
 

@@ -1,4 +1,4 @@
-#include "door/redis/testing/any_words.h"
+#include "node/redis/testing/any_words.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -3,10 +3,11 @@
 #include <cmath>
 
 #include "base/random.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/types/hyperloglog.h"
-#include "door/redis/types/sampling.h"
-#include "door/redis/types/scan_cursors.h"
+#include "door/redis/wire/namespace.h"
+#include "model/redis/types/gather.h"
+#include "model/redis/types/hyperloglog.h"
+#include "model/redis/types/sampling.h"
+#include "model/redis/types/scan_cursors.h"
 
 namespace coterie::door::redis {
 namespace {

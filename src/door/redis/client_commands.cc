@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/reply.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/reply.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -10,8 +10,9 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "door/redis/publish.h"
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
 #include "node/host/transport.h"
+#include "node/redis/executor.h"
 #include "runtime/world.h"
 
 namespace coterie::door::redis {

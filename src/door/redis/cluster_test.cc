@@ -8,10 +8,10 @@
 #include "base/random.h"
 #include "door/common/testing/fake_node.h"
 #include "door/redis/cluster_subscribers.h"
-#include "door/redis/ordered/testing/local_registers.h"
 #include "door/redis/route/forward.h"
-#include "door/redis/testing/any_words.h"
 #include "door/redis/testing/door_fixture.h"
+#include "node/redis/testing/any_words.h"
+#include "node/redis/testing/local_registers.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -338,7 +338,7 @@ TEST_F(TwoNodes, AnyWordsAreAnsweredAnywhere) {
   EXPECT_EQ(one.Ask("OBJECT ENCODING " + KeyOn(2)), two.Ask("OBJECT ENCODING " + KeyOn(2)));
   EXPECT_NE(one.Ask("OBJECT ENCODING " + KeyOn(2)), "(nil)");
   for (int i = 0; i < 4000; ++i) {
-    const auto words = AnyWords(world.random(), redis::kCrdt);
+    const auto words = AnyWords(world.random(), coterie::redis::kCrdt);
     Client& client = i % 2 == 0 ? one : two;
     client.Tell(PeerClient::Encode(words));
     client.Run(20ms);

@@ -9,10 +9,10 @@
 
 #include "door/redis/acl_rules.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/command_keys.h"
-#include "door/redis/words/key_specs.h"
-#include "door/redis/words/range_kind.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/words/command_keys.h"
+#include "model/redis/words/key_specs.h"
+#include "model/redis/words/range_kind.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -9,7 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
+#include "node/redis/executor.h"
 #include "runtime/world.h"
 
 namespace coterie::door::redis {

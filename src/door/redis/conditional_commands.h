@@ -3,7 +3,7 @@
 #include <string>
 
 #include "door/redis/route/forward.h"
-#include "door/redis/words/command.h"
+#include "node/redis/executor.h"
 
 namespace coterie::door::redis {
 

@@ -5,9 +5,9 @@
 #include <algorithm>
 
 #include "door/redis/door_state.h"
-#include "door/redis/ordered/notifications.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/commands/notifications.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

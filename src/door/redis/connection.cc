@@ -9,8 +9,8 @@
 #include "door/redis/door_state.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
-#include "door/redis/wire/reply_limits.h"
 #include "keyspace/sites.h"
+#include "model/redis/reply/reply_limits.h"
 #include "node/control/control.h"
 #include "security/tls_stream.h"
 

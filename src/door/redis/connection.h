@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "door/common/input_buffer.h"
-#include "door/redis/ordered/transaction.h"
 #include "door/redis/wire/request_parser.h"
-#include "door/redis/words/blocked_client.h"
-#include "door/redis/words/command.h"
 #include "net/stream_server.h"
+#include "node/redis/blocked_client.h"
+#include "node/redis/executor.h"
+#include "node/redis/transaction.h"
 #include "node/route/client_session.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"

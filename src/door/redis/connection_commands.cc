@@ -9,10 +9,10 @@
 #include "door/redis/door_state.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/range_kind.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
+#include "model/redis/words/range_kind.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "door/redis/connection.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/reply_limits.h"
+#include "model/redis/reply/reply_limits.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "door/redis/permissions.h"
-#include "door/redis/words/command.h"
 #include "node/access/access_control.h"
+#include "node/redis/executor.h"
 
 namespace coterie::door::redis {
 

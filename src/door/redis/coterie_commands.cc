@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/explain.h"
 #include "keyspace/read_consistency.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
+#include "model/redis/reply/text.h"
 #include "node/control/control.h"
 #include "node/route/client_session.h"
 

@@ -16,7 +16,6 @@
 #include "door/redis/convergent/commands.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
-#include "door/redis/ordered/commands.h"
 #include "door/redis/publish.h"
 #include "door/redis/redis_door.h"
 #include "door/redis/route/forward.h"
@@ -24,6 +23,7 @@
 #include "door/redis/session_commands.h"
 #include "door/redis/tracking.h"
 #include "door/redis/waiting_commands.h"
+#include "node/redis/commands.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 

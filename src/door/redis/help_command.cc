@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -17,7 +17,7 @@ struct HelpLine {
 };
 constexpr std::array kHelp = {
 #define COT_HELP(command, usage, meaning) HelpLine{CommandId::command, usage, meaning},
-#include "door/redis/words/help.inc"
+#include "model/redis/words/help.inc"
 #undef COT_HELP
 };
 

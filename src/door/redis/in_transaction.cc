@@ -6,11 +6,11 @@
 
 #include "base/json_quote.h"
 #include "door/redis/door_state.h"
-#include "door/redis/ordered/waiting.h"
 #include "door/redis/permissions.h"
 #include "door/redis/redis_door.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/words/command_keys.h"
+#include "model/redis/types/gather.h"
+#include "model/redis/words/command_keys.h"
+#include "node/redis/waiting.h"
 #include "node/route/client_session.h"
 
 namespace coterie::door::redis {

@@ -8,9 +8,9 @@
 #include "clock/hybrid.h"
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/range_kind.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/words/range_kind.h"
 #include "node/control/control.h"
 #include "node/kind/lanes.h"
 

@@ -8,8 +8,8 @@
 #include "base/coding.h"
 #include "door/redis/door_state.h"
 #include "door/redis/migration.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/reply_limits.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/types/gather.h"
 #include "node/kind/lanes.h"
 
 namespace coterie::door::redis {

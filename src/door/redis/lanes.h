@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "door/redis/redis_door.h"
-#include "door/redis/words/command.h"
 #include "node/kind/lanes.h"
+#include "node/redis/executor.h"
 #include "runtime/lane.h"
 
 namespace coterie::door::redis {

@@ -9,7 +9,7 @@
 #include "door/redis/door_state.h"
 #include "door/redis/migration_mutants.h"
 #include "door/redis/tracking.h"
-#include "door/redis/words/range_kind.h"
+#include "model/redis/words/range_kind.h"
 
 namespace coterie::door::redis {
 

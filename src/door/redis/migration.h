@@ -11,7 +11,7 @@
 #include "base/time.h"
 #include "door/redis/command_records.h"
 #include "door/redis/lanes.h"
-#include "door/redis/words/command.h"
+#include "node/redis/executor.h"
 #include "runtime/moving_stream.h"
 
 namespace coterie::door::redis {

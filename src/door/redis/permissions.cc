@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
-#include "door/redis/wire/text.h"
-#include "door/redis/words/command_keys.h"
-#include "door/redis/words/key_specs.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/words/command_keys.h"
+#include "model/redis/words/key_specs.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -22,7 +22,8 @@ constexpr std::uint8_t kAny = 0;  // either will do
 /// must not be told what was there.
 std::uint8_t AccessTo(const Command& command, Words words, std::size_t place) {
   const std::string_view flags = KeyFlags(command.id, words, place);
-  if (flags.empty()) return (command.flags & redis::kWrite) == 0 ? std::uint8_t{kRead} : kBoth;
+  if (flags.empty())
+    return (command.flags & coterie::redis::kWrite) == 0 ? std::uint8_t{kRead} : kBoth;
   const auto does = [flags](std::string_view what) { return flags.find(what) != flags.npos; };
   std::uint8_t access = kAny;
   if (does("access")) access |= kRead;

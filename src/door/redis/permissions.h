@@ -5,7 +5,7 @@
 
 #include "access/rights.h"
 #include "door/redis/acl_rules.h"
-#include "door/redis/words/command.h"
+#include "node/redis/executor.h"
 
 namespace coterie::door::redis {
 

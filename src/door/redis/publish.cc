@@ -7,7 +7,7 @@
 
 #include "base/coding.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -10,7 +10,7 @@
 #include "door/common/host.h"
 #include "door/redis/door_state.h"
 #include "door/redis/migration.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 #include "node/control/operator_control.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/kind/lanes.h"

@@ -12,10 +12,11 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "door/common/door.h"
-#include "door/redis/ordered/history.h"
+#include "door/redis/wire/namespace.h"
 #include "keyspace/read_consistency.h"
 #include "node/host/config.h"
 #include "node/kind/key_commands.h"
+#include "node/redis/history.h"
 #include "runtime/world.h"
 
 namespace coterie::node {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

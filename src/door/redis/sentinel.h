@@ -5,7 +5,8 @@
 
 #include "base/ids.h"
 #include "base/time.h"
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
+#include "node/redis/executor.h"
 #include "runtime/task.h"
 
 namespace coterie::door::redis {

@@ -4,7 +4,7 @@
 
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 #include "node/control/control.h"
 
 namespace coterie::door::redis {

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/traits.h"
+#include "model/redis/reply/text.h"
 #include "node/kind/kv_keyspace.h"
 #include "node/kind/site_copies.h"
 #include "node/views/views.h"

@@ -2,8 +2,9 @@
 
 #include <string>
 
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
 #include "keyspace/read_consistency.h"
+#include "node/redis/executor.h"
 #include "node/views/views.h"
 #include "session/seen.h"
 

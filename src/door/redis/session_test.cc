@@ -2,8 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "door/common/testing/fake_node.h"
-#include "door/redis/ordered/testing/local_registers.h"
 #include "door/redis/testing/door_fixture.h"
+#include "node/redis/testing/local_registers.h"
 #include "node/route/log_reads.h"
 
 namespace coterie::door::redis {

@@ -7,8 +7,8 @@
 
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/redis_database.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

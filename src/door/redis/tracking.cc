@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "door/redis/door_state.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/command_keys.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/words/command_keys.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -9,8 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "door/redis/ordered/following.h"
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
+#include "node/redis/executor.h"
+#include "node/redis/following.h"
 #include "runtime/scope.h"
 
 namespace coterie::door::redis {

@@ -5,8 +5,8 @@
 
 #include "door/redis/door_state.h"
 #include "door/redis/waiting_commands.h"
-#include "door/redis/wire/text.h"
 #include "keyspace/traits.h"
+#include "model/redis/reply/text.h"
 #include "node/kind/kv_keyspace.h"
 
 namespace coterie::door::redis {

@@ -5,10 +5,10 @@
 #include <vector>
 
 #include "door/redis/door_state.h"
-#include "door/redis/ordered/notifications.h"
-#include "door/redis/ordered/sliced_run.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/commands/notifications.h"
+#include "model/redis/commands/sliced_run.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
 
 namespace coterie::door::redis {
 namespace {

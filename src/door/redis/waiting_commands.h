@@ -2,7 +2,8 @@
 
 #include <string>
 
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
+#include "node/redis/executor.h"
 
 namespace coterie::door::redis {
 

@@ -11,7 +11,7 @@ namespace coterie::node::view_rows {
 /// view::Definition.
 std::string Definition();
 /// Where a row is that people know by this key: there Redis's clients look for it, too (see
-/// door/redis/ordered/places.h).
+/// model/redis/commands/places.h).
 std::string PlaceOfKey(std::string key);
 /// view::Progress, of each keyspace that it is made from.
 std::string Progress(std::size_t source);

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "door/redis/convergent/cell_view.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/reply_limits.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
 
 namespace coterie::door::redis {
 namespace {

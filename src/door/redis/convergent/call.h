@@ -5,11 +5,12 @@
 #include <string>
 #include <string_view>
 
-#include "door/redis/types/scan_cursors.h"
-#include "door/redis/wire/reply.h"
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
 #include "model/cells/store.h"
+#include "model/redis/reply/reply.h"
+#include "model/redis/types/scan_cursors.h"
 #include "node/kind/cells.h"
+#include "node/redis/executor.h"
 #include "runtime/world.h"
 
 namespace coterie::door::redis {

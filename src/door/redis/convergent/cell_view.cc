@@ -5,8 +5,8 @@
 #include <limits>
 #include <utility>
 
-#include "door/redis/types/sampling.h"
-#include "door/redis/wire/reply_limits.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/types/sampling.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "door/redis/convergent/call.h"
-#include "door/redis/types/key_view.h"
+#include "model/redis/types/key_view.h"
 
 namespace coterie::door::redis {
 

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "door/redis/convergent/call.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/reply_limits.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/command_keys.h"
 #include "keyspace/sites.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
+#include "model/redis/words/command_keys.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 

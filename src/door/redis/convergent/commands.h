@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "door/redis/route/forward.h"
-#include "door/redis/types/scan_cursors.h"
-#include "door/redis/words/command.h"
+#include "model/redis/types/scan_cursors.h"
 #include "node/kind/cells.h"
+#include "node/redis/executor.h"
 #include "runtime/world.h"
 
 namespace coterie::door::redis {

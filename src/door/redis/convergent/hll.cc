@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "door/redis/convergent/call.h"
-#include "door/redis/types/hyperloglog.h"
+#include "model/redis/types/hyperloglog.h"
 
 namespace coterie::door::redis::cell_hll {
 namespace {

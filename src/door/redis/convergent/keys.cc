@@ -4,7 +4,7 @@
 
 #include "door/redis/convergent/call.h"
 #include "door/redis/convergent/cell_view.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis::cell_keys {
 namespace {

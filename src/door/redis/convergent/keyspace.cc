@@ -7,9 +7,9 @@
 
 #include "door/redis/convergent/call.h"
 #include "door/redis/convergent/commands.h"
-#include "door/redis/types/gather.h"
-#include "door/redis/wire/reply_limits.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/gather.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 

@@ -1,7 +1,7 @@
 // COTERIE SIBLINGS and RESOLVE: strings that were written at the same time.
 #include "base/coding.h"
 #include "door/redis/convergent/call.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis::cell_siblings {
 namespace {

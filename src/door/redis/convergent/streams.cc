@@ -4,8 +4,8 @@
 #include <limits>
 
 #include "door/redis/convergent/call.h"
-#include "door/redis/wire/reply_limits.h"
-#include "door/redis/wire/text.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis::cell_streams {
 namespace {

@@ -1,3 +1,3 @@
 coterie_library(coterie_door_redis_route
   SOURCES forward.cc
-  DEPS coterie_door_redis_words coterie_node_route fmt::fmt)
+  DEPS coterie_model_redis_words coterie_node_route fmt::fmt)

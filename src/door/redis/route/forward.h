@@ -6,8 +6,9 @@
 
 #include "base/status.h"
 #include "clock/dot.h"
-#include "door/redis/words/command.h"
+#include "door/redis/wire/namespace.h"
 #include "node/host/peers.h"
+#include "node/redis/executor.h"
 #include "node/route/shard_client.h"
 #include "runtime/task.h"
 #include "runtime/world.h"

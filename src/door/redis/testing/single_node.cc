@@ -16,7 +16,7 @@ namespace {
 using namespace coterie;
 using namespace coterie::door;
 
-runtime::Task<void> Ticking(runtime::World* world, redis::StandInLeaderless* leaderless) {
+runtime::Task<void> Ticking(runtime::World* world, door::redis::StandInLeaderless* leaderless) {
   for (;;) {
     co_await runtime::Sleep(world->executor(), 1ms);
     leaderless->Tick();
@@ -39,17 +39,17 @@ int main(int argc, char** argv) {
     return 1;
   }
   const std::string at = runtime::ToText((*listener)->local());
-  redis::StandInControl control(**world);
+  door::redis::StandInControl control(**world);
   using enum keyspace::Conflict;
-  control.Add(redis::LeaderlessPromise("crdt", kCrdt, 0), {NodeId(1)});
-  control.Add(redis::LeaderlessPromise("lww", kLww, 1), {NodeId(1)});
-  control.Add(redis::LeaderlessPromise("siblings", kSiblings, 2), {NodeId(1)});
+  control.Add(door::redis::LeaderlessPromise("crdt", kCrdt, 0), {NodeId(1)});
+  control.Add(door::redis::LeaderlessPromise("lww", kLww, 1), {NodeId(1)});
+  control.Add(door::redis::LeaderlessPromise("siblings", kSiblings, 2), {NodeId(1)});
   control.Add({.name = "raft", .replicas = 1, .redis_database = 3}, {NodeId(1)}, 1);
-  redis::StandInLeaderless leaderless(**world, control, NodeId(1));
+  door::redis::StandInLeaderless leaderless(**world, control, NodeId(1));
   FakeNode node(**world);
-  redis::StandInRoutes routes(**world, NodeId(1), control, leaderless);
+  door::redis::StandInRoutes routes(**world, NodeId(1), control, leaderless);
   routes.ordered.store = &node;
-  redis::RedisDoor door(**world, {.router = &routes.router});
+  door::redis::RedisDoor door(**world, {.router = &routes.router});
   runtime::Scope scope;
   scope.Spawn(Ticking(world->get(), &leaderless));
   door.acceptor().Serve(std::move(*listener));

@@ -1,4 +1,6 @@
 coterie_library(coterie_door_redis_wire
-  SOURCES reply.cc request_parser.cc text.cc
-  DEPS coterie_door_common coterie_runtime fmt::fmt)
+  SOURCES request_parser.cc
+  DEPS coterie_door_common coterie_model_redis_reply coterie_runtime fmt::fmt)
+coterie_test(door_redis_codec_test SOURCES input_buffer_test.cc request_parser_test.cc
+  DEPS coterie_door_redis_wire coterie_model_redis_words)
 coterie_fuzz(door_redis_request_fuzz SOURCES request_fuzz.cc DEPS coterie_door_redis_wire)

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "base/assert.h"
-#include "door/redis/wire/text.h"
+#include "door/redis/wire/namespace.h"
+#include "model/redis/reply/text.h"
 
 namespace coterie::door::redis {
 namespace {

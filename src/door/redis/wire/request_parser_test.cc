@@ -6,9 +6,10 @@
 
 #include "base/coding.h"
 #include "base/random.h"
-#include "door/redis/wire/reply.h"
-#include "door/redis/wire/text.h"
-#include "door/redis/words/command_table.h"
+#include "door/redis/wire/namespace.h"
+#include "model/redis/reply/reply.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/words/command_table.h"
 
 namespace coterie::door::redis {
 namespace {

@@ -1,5 +1,0 @@
-coterie_library(coterie_door_redis_rdb
-  SOURCES decode.cc encode.cc input.cc pieces.cc stream.cc
-  DEPS coterie_base)
-coterie_test(door_redis_rdb_test SOURCES value_test.cc DEPS coterie_door_redis_rdb)
-coterie_fuzz(door_redis_rdb_fuzz SOURCES value_fuzz.cc DEPS coterie_door_redis_rdb)

@@ -1,4 +1,0 @@
-coterie_library(coterie_door_redis_types
-  SOURCES collections.cc existence.cc gather.cc geohash.cc hyperloglog.cc key_view.cc scan_cursors.cc set_algebra.cc sorted_algebra.cc
-          sorted_range.cc sorted_ranges.cc sorted_sets.cc sparse_hyperloglog.cc strings.cc
-  DEPS coterie_door_redis_wire coterie_door_redis_words fmt::fmt)

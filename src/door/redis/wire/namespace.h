@@ -1,0 +1,7 @@
+#pragma once
+
+// The front end uses the names of model/redis/ and node/redis/ without qualification.
+namespace coterie::redis {}
+namespace coterie::door::redis {
+using namespace coterie::redis;
+}

@@ -1,0 +1,536 @@
+#include "model/redis/commands/kv.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <utility>
+
+#include "model/kv/command_codec.h"
+#include "model/kv/minitransaction.h"
+#include "model/redis/commands/mutants.h"
+#include "model/redis/reply/reply_limits.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+using etcdserverpb::Compare;
+using etcdserverpb::TxnRequest;
+
+constexpr std::size_t kHeadersMax = 1000;         // beside kTransactionOperationsMax
+constexpr std::size_t kRecordOverheadBytes = 64;  // charged beside a record and its value
+// Beyond these a transaction that may grow has held the reactor for long enough.
+constexpr std::size_t kInlineVisitedMax = 50'000;
+constexpr std::size_t kInlineBytesMax = 16u << 20;
+
+bool IsOpen(const KeyRange& range) { return range.end.size() == 1 && range.end.front() == '\0'; }
+
+bool Contains(const KeyRange& range, const std::string& record) {
+  return record >= range.begin && (IsOpen(range) || record < range.end);
+}
+
+bool Covers(const KeyRange& outer, const KeyRange& inner) {
+  if (inner.begin < outer.begin) return false;
+  return IsOpen(outer) || (!IsOpen(inner) && inner.end <= outer.end);
+}
+
+bool Meets(const KeyRange& a, const KeyRange& b) {
+  return (IsOpen(b) || a.begin < b.end) && (IsOpen(a) || b.begin < a.end);
+}
+
+void AddCompare(TxnRequest& request, const std::string& record, std::int64_t mod_revision) {
+  Compare& compare = *request.add_compare();
+  compare.set_key(record);
+  compare.set_target(Compare::MOD);
+  compare.set_result(Compare::EQUAL);
+  compare.set_mod_revision(mod_revision);
+}
+
+/// No record of the range is newer than `revision`. That none has gone is told by its own compare.
+void AddRangeCompare(TxnRequest& request, const KeyRange& range, std::int64_t revision) {
+  Compare& compare = *request.add_compare();
+  compare.set_key(range.begin);
+  compare.set_range_end(range.end);
+  compare.set_target(Compare::MOD);
+  compare.set_result(Compare::LESS);
+  compare.set_mod_revision(revision + 1);
+}
+
+void AddErase(google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& operations,
+              const std::string& begin, const std::string& end) {
+  auto& deletion = *operations.Add()->mutable_request_delete_range();
+  deletion.set_key(begin);
+  deletion.set_range_end(end);
+}
+
+void AddPut(google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>& operations,
+            const std::string& record, const std::string& value) {
+  auto& put = *operations.Add()->mutable_request_put();
+  put.set_key(record);
+  put.set_value(value);
+}
+
+}  // namespace
+
+bool KvTransaction::Erased(const std::string& record) const {
+  return std::ranges::any_of(erased_, [&](const KeyRange& r) { return Contains(r, record); });
+}
+
+void KvTransaction::Note(Status read) {
+  if (!read && !error_) error_ = std::move(read.error());
+}
+
+void KvTransaction::Outgrow() {
+  outgrown_ = outgrown_ || !error_;
+  Refuse({ErrorCode::kTooLarge, Outcome::kNotApplied, "the command is too large for one turn"});
+}
+
+void KvTransaction::Block() {
+  blocked_ = blocked_ || !error_;
+  Refuse({ErrorCode::kContended, Outcome::kNotApplied, "a large command holds the key"});
+}
+
+void KvTransaction::WriteAll() {
+  RequireUnchanged();
+  if (lock_holder != nullptr) Block();
+}
+
+bool KvTransaction::Locks(const std::string& record) const {
+  if (locks_all_ || requires_unchanged()) return true;
+  const auto found = buffer_.find(record);
+  return found != buffer_.end() && found->second.guard.has_value();
+}
+
+void KvTransaction::ChargeLarge(std::size_t bytes) {
+  constexpr std::size_t kSmallBytesMax = 256;
+  (bytes <= kSmallBytesMax ? small_charged_bytes_ : charged_bytes_) += bytes;
+  on_work();
+  if (!interruptible) return;
+  if (charged_bytes_ + bytes_ > kWorkingBytesMax) Refuse(WorkingSetTooLarge());
+  if (small_charged_bytes_ > kLargeSmallRecordsBytesMax) {
+    Note(Fail(ErrorCode::kTooLarge, "the command reads or writes more than " +
+                                        std::to_string(kLargeSmallRecordsBytesMax) +
+                                        " bytes of small records"));
+  }
+  Note(Fits());
+  if (error_) throw OverBudget();
+}
+
+void KvTransaction::Charge(std::size_t bytes) {
+  if (large()) return ChargeLarge(bytes);
+  charged_bytes_ += bytes;
+  if (may_grow && interruptible &&
+      (writes_ > kTransactionOperationsMax + kHeadersMax || visited_ > kInlineVisitedMax ||
+       charged_bytes_ + bytes_ > kInlineBytesMax)) {
+    Outgrow();
+    throw OverBudget();
+  }
+  if (!interruptible || charged_bytes_ + bytes_ <= kWorkingBytesMax) return;
+  Refuse(WorkingSetTooLarge());
+  throw OverBudget();
+}
+
+/// Commands come back to the same few records, and all begin alike.
+KvTransaction::Buffered& KvTransaction::At(const std::string& record) {
+  Charge(record.size());  // each time: a key may be long, and named with each of many elements
+  auto& recent = recent_[std::hash<std::string>()(record) % recent_.size()];
+  if (recent == nullptr || recent->first != record) recent = &*buffer_.try_emplace(record).first;
+  return recent->second;
+}
+
+KvTransaction::Buffered& KvTransaction::Load(const std::string& record) {
+  Buffered& buffered = At(record);
+  if (buffered.known) return buffered;
+  buffered.known = true;
+  ++visited_;
+  const bool visible = !buffered.written && !Erased(record);
+  Note(records_.VisitRange(record, "", 1, [&](auto, std::string_view value, auto revision) {
+    buffered.revision = revision;
+    if (visible) buffered.value = value;
+    return false;
+  }));
+  Charge(kRecordOverheadBytes + (buffered.value ? buffered.value->size() : 0));
+  return buffered;
+}
+
+void KvTransaction::Guard(Buffered& buffered, std::int64_t revision) {
+  if (buffered.guard) return;  // all is read from one state
+  buffered.guard = revision;
+  buffered.job = job_;
+  ++guards_;
+}
+
+std::optional<KvTransaction::Found> KvTransaction::FoundIn(const Buffered& buffered) {
+  if (!buffered.value) return std::nullopt;
+  return Found{*buffered.value, buffered.written ? 0 : buffered.revision};
+}
+
+std::optional<KvTransaction::Found> KvTransaction::Peek(const std::string& record) {
+  return FoundIn(Load(record));
+}
+
+std::optional<KvTransaction::Found> KvTransaction::Get(const std::string& record) {
+  Buffered& buffered = Load(record);
+  Guard(buffered, buffered.revision);
+  return FoundIn(buffered);
+}
+
+std::int64_t KvTransaction::Revision(const std::string& record) {
+  Buffered& buffered = Load(record);
+  Guard(buffered, buffered.revision);
+  if (COT_ORDERED_MUTANT(kWatchTheStore)) return buffered.revision;
+  if (buffered.written) return buffered.value ? kWrittenHere : 0;
+  return Erased(record) ? 0 : buffered.revision;
+}
+
+std::int64_t KvTransaction::LastChange(const std::string& record) {
+  const auto found = buffer_.find(record);
+  if (found != buffer_.end() && found->second.written) return kWrittenHere;
+  const auto revision = records_.LastChange(record);
+  if (!revision) {
+    Note(std::unexpected(revision.error()));
+    return 0;
+  }
+  return *revision;
+}
+
+std::set<std::size_t> KvTransaction::Overtaken() const {
+  std::set<std::size_t> jobs;
+  for (const auto& [record, buffered] : buffer_) {
+    if (!buffered.guard || jobs.contains(buffered.job)) continue;
+    std::int64_t now = 0;
+    const Status read = records_.VisitRange(record, "", 1, [&](auto, auto, std::int64_t revision) {
+      now = revision;
+      return false;
+    });
+    if (!read || now != *buffered.guard) jobs.insert(buffered.job);
+  }
+  return jobs;
+}
+
+void KvTransaction::Write(const std::string& record, Buffered& buffered,
+                          std::optional<std::string> value) {
+  if (lock_holder != nullptr && lock_holder->Locks(record)) Block();
+  largest_record_ = std::max(largest_record_, record.size() + (value ? value->size() : 0));
+  if (buffered.written) {
+    bytes_ -= buffered.value ? buffered.value->size() : 0;
+  } else {
+    ++writes_;
+    bytes_ += record.size() + 16;
+  }
+  bytes_ += value ? value->size() : 0;
+  buffered.written = true;
+  buffered.value = std::move(value);
+}
+
+void KvTransaction::Put(const std::string& record, std::string value) {
+  Write(record, At(record), std::move(value));
+}
+
+void KvTransaction::PutNew(const std::string& record, std::string value) {
+  Write(record, may_be_mini ? Load(record) : At(record), std::move(value));
+}
+
+// What came and went within the transaction stays as a deletion of nothing: who watches it is told.
+void KvTransaction::Erase(const std::string& record) {
+  Buffered& buffered = At(record);
+  const bool absent = buffered.known && buffered.revision == 0;
+  if (!absent || buffered.written) Write(record, buffered, std::nullopt);
+}
+
+void KvTransaction::Erase(const KeyRange& range) {
+  DropWrites(range);
+  EraseStored(range);
+}
+
+void KvTransaction::DropWrites(const KeyRange& range) {
+  for (auto at = buffer_.lower_bound(range.begin);
+       at != buffer_.end() && Contains(range, at->first); ++at) {
+    Buffered& buffered = at->second;
+    if (buffered.written) {
+      --writes_;
+      bytes_ -= at->first.size() + 16 + (buffered.value ? buffered.value->size() : 0);
+    }
+    buffered.written = false;
+    buffered.value.reset();
+  }
+}
+
+void KvTransaction::EraseStored(const KeyRange& range) {
+  if (large()) {  // a staged transaction has no range deletions
+    Note(records_.VisitRange(range.begin, range.end, 0, [&](std::string_view stored, auto, auto) {
+      const std::string record(stored);
+      Buffered& buffered = At(record);
+      if (!buffered.written) Write(record, buffered, std::nullopt);
+      return true;
+    }));
+    return;
+  }
+  for (auto at = buffer_.lower_bound(range.begin);
+       at != buffer_.end() && Contains(range, at->first); ++at) {
+    if (!at->second.written) at->second.value.reset();
+  }
+  if (std::ranges::any_of(erased_, [&](const KeyRange& r) { return Covers(r, range); })) return;
+  std::erase_if(erased_, [&](const KeyRange& r) { return Covers(range, r); });
+  erased_.push_back(range);
+}
+
+template <class Visit>
+void KvTransaction::Pass(const KeyRange& range, From from, std::size_t max, Visit visit) {
+  KeyRange passed = range;
+  const auto pass = [&](std::string_view record, std::string_view value, auto revision) {
+    ++visited_;
+    // What is beyond the bound is refused: its revision need not be known.
+    if (guards_scans_ && !large() && compares() <= kTransactionComparesMax)
+      Guard(At(std::string(record)), revision);
+    const bool more = visit(record, value);
+    if (more) return true;
+    if (from == From::kFirst) {
+      passed.end = std::string(record) + '\0';
+    } else {
+      passed.begin = record;
+    }
+    return false;
+  };
+  Note(from == From::kFirst ? records_.VisitRange(range.begin, range.end, max, pass)
+                            : records_.VisitBackwards(range.begin, range.end, max, pass));
+  if (guards_scans_ && !COT_ORDERED_MUTANT(kScanUnguarded)) passed_.push_back(std::move(passed));
+}
+
+/// What the transaction has written in a range, in the order of a scan. Others may be buffered
+/// meanwhile that it has only read.
+class KvTransaction::Written {
+ public:
+  Written(Buffer& buffer, const KeyRange& range, From from)
+      : first_(buffer.lower_bound(range.begin)),
+        last_(IsOpen(range) ? buffer.end() : buffer.lower_bound(range.end)),
+        from_(from) {}
+  /// Appends the next ones to `out`, which may hold `max` (0: any number), up to `record` (nullopt:
+  /// all). Whether that is one of them.
+  bool Take(std::optional<std::string_view> record, std::size_t max, std::vector<Entry>& out) {
+    while (first_ != last_ && (max == 0 || out.size() < max)) {
+      const bool forwards = from_ == From::kFirst;
+      const auto at = forwards ? first_ : std::prev(last_);
+      const int order = record ? at->first.compare(*record) : 0;
+      if (forwards ? order > 0 : order < 0) return false;
+      if (at->second.written && at->second.value) out.push_back({at->first, *at->second.value});
+      forwards ? ++first_ : --last_;
+      if (record && order == 0) return at->second.written;
+    }
+    return false;
+  }
+
+ private:
+  Buffer::iterator first_, last_;
+  const From from_;
+};
+
+std::vector<KvTransaction::Entry> KvTransaction::Scan(const KeyRange& range, std::size_t max,
+                                                      From from) {
+  std::vector<Entry> out;
+  if (!IsOpen(range) && range.end <= range.begin) return out;
+  Written written(buffer_, range, from);
+  const auto take = [&](std::string_view record, std::string_view value) {
+    const bool overwritten = written.Take(record, max, out);
+    if (max != 0 && out.size() == max) return false;
+    if (overwritten) return true;
+    Charge(kRecordOverheadBytes + record.size() + value.size());
+    Entry entry{std::string(record), std::string(value)};
+    if (!Erased(entry.record)) out.push_back(std::move(entry));
+    return max == 0 || out.size() < max;
+  };
+  const bool erased = std::ranges::any_of(erased_, [&](auto& r) { return Covers(r, range); });
+  if (!erased) Pass(range, from, max, take);
+  written.Take(std::nullopt, max, out);
+  return out;
+}
+
+std::size_t KvTransaction::Count(const KeyRange& range) {
+  const auto meets = [&](const KeyRange& r) { return Meets(r, range); };
+  bool written = std::ranges::any_of(erased_, meets);
+  for (auto at = buffer_.lower_bound(range.begin);
+       !written && at != buffer_.end() && Contains(range, at->first); ++at) {
+    written = at->second.written;
+  }
+  if (written) return Scan(range, 0).size();
+  std::size_t count = 0;
+  Pass(range, From::kFirst, 0, [&](auto, auto) {
+    ++count;
+    return true;
+  });
+  return count;
+}
+
+std::optional<KvTransaction::Changes> KvTransaction::ChangesIn(const KeyRange& range) {
+  if (std::ranges::any_of(erased_, [&](const KeyRange& r) { return Meets(r, range); })) {
+    return std::nullopt;
+  }
+  Changes changes;
+  for (auto at = buffer_.lower_bound(range.begin);
+       at != buffer_.end() && Contains(range, at->first); ++at) {
+    if (!at->second.written) continue;
+    const Buffered& buffered = Load(at->first);
+    ++changes.records;
+    changes.more += (buffered.value ? 1 : 0) - (buffered.revision != 0 ? 1 : 0);
+  }
+  return changes;
+}
+
+Status KvTransaction::Fits() const {
+  if (large()) {
+    if (writes_ > kLargeOperationsMax) {
+      return Fail(ErrorCode::kTooLarge, "the command changes more than " +
+                                            std::to_string(kLargeOperationsMax) + " records");
+    }
+    if (largest_record_ <= kLargeRecordBytesMax) return Ok();
+    return Fail(ErrorCode::kTooLarge, "a key with one of its elements is larger than " +
+                                          std::to_string(kLargeRecordBytesMax) + " bytes");
+  }
+  if (compares() > kTransactionComparesMax) {
+    return Fail(ErrorCode::kTooLarge, "the command reads more than " +
+                                          std::to_string(kTransactionComparesMax) + " records");
+  }
+  // The headers of keys come with what is added to them: as many commands as MULTI takes may all
+  // add to one key.
+  std::size_t operations = writes_ + erased_.size();
+  if (operations > kTransactionOperationsMax) {
+    const KeyRange headers = Headers();
+    const auto found = std::ranges::count_if(buffer_, [&](const auto& each) {
+      return each.second.written && Contains(headers, each.first);
+    });
+    operations -= std::min(static_cast<std::size_t>(found), kHeadersMax);
+  }
+  if (operations > kTransactionOperationsMax) {
+    return Fail(ErrorCode::kTooLarge, "the command changes more than " +
+                                          std::to_string(kTransactionOperationsMax) + " records");
+  }
+  if (bytes_ > kTransactionBytesMax) {
+    return Fail(ErrorCode::kTooLarge,
+                "the command writes more than " + std::to_string(kTransactionBytesMax) + " bytes");
+  }
+  return Ok();
+}
+
+Result<std::string> KvTransaction::Encode() const {
+  if (error_) return std::unexpected(*error_);
+  COT_TRY(Fits());
+  const bool tells_ranges = hopeful && !revisions_recur;
+  if (may_be_mini && erased_.empty() && (passed_.empty() || tells_ranges)) return EncodeMini();
+  TxnRequest request;
+  if (!COT_ORDERED_MUTANT(kGuardNothing)) {
+    for (const auto& [record, buffered] : buffer_) {
+      if (buffered.guard) AddCompare(request, record, *buffered.guard);
+    }
+    for (const KeyRange& range : passed_) AddRangeCompare(request, range, records_.revision());
+  }
+  auto& operations = *request.mutable_success();
+  for (const KeyRange& range : erased_) {
+    // What is put into an erased range is cut out of it: kv takes one write of a key only.
+    std::string begin = range.begin;
+    for (auto at = buffer_.lower_bound(begin); at != buffer_.end() && Contains(range, at->first);
+         ++at) {
+      if (!at->second.written || !at->second.value) continue;
+      if (begin < at->first) AddErase(operations, begin, at->first);
+      begin = at->first + '\0';
+    }
+    if (IsOpen(range) || begin < range.end) AddErase(operations, begin, range.end);
+  }
+  for (const auto& [record, buffered] : buffer_) {
+    if (!buffered.written) continue;
+    if (buffered.value) {
+      AddPut(operations, record, *buffered.value);
+    } else if (!Erased(record)) {
+      AddErase(operations, record, "");
+    }
+  }
+  std::string command = kv::EncodeTxn(request.SerializeAsString());
+  kv::AppendOptions(command, options);
+  return command;
+}
+
+void KvTransaction::Stage(kv::StagedTxnBuilder& builder) const {
+  for (auto at = buffer_.begin(); at != buffer_.end() && !error_; ++at) {
+    const bool compared = at->second.guard && !COT_ORDERED_MUTANT(kGuardNothing);
+    if (compared) builder.Compare(at->first, *at->second.guard);
+    Tick();
+  }
+  for (auto at = buffer_.begin(); at != buffer_.end() && !error_; ++at) {
+    if (at->second.written) builder.Write(at->first, at->second.value);
+    Tick();
+  }
+}
+
+Status KvTransaction::VisitWrites(const VisitWrite& visit) const {
+  if (error_) return std::unexpected(*error_);
+  COT_TRY(Fits());
+  const auto written = [this](const std::string& record) {
+    const auto found = buffer_.find(record);
+    return found != buffer_.end() && found->second.written;
+  };
+  std::set<std::string, std::less<>> gone;  // ranges may meet
+  for (const KeyRange& range : erased_) {
+    COT_TRY(
+        records_.VisitRange(range.begin, range.end, 0, [&](std::string_view record, auto, auto) {
+          if (!written(std::string(record))) gone.emplace(record);
+          return true;
+        }));
+  }
+  for (const std::string& record : gone) visit(record, std::nullopt);
+  for (const auto& [record, buffered] : buffer_) {
+    if (buffered.written) visit(record, buffered.value);
+  }
+  return Ok();
+}
+
+std::string KvTransaction::EncodeMini() const {
+  std::string items;
+  items.reserve(bytes_ + 64 * guards_);
+  for (const auto& [record, buffered] : buffer_) {
+    if (!buffered.written && !buffered.guard) continue;
+    kv::MiniItem item{.key = record,
+                      .compared = buffered.guard,
+                      .absent = buffered.known && buffered.revision == 0,
+                      .fate = kv::MiniItem::kKept,
+                      .value = {}};
+    if (buffered.written) item.fate = buffered.value ? kv::MiniItem::kPut : kv::MiniItem::kDeleted;
+    if (buffered.written && buffered.value) item.value = *buffered.value;
+    if (COT_ORDERED_MUTANT(kGuardNothing)) item.compared.reset();
+    kv::AppendItem(items, item);
+  }
+  std::string command =
+      kv::EncodeMinitransaction({.decided_at = revisions_recur ? 0 : records_.revision(),
+                                 .then_only = !passed_.empty(),
+                                 .items = items});
+  kv::AppendOptions(command, {.pausable = false, .term = options.term, .receipt = options.receipt});
+  return command;
+}
+
+Result<bool> Succeeded(const model::StateMachine::Answer& answer) {
+  const auto& response = static_cast<const kv::Answer&>(answer).response;
+  if (!response) return std::unexpected(response.error());
+  const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&*response);
+  return txn != nullptr && txn->succeeded();
+}
+
+std::string EncodeBlindSet(const std::string& key, const std::string& value,
+                           std::uint64_t expires_at_ms) {
+  TxnRequest request;
+  const std::string header = HeaderRecord(key);
+  const std::string expiry = ExpiryRecord(key);
+  auto& operations = *request.mutable_success();
+  AddPut(operations, StringRecord(key), value);
+  if (expires_at_ms != 0) AddPut(operations, expiry, EncodeExpiry({.at_ms = expires_at_ms}));
+  // Only the removals are conditional, so that the value is in the command once.
+  TxnRequest& removals = *operations.Add()->mutable_request_txn();
+  AddCompare(removals, header, 0);
+  if (expires_at_ms == 0) {
+    AddCompare(removals, expiry, 0);
+    AddErase(*removals.mutable_failure(), expiry, "");
+  }
+  AddErase(*removals.mutable_failure(), header, "");
+  for (const KeyRange& range : {Elements(key), Scores(key)}) {
+    AddErase(*removals.mutable_failure(), range.begin, range.end);
+  }
+  return kv::EncodeTxn(request.SerializeAsString());
+}
+
+}  // namespace coterie::redis::ordered

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/status.h"
+#include "model/kv/store.h"
+#include "model/redis/commands/layout.h"
+
+namespace coterie::redis::ordered {
+
+/// Which elements of long lists equal a value. A command that would have to look at all of them in
+/// one turn says what it looks for; it is looked for in steps, and the command begins again. Where
+/// the list was changed each time before it could, it looks at all of them after all.
+class ListSearches {
+ public:
+  static constexpr std::int64_t kWorthIt = 2'000;  ///< so many elements a command looks at itself
+  static constexpr std::size_t kKept = 8;          ///< searches, the newest
+
+  struct Match {
+    std::uint64_t position = 0;
+    std::int64_t index = 0;  ///< from the head
+  };
+  /// All of them in order, in the list whose header was last written at `revision`; nullptr: they
+  /// have to be looked for. Valid until the next Look.
+  const std::vector<Match>* Find(std::string_view key, std::string_view value,
+                                 std::int64_t revision);
+  /// Whether it was looked for several times of late, and each time the list had changed by then.
+  bool IsVain(std::string_view key, std::string_view value) const;
+  /// They are to be looked for next.
+  void Want(std::string_view key, std::string_view value, std::int64_t revision);
+  /// Whether it is in these elements that something is wanted.
+  bool IsWantedIn(const KeyRange& elements) const;
+
+  /// One search, step by step.
+  struct Search {
+    std::string key, value;
+    std::int64_t revision = 0;
+    kv::Store::VisitProgress progress = {};
+    std::int64_t looked_at = 0;
+    std::vector<Match> matches = {};
+    bool used = false;
+  };
+  /// The one that was wanted, at the store's present state; nullopt: the list has changed since.
+  /// Requires: IsWantedIn. Errors: kCorruptState.
+  Result<std::optional<Search>> Begin(const kv::Store& store);
+  /// Looks at some elements more, until `search.progress.done`. Errors: as kv::Store::VisitSome.
+  static Status Step(const kv::Store& store, Search& search);
+  void Keep(Search search);
+  void Forget() { found_.clear(); }
+
+ private:
+  std::optional<Search> wanted_;
+  std::list<Search> found_;  // the newest in front
+};
+
+}  // namespace coterie::redis::ordered

@@ -1,0 +1,179 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "model/redis/commands/kv.h"
+#include "model/redis/commands/view.h"
+
+namespace coterie::redis::ordered {
+
+/// A view of a keyspace that holds all types: Redis objects as records of one KvTransaction. Every
+/// change of a collection writes its header, and every use reads it, so that a transaction is
+/// guarded by one comparison an object, however many elements it looked at.
+class Objects final : public View {
+ public:
+  Objects(const kv::Store& store, Surroundings surroundings) : View(surroundings), kv_(store) {}
+  Objects(const Records& records, Surroundings surroundings) : View(surroundings), kv_(records) {}
+
+  // View
+  const Object& Find(std::string_view key) override;
+  void PutString(std::string_view key, std::string value, std::uint64_t expires_at_ms) override;
+  void SetExpiry(std::string_view key, std::uint64_t expires_at_ms) override;
+  void Remove(std::string_view key) override;
+  Objects* objects() override { return this; }
+  void Refuse(Error error) override { kv_.Refuse(std::move(error)); }
+
+  // Collections. Requires of those that change one: it is of the type, or not there. One without
+  // elements is removed.
+  using Element = std::pair<std::string, std::string>;
+  std::optional<std::string> Get(std::string_view key, std::string_view element);
+  /// Up to `max` (0: all) elements greater than `after`, or from the first one on, in order.
+  std::vector<Element> Elements(std::string_view key, std::optional<std::string_view> after = {},
+                                std::size_t max = 0);
+  /// Some element; nullopt: there is none. Each is as likely in one of at most 512; in a
+  /// larger one the choice is made byte by byte, evenly among the bytes that occur, so that it does
+  /// not cost the whole collection.
+  std::optional<Element> Draw(std::string_view key);
+  /// True if the element is new.
+  bool Put(std::string_view key, ObjectType type, std::string_view element, std::string value);
+  /// True if it was there.
+  bool Remove(std::string_view key, std::string_view element);
+
+  // Hashes, besides the above, which leaves alone when a field that stays expires.
+  /// Requires of both: the field is there. 0: never.
+  std::uint64_t FieldExpiry(std::string_view key, std::string_view field);
+  /// In the past: it is removed.
+  void SetFieldExpiry(std::string_view key, std::string_view field, std::uint64_t at_ms);
+  /// Hashes of which more fields have expired than one transaction removes: what commands have
+  /// answered is worth nothing. What Find alone has changed may be committed, and comes nearer.
+  std::set<std::string> overdue;
+
+  // Sorted sets, besides the above, which keeps no order.
+  std::optional<double> Score(std::string_view key, std::string_view member);
+  /// True if the member is new.
+  bool PutScore(std::string_view key, std::string_view member, double score);
+  bool RemoveMember(std::string_view key, std::string_view member);
+  /// Those from `from` up to before `to`, which are records of scores, ScoreBounds or "": the ends;
+  /// at most `max` (0: all), the first ones or, the last one first, the last ones.
+  std::vector<Scored> Scores(std::string_view key, std::string from, std::string to,
+                             std::size_t max,
+                             KvTransaction::From side = KvTransaction::From::kFirst);
+  std::int64_t CountScores(std::string_view key, std::string from, std::string to);
+  /// Up to `max` from the `first`-th on.
+  std::vector<Scored> ScoresAt(std::string_view key, std::int64_t first, std::int64_t max);
+  /// How many are in front of the member.
+  std::int64_t Rank(std::string_view key, double score, std::string_view member);
+
+  /// Records of a collection of `count` that has them in `range`: up to `max` from the `first`-th
+  /// on.
+  std::vector<KvTransaction::Entry> RecordsAt(const KeyRange& range, std::int64_t count,
+                                              std::int64_t first, std::int64_t max);
+  /// A range that has to be counted first (`counts.h`): what commands have answered since it was
+  /// noticed is worth nothing.
+  std::optional<KeyRange> uncounted;
+
+  /// What the key holds, without a promise that it is still so when the transaction comes to its
+  /// place.
+  Object Glance(std::string_view key);
+  /// What a collection is besides its elements, which its caller has put there. Requires: nothing
+  /// is at `key`.
+  void PutCollection(std::string_view key, const Object& object);
+  /// What a stream has become; `stream.h` puts and removes its entries.
+  void PutStream(std::string_view key, std::int64_t count, const StreamState& state);
+  /// What a list has become; `list.h` puts and removes its elements. None: it is removed.
+  void PutList(std::string_view key, std::int64_t count, const ListEnds& ends);
+
+  // The keyspace as a whole.
+  /// Up to `max` keys greater than `after` (nullopt: from the first on), in order; expired ones are
+  /// left out, `next` is where to go on, nullopt at the end. Nothing guards it.
+  struct Page {
+    std::vector<std::string> keys;
+    std::optional<std::string> next;
+  };
+  Page Keys(std::optional<std::string> after, std::size_t max);
+  std::size_t KeyCount();
+  void Flush();
+
+  /// Some number that changes whenever the key does, for WATCH; and whether it is there.
+  struct Version {
+    std::int64_t string = 0, header = 0, expiry = 0;
+    bool exists = false;
+    /// The `term` of the state that it was read from. VersionOf leaves it to the caller.
+    std::uint64_t term = 0;
+    friend bool operator==(const Version&, const Version&) = default;
+  };
+  Version VersionOf(std::string_view key);
+
+  KvTransaction& kv() { return kv_; }
+
+  /// A key that a command has changed, as it was before, in the order of their first changes since
+  /// this was last asked. Only while changes are told.
+  struct Touched {
+    std::string key;
+    ObjectType type = ObjectType::kNone;
+    std::int64_t count = 0;
+    std::uint64_t expires_at_ms = 0;
+  };
+  std::vector<Touched> TakeTouched();
+  /// Something of `key` is about to change that is no part of its Object, as a stream's groups.
+  void Touch(std::string_view key) { Touch(key, Find(key)); }
+
+  /// All that anybody was answered before is in this state: what a command reads of it need not be
+  /// guarded to be new.
+  bool fresh = false;
+  /// The term of the last applied entry, where a new primary may reuse revisions; else 0.
+  std::uint64_t term = 0;
+  /// The term in which this node leads; 0: it does not.
+  Term leading_term;
+
+  /// Whether the elements of a large collection that is deleted are left to CollectGarbage.
+  bool defers_removal = false;
+  bool deferred_removal = false;  ///< that has happened
+
+  /// Dates that scripts were told, in their order, if commands are run again on more of the same
+  /// state: then scripts are told the same. Null: they are run once.
+  std::vector<std::int64_t>* dates = nullptr;
+  std::size_t dated = 0;  ///< scripts that were told one
+
+ private:
+  Object& FindMutable(std::string_view key);
+  Object Load(const std::string& key, bool guarded);
+  /// The same with fields that have expired.
+  Object LoadStored(const std::string& key, bool guarded);
+  void PutChunks(std::string_view key, std::string_view value, const Object& old);
+  void RemoveDueFields(const std::string& key, Object& object);
+  /// False: the field had none.
+  bool EraseDeadline(std::string_view key, std::string_view field);
+  void WriteExpiry(std::string_view key, const Object& object);
+  /// Before each change of `object`, which is under `key`.
+  void Touch(std::string_view key, const Object& object);
+  void Erase(const std::string& key);
+  /// For a collection that is created under the name of one whose removal was deferred.
+  void EraseGarbage(std::string_view key);
+  void WriteHeader(std::string_view key, const Object& object);
+  void DropExpired(std::vector<std::string>& keys);
+  /// Records of `range` in front of `record`.
+  std::int64_t CountBefore(const KeyRange& range, std::int64_t count, const std::string& record);
+  /// Records of `range`, each of which is `prefix` and a key, behind `after` up to that of `last`.
+  std::vector<std::string> KeysIn(KeyRange range, std::string_view prefix,
+                                  const std::optional<std::string>& after,
+                                  const std::optional<std::string>& last, std::size_t max);
+
+  KvTransaction kv_;
+  std::map<std::string, Object, std::less<>> objects_;
+  std::pair<const std::string, Object>* last_ = nullptr;  ///< found last, and likely to be next
+  std::size_t expired_fields_ = 0;                        ///< that it has removed
+  std::size_t expired_bytes_ = 0;                         ///< of their names
+  std::vector<Touched> touched_;
+  std::set<std::string, std::less<>> touched_keys_;
+};
+
+}  // namespace coterie::redis::ordered

@@ -1,0 +1,116 @@
+#include "model/redis/commands/stream.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coding.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+/// So many are removed one by one: a range that was erased is looked at by all later scans of the
+/// transaction.
+constexpr std::int64_t kFew = 4;
+
+}  // namespace
+
+void Stream::Append(StreamId id, Words fields) {
+  const std::int64_t count = size();
+  StreamState state = this->state();
+  std::string words;
+  for (const std::string_view word : fields) PutLengthPrefixed(words, word);
+  objects_.kv().PutNew(Record(id), std::move(words));
+  state.last = id;
+  if (count == 0) state.first = id;
+  ++state.added;
+  objects_.PutStream(key_, count + 1, state);
+}
+
+void Stream::PutShorter(std::int64_t size, StreamState state) {
+  const auto first = Between({}, kLastStreamId, 1);
+  state.first = size <= 0 || first.empty() ? StreamId{} : first.front().id;
+  objects_.PutStream(key_, std::max<std::int64_t>(size, 0), state);
+}
+
+bool Stream::Remove(StreamId id) {
+  if (size() == 0 || !objects_.kv().Peek(Record(id))) return false;
+  objects_.kv().Erase(Record(id));
+  StreamState state = this->state();
+  state.deleted = std::max(state.deleted, id);
+  if (id == state.first || size() == 1) {
+    PutShorter(size() - 1, state);
+  } else {
+    objects_.PutStream(key_, size() - 1, state);
+  }
+  return true;
+}
+
+void Stream::DropFirst(std::int64_t n) {
+  const std::int64_t count = size();
+  if (n <= 0) return;
+  if (n >= count) {
+    objects_.kv().Erase(Elements(key_));
+    return PutShorter(0, state());
+  }
+  const auto gone = Between({}, kLastStreamId, static_cast<std::size_t>(n));
+  if (n <= kFew) {
+    for (const Entry& entry : gone) objects_.kv().Erase(Record(entry.id));
+  } else if (!gone.empty()) {
+    objects_.kv().Erase(KeyRange{Record({}), Record(gone.back().id) + '\0'});
+  }
+  PutShorter(count - n, state());
+}
+
+std::int64_t Stream::CountBefore(StreamId id, std::size_t max) const {
+  const auto last = Previous(id);
+  return last ? std::ssize(Between({}, *last, max)) : 0;
+}
+
+std::vector<Stream::Entry> Stream::Between(StreamId first, StreamId last, std::size_t max,
+                                           Order order) const {
+  std::vector<Entry> out;
+  // Entries of a deleted stream may still be stored.
+  if (first > last || objects_.Glance(key_).count == 0) return out;
+  const KeyRange range{Record(first), Record(last) + '\0'};
+  const auto from =
+      order == Order::kOldestFirst ? KvTransaction::From::kFirst : KvTransaction::From::kLast;
+  for (auto& entry : objects_.kv().Scan(range, max, from)) {
+    const auto id = DecodeStreamId(ElementOf(key_, entry.record));
+    if (id) out.push_back({*id, std::move(entry.value)});  // else it is not ours
+  }
+  return out;
+}
+
+std::optional<Stream::Entry> Stream::Find(StreamId id) const {
+  if (objects_.Glance(key_).count == 0) return std::nullopt;
+  const auto found = objects_.kv().Peek(Record(id));
+  if (!found) return std::nullopt;
+  return Entry{id, std::string(found->value)};
+}
+
+std::vector<std::string_view> WordsOf(const Stream::Entry& entry) {
+  std::vector<std::string_view> words;
+  std::string_view in = entry.words;
+  while (!in.empty()) {
+    const auto word = GetLengthPrefixed(in);
+    if (!word) break;
+    words.push_back(*word);
+  }
+  if (words.size() % 2 != 0) words.pop_back();
+  return words;
+}
+
+void ReplyEntry(Reply& reply, const Stream::Entry& entry) {
+  const auto words = WordsOf(entry);
+  reply.Array(2);
+  reply.Bulk(ToText(entry.id));
+  reply.Array(words.size());
+  for (const std::string_view word : words) reply.Bulk(word);
+}
+
+void ReplyEntries(Reply& reply, const std::vector<Stream::Entry>& entries) {
+  reply.Array(entries.size());
+  for (const auto& entry : entries) ReplyEntry(reply, entry);
+}
+
+}  // namespace coterie::redis::ordered

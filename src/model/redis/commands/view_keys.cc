@@ -1,0 +1,139 @@
+// A View as the commands of `types/` see it.
+#include <string>
+#include <vector>
+
+#include "model/redis/commands/mutants.h"
+#include "model/redis/commands/objects.h"
+#include "model/redis/commands/pick.h"
+#include "model/redis/commands/view.h"
+#include "model/redis/reply/text.h"
+#include "model/redis/types/sampling.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+/// More draws with repetitions than this are made without copying what is drawn.
+constexpr std::int64_t kCopiedDrawsMax = 32;
+
+bool VisitOne(const Objects::Element& element, ObjectType type, const KeyView::Visitor& visit) {
+  const auto& [name, value] = element;
+  return visit({name, value, type == ObjectType::kSortedSet ? DecodeScore(value) : 1});
+}
+
+void VisitEach(const KvTransaction& kv, const std::vector<Objects::Element>& elements,
+               ObjectType type, const KeyView::Visitor& visit) {
+  for (const Objects::Element& element : elements) {
+    kv.Tick();
+    if (!VisitOne(element, type, visit)) return;
+  }
+}
+
+Result<std::int64_t> Plus(std::optional<std::string_view> text, std::int64_t amount) {
+  auto sum = text ? ParseInteger(*text) : 0;
+  if (!sum) return Fail(ErrorCode::kNotAnInteger, "it is no counter");
+  if (__builtin_add_overflow(*sum, amount, &*sum)) {
+    return Fail(ErrorCode::kOverflow, "the sum would leave 64 bits");
+  }
+  return *sum;
+}
+
+}  // namespace
+
+std::size_t View::string_bytes_max() const {
+  return chunks_strings ? kLongStringBytesMax : kTransactionBytesMax;
+}
+
+std::optional<std::string_view> View::StringOf(std::string_view key) {
+  const Object& object = Find(key);
+  if (object.type != ObjectType::kString) return std::nullopt;
+  return object.value;
+}
+
+std::optional<std::string> View::FieldOf(std::string_view key, std::string_view field) {
+  return objects()->Get(key, field);
+}
+
+bool View::HasMember(std::string_view key, std::string_view member) {
+  return objects()->Get(key, member).has_value();
+}
+
+std::optional<double> View::ScoreOf(std::string_view key, std::string_view member) {
+  return objects()->Score(key, member);
+}
+
+void View::Visit(std::string_view key, ObjectType type, const Visitor& visit) {
+  VisitEach(objects()->kv(), objects()->Elements(key), type, visit);
+}
+
+void View::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
+                      const Visitor& visit) {
+  if (count >= -kCopiedDrawsMax)
+    return VisitEach(objects()->kv(), PickElements(*objects(), key, count), type, visit);
+  VisitSample(objects()->Elements(key), count, random(),
+              [&](const Objects::Element& element) { return VisitOne(element, type, visit); });
+}
+
+std::int64_t View::RankOf(std::string_view key, const Scored& member, bool reversed) {
+  const std::int64_t rank = objects()->Rank(key, member.score, member.member);
+  return reversed ? Find(key).count - 1 - rank : rank;
+}
+
+bool View::Change(std::string_view, const std::function<void()>& make) {
+  make();
+  return true;
+}
+
+bool View::Delete(std::string_view key) {
+  if (TypeOf(key) == ObjectType::kNone) return false;
+  Remove(key);
+  return true;
+}
+
+void View::SetString(std::string_view key, std::string_view value,
+                     std::optional<std::uint64_t> expires_at_ms) {
+  PutString(key, std::string(value), expires_at_ms ? *expires_at_ms : ExpiryOf(key));
+}
+
+bool View::SetField(std::string_view key, std::string_view field, std::string_view value) {
+  const bool fresh = objects()->Put(key, ObjectType::kHash, field, std::string(value));
+  if (!fresh && !COT_ORDERED_MUTANT(kKeepDeadline)) objects()->SetFieldExpiry(key, field, 0);
+  return fresh;
+}
+
+bool View::AddMember(std::string_view key, std::string_view member) {
+  if (HasMember(key, member)) return false;
+  objects()->Put(key, ObjectType::kSet, member, "");
+  return true;
+}
+
+void View::SetScore(std::string_view key, std::string_view member, double score) {
+  objects()->PutScore(key, member, score);
+}
+
+bool View::RemoveElement(std::string_view key, ObjectType type, std::string_view name) {
+  if (type == ObjectType::kSortedSet) return objects()->RemoveMember(key, name);
+  return objects()->Remove(key, name);
+}
+
+Result<std::int64_t> View::AddToString(std::string_view key, std::int64_t amount) {
+  COT_ASSIGN(const std::int64_t sum, Plus(StringOf(key), amount));
+  PutString(key, std::to_string(sum), ExpiryOf(key));
+  return sum;
+}
+
+Result<std::int64_t> View::AddToField(std::string_view key, std::string_view field,
+                                      std::int64_t amount) {
+  const std::optional<std::string> old = FieldOf(key, field);
+  COT_ASSIGN(const std::int64_t sum, Plus(old, amount));
+  objects()->Put(key, ObjectType::kHash, field, std::to_string(sum));
+  return sum;
+}
+
+double View::AddToScore(std::string_view key, std::string_view member, double amount) {
+  const auto old = ScoreOf(key, member);
+  const double sum = old ? *old + amount : amount;
+  SetScore(key, member, sum);
+  return sum;
+}
+
+}  // namespace coterie::redis::ordered

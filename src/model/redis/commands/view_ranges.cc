@@ -1,0 +1,100 @@
+// Where the parts of a sorted set are among its records.
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "model/redis/commands/objects.h"
+#include "model/redis/commands/view.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+/// ScoreRecords of scores: from the first up to before the other.
+struct ScoreRecords {
+  std::string from, to;
+};
+
+ScoreRecords BetweenScores(std::string_view key, const ScoreLimit& min, const ScoreLimit& max) {
+  const std::string none = ScoreBound(key, 0, false);
+  if (min.score > max.score) return {none, none};
+  return {ScoreBound(key, min.score, min.exclusive), ScoreBound(key, max.score, !max.exclusive)};
+}
+
+/// Members with that score between two bounds.
+ScoreRecords BetweenBytes(std::string_view key, double score, const BytesLimit& min,
+                          const BytesLimit& max) {
+  const std::string first = ScoreBound(key, score, false), behind = ScoreBound(key, score, true);
+  if (min.kind == BytesLimit::Kind::kHighest || max.kind == BytesLimit::Kind::kLowest) {
+    return {first, first};
+  }
+  ScoreRecords records{first, behind};
+  if (min.kind == BytesLimit::Kind::kValue) {
+    records.from = ScoreRecord(key, score, min.bytes);
+    if (min.exclusive) records.from += '\0';
+  }
+  if (max.kind == BytesLimit::Kind::kValue) {
+    records.to = ScoreRecord(key, score, max.bytes);
+    if (!max.exclusive) records.to += '\0';
+  }
+  return records;
+}
+
+/// The score that all members have, as they should where they are told apart by their bytes.
+std::optional<double> OnlyScore(Objects& objects, std::string_view key) {
+  const auto first = objects.Scores(key, "", "", 1);
+  const auto last = objects.Scores(key, "", "", 1, KvTransaction::From::kLast);
+  if (first.empty() || last.empty() || first.front().score != last.front().score) {
+    return std::nullopt;
+  }
+  return first.front().score;
+}
+
+/// How many are needed before the offset and the limit are applied; 0: all.
+std::size_t Needed(const SortedRange& range) {
+  std::int64_t sum = 0;
+  if (range.limit < 0 || __builtin_add_overflow(range.offset, range.limit, &sum)) return 0;
+  return static_cast<std::size_t>(sum);
+}
+
+}  // namespace
+
+std::vector<Scored> View::Within(std::string_view key, const SortedRange& range) {
+  Objects& all = *objects();
+  if (range.by == SortedRange::By::kRank) {
+    const std::int64_t behind = Find(key).count - range.offset - range.limit;
+    auto found = all.ScoresAt(key, range.reversed ? behind : range.offset, range.limit);
+    if (range.reversed) std::ranges::reverse(found);
+    return found;
+  }
+  std::optional<ScoreRecords> records;
+  if (range.by == SortedRange::By::kScore) {
+    records = BetweenScores(key, range.min_score, range.max_score);
+  } else if (const auto score = OnlyScore(all, key)) {
+    records = BetweenBytes(key, *score, range.min_bytes, range.max_bytes);
+  }
+  const auto side = range.reversed ? KvTransaction::From::kLast : KvTransaction::From::kFirst;
+  std::vector<Scored> found;
+  if (records) {
+    found = all.Scores(key, std::move(records->from), std::move(records->to), Needed(range), side);
+  } else {
+    found = all.Scores(key, "", "", 0, side);
+    std::erase_if(found, [&](const Scored& one) {
+      return !range.IsAboveMin(one.member, one.score) || !range.IsBelowMax(one.member, one.score);
+    });
+  }
+  found.erase(found.begin(), found.begin() + std::min(range.offset, std::ssize(found)));
+  if (range.limit >= 0 && range.limit < std::ssize(found)) {
+    found.resize(static_cast<std::size_t>(range.limit));
+  }
+  return found;
+}
+
+std::int64_t View::CountWithin(std::string_view key, const SortedRange& range) {
+  if (range.by != SortedRange::By::kScore) return std::ssize(Within(key, range));
+  ScoreRecords records = BetweenScores(key, range.min_score, range.max_score);
+  return objects()->CountScores(key, std::move(records.from), std::move(records.to));
+}
+
+}  // namespace coterie::redis::ordered

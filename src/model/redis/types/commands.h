@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "model/redis/types/key_view.h"
+
+// The commands of this folder, a file a type; and what others share with them.
+namespace coterie::redis::types {
+
+KeyHandler ExistenceHandler(CommandId id);
+KeyHandler StringHandler(CommandId id);
+/// Hashes and sets, and what sorted sets have in common with them.
+KeyHandler CollectionHandler(CommandId id);
+KeyHandler SetAlgebraHandler(CommandId id);
+KeyHandler SortedSetHandler(CommandId id);
+KeyHandler SortedRangeHandler(CommandId id);
+KeyHandler SortedAlgebraHandler(CommandId id);
+
+/// How a number names an instant: as behind SET's EX, PX, EXAT, PXAT.
+enum class Timing : std::uint8_t { kSeconds, kMilliseconds, kUnixSeconds, kUnixMilliseconds };
+/// The instant, in milliseconds since the epoch, that `text` names. nullopt, with the error
+/// written: not an integer, not in range, or, unless `past` is allowed, not positive.
+std::optional<std::int64_t> ParseInstant(const KeyCall& call, std::string_view text, Timing timing,
+                                         bool past = false);
+
+/// As ZRANGE answers: members, each with its score (in RESP3 as pairs) if asked.
+void ReplyMembers(Reply& reply, const std::vector<Scored>& members, bool with_scores);
+/// As ZRANGESTORE does: words[1] holds these members and nothing else; answers how many.
+void StoreMembers(const KeyCall& call, const std::vector<Scored>& members);
+
+}  // namespace coterie::redis::types

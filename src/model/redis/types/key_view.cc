@@ -1,0 +1,56 @@
+#include "model/redis/types/key_view.h"
+
+#include <fmt/format.h>
+
+#include <array>
+
+#include "model/redis/types/commands.h"
+
+namespace coterie::redis {
+
+std::string_view ToText(ObjectType type) {
+  switch (type) {
+    case ObjectType::kNone:
+      return "none";
+    case ObjectType::kString:
+      return "string";
+    case ObjectType::kHash:
+      return "hash";
+    case ObjectType::kSet:
+      return "set";
+    case ObjectType::kSortedSet:
+      return "zset";
+    case ObjectType::kList:
+      return "list";
+    case ObjectType::kStream:
+      return "stream";
+    case ObjectType::kForeign:
+      return "foreign";
+  }
+  return "none";
+}
+
+void KeyView::RefuseType(std::string_view, Reply& reply) { reply.WrongType(); }
+
+void KeyCall::WrongArity() const {
+  reply.Error(fmt::format("ERR wrong number of arguments for '{}' command", command.name));
+}
+
+KeyHandler KeyHandlerOf(CommandId id) {
+  static const auto kHandlers = [] {
+    std::array<KeyHandler, 256> handlers{};
+    for (const auto family :
+         {types::ExistenceHandler, types::StringHandler, types::CollectionHandler,
+          types::SetAlgebraHandler, types::SortedSetHandler, types::SortedRangeHandler,
+          types::SortedAlgebraHandler}) {
+      for (const Command& command : AllCommands()) {
+        const KeyHandler handler = family(command.id);
+        if (handler != nullptr) handlers[static_cast<std::size_t>(command.id)] = handler;
+      }
+    }
+    return handlers;
+  }();
+  return kHandlers[static_cast<std::size_t>(id)];
+}
+
+}  // namespace coterie::redis

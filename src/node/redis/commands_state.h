@@ -1,0 +1,53 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/redis/blocked_clients.h"
+#include "node/redis/commands.h"
+#include "node/redis/raft.h"
+#include "node/redis/range_jobs.h"
+#include "runtime/scope.h"
+
+namespace coterie::redis {
+
+struct OrderedCommands::State {
+  State(runtime::World& the_world, Parts the_parts)
+      : world(the_world),
+        parts(std::move(the_parts)),
+        cursors(the_world.random()),
+        scripting(the_world, parts.publishing) {}
+
+  ordered::RaftJobs& Jobs(const std::string& keyspace);
+  ordered::RaftJobs& Jobs(const Context& context) { return Jobs(*context.map, *context.keyspace); }
+  ordered::RaftJobs& Jobs(const placement::ClusterMap& map, const placement::Keyspace& served);
+  runtime::Task<std::string> RunOnRaft(Context context, OwnedWords words);
+  runtime::Task<std::string> Watch(Context context, OwnedWords words);
+  runtime::Task<std::string> Exec(Context context, OwnedWords words);
+  runtime::Task<std::string> PassOn(Context context, OwnedWords words);
+  runtime::Task<std::vector<std::string>> RunTogetherOnRaft(std::vector<Request> requests);
+  /// Runs jobs that may write, and notes their revision in the session.
+  runtime::Task<std::vector<std::string>> Submit(const Context* context, std::string queue,
+                                                 std::vector<ordered::Job> in_order);
+  runtime::Task<std::string> Submit(const Context* context, std::string queue, ordered::Job job);
+  runtime::Task<Result<std::string>> CallLeader(std::string keyspace, NodeId leader,
+                                                std::string request, Instant deadline);
+  ordered::RangeJobs& RangesOf(const Context& context);
+  void NoteHere(const Context& context);
+  runtime::Task<void> Sweep(std::string keyspace);
+  ordered::BlockedClients& Blocked(const std::string& keyspace);
+
+  runtime::World& world;
+  const Parts parts;
+  ordered::Cursors cursors;
+  ordered::Scripting scripting;
+  std::map<std::string, std::unique_ptr<ordered::RaftJobs>> jobs;
+  std::map<std::string, std::unique_ptr<ordered::BlockedClients>> blocked;  // they use the jobs
+  std::map<std::string, std::unique_ptr<ordered::RangeJobs>> range_jobs;
+  std::map<std::string, runtime::Scope> sweeps;
+};
+
+}  // namespace coterie::redis
