@@ -63,7 +63,9 @@ void KeyCache::Set(std::string_view key, const Head& head, std::string_view valu
 void KeyCache::Follow(std::string_view key, const Head& head, std::string_view value) {
   const std::uint32_t hash = HashOf(key);
   Row* const row = RowOf(key, hash);
-  const bool read = row != nullptr && row->has_value_;
+  // A Redis SET looks up only the head. Its key is likely to be read, so spare memory keeps it too.
+  const bool spare = 2 * memory_->bytes_ < memory_->bytes_max_;
+  const bool read = row != nullptr && (row->has_value_ || (row->used_ && spare));
   Put(row, hash, key, head, value, read && value.size() <= kValueBytesMax);
 }
 
