@@ -160,9 +160,15 @@ std::vector<std::string> RaftJobs::ScriptsForLeader(const std::vector<Job>& jobs
 
 // A read barrier also wakes a quiesced group, and returns once a new leader's entry is applied.
 Task<void> RaftJobs::ProbeLeader(Forwarding* forwarding) {
-  while (node::KvKeyspace* const keyspace = keyspace_()) {
+  while (node::KvKeyspace* keyspace = keyspace_()) {
+    const LogIndex applied = keyspace->replica().status().applied;
     const Status passed = co_await keyspace->replica().ReadBarrier(world_.Now() + kProbeTimeout);
-    if (passed) forwarding->leads_until = world_.Now() + kProbeTimeout + kProbeAfter;
+    // The barrier also waits for this replica, which may be applying the job's own large entries.
+    keyspace = keyspace_();
+    const node::ReplicaStatus status =
+        keyspace == nullptr ? node::ReplicaStatus() : keyspace->replica().status();
+    const bool progressed = applied < status.applied || status.applied < status.commit;
+    if (passed || progressed) forwarding->leads_until = world_.Now() + kProbeTimeout + kProbeAfter;
     forwarding->changed.NotifyAll();
     co_await runtime::Sleep(world_.executor(), kProbeAfter / 2);
   }
