@@ -3,7 +3,7 @@
 # The libraries below are compiled a second time with the sanitizers. The objects of the tests below are linked a second time, with those
 # copies in front of the ordinary libraries, so no test is compiled twice. Code that is not instrumented still uses ASan's allocator.
 
-set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|model_redis_.*|node_ordered|node_redis)$")
+set(COTERIE_SANITIZED_LIBRARIES "^coterie_(base|runtime|runtime_sim|net|door_(common|cql|etcd|kafka.*|kurrent|queues|redis.*)|consensus_raft|cql.*|model_tables|model_redis_.*|node_ordered|node_redis)$")
 set(COTERIE_SANITIZED_TESTS "^(net|door_(etcd|kafka|kurrent|queues|redis)|model_redis)_")
 set(COTERIE_UNSANITIZED_TESTS "mutants|groups|peer|etcdctl|interop|ordered")  # planted mistakes, other processes, and long runs
 set(COTERIE_UNSANITIZED_CASES "ConnectionTest.OversizedWritesAreRefused:ConnectionTest.UntakenRepliesOfAllAreBounded")  # hundreds of MB

@@ -27,8 +27,8 @@ ENV COTERIE_DATA_DIR=/var/lib/coterie/data \
 USER 10001:10001
 VOLUME /var/lib/coterie
 
-# etcd, Redis, PostgreSQL, Kafka, queues and SQS, KurrentDB, admin, peers, health probes
-EXPOSE 2379 6379 5432 9092 7072 2113 7070 7071 7073
+# etcd, Redis, PostgreSQL, Kafka, queues and SQS, KurrentDB, CQL, admin, peers, health probes
+EXPOSE 2379 6379 5432 9092 7072 2113 9042 7070 7071 7073
 
 HEALTHCHECK --interval=10s --timeout=3s --start-period=60s CMD ["curl", "-fsS", "http://127.0.0.1:7073/readyz"]
 ENTRYPOINT ["coterie"]

@@ -4,7 +4,7 @@
 #   docker compose -f deploy/compose.yaml exec n1 coterie status
 #
 # Ports are published on the host's loopback address: n1 has the default ports, n2 those plus 10000, n3 those plus 20000.
-# The nodes advertise these ports, so Kafka and KurrentDB clients work from the host. For clients in other containers of
+# The nodes advertise these ports, so Kafka, KurrentDB and Cassandra clients work from the host. For clients in other containers of
 # this network instead, remove the *_ADVERTISE* variables.
 name: coterie
 
@@ -35,6 +35,7 @@ services:
       - "127.0.0.1:9092:9092"
       - "127.0.0.1:7072:7072"
       - "127.0.0.1:2113:2113"
+      - "127.0.0.1:9042:9042"
       - "127.0.0.1:7070:7070"
     volumes:
       - n1:/var/lib/coterie
@@ -54,6 +55,7 @@ services:
       COTERIE_KAFKA_ADVERTISE: ":19092"
       COTERIE_QUEUES_ADVERTISE: ":17072"
       COTERIE_KURRENT_ADVERTISE: ":12113"
+      COTERIE_CQL_ADVERTISE: ":19042"
     ports:
       - "127.0.0.1:12379:2379"
       - "127.0.0.1:16379:6379"
@@ -61,6 +63,7 @@ services:
       - "127.0.0.1:19092:9092"
       - "127.0.0.1:17072:7072"
       - "127.0.0.1:12113:2113"
+      - "127.0.0.1:19042:9042"
       - "127.0.0.1:17070:7070"
     volumes:
       - n2:/var/lib/coterie
@@ -80,6 +83,7 @@ services:
       COTERIE_KAFKA_ADVERTISE: ":29092"
       COTERIE_QUEUES_ADVERTISE: ":27072"
       COTERIE_KURRENT_ADVERTISE: ":22113"
+      COTERIE_CQL_ADVERTISE: ":29042"
     ports:
       - "127.0.0.1:22379:2379"
       - "127.0.0.1:26379:6379"
@@ -87,6 +91,7 @@ services:
       - "127.0.0.1:29092:9092"
       - "127.0.0.1:27072:7072"
       - "127.0.0.1:22113:2113"
+      - "127.0.0.1:29042:9042"
       - "127.0.0.1:27070:7070"
     volumes:
       - n3:/var/lib/coterie

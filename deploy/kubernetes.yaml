@@ -28,6 +28,7 @@ spec:
     - {name: kafka, port: 9092}
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
+    - {name: cql, port: 9042}
     - {name: admin, port: 7070}
 ---
 # Nodes know each other by IP address, and a pod's address changes when it is rescheduled. One Service per pod gives each
@@ -47,6 +48,7 @@ spec:
     - {name: kafka, port: 9092}
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
+    - {name: cql, port: 9042}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -65,6 +67,7 @@ spec:
     - {name: kafka, port: 9092}
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
+    - {name: cql, port: 9042}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -83,6 +86,7 @@ spec:
     - {name: kafka, port: 9092}
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
+    - {name: cql, port: 9042}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -162,6 +166,7 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: queues, containerPort: 7072}
             - {name: kurrent, containerPort: 2113}
+            - {name: cql, containerPort: 9042}
             - {name: admin, containerPort: 7070}
             - {name: peer, containerPort: 7071}
             - {name: health, containerPort: 7073}

@@ -10,7 +10,7 @@ from machines import Machines
 
 PACKAGED = Path(__file__).parent.parent / "tools/package/coterie.toml"
 ALL_OPEN = ("listening: etcd 127.0.0.1:2379, redis 127.0.0.1:6379, admin 127.0.0.1:7070, postgres 127.0.0.1:5432, "
-            "kafka 127.0.0.1:9092, queues 127.0.0.1:7072, kurrent 127.0.0.1:2113, peers 127.0.0.1:7071")
+            "kafka 127.0.0.1:9092, queues 127.0.0.1:7072, kurrent 127.0.0.1:2113, cql 127.0.0.1:9042, peers 127.0.0.1:7071")
 OCCUPY = "import signal, socket; s = socket.create_server(('127.0.0.1', 5432)); print('ready', flush=True); signal.pause()"
 
 
@@ -62,7 +62,8 @@ def the_packaged_configuration_skips_ports_in_use():
 
         old = start(machines, "--data-dir=second", "--etcd-listen=127.0.0.1:12379", "--redis-listen=127.0.0.1:16379",
                     "--admin-listen=127.0.0.1:17070", "--peer-listen=127.0.0.1:17071")
-        claim("not listening: postgres, kafka, queues, kurrent;" in old.output(), "an old command line opens no new port", old.output())
+        claim("not listening: postgres, kafka, queues, kurrent, cql;" in old.output(),
+              "an old command line opens no new port", old.output())
 
 
 if __name__ == "__main__":

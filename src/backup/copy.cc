@@ -81,8 +81,9 @@ Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace
   if (kind == nullptr)
     return Fail(ErrorCode::kNewerData,
                 "The keyspace uses a replication protocol that this version does not know.");
-  const bool any_node =
-      kind->model == keyspace::Model::kRegisters || keyspace["partition"].Text() == "range";
+  const bool any_node = kind->model == keyspace::Model::kRegisters ||
+                        keyspace["partition"].Text() == "range" ||
+                        keyspace["partition"].Text() == "token";
   if (any_node && !nodes.empty()) {
     return std::vector{Place{nodes.front().name, nodes.front().admin, ""}};
   }

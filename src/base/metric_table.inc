@@ -81,6 +81,8 @@ COT_METRIC(kPaxosChanges, kCounter, "coterie_paxos_changes_total", "", "Writes p
 COT_METRIC(kPaxosReads, kCounter, "coterie_paxos_reads_total", "", "Paxos reads that needed no round.")
 COT_METRIC(kPaxosSettledReads, kCounter, "coterie_paxos_settled_reads_total", "", "Paxos reads that needed a round.")
 
+COT_METRIC(kCqlFutureTimestamps, kCounter, "coterie_cql_writes_lost_to_future_total", "", "CQL writes that stored data with a timestamp in the future hides, wholly or in part.")
+
 COT_METRIC(kLeaderlessWritten, kCounter, "coterie_leaderless_written_mutations_total", "", "Mutations that originated on this node.")
 COT_METRIC(kLeaderlessApplied, kCounter, "coterie_leaderless_applied_mutations_total", "", "Mutations from other nodes that this node applied.")
 COT_METRIC(kLeaderlessResent, kCounter, "coterie_leaderless_resent_batches_total", "", "Batches that were resent after a timeout.")

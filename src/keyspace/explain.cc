@@ -10,6 +10,7 @@
 #include "keyspace/read_consistency.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 
 namespace coterie::keyspace {
@@ -537,6 +538,10 @@ Explanation Explain(const Promise& promise) {
   if (HasSites(promise)) {
     explanation.sections = ExplainSites(promise);
     explanation.sections.push_back(Reads(promise));
+    return explanation;
+  }
+  if (HoldsTables(promise)) {
+    explanation.sections = ExplainTables(promise);
     return explanation;
   }
   if (HoldsEvents(promise)) {

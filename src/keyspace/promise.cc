@@ -15,6 +15,7 @@
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 
 namespace coterie::keyspace {
@@ -39,7 +40,8 @@ constexpr std::array kOnTimeouts = {Word{OnTimeout::kBlock, "block"},
                                     Word{OnTimeout::kDegrade, "degrade"}};
 constexpr std::array kPartitions = {
     Word{Partition::kUsual, "usual"}, Word{Partition::kRange, "range"},
-    Word{Partition::kByStream, "stream"}, Word{Partition::kByAggregate, "events"}};
+    Word{Partition::kByStream, "stream"}, Word{Partition::kByAggregate, "events"},
+    Word{Partition::kByToken, "token"}};
 
 std::vector<Word<Replication>> Replications() {
   std::vector<Word<Replication>> words;
@@ -156,6 +158,11 @@ Status CheckPartition(Promise& promise) {
         fmt::format("partition events conflicts with replication {}: events need raft.",
                     ToText(promise.replication)));
   }
+  if (HoldsTables(promise) && promise.replication != Replication::kLeaderless) {
+    return Contradiction(
+        fmt::format("partition token conflicts with replication {}: tables need leaderless.",
+                    ToText(promise.replication)));
+  }
   if (promise.partition != Partition::kRange) {
     if (promise.split_at.empty()) return Ok();
     return Contradiction("Split keys require partition range.");
@@ -269,6 +276,15 @@ Result<Promise> Complete(Promise promise) {
     return promise;
   }
   const std::uint32_t majority = promise.replicas / 2 + 1;
+  if (HoldsTables(promise)) {
+    if (promise.conflict != Conflict::kNone) {
+      return Contradiction("partition token does not take conflict: the greater timestamp wins.");
+    }
+    // Each request has its own consistency level. Moves and backups go by a majority.
+    promise.read = promise.write = majority;
+    promise.redis_database = kNoRedisDatabase;
+    return promise;
+  }
   if (promise.read == 0) promise.read = majority;
   if (promise.write == 0) promise.write = majority;
   if (promise.conflict == Conflict::kNone) promise.conflict = Conflict::kCrdt;

@@ -13,6 +13,7 @@
 #include "keyspace/read_consistency.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 
 namespace coterie::keyspace {
@@ -117,6 +118,24 @@ constexpr Line kOfEvents[] = {{"a stream", kEventsSim},
                               {"in partitions", kEventsSim},
                               {"of age", kEventsModel},
                               {"counted", kMinority}};
+
+constexpr std::string_view kTablesFile = "src/server/tables_sim_test.cc";
+constexpr Proof kTablesSim{"TablesSim.KeepsQuorumWritesUnderFaults", kTablesFile};
+constexpr Proof kTablesSerial{"TablesSim.TransactionsAreLinearizable", kTablesFile};
+constexpr Proof kTablesLevels{"levels_count_replicas", "test/e2e_cql.py"};
+constexpr Line kOfTables[] = {
+    {"at ONE", kTablesLevels},
+    {"at QUORUM", kTablesSim},
+    {"at ALL", kTablesLevels},
+    {"at SERIAL", kTablesSerial},
+    {"concurrent writes", {"TableStore.AgreesWithANaiveModel", "src/model/tables/store_test.cc"}},
+    {"a batch", {"TablesSim.LoggedBatchesAreCompleted", kTablesFile}},
+    {"a write", kTablesLevels},
+    {"a lightweight transaction", kTablesSerial},
+    {"on disk", kTablesSim},
+    {"it survives", kTablesLevels},
+    {"in crashes", kTablesSim},
+    {"to a wrong clock", {"a_future_timestamp_causes_a_warning", "test/e2e_cql.py"}}};
 
 constexpr std::string_view kRegisterFile = "src/node/paxos/register_history_test.cc";
 constexpr Proof kRegisters{"RegisterHistory.IsOneUnderFaults", kRegisterFile};
@@ -247,6 +266,7 @@ std::vector<Proof> CrashesOf(Durability durability) {
 Lines LinesOf(const Promise& promise) {
   if (HoldsStreams(promise)) return kOfStreams;
   if (HoldsEvents(promise)) return kOfEvents;
+  if (HoldsTables(promise)) return kOfTables;
   if (promise.partition == Partition::kRange) return kOfRanges;
   if (promise.replication == Replication::kPbft) return kOfPbft;
   if (HasSites(promise)) return kOfSites;

@@ -29,6 +29,13 @@ constexpr Boundable kWithoutLeader{
     .how =
         "by each replica, summed once a second; writes in between may exceed the quota. "
         "writes_per_second applies to each node separately"};
+constexpr Boundable kOfTables{
+    .bytes = true,
+    .writes_per_second = true,
+    .added_up = true,
+    .how =
+        "from the storage engine's estimate, summed once a second, deleted rows included until "
+        "they are compacted. writes_per_second applies to each node separately"};
 constexpr Boundable kProven{.how =
                                 "Its replicas do not trust a node's usage reports; a pbft keyspace "
                                 "has a fixed limit of 64 MiB."};
@@ -39,6 +46,7 @@ const Boundable& BoundableOf(const Promise& promise) {
   if (promise.replication == Replication::kPbft) return kProven;
   const Model model = TraitsOf(promise).model;
   if (model == Model::kRanges) return kByRange;
+  if (model == Model::kTables) return kOfTables;
   if (model == Model::kStreams || model == Model::kEvents) return kLogged;
   return model == Model::kKv ? kLed : kWithoutLeader;
 }

@@ -105,6 +105,9 @@ ReadOffer OfferOf(const Promise& promise, ReadLevel level) {
   if (kind.model == Model::kRanges) {
     return {level, false, "reads belong to transactions, which are serializable"};
   }
+  if (kind.model == Model::kTables) {
+    return {level, false, "each CQL request has its own consistency level"};
+  }
   if (kind.model == Model::kEvents) {
     return {
         level, level == ReadLevel::kLinearizable,

@@ -8,6 +8,7 @@
 #include "keyspace/pbft.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 
 namespace coterie::keyspace {
 namespace {
@@ -101,6 +102,16 @@ constexpr Traits kOfEvents{.replication = Replication::kRaft,
                            .has_quorums = false,
                            .counts_domains = false};
 
+constexpr Traits kOfTables{.replication = Replication::kLeaderless,
+                           .name = "leaderless",
+                           .agreement = Agreement::kNone,
+                           .model = Model::kTables,
+                           .sharding = Sharding::kHash,
+                           .membership = Membership::kMap,
+                           .shards_default = 16,
+                           .has_quorums = true,
+                           .counts_domains = false};
+
 // Asked for each command of a client: found without a search.
 constexpr std::size_t PlaceOf(Replication replication) {
   return static_cast<std::size_t>(replication) - 1;
@@ -120,6 +131,7 @@ const Traits& TraitsOf(Replication replication) {
 const Traits& TraitsOf(const Promise& promise) {
   if (HoldsStreams(promise)) return kOfStreams;
   if (HoldsEvents(promise)) return kOfEvents;
+  if (HoldsTables(promise)) return kOfTables;
   return promise.partition == Partition::kRange ? kByRange : TraitsOf(promise.replication);
 }
 

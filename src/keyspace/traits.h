@@ -23,6 +23,7 @@ enum class Model : std::uint8_t {
   kRanges,     ///< versions by time, ranges, transactions over any keys of all shards
   kStreams,    ///< partitions of records with dense offsets
   kEvents,     ///< streams of events in one order
+  kTables,     ///< rows in partitions, merged column by column
 };
 
 /// How keys are dealt to shards.

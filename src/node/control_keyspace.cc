@@ -10,8 +10,10 @@
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
+#include "node/control/apply_schema.h"
 #include "node/control/founding.h"
 #include "node/control/users_codec.h"
 #include "node/host/advertised.h"
@@ -42,6 +44,7 @@ constexpr const char* kNoPoliciesYet =
 std::uint32_t SinceOf(const keyspace::Promise& promise) {
   if (keyspace::HoldsStreams(promise)) return keyspace::kStreamsSince;
   if (keyspace::HoldsEvents(promise)) return keyspace::kEventsSince;
+  if (keyspace::HoldsTables(promise)) return keyspace::kTablesSince;
   if (promise.partition != keyspace::Partition::kUsual) return kRangeShards;
   if (keyspace::IsByzantine(promise)) return keyspace::kPbftSince;
   if (keyspace::HasSites(promise)) return keyspace::kMultiLeaderSince;
@@ -145,6 +148,18 @@ runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise,
 runtime::Task<Status> ControlKeyspace::DropKeyspace(std::string name, Instant deadline) {
   control::Command command;
   command.set_drop_keyspace(std::move(name));
+  auto done = co_await Propose(command.SerializeAsString(), deadline);
+  co_return Only(std::move(done));
+}
+
+runtime::Task<Status> ControlKeyspace::ChangeSchema(std::string keyspace, ShardId first_shard,
+                                                    placement::TableSchema schema,
+                                                    Instant deadline) {
+  COT_CO_TRY(co_await AwaitVersion(keyspace::kTablesSince, kOlderNodes, deadline));
+  control::Command command;
+  command.mutable_change_schema()->set_keyspace(std::move(keyspace));
+  command.mutable_change_schema()->set_first_shard(first_shard.value);
+  ToProto(schema, command.mutable_change_schema()->mutable_schema());
   auto done = co_await Propose(command.SerializeAsString(), deadline);
   co_return Only(std::move(done));
 }

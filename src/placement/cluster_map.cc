@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <cstring>
 #include <utility>
 
 #include "base/assert.h"
@@ -43,7 +44,13 @@ const Shard& Keyspace::ShardOf(std::string_view key) const {
   COT_ASSERT(std::has_single_bit(shards.size()));
   const int bits = std::countr_zero(shards.size());
   // A shift by all 64 bits is undefined.
-  return bits == 0 ? shards[0] : shards[KeyHash(HashedPart(key)) >> (64 - bits)];
+  if (bits == 0) return shards[0];
+  if (promise.partition != keyspace::Partition::kByToken) {
+    return shards[KeyHash(HashedPart(key)) >> (64 - bits)];
+  }
+  std::uint64_t token = 0;
+  std::memcpy(&token, key.empty() ? "" : key.data(), std::min(key.size(), sizeof token));
+  return shards[std::byteswap(token) >> (64 - bits)];
 }
 
 const Keyspace* ClusterMap::Find(std::string_view name) const {

@@ -10,6 +10,7 @@
 
 #include "base/ids.h"
 #include "keyspace/promise.h"
+#include "placement/table_schema.h"
 #include "replication/primary/leadership.h"
 
 namespace coterie::placement {
@@ -61,9 +62,10 @@ struct Keyspace {
   /// By range in the order of their keys, the first from ""; else a power of two of them, by the
   /// top bits of the key's hash.
   std::vector<Shard> shards;
+  SharedTableSchema schema{};  ///< of a wide-column keyspace
   friend bool operator==(const Keyspace&, const Keyspace&) = default;
-  /// The shard `key` falls in: by range, or by the hash of its HashedPart. Requires: there are
-  /// shards.
+  /// The shard `key` falls in: by range, by the token that it begins with, or by the hash of
+  /// its HashedPart. Requires: there are shards.
   const Shard& ShardOf(std::string_view key) const;
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "keyspace/sites.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "placement/occupancy.h"
 #include "placement/plan.h"
@@ -21,7 +22,8 @@ Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, 
                             promise.name, promise.replicas, occupancy.open_nodes().size()));
   }
   // In a site all copies share one.
-  if (!keyspace::HasSites(promise) && occupancy.open_domains() < promise.write) {
+  const bool counts_domains = !keyspace::HasSites(promise) && !keyspace::HoldsTables(promise);
+  if (counts_domains && occupancy.open_domains() < promise.write) {
     return Fail(ErrorCode::kTooFewNodes,
                 fmt::format("Keyspace '{}' waits for {} replicas in distinct failure domains, and "
                             "there are {} of those.",

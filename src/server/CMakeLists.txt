@@ -1,10 +1,10 @@
 coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc reactor_node.cc server.cc
-  DEPS coterie_door_admin coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_security
+  DEPS coterie_door_admin coterie_door_cql coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_security
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
        coterie_node_txn)
 coterie_test(server_sim_test
   SOURCES access_sim_test.cc backup_logs_sim_test.cc backup_sim_test.cc commit_sim_test.cc lane_clients_sim_test.cc lanes_sim_test.cc quota_sim_test.cc saga_sim_test.cc server_sim_test.cc
-          tls_sim_test.cc views_sim_test.cc watched_sim_test.cc
+          tables_sim_test.cc tls_sim_test.cc views_sim_test.cc watched_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_lane_clients_mutants_test SOURCES lane_clients_mutants_test.cc lane_clients_sim_test.cc
   DEPS coterie_door_redis_migration_mutants coterie_server coterie_runtime_sim)
@@ -12,3 +12,6 @@ coterie_test(server_backup_mutants_test SOURCES backup_logs_sim_test.cc backup_m
   DEPS coterie_node_backup_mutants coterie_server coterie_runtime_sim)
 coterie_test(server_reactors_mutants_test SOURCES reactors_mutants_test.cc reactors_sim_test.cc
   DEPS coterie_node_mutants coterie_server coterie_runtime_sim)
+coterie_mutants(coterie_node_tables_mutants model/tables/mutants.h COTERIE_TABLES_MUTANTS coterie_node_leaderless coterie_node_tables)
+coterie_test(server_tables_mutants_test SOURCES tables_mutants_test.cc tables_sim_test.cc
+  DEPS coterie_node_tables_mutants coterie_server coterie_runtime_sim)

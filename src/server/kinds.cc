@@ -90,20 +90,23 @@ using LanesGuard = std::unique_ptr<OpenLanes, decltype([](OpenLanes* lanes) { la
 Task<Result<std::unique_ptr<node::CellLanes>>> OpenCellLanes(node::Node* node,
                                                              node::FailureDetector* detector,
                                                              node::Admission* admission,
-                                                             OpenLanes* lanes) {
+                                                             OpenLanes* lanes,
+                                                             const node::Kinds* kinds) {
   const node::NodeConfig& config = node->config();
   COT_CO_TRY(co_await lanes->OpenNodes(node, detector));
   const std::size_t others = lanes->reactors().size() - 1;
-  node::CellLanes::Host host{.reactors = lanes->reactors(),
-                             .bases = lanes->bases(),
-                             .transport = node->transport(),
-                             .control = node->control(),
-                             .self = config.id,
-                             .next_actor = [node] { return NextActor(node); },
-                             .data_dir = config.data_dir,
-                             .engines = node->engines(),
-                             .options = OptionsOfCells(config, kPartsForFirstLane * others),
-                             .admission = *admission};
+  node::CellLanes::Host host{
+      .reactors = lanes->reactors(),
+      .bases = lanes->bases(),
+      .transport = node->transport(),
+      .control = node->control(),
+      .self = config.id,
+      .next_actor = [node] { return NextActor(node); },
+      .data_dir = config.data_dir,
+      .engines = node->engines(),
+      .options = OptionsOfCells(config, kPartsForFirstLane * others),
+      .admission = *admission,
+      .has_followed = [kinds](const auto& shard) { return kinds->HaveFollowed(shard); }};
   co_return co_await node::CellLanes::Open(std::move(host));
 }
 
@@ -183,7 +186,7 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   parts.admission = std::make_unique<node::Admission>(node->world());
   node::Admission* const admission = parts.admission.get();
   if (lanes != nullptr) {
-    COT_CO_ASSIGN(parts.lanes, co_await OpenCellLanes(node, detector, admission, lanes));
+    COT_CO_ASSIGN(parts.lanes, co_await OpenCellLanes(node, detector, admission, lanes, &list));
     co_await lanes->OpenServices(parts.lanes.get(), KindsOfLane);
   }
   parts.leaderless_journal = JournalAt(*node, Journal::kLeaderless);

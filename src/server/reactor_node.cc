@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/access/access_control.h"
+#include "node/control/codec.h"
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"

@@ -21,6 +21,7 @@
 #include "node/saga/sagas.h"
 #include "node/settings/live_settings.h"
 #include "node/streams/stream_keyspaces.h"
+#include "node/tables/batch_log.h"
 #include "runtime/scope.h"
 #include "security/credentials.h"
 #include "server/doors.h"
@@ -72,6 +73,7 @@ struct Server::Parts {
   std::unique_ptr<node::EventKeyspaces> events;
   std::unique_ptr<net::Outgoing> outgoing;
   std::unique_ptr<node::Sagas> sagas;
+  std::unique_ptr<node::BatchReplayer> batch_replayer;
   std::unique_ptr<node::KeyspaceFeeds> feeds;
   std::unique_ptr<sql::ViewWorkers> views;
 
@@ -208,6 +210,8 @@ void Server::Parts::BeginWork() {
   streams->Start();
   sagas->Start();
   views->Start();
+  batch_replayer = std::make_unique<node::BatchReplayer>(node->world(), kinds->shards());
+  batch_replayer->Start();
   scope.Spawn(FollowMap());
 }
 

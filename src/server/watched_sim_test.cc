@@ -63,10 +63,12 @@ void MakeKeyspaces(Cluster& cluster) {
 /// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
 /// have ended, and of consumers, queues and backups.
 constexpr Metric kOfWhatMayNotBe[] = {
-    Metric::kReactorMoves, Metric::kCondition,   Metric::kTlsRefused,    Metric::kCertificateLeft,
-    Metric::kQuotaUsed,    Metric::kSiteLeads,   Metric::kSiteBehind,    Metric::kBreakerOpen,
-    Metric::kCallsOut,     Metric::kSagasEnded,  Metric::kSagasStuck,    Metric::kViewBehind,
-    Metric::kViewChanges,  Metric::kConsumerLag, Metric::kQueueMessages, Metric::kBackupTime};
+    Metric::kReactorMoves,    Metric::kCondition,          Metric::kTlsRefused,
+    Metric::kCertificateLeft, Metric::kQuotaUsed,          Metric::kSiteLeads,
+    Metric::kSiteBehind,      Metric::kBreakerOpen,        Metric::kCallsOut,
+    Metric::kSagasEnded,      Metric::kSagasStuck,         Metric::kViewBehind,
+    Metric::kViewChanges,     Metric::kConsumerLag,        Metric::kQueueMessages,
+    Metric::kBackupTime,      Metric::kCqlFutureTimestamps};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

@@ -2,7 +2,7 @@ coterie_library(coterie_storage
   SOURCES backup_block.cc durable_dir.cc engine.cc engine_home.cc engine_memory.cc engine_space.cc snapshot_stream.cc version_map.cc
           nonblocking_read.cc slow_engine.cc write_stall.cc
           wal.cc wal_batch.cc wal_end_mark.cc wal_format.cc wal_index.cc wal_recovery.cc wal_replay.cc wal_segment_reader.cc wal_segments.cc
-  DEPS coterie_runtime xxhash)
+  DEPS coterie_crdt coterie_runtime xxhash)
 
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
 find_package(RocksDB REQUIRED)

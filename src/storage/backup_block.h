@@ -29,6 +29,8 @@ enum class BackupKind : std::uint8_t {
   kDeleted = 13,  ///< of a kv keyspace: a mvccpb.KeyValue with the key and the revision
   kWrite = 14,    ///< of a keyspace partitioned by range: when, whether it holds anything, kItem
   kMoment = 15,   ///< all before it was so then (backup/archive.cc)
+  kTableSchema = 16,  ///< of a wide-column keyspace, as is the next (node/backup/tables.cc)
+  kTableRow = 17,
 };
 
 /// One thing that a keyspace holds. Views are into what it was read from.

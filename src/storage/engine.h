@@ -18,7 +18,7 @@ namespace coterie::storage {
 /// Changes that an Engine takes all together or not at all, in order.
 class Batch {
  public:
-  enum class Kind : std::uint8_t { kPut, kDelete, kDeleteRange };
+  enum class Kind : std::uint8_t { kPut, kDelete, kDeleteRange, kMerge };
   struct Change {
     Kind kind;
     std::string key;    // the begin of [key, value) for kDeleteRange
@@ -35,6 +35,11 @@ class Batch {
   void DeleteRange(std::string begin, std::string end) {
     bytes_ += begin.size() + end.size();
     changes_.push_back({Kind::kDeleteRange, std::move(begin), std::move(end)});
+  }
+  /// Joins `map` into the key's value without reading it. Both are LWW maps (crdt/lww_map.h).
+  void Merge(std::string key, std::string map) {
+    bytes_ += key.size() + map.size();
+    changes_.push_back({Kind::kMerge, std::move(key), std::move(map)});
   }
   const std::vector<Change>& changes() const { return changes_; }
   /// Moves the changes out; the batch is empty afterwards.

@@ -3,6 +3,7 @@
 #include <rocksdb/experimental.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
+#include <rocksdb/merge_operator.h>
 #include <rocksdb/options.h>
 #include <rocksdb/perf_level.h>
 #include <rocksdb/slice.h>
@@ -23,6 +24,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "crdt/lww_map.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
 #include "storage/large_values.h"
@@ -108,6 +110,19 @@ class WithoutVersion final : public rocksdb::SliceTransform {
   }
 };
 
+class JoinLwwMaps final : public rocksdb::AssociativeMergeOperator {
+ public:
+  const char* Name() const override { return "coterie.JoinLwwMaps"; }
+  bool Merge(const rocksdb::Slice&, const rocksdb::Slice* stored, const rocksdb::Slice& map,
+             std::string* joined, rocksdb::Logger*) const override {
+    if (stored != nullptr) {
+      return crdt::JoinLwwMaps(stored->ToStringView(), map.ToStringView(), *joined);
+    }
+    joined->assign(map.data(), map.size());
+    return true;
+  }
+};
+
 rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cache>& cache) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = cache;
@@ -148,6 +163,7 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   // New data is rewritten soon; what stays is worth compressing.
   db.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                               rocksdb::kLZ4Compression};
+  db.merge_operator = std::make_shared<JoinLwwMaps>();
   db.memtable_factory = BlockMemtables();
   db.prefix_extractor = std::make_shared<WithoutVersion>();
   db.memtable_prefix_bloom_size_ratio = 0.05;
@@ -298,6 +314,9 @@ class RocksEngine final : public Engine {
           break;
         case Batch::Kind::kDeleteRange:
           if (change.key < change.value) added = out.DeleteRange(change.key, change.value);
+          break;
+        case Batch::Kind::kMerge:
+          added = out.Merge(change.key, change.value);
           break;
       }
       COT_TRY(ToStatus(added));

@@ -91,6 +91,9 @@ class RegionEngine final : public Engine {
         case Batch::Kind::kDeleteRange:
           out.DeleteRange(std::move(change.key), prefix_ + change.value);
           break;
+        case Batch::Kind::kMerge:
+          out.Merge(std::move(change.key), std::move(change.value));
+          break;
       }
     }
     return space_.Write(std::move(out));

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "crdt/lww_map.h"
 #include "storage/engine.h"
 #include "storage/engine_space.h"
 #include "storage/snapshot_stream.h"
@@ -30,6 +31,9 @@ void ApplyTo(Model& model, const Batch& batch) {
         break;
       case Batch::Kind::kDelete:
         model.erase(c.key);
+        break;
+      case Batch::Kind::kMerge:
+        crdt::JoinLwwMaps(std::string(model[c.key]), c.value, model[c.key]);
         break;
       case Batch::Kind::kDeleteRange:
         std::erase_if(model,

@@ -1,6 +1,7 @@
 #include "storage/version_map.h"
 
 #include "base/assert.h"
+#include "crdt/lww_map.h"
 
 namespace coterie::storage {
 
@@ -25,6 +26,13 @@ void VersionMap::Apply(Batch batch) {
       case Batch::Kind::kDeleteRange:
         DeleteRange(change.key, change.value);
         break;
+      case Batch::Kind::kMerge: {
+        const std::string* const stored = Find(change.key, last_);
+        std::string joined;
+        crdt::JoinLwwMaps(stored == nullptr ? std::string_view() : *stored, change.value, joined);
+        Set(std::move(change.key), std::move(joined));
+        break;
+      }
     }
   }
   COT_ASSERT(!pins_.empty() || garbage_.empty());

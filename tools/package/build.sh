@@ -79,7 +79,7 @@ Section: database
 Priority: optional
 Description: distributed database for etcd, Redis, PostgreSQL and Kafka clients
  One clustered program that serves unmodified etcd, Redis, PostgreSQL, Kafka,
- SQS and KurrentDB clients. Replication and consistency are set per keyspace.
+ SQS, KurrentDB and Cassandra clients. Replication and consistency are set per keyspace.
 END
     echo /etc/coterie/coterie.toml >"$scripts/conffiles"
     for script in postinst prerm postrm; do install -m 755 "$here/$script" "$scripts/$script"; done

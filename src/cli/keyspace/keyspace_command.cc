@@ -30,6 +30,7 @@
 #include "keyspace/read_consistency.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 
 namespace coterie::cli {
 namespace {
@@ -96,6 +97,12 @@ Result<keyspace::Promise> FromFlags(const KeyspaceOptions& options) {
   }
   if (options.model == "stream") promise.partition = keyspace::Partition::kByStream;
   if (options.model == "events") promise.partition = keyspace::Partition::kByAggregate;
+  if (options.model == "tables") {
+    if (options.replication.empty()) {
+      promise.replication = keyspace::TablesPromise({}, 0, {}).replication;
+    }
+    promise.partition = keyspace::Partition::kByToken;
+  }
   if (options.colocated) promise.write = 1;
   if (!options.redis_database.empty()) {
     COT_ASSIGN(promise.redis_database, ParseRedisDatabase(options.redis_database));
@@ -465,9 +472,9 @@ void AddCreateOptions(Command& c, KeyspaceOptions& o) {
   TakeName(c, o);
   AddPromise(c, o, /*declares=*/true);
   c.AddOption("--model", o.model,
-              "data model: stream for Kafka-style record logs, or events for an event store "
-              "(`coterie events`)")
-      ->OneOf({"stream", "events"});
+              "data model: stream for Kafka-style record logs, events for an event store "
+              "(`coterie events`), or tables for wide columns (CQL)")
+      ->OneOf({"stream", "events", "tables"});
   c.AddOption("--partitions", o.stream.partitions,
               "with --model stream: partitions of the initial stream (default: 1)");
   c.AddOption("--retention", o.retention,

@@ -123,8 +123,8 @@ void AddStart(Command& app, Run& run) {
       "environment variable (COTERIE_HEARTBEAT_INTERVAL). Flags override the environment, which\n"
       "overrides the file. Sizes look like 512MiB, 1.5Gi or 2GB, durations like 500ms or 1m30s.\n"
       "\n"
-      "If you set any listen address but not --listen-host, the PostgreSQL, Kafka, queues and\n"
-      "KurrentDB listeners stay closed unless you set theirs too.");
+      "If you set any listen address but not --listen-host, the PostgreSQL, Kafka, queues,\n"
+      "KurrentDB and CQL listeners stay closed unless you set theirs too.");
   const auto options = std::make_shared<StartOptions>();
   command->AddOption("--config", options->config_path, "read settings from this TOML file");
   const auto add = [&](const auto& setting) {

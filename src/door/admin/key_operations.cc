@@ -14,6 +14,7 @@
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "model/kv/command_codec.h"
 #include "node/kind/key_commands.h"
@@ -176,6 +177,9 @@ Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise pr
   };
   if (keyspace::HoldsStreams(promise)) {
     co_return refused("holds streams, not keys and values. Use `coterie stream`");
+  }
+  if (keyspace::HoldsTables(promise)) {
+    co_return refused("holds tables, not keys and values. Use a CQL client, such as cqlsh");
   }
   if (keyspace::HoldsEvents(promise)) {
     co_return refused("holds events, not keys and values. Use `coterie events`");

@@ -1,2 +1,2 @@
-coterie_library(coterie_door_common SOURCES acceptor.cc change_json.cc input_buffer.cc record_json.cc
+coterie_library(coterie_door_common SOURCES acceptor.cc change_json.cc outbox.cc input_buffer.cc record_json.cc
   DEPS coterie_model_streams coterie_node_settings coterie_net coterie_node_access coterie_security coterie_runtime)

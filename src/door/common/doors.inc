@@ -24,3 +24,5 @@ COT_DOOR(queues, 7072, "clients of queues over HTTP and of Amazon SQS",
          "curl{certs} -d 'resize 17' http{s}://{at}/v1/queues/jobs/messages\n")
 COT_DOOR(kurrent, 2113, "event stores' clients",
          "kurrentdb://{at}?tls=false        (what KurrentDB's clients connect to)\n")
+COT_DOOR(cql, 9042, "Cassandra clients",
+         "cqlsh {host}\n")

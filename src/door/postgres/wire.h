@@ -7,9 +7,9 @@
 #include <string_view>
 
 #include "door/common/input_buffer.h"
+#include "door/common/outbox.h"
 #include "door/postgres/limits.h"
 #include "door/postgres/messages.h"
-#include "door/postgres/outbox.h"
 #include "runtime/network.h"
 #include "runtime/world.h"
 #include "sql/error.h"

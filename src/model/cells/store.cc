@@ -29,6 +29,19 @@ void Store::RaiseApplied(ShardId id, const VersionVector& to) {
   shard->applied.Join(to);
 }
 
+std::optional<VersionVector> Store::ContextOf(std::string_view cell) const {
+  std::optional<crdt::Cell> decoded = crdt::Decode(cell);
+  return decoded ? std::optional(std::move(decoded->context)) : std::nullopt;
+}
+
+std::optional<std::string> Store::WithContext(std::string_view cell,
+                                              const VersionVector& applied) const {
+  std::optional<crdt::Cell> decoded = cell.empty() ? crdt::Cell{} : crdt::Decode(cell);
+  if (!decoded) return std::nullopt;
+  decoded->context.Join(applied);
+  return crdt::Encode(*decoded);
+}
+
 std::uint64_t Store::tombstones(ShardId id) const {
   const Shard* shard = state_->FindShard(id);
   return shard != nullptr ? shard->tombstones.size() : 0;

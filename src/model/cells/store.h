@@ -15,6 +15,7 @@
 #include "crdt/cell.h"
 #include "keyspace/promise.h"
 #include "replication/leaderless/mutation.h"
+#include "replication/leaderless/shard_store.h"
 #include "storage/engine.h"
 
 namespace coterie::cells {
@@ -71,10 +72,10 @@ struct StreamEntry {
 /// and not the object's. A write-back cache over the Engine: what is written is in memory until
 /// WriteBack; durability is the journal's. Expired objects are invisible to every read. Reads are
 /// of this replica's state. Single reactor; nothing suspends but Flush.
-class Store {
+class Store final : public leaderless::ShardStore {
  public:
   Store(StoreOptions options);
-  ~Store();
+  ~Store() override;
 
   /// Takes over the state in `engine`, which must outlive this. Once, before all else. Errors:
   /// kCorruptState, kIo.
@@ -82,8 +83,7 @@ class Store {
   /// Declares a shard: how its concurrent writes merge. Needed before anything else names it; again
   /// (as after Load, which knows the shards it found) it must say the same.
   void OpenShard(ShardId shard, keyspace::Conflict policy);
-  /// Forgets a shard and deletes its cells.
-  Status DropShard(ShardId shard);
+  Status DropShard(ShardId shard) override;
   bool HasShard(ShardId shard) const;
   /// Called with every value that a merge dropped; at most one.
   void OnConflict(std::function<void(Conflict)> sink);
@@ -101,15 +101,9 @@ class Store {
   void Prefetch(std::span<const MutationView> mutations);
 
   // -- replication -------------------------------------------------------------------------------
-  /// Joins a mutation, made here or elsewhere, and includes its dot in the shard's applied vector.
-  /// The caller keeps each actor's mutations in order. A mutation that is applied already changes
-  /// nothing. Errors: kMalformed, kNotReplica (no such shard; nothing changed); kIo, kCorruptState
-  /// (the engine has failed: this and everything later; crash and recover).
-  Status Apply(const MutationView& mutation);
-  /// What this replica has applied.
-  const VersionVector& Applied(ShardId shard) const;
-  /// Raises the applied vector without mutations: after the cells of another replica were joined.
-  void RaiseApplied(ShardId shard, const VersionVector& to);
+  Status Apply(const MutationView& mutation) override;
+  const VersionVector& Applied(ShardId shard) const override;
+  void RaiseApplied(ShardId shard, const VersionVector& to) override;
   /// Forgets tombstones that `stable` covers, after looking at up to `cells_max`; true: this pass
   /// has not seen all yet. `stable` must be causally stable (crdt/README): the minimum of all
   /// replicas' applied vectors, once this replica has applied each one's own mutations up to there.
@@ -118,12 +112,12 @@ class Store {
   std::uint64_t tombstones(ShardId shard) const;
 
   // -- whole cells: repair, moves ----------------------------------------------------------------
-  /// Cells with key >= `from` (and < `to` unless it is ""), in key order, tombstones included,
-  /// until `visit` answers false.
   Status VisitCells(ShardId shard, std::string from, std::string to,
-                    const std::function<bool(std::string_view key, std::string_view cell)>& visit);
-  /// Joins an encoded cell that another replica holds. Error kMalformed.
-  Status JoinCell(ShardId shard, std::string_view key, std::string_view cell);
+                    const CellVisitor& visit) override;
+  Status JoinCell(ShardId shard, std::string_view key, std::string_view cell) override;
+  std::optional<VersionVector> ContextOf(std::string_view cell) const override;
+  std::optional<std::string> WithContext(std::string_view cell,
+                                         const VersionVector& applied) const override;
   /// The range [first, second) of the cell keys of one object.
   static std::pair<std::string, std::string> CellsOf(std::string_view key);
   /// The sum over the shard's live entries of a hash of each, tombstones left out: equal on

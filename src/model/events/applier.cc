@@ -55,6 +55,9 @@ storage::Batch Applier::Finish() {
       case storage::Batch::Kind::kDelete:
         batch_.Delete(std::move(change.key));
         break;
+      case storage::Batch::Kind::kMerge:
+        batch_.Merge(std::move(change.key), std::move(change.value));
+        break;
       case storage::Batch::Kind::kDeleteRange:
         batch_.DeleteRange(std::move(change.key), std::move(change.value));
     }

@@ -33,6 +33,8 @@ class MapEngine final : public storage::Engine {
         case storage::Batch::Kind::kDelete:
           map_->erase(change.key);
           break;
+        case storage::Batch::Kind::kMerge:
+          AssertFailed("this model does not merge", __FILE__, __LINE__);
         case storage::Batch::Kind::kDeleteRange:
           map_->erase(map_->lower_bound(change.key), map_->lower_bound(change.value));
       }

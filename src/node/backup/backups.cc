@@ -97,6 +97,8 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
     cut = co_await backup::CutKv(std::move(place), what.revision, deadline);
   } else if (model == Model::kRanges) {
     cut = co_await backup::CutRanges(std::move(place), deadline);
+  } else if (model == Model::kTables) {
+    cut = backup::CutTables(place);
   } else if (model == Model::kRegisters) {
     cut = backup::CutRegisters(std::move(place));
   } else if (model == Model::kCells) {
@@ -188,6 +190,8 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
     done = co_await backup::RestoreKv(&place, &returned, deadline);
   } else if (model == Model::kRanges) {
     done = co_await backup::RestoreRanges(&place, &returned, deadline);
+  } else if (model == Model::kTables) {
+    done = co_await backup::RestoreTables(&place, &returned, deadline);
   } else if (model == Model::kRegisters) {
     done = co_await backup::RestoreRegisters(&place, &returned, deadline);
   } else if (model == Model::kCells) {

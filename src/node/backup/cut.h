@@ -75,6 +75,7 @@ runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, In
 runtime::Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline);
 runtime::Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant deadline);
 Result<CutPtr> CutRegisters(Place place);
+Result<CutPtr> CutTables(const Place& place);
 runtime::Task<Result<CutPtr>> CutRanges(Place place, Instant deadline);
 runtime::Task<Result<CutPtr>> CutEvents(Place place, Instant deadline);
 runtime::Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards,
@@ -101,6 +102,7 @@ runtime::Task<Status> RestoreKv(const Place* place, const Returned* returned, In
 runtime::Task<Status> RestoreCells(const Place* place, const Returned* returned, Instant deadline);
 runtime::Task<Status> RestoreRegisters(const Place* place, const Returned* returned,
                                        Instant deadline);
+runtime::Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant deadline);
 runtime::Task<Status> RestoreRanges(const Place* place, const Returned* returned, Instant deadline);
 runtime::Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant deadline);
 runtime::Task<Status> RestoreStreams(const Place* place, const Returned* returned,

@@ -13,10 +13,12 @@
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/streams.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_alter.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
+#include "node/control/apply_schema.h"
 #include "node/control/expected.h"
 #include "node/control/founding.h"
 #include "node/control/users_codec.h"
@@ -111,6 +113,7 @@ ControlOutcome CreateKeyspace(ControlData& data, keyspace::Promise wanted) {
   auto placed = placement::Place(map, *promise, ShardId(map.next_shard));
   if (!placed) return {.status = std::unexpected(std::move(placed.error()))};
   map.next_shard += placed->shards.size();
+  if (keyspace::HoldsTables(*promise)) PlaceAlike(map, *placed);
   if (keyspace::TraitsOf(*promise).membership == keyspace::Membership::kLog) {
     for (const Shard& shard : placed->shards) {
       for (const ShardReplica& replica : shard.replicas) {
@@ -479,6 +482,8 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
       return Apply(data, command.add_join_token());
     case control::Command::kRevoke:
       return Apply(data, command.revoke());
+    case control::Command::kChangeSchema:
+      return Apply(data, command.change_schema());
     case control::Command::OPERATION_NOT_SET:
       break;
   }
@@ -522,7 +527,7 @@ bool HasUnknownKinds(const control::Promise& promise) {
          above(promise.durability(), keyspace::Durability::kMemory) ||
          above(promise.ack(), keyspace::Ack::kAsync) ||
          above(promise.on_timeout(), keyspace::OnTimeout::kDegrade) ||
-         above(promise.partition(), keyspace::Partition::kByAggregate);
+         above(promise.partition(), keyspace::Partition::kByToken);
 }
 
 }  // namespace
@@ -559,6 +564,13 @@ Status Understands(const control::Command& command, std::uint32_t version) {
   if (version < kPolicies) {
     newer = newer || command.operation_case() >= control::Command::kUndrainNode ||
             !command.add_node().join_token().empty();
+  }
+  if (version < keyspace::kTablesSince) {
+    const auto holds_tables = [](const control::Promise& promise) {
+      return promise.partition() == static_cast<std::uint32_t>(keyspace::Partition::kByToken);
+    };
+    newer = newer || command.has_change_schema() || holds_tables(command.create_keyspace()) ||
+            std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
   }
   if (version < kExpectedSince) newer = newer || IsExpectation(command.change_setting());
   if (version < kAnyDoor) {

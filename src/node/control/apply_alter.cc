@@ -10,6 +10,7 @@
 #include "keyspace/alteration.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
@@ -82,7 +83,7 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
 
 /// Whether there is room for so many replicas, and failure domains for so many acknowledgements.
 Status HasRoom(const placement::ClusterMap& map, Promise promise) {
-  promise.partition = keyspace::Partition::kUsual;
+  if (!keyspace::HoldsTables(promise)) promise.partition = keyspace::Partition::kUsual;
   promise.shards = 1;
   const auto placed = placement::Place(map, promise, ShardId(map.next_shard));
   if (!placed) return std::unexpected(placed.error());

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "node/control/apply_policy.h"
+#include "node/control/apply_schema.h"
 #include "node/control/users_codec.h"
 
 namespace coterie::node {
@@ -231,12 +232,16 @@ void ToProto(const Keyspace& keyspace, control::Keyspace* out) {
     if (shard.leadership.epoch != Term()) ToProto(shard.leadership, to->mutable_leadership());
     to->set_begin(shard.begin);
   }
+  if (keyspace.schema->revision > 0) node::ToProto(*keyspace.schema, out->mutable_schema());
 }
 
 std::optional<Keyspace> FromProto(const control::Keyspace& keyspace) {
   Keyspace out;
   out.promise = node::FromProto(keyspace.promise());
   if (keyspace.shards().empty()) return std::nullopt;
+  if (keyspace.has_schema()) {
+    out.schema = placement::SharedTableSchema(node::FromProto(keyspace.schema()));
+  }
   for (const control::Shard& from : keyspace.shards()) {
     Shard shard{
         ShardId(from.id()), Epoch(from.epoch()), {}, FromProto(from.leadership()), from.begin()};

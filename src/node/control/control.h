@@ -61,6 +61,13 @@ class Control {
                                                  Instant /*deadline*/) {
     co_return Fail(ErrorCode::kUnimplemented);
   }
+  /// Replaces the schema of the wide-column keyspace that begins with `first_shard`. kNoKeyspace,
+  /// kTooLarge; kStaleEpoch: its revision is not the one before that of `schema`.
+  virtual runtime::Task<Status> ChangeSchema(std::string /*keyspace*/, ShardId /*first_shard*/,
+                                             placement::TableSchema /*schema*/,
+                                             Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented);
+  }
 };
 
 }  // namespace coterie::node

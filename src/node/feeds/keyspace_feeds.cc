@@ -120,6 +120,9 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
     COT_ASSIGN(CellsFeed::From cells, CellsFrom(*view.keyspace, position));
     return std::make_unique<CellsFeed>(world_, shards_, keyspace, std::move(cells));
   }
+  if (traits.model == Model::kTables) {
+    return Fail(ErrorCode::kUnimplemented, "Wide-column keyspaces have no change feed.");
+  }
   Position from{.shard = view.keyspace->shards.front().id.value};
   if (position == kStart) {
     from.scan.emplace();

@@ -105,6 +105,14 @@ Task<Status> LaneControl::DropKeyspace(std::string name, Instant deadline) {
                             });
 }
 
+Task<Status> LaneControl::ChangeSchema(std::string keyspace, ShardId first_shard,
+                                       placement::TableSchema schema, Instant deadline) {
+  return runtime::Ask<void>(
+      &lane_, &home_, deadline,
+      [&there = at_home_, keyspace = std::move(keyspace), first_shard, schema = std::move(schema),
+       deadline] { return there.ChangeSchema(keyspace, first_shard, schema, deadline); });
+}
+
 Task<Result<NodeId>> LaneControl::AddNode(placement::NodeInfo info, Instant deadline) {
   return runtime::Ask<NodeId>(&lane_, &home_, deadline,
                               [&there = at_home_, info = std::move(info), deadline] {

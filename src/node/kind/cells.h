@@ -16,6 +16,7 @@
 namespace coterie::node {
 
 class SiteCopies;
+class TableReplicas;
 
 /// Where the acknowledgement of a write stands. A value; wait for it with Acknowledged.
 struct WriteTicket {
@@ -45,6 +46,8 @@ class Cells {
   std::uint64_t WallMs() { return store().wall_ms(); }
   /// The same replicas, as the copies of a site; null: they never are.
   virtual SiteCopies* site_copies() { return nullptr; }
+  /// Those of them that hold tables; null: none ever does.
+  virtual TableReplicas* tables() { return nullptr; }
 
   /// Runs `make` on an edit of `shard` and, unless it stays empty, journals and sends what it made.
   /// The ticket is of W = `keyspace`.promise.write acknowledgements, each as durable as it says.

@@ -23,6 +23,8 @@ Task<Result<std::string>> LeaderlessReplicas::State::OnCells(NodeId from, std::s
     co_return coterie::Fail(ErrorCode::kMalformed, "a request for cells");
   }
   if (auto* dots = std::get_if<leaderless::DotsRequest>(&*request)) co_return AnswerDots(*dots);
+  if (auto* dots = std::get_if<leaderless::RangeDotsRequest>(&*request))
+    co_return AnswerRangeDots(*dots);
   if (auto* fetch = std::get_if<leaderless::FetchRequest>(&*request)) co_return AnswerFetch(*fetch);
   if (auto* object = std::get_if<leaderless::ObjectRequest>(&*request))
     co_return AnswerObject(*object);
@@ -108,17 +110,17 @@ Result<std::string> LeaderlessReplicas::State::AnswerFetch(
   for (reply.resume_range = 0; reply.resume_range < request.ranges.size(); ++reply.resume_range) {
     const leaderless::KeyRange& range = request.ranges[reply.resume_range];
     bool full = false;
-    COT_TRY(store.VisitCells(slot->id, range.from, range.to,
-                             [&](std::string_view key, std::string_view cell) {
-                               full = bytes >= kAnswerBytes;
-                               if (full) {
-                                 reply.resume_key = key;
-                                 return false;
-                               }
-                               bytes += key.size() + cell.size();
-                               reply.cells.push_back({std::string(key), std::string(cell)});
-                               return true;
-                             }));
+    COT_TRY(StoreOf(*slot).VisitCells(
+        slot->id, range.from, range.to, [&](std::string_view key, std::string_view cell) {
+          full = bytes >= kAnswerBytes;
+          if (full) {
+            reply.resume_key = key;
+            return false;
+          }
+          bytes += key.size() + cell.size();
+          reply.cells.push_back({std::string(key), std::string(cell)});
+          return true;
+        }));
     if (full) break;
   }
   return leaderless::Encode(reply);
@@ -139,10 +141,17 @@ Task<Result<std::string>> LeaderlessReplicas::State::AnswerGive(leaderless::Give
 
 bool LeaderlessReplicas::State::Touched(const Slot& slot, const VersionVector& seen,
                                         std::string_view object, std::uint64_t looked_max) const {
+  auto [first, last] = cells::Store::CellsOf(object);
+  return Touched(slot, seen, leaderless::KeyRange{std::move(first), std::move(last)}, looked_max);
+}
+
+bool LeaderlessReplicas::State::Touched(const Slot& slot, const VersionVector& seen,
+                                        const leaderless::KeyRange& range,
+                                        std::uint64_t looked_max) const {
   const VersionVector& applied = slot.tracker.applied();
   // Cells that were joined ahead of their mutations: which objects they are of is not recorded.
   if (slot.unsure || !(applied.Covers(slot.joined) || seen.Covers(slot.joined))) return true;
-  const auto [first, last] = cells::Store::CellsOf(object);
+  const auto& [first, last] = range;
   std::uint64_t looked = 0;
   bool touched = false;
   for (const auto& [actor, counter] : applied.entries()) {
@@ -193,12 +202,22 @@ Result<std::string> LeaderlessReplicas::State::AnswerObject(
   return leaderless::Encode(reply);
 }
 
+Result<std::string> LeaderlessReplicas::State::AnswerRangeDots(
+    const leaderless::RangeDotsRequest& request) {
+  COT_ASSIGN(Slot* const slot, SlotFor(request.shard, request.epoch));
+  if (slot->phase == placement::Phase::kJoining || slot->settling || slot->recovering)
+    return coterie::Fail(ErrorCode::kNotReplica, "this replica has not everything yet");
+  if (Touched(*slot, request.applied, request.range))
+    return AnswerDots({request.shard, request.epoch, request.applied});
+  return leaderless::Encode(leaderless::DotsReply{.applied = slot->tracker.applied()});
+}
+
 Result<std::string> LeaderlessReplicas::State::AnswerDigests(
     const leaderless::DigestsRequest& request) {
   leaderless::DigestsReply reply;
   for (const ShardId shard : request.shards) {
     const Slot* slot = Find(shard);
-    if (slot == nullptr || !slot->placed) continue;
+    if (slot == nullptr || !slot->placed || slot->tables) continue;
     COT_ASSIGN(const std::uint64_t digest, store.Digest(shard));
     std::string applied;
     for (const auto& [actor, counter] : slot->tracker.applied().entries()) {

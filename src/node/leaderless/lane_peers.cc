@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/coding.h"
 #include "replication/leaderless/changes.h"
 
 namespace coterie::node {
@@ -65,6 +66,11 @@ LaneExchange::LaneExchange(Transport& transport, NodeId self, const Reactors& re
     const auto request = leaderless::DecodeChangesRequest(body);
     const std::size_t lane = request ? LaneOf(request->shard) : 0;
     return CallLane(lane, from, Method::kCellChanges, std::move(body), deadline);
+  });
+  transport_.OnCall(Method::kTables, [this](NodeId from, std::string body, Instant deadline) {
+    std::string_view in = body;
+    const std::size_t lane = LaneOf(ShardId(GetVarint(in).value_or(0)));
+    return CallLane(lane, from, Method::kTables, std::move(body), deadline);
   });
   // The door on the first lane reads whose it is (LanePeers::Call).
   transport_.OnCall(Method::kRedisCommand, [this](NodeId from, std::string body, Instant deadline) {

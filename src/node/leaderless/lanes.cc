@@ -42,6 +42,14 @@ Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
           },
       .dir = at.dir + "/cells",
       .engines = at.engines,
+      .ask_followed =
+          [cells](ShardId shard, Epoch epoch) {
+            const Host& host = cells->host_;
+            return runtime::Ask<bool>(&host.lane, &host.home, cells->world().Now() + kTell,
+                                      [&all = host.all, shard, epoch] {
+                                        return runtime::Ready<bool>(all.HasFollowed(shard, epoch));
+                                      });
+          },
       .lost = at.base.lost,
       .lane = at.number,
       .takes = [cells](ShardId shard,
@@ -59,7 +67,7 @@ LaneShards LaneCells::Served() const {
     placement::Shard shard;
     shard.id = id;
     if (!replicas_->Serves(shard)) continue;
-    served[id] = {.keys = replicas_->store().KeyCount(id),
+    served[id] = {.keys = replicas_->Holds(id) ? replicas_->store().KeyCount(id) : 0,
                   .stable = replicas_->StableTime(shard),
                   .waits_for = replicas_->StableWaitsFor(shard)};
   }
@@ -194,6 +202,12 @@ void CellLanes::Deal(const placement::ClusterMap& map) {
     exchange_.Deal(shard, static_cast<std::size_t>(fewest - shards.begin()));
     ++*fewest;
   }
+}
+
+bool CellLanes::HasFollowed(ShardId shard, Epoch epoch) const {
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Shard* const found = map->FindShard(shard);
+  return found != nullptr && found->epoch == epoch && host_.has_followed(*found);
 }
 
 void CellLanes::Serve() {

@@ -96,6 +96,7 @@ class CellLanes {
     storage::EngineFactory engines;
     LeaderlessOptions options;  ///< of one lane
     Admission& admission;       ///< the first lane's
+    std::function<bool(const placement::Shard&)> has_followed;  ///< as the first lane's
   };
   /// Opens the lanes beside the first. All that `host` names outlives it, and the lanes are ended
   /// before it goes. Errors: as LaneCells::Open.
@@ -104,6 +105,9 @@ class CellLanes {
   /// For the replicas on the first lane.
   Peers& peers() { return exchange_.of(0); }
   bool Takes(ShardId shard, bool here);
+
+  /// Whether the shard's registers, which the first lane has, have moved as `epoch` requires.
+  bool HasFollowed(ShardId shard, Epoch epoch) const;
 
   /// Once those are open.
   void Serve();

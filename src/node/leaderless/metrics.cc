@@ -32,7 +32,7 @@ void LeaderlessReplicas::Tell(MetricSamples& out) const {
   out.Add(Metric::kClockRefusedMutations, clock.mutations_refused);
 
   for (const auto& [name, keyspace] : map->keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).model != keyspace::Model::kCells) continue;
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
     out.Add(Metric::kLeaderlessConflicts, conflicts(keyspace).count, {name});
     for (const Lag& lag : this->lag(keyspace)) {
       const std::string peer = map->NameOf(lag.node);

@@ -4,6 +4,7 @@
 #include "node/leaderless/changes.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "node/leaderless/table_service.h"
 
 // Opening: load, replay, serve; and the end.
 namespace coterie::node {
@@ -14,6 +15,7 @@ LeaderlessReplicas::State::State(Host h, LeaderlessOptions o)
       world(host.world),
       home(host.world, host.engines, host.dir),
       store(o.store),
+      table_service(std::make_unique<TableService>(*this)),
       clock(o.drift_max),
       history(o.history_bytes_max),
       turn_end(*this),
@@ -32,11 +34,12 @@ LeaderlessReplicas::State::~State() {
 Task<Status> LeaderlessReplicas::State::Open() {
   COT_CO_ASSIGN(engine, co_await home.OpenCurrent());
   COT_CO_TRY(store.Load(*engine));
+  tables.Attach(*engine);
   COT_CO_TRY(Recall());
   COT_CO_TRY(RecallConflicts());
   for (auto& [id, slot] : slots) {
-    slot->tracker.RaiseTo(store.Applied(id));
-    slot->began_empty = store.Applied(id).empty();
+    slot->tracker.RaiseTo(StoreOf(*slot).Applied(id));
+    slot->began_empty = StoreOf(*slot).Applied(id).empty();
   }
   COT_CO_TRY(host.journal.Replay(store.journal_position(),
                                  [this](std::string_view bytes) { return Replay(bytes); }));
@@ -73,12 +76,12 @@ Status LeaderlessReplicas::State::Replay(std::string_view bytes) {
       const auto cell = key ? GetLengthPrefixed(bytes) : std::nullopt;
       if (!cell) return malformed();
       COT_TRY(NoteJoined(*slot, *cell));
-      return store.JoinCell(slot->id, *key, *cell);
+      return StoreOf(*slot).JoinCell(slot->id, *key, *cell);
     }
     case RecordKind::kRaise: {
       VersionVector to;
       if (!clock::Get(bytes, to)) return malformed();
-      store.RaiseApplied(slot->id, to);
+      StoreOf(*slot).RaiseApplied(slot->id, to);
       slot->tracker.RaiseTo(to);
       return Ok();
     }
@@ -109,7 +112,7 @@ Status LeaderlessReplicas::State::ReplayMutation(std::string_view bytes) {
         fmt::format("the leaderless journal lacks what is before {}", clock::ToText(view->dot)));
   }
   if (verdict == Tracker::Verdict::kNext) {
-    COT_TRY(store.Apply(*view));
+    COT_TRY(StoreOf(*slot).Apply(*view));
     slot->tracker.Include(view->dot);
   }
   history.Add(slot->id, view->dot, bytes);
@@ -125,6 +128,9 @@ void LeaderlessReplicas::State::Serve() {
   host.transport.OnCall(Method::kCells, [this](NodeId from, std::string body, Instant deadline) {
     return OnCells(from, std::move(body), deadline);
   });
+  host.transport.OnCall(Method::kTables, [this](NodeId, std::string body, Instant deadline) {
+    return table_service->OnCall(std::move(body), deadline);
+  });
   const auto changes = std::make_shared<CellChanges>(*this);
   host.transport.OnCall(Method::kCellChanges,
                         [changes](NodeId, std::string body, Instant deadline) {
@@ -139,6 +145,7 @@ void LeaderlessReplicas::State::Serve() {
   scope.Spawn(RemovalLoop());
   scope.Spawn(WriteBackLoop());
   scope.Spawn(ScrubLoop());
+  scope.Spawn(table_service->SweepLoop());
 }
 
 Task<void> LeaderlessReplicas::State::PrepareToStop(Instant deadline) {

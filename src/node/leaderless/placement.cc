@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "keyspace/sites.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
@@ -20,8 +21,16 @@ namespace {
 // Beside the store's own records in its engine: the map that was last adopted, and its shards.
 constexpr char kPlacementKey[] = "\xffplacement";
 constexpr char kPlacementFormat = 1;
+constexpr std::uint64_t kOfTables = 256;  // stored in the place of a shard's conflict policy
 constexpr Duration kReportPatience = 5s;
 constexpr std::size_t kSlotsEverMax = 1u << 20;  // what a ticket can name
+
+/// A replica that the cluster map places on this reactor.
+struct Wanted {
+  const placement::Keyspace* keyspace;
+  const placement::Shard* shard;
+  placement::Phase phase;
+};
 
 /// Whether a shard of this node is on this lane.
 bool Takes(const LeaderlessReplicas::Host& host, ShardId shard, const Slot* slot) {
@@ -48,12 +57,18 @@ Slot& LeaderlessReplicas::State::MakeSlot(ShardId shard, clock::Actor actor) {
   return *(slots[shard] = std::move(slot));
 }
 
+Status LeaderlessReplicas::State::OpenInStore(const Slot& slot) {
+  if (slot.tables) return tables.OpenShard(slot.id);
+  store.OpenShard(slot.id, slot.conflict);
+  return Ok();
+}
+
 Status LeaderlessReplicas::State::Remember(std::uint64_t version) {
   std::string value(1, kPlacementFormat);
   PutVarint(value, version);
   for (const auto& [id, slot] : slots) {
     PutVarint(value, id.value);
-    PutVarint(value, static_cast<std::uint64_t>(slot->conflict));
+    PutVarint(value, slot->tables ? kOfTables : static_cast<std::uint64_t>(slot->conflict));
   }
   storage::Batch batch;
   batch.Put(kPlacementKey, std::move(value));
@@ -78,9 +93,10 @@ Status LeaderlessReplicas::State::Recall() {
     const auto conflict = shard ? GetVarint(in) : std::nullopt;
     if (!conflict) return corrupt();
     Slot& slot = MakeSlot(ShardId(*shard), host.actor);
-    slot.conflict = static_cast<keyspace::Conflict>(*conflict);
+    slot.tables = *conflict == kOfTables;
+    slot.conflict = static_cast<keyspace::Conflict>(slot.tables ? 0 : *conflict);
     slot.unsure = true;
-    store.OpenShard(slot.id, slot.conflict);
+    COT_TRY(OpenInStore(slot));
   }
   return Ok();
 }
@@ -104,14 +120,9 @@ Task<void> LeaderlessReplicas::State::FollowMap() {
 }
 
 Task<Status> LeaderlessReplicas::State::Adopt(placement::ClusterMapPtr map) {
-  struct Wanted {
-    const placement::Keyspace* keyspace;
-    const placement::Shard* shard;
-    Phase phase;
-  };
   std::map<ShardId, Wanted> wanted;
   for (const auto& [name, keyspace] : map->keyspaces) {
-    if (keyspace::TraitsOf(keyspace.promise).model != keyspace::Model::kCells) continue;
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       for (const placement::ShardReplica& replica : shard.replicas) {
         if (replica.node == host.self && Takes(host, shard.id, Find(shard.id)))
@@ -152,14 +163,17 @@ Task<Status> LeaderlessReplicas::State::Adopt(placement::ClusterMapPtr map) {
     changed = true;
     Slot& slot = MakeSlot(id, left.contains(id) ? of_returned : host.actor);
     slot.conflict = want.keyspace->promise.conflict;
+    slot.tables = keyspace::HoldsTables(want.keyspace->promise);
     slot.recovering = losing;
-    COT_CO_TRY(store.DropShard(id));  // left behind by a crash in the middle of this
-    store.OpenShard(id, slot.conflict);
+    COT_CO_TRY(StoreOf(slot).DropShard(id));  // left behind by a crash in the middle of this
+    COT_CO_TRY(OpenInStore(slot));
   }
   if (changed || map->version != map_version) COT_CO_TRY(Remember(map->version));
   COT_CO_TRY(ForgetConflicts(*map));
   for (const ShardId id : gone) {
-    if (!wanted.contains(id)) COT_CO_TRY(store.DropShard(id));
+    if (wanted.contains(id)) continue;
+    COT_CO_TRY(store.DropShard(id));
+    if (tables.HasShard(id)) COT_CO_TRY(tables.DropShard(id));
   }
   if (changed) {
     // A journal with mutations of shards that the engine does not know would be replayed in vain.
@@ -191,8 +205,8 @@ Task<Result<clock::Actor>> LeaderlessReplicas::State::ActorOfReturned() {
 
 /// Begins the shard anew, without what is here.
 Status LeaderlessReplicas::State::Reopen(Slot& slot) {
-  COT_TRY(store.DropShard(slot.id));
-  store.OpenShard(slot.id, slot.conflict);
+  COT_TRY(StoreOf(slot).DropShard(slot.id));
+  COT_TRY(OpenInStore(slot));
   history.Drop(slot.id);
   slot.tracker = Tracker();
   slot.durable = {};
@@ -236,7 +250,8 @@ void LeaderlessReplicas::State::Place(const placement::ClusterMap& map,
   // W = 1 promises nothing that a read must meet, unless R is all.
   const keyspace::Promise& promise = keyspace.promise;
   const bool meets = promise.write > 1 || promise.read + promise.write > promise.replicas;
-  slot->needs_all = promise.write > 1 || promise.conflict == keyspace::Conflict::kLww;
+  slot->needs_all =
+      slot->tables || promise.write > 1 || promise.conflict == keyspace::Conflict::kLww;
   bool one_leaves = false;
   const bool sited = keyspace::HasSites(promise);
   if (sited) BeginEpoch(*slot);
@@ -248,7 +263,8 @@ void LeaderlessReplicas::State::Place(const placement::ClusterMap& map,
     one_leaves |= leaves;
     // In a site each copy counts, and no other site's does.
     const bool has_a_say = !sited || placement::SameSite(map, replica.node, host.self);
-    if (sited) domain.clear();
+    // Consistency levels count replicas, as Cassandra's do.
+    if (sited || slot->tables) domain.clear();
     const bool counts = replica.phase == Phase::kActive && has_a_say;
     counted.push_back({.node = replica.node,
                        .failure_domain = std::move(domain),
@@ -336,7 +352,8 @@ bool LeaderlessReplicas::State::HasHandedOver(const Slot& slot) const {
 /// Conditional writes are decided in registers beside the cells, which move by themselves; the map
 /// waits for one report of both.
 bool LeaderlessReplicas::State::OthersFollowed(const Slot& slot) const {
-  if (slot.conflict != keyspace::Conflict::kLww || !host.has_followed) return true;
+  const bool has_registers = slot.tables || slot.conflict == keyspace::Conflict::kLww;
+  if (!has_registers || !host.has_followed) return true;
   const placement::ClusterMapPtr map = host.control.map();
   const placement::Shard* const shard = map->FindShard(slot.id);
   return shard != nullptr && shard->epoch == slot.epoch && host.has_followed(*shard);
@@ -364,6 +381,10 @@ void LeaderlessReplicas::State::ConsiderReports() {
 
 Task<void> LeaderlessReplicas::State::Report(ShardId shard, Epoch epoch) {
   SlotFlag reporting(*this, *Find(shard), &Slot::reporting);
+  if (Find(shard)->tables && host.ask_followed) {
+    const Result<bool> followed = co_await host.ask_followed(shard, epoch);
+    if (!followed || !*followed) co_return;
+  }
   co_await host.journal.Flush();
   const Instant deadline = world.Now() + kReportPatience;
   const Status reported = co_await host.control.ReportReplica(shard, epoch, host.self, deadline);

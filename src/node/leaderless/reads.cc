@@ -18,13 +18,10 @@ std::vector<NodeId> LeaderlessReplicas::State::Others(const Slot& slot) const {
 }
 
 struct LeaderlessReplicas::State::Refreshing {
-  Refreshing(runtime::Executor& executor, ShardId s, std::string k, Instant d)
-      : shard(s), key(std::move(k)), deadline(d), changed(executor) {}
-  const ShardId shard;
-  const std::string key;
-  const Instant deadline;
+  Refreshing(runtime::Executor& executor, AgreeWith with)
+      : agree(std::move(with)), changed(executor) {}
+  const AgreeWith agree;
   std::vector<NodeId> agreed;
-  std::vector<KeyCell> received;
   std::map<NodeId, int> pending;  ///< questions, of those who were asked
   runtime::Notification changed;
 
@@ -39,8 +36,10 @@ struct LeaderlessReplicas::State::Refreshing {
 /// Asks the best R - 1 others; one more whenever none of them has answered for a while, or one has
 /// failed. When all were asked, those who have not answered are asked again: what was sent to one
 /// that has come back since is lost.
-Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std::uint32_t read,
-                                                Instant deadline) {
+Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId id,
+                                                                       std::uint32_t read,
+                                                                       AgreeWith agree,
+                                                                       Instant deadline) {
   Slot* slot = Find(id);
   if (slot == nullptr || !slot->active())
     co_return coterie::Fail(ErrorCode::kNotReplica, "the shard is not active here");
@@ -48,7 +47,7 @@ Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std
   const std::vector<NodeId> others = Others(*slot);
   if (others.size() < need)
     co_return coterie::Fail(ErrorCode::kTooFewReplicas, "R is more than the active replicas");
-  Refreshing reading(world.executor(), id, std::move(key), deadline);
+  Refreshing reading(world.executor(), std::move(agree));
   runtime::Scope asking;  // ends before what it refers to
   std::size_t asked = 0;
   Instant again = world.Now() + options.read_again;
@@ -74,18 +73,23 @@ Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std
       }
     }
   }
-  if (need < 2 || reading.received.empty()) co_return Ok();
+  co_return std::move(reading.agreed);
+}
+
+Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std::uint32_t read,
+                                                Instant deadline) {
+  std::vector<KeyCell> received;
+  const auto agree = [&](NodeId node) { return Agree(id, key, node, &received, deadline); };
+  COT_CO_ASSIGN(const std::vector<NodeId> agreed, co_await AskQuorum(id, read, agree, deadline));
+  if (read < 3 || received.empty()) co_return Ok();
   // What one of them had, the others that agreed before it came may lack.
-  const std::vector<NodeId> agreed = reading.agreed;
-  const std::vector<KeyCell> received = reading.received;
   for (const NodeId node : agreed) COT_CO_TRY(co_await Give(id, node, received, deadline));
   co_return Ok();
 }
 
 Task<void> LeaderlessReplicas::State::RefreshFrom(Refreshing* reading, NodeId node) {
   ++reading->pending[node];
-  const Status agreed =
-      co_await Agree(reading->shard, reading->key, node, &reading->received, reading->deadline);
+  const Status agreed = co_await reading->agree(node);
   --reading->pending[node];
   if (agreed && !reading->HasAgreed(node)) reading->agreed.push_back(node);
   reading->changed.NotifyAll();

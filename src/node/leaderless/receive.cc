@@ -2,7 +2,6 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
-#include "crdt/cell.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 #include "replication/leaderless/after.h"
@@ -138,7 +137,7 @@ LeaderlessReplicas::State::Taken LeaderlessReplicas::State::Take(
         VersionVector skipped;
         skipped.Include({view.dot.actor, view.dot.counter - 1});
         slot.tracker.RaiseTo(skipped);
-        store.RaiseApplied(slot.id, skipped);
+        StoreOf(slot).RaiseApplied(slot.id, skipped);
         break;
       }
       (void)slot.tracker.Keep(view.dot, bytes, after);
@@ -170,7 +169,7 @@ bool LeaderlessReplicas::State::Apply(Slot& slot, const leaderless::MutationView
                       bytes.size());
     return false;
   }
-  const Status applied = store.Apply(view);
+  const Status applied = StoreOf(slot).Apply(view);
   if (!applied) {
     if (applied.error().code != ErrorCode::kMalformed) Fail("applying", applied.error());
     world.log().Error("leaderless", "{}: {}", clock::ToText(view.dot), Describe(applied.error()));
@@ -207,10 +206,10 @@ LeaderlessReplicas::State::Taken LeaderlessReplicas::State::TakePulled(Slot& slo
 
 /// A cell is joined: the store may have more than the applied vector says.
 Status LeaderlessReplicas::State::NoteJoined(Slot& slot, std::string_view cell) {
-  const auto decoded = crdt::Decode(cell);
-  if (!decoded) return coterie::Fail(ErrorCode::kMalformed, "a cell");
+  const auto context = StoreOf(slot).ContextOf(cell);
+  if (!context) return coterie::Fail(ErrorCode::kMalformed, "a cell");
   if (slot.tracker.applied().Covers(slot.joined)) slot.joined = {};
-  slot.joined.Join(decoded->context);
+  slot.joined.Join(*context);
   return Ok();
 }
 
@@ -222,7 +221,7 @@ bool LeaderlessReplicas::State::JoinCell(Slot& slot, const leaderless::KeyCell& 
     return false;
   }
   Status joined = NoteJoined(slot, cell.cell);
-  if (joined) joined = store.JoinCell(slot.id, cell.key, cell.cell);
+  if (joined) joined = StoreOf(slot).JoinCell(slot.id, cell.key, cell.cell);
   if (!joined) {
     if (joined.error().code != ErrorCode::kMalformed) Fail("joining a cell", joined.error());
     world.log().Error("leaderless", "shard {}: {}", slot.id.value, Describe(joined.error()));
@@ -242,7 +241,7 @@ void LeaderlessReplicas::State::Raise(Slot& slot, const VersionVector& to) {
   PutVarint(record, slot.id.value);
   clock::Put(record, to);
   host.journal.Append(record, !slot.synced());
-  store.RaiseApplied(slot.id, to);
+  StoreOf(slot).RaiseApplied(slot.id, to);
   slot.tracker.RaiseTo(to);
   slot.last = std::max(slot.last, to.Get(slot.actor));
   TakeReady(slot);

@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <set>
 
-#include "crdt/cell.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 #include "storage/nonblocking_read.h"
@@ -66,20 +65,22 @@ Task<Result<std::string>> LeaderlessReplicas::State::Ask(NodeId node,
 Task<Status> LeaderlessReplicas::State::Scan(ShardId id, KeyRange range, VisitCell visit) {
   const auto touch = [&] {
     std::size_t count = 0;
-    (void)store.VisitCells(id, range.from, range.to,
-                           [&](auto, auto) { return ++count < kSliceCells; });
+    const Slot* const slot = Find(id);
+    if (slot == nullptr) return;
+    (void)StoreOf(*slot).VisitCells(id, range.from, range.to,
+                                    [&](auto, auto) { return ++count < kSliceCells; });
   };
   for (;;) {
     if (storage::DiskIsCold(world)) co_await storage::Prefetch(touch);
     if (Find(id) == nullptr) co_return std::unexpected(Gone());
     std::size_t count = 0;
     std::string last;
-    COT_CO_TRY(store.VisitCells(id, range.from, range.to,
-                                [&](std::string_view key, std::string_view cell) {
-                                  visit(key, cell);
-                                  last = key;
-                                  return ++count < kSliceCells;
-                                }));
+    COT_CO_TRY(StoreOf(*Find(id)).VisitCells(id, range.from, range.to,
+                                             [&](std::string_view key, std::string_view cell) {
+                                               visit(key, cell);
+                                               last = key;
+                                               return ++count < kSliceCells;
+                                             }));
     if (count < kSliceCells) co_return Ok();
     range.from = std::move(last);
     range.from.push_back('\0');
@@ -112,7 +113,7 @@ Task<Status> LeaderlessReplicas::State::Reconcile(ShardId id, NodeId with, KeyRa
       for (std::size_t i = 0; i < kSliceCells && !here.empty(); ++i) {
         Slot* mine = Find(id);
         if (mine == nullptr) co_return std::unexpected(Gone());
-        KeyCell nothing{std::move(here.extract(here.begin()).value()), crdt::Encode(crdt::Cell{})};
+        KeyCell nothing{std::move(here.extract(here.begin()).value()), {}};
         if (!JoinWithKnowledge(*mine, std::move(nothing), *theirs))
           co_return coterie::Fail(ErrorCode::kMalformed, "a cell");
       }
@@ -205,10 +206,10 @@ Task<Status> LeaderlessReplicas::State::Fetch(ShardId id, NodeId from, std::vect
 /// removal; a log that has lost its end may end between the two.
 bool LeaderlessReplicas::State::JoinWithKnowledge(Slot& slot, KeyCell cell,
                                                   const VersionVector& theirs) {
-  auto decoded = crdt::Decode(cell.cell);
-  if (!decoded) return false;
-  if (!COT_LEADERLESS_MUTANT(kKeepForgotten)) decoded->context.Join(theirs);
-  cell.cell = crdt::Encode(*decoded);
+  auto with_context = StoreOf(slot).WithContext(
+      cell.cell, COT_LEADERLESS_MUTANT(kKeepForgotten) ? VersionVector() : theirs);
+  if (!with_context) return false;
+  cell.cell = std::move(*with_context);
   return JoinCell(slot, cell);
 }
 
@@ -242,12 +243,12 @@ Task<Status> LeaderlessReplicas::State::GiveKeys(ShardId id, NodeId to,
   for (std::string& key : keys) {
     if (Find(id) == nullptr) co_return std::unexpected(Gone());
     const KeyRange just = JustThis(std::move(key));
-    COT_CO_TRY(store.VisitCells(id, just.from, just.to,
-                                [&](std::string_view found, std::string_view cell) {
-                                  cells.push_back({std::string(found), std::string(cell)});
-                                  bytes += found.size() + cell.size();
-                                  return false;
-                                }));
+    COT_CO_TRY(StoreOf(*Find(id)).VisitCells(
+        id, just.from, just.to, [&](std::string_view found, std::string_view cell) {
+          cells.push_back({std::string(found), std::string(cell)});
+          bytes += found.size() + cell.size();
+          return false;
+        }));
     if (bytes < kGiveBytes) continue;
     COT_CO_TRY(co_await Give(id, to, std::exchange(cells, {}), deadline));
     bytes = 0;

@@ -11,6 +11,7 @@
 #include "model/cells/value.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "node/leaderless/table_service.h"
 #include "node/quota/admission.h"
 #include "node/quota/census.h"
 #include "replication/leaderless/after.h"
@@ -133,7 +134,8 @@ Result<WriteTicket> LeaderlessReplicas::State::Write(const placement::Keyspace& 
                                                      const std::function<void(cells::Edit&)>& make,
                                                      clock::HybridTime time) {
   Slot* slot = Find(shard.id);
-  if (slot == nullptr || !slot->active() || !Leads(*slot) || stopping || damaged()) {
+  if (slot == nullptr || slot->tables || !slot->active() || !Leads(*slot) || stopping ||
+      damaged()) {
     return coterie::Fail(ErrorCode::kNotReplica,
                          fmt::format("shard {} is not active here", shard.id.value));
   }
@@ -173,17 +175,23 @@ Result<WriteTicket> LeaderlessReplicas::State::Write(const placement::Keyspace& 
     hidden = edit.hidden();
     mutation = edit.Take();
   }
+  const WriteTicket ticket = Publish(*slot, mutation, w);
+  if (!hidden.empty()) RemoveHidden(*slot, hidden, time);
+  return ticket;
+}
+
+WriteTicket LeaderlessReplicas::State::Publish(Slot& slot, const leaderless::Mutation& mutation,
+                                               std::uint32_t w) {
   VersionVector after;
-  if (slot->site) after = slot->site->causes.Next(slot->tracker.applied());
-  used = std::max(used, time);
+  if (slot.site) after = slot.site->causes.Next(slot.tracker.applied());
+  used = std::max(used, mutation.time);
   record.assign(1, static_cast<char>(RecordKind::kMutation));
   leaderless::Encode(mutation, after, record);
-  const LogIndex position = host.journal.Append(record, !slot->own_synced());
-  slot->tracker.Include(dot);
-  if (!hidden.empty()) RemoveHidden(*slot, hidden, time);
-  Made(*slot, dot.counter, std::string_view(record).substr(1), position);
-  if (slot->acks.Promised(w) >= dot.counter) return WriteTicket{};
-  return TicketOf(*slot, w, dot.counter);
+  const LogIndex position = host.journal.Append(record, !slot.own_synced());
+  slot.tracker.Include(mutation.dot);
+  Made(slot, mutation.dot.counter, std::string_view(record).substr(1), position);
+  if (slot.acks.Promised(w) >= mutation.dot.counter) return WriteTicket{};
+  return TicketOf(slot, w, mutation.dot.counter);
 }
 
 /// A mutation of our own is in the store and the journal: now the others.
@@ -265,6 +273,9 @@ bool LeaderlessReplicas::Serves(const placement::Shard& shard) const {
 }
 
 std::optional<QuotaUse> LeaderlessReplicas::UseOf(ShardId shard) {
+  if (const Slot* const slot = state_->Find(shard); slot != nullptr && slot->tables) {
+    return QuotaUse{.bytes = state_->tables.ApproximateBytes(shard)};
+  }
   return state_->store.HasShard(shard) ? census_->Of(shard) : std::nullopt;
 }
 
@@ -312,30 +323,39 @@ Result<WriteTicket> LeaderlessReplicas::WriteAt(const placement::Keyspace& keysp
   return state_->Write(keyspace, shard, make, time);
 }
 
+TableReplicas* LeaderlessReplicas::tables() { return state_->table_service.get(); }
+
 bool LeaderlessReplicas::IsAcknowledged(WriteTicket ticket) const {
-  if (ticket.number == 0) return true;
-  const Named named = NamedBy(ticket);
-  const Slot* slot = state_->by_number[named.slot];
-  return slot != nullptr && slot->acks.Promised(named.w) >= named.counter && state_->Leads(*slot);
+  return state_->IsAcknowledged(ticket);
 }
 
 Task<Status> LeaderlessReplicas::Acknowledged(WriteTicket ticket, Instant deadline) {
-  State* const state = state_.get();
+  return state_->Acknowledged(ticket, deadline);
+}
+
+bool LeaderlessReplicas::State::IsAcknowledged(WriteTicket ticket) const {
+  if (ticket.number == 0) return true;
+  const Named named = NamedBy(ticket);
+  const Slot* slot = by_number[named.slot];
+  return slot != nullptr && slot->acks.Promised(named.w) >= named.counter && Leads(*slot);
+}
+
+Task<Status> LeaderlessReplicas::State::Acknowledged(WriteTicket ticket, Instant deadline) {
   if (IsAcknowledged(ticket)) co_return Ok();
   const Named named = NamedBy(ticket);
-  Slot* slot = state->by_number[named.slot];
+  Slot* slot = by_number[named.slot];
   while (slot != nullptr) {
     // The map may have changed since: it was promised by those who counted then.
-    const Instant until = std::min(deadline, state->world.Now() + kLossCheck);
-    const bool promised = co_await Acknowledgement(state->world.executor(), slot->waiters[named.w],
-                                                   named.counter, until);
-    slot = state->by_number[named.slot];
-    if (promised && slot != nullptr && !state->Leads(*slot)) {
+    const Instant until = std::min(deadline, world.Now() + kLossCheck);
+    const bool promised =
+        co_await Acknowledgement(world.executor(), slot->waiters[named.w], named.counter, until);
+    slot = by_number[named.slot];
+    if (promised && slot != nullptr && !Leads(*slot)) {
       // Whoever leads the site now may have begun without it.
       co_return FailUnknown(ErrorCode::kLeaderChanged, "another copy may lead the site by now");
     }
     if (promised) co_return Ok();
-    if (slot == nullptr || state->world.Now() >= deadline || state->IsLost(*slot, named.w)) break;
+    if (slot == nullptr || world.Now() >= deadline || IsLost(*slot, named.w)) break;
   }
   if (slot == nullptr) {
     co_return FailUnknown(ErrorCode::kTooFewReplicas, "the shard has left this node");
@@ -344,8 +364,7 @@ Task<Status> LeaderlessReplicas::Acknowledged(WriteTicket ticket, Instant deadli
     co_return FailUnknown(ErrorCode::kTooFewReplicas,
                           fmt::format("W = {}, and {} can be reached", named.w, slot->reachable));
   }
-  std::string who =
-      fmt::format("here ({}) {}", ToText(slot->phase), slot->acks.Of(state->host.self));
+  std::string who = fmt::format("here ({}) {}", ToText(slot->phase), slot->acks.Of(host.self));
   for (const Remote& remote : slot->others) {
     who += fmt::format(", node {} ({}) {} of {} sent", remote.node.value, ToText(remote.phase),
                        slot->acks.Of(remote.node), remote.sent);

@@ -71,6 +71,8 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
     /// epoch: asked before a joining or leaving replica of a last-writer-wins keyspace is reported.
     /// Empty: there is nothing else. Must not suspend.
     std::function<bool(const placement::Shard&)> has_followed = {};
+    /// The same as of `epoch`, for a lane whose registers are on the first lane.
+    std::function<runtime::Task<Result<bool>>(ShardId, Epoch)> ask_followed = {};
     /// Null: the journal has lost nothing.
     LostMemory* lost = nullptr;
     /// Which of the node's lanes it is: the first tells of clocks, too.
@@ -94,6 +96,7 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
   runtime::Task<void> PrepareToStop(Instant deadline) override;
   Cells* cells() override { return this; }
   SiteCopies* site_copies() override { return this; }
+  TableReplicas* tables() override;
 
   // Kind, and Cells
   bool Serves(const placement::Shard& shard) const override;

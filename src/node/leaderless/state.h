@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "clock/hybrid.h"
+#include "model/tables/store.h"
 #include "node/leaderless/replicas.h"
 #include "node/leaderless/site_copy.h"
 #include "replication/leaderless/acknowledgements.h"
@@ -32,6 +33,8 @@ using clock::HybridTime;
 using clock::VersionVector;
 using leaderless::Tracker;
 using runtime::Task;
+
+class TableService;
 
 /// First byte of each record in the journal.
 enum class RecordKind : char { kMutation = 1, kCell = 2, kRaise = 3, kDrop = 4, kConflicts = 5 };
@@ -66,6 +69,7 @@ struct Slot {
   std::uint32_t number = 0;  ///< never used twice: what tickets name
   bool placed = false;       ///< the map has said what follows
   std::string keyspace;
+  bool tables = false;  ///< its data is in State::tables, and not in State::store
   keyspace::Conflict conflict = keyspace::Conflict::kCrdt;
   keyspace::Durability durability = keyspace::Durability::kQuorumFsync;
   Epoch epoch;
@@ -159,6 +163,10 @@ struct LeaderlessReplicas::State {
                             const std::function<void(cells::Edit&)>& make,
                             clock::HybridTime time = {});
   Status CheckRoom(const Slot& slot, std::uint32_t w);
+  /// Journals and sends a mutation that the store has applied.
+  WriteTicket Publish(Slot& slot, const leaderless::Mutation& mutation, std::uint32_t w);
+  bool IsAcknowledged(WriteTicket ticket) const;
+  Task<Status> Acknowledged(WriteTicket ticket, Instant deadline);
   void Made(Slot& slot, std::uint64_t counter, std::string_view mutation, LogIndex position);
   void Wake(Slot& slot);
   void WakeUpTo(AckWaiters& waiters, std::uint64_t counter, bool promised);
@@ -307,8 +315,11 @@ struct LeaderlessReplicas::State {
   Task<Result<std::string>> AnswerGive(leaderless::GiveRequest request);
   Result<std::string> AnswerObject(const leaderless::ObjectRequest& request);
   Result<std::string> AnswerDigests(const leaderless::DigestsRequest& request);
+  Result<std::string> AnswerRangeDots(const leaderless::RangeDotsRequest& request);
   /// Whether this replica may have something of `object` from a mutation that `seen` lacks. Looks
   /// through so many of those at most.
+  bool Touched(const Slot& slot, const VersionVector& seen, const leaderless::KeyRange& range,
+               std::uint64_t looked_max = 4096) const;
   bool Touched(const Slot& slot, const VersionVector& seen, std::string_view object,
                std::uint64_t looked_max = 4096) const;
   struct ObjectCells {
@@ -320,6 +331,10 @@ struct LeaderlessReplicas::State {
   // -- reading at R (reads.cc) -------------------------------------------------------------------
   struct Refreshing;
   Task<Status> Refresh(ShardId id, std::string key, std::uint32_t read, Instant deadline);
+  using AgreeWith = std::function<Task<Status>(NodeId)>;
+  /// Runs `agree` with other replicas until it has succeeded with `read` - 1, and returns those.
+  Task<Result<std::vector<NodeId>>> AskQuorum(ShardId id, std::uint32_t read, AgreeWith agree,
+                                              Instant deadline);
   Task<void> RefreshFrom(Refreshing* reading, NodeId node);
   Task<Status> Agree(ShardId id, std::string key, NodeId node,
                      std::vector<leaderless::KeyCell>* received, Instant deadline);
@@ -330,6 +345,10 @@ struct LeaderlessReplicas::State {
   // -- the map (placement.cc) --------------------------------------------------------------------
   Slot* Find(ShardId shard);
   const Slot* Find(ShardId shard) const;
+  leaderless::ShardStore& StoreOf(const Slot& slot) {
+    return slot.tables ? static_cast<leaderless::ShardStore&>(tables) : store;
+  }
+  Status OpenInStore(const Slot& slot);
   Slot& MakeSlot(ShardId shard, clock::Actor actor);
   Task<void> FollowMap();
   Task<Status> Adopt(placement::ClusterMapPtr map);
@@ -364,7 +383,7 @@ struct LeaderlessReplicas::State {
   /// Where stored state is damaged this node's replicas stand still from now on, and the others
   /// serve; any other error ends the process.
   void Fail(std::string_view doing, const Error& error);
-  bool damaged() const { return standing_still || !store.failure(); }
+  bool damaged() const { return standing_still || !store.failure() || !tables.failure(); }
 
   Host host;
   const LeaderlessOptions options;
@@ -372,6 +391,8 @@ struct LeaderlessReplicas::State {
   storage::DirectoryHome home;
   std::unique_ptr<storage::Engine> engine;
   cells::Store store;
+  tables::Store tables;
+  const std::unique_ptr<TableService> table_service;
   clock::HybridClock clock;
   HybridTime used;  ///< the newest that a mutation has
   leaderless::History history;

@@ -35,6 +35,7 @@ Task<void> LeaderlessReplicas::State::Tick() {
   for (;;) {
     co_await runtime::Sleep(world.executor(), kTick);
     if (const Status sound = store.failure(); !sound) Fail("reading", sound.error());
+    if (const Status sound = tables.failure(); !sound) Fail("reading", sound.error());
     WatchLinks();
     ConsiderReports();
     for (auto& [id, slot] : slots) {
@@ -73,7 +74,7 @@ Task<void> LeaderlessReplicas::State::ExpiryLoop() {
     Turn();
     if (!world.date().settled()) continue;
     for (auto& [id, slot] : slots) {
-      if (slot->active() && !stopping) Expire(*slot);
+      if (slot->active() && !slot->tables && !stopping) Expire(*slot);
     }
   }
 }
@@ -115,6 +116,8 @@ bool LeaderlessReplicas::State::WriteBack() {
   // Not the last position: what the journal has not on disk may be lost, and its positions given
   // out again.
   Status written = WriteConflicts(host.journal.durable());
+  // The position that the cells record vouches for the tables too.
+  if (written) written = tables.WriteBack();
   if (written) written = store.WriteBack(host.journal.durable());
   if (!written) Fail("writing back", written.error());
   return written.has_value();
@@ -139,9 +142,10 @@ Task<void> LeaderlessReplicas::State::WriteBackLoop() {
         host.journal.bytes() >= options.journal_bytes_max || host.journal.HoldsOldLog();
     if (!wanted && !long_journal && since < options.write_back_interval) continue;
     last = world.Now();
-    const Status conflicts_written = WriteConflicts(host.journal.durable());
-    if (!conflicts_written) {
-      Fail("writing back", conflicts_written.error());
+    Status written = WriteConflicts(host.journal.durable());
+    if (written) written = tables.WriteBack();
+    if (!written) {
+      Fail("writing back", written.error());
       co_return;
     }
     store.BeginWriteBack(host.journal.durable());

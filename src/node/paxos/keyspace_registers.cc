@@ -8,6 +8,7 @@
 
 #include "base/coding.h"
 #include "clock/wall_interval.h"
+#include "keyspace/tables.h"
 #include "node/paxos/mutants.h"
 
 namespace coterie::node::registers {
@@ -41,7 +42,8 @@ Result<ShardId> KeyspaceRegisters::ShardOf(std::string_view key) const {
   const placement::ClusterMapPtr map = control_.map();
   const placement::Keyspace* keyspace = map->Find(keyspace_);
   const bool paxos =
-      keyspace != nullptr && keyspace->promise.replication == keyspace::Replication::kPaxos;
+      keyspace != nullptr && (keyspace->promise.replication == keyspace::Replication::kPaxos ||
+                              keyspace::HoldsTables(keyspace->promise));
   if (!paxos) return Fail(ErrorCode::kNoKeyspace, keyspace_);
   return keyspace->ShardOf(key).id;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "keyspace/sites.h"
+#include "keyspace/tables.h"
 #include "keyspace/traits.h"
 #include "node/paxos/acceptors.h"
 #include "node/paxos/conditional_writes.h"
@@ -202,7 +203,9 @@ Registers* PaxosKeyspaces::registers(std::string_view name) {
     if (known != all.end()) return known->second.get();
     return all.emplace(std::string(name), make()).first->second.get();
   };
-  if (keyspace->promise.replication == keyspace::Replication::kPaxos) {
+  // A wide-column keyspace has a register for each partition with conditional writes.
+  if (keyspace->promise.replication == keyspace::Replication::kPaxos ||
+      keyspace::HoldsTables(keyspace->promise)) {
     return find(parts.keyspaces, [&] {
       return std::make_unique<registers::KeyspaceRegisters>(
           parts.world, parts.control, *parts.rounds, parts.host.admission, std::string(name));

@@ -42,6 +42,7 @@ class Directory {
         locator_(locator) {}
 
   NodeId self() const { return self_; }
+  Control& control() const { return control_; }
   placement::ClusterMapPtr map() const { return control_.map(); }
   /// Notified after every new map.
   runtime::Notification& changed() const { return control_.changed(); }

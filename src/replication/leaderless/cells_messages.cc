@@ -73,6 +73,12 @@ struct PutRequest {
     PutHead(out, request.shard, request.epoch);
     clock::Put(out, request.applied);
   }
+  void operator()(const RangeDotsRequest& request) const {
+    PutHead(out, request.shard, request.epoch);
+    clock::Put(out, request.applied);
+    PutLengthPrefixed(out, request.range.from);
+    PutLengthPrefixed(out, request.range.to);
+  }
 };
 
 template <class Request>
@@ -117,6 +123,12 @@ std::optional<CellsRequest> ReadRequest(std::uint64_t kind, Reader& in) {
     case 6: {
       auto request = Head<CoverRequest>(in);
       request.applied = in.Vector();
+      return request;
+    }
+    case 7: {
+      auto request = Head<RangeDotsRequest>(in);
+      request.applied = in.Vector();
+      request.range = {std::string(in.Bytes()), std::string(in.Bytes())};
       return request;
     }
     default:

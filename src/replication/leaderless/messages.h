@@ -162,6 +162,14 @@ struct CoverRequest {
   Epoch epoch;
   VersionVector applied;
 };
+/// As DotsRequest, but the reply has mutations only if one of them changes `range`. Only shards of
+/// tables are asked so, which exist from version 10 on.
+struct RangeDotsRequest {
+  ShardId shard;
+  Epoch epoch;
+  VersionVector applied;
+  KeyRange range;
+};
 struct DigestsReply {
   struct Digest {
     ShardId shard;
@@ -172,7 +180,7 @@ struct DigestsReply {
 };
 
 using CellsRequest = std::variant<DotsRequest, SummariesRequest, FetchRequest, GiveRequest,
-                                  ObjectRequest, DigestsRequest, CoverRequest>;
+                                  ObjectRequest, DigestsRequest, CoverRequest, RangeDotsRequest>;
 /// Which one it is about; of digests the first.
 ShardId ShardOf(const CellsRequest& request);
 std::string Encode(const CellsRequest& request);

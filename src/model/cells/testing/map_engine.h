@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/random.h"
+#include "crdt/lww_map.h"
 #include "storage/engine.h"
 
 namespace coterie::cells::testing {
@@ -74,6 +75,9 @@ class MapEngine final : public storage::Engine {
           break;
         case storage::Batch::Kind::kDelete:
           map.erase(change.key);
+          break;
+        case storage::Batch::Kind::kMerge:
+          crdt::JoinLwwMaps(std::string(map[change.key]), change.value, map[change.key]);
           break;
         case storage::Batch::Kind::kDeleteRange:
           map.erase(map.lower_bound(change.key), map.lower_bound(change.value));

@@ -1,8 +1,8 @@
-#include "door/postgres/outbox.h"
+#include "door/common/outbox.h"
 
 #include <utility>
 
-namespace coterie::door::postgres {
+namespace coterie::door {
 
 // Most answers fit: one allocation each.
 constexpr std::size_t kAnswerBytes = 512;
@@ -35,4 +35,4 @@ runtime::Task<void> Outbox::Write() {
   }
 }
 
-}  // namespace coterie::door::postgres
+}  // namespace coterie::door

@@ -7,7 +7,7 @@
 #include "runtime/sync.h"
 #include "runtime/world.h"
 
-namespace coterie::door::postgres {
+namespace coterie::door {
 
 /// What a client is sent. What is there at the end of a turn in which something was released leaves
 /// in one write.
@@ -44,4 +44,4 @@ class Outbox {
   runtime::Notification changed_;
 };
 
-}  // namespace coterie::door::postgres
+}  // namespace coterie::door

@@ -1,0 +1,232 @@
+#include "cql/definitions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cql/index.h"
+#include "cql/schema/options.h"
+#include "keyspace/tables.h"
+
+namespace coterie::cql {
+namespace {
+
+using ast::Definition;
+using runtime::Task;
+using Action = Definition::Action;
+
+constexpr std::size_t kKeyspaceNameBytesMax = 48;
+constexpr Duration kDefinitionTimeout = 10s;
+constexpr Duration kAgreementTimeout = 2s;
+
+std::unexpected<CqlError> Failed(const Error& error) {
+  if (error.code == ErrorCode::kTooLarge || error.code == ErrorCode::kPromiseContradiction)
+    return Invalid("{}", error.message);
+  if (error.outcome == Outcome::kNotApplied)
+    return Refuse(Code::kOverloaded, "{}", Describe(error));
+  return std::unexpected(CqlError{.code = Code::kWriteTimeout,
+                                  .message = Describe(error),
+                                  .consistency = Consistency::kQuorum,
+                                  .required = 1,
+                                  .subject = "SIMPLE"});
+}
+
+Response Changed(SchemaChange change) {
+  if (change.change.empty()) return {};
+  return {.kind = Response::Kind::kSchemaChange, .change = std::move(change)};
+}
+
+/// Applies `edit` to the newest schema of a keyspace, again if another change came first.
+using Edit = std::function<CqlResult<SchemaChange>(Keyspace&)>;
+Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edit edit) {
+  const Instant deadline = engine->world().Now() + kDefinitionTimeout;
+  for (;;) {
+    COT_CO_ASSIGN(const KeyspacePtr current, engine->catalog()->Get(name));
+    Keyspace keyspace = *current;
+    COT_CO_ASSIGN(SchemaChange change, edit(keyspace));
+    if (change.change.empty()) co_return change;
+    placement::TableSchema schema = EncodeSchema(keyspace);
+    // Decoding checks the limits of the types that use a changed one.
+    COT_CO_TRY(DecodeSchema({.promise = {.name = keyspace.stored_name},
+                             .shards = {{}},
+                             .schema = placement::SharedTableSchema(schema)}));
+    Status changed = co_await engine->control().ChangeSchema(
+        keyspace.stored_name, keyspace.first_shard, std::move(schema), deadline);
+    if (changed) co_return change;
+    const ErrorCode code = changed.error().code;
+    if (code == ErrorCode::kStaleEpoch || code == ErrorCode::kNoKeyspace)
+      changed = co_await engine->control().Newest(deadline);
+    if (!changed) co_return Failed(changed.error());
+  }
+}
+
+/// As many replicas as were asked for, or as there are nodes.
+std::uint32_t CapReplicas(const placement::ClusterMap& map, std::uint32_t wanted,
+                          Response& response) {
+  const auto nodes =
+      std::ranges::count_if(map.nodes, [](const auto& node) { return !node.second.draining; });
+  const std::uint32_t replicas =
+      std::min({wanted, static_cast<std::uint32_t>(nodes), keyspace::kReplicasMax});
+  if (replicas < wanted) {
+    response.warnings.push_back(
+        fmt::format("The replication factor {} exceeds the number of nodes, or the maximum of {}, "
+                    "so the keyspace has {} replicas. "
+                    "Run ALTER KEYSPACE again after you add nodes.",
+                    wanted, keyspace::kReplicasMax, replicas));
+  }
+  return replicas;
+}
+
+keyspace::Durability DurabilityOf(bool durable_writes) {
+  return durable_writes ? keyspace::Durability::kQuorumFsync : keyspace::Durability::kMemory;
+}
+
+Task<CqlResult<Response>> DeclareKeyspace(Engine* engine, const Definition* definition) {
+  const std::string& name = definition->name.keyspace;
+  const bool creates = definition->action == Action::kCreate;
+  COT_CO_ASSIGN(const KeyspaceOptions options, ParseKeyspaceOptions(definition->options));
+  if (creates && options.replication.empty())
+    co_return Refuse(Code::kConfiguration, "Missing mandatory option 'replication'");
+  Response response = Changed({creates ? "CREATED" : "UPDATED", "KEYSPACE", name});
+  const placement::ClusterMapPtr map = engine->control().map();
+  const Instant deadline = engine->world().Now() + kDefinitionTimeout;
+  const placement::Keyspace* const stored = map->Find(StoredName(name));
+  if (!creates && (stored == nullptr || !keyspace::HoldsTables(stored->promise))) {
+    if (definition->conditional) co_return Response();
+    co_return Invalid("Keyspace '{}' doesn't exist", name);
+  }
+  keyspace::Promise promise =
+      creates ? keyspace::TablesPromise(StoredName(name), 0, DurabilityOf(true)) : stored->promise;
+  if (options.replicas > 0) promise.replicas = CapReplicas(*map, options.replicas, response);
+  if (options.durable_writes) promise.durability = DurabilityOf(*options.durable_writes);
+  Task<Status> declaring = creates ? engine->control().CreateKeyspace(promise, deadline)
+                                   : engine->host().alter_keyspace(promise, deadline);
+  const Status declared = co_await std::move(declaring);
+  co_await engine->RefreshSchema();
+  if (!declared && declared.error().code == ErrorCode::kKeyspaceExists) {
+    if (engine->catalog()->Find(name) == nullptr)
+      co_return Invalid("The name '{}' belongs to a keyspace of another data model", name);
+    if (definition->conditional) co_return Response();
+    co_return std::unexpected(
+        CqlError{.code = Code::kAlreadyExists,
+                 .message = fmt::format("Cannot add existing keyspace \"{}\"", name),
+                 .keyspace = name});
+  }
+  if (!declared) co_return Failed(declared.error());
+  const Edit record = [&](Keyspace& keyspace) {
+    if (!options.replication.empty()) keyspace.replication = options.replication;
+    return response.change;
+  };
+  COT_CO_TRY(co_await ChangeSchema(engine, name, record));
+  std::ignore = co_await engine->tables().AwaitSchema(promise.name, false,
+                                                      engine->world().Now() + kAgreementTimeout);
+  co_return response;
+}
+
+Task<CqlResult<Response>> DropKeyspace(Engine* engine, const Definition* definition) {
+  const std::string& name = definition->name.keyspace;
+  Status dropped = Fail(ErrorCode::kNoKeyspace);
+  if (engine->catalog()->Find(name) != nullptr) {
+    dropped = co_await engine->control().DropKeyspace(StoredName(name),
+                                                      engine->world().Now() + kDefinitionTimeout);
+  }
+  if (dropped) co_return Changed({"DROPPED", "KEYSPACE", name});
+  if (dropped.error().code != ErrorCode::kNoKeyspace) co_return Failed(dropped.error());
+  if (definition->conditional) co_return Response();
+  co_return Invalid("Keyspace '{}' doesn't exist", name);
+}
+
+/// Builds the indexes of a table that are not built. Queries filter the table until then.
+Task<CqlStatus> BuildIndexes(Engine* engine, std::string keyspace_name, std::string table_name) {
+  for (;;) {
+    COT_CO_ASSIGN(const KeyspacePtr keyspace, engine->catalog()->Get(keyspace_name));
+    const auto table = keyspace->tables.find(table_name);
+    if (table == keyspace->tables.end()) co_return CqlStatus();
+    const auto index = std::ranges::find(table->second.indexes, false, &Index::built);
+    if (index == table->second.indexes.end()) co_return CqlStatus();
+    Status built = co_await engine->tables().AwaitSchema(
+        keyspace->stored_name, true, engine->world().Now() + kDefinitionTimeout);
+    if (built) built = co_await BuildIndex(engine, keyspace, &table->second, &*index);
+    if (!built && built.error().code == ErrorCode::kNotFound) {
+      co_await engine->RefreshSchema();
+      if (engine->catalog()->Find(keyspace_name) != keyspace) continue;
+    }
+    if (!built) co_return Failed(built.error());
+    const Edit mark = [&](Keyspace& next) {
+      for (auto& [name, changed] : next.tables) {
+        for (Index& each : changed.indexes) each.built |= each.id == index->id;
+      }
+      return SchemaChange{"UPDATED"};
+    };
+    COT_CO_TRY(co_await ChangeSchema(engine, keyspace_name, mark));
+  }
+}
+
+Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* definition,
+                                           std::string name) {
+  Engine& engine = call->engine;
+  const bool truncates = definition->action == Action::kTruncate;
+  if (definition->conditional && definition->action != Action::kCreate && !name.empty() &&
+      engine.catalog()->Find(name) == nullptr) {
+    co_return Response();
+  }
+  // A replica that missed it would go on taking writes for the old table.
+  if (truncates && !engine.tables().ReachesAllNodes())
+    co_return Refuse(Code::kTruncate, "TRUNCATE needs all nodes to be up");
+  const Edit edit = [definition](Keyspace& keyspace) { return Define(keyspace, *definition); };
+  COT_CO_ASSIGN(SchemaChange change, co_await ChangeSchema(&engine, name, edit));
+  const Status agreed = co_await engine.tables().AwaitSchema(
+      StoredName(name), truncates,
+      engine.world().Now() + (truncates ? kDefinitionTimeout : kAgreementTimeout));
+  if (!agreed)
+    co_return Refuse(Code::kTruncate, "Not every replica has confirmed the TRUNCATE: {}",
+                     Describe(agreed.error()));
+  if (truncates) co_return Response();
+  Response response = Changed(std::move(change));
+  if (definition->object == Definition::Object::kIndex && definition->action == Action::kCreate) {
+    const CqlStatus built = co_await BuildIndexes(&engine, name, definition->name.name);
+    if (!built) {
+      response.warnings.push_back(
+          fmt::format("The index is not built yet, so queries that use it read the whole table. "
+                      "Run CREATE INDEX IF NOT EXISTS "
+                      "again when all replicas are up. {}",
+                      built.error().message));
+    }
+  }
+  co_return response;
+}
+
+}  // namespace
+
+Task<CqlResult<Response>> RunDefinition(const Call* call, const Definition* definition) {
+  Engine& engine = call->engine;
+  const std::string name(call->KeyspaceOf(definition->name));
+  COT_CO_TRY(CheckName("Keyspace", name, kKeyspaceNameBytesMax));
+  if (const KeyspacePtr known = engine.catalog()->Find(name);
+      known != nullptr && known->is_system) {
+    co_return Refuse(Code::kUnauthorized, "System keyspace '{}' is not user-modifiable", name);
+  }
+  const bool of_table =
+      definition->object == Definition::Object::kTable && definition->action != Action::kCreate;
+  COT_CO_TRY(
+      call->Authorize(definition->action == Action::kTruncate ? access::kWrite : access::kAdmin,
+                      StoredName(name), of_table ? std::string_view(definition->name.name) : ""));
+  if (const Status newest =
+          co_await engine.control().Newest(engine.world().Now() + kDefinitionTimeout);
+      !newest) {
+    co_return Refuse(Code::kOverloaded, "{}", Describe(newest.error()));
+  }
+  if (definition->object != Definition::Object::kKeyspace)
+    co_return co_await DefineInKeyspace(call, definition, name);
+  const bool drops = definition->action == Action::kDrop;
+  CqlResult<Response> response =
+      co_await (drops ? DropKeyspace : DeclareKeyspace)(&engine, definition);
+  if (response && !response->change.change.empty()) {
+    call->Audit(drops                                   ? "drop keyspace"
+                : definition->action == Action::kCreate ? "create keyspace"
+                                                        : "alter keyspace",
+                StoredName(name));
+  }
+  co_return response;
+}
+
+}  // namespace coterie::cql

@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "cql/row.h"
+
+namespace coterie::cql {
+
+/// The values of a statement's markers.
+struct Bindings {
+  Values values;
+  std::vector<bool> unset;  ///< by marker; such a value is null in `values`
+};
+
+/// What expressions are evaluated against. All of it outlives the evaluation.
+struct Context {
+  const Bindings* bindings = nullptr;
+  std::int64_t now_us = 0;
+  std::uint64_t now_s = 0;  ///< for TTLs; a client may set it
+  /// Returns a new UUID, of version 1 or else 4.
+  const std::function<std::string(bool by_time)>* new_uuid = nullptr;
+  const RowView* row = nullptr;
+  const Values* aggregates = nullptr;
+};
+
+/// A term or selector whose types are checked.
+struct Expression {
+  enum class Kind : std::uint8_t { kConstant, kMarker, kColumn, kAggregate, kCall };
+  /// It may move from `arguments`.
+  using Function = std::function<CqlResult<Value>(Values& arguments, const Context& context)>;
+
+  Kind kind = Kind::kConstant;
+  Type type{};
+  Value constant{};
+  std::size_t index = 0;  ///< of the marker or the aggregate
+  const Column* column = nullptr;
+  Function function{};
+  std::vector<Expression> arguments{};
+
+  /// Error kInvalid for a marker that is unset.
+  CqlResult<Value> Evaluate(const Context& context) const;
+  bool IsUnset(const Context& context) const {
+    return kind == Kind::kMarker && context.bindings->unset[index];
+  }
+};
+
+inline Expression Constant(Type type, Value value) {
+  return {.type = std::move(type), .constant = std::move(value)};
+}
+
+struct Aggregate {
+  enum class Kind : std::uint8_t { kCount, kMin, kMax, kSum, kAverage };
+  Kind kind = Kind::kCount;
+  Expression argument;
+};
+
+/// The state of one aggregate over the rows of a group.
+class Accumulator {
+ public:
+  /// `aggregate` outlives it.
+  explicit Accumulator(const Aggregate& aggregate) : aggregate_(&aggregate) {}
+  CqlStatus Add(const Context& context);
+  CqlResult<Value> Finish() const;
+
+ private:
+  /// Sums are exact, or of doubles, until the end.
+  Type SumType() const;
+
+  const Aggregate* aggregate_;
+  std::int64_t count_ = 0;
+  Value value_;
+  double compensation_ = 0;
+};
+
+/// Whether `actual op wanted` holds; `op` is no IN. For CONTAINS `wanted` is an element or key.
+bool Satisfies(const Type& type, const Value& actual, ast::Operator op, const Value& wanted);
+/// The value at an index of a list or a key of a map; of a set, `key` if it is there.
+Value ElementAt(const Type& collection, const Value& value, std::string_view key);
+
+}  // namespace coterie::cql

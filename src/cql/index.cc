@@ -1,0 +1,225 @@
+#include "cql/index.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "cql/types/key.h"
+#include "model/tables/row_writer.h"
+
+namespace coterie::cql {
+namespace {
+
+using ast::IndexTarget;
+using runtime::Task;
+using tables::ReadReply;
+using tables::ReadRequest;
+
+/// Begins an entry's clustering key, since a token may begin with any byte.
+constexpr char kEntryMark = '0';
+constexpr std::uint32_t kEntriesAtOnce = 100;
+
+/// Entries with one value are one partition of the index, in the shard of their rows.
+std::string EntryPartition(std::string_view key) { return tables::PartitionId(0, key); }
+
+/// Whether one entry stands for a whole partition.
+bool IsOfPartitions(const Column& column) {
+  return column.is_static() || column.kind == Column::Kind::kPartitionKey;
+}
+
+/// `path` is the cell's. Each element has its own, as its TTL may differ from the others'.
+std::string EntryPath(const tables::Cell& cell) { return cell.path.value_or(""); }
+
+std::string KeyOfCell(const Index& index, const Type& type, const tables::Cell& cell) {
+  if (!cell.path) return KeyOf(type, cell.value);
+  if (type.id == TypeId::kSet || index.target == IndexTarget::kKeys) return *cell.path;
+  const std::string value = KeyOf(type.parts.back(), ElementValue(type, cell.value));
+  return index.target == IndexTarget::kEntries ? *cell.path + value : value;
+}
+
+std::string KeyOfFilter(const Filter& filter) {
+  const Restriction& restriction = *filter.restriction;
+  const Type& type = restriction.column().type;
+  const std::string& value = *filter.values.front();
+  if (filter.key) return KeyOf(type.parts.front(), *filter.key) + KeyOf(type.parts.back(), value);
+  if (restriction.op == ast::Operator::kEqual) return KeyOf(type, value);
+  return KeyOf(
+      restriction.op == ast::Operator::kContainsKey ? type.parts.front() : type.parts.back(),
+      value);
+}
+
+/// Splits an entry's clustering key into the partition and the clustering key of its row.
+std::pair<std::string_view, std::string_view> TargetOf(const tables::Row& entry) {
+  const std::string_view target = std::string_view(entry.clustering).substr(1);
+  std::string_view clustering = target.substr(std::min(tables::kTokenBytes, target.size()));
+  GetLengthPrefixed(clustering);
+  return {target.substr(0, target.size() - clustering.size()), clustering};
+}
+
+/// Deletes the entries that their rows no longer match. A newer write of the same value survives,
+/// since each deletion has the timestamp of its entry.
+void DeleteStale(tables::WriteRequest& request, const IndexLookup& lookup,
+                 std::span<const tables::Row> entries, const tables::Partition& found,
+                 std::uint64_t now_s) {
+  const std::string partition = EntryPartition(KeyOfFilter(*lookup.filter));
+  for (const tables::Row& entry : entries) {
+    const auto row =
+        std::ranges::find(found.rows, TargetOf(entry).second, &tables::Row::clustering);
+    const RowView view(*lookup.table, found.id, found.statics,
+                       row == found.rows.end() ? nullptr : &*row);
+    if (lookup.filter->Matches(&view)) continue;
+    tables::RowWriter writer(request, lookup.index->id, partition, entry.clustering);
+    for (const tables::Cell& cell : entry.cells)
+      writer.DeleteElement(0, EntryPath(cell), {cell.timestamp, now_s});
+  }
+}
+
+/// Reads the rows that the entries of one partition name.
+Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* lookup,
+                                            const ReadRequest* request,
+                                            std::span<const tables::Row> entries,
+                                            tables::WriteRequest* stale) {
+  const Column& column = lookup->filter->restriction->column();
+  ReadRequest read = *request;
+  read.single = true;
+  read.from = TargetOf(entries.front()).first;
+  if (read.from != request->from) read.resume.reset();
+  bool sees_all = read.slices == std::vector{tables::Slice()} && !read.resume;
+  if (!IsOfPartitions(column)) {
+    read.slices.clear();
+    for (const tables::Row& entry : entries) {
+      const std::string clustering(TargetOf(entry).second);
+      const bool wanted = std::ranges::any_of(request->slices, [&](const tables::Slice& slice) {
+        return slice.begin <= clustering && clustering < slice.end;
+      });
+      if (wanted) read.slices.push_back(tables::PrefixSlice(clustering));
+    }
+  }
+  COT_CO_ASSIGN(ReadReply reply,
+                co_await engine->tables().Read(lookup->keyspace->stored_name, &read,
+                                               lookup->replicas, engine->Deadline()));
+  tables::Partition found = reply.partitions.empty() ? tables::Partition{.id = read.from}
+                                                     : std::move(reply.partitions.front());
+  // Below a quorum, the entry and its row may have come from replicas that differ.
+  sees_all = sees_all && !found.resume && lookup->replicas > lookup->keyspace->replicas / 2;
+  if (sees_all && !column.is_key()) DeleteStale(*stale, *lookup, entries, found, request->now_s);
+  co_return found;
+}
+
+}  // namespace
+
+void AddIndexEntries(tables::WriteRequest& request, const Table& table, const Index& index,
+                     std::string_view partition, const tables::Row& row, bool is_static) {
+  const Column& column = table.ColumnById(index.column);
+  const auto add = [&](const std::string& key, std::string_view path,
+                       const tables::WriteTime& time) {
+    const std::string target =
+        kEntryMark + std::string(partition) + (IsOfPartitions(column) ? "" : row.clustering);
+    tables::RowWriter(request, index.id, EntryPartition(key), target).SetElement(0, path, "", time);
+  };
+  if (!column.is_key()) {
+    for (const tables::Cell& cell : row.cells) {
+      if (cell.column != column.id) continue;
+      add(KeyOfCell(index, column.type, cell), EntryPath(cell),
+          {.timestamp = cell.timestamp, .expires_s = cell.expires_s});
+    }
+    return;
+  }
+  if (row.empty() || (is_static && !IsOfPartitions(column))) return;
+  // Any cell keeps the row alive, so this entry has no TTL.
+  const Value value = RowView(table, partition, row, is_static ? nullptr : &row).Get(column);
+  add(KeyOf(column.type, *value), "", {});
+}
+
+const Index* FindIndex(const Table& table, const Restriction& restriction) {
+  if (restriction.is_tuple) return nullptr;
+  for (const Index& index : table.indexes) {
+    if (index.column != restriction.column().id) continue;
+    const bool fits =
+        restriction.key                                 ? index.target == IndexTarget::kEntries
+        : restriction.op == ast::Operator::kContains    ? index.target == IndexTarget::kValues
+        : restriction.op == ast::Operator::kContainsKey ? index.target == IndexTarget::kKeys
+                                                        : restriction.op == ast::Operator::kEqual;
+    if (fits) return &index;
+  }
+  return nullptr;
+}
+
+Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
+                                    const ReadRequest* request) {
+  const std::string& keyspace = lookup->keyspace->stored_name;
+  const bool of_partitions = IsOfPartitions(lookup->filter->restriction->column());
+  const tables::Slice range{
+      kEntryMark + request->from + (of_partitions ? "" : request->resume.value_or("")),
+      request->to.empty() ? tables::Slice().end : kEntryMark + request->to};
+  const ReadRequest read{.table = {lookup->index->id, request->table.revision},
+                         .from = EntryPartition(KeyOfFilter(*lookup->filter)),
+                         .single = true,
+                         .slices = {range},
+                         .rows_max = kEntriesAtOnce,
+                         .now_s = request->now_s};
+  COT_CO_ASSIGN(ReadReply listed,
+                co_await engine->tables().ReadShard(keyspace, request->from, &read,
+                                                    lookup->replicas, engine->Deadline()));
+  const tables::Partition entries =
+      listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
+  ReadReply reply;
+  node::TableWrite stale{.keyspace = keyspace, .partition = request->from};
+  for (std::span rest(entries.rows);
+       !rest.empty() && (reply.partitions.empty() || !reply.partitions.back().resume);) {
+    const auto other = std::ranges::find_if(rest, [&](const tables::Row& entry) {
+      return TargetOf(entry).first != TargetOf(rest.front()).first;
+    });
+    const auto count = static_cast<std::size_t>(other - rest.begin());
+    COT_CO_ASSIGN(tables::Partition found,
+                  co_await ReadTargets(engine, lookup, request, rest.first(count), &stale.request));
+    reply.partitions.push_back(std::move(found));
+    rest = rest.subspan(count);
+  }
+  if (!stale.request.empty())
+    std::ignore = co_await engine->tables().Write(&stale, engine->Deadline());
+  if (!reply.partitions.empty() && reply.partitions.back().resume) co_return reply;
+  if (entries.resume) {
+    const tables::Row last{.clustering = entries.resume->substr(0, entries.resume->size() - 1)};
+    const auto [partition, clustering] = TargetOf(last);
+    if (reply.partitions.empty() || reply.partitions.back().id != partition)
+      reply.partitions.push_back({.id = std::string(partition)});
+    reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
+    co_return reply;
+  }
+  const node::View view = engine->tables().directory().Find(keyspace);
+  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
+  std::string next = node::NextShardBound(*view.keyspace, request->from);
+  if (!next.empty() && (request->to.empty() || next < request->to)) reply.next = std::move(next);
+  co_return reply;
+}
+
+Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
+                        const Index* index) {
+  ReadRequest read{.table = table->version, .rows_max = 1000};
+  for (;;) {
+    read.now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000);
+    // From all replicas, since a write at ONE may be on only one of them.
+    COT_CO_ASSIGN(ReadReply reply,
+                  co_await engine->tables().Read(keyspace->stored_name, &read, keyspace->replicas,
+                                                 engine->Deadline()));
+    node::TableWrite write{
+        keyspace->stored_name, read.from, {.tables = {table->version}}, keyspace->replicas};
+    read.resume.reset();
+    for (const tables::Partition& partition : reply.partitions) {
+      AddIndexEntries(write.request, *table, *index, partition.id, partition.statics, true);
+      for (const tables::Row& row : partition.rows)
+        AddIndexEntries(write.request, *table, *index, partition.id, row, false);
+      if (!partition.resume) continue;
+      reply.next = partition.id;
+      read.resume = partition.resume;
+      break;
+    }
+    if (!write.request.empty())
+      COT_CO_TRY(co_await engine->tables().Write(&write, engine->Deadline()));
+    if (!reply.next) co_return Ok();
+    read.from = std::move(*reply.next);
+    co_await runtime::Yield(engine->world().executor());
+  }
+}
+
+}  // namespace coterie::cql

@@ -1,0 +1,37 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cql/call.h"
+#include "cql/where.h"
+
+// Local secondary indexes. An entry is written in the same mutation as its cell, and is never
+// updated, so a write does not read. A lookup checks each entry against its row.
+namespace coterie::cql {
+
+/// Adds the entries for what was written, or read, of a row.
+void AddIndexEntries(tables::WriteRequest& request, const Table& table, const Index& index,
+                     std::string_view partition, const tables::Row& row, bool is_static);
+
+/// The index that finds the rows that match `restriction`; null: there is none.
+const Index* FindIndex(const Table& table, const Restriction& restriction);
+
+/// A read of a range of partitions that goes through an index.
+struct IndexLookup {
+  const Keyspace* keyspace = nullptr;
+  const Table* table = nullptr;
+  const Index* index = nullptr;
+  const Filter* filter = nullptr;
+  std::uint32_t replicas = 1;
+};
+/// As TableClient::Read, but it leaves out most rows that do not match. All outlive the task.
+runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
+                                                     const tables::ReadRequest* request);
+
+/// Writes the entries of the rows that exist. Every node must know the index by then.
+runtime::Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
+                                 const Index* index);
+
+}  // namespace coterie::cql

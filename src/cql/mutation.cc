@@ -1,0 +1,265 @@
+#include "cql/mutation.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/contains.h"
+#include "cql/index.h"
+#include "cql/schema/options.h"
+#include "cql/types/key.h"
+#include "model/tables/row_writer.h"
+
+namespace coterie::cql {
+namespace {
+
+using ast::Assignment;
+using ast::Modify;
+
+constexpr std::size_t kRowsMax = 100'000;
+constexpr std::size_t kWriteBytesMax = 30u << 20;
+constexpr std::size_t kRecordOverhead = 64;
+
+/// nullopt: it is absent or unset.
+CqlResult<std::optional<Value>> Attribute(const std::optional<Expression>& attribute,
+                                          const Context& context) {
+  if (!attribute || attribute->IsUnset(context)) return std::optional<Value>();
+  COT_ASSIGN(Value value, attribute->Evaluate(context));
+  return std::optional<Value>(std::move(value));
+}
+
+}  // namespace
+
+bool Mutation::reads() const { return std::ranges::any_of(plan->operations, &Operation::reads); }
+
+CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statement) {
+  Mutation mutation{.plan = statement.plan, .context = call.ContextOf(*statement.bindings)};
+  const Context& context = mutation.context;
+  if (mutation.plan->json) {
+    COT_ASSIGN(ModifyPlan expanded, ExpandJson(*mutation.plan, context));
+    mutation.expanded = std::make_shared<ModifyPlan>(std::move(expanded));
+    mutation.plan = mutation.expanded.get();
+  }
+  const ModifyPlan& plan = *mutation.plan;
+  COT_ASSIGN(mutation.partitions, plan.where.Partitions(context));
+  if (plan.deletes_ranges()) {
+    COT_ASSIGN(mutation.ranges, plan.where.Slices(context));
+  } else if (!plan.is_static_only()) {
+    COT_ASSIGN(mutation.rows, plan.where.Prefixes(context));
+  }
+  if (mutation.partitions.size() * (mutation.rows.size() + mutation.ranges.size()) > kRowsMax) {
+    return Invalid("A statement may name at most {} rows", kRowsMax);
+  }
+  COT_ASSIGN(const std::optional<Value> timestamp, Attribute(plan.timestamp, context));
+  if (timestamp) {
+    if (!*timestamp || (*timestamp)->empty()) return Invalid("Invalid null value of timestamp");
+    mutation.timestamp = DecodeInteger(**timestamp);
+  }
+  COT_ASSIGN(const std::optional<Value> ttl, Attribute(plan.ttl, context));
+  mutation.ttl = ttl ? DecodeInteger(ttl->value_or("")) : plan.default_ttl;
+  if (mutation.ttl < 0 || mutation.ttl > kTtlMax)
+    return Invalid("A TTL must be between 0 and {}, but was {}", kTtlMax, mutation.ttl);
+  return mutation;
+}
+
+/// Writes one row, and adds its index entries when it is destroyed.
+class MutationWriter::Row {
+ public:
+  /// `clustering` null: the static row.
+  Row(tables::WriteRequest& request, const Table& table, const std::string& partition,
+      const std::string* clustering, const tables::Partition& current,
+      const tables::WriteTime& time)
+      : request_(request),
+        table_(table),
+        partition_(partition),
+        clustering_(clustering),
+        current_(current),
+        time_(time),
+        writer_(
+            request, table.version.id, partition,
+            clustering == nullptr ? std::nullopt : std::optional<std::string_view>(*clustering)) {}
+  Row(const Row&) = delete;
+  ~Row() {
+    if (written_.empty()) return;
+    if (clustering_ != nullptr) written_.clustering = *clustering_;
+    for (const Index& index : table_.indexes)
+      AddIndexEntries(request_, table_, index, partition_, written_, clustering_ == nullptr);
+  }
+
+  void SetMarker() {
+    writer_.SetMarker(time_);
+    if (!table_.indexes.empty()) written_.marker.emplace();
+  }
+  void Set(const Column& column, std::optional<std::string> path, const Value& value) {
+    if (!value)
+      return path ? writer_.DeleteElement(column.id, *path, time_)
+                  : writer_.Delete(column.id, time_);
+    // Every element repeats the row's key. The request is refused before it takes much memory.
+    if (path)
+      key_bytes_ +=
+          partition_.size() + (clustering_ == nullptr ? 0 : clustering_->size()) + kRecordOverhead;
+    if (too_large()) return;
+    if (path) writer_.SetElement(column.id, *path, *value, time_);
+    if (!path) writer_.Set(column.id, *value, time_);
+    if (!table_.indexes.empty())
+      written_.cells.push_back(
+          {column.id, std::move(path), *value, time_.timestamp, time_.expires_s});
+  }
+  /// Deletes the elements that are older than this write, so that its own stay.
+  void Clear(const Column& column) {
+    writer_.Delete(column.id, {time_.timestamp - 1, time_.now_s});
+  }
+  tables::RowWriter& writer() { return writer_; }
+  bool too_large() const { return key_bytes_ > kWriteBytesMax; }
+
+  std::span<const tables::Cell> Current(const Column& column) const {
+    const auto row = clustering_ == nullptr
+                         ? current_.rows.end()
+                         : std::ranges::find(current_.rows, *clustering_, &tables::Row::clustering);
+    return RowView(table_, partition_, current_.statics,
+                   row == current_.rows.end() ? nullptr : &*row)
+        .CellsOf(column);
+  }
+
+ private:
+  tables::WriteRequest& request_;
+  const Table& table_;
+  const std::string& partition_;
+  const std::string* const clustering_;
+  const tables::Partition& current_;
+  const tables::WriteTime time_;
+  tables::RowWriter writer_;
+  tables::Row written_;
+  std::size_t key_bytes_ = 0;
+};
+
+void MutationWriter::AddElements(const Column& column, const std::string& value, bool prepends,
+                                 Row& row) {
+  const Type& type = column.type;
+  Values parts = Split(type, value).value_or(Values());
+  // What is prepended later sorts earlier, and each statement's elements keep their order.
+  std::uint32_t sequence = list_elements_;
+  list_elements_ += parts.size();
+  if (prepends) sequence = UINT32_MAX - list_elements_;
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    if (type.id == TypeId::kUser) {
+      if (parts[i]) row.Set(column, FieldPath(i), parts[i]);
+    } else if (type.id == TypeId::kList) {
+      std::string path;
+      tables::PutOrdered(path, prepends ? -now_us_ : now_us_);
+      AppendInteger(path, sequence++, 4);
+      AppendInteger(path, node_, 3);
+      row.Set(column, std::move(path), parts[i]);
+    } else {
+      const std::string& key = *parts[i];
+      Element element =
+          ElementOf(type, key, type.id == TypeId::kMap ? std::string_view(*parts[++i]) : "");
+      row.Set(column, std::move(element.path), std::move(element.value));
+    }
+  }
+}
+
+CqlStatus MutationWriter::ApplyToElement(const Operation& operation, const Context& context,
+                                         const Value& value, Row& row) {
+  const Column& column = *operation.column;
+  if (operation.field) {
+    row.Set(column, FieldPath(*operation.field), value);
+    return {};
+  }
+  COT_ASSIGN(const Value key, operation.key->Evaluate(context));
+  if (!key) return Invalid("Invalid null key or index for column {}", column.name);
+  if (column.type.id != TypeId::kList) {
+    Element element = ElementOf(column.type, *key, value.value_or(""));
+    row.Set(column, std::move(element.path),
+            value ? Value(std::move(element.value)) : std::nullopt);
+    return {};
+  }
+  const std::span<const tables::Cell> cells = row.Current(column);
+  const std::int64_t index = DecodeInteger(*key);
+  if (index < 0 || index >= std::ssize(cells))
+    return Invalid("List index {} out of bound, list has size {}", index, cells.size());
+  row.Set(column, cells[index].path, value);
+  return {};
+}
+
+CqlStatus MutationWriter::Apply(const Operation& operation, const Context& context, Row& row) {
+  if (operation.value.IsUnset(context)) return {};
+  COT_ASSIGN(const Value value, operation.value.Evaluate(context));
+  if (operation.key || operation.field) return ApplyToElement(operation, context, value, row);
+  const Column& column = *operation.column;
+  const Type& type = column.type;
+  const Assignment::Kind kind = operation.kind;
+  if (kind == Assignment::Kind::kDelete ||
+      (kind == Assignment::Kind::kSet && !type.is_multi_cell())) {
+    row.Set(column, std::nullopt, value);
+  } else if (type.id == TypeId::kCounter) {
+    if (!value) return Invalid("Invalid null value for counter increment");
+    const std::int64_t amount = DecodeInteger(*value);
+    if (kind == Assignment::Kind::kSubtract && amount == INT64_MIN)
+      return Invalid("The negation of {} overflows", amount);
+    row.writer().AddToCounter(column.id, kind == Assignment::Kind::kSubtract ? -amount : amount);
+  } else if (kind != Assignment::Kind::kSubtract) {
+    if (kind == Assignment::Kind::kSet) row.Clear(column);
+    if (value) AddElements(column, *value, kind == Assignment::Kind::kPrepend, row);
+  } else if (value && type.id == TypeId::kList) {
+    for (const tables::Cell& cell : row.Current(column)) {
+      if (Satisfies(type, value, ast::Operator::kContains, cell.value))
+        row.Set(column, cell.path, std::nullopt);
+    }
+  } else if (value) {
+    for (const Value& key : Split(SetOf(type.parts.front()), *value).value_or(Values())) {
+      row.Set(column, KeyOf(type.parts.front(), *key), std::nullopt);
+    }
+  }
+  return {};
+}
+
+CqlStatus MutationWriter::Write(const Mutation& mutation, const std::string& partition,
+                                const tables::Partition& current, tables::WriteRequest& request) {
+  const ModifyPlan& plan = *mutation.plan;
+  const Table& table = *plan.table;
+  const std::uint64_t now_s = mutation.context.now_s;
+  const tables::WriteTime time{mutation.timestamp.value_or(timestamp_), now_s,
+                               mutation.ttl == 0 ? 0 : now_s + mutation.ttl};
+  if (time.timestamp == tables::kNoTimestamp)
+    return Invalid("Out of bound timestamp, must be greater than {}", tables::kNoTimestamp);
+  if (!RangeContains(request.tables, table.version)) request.tables.push_back(table.version);
+  // As in Cassandra, a conditional batch can delete a partition and fill it again.
+  const tables::WriteTime deleted{time.timestamp - (conditional_ ? 1 : 0), now_s};
+  if (plan.deletes_ranges() && !plan.where.restricts_clustering()) {
+    tables::DeletePartition(request, table.version.id, partition, deleted);
+    return {};
+  }
+  for (const tables::Slice& range : mutation.ranges) {
+    tables::DeleteSlice(request, table.version.id, partition, range, deleted);
+  }
+  const auto write_row = [&](const std::string* clustering) -> CqlStatus {
+    Row row(request, table, partition, clustering, current, time);
+    if (clustering != nullptr && plan.kind == Modify::Kind::kInsert) row.SetMarker();
+    if (clustering != nullptr && plan.kind == Modify::Kind::kDelete && plan.operations.empty())
+      row.writer().DeleteRow(time);
+    for (const Operation& operation : plan.operations) {
+      if (operation.column->is_static() == (clustering == nullptr))
+        COT_TRY(Apply(operation, mutation.context, row));
+    }
+    if (row.too_large()) return Invalid("A write to one shard may have at most 30 MiB");
+    return {};
+  };
+  const bool has_statics = std::ranges::any_of(
+      plan.operations, [](const Operation& o) { return o.column->is_static(); });
+  if (plan.is_static_only()) return write_row(nullptr);
+  std::size_t checked_bytes = 0;
+  for (const std::string& clustering : mutation.rows) {
+    const std::size_t before = request.records.size();
+    COT_TRY(write_row(&clustering));
+    // As in Cassandra, a static counter or list changes once for each row that IN names.
+    if (has_statics) COT_TRY(write_row(nullptr));
+    for (const tables::RecordUpdate& record : std::span(request.records).subspan(before)) {
+      checked_bytes += record.key.size() + record.fields.size();
+    }
+    if (checked_bytes > kWriteBytesMax)
+      return Invalid("A write to one shard may have at most 30 MiB");
+  }
+  return {};
+}
+
+}  // namespace coterie::cql

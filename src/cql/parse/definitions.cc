@@ -1,0 +1,179 @@
+// CREATE, ALTER and DROP of keyspaces, tables, types and indexes.
+#include <utility>
+
+#include "cql/parse/parser.h"
+
+namespace coterie::cql {
+
+using ast::Definition;
+
+std::string Parser::ParseOptionText() {
+  if (IsIdentifier()) return TakeText();
+  const bool negative = Accept("-");
+  return (negative ? "-" : "") + ParseConstant().text;
+}
+
+void Parser::ParseOption(ast::Options& options) {
+  const std::string name = Identifier();
+  Expect("=");
+  ast::Option option;
+  if (Accept("{")) {
+    option.map.emplace();
+    while (!error() && !Accept("}")) {
+      if (!option.map->empty()) Expect(",");
+      const std::string key = ParseOptionText();
+      Expect(":");
+      (*option.map)[key] = ParseOptionText();
+    }
+  } else {
+    option.text = ParseOptionText();
+  }
+  if (!options.emplace(name, std::move(option)).second) {
+    Fail(Code::kSyntax, fmt::format("Multiple definitions for property '{}'", name));
+  }
+}
+
+void Parser::ParseTableOptions(Definition& definition) {
+  do {
+    if (Is("compact") && Is("storage", 1)) FailUnsupported("COMPACT STORAGE");
+    if (definition.action != Definition::Action::kCreate ||
+        !Accept({"clustering", "order", "by", "("})) {
+      ParseOption(definition.options);
+      continue;
+    }
+    do {
+      std::string column = Identifier();
+      const bool descending = Accept("desc");
+      if (!descending) Expect("asc");
+      definition.order.emplace_back(std::move(column), descending);
+    } while (Accept(","));
+    Expect(")");
+  } while (Accept("and"));
+}
+
+ast::ColumnDefinition Parser::ParseColumn() {
+  ast::ColumnDefinition column{
+      .name = Identifier(), .type = ParseType(), .is_static = Accept("static")};
+  if (Is("masked")) FailUnsupported("dynamic data masking");
+  return column;
+}
+
+void Parser::ParseTableBody(Definition& definition) {
+  Expect("(");
+  do {
+    if (Is(")") && !definition.columns.empty()) break;
+    if (definition.object == Definition::Object::kTable && Accept({"primary", "key", "("})) {
+      ++definition.primary_keys;
+      definition.partition_key = Is("(") ? ParseIdentifiers() : std::vector{Identifier()};
+      while (Accept(",")) definition.clustering.push_back(Identifier());
+      Expect(")");
+      continue;
+    }
+    definition.columns.push_back(ParseColumn());
+    if (definition.object == Definition::Object::kTable && Accept({"primary", "key"})) {
+      ++definition.primary_keys;
+      definition.partition_key = {definition.columns.back().name};
+    }
+  } while (Accept(","));
+  Expect(")");
+}
+
+void Parser::ParseIndex(Definition& definition) {
+  constexpr std::pair<std::string_view, ast::IndexTarget> kTargets[] = {
+      {"values", ast::IndexTarget::kValues},
+      {"keys", ast::IndexTarget::kKeys},
+      {"entries", ast::IndexTarget::kEntries},
+      {"full", ast::IndexTarget::kFull}};
+  if (!Is("on")) definition.index = ParseName().name;
+  Expect("on");
+  definition.name = ParseName();
+  Expect("(");
+  for (const auto& [word, target] : kTargets) {
+    if (Accept({word, "("})) definition.index_target = target;
+  }
+  definition.columns.push_back({.name = Identifier()});
+  if (definition.index_target != ast::IndexTarget::kDefault) Expect(")");
+  if (Is(",")) FailUnsupported("indexes on several columns");
+  Expect(")");
+  if (Accept("using")) {
+    if (Peek().kind != Token::Kind::kString) FailExpecting("a string");
+    definition.index_class = TakeText();
+  }
+  if (Accept("with")) ParseOption(definition.options);
+}
+
+Definition::Object Parser::ParseObject() {
+  if (Accept("keyspace") || Accept("schema")) return Definition::Object::kKeyspace;
+  if (Accept("table") || Accept("columnfamily")) return Definition::Object::kTable;
+  if (Accept("type")) return Definition::Object::kType;
+  if (Accept("index") || Accept({"custom", "index"})) return Definition::Object::kIndex;
+  if (Is("materialized")) FailUnsupported("materialized views");
+  if (Is("trigger")) FailUnsupported("triggers");
+  if (Is("function") || Is("aggregate") || Is("or")) FailUnsupported("user-defined functions");
+  FailExpecting("KEYSPACE, TABLE, TYPE, INDEX or ROLE");
+  return Definition::Object::kTable;
+}
+
+Definition Parser::ParseCreate() {
+  Definition definition{.object = ParseObject(), .conditional = Accept({"if", "not", "exists"})};
+  if (definition.object == Definition::Object::kIndex) {
+    ParseIndex(definition);
+  } else if (definition.object == Definition::Object::kKeyspace) {
+    definition.name.keyspace = Identifier();
+    Expect("with");
+    do ParseOption(definition.options);
+    while (Accept("and"));
+  } else {
+    definition.name = ParseName();
+    ParseTableBody(definition);
+    if (definition.object == Definition::Object::kTable && Accept("with")) {
+      ParseTableOptions(definition);
+    }
+  }
+  return definition;
+}
+
+Definition Parser::ParseAlter() {
+  Definition definition{.object = ParseObject(), .conditional = Accept({"if", "exists"})};
+  const bool is_table = definition.object == Definition::Object::kTable;
+  if (definition.object == Definition::Object::kIndex) FailExpecting("KEYSPACE, TABLE or TYPE");
+  const bool is_keyspace = definition.object == Definition::Object::kKeyspace;
+  definition.name = is_keyspace ? ast::Name{.keyspace = Identifier()} : ParseName();
+  if (is_keyspace || (is_table && Is("with"))) {
+    definition.action = Definition::Action::kSetOptions;
+    Expect("with");
+    ParseTableOptions(definition);
+  } else if (Accept("rename")) {
+    definition.action = Definition::Action::kRename;
+    definition.column_conditional = Accept({"if", "exists"});
+    do {
+      std::string from = Identifier();
+      Expect("to");
+      definition.renames.emplace_back(std::move(from), Identifier());
+    } while (Accept("and"));
+  } else {
+    if (Is("alter")) FailUnsupported("changing the type of a column or field");
+    const bool drops = is_table && Accept("drop");
+    if (!drops) Expect("add");
+    definition.action = drops ? Definition::Action::kDropColumns : Definition::Action::kAddColumns;
+    definition.column_conditional =
+        drops ? Accept({"if", "exists"}) : Accept({"if", "not", "exists"});
+    const bool several = is_table && Accept("(");
+    do definition.columns.push_back(drops ? ast::ColumnDefinition{Identifier()} : ParseColumn());
+    while (several && Accept(","));
+    if (several) Expect(")");
+    if (drops && Is("using")) FailUnsupported("DROP with a timestamp");
+  }
+  return definition;
+}
+
+Definition Parser::ParseDrop() {
+  Definition definition{.object = ParseObject(),
+                        .action = Definition::Action::kDrop,
+                        .conditional = Accept({"if", "exists"})};
+  const bool is_keyspace = definition.object == Definition::Object::kKeyspace;
+  definition.name = is_keyspace ? ast::Name{.keyspace = Identifier()} : ParseName();
+  return definition;
+}
+
+}  // namespace coterie::cql

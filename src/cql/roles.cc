@@ -1,0 +1,207 @@
+#include "cql/roles.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "access/change.h"
+#include "security/scram.h"
+
+namespace coterie::cql {
+namespace {
+
+using access::Refusal;
+using access::Users;
+using ast::Access;
+using runtime::Task;
+using Action = Access::Action;
+
+std::string Flag(bool value) { return std::string(1, value ? '\1' : '\0'); }
+
+CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement) {
+  access::Grant grant{.keyspace = std::string(access::kEveryKeyspace), .keys = access::AllKeys()};
+  for (const std::string& permission : statement.permissions) {
+    if (permission != "all" && permission != "select" && permission != "modify") {
+      return Invalid(
+          "Coterie does not support the permission {} by itself; use SELECT, MODIFY or ALL",
+          permission);
+    }
+    grant.access |= permission == "all"      ? access::kEverything
+                    : permission == "select" ? access::kRead
+                                             : access::kWrite;
+  }
+  if (!statement.resource) return grant;
+  COT_ASSIGN(const KeyspacePtr keyspace,
+             call.engine.catalog()->Get(call.KeyspaceOf(*statement.resource)));
+  const std::string& table = statement.resource->name;
+  if (keyspace->is_system)
+    return Invalid("Every user can read the system keyspaces, and none can change them");
+  if (!table.empty() && !keyspace->tables.contains(table))
+    return Unknown("table {} does not exist", table);
+  grant.keyspace = keyspace->stored_name;
+  if (!table.empty()) grant.keys = access::OneKey(table);
+  return grant;
+}
+
+Refusal SetSuperuser(Users& users, const std::string& user, bool superuser) {
+  if (users.Find(user)->roles.contains(access::kRoot) == superuser) return Refusal::kNone;
+  return superuser ? access::GrantRole(users, user, access::kRoot)
+                   : access::RevokeRole(users, user, access::kRoot);
+}
+
+Refusal EditRole(Users& users, const Access& statement,
+                 const std::optional<access::Password>& password) {
+  const std::string& name = statement.role;
+  const bool is_user = users.Find(name) != nullptr;
+  const bool creates = statement.action == Action::kCreateRole;
+  if (creates == (is_user || users.roles.contains(name))) {
+    return statement.conditional ? Refusal::kNone
+           : creates             ? Refusal::kRoleExists
+                                 : Refusal::kNoRole;
+  }
+  if (statement.action == Action::kDropRole)
+    return is_user ? access::RemoveUser(users, name) : access::RemoveRole(users, name);
+  const bool logs_in =
+      password || statement.login.value_or(false) || statement.superuser.value_or(false);
+  if (!is_user && !(creates && logs_in))
+    return creates ? access::AddRole(users, name) : logs_in ? Refusal::kNoUser : Refusal::kNone;
+  const Refusal refusal = creates
+                              ? access::AddUser(users, name, password.value_or(access::Password()))
+                          : password ? access::SetPassword(users, name, *password)
+                                     : Refusal::kNone;
+  if (refusal != Refusal::kNone) return refusal;
+  if (creates || statement.login)
+    users.users.find(name)->second.disabled = !statement.login.value_or(false);
+  return statement.superuser ? SetSuperuser(users, name, *statement.superuser) : Refusal::kNone;
+}
+
+Refusal EditUsers(Users& users, const Access& statement,
+                  const std::optional<access::Password>& password, const access::Grant& grant) {
+  const access::Holder holder{.role = users.Find(statement.role) == nullptr,
+                              .name = statement.role};
+  switch (statement.action) {
+    case Action::kGrantRole:
+      return access::GrantRole(users, statement.role, statement.granted);
+    case Action::kRevokeRole:
+      return access::RevokeRole(users, statement.role, statement.granted);
+    case Action::kGrant:
+      return access::AddGrant(users, holder, grant);
+    case Action::kRevoke: {
+      const Refusal refusal = access::RemoveGrant(users, holder, grant);
+      return refusal == Refusal::kNotGranted ? Refusal::kNone : refusal;
+    }
+    default:
+      return EditRole(users, statement, password);
+  }
+}
+
+/// The user or role that a LIST is about, and its roles; without one, all of them.
+bool IsListed(const Users& users, const Access& statement, const std::string& name) {
+  const access::User* const subject = users.Find(statement.role);
+  const bool follows_roles = statement.recursive || statement.action != Action::kListPermissions;
+  return statement.role.empty() || name == statement.role ||
+         (follows_roles && subject != nullptr && subject->roles.contains(name));
+}
+
+Response ListRoles(const Users& users, const Access& statement) {
+  const Type text{TypeId::kText};
+  const Type boolean{TypeId::kBoolean};
+  const Type options{TypeId::kMap, {text, text}};
+  std::map<std::string, Values> rows;
+  for (const auto& [name, role] : users.roles) {
+    if (statement.action == Action::kListRoles)
+      rows[name] = {name, Flag(name == access::kRoot), Flag(false), Join(options, {}), "ALL"};
+  }
+  for (const auto& [name, user] : users.users) {
+    rows[name] = {name, Flag(user.roles.contains(access::kRoot)), Flag(!user.disabled),
+                  Join(options, {}), "ALL"};
+  }
+  std::vector<Values> listed;
+  for (auto& [name, row] : rows) {
+    if (IsListed(users, statement, name)) listed.push_back(std::move(row));
+  }
+  const auto column = [](std::string name, const Type& type) {
+    return ColumnSpec{"system_auth", "roles", std::move(name), type};
+  };
+  return RowsOf({column(statement.action == Action::kListRoles ? "role" : "name", text),
+                 column("super", boolean), column("login", boolean), column("options", options),
+                 column("datacenters", text)},
+                std::move(listed));
+}
+
+Response ListPermissions(const Catalog& catalog, const Users& users, const Access& statement,
+                         const access::Grant& wanted) {
+  std::vector<Values> rows;
+  const auto add = [&](const std::string& name, const std::vector<access::Grant>& grants) {
+    if (!IsListed(users, statement, name)) return;
+    for (const access::Grant& grant : grants) {
+      const bool everywhere = grant.keyspace == access::kEveryKeyspace;
+      const bool whole = grant.keys == access::AllKeys();
+      const std::string keyspace = KeyspaceName(grant.keyspace);
+      const bool covers =
+          everywhere || (grant.keyspace == wanted.keyspace && (whole || grant.keys == wanted.keys));
+      if ((!everywhere && catalog.Find(keyspace) == nullptr) || (statement.resource && !covers))
+        continue;
+      const std::string resource = everywhere ? "<all keyspaces>"
+                                   : whole
+                                       ? fmt::format("<keyspace {}>", keyspace)
+                                       : fmt::format("<table {}.{}>", keyspace, grant.keys.begin);
+      const auto list = [&](access::Access access, std::initializer_list<const char*> permissions) {
+        for (const char* const permission : permissions) {
+          if ((grant.access & wanted.access & access) != 0)
+            rows.push_back({name, name, resource, permission});
+        }
+      };
+      list(access::kAdmin, {"CREATE", "ALTER", "DROP"});
+      list(access::kRead, {"SELECT"});
+      list(access::kWrite, {"MODIFY"});
+    }
+  };
+  for (const auto& [name, role] : users.roles) add(name, role.grants);
+  for (const auto& [name, user] : users.users) add(name, user.grants);
+  ColumnSpecs columns;
+  for (const char* const name : {"role", "username", "resource", "permission"})
+    columns.push_back({"system_auth", "permissions", name, {TypeId::kText}});
+  return RowsOf(std::move(columns), std::move(rows));
+}
+
+}  // namespace
+
+Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
+  node::AccessControl* const control = call->engine.host().access;
+  if (control == nullptr) co_return Invalid("This node has no users");
+  const bool lists = statement->action >= Action::kListRoles;
+  const bool is_own =
+      call->identity && statement->role == call->identity->user && !call->identity->passing;
+  const bool sets_password =
+      statement->action == Action::kAlterRole && !statement->login && !statement->superuser;
+  if (!is_own || !(lists || sets_password))
+    COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
+  COT_CO_ASSIGN(const access::Grant grant, GrantOf(*call, *statement));
+  if (lists) {
+    const Users& users = control->users();
+    if (!statement->role.empty() && users.Find(statement->role) == nullptr &&
+        !users.roles.contains(statement->role)) {
+      co_return Invalid("<role {}> doesn't exist", statement->role);
+    }
+    if (statement->action != Action::kListPermissions) co_return ListRoles(users, *statement);
+    co_return ListPermissions(*call->engine.catalog(), users, *statement, grant);
+  }
+  const std::optional<access::Password> password =
+      statement->password.transform(security::MakePassword);
+  const node::AccessControl::Edit edit = [&](Users& users) {
+    return EditUsers(users, *statement, password, grant);
+  };
+  const Result<Refusal> changed = co_await control->Change(edit, call->engine.Deadline());
+  if (!changed)
+    co_return Refuse(
+        changed.error().outcome == Outcome::kUnknown ? Code::kServerError : Code::kOverloaded, "{}",
+        Describe(changed.error()));
+  if (*changed != Refusal::kNone)
+    co_return Invalid("{}: {}", statement->role, access::TextOf(*changed));
+  constexpr std::string_view kActions[] = {"create role", "alter role", "drop role", "grant role",
+                                           "revoke role", "grant",      "revoke"};
+  call->Audit(kActions[static_cast<int>(statement->action)], statement->role);
+  co_return Response();
+}
+
+}  // namespace coterie::cql

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "cql/call.h"
+
+// Cassandra's roles and permissions on Coterie's users. A role that can log in is a user, and any
+// other is a role.
+namespace coterie::cql {
+
+/// Both outlive the task.
+runtime::Task<CqlResult<Response>> RunAccess(const Call* call, const ast::Access* statement);
+
+}  // namespace coterie::cql

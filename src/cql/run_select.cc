@@ -1,0 +1,303 @@
+#include <algorithm>
+#include <utility>
+
+#include "cql/index.h"
+#include "cql/page_builder.h"
+#include "cql/select.h"
+#include "cql/system_tables.h"
+
+namespace coterie::cql {
+namespace {
+
+using runtime::Task;
+using tables::ReadReply;
+
+// A page may be shorter than the client asked for. Only the paging state tells the end.
+constexpr std::size_t kPageBytesMax = 8u << 20;
+constexpr Duration kPageTimeMax = 1s;
+constexpr std::uint64_t kPagingFormat = 1;
+constexpr std::uint32_t kNoLimit = INT32_MAX;
+
+/// Where a SELECT continues. Clients hold it, and may send it to any node.
+struct PagingState {
+  std::string partition;
+  std::optional<std::string> resume;
+  std::uint32_t returned = 0;      ///< rows of the result so far
+  std::uint32_t in_partition = 0;  ///< those of them that are of `partition`
+};
+
+std::string Encode(const PagingState& state) {
+  std::string out;
+  PutVarint(out, kPagingFormat);
+  PutLengthPrefixed(out, state.partition);
+  PutVarint(out, state.resume.has_value());
+  if (state.resume) PutLengthPrefixed(out, *state.resume);
+  PutVarint(out, state.returned);
+  PutVarint(out, state.in_partition);
+  return out;
+}
+
+CqlResult<PagingState> Decode(std::string_view bytes) {
+  VarintReader in(bytes);
+  const bool known = in.Varint() == kPagingFormat;
+  PagingState state{in.Bytes(), in.Flag() ? std::optional(in.Bytes()) : std::nullopt, in.Varint32(),
+                    in.Varint32()};
+  if (!known || !in.Finished())
+    return Refuse(Code::kProtocol, "Invalid value for the paging state");
+  return state;
+}
+
+CqlResult<std::uint32_t> LimitOf(const std::optional<Expression>& limit, const Context& context) {
+  if (!limit || limit->IsUnset(context)) return kNoLimit;
+  COT_ASSIGN(const Value value, limit->Evaluate(context));
+  if (!value) return Invalid("Invalid null value of limit");
+  if (DecodeInteger(*value) <= 0) return Invalid("LIMIT must be strictly positive");
+  return static_cast<std::uint32_t>(DecodeInteger(*value));
+}
+
+/// Reads one page.
+class Scan {
+ public:
+  Scan(const Call& call, const SelectPlan& plan, const Bindings& bindings, Consistency level)
+      : call_(call),
+        plan_(plan),
+        level_(level),
+        context_(call.ContextOf(bindings)),
+        page_(plan, context_) {}
+
+  /// Evaluates what is the same for all rows. Afterwards partitions() is valid.
+  CqlStatus Begin() {
+    const Where& where = plan_.where;
+    COT_ASSIGN(limit_, LimitOf(plan_.limit, context_));
+    COT_ASSIGN(partition_limit_, LimitOf(plan_.partition_limit, context_));
+    if (plan_.distinct) partition_limit_ = 1;
+    request_.table = plan_.table->version;
+    request_.single = !where.partition.empty();
+    request_.reverse = plan_.reverse;
+    request_.now_s = context_.now_s;
+    COT_ASSIGN(request_.slices, where.Slices(context_));
+    for (const Restriction& restriction : where.filters) {
+      COT_ASSIGN(Filter filter, MakeFilter(restriction, context_, false));
+      filters_.push_back(std::move(filter));
+    }
+    if (request_.single) {
+      COT_ASSIGN(partitions_, where.Partitions(context_));
+    } else {
+      COT_ASSIGN(std::optional<PartitionRange> range, where.Range(context_));
+      if (range) partitions_.push_back(std::move(range->from));
+      if (range) request_.to = std::move(range->to);
+    }
+    const std::int32_t page_size = call_.options.page_size;
+    const bool one_row = plan_.aggregates_rows() && !plan_.group_columns;
+    if (page_size > 0 && plan_.sorts_partitions &&
+        (plan_.aggregates_rows() || !request_.slices.empty())) {
+      return Invalid(
+          "Cannot page queries with both ORDER BY and a IN restriction on the partition key; you "
+          "must either remove the ORDER BY or the IN and sort client side, or disable paging for "
+          "this query");
+    }
+    paged_ = page_size > 0 && !one_row && !plan_.sorts_partitions;
+    return Resume();
+  }
+  const std::vector<std::string>& partitions() const { return partitions_; }
+
+  Task<CqlResult<Response>> Run() {
+    runtime::World& world = call_.engine.world();
+    const Instant late = world.Now() + kPageTimeMax;
+    if (plan_.keyspace->is_system) {
+      COT_CO_ASSIGN(system_rows_, co_await SystemRows(&call_, plan_.table));
+    }
+    while (next_ < partitions_.size() && !ended_) {
+      COT_CO_ASSIGN(ReadReply reply, co_await Read());
+      COT_CO_TRY(Consume(reply));
+      if (ended_ || next_ == partitions_.size()) break;
+      // A group cannot continue on the next page.
+      if (paged_ && !plan_.aggregates_rows() && world.Now() >= late) EndPage();
+      co_await runtime::Yield(world.executor());
+    }
+    Response response{.kind = Response::Kind::kRows,
+                      .columns = plan_.columns,
+                      .paging_state = std::move(paging_state_)};
+    COT_CO_ASSIGN(response.rows, page_.Finish(limit_));
+    co_return response;
+  }
+
+ private:
+  CqlStatus Resume() {
+    if (!partitions_.empty()) state_.partition = partitions_.front();
+    if (!call_.options.paging_state || call_.options.paging_state->empty()) return {};
+    COT_ASSIGN(PagingState given, Decode(*call_.options.paging_state));
+    if (request_.single)
+      next_ = std::ranges::find(partitions_, given.partition) - partitions_.begin();
+    if (given.returned >= limit_ ||
+        (!request_.single && !request_.to.empty() && given.partition >= request_.to)) {
+      next_ = partitions_.size();
+    }
+    if (request_.single || given.partition >= state_.partition) state_ = std::move(given);
+    return {};
+  }
+
+  /// How many more rows this page can have.
+  std::uint32_t Room() const {
+    if (plan_.sorts_partitions) return kNoLimit;
+    const auto page_room =
+        paged_ ? static_cast<std::uint32_t>(call_.options.page_size - page_.size()) : kNoLimit;
+    return page_.bytes() >= kPageBytesMax && paged_ ? 0
+                                                    : std::min(page_room, limit_ - state_.returned);
+  }
+
+  void EndPage() {
+    ended_ = true;
+    if (state_.returned < limit_) paging_state_ = Encode(state_);
+  }
+
+  Task<CqlResult<ReadReply>> Read() {
+    request_.from = state_.partition;
+    request_.resume = state_.resume;
+    if (filters_.empty() && !plan_.aggregates_rows()) {
+      request_.rows_max = std::min(Room(), limit_);
+      request_.partition_rows_max = partition_limit_;
+    }
+    if (plan_.keyspace->is_system) co_return ReadFromMemory(system_rows_, request_);
+    Engine& engine = call_.engine;
+    const Keyspace& keyspace = *plan_.keyspace;
+    COT_CO_ASSIGN(const std::uint32_t replicas, call_.Require(keyspace, request_.from, level_));
+    Result<ReadReply> reply;
+    if (plan_.index != nullptr) {
+      const IndexLookup lookup{&keyspace, plan_.table, plan_.index, &filters_[plan_.indexed_filter],
+                               replicas};
+      reply = co_await ReadByIndex(&engine, &lookup, &request_);
+    } else {
+      reply = co_await engine.tables().Read(keyspace.stored_name, &request_, replicas,
+                                            engine.Deadline());
+    }
+    if (!reply) co_return std::unexpected(call_.Translate(reply.error(), keyspace, level_, ""));
+    co_return std::move(*reply);
+  }
+
+  /// Takes the rows of a reply, and leaves the state where the next read begins.
+  CqlStatus Consume(ReadReply& reply) {
+    for (const tables::Partition& partition : reply.partitions) {
+      if (partition.id != state_.partition)
+        state_ = {.partition = partition.id, .returned = state_.returned};
+      COT_ASSIGN(const bool wants_more, ConsumePartition(partition));
+      if (ended_) return {};
+      state_.resume = wants_more ? *partition.resume : tables::ResumeAtEnd(plan_.reverse);
+      if (wants_more) return {};
+    }
+    const bool continues = !request_.single && reply.next;
+    if (!continues && ++next_ == partitions_.size()) return {};
+    state_ = {.partition = continues ? std::move(*reply.next) : partitions_[next_],
+              .returned = state_.returned};
+    return {};
+  }
+
+  /// Returns whether the partition has more rows that are wanted.
+  CqlResult<bool> ConsumePartition(const tables::Partition& partition) {
+    const Table& table = *plan_.table;
+    for (const tables::Row& row : partition.rows) {
+      if (!table.dropped_columns.empty() && !IsLive(table, row)) continue;
+      COT_ASSIGN(const bool goes_on, Offer(RowView(table, partition.id, partition.statics, &row)));
+      if (!goes_on) return false;
+    }
+    if (partition.resume)
+      return plan_.aggregates_rows() ? !plan_.distinct || state_.in_partition == 0
+                                     : !IsPartitionFull();
+    // A partition with static values and no rows gives one row.
+    if (state_.in_partition == 0 && state_.resume != tables::ResumeAtEnd(plan_.reverse) &&
+        IsLive(table, partition.statics) && plan_.where.takes_whole_partitions()) {
+      COT_TRY(Offer(RowView(table, partition.id, partition.statics, nullptr)));
+    }
+    return false;
+  }
+
+  bool IsPartitionFull() const {
+    return state_.in_partition >= (plan_.sorts_partitions && !plan_.aggregates_rows()
+                                       ? std::min(limit_, partition_limit_)
+                                       : partition_limit_);
+  }
+
+  /// False: no more rows of this partition are wanted.
+  CqlResult<bool> Offer(const RowView& row) {
+    if (!std::ranges::all_of(filters_, [&](const Filter& filter) { return filter.Matches(&row); }))
+      return true;
+    const bool begins = page_.BeginsResultRow(row);
+    if ((begins || plan_.distinct) && IsPartitionFull()) return false;
+    if (begins && Room() == 0) {
+      EndPage();
+      return false;
+    }
+    COT_TRY(page_.Add(row));
+    state_.returned += begins ? 1 : 0;
+    state_.in_partition += begins || plan_.distinct || state_.in_partition == 0 ? 1 : 0;
+    const bool last = plan_.aggregates_rows() || Room() == 0;
+    if (last)
+      state_.resume = tables::ResumeAfter(
+          row.row() == nullptr ? "" : std::string_view(row.row()->clustering), plan_.reverse);
+    if (last && !plan_.aggregates_rows()) EndPage();
+    return !ended_;
+  }
+
+  const Call& call_;
+  const SelectPlan& plan_;
+  const Consistency level_;
+  const Context context_;
+  PageBuilder page_;
+  std::uint32_t limit_ = kNoLimit;
+  std::uint32_t partition_limit_ = kNoLimit;
+  bool paged_ = false;
+  std::vector<Filter> filters_;
+  std::vector<std::string> partitions_;  // or where the one range begins
+  std::size_t next_ = 0;                 // in partitions_
+  tables::ReadRequest request_;
+  std::vector<tables::Partition> system_rows_;
+  PagingState state_;
+  bool ended_ = false;
+  Value paging_state_;
+};
+
+/// One attempt of a serial read.
+Task<Result<tables::WriteRequest>> ReadSerially(const Call* call, const SelectPlan* plan,
+                                                const Bindings* bindings,
+                                                CqlResult<Response>* response) {
+  Scan scan(*call, *plan, *bindings, Consistency::kQuorum);
+  std::ignore = scan.Begin();  // it has succeeded before
+  *response = co_await scan.Run();
+  if (!*response) co_return Fail(ErrorCode::kInvalidArgument);
+  co_return tables::WriteRequest();
+}
+
+}  // namespace
+
+Task<CqlResult<Response>> RunSelect(const Call* call, const SelectPlan* plan,
+                                    const Bindings* bindings) {
+  const Keyspace& keyspace = *plan->keyspace;
+  const Consistency level = call->options.consistency;
+  if (!keyspace.is_system)
+    COT_CO_TRY(call->Authorize(access::kRead, keyspace.stored_name, plan->table->name));
+  if (level == Consistency::kAny)
+    co_return Invalid("ANY ConsistencyLevel is only supported for writes");
+  Scan scan(*call, *plan, *bindings, level);
+  COT_CO_TRY(scan.Begin());
+  if (!IsSerial(level) || keyspace.is_system || scan.partitions().empty())
+    co_return co_await scan.Run();
+  if (plan->where.partition.empty() || scan.partitions().size() != 1) {
+    co_return Invalid(
+        "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time");
+  }
+  COT_CO_TRY(call->Require(keyspace, scan.partitions().front(), level));
+  CqlResult<Response> response;
+  node::SerialPartitions::Transaction transaction{.keyspace = keyspace.stored_name,
+                                                  .table = plan->table->version.id,
+                                                  .partition = scan.partitions().front()};
+  transaction.decide = [&](tables::Timestamp) {
+    return ReadSerially(call, plan, bindings, &response);
+  };
+  const auto ordered =
+      co_await call->engine.serial().Run(std::move(transaction), call->engine.Deadline());
+  if (response && !ordered)
+    co_return std::unexpected(call->Translate(ordered.error(), keyspace, level, ""));
+  co_return response;
+}
+
+}  // namespace coterie::cql

@@ -1,0 +1,2 @@
+coterie_library(coterie_cql_schema SOURCES catalog.cc define.cc options.cc schema.cc statements.cc
+  DEPS coterie_cql_parse coterie_placement xxhash)

@@ -1,0 +1,10 @@
+#include "cql/types/error.h"
+
+namespace coterie::cql {
+
+std::unexpected<CqlError> MakeError(Code code, fmt::string_view format,
+                                    fmt::format_args arguments) {
+  return std::unexpected(CqlError{.code = code, .message = fmt::vformat(format, arguments)});
+}
+
+}  // namespace coterie::cql

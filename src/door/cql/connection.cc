@@ -1,0 +1,244 @@
+#include "door/cql/connection.h"
+
+#include <utility>
+
+#include "base/user_text.h"
+#include "base/utf8.h"
+#include "door/cql/messages.h"
+#include "security/tls_stream.h"
+
+namespace coterie::door::cql {
+namespace {
+
+using runtime::Task;
+
+constexpr std::size_t kReadBytes = 32u << 10;
+/// Of a message before the client has logged in.
+constexpr std::size_t kGreetingBytesMax = 64u << 10;
+// Beyond these the connection is not read until some of its requests end.
+constexpr std::size_t kRunningMax = 512;
+constexpr std::size_t kRunningBytesMax = 16u << 20;
+constexpr std::size_t kUnsentBytesMax = 1u << 20;
+/// Of all connections of a reactor.
+constexpr std::size_t kInputBytesMax = 256u << 20;
+/// A client that leaves this much unread gets no more events.
+constexpr std::size_t kEventBacklogMax = 16u << 20;
+constexpr int kRequestsPerTurn = 64;
+constexpr std::size_t kSlowTextBytesMax = 1024;
+
+}  // namespace
+
+Connection::Connection(CqlDoor& door, std::unique_ptr<runtime::Stream> stream,
+                       std::optional<CqlError> refusal)
+    : door_(door),
+      world_(door.engine().world()),
+      number_(++door.connections_),
+      stream_(std::move(stream)),
+      refusal_(std::move(refusal)),
+      out_(world_, *stream_),
+      session_(door.engine(), runtime::ToText(stream_->peer())),
+      finished_(world_.executor()) {}
+
+Connection::~Connection() {
+  door_.registered_.erase(number_);
+  door_.input_bytes_ -= counted_bytes_;
+}
+
+void Connection::CountInput() {
+  const std::size_t bytes = framing_.buffered() + running_bytes_;
+  door_.input_bytes_ += bytes - std::exchange(counted_bytes_, bytes);
+}
+
+void Connection::Send(std::int16_t stream, CqlResult<Envelope> response) {
+  if (out_.broken()) return;
+  if (!response) {
+    const std::string code = fmt::format("{:#06x}", static_cast<int>(response.error().code));
+    world_.metrics().counter(Metric::kRequestErrors, {"cql", code}).Add();
+    response = EncodeError(response.error(), framing_.version());
+  }
+  response->stream = stream;
+  framing_.Append(out_.bytes(), *response);
+  out_.Release();
+}
+
+void Connection::Notify(std::string_view type, const Envelope& event) {
+  if (events_.contains(type) && out_.unsent() < kEventBacklogMax) Send(event.stream, event);
+}
+
+CqlStatus Connection::StartUp(const Envelope& request) {
+  COT_ASSIGN(auto options, DecodeStartup(request));
+  if (!options["CQL_VERSION"].starts_with("3") && !options["CQL_VERSION"].starts_with("4")) {
+    return Refuse(Code::kProtocol, "STARTUP needs a CQL_VERSION of 3");
+  }
+  const std::string name = user_text::Lowercase(options["COMPRESSION"]);
+  const bool snappy = name == "snappy" && framing_.version() < 5;
+  if (!name.empty() && name != "lz4" && !snappy) {
+    return Refuse(Code::kProtocol, "Compression '{}' is not supported in protocol version {}", name,
+                  framing_.version());
+  }
+  node::AccessControl* const access = door_.engine().host().access;
+  std::optional<node::Identity> identity;
+  const bool asks = access != nullptr && access->on();
+  if (asks) identity = access->ByCertificate(security::PeerNameOf(*stream_));
+  if (identity && !access->RedisRulesOf(*identity).empty()) identity.reset();
+  if (identity) session_.LogIn(*identity);
+  phase_ = asks && !identity ? Phase::kAuthenticating : Phase::kReady;
+  Envelope response{.opcode = phase_ == Phase::kReady ? Opcode::kReady : Opcode::kAuthenticate};
+  if (phase_ != Phase::kReady)
+    AppendString(response.body, "org.apache.cassandra.auth.PasswordAuthenticator");
+  Send(request.stream, std::move(response));
+  framing_.Start(name.empty() ? Compression::kNone
+                 : snappy     ? Compression::kSnappy
+                              : Compression::kLz4);
+  return {};
+}
+
+Task<CqlResult<Envelope>> Connection::Authenticate(const Envelope* request) {
+  COT_CO_ASSIGN(auto credentials, DecodeCredentials(*request));
+  node::AccessControl& access = *door_.engine().host().access;
+  const node::Origin origin{"cql", runtime::ToText(stream_->peer())};
+  Result<node::Identity> identity =
+      co_await access.LogIn(credentials.first, std::move(credentials.second), origin);
+  if (!identity && identity.error().code == ErrorCode::kOverloaded)
+    co_return Refuse(Code::kOverloaded, "{}", Describe(identity.error()));
+  if (!identity)
+    co_return Refuse(Code::kAuthentication, "Provided username {} and/or password are incorrect",
+                     credentials.first);
+  if (!access.RedisRulesOf(*identity).empty()) {
+    co_return Refuse(Code::kAuthentication,
+                     "User {} is restricted by a Redis ACL and can use only the Redis protocol",
+                     identity->user);
+  }
+  session_.LogIn(std::move(*identity));
+  phase_ = Phase::kReady;
+  Envelope response{.opcode = Opcode::kAuthSuccess};
+  AppendBytes(response.body, std::nullopt);
+  co_return response;
+}
+
+CqlResult<Envelope> Connection::Register(const Envelope& request) {
+  COT_ASSIGN(const std::vector<std::string> types, DecodeRegister(request));
+  events_.insert(types.begin(), types.end());
+  door_.registered_[number_] = this;
+  if (door_.watching_.empty()) door_.watching_.Spawn(door_.Watch());
+  return Envelope{.opcode = Opcode::kReady};
+}
+
+Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
+  const std::uint8_t version = framing_.version();
+  if (request->opcode == Opcode::kPrepare) {
+    COT_CO_ASSIGN(DecodedPrepare prepare, DecodePrepare(*request, version));
+    COT_CO_ASSIGN(const auto prepared,
+                  co_await session_.Prepare(std::move(prepare.text), std::move(prepare.keyspace)));
+    co_return EncodePrepared(*prepared, version);
+  }
+  COT_CO_ASSIGN(DecodedRequest decoded, DecodeRequest(*request, version));
+  request->body = std::string();
+  const Instant began = world_.Now();
+  CqlResult<::coterie::cql::Response> response = co_await session_.Run(&decoded.request);
+  const Duration took = world_.Now() - began;
+  const auto* const prepared =
+      decoded.request.batch ? nullptr : decoded.request.statements.front().prepared.get();
+  const std::string_view verb = decoded.request.batch ? "BATCH"
+                                : prepared == nullptr ? "other"
+                                                      : prepared->verb();
+  door_.DurationOf(verb).Observe(took);
+  if (world_.slow().IsSlow(took)) {
+    // Other statements may hold a password.
+    const std::string_view text = prepared == nullptr || verb == "other"
+                                      ? verb
+                                      : utf8::Prefix(prepared->text, kSlowTextBytesMax);
+    runtime::SlowOperation slow{.door = "cql"};
+    slow.words = {std::string(text)};
+    slow.took = took;
+    slow.outcome =
+        response ? "OK" : fmt::format("{:#06x}", static_cast<int>(response.error().code));
+    slow.client = runtime::ToText(stream_->peer());
+    world_.slow().Note(std::move(slow));
+  }
+  if (!response) co_return std::unexpected(std::move(response.error()));
+  if ((request->flags & kTracingFlag) != 0)
+    response->warnings.emplace_back("Coterie does not support tracing");
+  co_return EncodeResult(*response, decoded);
+}
+
+Task<void> Connection::Serve(Envelope request) {
+  const std::size_t bytes = request.body.size();
+  ++running_;
+  running_bytes_ += bytes;
+  CqlResult<Envelope> response = co_await Execute(&request);
+  Send(request.stream, std::move(response));
+  --running_;
+  running_bytes_ -= bytes;
+  CountInput();
+  finished_.NotifyAll();
+}
+
+Task<CqlStatus> Connection::Dispatch(Envelope request) {
+  if (refusal_) co_return std::unexpected(*refusal_);
+  const Opcode opcode = request.opcode;
+  const bool is_statement = opcode == Opcode::kQuery || opcode == Opcode::kPrepare ||
+                            opcode == Opcode::kExecute || opcode == Opcode::kBatch;
+  if (phase_ == Phase::kReady && is_statement) {
+    if (draining_) Send(request.stream, Refuse(Code::kOverloaded, "The node is shutting down"));
+    if (!draining_) scope_.Spawn(Serve(std::move(request)));
+  } else if (opcode == Opcode::kOptions) {
+    Send(request.stream, EncodeSupported());
+  } else if (phase_ == Phase::kNew && opcode == Opcode::kStartup) {
+    co_return StartUp(request);
+  } else if (phase_ == Phase::kAuthenticating && opcode == Opcode::kAuthResponse) {
+    CqlResult<Envelope> response = co_await Authenticate(&request);
+    Send(request.stream, std::move(response));
+  } else if (phase_ == Phase::kReady && opcode == Opcode::kRegister) {
+    Send(request.stream, Register(request));
+  } else {
+    co_return Refuse(Code::kProtocol, "Unexpected message with opcode {}",
+                     static_cast<int>(opcode));
+  }
+  co_return CqlStatus();
+}
+
+Task<CqlStatus> Connection::ReadRequests() {
+  std::vector<char> buffer(kReadBytes);
+  for (int taken = 1;; ++taken) {
+    COT_CO_ASSIGN(std::optional<Envelope> request,
+                  framing_.Next(phase_ == Phase::kReady ? kBodyBytesMax : kGreetingBytesMax));
+    if (request) {
+      COT_CO_TRY(co_await Dispatch(std::move(*request)));
+      while (running_ >= kRunningMax || running_bytes_ >= kRunningBytesMax)
+        co_await finished_.Wait();
+      if (out_.unsent() > kUnsentBytesMax && !co_await out_.Drained(kUnsentBytesMax))
+        co_return CqlStatus();
+      if (taken % kRequestsPerTurn == 0) co_await runtime::Yield(world_.executor());
+      continue;
+    }
+    CountInput();
+    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > 4 * kReadBytes) {
+      co_return Refuse(Code::kOverloaded, "Too many large requests are arriving at once");
+    }
+    const Result<std::size_t> read = co_await stream_->Read(buffer);
+    if (!read || *read == 0) co_return CqlStatus();
+    framing_.Feed({buffer.data(), *read});
+  }
+}
+
+Task<void> Connection::Run() {
+  scope_.Spawn(out_.Write());
+  const CqlStatus ended = co_await ReadRequests();
+  if (!ended) Send(framing_.stream(), std::unexpected(ended.error()));
+  // A schema change or a transaction is finished even if its client has gone.
+  while (running_ > 0) co_await finished_.Wait();
+  co_await runtime::WithDeadline(world_.executor(), out_.Drained(0), world_.Now() + 2s);
+}
+
+Task<void> Connection::CloseWhenIdle() {
+  while (running_ > 0) co_await finished_.Wait();
+  co_await out_.Drained(0);
+  Close();
+}
+
+void Connection::Drain() {
+  if (!std::exchange(draining_, true)) scope_.Spawn(CloseWhenIdle());
+}
+
+}  // namespace coterie::door::cql

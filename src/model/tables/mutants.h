@@ -1,0 +1,23 @@
+#pragma once
+
+// Mistakes that the tests must notice. The library that ships is compiled without
+// COTERIE_TABLES_MUTANTS, and there COT_TABLES_MUTANT(x) is the constant false.
+
+#ifdef COTERIE_TABLES_MUTANTS
+namespace coterie::tables {
+enum class Mutant {
+  kNone,
+  kIgnoreRangeDeletions,  ///< a read shows rows that a range deletion covers
+  kPurgeUnstable,         ///< a tombstone is purged before every replica has it
+  kJoinPurged,            ///< a repair brings back a field that was applied and purged
+  kAckAtOne,              ///< a write is acknowledged by one replica at any consistency level
+  kReadAlone,             ///< a read asks no other replica at any consistency level
+  kSkipUnfinished,        ///< a conditional write does not finish the one decided before it
+  kIgnoreRegister,        ///< a conditional write does not check that the register is unchanged
+};
+extern Mutant active_mutant;
+}  // namespace coterie::tables
+#define COT_TABLES_MUTANT(id) (::coterie::tables::active_mutant == ::coterie::tables::Mutant::id)
+#else
+#define COT_TABLES_MUTANT(id) false
+#endif

@@ -1,0 +1,219 @@
+// Reads: from records to the rows that are live.
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "base/prefix_end.h"
+#include "crdt/lww_map.h"
+#include "model/tables/cursor.h"
+#include "model/tables/mutants.h"
+#include "model/tables/store.h"
+#include "storage/nonblocking_read.h"
+
+namespace coterie::tables {
+namespace {
+
+// One read takes a few milliseconds at most.
+constexpr std::size_t kReadStepsMax = 5000;
+constexpr std::size_t kReplyBytesMax = 1u << 20;
+constexpr std::size_t kCellOverhead = 24;
+
+/// Collects the records of one row, in either order.
+class RowAssembler {
+ public:
+  RowAssembler(std::string_view clustering, Timestamp deleted, std::uint64_t now_s)
+      : row_{.clustering = std::string(clustering)}, deleted_(deleted), now_s_(now_s) {}
+
+  const std::string& clustering() const { return row_.clustering; }
+  std::size_t bytes() const { return bytes_; }
+
+  /// False: the record is malformed.
+  bool Add(const RecordKey& key, std::string_view fields) {
+    crdt::LwwReader reader(fields);
+    for (crdt::LwwField field; reader.Next(field);) {
+      const std::optional<CellView> cell = DecodeCell(field.value);
+      if (!cell) return false;
+      if (cell->timestamp <= deleted_) continue;
+      if (field.id == kDeletionField) {
+        deleted_ = cell->timestamp;
+      } else if (cell->IsLive(now_s_)) {
+        AddLive(key, field.id, *cell);
+      } else if (field.id != kLiveField) {
+        deleted_columns_.emplace_back(ColumnOf(field.id), cell->timestamp);
+      }
+    }
+    return !reader.malformed();
+  }
+
+  Row Finish() {
+    if (!has_elements_) return std::move(row_);
+    std::erase_if(row_.cells, [&](const Cell& cell) {
+      return cell.timestamp <= deleted_ ||
+             std::ranges::any_of(deleted_columns_, [&](const auto& column) {
+               return column.first == cell.column && column.second >= cell.timestamp;
+             });
+    });
+    std::ranges::sort(row_.cells, {},
+                      [](const Cell& cell) { return std::tie(cell.column, cell.path); });
+    return std::move(row_);
+  }
+
+ private:
+  void AddLive(const RecordKey& key, std::uint32_t field, const CellView& view) {
+    Cell cell{
+        .value = std::string(view.value), .timestamp = view.timestamp, .expires_s = view.ends_s};
+    bytes_ += view.value.size() + key.path.size() + kCellOverhead;
+    if (key.column) {
+      cell.column = *key.column;
+      cell.path = key.path;
+      has_elements_ = true;
+    } else if (field == kLiveField) {
+      row_.marker = std::move(cell);
+      return;
+    } else {
+      cell.column = ColumnOf(field);
+    }
+    row_.cells.push_back(std::move(cell));
+  }
+
+  Row row_;
+  Timestamp deleted_;
+  const std::uint64_t now_s_;
+  std::vector<std::pair<ColumnId, Timestamp>> deleted_columns_;
+  bool has_elements_ = false;
+  std::size_t bytes_ = 0;
+};
+
+class Reader {
+ public:
+  Reader(const storage::Engine& engine, const std::string& shard, const ReadRequest& request)
+      : request_(request),
+        table_(TablePrefix(request.table.id)),
+        cursor_(engine, shard, table_ + request.from,
+                request.single       ? PrefixEnd(table_ + request.from)
+                : request.to.empty() ? PrefixEnd(table_)
+                                     : table_ + request.to) {}
+
+  Result<ReadReply> Run() {
+    while (cursor_.Valid()) {
+      Partition partition{.id = std::string(cursor_.record().partition)};
+      if (progressed_ && IsFull()) {
+        reply_.next = std::move(partition.id);
+        return std::move(reply_);
+      }
+      unread_ = partition.id;
+      const bool read = ReadPartition(partition);
+      if (too_large_) return Fail(ErrorCode::kTooLarge, "A row exceeds 28 MiB.");
+      if (!read) break;
+      progressed_ = true;
+      unread_ = PrefixEnd(partition.id);
+      if (partition.resume || !partition.rows.empty() || !partition.statics.empty()) {
+        reply_.partitions.push_back(std::move(partition));
+      }
+      if (request_.single || unread_.empty() || !cursor_.status()) break;
+      if (request_.reverse) cursor_.Seek(table_ + unread_);
+      cursor_.SkipTo(table_ + unread_);
+    }
+    if (cursor_.status()) return std::move(reply_);
+    if (!progressed_ || !storage::CacheMissed()) return std::unexpected(cursor_.status().error());
+    // The next request continues here, instead of this one reading all of it again.
+    storage::ReadAttempts::Current()->ForgiveMiss();
+    if (!request_.single && !unread_.empty()) reply_.next = std::move(unread_);
+    return std::move(reply_);
+  }
+
+ private:
+  bool IsFull() const {
+    return rows_ >= request_.rows_max || bytes_ >= kReplyBytesMax ||
+           cursor_.steps() - skipped_steps_ >= kReadStepsMax;
+  }
+  bool IsAt(const Partition& partition, RecordKind kind) const {
+    return cursor_.Valid() && cursor_.record().kind == kind &&
+           cursor_.record().partition == partition.id;
+  }
+
+  /// Reads the row at the cursor, and leaves the cursor at the next one.
+  Row ReadRow(const Partition& partition, Timestamp deleted, bool reverse) {
+    const RecordKind kind = cursor_.record().kind;
+    RowAssembler row(cursor_.record().clustering, deleted, request_.now_s);
+    while (IsAt(partition, kind) && cursor_.record().clustering == row.clustering()) {
+      too_large_ = row.bytes() > Store::kRowBytesMax;
+      if (too_large_ || !row.Add(cursor_.record(), cursor_.fields())) cursor_.SetCorrupt();
+      if (reverse) cursor_.Prev();
+      if (!reverse) cursor_.Next();
+    }
+    bytes_ += row.bytes() + row.clustering().size();
+    return row.Finish();
+  }
+
+  /// False: an error came before anything of the partition was complete.
+  bool ReadPartition(Partition& partition) {
+    std::vector<Slice> remaining;
+    const bool resumes = request_.resume && partition.id == request_.from;
+    if (resumes) remaining = RemainingSlices(request_, partition.id);
+    const std::vector<Slice>& slices = resumes ? remaining : request_.slices;
+    const std::size_t steps = cursor_.steps();
+    const Deletions deletions(cursor_, slices.empty() ? Slice().end : slices.front().begin,
+                              nullptr);
+    if (!progressed_) skipped_steps_ = cursor_.steps() - steps;
+    if (IsAt(partition, RecordKind::kStaticRow)) {
+      partition.statics = ReadRow(partition, deletions.partition(), false);
+    }
+    if (!IsAt(partition, RecordKind::kRow)) return cursor_.status().has_value();
+    const std::string rows = KindPrefix(request_.table.id, partition.id, RecordKind::kRow);
+    std::optional<std::string> last;
+    for (std::size_t i = 0; i < slices.size(); ++i) {
+      const Slice& slice = slices[request_.reverse ? slices.size() - 1 - i : i];
+      if (request_.reverse) cursor_.SeekForPrev(rows + slice.end);
+      if (!request_.reverse && !slice.begin.empty()) cursor_.SkipTo(rows + slice.begin);
+      if (ReadSlice(partition, slice, deletions, last)) continue;
+      if (last) partition.resume = ResumeAfter(*last, request_.reverse);
+      return last.has_value();
+    }
+    return true;
+  }
+
+  /// False: it stopped before the end of the slice. `last` is the last row that was complete.
+  bool ReadSlice(Partition& partition, const Slice& slice, const Deletions& deletions,
+                 std::optional<std::string>& last) {
+    while (IsAt(partition, RecordKind::kRow) && cursor_.record().clustering >= slice.begin &&
+           cursor_.record().clustering < slice.end) {
+      if (last && (IsFull() || partition.rows.size() >= request_.partition_rows_max)) return false;
+      const Timestamp deleted = COT_TABLES_MUTANT(kIgnoreRangeDeletions)
+                                    ? deletions.partition()
+                                    : deletions.Covering(cursor_.record().clustering);
+      Row row = ReadRow(partition, deleted, request_.reverse);
+      if (!cursor_.Valid() && !cursor_.status()) return false;
+      last = row.clustering;
+      if (row.empty()) continue;
+      ++rows_;
+      partition.rows.push_back(std::move(row));
+    }
+    return cursor_.Valid() || cursor_.status();
+  }
+
+  const ReadRequest& request_;
+  const std::string table_;
+  Cursor cursor_;
+  ReadReply reply_;
+  std::string unread_;  // the partitions from here on are not in the reply
+  bool progressed_ = false;
+  bool too_large_ = false;
+  std::size_t rows_ = 0;
+  std::size_t bytes_ = 0;
+  std::size_t skipped_steps_ = 0;  // of the first partition's deletions, which every page reads
+};
+
+}  // namespace
+
+Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request) {
+  COT_TRY(FlushPending());
+  if (!request.single && !request.to.empty() && request.from >= request.to) return ReadReply();
+  Result<ReadReply> reply = Reader(*engine_, shards_.at(id).prefix, request).Run();
+  if (!reply && reply.error().code != ErrorCode::kTooLarge) {
+    std::ignore = Checked(std::unexpected(reply.error()));
+  }
+  return reply;
+}
+
+}  // namespace coterie::tables

@@ -1,0 +1,139 @@
+#include "model/tables/requests.h"
+
+#include <algorithm>
+
+namespace coterie::tables {
+namespace {
+
+void PutOptional(std::string& out, const std::optional<std::string>& bytes) {
+  PutVarint(out, bytes.has_value());
+  if (bytes) PutLengthPrefixed(out, *bytes);
+}
+
+std::optional<std::string> GetOptional(VarintReader& in) {
+  return in.Flag() ? std::optional(in.Bytes()) : std::nullopt;
+}
+
+void PutVersion(std::string& out, const TableVersion& table) {
+  PutVarint(out, table.id);
+  PutVarint(out, table.revision);
+}
+
+TableVersion GetVersion(VarintReader& in) { return {in.Varint(), in.Varint()}; }
+
+void PutCell(std::string& out, const Cell& cell) {
+  PutVarint(out, cell.column);
+  PutOptional(out, cell.path);
+  PutLengthPrefixed(out, cell.value);
+  PutVarint(out, static_cast<std::uint64_t>(cell.timestamp));
+  PutVarint(out, cell.expires_s);
+}
+
+Cell GetCell(VarintReader& in) {
+  return {in.Varint32(), GetOptional(in), in.Bytes(), in.Signed(), in.Varint()};
+}
+
+void PutRow(std::string& out, const Row& row) {
+  PutLengthPrefixed(out, row.clustering);
+  PutVarint(out, row.marker.has_value());
+  if (row.marker) PutCell(out, *row.marker);
+  PutList(out, row.cells, [&](const Cell& cell) { PutCell(out, cell); });
+}
+
+Row GetRow(VarintReader& in) {
+  return {in.Bytes(), in.Flag() ? std::optional(GetCell(in)) : std::nullopt,
+          in.List([&] { return GetCell(in); })};
+}
+
+}  // namespace
+
+std::size_t WriteRequest::Bytes() const {
+  constexpr std::size_t kOverhead = 16;
+  std::size_t bytes = 0;
+  for (const RecordUpdate& record : records) {
+    bytes += record.key.size() + record.fields.size() + kOverhead;
+  }
+  for (const CounterUpdate& counter : counters) bytes += counter.row.size() + 4 * kOverhead;
+  return bytes;
+}
+
+std::vector<Slice> RemainingSlices(const ReadRequest& request, std::string_view partition) {
+  std::vector<Slice> slices = request.slices;
+  if (!request.resume || partition != request.from) return slices;
+  for (Slice& slice : slices) {
+    if (request.reverse) {
+      slice.end = std::min(slice.end, *request.resume);
+    } else {
+      slice.begin = std::max(slice.begin, *request.resume);
+    }
+  }
+  std::erase_if(slices, [](const Slice& slice) { return slice.empty(); });
+  return slices;
+}
+
+void Put(std::string& out, const WriteRequest& request) {
+  PutList(out, request.tables, [&](const TableVersion& table) { PutVersion(out, table); });
+  PutList(out, request.records, [&](const RecordUpdate& record) {
+    PutLengthPrefixed(out, record.key);
+    PutLengthPrefixed(out, record.fields);
+  });
+  PutList(out, request.counters, [&](const CounterUpdate& counter) {
+    PutLengthPrefixed(out, counter.row);
+    PutVarint(out, counter.column);
+    PutVarint(out, static_cast<std::uint64_t>(counter.amount));
+  });
+}
+
+WriteRequest GetWriteRequest(VarintReader& in) {
+  return {in.List([&] { return GetVersion(in); }),
+          in.List([&] { return RecordUpdate{in.Bytes(), in.Bytes()}; }),
+          in.List([&] { return CounterUpdate{in.Bytes(), in.Varint32(), in.Signed()}; })};
+}
+
+void Put(std::string& out, const ReadRequest& request) {
+  PutVersion(out, request.table);
+  PutLengthPrefixed(out, request.from);
+  PutLengthPrefixed(out, request.to);
+  PutVarint(out, request.single);
+  PutList(out, request.slices, [&](const Slice& slice) {
+    PutLengthPrefixed(out, slice.begin);
+    PutLengthPrefixed(out, slice.end);
+  });
+  PutVarint(out, request.reverse);
+  PutOptional(out, request.resume);
+  PutVarint(out, request.rows_max);
+  PutVarint(out, request.partition_rows_max);
+  PutVarint(out, request.now_s);
+}
+
+ReadRequest GetReadRequest(VarintReader& in) {
+  return {.table = GetVersion(in),
+          .from = in.Bytes(),
+          .to = in.Bytes(),
+          .single = in.Flag(),
+          .slices = in.List([&] { return Slice{in.Bytes(), in.Bytes()}; }),
+          .reverse = in.Flag(),
+          .resume = GetOptional(in),
+          .rows_max = in.Varint32(),
+          .partition_rows_max = in.Varint32(),
+          .now_s = in.Varint()};
+}
+
+void Put(std::string& out, const ReadReply& reply) {
+  PutList(out, reply.partitions, [&](const Partition& partition) {
+    PutLengthPrefixed(out, partition.id);
+    PutRow(out, partition.statics);
+    PutList(out, partition.rows, [&](const Row& row) { PutRow(out, row); });
+    PutOptional(out, partition.resume);
+  });
+  PutOptional(out, reply.next);
+}
+
+ReadReply GetReadReply(VarintReader& in) {
+  const auto partition = [&] {
+    return Partition{in.Bytes(), GetRow(in), in.List([&] { return GetRow(in); }), GetOptional(in)};
+  };
+  return {in.List(partition), GetOptional(in)};
+}
+
+}  // namespace coterie::tables

@@ -1,0 +1,126 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "model/tables/requests.h"
+#include "placement/table_schema.h"
+#include "replication/leaderless/shard_store.h"
+#include "storage/engine.h"
+
+namespace coterie::tables {
+
+using clock::VersionVector;
+
+/// The tables of all wide-column shards on one reactor. A write goes to the engine as a merge,
+/// without a read; durability is the journal's. Nothing suspends, and reads may run inside
+/// storage::ReadAttempts.
+class Store final : public leaderless::ShardStore {
+ public:
+  /// Once, before all else. `engine` outlives this.
+  void Attach(storage::Engine& engine) { engine_ = &engine; }
+  /// Loads what the engine has of a shard, or begins it empty. Errors: kCorruptState, kIo.
+  Status OpenShard(ShardId id);
+  bool HasShard(ShardId id) const { return shards_.contains(id); }
+  /// Writes all changes and applied vectors to the engine.
+  Status WriteBack();
+  /// The first error of the engine. From then on every call that returns a Status fails.
+  const Status& failure() const { return failure_; }
+
+  // leaderless::ShardStore
+  Status Apply(const leaderless::MutationView& mutation) override;
+  const VersionVector& Applied(ShardId id) const override { return shards_.at(id).applied; }
+  void RaiseApplied(ShardId id, const VersionVector& to) override;
+  Status DropShard(ShardId id) override;
+  Status VisitCells(ShardId id, std::string from, std::string to,
+                    const CellVisitor& visit) override;
+  Status JoinCell(ShardId id, std::string_view key, std::string_view cell) override;
+  std::optional<VersionVector> ContextOf(std::string_view cell) const override;
+  std::optional<std::string> WithContext(std::string_view cell,
+                                         const VersionVector& applied) const override;
+
+  // The calls below require that the shard is open.
+
+  struct Prepared {
+    std::vector<leaderless::CellDelta> cells;
+    bool adds = false;             ///< it stores a value, and does not only delete
+    bool loses_to_future = false;  ///< stored data with a timestamp in the future hides part of it
+  };
+  /// Turns a request into the cells of the mutation `dot`, and changes nothing. It reads only for
+  /// counters, and while the shard has timestamps in the future. Error kMalformed.
+  Result<Prepared> Prepare(ShardId id, const WriteRequest& request, clock::Dot dot, Timestamp now);
+
+  /// Returns about a mebibyte at most, and looks at a bounded number of records, so a reply may
+  /// have fewer rows than there are. Error kTooLarge: one row exceeds kRowBytesMax.
+  Result<ReadReply> Read(ShardId id, const ReadRequest& request);
+  static constexpr std::size_t kRowBytesMax = 28u << 20;
+  std::uint64_t ApproximateBytes(ShardId id) const;
+
+  struct SweepOptions {
+    /// Every replica has these mutations durably, and this one has all that they made before.
+    const VersionVector& stable;
+    const placement::TableSchema& schema;
+    std::uint64_t now_s = 0;
+  };
+  /// Does one step of removing deleted and expired data, and returns whether there was work. A
+  /// cache miss undoes the step.
+  Result<bool> Sweep(ShardId id, const SweepOptions& options);
+  /// The least grace period of a tombstone, and the least pause between two sweeps of a shard.
+  static constexpr std::uint64_t kGraceMinSeconds = 60;
+
+  /// A sweep in progress.
+  struct Pass {
+    std::string from;  ///< the next record
+    std::string to;    ///< "": the end of the shard
+    VersionVector stable;
+    std::uint64_t began_s = 0;
+    std::uint64_t due_s = UINT64_MAX;  ///< when something that it has kept can be removed
+  };
+
+ private:
+  struct Shard {
+    std::string prefix;
+    VersionVector applied;
+    Timestamp newest = kNoTimestamp;   // of all cells ever
+    std::uint64_t due_s = UINT64_MAX;  // when a sweep will find something
+    bool changed = false;              // the above differ from the engine's
+
+    std::optional<Pass> pass;
+    std::uint64_t rest_until_s = 0;
+    std::uint64_t swept_revision = UINT64_MAX;  // of the schema, for dropped tables
+    /// Partitions with a recent deletion of many rows. They are swept as soon as it is stable,
+    /// so that reads do not step over those rows.
+    std::map<std::string, Pass> deleted;
+  };
+  /// How often a key was merged lately.
+  struct MergeCount {
+    std::uint32_t fingerprint = 0;
+    std::uint32_t merges = 0;
+  };
+
+  Status Checked(Status status);
+  Status FlushPending();
+  void Merge(std::string key, std::string_view fields);
+  void NoteCells(Shard& shard, std::string_view key, std::string_view fields);
+  void PutState(ShardId id, Shard& shard);
+  Result<std::string> Get(const Shard& shard, std::string_view key);
+  Result<Timestamp> DeletedAt(const Shard& shard, std::string_view key, std::uint32_t field);
+  Status PrepareCounters(ShardId id, const WriteRequest& request, clock::Dot dot, Timestamp now,
+                         Prepared& prepared);
+  Result<bool> LosesToFuture(const Shard& shard, const RecordUpdate& record, Timestamp now);
+  Status DropDeadTables(Shard& shard, const placement::TableSchema& schema);
+  /// Returns whether the pass has ended.
+  Result<bool> ContinuePass(ShardId id, Pass& pass, const SweepOptions& options);
+
+  storage::Engine* engine_ = nullptr;
+  Status failure_;
+  std::map<ShardId, Shard> shards_;
+  storage::Batch pending_;  // given to the engine before any read
+  std::array<MergeCount, 4096> merge_counts_{};
+};
+
+}  // namespace coterie::tables

@@ -1,0 +1,295 @@
+#include "model/tables/store.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <tuple>
+#include <vector>
+
+#include "base/random.h"
+#include "model/cells/testing/map_engine.h"
+#include "model/tables/row_writer.h"
+
+namespace coterie::tables {
+namespace {
+
+constexpr ShardId kTablesShard(20);
+constexpr TableId kTestTable = 1;
+constexpr std::uint64_t kStartSeconds = 1'000'000;
+
+struct TableReplica {
+  explicit TableReplica(std::uint32_t number = 1) : actor(number) {
+    store.Attach(engine);
+    EXPECT_TRUE(store.OpenShard(kTablesShard));
+  }
+
+  leaderless::Mutation Write(const WriteRequest& request) {
+    const clock::Dot dot{actor, store.Applied(kTablesShard).Get(actor) + 1};
+    leaderless::Mutation mutation{
+        kTablesShard, dot, {}, store.Prepare(kTablesShard, request, dot, INT64_MAX / 2)->cells};
+    Apply(mutation);
+    return mutation;
+  }
+  void Apply(const leaderless::Mutation& mutation) {
+    leaderless::MutationView view{mutation.shard, mutation.dot, {}, {}};
+    for (const auto& [key, delta] : mutation.cells) view.cells.push_back({key, delta});
+    EXPECT_TRUE(store.Apply(view));
+  }
+  void Sweep(const VersionVector& stable, std::uint64_t now_s, bool has_table = true) {
+    placement::TableSchema schema{.revision = has_table ? 1u : 2u, .next_table = kTestTable + 1};
+    if (has_table) schema.tables[kTestTable] = {};
+    while (store.Sweep(kTablesShard, {stable, schema, now_s}).value()) continue;
+  }
+  std::map<std::string, std::string> Records() {
+    std::map<std::string, std::string> records;
+    EXPECT_TRUE(
+        store.VisitCells(kTablesShard, "", "", [&](std::string_view key, std::string_view cell) {
+          return records.emplace(key, cell).second;
+        }));
+    return records;
+  }
+
+  /// One line for each live cell, in the order in which pages of `request` return them.
+  std::vector<std::string> Lines(ReadRequest request) {
+    std::vector<std::string> lines;
+    for (;;) {
+      ReadReply reply = store.Read(kTablesShard, request).value();
+      request.resume.reset();
+      for (const Partition& partition : reply.partitions) {
+        for (const Row& row : partition.rows) {
+          const std::string name = std::string(PartitionKeyOf(partition.id)) + row.clustering;
+          if (row.marker) lines.push_back(name);
+          for (const Cell& cell : row.cells)
+            lines.push_back(name + std::to_string(cell.column) + cell.path.value_or("") + "=" +
+                            cell.value);
+        }
+        if (!partition.resume) continue;
+        reply.next = partition.id;
+        request.resume = partition.resume;
+        break;
+      }
+      if (!reply.next) return lines;
+      request.from = *reply.next;
+    }
+  }
+  std::vector<std::string> Lines() {
+    return Lines({.table = {kTestTable}, .now_s = kStartSeconds});
+  }
+
+  cells::testing::MapEngine engine;
+  Store store;
+  clock::Actor actor;
+};
+
+std::string PartitionNamed(char name) { return PartitionId(name, std::string(1, name)); }
+
+/// Keeps every write, and decides each cell by looking at all of them.
+struct NaiveTable {
+  enum class Kind : std::uint8_t { kValue, kDeleteCell, kDeleteColumn, kDeleteRows };
+  struct Write {
+    Kind kind = Kind::kValue;
+    char partition = 0;
+    char row = 0;
+    char last_row = 0;
+    std::string cell;  // "": the marker; "0": a value; "1x": an element
+    std::string value;
+    WriteTime time;
+  };
+
+  void AddLines(char partition, char row, std::uint64_t now_s,
+                std::vector<std::string>& lines) const {
+    for (const std::string cell : {"", "0", "1x", "1y"}) {
+      const Write* winner = nullptr;
+      const auto rank = [](const Write& w) {
+        return std::tuple(w.time.timestamp, w.kind != Kind::kValue, w.time.expires_s, w.value);
+      };
+      for (const Write& write : writes) {
+        const bool touches =
+            write.kind == Kind::kDeleteRows ||
+            (write.kind == Kind::kDeleteColumn ? cell.starts_with('1') : write.cell == cell);
+        if (!touches || write.partition != partition || row < write.row || row > write.last_row)
+          continue;
+        if (winner == nullptr || rank(write) > rank(*winner)) winner = &write;
+      }
+      if (winner == nullptr || winner->kind != Kind::kValue ||
+          (winner->time.expires_s != 0 && winner->time.expires_s <= now_s))
+        continue;
+      lines.push_back(std::string{partition, row} +
+                      (cell.empty() ? "" : cell + "=" + winner->value));
+    }
+  }
+
+  WriteRequest Draw(Random& random, Timestamp oldest, std::uint64_t now_s) {
+    const auto pick = [&random](char first, int count) {
+      return static_cast<char>(first + random.Below(count));
+    };
+    const std::array<std::string, 4> cells{"", "0", "1x", "1y"};
+    const std::uint64_t roll = random.Below(20);
+    Write write{.kind = roll < 14 ? Kind::kValue : static_cast<Kind>(1 + roll % 3),
+                .partition = pick('p', 3),
+                .row = pick('a', 6)};
+    write.last_row = write.row;
+    write.cell = cells[random.Between(write.kind == Kind::kValue ? 0 : 1, 3)];
+    if (write.kind == Kind::kValue && !write.cell.empty())
+      write.value = std::string(random.Below(3), pick('0', 2));
+    write.time = {oldest + random.Between(0, 5), now_s,
+                  random.Below(5) == 0 ? now_s + 1 + random.Below(150) : 0};
+    WriteRequest request;
+    const std::string partition = PartitionNamed(write.partition);
+    if (write.kind == Kind::kDeleteRows && random.Below(2) == 0) {
+      write.last_row = pick(write.row, 3);
+      if (random.Below(4) == 0) std::tie(write.row, write.last_row) = std::pair('a', 'z');
+      if (write.last_row == 'z') DeletePartition(request, kTestTable, partition, write.time);
+      if (write.last_row != 'z')
+        DeleteSlice(request, kTestTable, partition, {{write.row}, {write.last_row, kAfterPrefix}},
+                    write.time);
+    } else {
+      RowWriter row(request, kTestTable, partition, std::string(1, write.row));
+      const bool sets = write.kind == Kind::kValue;
+      if (write.kind == Kind::kDeleteRows) {
+        row.DeleteRow(write.time);
+      } else if (write.kind == Kind::kDeleteColumn) {
+        row.Delete(1, write.time);
+      } else if (write.cell.empty()) {
+        row.SetMarker(write.time);
+      } else if (write.cell == "0") {
+        sets ? row.Set(0, write.value, write.time) : row.Delete(0, write.time);
+      } else {
+        sets ? row.SetElement(1, write.cell.substr(1), write.value, write.time)
+             : row.DeleteElement(1, write.cell.substr(1), write.time);
+      }
+    }
+    writes.push_back(std::move(write));
+    return request;
+  }
+
+  std::vector<Write> writes;
+};
+
+void ExpectDrawnReadsAgree(Random& random, TableReplica& replica, const NaiveTable& model,
+                           std::uint64_t now_s) {
+  const auto first = static_cast<char>('a' + random.Below(3));
+  ReadRequest request{.table = {kTestTable},
+                      .slices = {{{first}, {'c', kAfterPrefix}}, {{'e'}, {kAfterPrefix}}},
+                      .reverse = random.Below(2) == 0,
+                      .rows_max = static_cast<std::uint32_t>(random.Between(1, 9)),
+                      .partition_rows_max = static_cast<std::uint32_t>(random.Between(1, 9)),
+                      .now_s = now_s};
+  std::vector<std::string> expected;
+  for (const char partition : {'p', 'q', 'r'}) {
+    for (const char row : std::string(request.reverse ? "fecba" : "abcef")) {
+      if (row >= first) model.AddLines(partition, row, now_s, expected);
+    }
+  }
+  EXPECT_EQ(replica.Lines(request), expected);
+}
+
+// Three replicas get each other's mutations in any order, and sweep at different times.
+TEST(TableStore, AgreesWithANaiveModel) {
+  for (std::uint64_t seed = 1; seed <= 30 && !HasFailure(); ++seed) {
+    Random random(seed);
+    std::deque<TableReplica> replicas;
+    for (std::uint32_t actor = 1; actor <= 3; ++actor) replicas.emplace_back(actor);
+    NaiveTable model;
+    for (std::int64_t round = 0; round < 8; ++round) {
+      const std::uint64_t now_s = kStartSeconds + 70 * round;
+      std::array<std::vector<leaderless::Mutation>, 3> made;
+      for (int i = 0; i < 25; ++i) {
+        const std::size_t at = random.Below(3);
+        made.at(at).push_back(replicas[at].Write(model.Draw(random, 10 * round, now_s)));
+      }
+      for (TableReplica& replica : replicas) {
+        const std::size_t start = random.Below(3);
+        for (std::size_t i = 0; i < 3; ++i) {
+          for (const leaderless::Mutation& mutation : made.at((start + i) % 3))
+            replica.Apply(mutation);
+        }
+        if (random.Below(2) == 0) replica.Sweep(replica.store.Applied(kTablesShard), now_s);
+        ExpectDrawnReadsAgree(random, replica, model, now_s);
+      }
+    }
+  }
+}
+
+WriteRequest InsertRows(int count) {
+  WriteRequest request;
+  for (int i = 0; i < count; ++i)
+    RowWriter(request, kTestTable, PartitionNamed('p'), std::to_string(10'000 + i)).SetMarker({1});
+  return request;
+}
+
+WriteRequest DeleteAllRows() {
+  WriteRequest request;
+  DeleteSlice(request, kTestTable, PartitionNamed('p'), {}, {2, kStartSeconds});
+  return request;
+}
+
+TEST(TableStore, RemovesDeletedRowsAtOnceAndTombstonesAfterTheGracePeriod) {
+  TableReplica replica;
+  replica.Write(InsertRows(3000));
+  replica.Write(DeleteAllRows());
+  replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
+  EXPECT_EQ(replica.Records().size(), 1);
+  replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds + Store::kGraceMinSeconds);
+  EXPECT_TRUE(replica.Records().empty());
+}
+
+TEST(TableStore, KeepsATombstoneThatAReplicaLacks) {
+  TableReplica ahead(1);
+  TableReplica behind(2);
+  behind.Apply(ahead.Write(InsertRows(1)));
+  WriteRequest deletion;
+  RowWriter(deletion, kTestTable, PartitionNamed('p'), "10000").DeleteRow({2, kStartSeconds});
+  ahead.Write(deletion);
+  ahead.Sweep(behind.store.Applied(kTablesShard), 2 * kStartSeconds);
+  for (const auto& [key, cell] : ahead.Records())
+    ASSERT_TRUE(behind.store.JoinCell(kTablesShard, key, cell));
+  EXPECT_TRUE(behind.Lines().empty());
+}
+
+TEST(TableStore, ARepairBringsNoPurgedRowBack) {
+  TableReplica replica;
+  replica.Write(InsertRows(1));
+  const std::map<std::string, std::string> on_their_way = replica.Records();
+  replica.Write(DeleteAllRows());
+  replica.Sweep(replica.store.Applied(kTablesShard), 2 * kStartSeconds);
+  for (const auto& [key, cell] : on_their_way)
+    ASSERT_TRUE(replica.store.JoinCell(kTablesShard, key, cell));
+  EXPECT_TRUE(replica.Lines().empty());
+}
+
+TEST(TableStore, DropsWhatAnotherReplicaHasAppliedAndLacks) {
+  TableReplica purged(1);
+  TableReplica joining(2);
+  joining.Apply(purged.Write(InsertRows(1)));
+  purged.Write(DeleteAllRows());
+  const std::string nothing = *joining.store.WithContext("", purged.store.Applied(kTablesShard));
+  ASSERT_TRUE(joining.store.JoinCell(kTablesShard, joining.Records().begin()->first, nothing));
+  EXPECT_TRUE(joining.Records().empty());
+}
+
+TEST(TableStore, WritesDoNotRead) {
+  TableReplica replica;
+  const int gets = replica.engine.gets;
+  replica.Write(InsertRows(100));
+  ASSERT_TRUE(replica.store.WriteBack());
+  EXPECT_EQ(replica.engine.gets, gets);
+  EXPECT_EQ(replica.engine.iterations, 0);
+}
+
+TEST(TableStore, RemovesTheRecordsOfADroppedTable) {
+  TableReplica replica;
+  replica.Write(InsertRows(10));
+  replica.Sweep({}, kStartSeconds);
+  EXPECT_EQ(replica.Records().size(), 10);
+  replica.Sweep({}, kStartSeconds, false);
+  EXPECT_TRUE(replica.Records().empty());
+}
+
+}  // namespace
+}  // namespace coterie::tables

@@ -1,0 +1,164 @@
+// Backups of wide-column keyspaces: the schema, then the live rows of each table and index.
+#include "keyspace/tables.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "model/tables/row_writer.h"
+#include "node/backup/cut.h"
+#include "node/tables/table_client.h"
+
+namespace coterie::node::backup {
+namespace {
+
+using runtime::Task;
+
+constexpr Duration kReadTimeout = 30s;
+
+/// Revisions are left out, so that a restored keyspace has the same record.
+std::string EncodeSchema(const placement::TableSchema& schema) {
+  std::string bytes;
+  PutVarint(bytes, schema.next_table);
+  PutLengthPrefixed(bytes, schema.definition);
+  PutList(bytes, schema.tables, [&](const auto& table) {
+    PutVarint(bytes, table.first);
+    PutVarint(bytes, table.second.grace_s);
+    PutList(bytes, table.second.dropped_columns, [&](auto column) { PutVarint(bytes, column); });
+  });
+  return bytes;
+}
+
+class TablesCut final : public Cut {
+ public:
+  TablesCut(const Place& place, const placement::Keyspace& keyspace)
+      : client_(place.world, place.shards),
+        keyspace_(keyspace),
+        replicas_(place.alone ? 1 : keyspace.promise.replicas / 2 + 1),
+        table_(keyspace_.schema->tables.begin()) {
+    request_.now_s = static_cast<std::uint64_t>(client_.NextTimestamp() / 1'000'000);
+  }
+
+  std::string moment() const override { return "the time at which each row was read"; }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    if (!std::exchange(has_schema_, true) && keyspace_.schema->revision > 0) {
+      block->Add("", {storage::BackupKind::kTableSchema, false, EncodeSchema(*keyspace_.schema)});
+    }
+    runtime::World& world = client_.world();
+    while (!block->full()) {
+      if (table_ == keyspace_.schema->tables.end()) co_return false;
+      const Instant began = world.BootNow();
+      request_.table = {table_->first, table_->second.revision};
+      COT_CO_ASSIGN(const tables::ReadReply reply,
+                    co_await client_.ReadShard(keyspace_.promise.name, shard_bound_, &request_,
+                                               replicas_, world.Now() + kReadTimeout));
+      Advance(reply, *block);
+      co_await Rest(world, began);
+    }
+    co_return true;
+  }
+
+ private:
+  void Advance(const tables::ReadReply& reply, storage::BackupBlockWriter& block) {
+    for (const tables::Partition& partition : reply.partitions) {
+      const bool resumed = request_.resume && partition.id == request_.from;
+      if (!resumed) Add(partition.id, partition.statics, true, block);
+      for (const tables::Row& row : partition.rows) Add(partition.id, row, false, block);
+      if (!partition.resume) continue;
+      request_.from = partition.id;
+      request_.resume = partition.resume;
+      return;
+    }
+    request_.resume.reset();
+    request_.from = reply.next.value_or("");
+    if (reply.next) return;
+    shard_bound_ = NextShardBound(keyspace_, shard_bound_);
+    if (shard_bound_.empty()) ++table_;
+  }
+
+  /// A record is the bound of its shard and a write of one row. Index entries belong to the shard
+  /// of their row, and not to that of their own token.
+  void Add(const std::string& partition, const tables::Row& row, bool is_static,
+           storage::BackupBlockWriter& block) const {
+    if (row.empty()) return;
+    tables::WriteRequest write;
+    tables::RowWriter(write, table_->first, partition,
+                      is_static ? std::nullopt : std::optional<std::string_view>(row.clustering))
+        .Copy(row);
+    std::string bytes;
+    PutVarint(bytes, keyspace_.shards.size());
+    PutLengthPrefixed(bytes, shard_bound_);
+    tables::Put(bytes, write);
+    const bool expires =
+        (row.marker && row.marker->expires_s != 0) ||
+        std::ranges::any_of(row.cells, [](const auto& cell) { return cell.expires_s != 0; });
+    block.Add(tables::PartitionKeyOf(partition), {storage::BackupKind::kTableRow, expires, bytes});
+  }
+
+  TableClient client_;
+  const placement::Keyspace keyspace_;
+  const std::uint32_t replicas_;
+  std::map<std::uint64_t, placement::TableSchema::Table>::const_iterator table_;
+  std::string shard_bound_;
+  tables::ReadRequest request_;
+  bool has_schema_ = false;
+};
+
+Task<Status> RestoreSchema(Control* control, View view, std::string_view record, Instant deadline) {
+  if (view.keyspace->schema->revision > 0) {
+    if (EncodeSchema(*view.keyspace->schema) == record) co_return Ok();
+    co_return Fail(ErrorCode::kNotEmpty, "The keyspace has a schema already.");
+  }
+  VarintReader in(record);
+  placement::TableSchema schema{.revision = 1, .next_table = in.Varint(), .definition = in.Bytes()};
+  for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
+    const std::uint64_t id = in.Varint();
+    schema.tables[id] = {1, in.Varint32(), in.List([&] { return in.Varint32(); })};
+  }
+  if (!in.Finished()) co_return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
+  co_return co_await control->ChangeSchema(
+      view.keyspace->promise.name, view.keyspace->shards.front().id, std::move(schema), deadline);
+}
+
+}  // namespace
+
+Result<CutPtr> CutTables(const Place& place) {
+  const View view = place.directory.Find(place.keyspace);
+  if (view.keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, place.keyspace);
+  return std::make_unique<TablesCut>(place, *view.keyspace);
+}
+
+Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant deadline) {
+  const View view = place->directory.Find(place->keyspace);
+  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place->keyspace);
+  std::vector<TableWrite> writes;
+  std::string_view rest = returned->block.records;
+  while (const auto record = storage::NextRecord(rest)) {
+    if (record->kind == storage::BackupKind::kTableSchema) {
+      COT_CO_TRY(
+          co_await RestoreSchema(&place->directory.control(), view, record->bytes, deadline));
+      continue;
+    }
+    VarintReader in(record->bytes);
+    const std::uint64_t shards = in.Varint();
+    const std::string_view bound = in.View();
+    tables::WriteRequest row = tables::GetWriteRequest(in);
+    if (record->kind != storage::BackupKind::kTableRow || !in.Finished()) {
+      co_return Fail(ErrorCode::kMalformed, "a record of another model");
+    }
+    if (shards != view.keyspace->shards.size()) {
+      co_return Fail(ErrorCode::kInvalidArgument,
+                     "A wide-column keyspace must be restored with the same number of shards.");
+    }
+    if (writes.empty() || writes.back().partition != bound) {
+      writes.push_back({place->keyspace, std::string(bound), {}, view.keyspace->promise.write});
+    }
+    std::ranges::move(row.records, std::back_inserter(writes.back().request.records));
+  }
+  TableClient client(place->world, place->shards);
+  COT_CO_TRY(co_await client.WriteAll(&writes, deadline));
+  co_return Ok();
+}
+
+}  // namespace coterie::node::backup

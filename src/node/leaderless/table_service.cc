@@ -1,0 +1,261 @@
+#include "node/leaderless/table_service.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/prefix_end.h"
+#include "clock/wall_interval.h"
+#include "model/tables/mutants.h"
+#include "node/quota/admission.h"
+#include "replication/leaderless/after.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
+
+namespace coterie::node {
+namespace {
+
+constexpr std::size_t kMutationBytesMax = 31u << 20;
+constexpr Duration kSweepIdlePause = 1s;
+constexpr Duration kSweepPause = 10ms;
+
+std::int64_t MiddleUs(const WallInterval& wall) {
+  return (wall.earliest_ns / 2 + wall.latest_ns / 2) / 1000;
+}
+
+leaderless::KeyRange RangeOf(const tables::ReadRequest& request) {
+  const std::string table = tables::TablePrefix(request.table.id);
+  if (request.single) return {table + request.from, PrefixEnd(table + request.from)};
+  return {table + request.from, request.to.empty() ? PrefixEnd(table) : table + request.to};
+}
+
+}  // namespace
+
+const placement::TableSchema& TableService::SchemaOf(const Slot& slot,
+                                                     const placement::ClusterMap& map) const {
+  static const placement::SharedTableSchema none;
+  const placement::Keyspace* const keyspace = map.Find(slot.keyspace);
+  // The name may belong to a new keyspace before this replica has been dropped.
+  const bool same = keyspace != nullptr && keyspace->shards.front().id <= slot.id &&
+                    slot.id <= keyspace->shards.back().id;
+  return same ? *keyspace->schema : *none;
+}
+
+Result<Slot*> TableService::Coordinating(ShardId shard,
+                                         std::span<const tables::TableVersion> versions) const {
+  Slot* const slot = state_.Find(shard);
+  if (slot == nullptr || !slot->tables || !slot->active() || state_.stopping || state_.damaged()) {
+    return Fail(ErrorCode::kNotReplica, "the shard is not active here");
+  }
+  const placement::ClusterMapPtr map = state_.host.control.map();
+  const placement::TableSchema& schema = SchemaOf(*slot, *map);
+  for (const tables::TableVersion& version : versions) {
+    if (version.id == tables::kBatchLogTable || version.revision > schema.revision) continue;
+    const auto table = schema.tables.find(version.id);
+    if (table == schema.tables.end() || table->second.revision > version.revision) {
+      return Fail(ErrorCode::kNotFound, "the table's definition has changed");
+    }
+  }
+  return slot;
+}
+
+Result<WriteTicket> TableService::Append(ShardId shard, const tables::WriteRequest& request,
+                                         std::uint32_t replicas, TableWriteReply& reply) {
+  COT_ASSIGN(Slot* const slot, Coordinating(shard, request.tables));
+  if (request.empty()) return WriteTicket();
+  if (request.Bytes() > kMutationBytesMax) {
+    return Fail(ErrorCode::kTooLarge, "A write to one shard exceeds 31 MiB.");
+  }
+  COT_TRY(state_.CheckRoom(*slot, replicas));
+  const clock::Dot dot{slot->actor, slot->last + 1};
+  COT_ASSIGN(tables::Store::Prepared prepared,
+             state_.tables.Prepare(shard, request, dot, MiddleUs(state_.Turn())));
+  // Nothing has changed so far, so a cache miss above repeats all of this. From here on none may.
+  if (prepared.adds) COT_TRY(CheckMayAdd(state_.world, state_.host.admission, slot->keyspace));
+  COT_ASSIGN(const HybridTime time, state_.Stamp(*slot, {}));
+  if (prepared.adds && state_.host.admission != nullptr) {
+    state_.host.admission->Count(slot->keyspace);
+  }
+  const leaderless::Mutation mutation{shard, dot, time, std::move(prepared.cells)};
+  leaderless::MutationView view{shard, dot, time, {}};
+  view.cells.reserve(mutation.cells.size());
+  for (const auto& [key, delta] : mutation.cells) view.cells.push_back({key, delta});
+  if (const Status applied = state_.tables.Apply(view); !applied) {
+    state_.Fail("writing", applied.error());
+    return FailUnknown(ErrorCode::kNotReplica, "the stored state of this node is damaged");
+  }
+  reply.loses_to_future = prepared.loses_to_future;
+  return state_.Publish(*slot, mutation, replicas);
+}
+
+Task<Result<TableWriteReply>> TableService::Write(ShardId shard,
+                                                  const tables::WriteRequest* request,
+                                                  std::uint32_t replicas, Instant deadline) {
+  replicas = COT_TABLES_MUTANT(kAckAtOne) ? 1 : std::clamp(replicas, 1u, keyspace::kReplicasMax);
+  TableWriteReply reply;
+  COT_CO_ASSIGN(const WriteTicket ticket, co_await storage::ReadWithoutBlocking([&] {
+                  return Append(shard, *request, replicas, reply);
+                }));
+  COT_CO_TRY(co_await state_.Acknowledged(ticket, deadline));
+  co_return reply;
+}
+
+// Afterwards this replica has everything of the range that `node` had. Usually the vectors show
+// that it had already, and no data travels.
+Task<Status> TableService::Exchange(QuorumRead* read, NodeId node) {
+  COT_CO_ASSIGN(Slot * slot, Coordinating(read->shard, {}));
+  const VersionVector mine = slot->tracker.applied();
+  COT_CO_ASSIGN(const std::string bytes,
+                co_await state_.Ask(
+                    node, leaderless::RangeDotsRequest{read->shard, slot->epoch, mine, read->range},
+                    read->deadline));
+  auto reply = leaderless::DecodeDotsReply(bytes);
+  if (!reply) co_return Fail(ErrorCode::kMalformed, "a reply with mutations");
+  COT_CO_ASSIGN(slot, Coordinating(read->shard, {}));
+  for (const std::string& mutation : reply->mutations) state_.TakePulled(*slot, mutation);
+  if (reply->more && !reply->beyond) {
+    COT_CO_TRY(co_await state_.PullDots(read->shard, node, nullptr));
+    COT_CO_ASSIGN(slot, Coordinating(read->shard, {}));
+  }
+  const bool touched = reply->beyond || reply->more || !reply->mutations.empty();
+  const VersionVector& applied = slot->tracker.applied();
+  const bool behind = (touched && !applied.Covers(reply->applied)) ||
+                      std::ranges::any_of(applied.entries(), [&](const auto& entry) {
+                        const std::uint64_t has = reply->applied.Get(entry.first);
+                        return has < std::min(entry.second, mine.Get(entry.first)) &&
+                               has >= slot->stable.Get(entry.first) &&
+                               !state_.history.Holds(slot->id, entry.first, has);
+                      });
+  if (behind) {
+    // For a scan only the part that was read is compared, afterwards, if this replica is current.
+    if (read->single || (touched && !applied.Covers(reply->applied))) {
+      if (!read->single) co_return Fail(ErrorCode::kNotReplica, "this replica is catching up");
+      COT_CO_TRY(
+          co_await state_.Reconcile(read->shard, node, read->range, true, nullptr, read->deadline));
+      reply->applied.Join(mine);
+    }
+  }
+  std::erase_if(read->witnesses, [&](const Witness& witness) { return witness.node == node; });
+  read->witnesses.push_back({node, std::move(reply->applied), behind});
+  co_return Ok();
+}
+
+// A value that one read has shown must not be missing from a later read of another quorum.
+Task<Status> TableService::WriteBack(QuorumRead* read, VersionVector shown,
+                                     std::vector<NodeId> nodes) {
+  for (const NodeId node : nodes) {
+    const Witness witness = *std::ranges::find(read->witnesses, node, &Witness::node);
+    COT_CO_ASSIGN(const Slot* const slot, Coordinating(read->shard, {}));
+    if (!state_.Touched(*slot, witness.has, read->range)) continue;
+    if (witness.behind) {
+      COT_CO_TRY(
+          co_await state_.Reconcile(read->shard, node, read->range, true, nullptr, read->deadline));
+    } else {
+      COT_CO_TRY(co_await state_.Ask(
+          node, leaderless::CoverRequest{read->shard, slot->epoch, shown}, read->deadline));
+    }
+  }
+  co_return Ok();
+}
+
+Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
+                                                   const tables::ReadRequest* request,
+                                                   std::uint32_t replicas, Instant deadline) {
+  const std::span<const tables::TableVersion> versions(&request->table, 1);
+  QuorumRead read{.shard = shard, .single = request->single, .deadline = deadline};
+  std::vector<NodeId> agreed;
+  if (replicas > 1 && !COT_TABLES_MUTANT(kReadAlone)) {
+    COT_CO_TRY(Coordinating(shard, versions));
+    read.range = RangeOf(*request);
+    const auto exchange = [this, &read](NodeId node) { return Exchange(&read, node); };
+    COT_CO_ASSIGN(agreed, co_await state_.AskQuorum(shard, replicas, exchange, deadline));
+  }
+  VersionVector shown;
+  const auto read_here = [&]() -> Result<tables::ReadReply> {
+    COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions));
+    if (!agreed.empty()) shown = slot->tracker.applied();
+    return state_.tables.Read(shard, *request);
+  };
+  COT_CO_ASSIGN(tables::ReadReply reply, co_await storage::ReadWithoutBlocking(read_here));
+  if (agreed.empty()) co_return reply;
+  if (reply.next) read.range.to = tables::TablePrefix(request->table.id) + *reply.next;
+  const Status written = co_await WriteBack(&read, std::move(shown), std::move(agreed));
+  // A read has no effect, whatever became of its calls, so another replica may try.
+  if (!written) co_return Fail(written.error().code, written.error().message);
+  co_return reply;
+}
+
+Task<Status> TableService::AwaitSchema(ShardId shard, std::uint64_t revision, Instant deadline) {
+  for (;;) {
+    const placement::ClusterMapPtr map = state_.host.control.map();
+    const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
+    if (keyspace != nullptr && keyspace->schema->revision >= revision &&
+        state_.map_version >= map->version) {
+      co_return Ok();
+    }
+    if (state_.world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "the schema");
+    co_await runtime::Sleep(state_.world.executor(), 2ms);
+  }
+}
+
+Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadline) {
+  VarintReader in(body);
+  const ShardId shard(in.Varint());
+  const auto call = static_cast<TableCall>(in.Varint());
+  const std::uint32_t replicas = in.Varint32();
+  std::string out;
+  if (call == TableCall::kWrite) {
+    const tables::WriteRequest request = tables::GetWriteRequest(in);
+    if (in.Finished()) {
+      COT_CO_ASSIGN(const TableWriteReply reply,
+                    co_await Write(shard, &request, replicas, deadline));
+      PutVarint(out, reply.loses_to_future);
+    }
+  } else if (call == TableCall::kRead) {
+    const tables::ReadRequest request = tables::GetReadRequest(in);
+    if (in.Finished()) {
+      COT_CO_ASSIGN(const tables::ReadReply reply,
+                    co_await Read(shard, &request, replicas, deadline));
+      tables::Put(out, reply);
+    }
+  } else if (call == TableCall::kAwaitSchema) {
+    const std::uint64_t revision = in.Varint();
+    COT_CO_TRY(co_await AwaitSchema(shard, revision, deadline));
+    PutVarint(out, revision);
+  }
+  if (out.empty()) co_return Fail(ErrorCode::kMalformed, "a request to a table");
+  co_return out;
+}
+
+Result<bool> TableService::Sweep(ShardId shard) {
+  const Slot* const slot = state_.Find(shard);
+  const bool whole = slot != nullptr && slot->placed && !slot->recovering &&
+                     slot->phase != placement::Phase::kJoining;
+  if (!whole || !state_.world.date().settled()) return false;
+  if (storage::StallOf(state_.world) == storage::WriteStall::kStop) return false;
+  const placement::ClusterMapPtr map = state_.host.control.map();
+  return state_.tables.Sweep(shard, {.stable = slot->stable,
+                                     .schema = SchemaOf(*slot, *map),
+                                     .now_s = clock::MiddleMs(state_.Turn()) / 1000});
+}
+
+Task<void> TableService::SweepLoop() {
+  for (;;) {
+    std::vector<ShardId> shards;
+    for (const auto& [id, slot] : state_.slots) {
+      if (slot->tables) shards.push_back(id);
+    }
+    bool worked = false;
+    for (const ShardId shard : shards) {
+      const Result<bool> step = co_await storage::ReadWithoutBlocking([&] { return Sweep(shard); });
+      if (!step) {
+        state_.Fail("sweeping", step.error());
+        co_return;
+      }
+      worked |= *step;
+      if (*step) co_await runtime::Sleep(state_.world.executor(), kSweepPause);
+    }
+    if (!worked) co_await runtime::Sleep(state_.world.executor(), kSweepIdlePause);
+  }
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,6 @@
+/** Starts the Cassandra that Coterie is compared with. */
+public class Software {
+  public static void main(String[] arguments) {
+    org.apache.cassandra.service.CassandraDaemon.main(arguments);
+  }
+}

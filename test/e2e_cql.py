@@ -1,0 +1,320 @@
+#!/usr/bin/env python3
+"""Wide-column keyspaces through the Python driver, and through raw frames for bad input.
+
+e2e_cql_peer.py compares results with Cassandra's."""
+
+import socket
+import struct
+import sys
+import threading
+import time
+import zlib
+
+from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from software import fetched
+
+PACKAGES = BINARY.parent / "cql_clients"
+fetched(["python"], PACKAGES)
+sys.path.insert(0, str(PACKAGES / "python/lib"))
+
+from cassandra.auth import PlainTextAuthProvider  # noqa: E402
+from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, NoHostAvailable  # noqa: E402
+from cassandra.concurrent import execute_concurrent_with_args  # noqa: E402
+from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy  # noqa: E402
+from cassandra.query import UNSET_VALUE, BatchStatement, SimpleStatement, tuple_factory  # noqa: E402
+
+import cassandra  # noqa: E402
+from cassandra import ConsistencyLevel as Level  # noqa: E402
+
+REPLICATION = "replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
+
+
+def connect(demo, node="n1", keyspace="app", **options):
+    """A session that uses only that node."""
+    address = demo.nodes[node]["address"]
+    profile = ExecutionProfile(
+        load_balancing_policy=WhiteListRoundRobinPolicy([address]),
+        retry_policy=FallthroughRetryPolicy(),
+        consistency_level=Level.QUORUM,
+        row_factory=tuple_factory,
+        request_timeout=120,
+    )
+    return Cluster(
+        [address], execution_profiles={EXEC_PROFILE_DEFAULT: profile}, connect_timeout=60, control_connection_timeout=60, **options
+    ).connect(keyspace)
+
+
+def error_of(session, text, level=Level.QUORUM):
+    try:
+        session.execute(SimpleStatement(text, consistency_level=level))
+    except Exception as error:
+        return error
+    return None
+
+
+def does(demo, *words, **more):
+    done = demo.coterie(*words, **more)
+    claim(done.code == 0, f"coterie {' '.join(map(str, words))} succeeds", done)
+    return done.out
+
+
+def fill(session, text, arguments):
+    execute_concurrent_with_args(session, session.prepare(text), arguments, concurrency=64)
+
+
+def every_version_and_compression_works(demo):
+    first = connect(demo, keyspace=None)
+    first.execute(f"CREATE KEYSPACE app WITH {REPLICATION}")
+    first.execute("CREATE TABLE app.kv (k int PRIMARY KEY, v blob, note text)")
+    large = bytes(range(256)) * 4096  # several segments
+    ids = set()
+    for number, (node, version, compression) in enumerate([("n1", 4, False), ("n2", 4, "lz4"), ("n3", 5, False), ("n1", 5, "lz4")]):
+        session = connect(demo, node, protocol_version=version, compression=compression)
+        insert = session.prepare("INSERT INTO kv (k, v, note) VALUES (?, ?, ?)")
+        ids.add(insert.query_id)
+        session.execute(insert, (number, b"", "kept"))
+        session.execute(insert, (number, large, UNSET_VALUE))
+        claim(
+            list(session.execute(session.prepare("SELECT v, note FROM kv WHERE k = :key"), {"key": number})) == [(large, "kept")],
+            "it comes back",
+        )
+        claim(insert.routing_key_indexes == [0], "the driver can route it")
+    claim(len(ids) == 1, "a statement has the same ID on every node", ids)
+    claim("SERIAL" in does(demo, "keyspace", "explain", "app"), "explain names the levels")
+
+
+def a_changed_table_reaches_other_nodes(demo):
+    changer, reader = connect(demo), connect(demo, "n2")
+    changer.execute("CREATE TABLE changing (k int PRIMARY KEY, a int)")
+    reader.execute("INSERT INTO changing (k, a) VALUES (1, 1)")
+    everything = reader.prepare("SELECT * FROM changing")
+    changer.execute("ALTER TABLE changing ADD b text")
+    claim(list(reader.execute(everything)) == [(1, 1, None)], "a prepared SELECT * has the new column")
+    wait_for(
+        "an event tells the driver", lambda: "b" in getattr(reader.cluster.metadata.keyspaces["app"].tables.get("changing"), "columns", ())
+    )
+    changer.execute("ALTER TABLE changing DROP a")
+    changer.execute("ALTER TABLE changing ADD a int")
+    claim(list(reader.execute("SELECT a FROM changing")) == [(None,)], "a column that is added again is empty")
+    changer.execute("TRUNCATE changing")
+    claim(not list(reader.execute("SELECT * FROM changing")), "TRUNCATE empties it")
+    for text, feature in [
+        ("CREATE MATERIALIZED VIEW v AS SELECT * FROM kv", "materialized views"),
+        ("CREATE TRIGGER t ON kv USING 'c'", "triggers"),
+        ("CREATE KEYSPACE o WITH replication = {'class': 'NetworkTopologyStrategy', 'west': 1}", "one data center"),
+        (f"CREATE KEYSPACE main WITH {REPLICATION}", "another data model"),
+    ]:
+        claim(feature in str(error_of(changer, text)), f"{text} is refused by name", error_of(changer, text))
+
+
+def a_large_partition_pages_on_any_node(demo):
+    sessions = [connect(demo, node) for node in demo.nodes]
+    sessions[0].execute("CREATE TABLE wide (p int, c int, v int, PRIMARY KEY (p, c))")
+    insert = sessions[0].prepare("INSERT INTO wide (p, c, v) VALUES (0, ?, ?)")
+    for first in range(0, 20_000, 1000):
+        batch = BatchStatement()
+        batch.add_all([insert] * 1000, [(c, c % 100) for c in range(first, first + 1000)])
+        sessions[0].execute(batch)
+    sessions[1].execute("DELETE FROM wide WHERE p = 0 AND c >= 100 AND c < 15000")
+    rows, state = [], None
+    for page in range(100):
+        result = sessions[page % 3].execute(
+            SimpleStatement("SELECT c FROM wide WHERE p = 0 ORDER BY c DESC", fetch_size=700), paging_state=state
+        )
+        rows += [c for (c,) in result.current_rows]
+        if not (state := result.paging_state):
+            break
+    claim(rows == [*range(19_999, 14_999, -1), *range(99, -1, -1)], "each page continues the one before", len(rows))
+    sessions[2].execute("CREATE INDEX ON wide (v)")
+    sessions[0].execute("UPDATE wide SET v = 8 WHERE p = 0 AND c = 7")
+    claim(
+        [c for (c,) in sessions[1].execute("SELECT c FROM wide WHERE v = 7")] == list(range(15_007, 20_000, 100)),
+        "an index has the older rows",
+    )
+
+
+def values_expire(demo):
+    session = connect(demo)
+    session.execute("INSERT INTO kv (k, note) VALUES (50, 'brief') USING TTL 2")
+    wait_for("the row is gone", lambda: not list(session.execute("SELECT * FROM kv WHERE k = 50")))
+
+
+def a_conditional_batch_can_refill_a_partition(demo):
+    session = connect(demo)
+    session.execute("INSERT INTO wide (p, c, v) VALUES (1, 1, 0) IF NOT EXISTS")
+    session.execute("BEGIN BATCH DELETE FROM wide WHERE p = 1; INSERT INTO wide (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
+    claim(list(session.execute("SELECT c FROM wide WHERE p = 1")) == [(2,)], "only the new row is left")
+    claim(list(session.execute("SELECT count(*) FROM wide WHERE p = 1")) == [(1,)], "it is counted once")
+
+
+def a_future_timestamp_causes_a_warning(demo):
+    session = connect(demo)
+    session.execute(f"INSERT INTO kv (k, note) VALUES (60, 'early') USING TIMESTAMP {int(time.time() + 3600) * 10**6}")
+    lost, other = (
+        session.execute(f"UPDATE kv SET {change} WHERE k = 60").response_future.warnings for change in ("note = 'late'", "v = 0x00")
+    )
+    claim(lost and "future" in lost[0] and not other, "only the write that loses gets it", lost, other)
+
+
+def frame(opcode, body, version=4, length=None):
+    return struct.pack(">BBhBI", version, 0, 1, opcode, len(body) if length is None else length) + body
+
+
+def query(text):
+    return frame(7, struct.pack(">I", len(text)) + text + b"\0\1\0")
+
+
+def error_code(demo, sent, version=4):
+    """Of the response to what follows STARTUP."""
+    with socket.create_connection((demo.nodes["n1"]["address"], 9042), timeout=60) as connection:
+        responses = connection.makefile("rb")
+        connection.sendall(frame(1, b"\0\1\0\x0bCQL_VERSION\0\x053.0.0", version))
+        responses.read(9)
+        connection.sendall(sent)
+        header = responses.read(15 if version == 5 else 9)[-9:]
+        return struct.unpack(">i", responses.read(4))[0] if header[4] == 0 else None
+
+
+def bad_input_gets_an_error(demo):
+    protocol, syntax, invalid = 0x000A, 0x2000, 0x2200
+    select = b"SELECT * FROM app.kv WHERE k "
+    cases = [
+        (frame(7, b"", length=2**31), protocol),
+        (frame(7, b"\0\0\1"), protocol),
+        (frame(0x55, b""), protocol),
+        (frame(7, b"", 5), protocol),
+        (query(b"SELECT '\xff'"), protocol),
+        (query(select + b"= 'open"), syntax),
+        (query(select + b"IN (" + b"?," * 100_000 + b"?)"), invalid),
+        (query(select + b"= " + b"(" * 100_000), invalid),
+        (query(select + b"= " + b"1+" * 100_000 + b"1"), invalid),
+        (query(select + b"= 1e999999999"), invalid),
+        (query(b"CREATE TABLE app.t (k " + b"frozen<list<" * 10_000), invalid),
+        (query(('SELECT "' + "é" * 30_000 + '" FROM app.kv').encode()), invalid),
+    ]
+    for sent, expected in cases:
+        claim(error_code(demo, sent) == expected, f"{sent[:60]} gets error {expected:#x}", error_code(demo, sent))
+    claim(error_code(demo, b"\x09\0\2\0\0\0" + bytes(9) + struct.pack("<I", zlib.crc32(b"")), 5) == protocol, "so does a wrong checksum")
+    claim(error_code(demo, query(select + b"= 1")) is None, "the node still serves")
+
+
+def a_backup_restores_rows_and_schema(demo):
+    does(demo, "backup", "create", demo.path / "backup", "--keyspace", "app")
+    session = connect(demo)
+    reads = ["SELECT k, note, writetime(note) FROM app.kv", "SELECT c FROM app.wide WHERE v = 7", "DESCRIBE KEYSPACE app"]
+    before = [list(session.execute(text)) for text in reads]
+    session.execute("DROP KEYSPACE app")
+    does(demo, "backup", "restore", demo.path / "backup")
+    claim([list(session.execute(text)) for text in reads] == before, "all is as it was")
+
+
+def nodes_come_and_go_under_load(demo):
+    session, stop, written = connect(demo, "n1"), threading.Event(), []
+    session.execute("CREATE TABLE moving (k int PRIMARY KEY)")
+    fill(session, "INSERT INTO moving (k) VALUES (?)", [(-k,) for k in range(1, 2001)])
+
+    def write():
+        for k in range(10**9):
+            if stop.wait(0.005):
+                return
+            written.extend([k] * (error_of(session, f"INSERT INTO moving (k) VALUES ({k})" + " IF NOT EXISTS" * (k % 2)) is None))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        does(demo, "node", "add")
+        wait_for("the driver learns of it", lambda: len(session.cluster.metadata.all_hosts()) == 4)
+        wait_for("it has replicas", lambda: demo.settled() and not demo.settled(without="n4"))
+        wait_for("no move is left", lambda: time.sleep(2) or demo.settled())
+        metadata = connect(demo).cluster.metadata
+        keyspace = next(one for one in demo.coterie("keyspace", "list", "--output", "json").json() if one["name"] == "app")
+        for key in (struct.pack(">i", k) for k in range(200)):
+            shard = keyspace["shards"][(metadata.token_map.token_class.from_key(key).value + 2**63) >> 60]
+            computed = {int(host.address.rsplit(".", 1)[1]) for host in metadata.get_replicas("app", key)}
+            claim(computed == {replica["node"] for replica in shard["replicas"]}, "the driver computes the replicas", computed, shard)
+        does(demo, "node", "drain", "n4", "--wait", "--timeout", "300s", timeout=400)
+    finally:
+        stop.set()
+        writer.join()
+    claim({k for (k,) in session.execute("SELECT k FROM moving")} >= {*written, *range(-2000, 0)}, "no acknowledged row is lost")
+
+
+def levels_count_replicas(demo):
+    session, write = connect(demo), "INSERT INTO kv (k, note) VALUES (70, 'x')"
+    several = [connect(demo) for _ in range(3)]
+
+    def unavailable(text, level):
+        error = error_of(session, text, level)
+        return isinstance(error, cassandra.Unavailable) and (error.required_replicas, error.alive_replicas)
+
+    does(demo, "fault", "kill", "n3")
+    wait_for("ALL is refused", lambda: unavailable(write, Level.ALL) == (3, 2) and unavailable("SELECT * FROM kv", Level.ALL) == (3, 2))
+    wait_for("QUORUM and SERIAL work", lambda: not error_of(session, write) and not error_of(session, write + " IF NOT EXISTS"))
+    does(demo, "fault", "kill", "n2")
+    wait_for("those are refused", lambda: unavailable(write, Level.QUORUM) == (2, 1) == unavailable(write + " IF NOT EXISTS", Level.ONE))
+    for one in several:
+        errors = [error_of(one, f"INSERT INTO kv (k, note) VALUES ({k}, 'alone')", Level.ONE) for k in range(71, 100)]
+        claim(not any(errors), "ONE works from every reactor, for every shard", errors)
+    for node in ("n2", "n3"):
+        does(demo, "fault", "restart", node)
+    alone = SimpleStatement("SELECT note FROM kv WHERE k = 71", consistency_level=Level.ONE)
+    wait_for("all are back", lambda: not error_of(session, write, Level.ALL))
+    returned = connect(demo, "n3")
+    wait_for("a replica repairs itself", lambda: list(returned.execute(alone)) == [("alone",)])
+
+
+def roles_limit_what_users_do(demo):
+    session = connect(demo)
+    does(demo, "user", "add", "root", "--new-password-file", "-", stdin="r00t\n")
+    for text in [
+        "CREATE ROLE alice WITH PASSWORD = 'wonder' AND LOGIN = true",
+        "CREATE ROLE readers",
+        "GRANT SELECT ON kv TO readers",
+        "GRANT readers TO alice",
+    ]:
+        session.execute(text)
+    does(demo, "auth", "enable")
+    wait_for(
+        "a client that has not logged in is refused", lambda: isinstance(error_of(session, "SELECT k FROM kv"), cassandra.Unauthorized)
+    )
+    try:
+        connect(demo, auth_provider=PlainTextAuthProvider("alice", "wrong"))
+        claim(False, "a wrong password is refused")
+    except NoHostAvailable as refused:
+        claim("incorrect" in str(refused), "it says why", refused)
+    alice = connect(demo, auth_provider=PlainTextAuthProvider("alice", "wonder"))
+    claim(
+        list(alice.execute("LIST ALL PERMISSIONS OF alice")) == [("readers", "readers", "<table app.kv>", "SELECT")],
+        "she has her role's grant",
+    )
+    claim(not error_of(alice, "SELECT k FROM kv"), "she may read that table")
+    for text in [
+        "SELECT * FROM wide",
+        "DELETE FROM kv WHERE k = 1",
+        "TRUNCATE kv",
+        "DROP TABLE kv",
+        "GRANT ALL ON ALL KEYSPACES TO alice",
+        "ALTER ROLE alice WITH SUPERUSER = true",
+        f"CREATE KEYSPACE mine WITH {REPLICATION}",
+        "LIST ROLES",
+    ]:
+        claim(isinstance(error_of(alice, text), cassandra.Unauthorized), f"{text} is refused", error_of(alice, text))
+    connect(demo, auth_provider=PlainTextAuthProvider("root", "r00t")).execute("GRANT MODIFY ON KEYSPACE app TO alice")
+    wait_for("a grant takes effect", lambda: not error_of(alice, "DELETE FROM kv WHERE k = 1"))
+
+
+if __name__ == "__main__":
+    main(
+        every_version_and_compression_works,
+        a_changed_table_reaches_other_nodes,
+        a_large_partition_pages_on_any_node,
+        values_expire,
+        a_conditional_batch_can_refill_a_partition,
+        a_future_timestamp_causes_a_warning,
+        bad_input_gets_an_error,
+        a_backup_restores_rows_and_schema,
+        levels_count_replicas,
+        nodes_come_and_go_under_load,
+        roles_limit_what_users_do,
+        cluster=DemoCluster(),
+    )

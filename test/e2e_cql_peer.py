@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""The same drawn statements go to Apache Cassandra and to Coterie, and must give the same rows and error codes.
+
+STATEMENTS (default 3,000) and SEED (default 1) choose the run. Each 2,000 statements have tables of their own."""
+
+import os
+import sys
+import tempfile
+from collections import Counter
+from pathlib import Path
+
+from cassandra_server import CassandraNode
+from cql_statements import Statements
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, wait_for
+from software import fetched
+
+CLIENTS, SERVER = BINARY.parent / "cql_clients", BINARY.parent / "cassandra"
+fetched(["python"], CLIENTS), fetched(["java"], SERVER)
+sys.path.insert(0, str(CLIENTS / "python/lib"))
+
+from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile  # noqa: E402
+from cassandra.query import SimpleStatement, tuple_factory  # noqa: E402
+
+from cassandra import ConsistencyLevel  # noqa: E402
+
+STATEMENTS, SEED, PER_SCHEMA = int(os.environ.get("STATEMENTS", 3000)), int(os.environ.get("SEED", 1)), 2000
+
+
+def connect(address, replicas):
+    profile = ExecutionProfile(row_factory=tuple_factory, request_timeout=120, consistency_level=ConsistencyLevel.QUORUM)
+    session = Cluster(
+        [address], execution_profiles={EXEC_PROFILE_DEFAULT: profile}, schema_metadata_enabled=False, connect_timeout=60
+    ).connect()
+    session.use_client_timestamp = False
+    session.execute(f"CREATE KEYSPACE drawn WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {replicas}}}")
+    session.execute("USE drawn")
+    session.execute("CREATE TYPE point (x int, y text)")
+    return session
+
+
+def outcome(future):
+    try:
+        result = future.result()
+        return "rows", result.column_names, [repr(row) for row in result]
+    except Exception as error:
+        return "error", type(error).__name__, str(error)
+
+
+def compare(sessions, text, page_size=None):
+    # Cassandra 5.0 refuses its own paging states for GROUP BY, so it gets one page.
+    sizes = [page_size and 5000 if "GROUP BY" in text else page_size, page_size]
+    futures = [session.execute_async(SimpleStatement(text, fetch_size=size)) for session, size in zip(sessions, sizes, strict=True)]
+    theirs, ours = (outcome(future) for future in futures)
+    if theirs[0] == "error" and text.startswith("SELECT") and (theirs[1] == "ReadFailure" or "java.lang." in theirs[2]):
+        return ("failed inside Cassandra",), None
+    same = theirs[:2] == ours[:2] if theirs[0] == "error" else theirs == ours
+    return theirs, None if same else f"{text}  [pages of {page_size}]\n  Cassandra: {str(theirs)[:700]}\n  Coterie:   {str(ours)[:700]}"
+
+
+def drawn_statements_agree(demo):
+    with tempfile.TemporaryDirectory(prefix="coterie-cassandra-") as directory:
+        peer = CassandraNode(SERVER, Path(directory) / "node", f"{NETWORK}.9")
+        try:
+            peer.wait()
+            sessions = [connect(peer.address, 1), connect(demo.nodes["n1"]["address"], 3)]
+            differences, counts = [], Counter()
+            for first in range(0, STATEMENTS, PER_SCHEMA):
+                drawn = Statements(f"{SEED} {first}", f"t{first}")
+                for table in drawn.tables:
+                    for text in table.create():
+                        theirs, difference = compare(sessions, text)
+                        claim(theirs[0] == "rows" and not difference, "a table is created", difference, theirs)
+                built = "SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'drawn'"
+                wait_for("Cassandra has built its indexes", lambda: len(list(sessions[0].execute(built))) == 2 * (first // PER_SCHEMA + 1))  # noqa: B023
+                for _ in range(min(PER_SCHEMA, STATEMENTS - first)):
+                    text, page_size = drawn.next()
+                    theirs, difference = compare(sessions, text, page_size)
+                    counts[theirs[0] if theirs[0] != "rows" else "with rows" if theirs[2] else "without rows"] += 1
+                    differences += [difference] * bool(difference)
+            print(f"{STATEMENTS} statements, {dict(counts)}: {len(differences)} differ")
+            print(*differences[: int(os.environ.get("SHOWN", 20))], sep="\n")
+            claim(not differences and counts["with rows"] > STATEMENTS // 10, "the results are equal", counts)
+        finally:
+            peer.stop()
+
+
+if __name__ == "__main__":
+    main(drawn_statements_agree, cluster=DemoCluster())
