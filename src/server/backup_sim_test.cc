@@ -414,8 +414,8 @@ std::int64_t MoneyIn(const Backup& backup) {
   return MoneyIn(written.records());
 }
 
-TEST(BackupSim, APartitionedKeyspaceComesBackAsOfOneTime) {
-  Cluster cluster(61, 3, ServeClients);
+void BackUpAndRestoreBank(std::uint64_t seed) {
+  Cluster cluster(seed, 3, ServeClients);
   cluster.StartAll();
   cluster.AwaitLeader();
   cluster.sim().RunFor(1s);
@@ -444,6 +444,11 @@ TEST(BackupSim, APartitionedKeyspaceComesBackAsOfOneTime) {
   Backup again;
   cluster.Ask([&](World& world) { return CopyOut(&world, 1, "copy", &again); });
   EXPECT_EQ(again.digest.ToText(), backup.digest.ToText());
+}
+
+// In one run the transfers between two blocks can add up to nothing, which hides a torn backup.
+TEST(BackupSim, APartitionedKeyspaceComesBackAsOfOneTime) {
+  for (const std::uint64_t seed : {61, 62, 63}) BackUpAndRestoreBank(seed);
 }
 
 /// Somebody who takes his time, and a keyspace that forgets fast.
