@@ -145,6 +145,8 @@ def a_conditional_batch_can_refill_a_partition(demo):
     session.execute("BEGIN BATCH DELETE FROM wide WHERE p = 1; INSERT INTO wide (p, c, v) VALUES (1, 2, 0) IF NOT EXISTS APPLY BATCH")
     claim(list(session.execute("SELECT c FROM wide WHERE p = 1")) == [(2,)], "only the new row is left")
     claim(list(session.execute("SELECT count(*) FROM wide WHERE p = 1")) == [(1,)], "it is counted once")
+    session.execute("BEGIN BATCH DELETE FROM kv WHERE k = 55; INSERT INTO kv (k) VALUES (55) IF NOT EXISTS APPLY BATCH")
+    claim(list(session.execute("SELECT k FROM kv WHERE k = 55")) == [(55,)], "so it is without clustering columns")
 
 
 def a_future_timestamp_causes_a_warning(demo):

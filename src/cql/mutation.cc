@@ -236,7 +236,7 @@ CqlStatus MutationWriter::Write(const Mutation& mutation, const std::string& par
     Row row(request, table, partition, clustering, current, time);
     if (clustering != nullptr && plan.kind == Modify::Kind::kInsert) row.SetMarker();
     if (clustering != nullptr && plan.kind == Modify::Kind::kDelete && plan.operations.empty())
-      row.writer().DeleteRow(time);
+      row.writer().DeleteRow(table.clustering_columns == 0 ? deleted : time);
     for (const Operation& operation : plan.operations) {
       if (operation.column->is_static() == (clustering == nullptr))
         COT_TRY(Apply(operation, mutation.context, row));
