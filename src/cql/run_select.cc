@@ -138,12 +138,13 @@ class Scan {
   }
 
   /// How many more rows this page can have.
-  std::uint32_t Room() const {
+  std::uint32_t RowsLeft() const {
     if (plan_.sorts_partitions) return kNoLimit;
-    const auto page_room =
+    const auto page_rows_left =
         paged_ ? static_cast<std::uint32_t>(call_.options.page_size - page_.size()) : kNoLimit;
-    return page_.bytes() >= kPageBytesMax && paged_ ? 0
-                                                    : std::min(page_room, limit_ - state_.returned);
+    return page_.bytes() >= kPageBytesMax && paged_
+               ? 0
+               : std::min(page_rows_left, limit_ - state_.returned);
   }
 
   void EndPage() {
@@ -155,7 +156,7 @@ class Scan {
     request_.from = state_.partition;
     request_.resume = state_.resume;
     if (filters_.empty() && !plan_.aggregates_rows()) {
-      request_.rows_max = std::min(Room(), limit_);
+      request_.rows_max = std::min(RowsLeft(), limit_);
       request_.partition_rows_max = partition_limit_;
     }
     if (plan_.keyspace->is_system) co_return ReadFromMemory(system_rows_, request_);
@@ -223,14 +224,14 @@ class Scan {
       return true;
     const bool begins = page_.BeginsResultRow(row);
     if ((begins || plan_.distinct) && IsPartitionFull()) return false;
-    if (begins && Room() == 0) {
+    if (begins && RowsLeft() == 0) {
       EndPage();
       return false;
     }
     COT_TRY(page_.Add(row));
     state_.returned += begins ? 1 : 0;
     state_.in_partition += begins || plan_.distinct || state_.in_partition == 0 ? 1 : 0;
-    const bool last = plan_.aggregates_rows() || Room() == 0;
+    const bool last = plan_.aggregates_rows() || RowsLeft() == 0;
     if (last)
       state_.resume = tables::ResumeAfter(
           row.row() == nullptr ? "" : std::string_view(row.row()->clustering), plan_.reverse);

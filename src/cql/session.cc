@@ -78,7 +78,7 @@ Task<CqlResult<PreparedPtr>> Session::Prepare(std::string text,
   if (text.size() > kPreparedTextBytesMax)
     co_return Invalid("A prepared statement may have at most 1 MiB");
   const std::string in = keyspace.value_or(keyspace_);
-  // Clients keep the columns that they are told, so those must be the newest.
+  // Clients cache the column metadata, so it must come from the newest schema.
   co_await engine_.RefreshSchema();
   COT_CO_ASSIGN(std::shared_ptr<Prepared> prepared,
                 PrepareStatement(*engine_.catalog(), in, std::move(text)));

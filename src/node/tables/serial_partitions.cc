@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "model/tables/mutants.h"
+#include "model/tables/store.h"
 #include "node/kind/registers.h"
 
 namespace coterie::node {
@@ -83,7 +84,8 @@ Task<Status> SerialPartitions::Finish(const Transaction* transaction, Decision* 
   // deleted and purged, so it must not be written again.
   const auto table = view.keyspace->schema->tables.find(transaction->table);
   const std::int64_t grace_s = std::max<std::int64_t>(
-      table == view.keyspace->schema->tables.end() ? 0 : table->second.grace_s, 60);
+      table == view.keyspace->schema->tables.end() ? 0 : table->second.grace_s,
+      tables::Store::kGraceMinSeconds);
   if (client_.NextTimestamp() - decision->timestamp < grace_s * 1'000'000) {
     const Result<TableWriteReply> written = co_await client_.Write(&write, deadline);
     // This is not the caller's write, so the caller's outcome is certain.
