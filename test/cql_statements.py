@@ -178,7 +178,13 @@ class Statements:
     def test(self, table, name, condition):
         kind = table.types[name]
         family, inner = parts(kind)
+        # Cassandra's filter on a static collection also matches its deleted elements.
+        if not condition and name.startswith("s") and has_elements(kind) and not kind.startswith("frozen"):
+            name, kind, family = "v0", "int", "int"
         if family == "map" and has_elements(kind) and self.chance(0.5):
+            # In a condition Cassandra compares a map's values as if they had the type of its keys.
+            if condition and inner[0] == "timeuuid":
+                return f"{name} CONTAINS KEY {self.value(inner[0])}"
             return self.draw.choice(
                 [f"{name}[{self.value(inner[0])}] = {self.value(inner[1])}", f"{name} CONTAINS KEY {self.value(inner[0])}"]
             )

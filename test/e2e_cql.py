@@ -3,11 +3,15 @@
 
 e2e_cql_peer.py compares results with Cassandra's."""
 
+import json
+import os
+import re
 import socket
 import struct
 import sys
 import threading
 import time
+import urllib.request
 import zlib
 
 from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
@@ -26,6 +30,7 @@ from cassandra.query import UNSET_VALUE, BatchStatement, SimpleStatement, tuple_
 import cassandra  # noqa: E402
 from cassandra import ConsistencyLevel as Level  # noqa: E402
 
+ROWS = int(os.environ.get("ROWS", 20_000))  # of the large partition
 REPLICATION = "replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
 
 
@@ -101,7 +106,7 @@ def a_changed_table_reaches_other_nodes(demo):
     for text, feature in [
         ("CREATE MATERIALIZED VIEW v AS SELECT * FROM kv", "materialized views"),
         ("CREATE TRIGGER t ON kv USING 'c'", "triggers"),
-        ("CREATE KEYSPACE o WITH replication = {'class': 'NetworkTopologyStrategy', 'west': 1}", "one data center"),
+        ("CREATE KEYSPACE o WITH replication = {'class': 'NetworkTopologyStrategy', 'west': 1}", "Unknown data center 'west'"),
         (f"CREATE KEYSPACE main WITH {REPLICATION}", "another data model"),
     ]:
         claim(feature in str(error_of(changer, text)), f"{text} is refused by name", error_of(changer, text))
@@ -111,25 +116,95 @@ def a_large_partition_pages_on_any_node(demo):
     sessions = [connect(demo, node) for node in demo.nodes]
     sessions[0].execute("CREATE TABLE wide (p int, c int, v int, PRIMARY KEY (p, c))")
     insert = sessions[0].prepare("INSERT INTO wide (p, c, v) VALUES (0, ?, ?)")
-    for first in range(0, 20_000, 1000):
+    for first in range(0, ROWS, 1000):
         batch = BatchStatement()
         batch.add_all([insert] * 1000, [(c, c % 100) for c in range(first, first + 1000)])
         sessions[0].execute(batch)
     sessions[1].execute("DELETE FROM wide WHERE p = 0 AND c >= 100 AND c < 15000")
     rows, state = [], None
-    for page in range(100):
+    for page in range(ROWS):
         result = sessions[page % 3].execute(
             SimpleStatement("SELECT c FROM wide WHERE p = 0 ORDER BY c DESC", fetch_size=700), paging_state=state
         )
         rows += [c for (c,) in result.current_rows]
         if not (state := result.paging_state):
             break
-    claim(rows == [*range(19_999, 14_999, -1), *range(99, -1, -1)], "each page continues the one before", len(rows))
+    claim(rows == [*range(ROWS - 1, 14_999, -1), *range(99, -1, -1)], "each page continues the one before", len(rows))
     sessions[2].execute("CREATE INDEX ON wide (v)")
     sessions[0].execute("UPDATE wide SET v = 8 WHERE p = 0 AND c = 7")
     claim(
-        [c for (c,) in sessions[1].execute("SELECT c FROM wide WHERE v = 7")] == list(range(15_007, 20_000, 100)),
+        [c for (c,) in sessions[1].execute("SELECT c FROM wide WHERE v = 7")] == list(range(15_007, ROWS, 100)),
         "an index has the older rows",
+    )
+
+
+def metrics_name_hot_and_large_partitions(demo):
+    session = connect(demo)
+    (token,) = session.execute("SELECT token(p) FROM wide LIMIT 1").one()
+
+    def reported():
+        session.execute("SELECT * FROM wide WHERE p = 0 LIMIT 100")
+        texts = (urllib.request.urlopen(f"http://{node['address']}:7070/metrics").read().decode() for node in demo.nodes.values())
+        found = dict(re.findall(rf'coterie_cql_(hot|large)_\w+{{keyspace="app",table="wide",token="{token}"}} (\S+)', "".join(texts)))
+        return float(found["hot"]) > 0 and float(found["large"]) > 100_000
+
+    wait_for("the partition is reported with its token", reported)
+
+
+def the_feed_reports_mutations(demo):
+    session = connect(demo, keyspace=None)
+    session.execute(f"CREATE KEYSPACE followed WITH {REPLICATION}")
+    session.execute("CREATE TABLE followed.t (p text, c int, v int, s int STATIC, m map<text, int>, PRIMARY KEY (p, c))")
+    session.execute("CREATE INDEX ON followed.t (v)")
+    session.execute(SimpleStatement("INSERT INTO followed.t (p, c, v) VALUES ('a', 1, 5) USING TIMESTAMP 1", consistency_level=Level.ALL))
+    first = json.loads(does(demo, "feed", "followed", "--from", "start", "--count", 1, "--output", "json"))
+    row, partition = {"p": "a", "c": 1}, {"p": "a"}
+    claim((first["op"], first["after"], first["source"]["table"]) == ("r", {**row, "v": 5}, "t"), "existing rows come first", first)
+    element = {"scope": "element", "column": "m", "element": "k"}
+    bounds = {"from": {"clustering": {"c": 1}, "inclusive": False}, "to": {"clustering": {"c": 9}, "inclusive": True}}
+    position = first["source"]["position"]
+    steps = [
+        ("UPDATE {} SET v = null WHERE p = 'a' AND c = 1", "u", {**row, "v": None}, {"scope": "row"}),
+        ("UPDATE {} SET s = 7 WHERE p = 'a'", "u", {**partition, "s": 7}, {"scope": "static"}),
+        ("UPDATE {} SET m['k'] = 3 WHERE p = 'a' AND c = 1", "u", {**row, "m": 3}, element),
+        ("DELETE m['k'] FROM {} WHERE p = 'a' AND c = 1", "d", row, element),
+        ("DELETE FROM {} WHERE p = 'a' AND c = 1", "d", row, {"scope": "row"}),
+        ("DELETE FROM {} WHERE p = 'a' AND c > 1 AND c <= 9", "d", partition, {"scope": "range", **bounds}),
+        ("DELETE FROM {} WHERE p = 'a'", "d", partition, {"scope": "partition"}),
+    ]
+    for timestamp, (text, op, values, mutation) in enumerate(steps, 2):
+        session.execute(text.format(f"followed.t USING TIMESTAMP {timestamp}"))
+        url = f"http://{demo.nodes[f'n{1 + timestamp % 3}']['address']}:7070/keyspaces/followed/feed?wait_ms=5000&from={position}"
+        (change,) = wait_for("the change comes, on any node", lambda url=url: json.load(urllib.request.urlopen(url))["changes"])
+        wanted = op, values, {**mutation, "timestamp": timestamp, "table_id": 1}
+        claim((change["op"], change["after"] or change["before"], change["mutation"]) == wanted, text, change)
+        position = change["source"]["position"]
+
+
+def a_quota_refuses_writes(demo):
+    session, write = connect(demo, keyspace="followed"), "INSERT INTO t (p, c) VALUES ('q', 1)"
+    fill(session, "INSERT INTO t (p, c, m) VALUES (?, 0, ?)", [(str(k), {os.urandom(2000).hex(): 1}) for k in range(1000)])
+    does(demo, "set", "bytes_max", "1MiB", "--keyspace", "followed")
+    wait_for("writes are refused", lambda: "COT-4033" in str(error_of(session, write)))
+    claim(not error_of(session, "DELETE FROM t WHERE p = '1'"), "deletes are not")
+    session.execute("DROP KEYSPACE followed")
+
+
+def vectors_and_traces_reach_the_driver(demo):
+    session = connect(demo)
+    session.execute("CREATE TABLE embedded (k 'Int32Type', v vector<float, 2>, words vector<text, 2>, PRIMARY KEY (k, v))")
+    session.execute("INSERT INTO embedded (k, v, words) VALUES (1, [2.5, 1], ['a', ''])")
+    session.execute(session.prepare("INSERT INTO embedded (k, v, words) VALUES (1, ?, ?)"), ([-1, 0.5], ["b" * 300, "c"]))
+    for wrong in ("[1]", "[1, 2, 3]", "[1, null]", "fromJson('[1]')"):
+        claim(isinstance(error_of(session, f"INSERT INTO embedded (k, v) VALUES (1, {wrong})"), cassandra.InvalidRequest), wrong)
+    text = "SELECT v, words FROM embedded WHERE k = 1 /* it's traced */"
+    result = session.execute(text, trace=True)
+    claim(list(result) == [([-1, 0.5], ["b" * 300, "c"]), ([2.5, 1], ["a", ""])], "vectors sort by their elements")
+    trace = result.get_query_trace(max_wait_sec=120)
+    claim(
+        trace.parameters["query"] == text and trace.events[-1].description == "Read 2 rows of 1 partitions",
+        "the trace has the steps",
+        trace,
     )
 
 
@@ -310,6 +385,10 @@ if __name__ == "__main__":
         every_version_and_compression_works,
         a_changed_table_reaches_other_nodes,
         a_large_partition_pages_on_any_node,
+        metrics_name_hot_and_large_partitions,
+        the_feed_reports_mutations,
+        a_quota_refuses_writes,
+        vectors_and_traces_reach_the_driver,
         values_expire,
         a_conditional_batch_can_refill_a_partition,
         a_future_timestamp_causes_a_warning,

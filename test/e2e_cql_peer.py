@@ -71,18 +71,22 @@ def drawn_statements_agree(demo):
                         theirs, difference = compare(sessions, text)
                         claim(theirs[0] == "rows" and not difference, "a table is created", difference, theirs)
                 built = "SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'drawn'"
-                wait_for("Cassandra has built its indexes", lambda: len(list(sessions[0].execute(built))) == 2 * (first // PER_SCHEMA + 1))  # noqa: B023
+                wait_for("Cassandra has built its indexes", lambda: len(list(sessions[0].execute(built))) == 2)  # noqa: B023
                 for _ in range(min(PER_SCHEMA, STATEMENTS - first)):
                     text, page_size = drawn.next()
                     theirs, difference = compare(sessions, text, page_size)
                     counts[theirs[0] if theirs[0] != "rows" else "with rows" if theirs[2] else "without rows"] += 1
                     differences += [difference] * bool(difference)
+                    if difference and len(differences) <= int(os.environ.get("SHOWN", 20)):
+                        print(difference, flush=True)
+                # Each table takes some of Cassandra's memory for memtables, until its writes stop.
+                for table in drawn.tables:
+                    compare(sessions, f"DROP TABLE {table.name}")
             print(f"{STATEMENTS} statements, {dict(counts)}: {len(differences)} differ")
-            print(*differences[: int(os.environ.get("SHOWN", 20))], sep="\n")
             claim(not differences and counts["with rows"] > STATEMENTS // 10, "the results are equal", counts)
         finally:
             peer.stop()
 
 
 if __name__ == "__main__":
-    main(drawn_statements_agree, cluster=DemoCluster())
+    main(drawn_statements_agree, cluster=DemoCluster(), seconds=1000 + STATEMENTS // 20)

@@ -93,6 +93,7 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
   promise.name = name;
   if (spec.replicas != 0) {
     promise.replicas = spec.replicas;
+    promise.data_centers.clear();
     promise.read = std::min(promise.read, promise.replicas);
     promise.write = std::min(promise.write, promise.replicas);
     promise.copies = std::min(promise.copies, promise.replicas - 1);

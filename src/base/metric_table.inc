@@ -82,6 +82,14 @@ COT_METRIC(kPaxosReads, kCounter, "coterie_paxos_reads_total", "", "Paxos reads 
 COT_METRIC(kPaxosSettledReads, kCounter, "coterie_paxos_settled_reads_total", "", "Paxos reads that needed a round.")
 
 COT_METRIC(kCqlFutureTimestamps, kCounter, "coterie_cql_writes_lost_to_future_total", "", "CQL writes that stored data with a timestamp in the future hides, wholly or in part.")
+COT_METRIC(kCqlHotPartition, kGauge, "coterie_cql_hot_partition_requests_per_second", "keyspace,table,token", "Reads and writes a second that this node's replicas coordinated for their busiest partitions, over the last 10 seconds.")
+COT_METRIC(kCqlLargePartition, kGauge, "coterie_cql_large_partition_bytes", "keyspace,table,token", "Estimated size of the largest partitions that were used on this node since it started.")
+
+COT_METRIC(kChunkFiles, kGauge, "coterie_chunk_fragments", "disk", "Replicas and erasure-coded fragments of chunks on this node.")
+COT_METRIC(kChunkBytes, kGauge, "coterie_chunk_stored_bytes", "disk", "Size of the fragments on this node.")
+COT_METRIC(kChunkIoBytes, kCounter, "coterie_chunk_io_bytes_total", "operation", "Bytes of fragments that this node read, wrote or scrubbed.")
+COT_METRIC(kChunkEvents, kCounter, "coterie_chunk_events_total", "event", "Fragments that this node found corrupt, rebuilt, moved or collected.")
+COT_METRIC(kChunksDegraded, kGauge, "coterie_chunks_degraded", "state", "Chunks in this node's care that lacked fragments at the last check, and were readable or unreadable.")
 
 COT_METRIC(kLeaderlessWritten, kCounter, "coterie_leaderless_written_mutations_total", "", "Mutations that originated on this node.")
 COT_METRIC(kLeaderlessApplied, kCounter, "coterie_leaderless_applied_mutations_total", "", "Mutations from other nodes that this node applied.")

@@ -102,6 +102,13 @@ std::string DeclarationOf(const keyspace::Promise& promise, bool name_database) 
     for (const std::string& key : promise.split_at) keys.Push(key);
     body.Set("partition", ToText(promise.partition)).Set("split_at", std::move(keys));
   }
+  if (!promise.data_centers.empty()) {
+    Json entries = Json::Array();
+    for (const auto& [name, replicas] : promise.data_centers) {
+      entries.Push(Json::Object().Set("name", name).Set("replicas", replicas));
+    }
+    body.Set("data_centers", std::move(entries));
+  }
   if (name_database) {
     const bool none = promise.redis_database == keyspace::kNoRedisDatabase;
     body.Set("redis_database", none ? Json() : Json(promise.redis_database));
@@ -129,6 +136,9 @@ Result<keyspace::Promise> PromiseFromJson(const Json& keyspace) {
   promise.conflict = *conflict;
   promise.durability = *durability;
   promise.replicas = number(parts["replicas"]);
+  for (const Json& entry : parts["data_centers"].items()) {
+    promise.data_centers[entry["name"].Text()] = number(entry["replicas"]);
+  }
   if (keyspace::TraitsOf(promise).appointed) {
     const auto ack = keyspace::ParseAck(parts["ack"].Text());
     const auto on_timeout = keyspace::ParseOnTimeout(parts["on_timeout"].Text());

@@ -54,7 +54,7 @@ CqlResult<Expression> BindConstant(const Term& term, const Type* expected,
 bool Fits(const Type& type, const Term& literal) {
   switch (literal.kind) {
     case TermKind::kList:
-      return type.id == TypeId::kList;
+      return type.id == TypeId::kList || type.id == TypeId::kVector;
     case TermKind::kSet:
       return type.id == TypeId::kSet || (type.id == TypeId::kMap && literal.terms.empty());
     case TermKind::kMap:
@@ -221,13 +221,10 @@ CqlResult<Expression> Binder::BindParts(const Term& term, const Type& type,
     composite.arguments[*place] = std::move(part);
   }
   composite.function = [type](Values& parts, const Context&) -> CqlResult<Value> {
-    if (type.is_collection() && RangeContains(parts, Value())) {
-      return Invalid("null is not supported inside collections");
-    }
-    return JoinSorted(type, std::move(parts));
+    return JoinChecked(type, std::move(parts));
   };
   const bool is_constant = std::ranges::all_of(composite.arguments, [&](const Expression& part) {
-    return part.kind == Expression::Kind::kConstant && (part.constant || !type.is_collection());
+    return part.kind == Expression::Kind::kConstant && (part.constant || !type.forbids_nulls());
   });
   if (!is_constant) return composite;
   COT_ASSIGN(Value value, composite.Evaluate({}));

@@ -1,22 +1,49 @@
 #include "cql/call.h"
 
+#include "placement/data_centers.h"
+
 namespace coterie::cql {
 namespace {
 
-std::uint32_t ReplicasFor(const Keyspace& keyspace, Consistency level) {
+leaderless::Quorum MajorityIn(const Keyspace& keyspace, std::string_view data_center) {
+  const auto found = keyspace.data_centers.find(data_center);
+  return {found == keyspace.data_centers.end() ? 1 : found->second / 2 + 1,
+          std::string(data_center)};
+}
+
+node::Quorums QuorumsFor(const node::Directory& directory, const Keyspace& keyspace,
+                         Consistency level) {
+  const auto local = [&] { return std::string(DataCenterOf(*directory.map(), directory.self())); };
+  const std::size_t data_centers = keyspace.data_centers.size();
+  node::Quorums quorums;
   switch (level) {
     case Consistency::kAny:
     case Consistency::kOne:
+      return node::AnyReplicas(1);
     case Consistency::kLocalOne:
-      return 1;
+      return {{1, data_centers == 0 ? "" : local()}};
     case Consistency::kTwo:
     case Consistency::kThree:
-      return static_cast<std::uint32_t>(level);
+      return node::AnyReplicas(static_cast<std::uint32_t>(level));
     case Consistency::kAll:
-      return keyspace.replicas;
-    default:
-      return keyspace.replicas / 2 + 1;
+      return node::AnyReplicas(keyspace.replicas);
+    case Consistency::kLocalQuorum:
+    case Consistency::kLocalSerial:
+      if (data_centers > 0) quorums.push_back(MajorityIn(keyspace, local()));
+      break;
+    case Consistency::kSerial:
+      // With one data center it must use the same registers as LOCAL_SERIAL.
+      if (data_centers != 1) break;
+      [[fallthrough]];
+    case Consistency::kEachQuorum:
+      for (const auto& [name, replicas] : keyspace.data_centers)
+        quorums.push_back(MajorityIn(keyspace, name));
+      break;
+    case Consistency::kQuorum:
+      break;
   }
+  if (quorums.empty()) quorums.push_back({keyspace.replicas / 2 + 1});
+  return quorums;
 }
 
 }  // namespace
@@ -24,7 +51,7 @@ std::uint32_t ReplicasFor(const Keyspace& keyspace, Consistency level) {
 CqlStatus Call::Authorize(access::Access access, std::string_view stored_keyspace,
                           std::string_view table) const {
   node::AccessControl* const control = engine.host().access;
-  if (control == nullptr || !control->on()) return {};
+  if (control == nullptr || !control->on() || trusted) return {};
   const access::Rights* const rights = identity ? control->RightsOf(*identity) : nullptr;
   if (rights == nullptr)
     return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
@@ -56,19 +83,25 @@ void Call::Audit(std::string_view action, std::string_view object, bool refused)
                                       .refused = refused});
 }
 
-CqlResult<std::uint32_t> Call::Require(const Keyspace& of, std::string_view partition,
+CqlResult<node::Quorums> Call::Require(const Keyspace& of, std::string_view partition,
                                        Consistency level) const {
-  const std::uint32_t required = ReplicasFor(of, level);
-  const std::uint32_t alive = engine.tables().CountReachable(of.stored_name, partition);
-  if (alive >= required) return required;
-  return std::unexpected(CqlError{
-      .code = Code::kUnavailable,
-      .message = fmt::format(
-          "Cannot achieve the consistency level: it needs {} replicas, and {} can be reached",
-          required, alive),
-      .consistency = level,
-      .required = static_cast<std::int32_t>(required),
-      .alive = static_cast<std::int32_t>(alive)});
+  node::Quorums quorums = QuorumsFor(engine.tables().directory(), of, level);
+  for (const auto& [required, data_center] : quorums) {
+    const std::uint32_t alive =
+        engine.tables().CountReachable(of.stored_name, partition, data_center);
+    Note("The request needs {} replicas{}{}, and {} can be reached", required,
+         data_center.empty() ? "" : " in ", data_center, alive);
+    if (alive >= required) continue;
+    return std::unexpected(CqlError{
+        .code = Code::kUnavailable,
+        .message = fmt::format(
+            "Cannot achieve the consistency level: it needs {} replicas{}{}, and {} can be reached",
+            required, data_center.empty() ? "" : " in ", data_center, alive),
+        .consistency = level,
+        .required = static_cast<std::int32_t>(required),
+        .alive = static_cast<std::int32_t>(alive)});
+  }
+  return quorums;
 }
 
 CqlError Call::Translate(const Error& error, const Keyspace& of, Consistency level,
@@ -76,8 +109,10 @@ CqlError Call::Translate(const Error& error, const Keyspace& of, Consistency lev
   CqlError translated{.code = write_type.empty() ? Code::kReadTimeout : Code::kWriteTimeout,
                       .message = Describe(error),
                       .consistency = level,
-                      .required = static_cast<std::int32_t>(ReplicasFor(of, level)),
                       .subject = std::string(write_type)};
+  for (const leaderless::Quorum& quorum : QuorumsFor(engine.tables().directory(), of, level)) {
+    translated.required += static_cast<std::int32_t>(quorum.replicas);
+  }
   if (error.outcome == Outcome::kUnknown && !write_type.empty()) return translated;
   switch (error.code) {
     case ErrorCode::kNotFound:

@@ -7,6 +7,7 @@
 #include "access/grant.h"
 #include "cql/engine.h"
 #include "cql/request.h"
+#include "cql/trace.h"
 #include "node/access/access_control.h"
 
 namespace coterie::cql {
@@ -25,6 +26,13 @@ struct Call {
   std::string_view keyspace;
   /// It stays the same when the request is retried with a newer schema, so its writes do too.
   tables::Timestamp now_us = 0;
+  bool trusted = false;  ///< the node itself has made the request
+
+  /// Adds a step to the trace, if there is one.
+  template <class... Arguments>
+  void Note(fmt::format_string<const Arguments&...> format, const Arguments&... arguments) const {
+    if (options.trace != nullptr) options.trace->Note(fmt::format(format, arguments...));
+  }
 
   Context ContextOf(const Bindings& bindings) const {
     return {.bindings = &bindings,
@@ -40,8 +48,8 @@ struct Call {
   CqlStatus Authorize(access::Access access, std::string_view stored_keyspace,
                       std::string_view table) const;
   void Audit(std::string_view action, std::string_view object, bool refused = false) const;
-  /// How many replicas `level` needs. Error kUnavailable: fewer than that can be reached.
-  CqlResult<std::uint32_t> Require(const Keyspace& of, std::string_view partition,
+  /// The replicas that `level` needs. Error kUnavailable: fewer than that can be reached.
+  CqlResult<node::Quorums> Require(const Keyspace& of, std::string_view partition,
                                    Consistency level) const;
   /// `write_type` "": it was a read. Unavailable and Overloaded make drivers send a request again,
   /// so an error whose outcome is unknown always becomes a timeout.

@@ -57,8 +57,9 @@ class Transaction {
     const bool any_row = slices_.empty();
     const PartitionRead read{partition(), any_row ? std::vector{tables::Slice()} : slices_,
                              any_row ? 1 : SIZE_MAX, &read_columns_};
-    CqlResult<tables::Partition> current =
-        co_await ReadPartition(&call_, &mutations_.front(), &read, Consistency::kQuorum);
+    CqlResult<tables::Partition> current = co_await ReadPartition(
+        &call_, &mutations_.front(), &read, call_.options.serial_consistency);
+    call_.Note("Read the partition for the conditions; a Paxos round follows");
     CqlResult<tables::WriteRequest> write =
         current ? Evaluate(*current, timestamp) : std::unexpected(current.error());
     if (write) co_return std::move(*write);
@@ -204,7 +205,7 @@ Task<CqlResult<tables::Partition>> ReadPartition(const Call* call, const Mutatio
                                                  const PartitionRead* read, Consistency level) {
   const Keyspace& keyspace = *mutation->plan->keyspace;
   const Table& table = *mutation->plan->table;
-  COT_CO_ASSIGN(const std::uint32_t replicas, call->Require(keyspace, read->partition, level));
+  COT_CO_ASSIGN(const node::Quorums quorums, call->Require(keyspace, read->partition, level));
   tables::ReadRequest request{
       .table = table.version,
       .from = read->partition,
@@ -217,7 +218,7 @@ Task<CqlResult<tables::Partition>> ReadPartition(const Call* call, const Mutatio
   };
   tables::Partition all{.id = read->partition};
   do {
-    auto reply = co_await call->engine.tables().Read(keyspace.stored_name, &request, replicas,
+    auto reply = co_await call->engine.tables().Read(keyspace.stored_name, &request, quorums,
                                                      call->engine.Deadline());
     if (!reply) co_return std::unexpected(call->Translate(reply.error(), keyspace, level, ""));
     if (reply->partitions.empty()) break;
@@ -253,11 +254,16 @@ Task<CqlResult<Response>> RunConditional(const Call* call, const std::vector<Mut
         "Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL");
   Transaction transaction(*call, *mutations, is_batch);
   COT_CO_TRY(transaction.Begin());
-  COT_CO_TRY(call->Require(keyspace, transaction.partition(), serial));
-  COT_CO_ASSIGN(const std::uint32_t replicas,
+  COT_CO_ASSIGN(const node::Quorums majority,
+                call->Require(keyspace, transaction.partition(), serial));
+  COT_CO_ASSIGN(node::Quorums commit,
                 call->Require(keyspace, transaction.partition(), call->options.consistency));
   node::SerialPartitions::Transaction ordered{
-      keyspace.stored_name, first.table->version.id, transaction.partition(), replicas,
+      keyspace.stored_name,
+      first.table->version.id,
+      transaction.partition(),
+      majority.front(),
+      std::move(commit),
       [&transaction](tables::Timestamp timestamp) { return transaction.Decide(timestamp); }};
   const auto written =
       co_await call->engine.serial().Run(std::move(ordered), call->engine.Deadline());

@@ -6,6 +6,7 @@
 #include "cql/index.h"
 #include "cql/schema/options.h"
 #include "keyspace/tables.h"
+#include "placement/data_centers.h"
 
 namespace coterie::cql {
 namespace {
@@ -59,21 +60,36 @@ Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edi
   }
 }
 
-/// As many replicas as were asked for, or as there are nodes.
-std::uint32_t CapReplicas(const placement::ClusterMap& map, std::uint32_t wanted,
-                          Response& response) {
-  const auto nodes =
-      std::ranges::count_if(map.nodes, [](const auto& node) { return !node.second.draining; });
-  const std::uint32_t replicas =
-      std::min({wanted, static_cast<std::uint32_t>(nodes), keyspace::kReplicasMax});
-  if (replicas < wanted) {
-    response.warnings.push_back(
-        fmt::format("The replication factor {} exceeds the number of nodes, or the maximum of {}, "
-                    "so the keyspace has {} replicas. "
-                    "Run ALTER KEYSPACE again after you add nodes.",
-                    wanted, keyspace::kReplicasMax, replicas));
+/// Gives each data center as many replicas as were asked for, or as it has nodes.
+void SetReplicas(const placement::ClusterMap& map, const KeyspaceOptions& options,
+                 keyspace::Promise& promise, Response& response) {
+  promise.replicas = 0;
+  promise.data_centers.clear();
+  for (const auto& [data_center, wanted] : options.factors) {
+    const std::uint32_t replicas =
+        std::min({wanted, CountOpenNodes(map, data_center), keyspace::kReplicasMax});
+    promise.replicas += replicas;
+    if (!data_center.empty()) promise.data_centers[data_center] = replicas;
+    if (replicas == wanted) continue;
+    response.warnings.push_back(fmt::format(
+        "The replication factor {} exceeds the number of nodes, or the maximum of {}, "
+        "so the keyspace has {} replicas{}{}. Run ALTER KEYSPACE again after you add nodes.",
+        wanted, keyspace::kReplicasMax, replicas, data_center.empty() ? "" : " in ", data_center));
   }
-  return replicas;
+}
+
+/// Which registers a serial level uses depends on the data centers (call.cc).
+void WarnOfOtherRegisters(const keyspace::Promise& before, const keyspace::Promise& after,
+                          Response& response) {
+  const auto only = [](const keyspace::Promise& promise) {
+    return promise.data_centers.size() == 1 ? promise.data_centers.begin()->first : "";
+  };
+  const bool other_class = before.data_centers.empty() != after.data_centers.empty();
+  if (!other_class && only(before) == only(after)) return;
+  response.warnings.push_back(
+      fmt::format("Lightweight transactions{} that were in progress during this change are not "
+                  "ordered with later ones.",
+                  other_class ? "" : " at SERIAL"));
 }
 
 keyspace::Durability DurabilityOf(bool durable_writes) {
@@ -83,11 +99,13 @@ keyspace::Durability DurabilityOf(bool durable_writes) {
 Task<CqlResult<Response>> DeclareKeyspace(Engine* engine, const Definition* definition) {
   const std::string& name = definition->name.keyspace;
   const bool creates = definition->action == Action::kCreate;
-  COT_CO_ASSIGN(const KeyspaceOptions options, ParseKeyspaceOptions(definition->options));
+  const placement::ClusterMapPtr map = engine->control().map();
+  COT_CO_ASSIGN(
+      const KeyspaceOptions options,
+      ParseKeyspaceOptions(definition->options, *map, engine->catalog()->Find(name).get()));
   if (creates && options.replication.empty())
     co_return Refuse(Code::kConfiguration, "Missing mandatory option 'replication'");
   Response response = Changed({creates ? "CREATED" : "UPDATED", "KEYSPACE", name});
-  const placement::ClusterMapPtr map = engine->control().map();
   const Instant deadline = engine->world().Now() + kDefinitionTimeout;
   const placement::Keyspace* const stored = map->Find(StoredName(name));
   if (!creates && (stored == nullptr || !keyspace::HoldsTables(stored->promise))) {
@@ -96,7 +114,8 @@ Task<CqlResult<Response>> DeclareKeyspace(Engine* engine, const Definition* defi
   }
   keyspace::Promise promise =
       creates ? keyspace::TablesPromise(StoredName(name), 0, DurabilityOf(true)) : stored->promise;
-  if (options.replicas > 0) promise.replicas = CapReplicas(*map, options.replicas, response);
+  if (!options.factors.empty()) SetReplicas(*map, options, promise, response);
+  if (!creates) WarnOfOtherRegisters(stored->promise, promise, response);
   if (options.durable_writes) promise.durability = DurabilityOf(*options.durable_writes);
   Task<Status> declaring = creates ? engine->control().CreateKeyspace(promise, deadline)
                                    : engine->host().alter_keyspace(promise, deadline);

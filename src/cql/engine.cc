@@ -4,6 +4,7 @@
 
 #include "cql/prepared.h"
 #include "cql/types/text.h"
+#include "node/kind/cells.h"
 
 namespace coterie::cql {
 namespace {
@@ -24,7 +25,26 @@ Engine::Engine(Host host)
       tables_(host_.world, host_.shards),
       new_uuid_([this](bool by_time) { return NewUuid(by_time); }),
       uuid_node_(host_.world.random().Next() >> 2 | kUuidVariant),
+      metrics_(
+          host_.world.metrics().AddSource([this](MetricSamples& out) { CollectMetrics(out); })),
       serial_(tables_) {}
+
+// A partition is named by its token, since its key is user data and /metrics may be open to all.
+void Engine::CollectMetrics(MetricSamples& out) {
+  const node::Directory& directory = tables_.directory();
+  const placement::ClusterMapPtr map = directory.map();
+  for (const node::NotablePartition& partition : directory.cells()->tables()->NotablePartitions()) {
+    const placement::Keyspace* const stored = map->KeyspaceOf(partition.shard);
+    const KeyspacePtr keyspace =
+        stored == nullptr ? nullptr : catalog()->Find(KeyspaceName(stored->promise.name));
+    if (keyspace == nullptr) continue;
+    for (const auto& [name, table] : keyspace->tables) {
+      if (table.version.id != partition.table) continue;
+      out.Add(partition.metric, partition.value,
+              {keyspace->stored_name, name, std::to_string(partition.token)});
+    }
+  }
+}
 
 std::shared_ptr<const Catalog> Engine::catalog() {
   const placement::ClusterMapPtr map = control().map();

@@ -62,6 +62,7 @@ class Engine {
 
  private:
   std::string NewUuid(bool by_time);
+  void CollectMetrics(MetricSamples& out);
 
   const Host host_;
   node::TableClient tables_;
@@ -73,6 +74,7 @@ class Engine {
   std::list<PreparedPtr> recently_used_;  // the most recent first
   std::map<std::string, std::list<PreparedPtr>::iterator, std::less<>> prepared_;
   std::size_t prepared_bytes_ = 0;
+  const std::shared_ptr<const Metrics::Source> metrics_;
   node::SerialPartitions serial_;  // last: it has tasks
 };
 

@@ -52,8 +52,14 @@ CqlStatus Accumulator::Add(const Context& context) {
     const Type sum_type = SumType();
     COT_ASSIGN(std::string term, ConvertNumber(type, *value, sum_type));
     if (!value_) {
-      value_ = std::move(term);
-    } else if (sum_type.id == TypeId::kDouble) {
+      COT_ASSIGN(value_, ConvertNumber({TypeId::kBigint}, EncodeInteger(0, 8), sum_type));
+    }
+    if (kind == Aggregate::Kind::kAverage && type.id == TypeId::kDecimal) {
+      // Cassandra keeps a running mean, and rounds it at every step.
+      COT_ASSIGN(term, Calculate('-', type, term, *value_));
+      term = EncodeDecimal(DivideAtScale(DecodeDecimal(term), count_ + 1));
+    }
+    if (sum_type.id == TypeId::kDouble) {
       // Kahan summation, as in Cassandra.
       const double before = DecodeReal(*value_);
       const double corrected = DecodeReal(term) - compensation_;
@@ -76,11 +82,12 @@ CqlResult<Value> Accumulator::Finish() const {
   const Type bigint{TypeId::kBigint};
   if (!value_) return ConvertNumber(bigint, EncodeInteger(0, 8), type);
   const Type sum_type = SumType();
-  if (kind == Aggregate::Kind::kSum) return ConvertNumber(sum_type, *value_, type);
-  if (type.id == TypeId::kDecimal)
-    return EncodeDecimal(DivideAtScale(DecodeDecimal(*value_), count_));
+  if (type.id == TypeId::kDecimal) return value_;
+  const std::string sum =
+      sum_type.id == TypeId::kDouble ? EncodeDouble(DecodeReal(*value_) + compensation_) : *value_;
+  if (kind == Aggregate::Kind::kSum) return ConvertNumber(sum_type, sum, type);
   COT_ASSIGN(const std::string count, ConvertNumber(bigint, EncodeInteger(count_, 8), sum_type));
-  COT_ASSIGN(const std::string average, Calculate('/', sum_type, *value_, count));
+  COT_ASSIGN(const std::string average, Calculate('/', sum_type, sum, count));
   return ConvertNumber(sum_type, average, type);
 }
 

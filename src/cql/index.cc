@@ -96,11 +96,12 @@ Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* l
   }
   COT_CO_ASSIGN(ReadReply reply,
                 co_await engine->tables().Read(lookup->keyspace->stored_name, &read,
-                                               lookup->replicas, engine->Deadline()));
+                                               lookup->quorums, engine->Deadline()));
   tables::Partition found = reply.partitions.empty() ? tables::Partition{.id = read.from}
                                                      : std::move(reply.partitions.front());
   // Below a quorum, the entry and its row may have come from replicas that differ.
-  sees_all = sees_all && !found.resume && lookup->replicas > lookup->keyspace->replicas / 2;
+  sees_all = sees_all && !found.resume &&
+             lookup->quorums.front().replicas > lookup->keyspace->replicas / 2;
   if (sees_all && !column.is_key()) DeleteStale(*stale, *lookup, entries, found, request->now_s);
   co_return found;
 }
@@ -158,8 +159,8 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .rows_max = kEntriesAtOnce,
                          .now_s = request->now_s};
   COT_CO_ASSIGN(ReadReply listed,
-                co_await engine->tables().ReadShard(keyspace, request->from, &read,
-                                                    lookup->replicas, engine->Deadline()));
+                co_await engine->tables().ReadShard(keyspace, request->from, &read, lookup->quorums,
+                                                    engine->Deadline()));
   const tables::Partition entries =
       listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
   ReadReply reply;
@@ -199,11 +200,13 @@ Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table
   for (;;) {
     read.now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000);
     // From all replicas, since a write at ONE may be on only one of them.
-    COT_CO_ASSIGN(ReadReply reply,
-                  co_await engine->tables().Read(keyspace->stored_name, &read, keyspace->replicas,
-                                                 engine->Deadline()));
-    node::TableWrite write{
-        keyspace->stored_name, read.from, {.tables = {table->version}}, keyspace->replicas};
+    COT_CO_ASSIGN(ReadReply reply, co_await engine->tables().Read(
+                                       keyspace->stored_name, &read,
+                                       node::AnyReplicas(keyspace->replicas), engine->Deadline()));
+    node::TableWrite write{keyspace->stored_name,
+                           read.from,
+                           {.tables = {table->version}},
+                           node::AnyReplicas(keyspace->replicas)};
     read.resume.reset();
     for (const tables::Partition& partition : reply.partitions) {
       AddIndexEntries(write.request, *table, *index, partition.id, partition.statics, true);

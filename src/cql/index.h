@@ -24,7 +24,7 @@ struct IndexLookup {
   const Table* table = nullptr;
   const Index* index = nullptr;
   const Filter* filter = nullptr;
-  std::uint32_t replicas = 1;
+  node::Quorums quorums;
 };
 /// As TableClient::Read, but it leaves out most rows that do not match. All outlive the task.
 runtime::Task<Result<tables::ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,

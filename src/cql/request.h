@@ -13,6 +13,8 @@
 // What the front end gives to a session, and gets back.
 namespace coterie::cql {
 
+class Trace;
+
 struct QueryOptions {
   Consistency consistency = Consistency::kOne;
   Consistency serial_consistency = Consistency::kSerial;
@@ -21,6 +23,7 @@ struct QueryOptions {
   std::optional<std::int64_t> timestamp;
   std::optional<std::string> keyspace;
   std::optional<std::uint64_t> now_s;
+  Trace* trace = nullptr;  ///< null: the request is not traced
 };
 
 struct Response {

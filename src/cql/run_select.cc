@@ -162,17 +162,21 @@ class Scan {
     if (plan_.keyspace->is_system) co_return ReadFromMemory(system_rows_, request_);
     Engine& engine = call_.engine;
     const Keyspace& keyspace = *plan_.keyspace;
-    COT_CO_ASSIGN(const std::uint32_t replicas, call_.Require(keyspace, request_.from, level_));
+    COT_CO_ASSIGN(node::Quorums quorums, call_.Require(keyspace, request_.from, level_));
     Result<ReadReply> reply;
     if (plan_.index != nullptr) {
       const IndexLookup lookup{&keyspace, plan_.table, plan_.index, &filters_[plan_.indexed_filter],
-                               replicas};
+                               std::move(quorums)};
       reply = co_await ReadByIndex(&engine, &lookup, &request_);
     } else {
-      reply = co_await engine.tables().Read(keyspace.stored_name, &request_, replicas,
+      reply = co_await engine.tables().Read(keyspace.stored_name, &request_, std::move(quorums),
                                             engine.Deadline());
     }
     if (!reply) co_return std::unexpected(call_.Translate(reply.error(), keyspace, level_, ""));
+    std::size_t rows = 0;
+    for (const tables::Partition& partition : reply->partitions) rows += partition.rows.size();
+    call_.Note("Read {} rows of {} partitions{}", rows, reply->partitions.size(),
+               plan_.index != nullptr ? " through an index" : "");
     co_return std::move(*reply);
   }
 
@@ -261,7 +265,7 @@ class Scan {
 Task<Result<tables::WriteRequest>> ReadSerially(const Call* call, const SelectPlan* plan,
                                                 const Bindings* bindings,
                                                 CqlResult<Response>* response) {
-  Scan scan(*call, *plan, *bindings, Consistency::kQuorum);
+  Scan scan(*call, *plan, *bindings, call->options.consistency);
   std::ignore = scan.Begin();  // it has succeeded before
   *response = co_await scan.Run();
   if (!*response) co_return Fail(ErrorCode::kInvalidArgument);
@@ -286,11 +290,13 @@ Task<CqlResult<Response>> RunSelect(const Call* call, const SelectPlan* plan,
     co_return Invalid(
         "SERIAL/LOCAL_SERIAL consistency may only be requested for one partition at a time");
   }
-  COT_CO_TRY(call->Require(keyspace, scan.partitions().front(), level));
+  COT_CO_ASSIGN(const node::Quorums majority,
+                call->Require(keyspace, scan.partitions().front(), level));
   CqlResult<Response> response;
   node::SerialPartitions::Transaction transaction{.keyspace = keyspace.stored_name,
                                                   .table = plan->table->version.id,
-                                                  .partition = scan.partitions().front()};
+                                                  .partition = scan.partitions().front(),
+                                                  .majority = majority.front()};
   transaction.decide = [&](tables::Timestamp) {
     return ReadSerially(call, plan, bindings, &response);
   };

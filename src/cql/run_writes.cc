@@ -76,7 +76,7 @@ Task<CqlResult<std::vector<node::TableWrite>>> BuildWrites(const Call* call,
       node::TableWrite& write = WriteFor(writes, keyspace, partition);
       const std::size_t before = write.request.records.size();
       COT_CO_TRY(writer.Write(mutation, partition, current, write.request));
-      COT_CO_ASSIGN(write.replicas, call->Require(keyspace, partition, level));
+      COT_CO_ASSIGN(write.quorums, call->Require(keyspace, partition, level));
       for (const auto& record : std::span(write.request.records).subspan(before))
         bytes += record.key.size() + record.fields.size();
       if (bytes > kRequestBytesMax) co_return Invalid("A request may write at most 64 MiB");
@@ -124,6 +124,7 @@ Task<CqlResult<Response>> RunWrites(const Call* call, const WriteBatch* batch) {
   if (!written)
     co_return std::unexpected(
         call->Translate(written.error(), keyspace, call->options.consistency, write_type));
+  call->Note("The replicas of {} shards have acknowledged the write", writes.size());
   Response response;
   WarnOfFuture(*call, *written, response);
   co_return response;

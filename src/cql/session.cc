@@ -129,6 +129,7 @@ Task<CqlResult<Response>> Session::RunOther(Call call, PreparedPtr prepared) {
 
 Task<CqlResult<Response>> Session::Attempt(const Call* call, Request* request) {
   for (Statement& statement : request->statements) COT_CO_TRY(Resolve(statement, call->keyspace));
+  call->Note("Bound {} statements to the schema", request->statements.size());
   if (!request->batch) {
     const Statement& statement = request->statements.front();
     const auto& plan = statement.prepared->plan;
@@ -144,9 +145,10 @@ Task<CqlResult<Response>> Session::Attempt(const Call* call, Request* request) {
 Task<CqlResult<Response>> Session::Run(Request* request) {
   const std::string keyspace = request->options.keyspace.value_or(keyspace_);
   const Call call{engine_,          identity_, client_,
-                  request->options, keyspace,  engine_.tables().NextTimestamp()};
+                  request->options, keyspace,  engine_.tables().NextTimestamp(),
+                  trusted_};
   if (node::AccessControl* const access = engine_.host().access;
-      access != nullptr && access->on() &&
+      access != nullptr && access->on() && !trusted_ &&
       (!identity_ || access->RightsOf(*identity_) == nullptr)) {
     co_return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
   }

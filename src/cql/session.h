@@ -32,6 +32,8 @@ class Session {
   Session(Engine& engine, std::string client) : engine_(engine), client_(std::move(client)) {}
 
   void LogIn(node::Identity identity) { identity_ = std::move(identity); }
+  /// For the node's own statements, which need no permission.
+  void Trust() { trusted_ = true; }
   runtime::Task<CqlResult<PreparedPtr>> Prepare(std::string text,
                                                 std::optional<std::string> keyspace);
   /// `request` outlives the task.
@@ -46,6 +48,7 @@ class Session {
   const std::string client_;
   std::string keyspace_;
   std::optional<node::Identity> identity_;
+  bool trusted_ = false;
 };
 
 }  // namespace coterie::cql

@@ -82,7 +82,7 @@ void AddNodes(Engine& engine, bool local, RowCollector& rows) {
          {"native_protocol_version", "5"},
          {"partitioner", "org.apache.cassandra.dht.Murmur3Partitioner"},
          {"release_version", std::string(kReleaseVersion)},
-         {"data_center", std::string(kDataCenter)},
+         {"data_center", peer.data_center},
          {"rack", peer.rack},
          {"host_id", NameBasedUuid(fmt::format("{} {}", engine.host().cluster_id, peer.id.value))},
          // A request through any node waits for a newer schema if it needs one.
@@ -183,8 +183,8 @@ Task<void> AddEstimates(const Call* call, const Keyspace* keyspace, const Table*
   const tables::ReadRequest request{.table = table->version,
                                     .rows_max = kSampleRows,
                                     .now_s = static_cast<std::uint64_t>(call->now_us / 1'000'000)};
-  const auto sample =
-      co_await engine.tables().Read(keyspace->stored_name, &request, 1, engine.Deadline());
+  const auto sample = co_await engine.tables().Read(keyspace->stored_name, &request,
+                                                    node::AnyReplicas(1), engine.Deadline());
   const node::View view = engine.tables().directory().Find(keyspace->stored_name);
   if (!sample || view.keyspace == nullptr) co_return;
   std::size_t bytes = 0;

@@ -5,6 +5,7 @@
 
 #include "cql/types/text.h"
 #include "keyspace/tables.h"
+#include "placement/data_centers.h"
 #include "placement/plan.h"
 #include "runtime/network.h"
 
@@ -59,7 +60,7 @@ std::vector<Peer> PeersOf(const placement::ClusterMap& map) {
     // Drivers ignore a node without a token. This one owns almost nothing.
     if (!tokens.contains(id)) tokens[id].push_back(INT64_MIN + static_cast<std::int64_t>(id.value));
     peers.push_back({id, native == node.addresses.end() ? std::nullopt : EndpointOf(native->second),
-                     EndpointOf(node.peer),
+                     EndpointOf(node.peer), std::string(DataCenterOf(node)),
                      node.failure_domain.empty() ? "rack1" : node.failure_domain,
                      std::move(tokens[id])});
   }

@@ -21,6 +21,7 @@ struct Peer {
   NodeId id;
   std::optional<Endpoint> native;     ///< nullopt: it has no CQL listener with an IP address
   std::optional<Endpoint> internode;  ///< nullopt: it has a host name
+  std::string data_center;
   std::string rack;
   std::vector<std::int64_t> tokens;
 };

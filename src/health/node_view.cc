@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "placement/data_centers.h"
+
 #include "client/admin_client.h"
 
 namespace coterie::cli {
@@ -30,10 +32,14 @@ std::string NodeTable(const Json& nodes) {
                                  "state", "replicas", "failure domain", "health", "listeners");
   for (const Json& node : nodes.items()) {
     const Json& health = node["health"];
-    const std::string domain = node["failure_domain"].Text();
+    std::string domain = node["failure_domain"].Text();
+    if (domain.empty()) domain = "(none)";
+    const std::string data_center = node["data_center"].Text();
+    if (!data_center.empty() && data_center != placement::kDefaultDataCenter)
+      domain.insert(0, data_center + "/");
     text += fmt::format("{:>3} {:<8} {:<8} {:>8}  {:<14} {:<16} {}\n", node["id"].Int(),
                         node["name"].Text(), node["draining"].Bool() ? "draining" : "member",
-                        node["replicas"].Int(), domain.empty() ? "(none)" : domain,
+                        node["replicas"].Int(), domain,
                         HealthText(health["state"].Text(), health["since_ms"].Int(), ""),
                         DoorsText(ParseDoors(node)));
   }

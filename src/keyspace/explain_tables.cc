@@ -10,7 +10,7 @@ std::vector<Explanation::Section> ExplainTables(const Promise& promise) {
   const std::uint32_t majority = promise.replicas / 2 + 1;
   const std::string quorum = fmt::format("{} of {} replicas", majority, promise.replicas);
   const bool synced = promise.durability == Durability::kQuorumFsync;
-  return {
+  std::vector<Explanation::Section> sections{
       {"What a reader may observe",
        {{"at ONE", "one replica's state, which may lack acknowledged writes"},
         {"at QUORUM",
@@ -39,6 +39,21 @@ std::vector<Explanation::Section> ExplainTables(const Promise& promise) {
         {"to a wrong clock",
          "a write whose timestamp is below a stored one; the client gets a warning if that one is "
          "in the future"}}}};
+  if (promise.data_centers.empty()) return sections;
+  std::string majorities;
+  for (const auto& [name, replicas] : promise.data_centers) {
+    majorities += fmt::format("{}{} of {} in {}", majorities.empty() ? "" : ", ", replicas / 2 + 1,
+                              replicas, name);
+  }
+  sections.push_back(
+      {"Data centers",
+       {{"a local quorum", majorities},
+        {"at LOCAL_QUORUM",
+         "a read sees what was acknowledged at LOCAL_QUORUM in the same data center, or at "
+         "EACH_QUORUM; no other data center is needed"},
+        {"at EACH_QUORUM", "a local quorum in every data center is needed"},
+        {"at LOCAL_SERIAL", "the lightweight transactions of one data center are in one order"}}});
+  return sections;
 }
 
 }  // namespace coterie::keyspace

@@ -233,6 +233,21 @@ Status CheckQuorums(const Promise& promise) {
   return Ok();
 }
 
+Status CheckDataCenters(const Promise& promise) {
+  if (promise.data_centers.empty()) return Ok();
+  if (!HoldsTables(promise)) return Contradiction("data_centers needs partition token.");
+  std::uint64_t sum = 0;
+  for (const auto& [name, replicas] : promise.data_centers) {
+    if (name.empty() || replicas == 0)
+      return Contradiction("each data center needs a name and a replica.");
+    sum += replicas;
+  }
+  if (sum == promise.replicas) return Ok();
+  return Contradiction(
+      fmt::format("replicas {} differs from the {} of the data centers; use ALTER KEYSPACE in CQL.",
+                  promise.replicas, sum));
+}
+
 }  // namespace
 
 std::string_view ToText(Replication replication) { return TextOf(Replications(), replication); }
@@ -263,6 +278,7 @@ Result<Promise> Complete(Promise promise) {
   COT_TRY(CheckName(promise.name));
   COT_TRY(CheckKnown(promise));
   COT_TRY(CheckPartition(promise));
+  COT_TRY(CheckDataCenters(promise));
   const Traits& kind = TraitsOf(promise);
   if (promise.shards == 0) promise.shards = kind.shards_default;
   COT_TRY(CheckRanges(promise));

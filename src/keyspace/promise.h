@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -79,6 +80,9 @@ struct Promise {
   /// Partitioned by range: the keys at which its second shard and all later ones begin, ascending.
   /// Of a keyspace that exists the cluster map has them, in its shards.
   std::vector<std::string> split_at{};
+  /// Of wide-column keyspaces: the replicas in each data center, whose sum is `replicas`. Empty:
+  /// replicas may be in any.
+  std::map<std::string, std::uint32_t, std::less<>> data_centers{};
   friend bool operator==(const Promise&, const Promise&) = default;
 };
 

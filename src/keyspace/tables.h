@@ -24,6 +24,15 @@ inline Promise TablesPromise(std::string name, std::uint32_t replicas, Durabilit
           .partition = Partition::kByToken};
 }
 
+/// The key of a Paxos register whose acceptors are a shard's replicas in one data center; "": in
+/// all.
+inline std::string TableRegisterKey(std::string name, std::string_view data_center) {
+  return std::move(name.append(1, '/').append(data_center));
+}
+inline std::string_view DataCenterOfRegister(std::string_view key) {
+  return key.substr(key.rfind('/') + 1);
+}
+
 std::vector<Explanation::Section> ExplainTables(const Promise& promise);
 
 }  // namespace coterie::keyspace

@@ -18,6 +18,7 @@
 #include "node/control/users_codec.h"
 #include "node/host/advertised.h"
 #include "node/host/join.h"
+#include "placement/data_centers.h"
 #include "placement/plan.h"
 #include "security/scram.h"
 
@@ -298,9 +299,13 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
     command.mutable_add_node()->set_now_s(DateSeconds());
   }
   // It says the rest itself once it may.
-  if (state_.map()->active_version < kAnyDoor) {
-    command.mutable_add_node()->mutable_node()->clear_doors();
-  }
+  placement::NodeInfo info = FromProto(command.add_node().node());
+  const auto label = info.addresses.extract(kJoinDataCenterEntry);
+  info.data_center =
+      label && state_.map()->active_version >= keyspace::kTablesSince ? label.mapped() : "";
+  info.addresses = KnownAt(state_.map()->active_version, std::move(info.addresses));
+  command.mutable_add_node()->clear_node();
+  ToProto(info, command.mutable_add_node()->mutable_node());
   auto id = co_await Propose(command.SerializeAsString(), deadline);
   if (!id) co_return std::unexpected(std::move(id.error()));
   control::JoinReply reply;
@@ -400,6 +405,17 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
       }
       wanted.addresses = KnownAt(map->active_version, own.addresses);
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;
+      const bool relabeled = !config_.data_center.empty() &&
+                             map->active_version >= keyspace::kTablesSince &&
+                             config_.data_center != placement::DataCenterOf(wanted);
+      if (relabeled && placement::IsBoundToDataCenter(*map, self_)) {
+        world_.log().Warn("control",
+                          "this node stays in data center {} while it has replicas that were "
+                          "placed there; drain it first",
+                          placement::DataCenterOf(wanted));
+      } else if (relabeled) {
+        wanted.data_center = config_.data_center;
+      }
       if (wanted == self->second) {
         co_await state_.changed().Wait();
         continue;

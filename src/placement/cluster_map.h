@@ -26,6 +26,7 @@ struct NodeInfo {
   DoorAddresses addresses{};
   std::string failure_domain{};  ///< "": its own
   bool draining = false;
+  std::string data_center{};  ///< "": the default one (data_centers.h)
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <tuple>
 
+#include "placement/data_centers.h"
+
 namespace coterie::placement {
 
 std::vector<NodeId> TargetsOf(const Shard& shard) {
@@ -45,6 +47,15 @@ void Occupancy::Enter(std::span<const Shard> shards, bool counted) {
   }
 }
 
+void Occupancy::Restrict(const ClusterMap& map, const keyspace::Promise& promise) {
+  map_ = &map;
+  restriction_ = promise.data_centers.empty() ? nullptr : &promise;
+}
+
+bool Occupancy::Allows(std::span<const NodeId> others, NodeId node) const {
+  return restriction_ == nullptr || DataCenterHasRoom(*map_, *restriction_, others, node);
+}
+
 void Occupancy::Add(NodeId node) {
   ++keyspace_[node];
   ++total_[node];
@@ -63,6 +74,7 @@ std::uint32_t Occupancy::Get(const Counts& counts, NodeId node) {
 bool Occupancy::IsOpen(NodeId node) const { return std::ranges::binary_search(open_, node); }
 
 bool Occupancy::SameDomain(NodeId a, NodeId b) const {
+  if (restriction_ != nullptr && DataCenterOf(*map_, a) != DataCenterOf(*map_, b)) return false;
   const auto of_a = domain_.find(a);
   const auto of_b = domain_.find(b);
   if (of_a == domain_.end() || of_b == domain_.end()) return a == b;
@@ -87,7 +99,7 @@ std::optional<NodeId> Occupancy::Best(std::span<const NodeId> others,
     return std::tuple(Neighbours(others, node), Of(node), TotalOf(node), node);
   };
   for (const NodeId node : open_) {
-    if (std::ranges::find(taken, node) != taken.end()) continue;
+    if (std::ranges::find(taken, node) != taken.end() || !Allows(others, node)) continue;
     if (!best || cost(node) < cost(*best)) best = node;
   }
   return best;

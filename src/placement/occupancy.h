@@ -22,6 +22,11 @@ class Occupancy {
 
   /// Begins the count of one keyspace. Its replicas are in the totals already if `counted`.
   void Enter(std::span<const Shard> shards, bool counted);
+  /// From now on replicas go only to the data centers that the keyspace names, if it names any, and
+  /// failure domains are compared within each. Both must stay valid.
+  void Restrict(const ClusterMap& map, const keyspace::Promise& promise);
+  /// Whether that allows a replica on `node` beside those on `others`.
+  bool Allows(std::span<const NodeId> others, NodeId node) const;
   void Add(NodeId node);
   void Remove(NodeId node);
   /// Replicas of the entered keyspace, and of all.
@@ -48,6 +53,8 @@ class Occupancy {
   std::map<NodeId, NodeId> domain_;  ///< each machine's: the first machine of the same one
   Counts total_;
   Counts keyspace_;
+  const ClusterMap* map_ = nullptr;
+  const keyspace::Promise* restriction_ = nullptr;  ///< null: data centers do not matter
 };
 
 }  // namespace coterie::placement

@@ -6,6 +6,7 @@
 #include "keyspace/sites.h"
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
+#include "placement/data_centers.h"
 #include "placement/occupancy.h"
 #include "placement/plan.h"
 #include "placement/sites.h"
@@ -21,6 +22,14 @@ Result<Keyspace> Place(const ClusterMap& map, const keyspace::Promise& promise, 
                 fmt::format("Keyspace '{}' wants {} replicas, and {} nodes are available.",
                             promise.name, promise.replicas, occupancy.open_nodes().size()));
   }
+  for (const auto& [name, wanted] : promise.data_centers) {
+    if (CountOpenNodes(map, name) >= wanted) continue;
+    return Fail(
+        ErrorCode::kTooFewNodes,
+        fmt::format("Keyspace '{}' wants {} replicas in data center '{}', which has {} nodes.",
+                    promise.name, wanted, name, CountOpenNodes(map, name)));
+  }
+  occupancy.Restrict(map, promise);
   // In a site all copies share one.
   const bool counts_domains = !keyspace::HasSites(promise) && !keyspace::HoldsTables(promise);
   if (counts_domains && occupancy.open_domains() < promise.write) {

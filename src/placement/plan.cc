@@ -50,6 +50,7 @@ class Planner {
     for (const auto& [name, keyspace] : map_.keyspaces) {
       planned.push_back(keyspace.shards);
       if (keyspace::StaysPut(keyspace.promise, map_.active_version)) continue;
+      occupancy_.Restrict(map_, keyspace.promise);
       for (Shard& shard : planned.back()) CarryOn(shard, keyspace.promise);
     }
     // What a shard gave up or took is counted anew, so that the moves below see it.
@@ -168,13 +169,17 @@ class Planner {
     return !in_sync.empty() && std::ranges::find(in_sync, node) == in_sync.end();
   }
 
-  /// The active replica to part with: of a draining machine, else one that is not in sync, else of
-  /// the most crowded failure domain, else of the fullest machine. Requires: there is one.
+  /// The active replica to part with: of a data center that has too many, else of a draining
+  /// machine, else one that is not in sync, else of the most crowded failure domain, else of the
+  /// fullest machine. Requires: there is one.
   ShardReplica* Superfluous(Shard& shard) const {
     const std::vector<NodeId> nodes = NodesOf(shard);
+    std::vector<NodeId> active = nodes;
+    std::erase_if(active, [&](NodeId node) { return Find(shard, node)->phase != Phase::kActive; });
     const auto rank = [&](const ShardReplica& replica) {
       const bool live = replica.phase == Phase::kActive && !IsGone(replica.node);
-      return std::tuple(live, !occupancy_.IsOpen(replica.node), IsOutOfSync(shard, replica.node),
+      return std::tuple(live, !occupancy_.Allows(active, replica.node),
+                        !occupancy_.IsOpen(replica.node), IsOutOfSync(shard, replica.node),
                         live ? occupancy_.Neighbours(nodes, replica.node) : 0,
                         occupancy_.TotalOf(replica.node), replica.node);
     };
@@ -265,6 +270,7 @@ class Planner {
   void StartMoves(std::vector<Shard>& shards, const keyspace::Promise& promise) {
     const std::uint32_t wanted = ReplicasOf(map_, promise);
     occupancy_.Enter(shards, /*counted=*/true);
+    occupancy_.Restrict(map_, promise);
     for (Shard& shard : shards) Refill(shard, wanted);
     for (Shard& shard : shards) Evacuate(shard);
     if (keyspace::MovesSeldom(promise)) return;
@@ -323,7 +329,7 @@ class Planner {
   }
 
   /// Moves a replica out of a failure domain that another one's failure is shared with, if there is
-  /// a better one.
+  /// a better one, and out of a data center that has too many.
   void SpreadOut(Shard& shard) {
     if (!AtRest(shard)) return;
     std::vector<NodeId> nodes = NodesOf(shard);
@@ -333,9 +339,9 @@ class Planner {
     for (const NodeId from : nodes) {
       const std::vector<NodeId> others = Without(nodes, from);
       const auto to = occupancy_.Best(others, nodes);
-      if (!to || occupancy_.Neighbours(others, *to) >= occupancy_.Neighbours(others, from)) {
-        continue;
-      }
+      if (!to) continue;
+      const bool spreads = occupancy_.Neighbours(others, *to) < occupancy_.Neighbours(others, from);
+      if (!spreads && occupancy_.Allows(others, from)) continue;
       if (Start(shard, from, *to)) return;
     }
   }
@@ -373,7 +379,8 @@ class Planner {
     const std::vector<NodeId> nodes = NodesOf(shard);
     if (std::ranges::find(nodes, to) != nodes.end()) return false;
     const std::vector<NodeId> others = Without(targets, from);
-    return occupancy_.Neighbours(others, to) <= occupancy_.Neighbours(others, from);
+    return occupancy_.Allows(others, to) &&
+           occupancy_.Neighbours(others, to) <= occupancy_.Neighbours(others, from);
   }
 
   static void Compare(const std::vector<Shard>& before, const std::vector<Shard>& after,

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cql/changes.h"
 #include "door/admin/admin_door.h"
 #include "net/outgoing.h"
 #include "node/access/access_control.h"
@@ -185,6 +186,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
     return std::make_unique<sql::RowFeed>(world, *directory.ranges(), keyspace, std::move(changes),
                                           within);
   });
+  parts->feeds->ShowTables(cql::ChangeRenderer());
   parts->MakeViews();
   parts->NoteStrangers();
   parts->MakeDoors();

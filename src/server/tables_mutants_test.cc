@@ -11,6 +11,7 @@ int main(int argc, char** argv) {
   testing::InitGoogleTest(&argc, argv);
   bool all_noticed = true;
   for (const auto& [mutant, scenario] : {std::pair(Mutant::kAckAtOne, "*QuorumWrites*"),
+                                         std::pair(Mutant::kAckAnywhere, "*LocalWrites*"),
                                          std::pair(Mutant::kReadAlone, "*QuorumWrites*"),
                                          std::pair(Mutant::kSkipUnfinished, "*Linearizable*"),
                                          std::pair(Mutant::kIgnoreRegister, "*Linearizable*")}) {

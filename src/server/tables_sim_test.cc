@@ -22,7 +22,18 @@ using ::coterie::cql::Consistency;
 using runtime::Task;
 using runtime::World;
 
+// These and the node that joins are in the default data center.
 constexpr int kTablesNodes = 4;
+constexpr int kRemoteNodes = 2;
+
+/// The consistency levels of a scenario. The local ones run on a cluster with two data centers.
+struct Levels {
+  Consistency quorum = Consistency::kQuorum;
+  Consistency serial = Consistency::kSerial;
+  int nodes = kTablesNodes;
+};
+constexpr Levels kLocalLevels{Consistency::kLocalQuorum, Consistency::kLocalSerial,
+                              kTablesNodes + kRemoteNodes};
 
 struct CqlReply {
   bool ok = false;
@@ -56,7 +67,8 @@ CqlReply DecodeCqlReply(std::string_view frame) {
   return reply;
 }
 
-Task<CqlReply> ExchangeCql(World* world, std::string host, std::string text, Consistency level) {
+Task<CqlReply> ExchangeCql(World* world, std::string host, std::string text, Consistency level,
+                           Consistency serial) {
   auto stream = co_await world->network().Connect({std::move(host), 9042}, 1s);
   if (!stream) co_return CqlReply{.maybe_applied = false};
   std::string out;
@@ -70,7 +82,7 @@ Task<CqlReply> ExchangeCql(World* world, std::string host, std::string text, Con
   add(1, startup);
   std::string query;
   door::cql::AppendBytes(query, text);
-  add(7, query + std::string{0, static_cast<char>(level), 0});
+  add(7, query + std::string{0, static_cast<char>(level), 0x10, 0, static_cast<char>(serial)});
   if (!co_await (*stream)->Write(out)) co_return CqlReply();
   // READY, and the header of the response.
   std::string in;
@@ -83,18 +95,21 @@ Task<CqlReply> ExchangeCql(World* world, std::string host, std::string text, Con
   co_return DecodeCqlReply(std::string_view(in).substr(9));
 }
 
-/// Through any node.
-Task<CqlReply> Cql(World* world, std::string text, Consistency level = Consistency::kQuorum) {
-  const std::string host = fmt::format("10.0.0.{}", world->random().Between(1, kTablesNodes + 1));
+/// Through any node of the default data center.
+Task<CqlReply> Cql(World* world, std::string text, Levels levels = {}, bool serially = false) {
+  const auto drawn = world->random().Between(1, kTablesNodes + 1);
+  const std::string host =
+      fmt::format("10.0.0.{}", drawn > kTablesNodes ? levels.nodes + 1 : drawn);
+  const Consistency level = serially ? levels.serial : levels.quorum;
   auto reply = co_await runtime::WithDeadline(
-      world->executor(), ExchangeCql(world, host, std::move(text), level), world->Now() + 8s);
+      world->executor(), ExchangeCql(world, host, std::move(text), level, levels.serial),
+      world->Now() + 8s);
   co_return reply.value_or(CqlReply());
 }
 
-Task<CqlReply> CqlUntilOk(World* world, std::string text,
-                          Consistency level = Consistency::kQuorum) {
+Task<CqlReply> CqlUntilOk(World* world, std::string text, Levels levels = {}) {
   for (;;) {
-    CqlReply reply = co_await Cql(world, text, level);
+    CqlReply reply = co_await Cql(world, text, levels);
     if (reply.ok) co_return reply;
     co_await runtime::Sleep(world->executor(), 200ms);
   }
@@ -103,13 +118,16 @@ Task<CqlReply> CqlUntilOk(World* world, std::string text,
 /// Four nodes, of which one leaves and is replaced, and a client that runs beside their faults.
 class TablesRun {
  public:
-  explicit TablesRun(std::uint64_t seed)
-      : cluster_(seed, kTablesNodes, [seed](node::NodeConfig& config) {
+  explicit TablesRun(std::uint64_t seed, Levels levels = {})
+      : levels_(levels), cluster_(seed, levels.nodes, [seed](node::NodeConfig& config) {
+          if (config.id.value > kTablesNodes) config.data_center = "remote";
           config.reactors = 1 + (seed + config.id.value) % 2;
         }) {
     cluster_.StartAll();
     cluster_.AwaitLeader();
-    cluster_.Ask(Create);
+    if (levels.nodes > kTablesNodes)
+      cluster_.sim().RunFor(5s);  // until all have announced their labels
+    cluster_.Ask([&levels](World& world) { return Create(&world, levels); });
     cluster_.sim().SetAllLinks({.slow = 0.05, .slow_max = 30ms});
   }
 
@@ -118,7 +136,7 @@ class TablesRun {
     runtime::Simulation& sim = cluster_.sim();
     sim.Start(cluster_.client(), [&](World& world) { return RunClients(&world, &client); });
     for (int i = 0; i < faults; ++i) {
-      if (i == faults / 3) cluster_.Join(NodeId(kTablesNodes + 1));
+      if (i == faults / 3) cluster_.Join(NodeId(levels_.nodes + 1));
       if (i >= faults / 2 && i < faults / 2 + 3 && cluster_.servers().contains(NodeId(2))) {
         sim.Spawn(Drain(&cluster_.servers().at(NodeId(2))->node().control(), sim.Now() + 500ms));
         sim.RunFor(1s);
@@ -129,15 +147,18 @@ class TablesRun {
     EXPECT_TRUE(sim.RunUntil([&] { return sim.finished(cluster_.client()); }, 120s));
     sim.Kill(cluster_.client(), runtime::Death::kProcess);
   }
+  Levels levels() const { return levels_; }
   bool stopped() const { return stopped_; }
   testing::Cluster& cluster() { return cluster_; }
 
  private:
-  static Task<void> Create(World& world) {
-    co_await CqlUntilOk(&world,
-                        "CREATE KEYSPACE IF NOT EXISTS k WITH replication = {'class': "
-                        "'SimpleStrategy', 'replication_factor': 3}");
-    co_await CqlUntilOk(&world,
+  static Task<void> Create(World* world, Levels levels) {
+    const std::string replication =
+        levels.nodes == kTablesNodes
+            ? "{'class': 'SimpleStrategy', 'replication_factor': 3}"
+            : "{'class': 'NetworkTopologyStrategy', 'datacenter1': 3, 'remote': 2}";
+    co_await CqlUntilOk(world, "CREATE KEYSPACE IF NOT EXISTS k WITH replication = " + replication);
+    co_await CqlUntilOk(world,
                         "CREATE TABLE IF NOT EXISTS k.t (p int, c int, v bigint, PRIMARY KEY (p, "
                         "c)) WITH gc_grace_seconds = 0");
   }
@@ -159,7 +180,9 @@ class TablesRun {
         sim.random().Below(2) == 0 && victim != NodeId(1) && cluster_.servers().contains(victim);
     if (kills) cluster_.Kill(victim, static_cast<runtime::Death>(sim.random().Below(3)));
     for (const auto& [id, other] : cluster_.handles()) {
-      if (!kills && id != victim) sim.CutBoth(handle, other);
+      // It still reaches the other data center, whose replicas must not make up its quorums.
+      if (!kills && id != victim && cluster_.config(id).data_center.empty())
+        sim.CutBoth(handle, other);
     }
     sim.RunFor(Duration(sim.random().Between(0, pause.count())));
     sim.HealAll();
@@ -167,6 +190,7 @@ class TablesRun {
     sim.RunFor(Duration(sim.random().Between(0, pause.count())));
   }
 
+  const Levels levels_;
   testing::Cluster cluster_;
   bool stopped_ = false;
 };
@@ -186,18 +210,20 @@ struct OwnRows {
     std::set<std::int64_t> written;
   };
 
-  Task<void> Write(World* world, int partition) {
+  Task<void> Write(World* world, int partition, Levels levels) {
     const auto first = static_cast<int>(world->random().Below(kRows));
     const std::uint64_t roll = world->random().Below(4);
     const int last = roll == 0 ? kRows - 1 : first;
     const bool deletes = roll < 2;
     ++timestamp;
     const CqlReply reply = co_await Cql(
-        world, deletes ? fmt::format("DELETE FROM k.t USING TIMESTAMP {} WHERE p = {} AND c {} {}",
-                                     timestamp, partition, roll == 0 ? ">=" : "=", first)
-                       : fmt::format(
-                             "INSERT INTO k.t (p, c, v) VALUES ({0}, {1}, {2}) USING TIMESTAMP {2}",
-                             partition, first, timestamp));
+        world,
+        deletes
+            ? fmt::format("DELETE FROM k.t USING TIMESTAMP {} WHERE p = {} AND c {} {}", timestamp,
+                          partition, roll == 0 ? ">=" : "=", first)
+            : fmt::format("INSERT INTO k.t (p, c, v) VALUES ({0}, {1}, {2}) USING TIMESTAMP {2}",
+                          partition, first, timestamp),
+        levels);
     for (int c = first; c <= last && (reply.ok || reply.maybe_applied); ++c) {
       if (reply.ok) rows[c].acknowledged = timestamp;
       if (deletes) rows[c].deleted = timestamp;
@@ -231,13 +257,13 @@ Task<void> WriteOwnRows(World* world, const TablesRun* run, int number) {
     // Some partitions rest for long, so that their tombstones are purged.
     const int partition =
         100 * number + static_cast<int>(world->random().Below(1 + world->random().Below(30)));
-    co_await partitions[partition].Write(world, partition);
-    const CqlReply reply = co_await Cql(world, select(partition));
+    co_await partitions[partition].Write(world, partition, run->levels());
+    const CqlReply reply = co_await Cql(world, select(partition), run->levels());
     if (reply.ok) partitions[partition].Check(reply);
     co_await runtime::Sleep(world->executor(), 150ms);
   }
   for (auto& [partition, own] : partitions)
-    own.Check(co_await CqlUntilOk(world, select(partition)));
+    own.Check(co_await CqlUntilOk(world, select(partition), run->levels()));
   EXPECT_GT(partitions.begin()->second.checked, 1);
 }
 
@@ -246,6 +272,15 @@ TEST(TablesSim, KeepsQuorumWritesUnderFaults) {
     SCOPED_TRACE(seed);
     TablesRun run(seed);
     run.Disturb(36, 4s,
+                [&run](World* world, int number) { return WriteOwnRows(world, &run, number); });
+  }
+}
+
+TEST(TablesSim, KeepsLocalWritesUnderFaults) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(1) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TablesRun run(seed, kLocalLevels);
+    run.Disturb(30, 2s,
                 [&run](World* world, int number) { return WriteOwnRows(world, &run, number); });
   }
 }
@@ -269,7 +304,7 @@ Task<void> RaiseCounters(World* world, const TablesRun* run,
         reads ? fmt::format("SELECT v FROM k.t WHERE p = {}", partition)
               : fmt::format("UPDATE k.t SET v = {} WHERE p = {} AND c = 0 IF v = {}", before + 1,
                             partition, before == 0 ? "null" : std::to_string(before)),
-        reads ? Consistency::kSerial : Consistency::kQuorum);
+        run->levels(), reads);
     co_await runtime::Sleep(world->executor(), reply.ok ? 0ms : 50ms);
     if (!reply.ok) continue;
     const bool applied = !reads && reply.rows[0][0] != 0;
@@ -283,9 +318,9 @@ Task<void> RaiseCounters(World* world, const TablesRun* run,
 }
 
 TEST(TablesSim, TransactionsAreLinearizable) {
-  for (std::uint64_t seed = 1; seed <= TablesSeeds(2) && !HasFailure(); ++seed) {
+  for (std::uint64_t seed = 1; seed <= TablesSeeds(3) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
-    TablesRun run(seed);
+    TablesRun run(seed, seed % 3 == 0 ? kLocalLevels : Levels());
     std::map<int, SerialCounter> counters;
     run.Disturb(30, 1500ms,
                 [&](World* world, int) { return RaiseCounters(world, &run, &counters); });

@@ -29,6 +29,7 @@ FETCHES = {
     "javascript": (["package.json"],
                    [["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1", "--fetch-timeout=30000"]]),
     "go": (["go/go.mod", "go/go.sum", "go/main.go"], [["go", "mod", "download"]]),
+    "go_tools": (["go_tools/go.mod", "go_tools/go.sum"], [["go", "build", "-gcflags=all=-l -dwarf=false", "-o", ".", "tool"]]),
     "java": (["java/pom.xml", "java/Software.java"],
              [["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"]]),
 }

@@ -40,9 +40,10 @@ void Print(const FeedOptions& options, const Json& change) {
   }
   const Json& source = change["source"];
   const std::string& table = source["table"].Text();
-  fmt::print("{}\t{}\t{}{}\t{}\t{}\n", source["position"].Text(), change["op"].Text(),
+  fmt::print("{}\t{}\t{}{}\t{}\t{}{}\n", source["position"].Text(), change["op"].Text(),
              table.empty() ? "" : table + " ", TextOf(change["key"]), TextOf(change["before"]),
-             TextOf(change["after"]));
+             TextOf(change["after"]),
+             change["mutation"].IsNull() ? "" : "\t" + change["mutation"].ToText());
 }
 
 int FollowChanges(const FeedOptions& options) {
@@ -85,7 +86,7 @@ Examples:
       ->TypeName("POSITION")
       ->Keywords({"now", "start"})
       ->ShowDefault();
-  command->AddOption("--table", options->table, "only rows of this SQL table");
+  command->AddOption("--table", options->table, "only rows of this SQL or CQL table");
   command->AddOption("--count", options->count, "stop after this many changes");
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);

@@ -67,6 +67,9 @@ Result<DemoState> PlanDemo(const DemoOptions& options) {
   if (options.nodes < 1 || options.nodes > kNodesMax) {
     return Fail(ErrorCode::kInvalidArgument, fmt::format("A demo has 1 to {} nodes.", kNodesMax));
   }
+  if (options.data_centers > options.nodes) {
+    return Fail(ErrorCode::kInvalidArgument, "Each data center needs a node.");
+  }
   if (options.sites > options.nodes) {
     return Fail(ErrorCode::kInvalidArgument, "Each site needs a node.");
   }
@@ -194,6 +197,11 @@ Status WriteConfigs(const DemoState& state, const DemoOptions& options) {
   for (const DemoNode& node : state.nodes) {
     node::NodeConfig config = ConfigOf(state, node);
     config.members = members;
+    if (options.data_centers > 0) {
+      const auto position = &node - state.nodes.data();
+      config.data_center =
+          fmt::format("dc{}", position * options.data_centers / std::ssize(state.nodes) + 1);
+    }
     if (!state.production_defaults) config.default_keyspaces = keyspaces;
     config.log_level = options.log_level;
     COT_TRY(WriteConfig(node, config));

@@ -21,6 +21,7 @@ struct DemoOptions {
   bool tls = false;
   bool production_defaults = false;  ///< the keyspaces of `coterie start`, not the demo's own
   int sites = 0;  ///< failure domains s1, s2, ... that the nodes are dealt to, in order; 0: none
+  int data_centers = 0;  ///< the same for data centers dc1, dc2, ...
   bool end_with_parent = false;
   Duration ready_within = 30s;
   LogLevel log_level = LogLevel::kInfo;

@@ -148,6 +148,11 @@ void AddDemo(Command& app, Run& run) {
                   "spread the nodes over this many sites (failure domains s1, s2 ...), for "
                   "multi-leader and primary keyspaces")
       ->InRange(1, 9);
+  command
+      ->AddOption(
+          "--data-centers", options->demo.data_centers,
+          "spread the nodes over this many data centers (dc1, dc2 ...), for wide-column keyspaces")
+      ->InRange(1, 9);
   command->AddFlag("--tls", options->demo.tls,
                    "create certificates, and require TLS and a client certificate on every port");
   command->AddFlag("--production-defaults", options->demo.production_defaults,

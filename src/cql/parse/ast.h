@@ -20,6 +20,8 @@ struct TypeName {
   Name name;
   bool quoted = false;  ///< so it is not a built-in type
   std::vector<TypeName> parameters;
+  std::string dimension{};  ///< of a vector
+  bool is_class = false;    ///< it is the name of one of Cassandra's classes
 };
 
 /// A value or a selector.

@@ -41,8 +41,15 @@ std::vector<std::string> Parser::ParseIdentifiers() {
 
 ast::TypeName Parser::ParseType() {
   const Nesting nesting(*this);
-  if (Peek().kind == Token::Kind::kString) FailUnsupported("custom types");
-  if (Is("vector") && Is("<", 1)) FailUnsupported("vectors");
+  if (Peek().kind == Token::Kind::kString) return {.name = {.name = TakeText()}, .is_class = true};
+  if (Accept({"vector", "<"})) {
+    ast::TypeName vector{.name = {.name = "vector"}, .parameters = {ParseType()}};
+    Expect(",");
+    if (Peek().kind != Token::Kind::kInteger) Fail(Code::kSyntax, "A vector needs a dimension");
+    vector.dimension = TakeText();
+    Expect(">");
+    return vector;
+  }
   ast::TypeName type{.quoted = Peek().kind == Token::Kind::kQuotedName};
   type.name = Is("set") ? ast::Name{.name = TakeText()} : ParseName();
   if (Accept("<")) {

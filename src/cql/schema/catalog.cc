@@ -84,6 +84,7 @@ constexpr std::string_view kSystemTables[] = {
 bool IsCurrent(const Keyspace& known, const placement::Keyspace& stored) {
   return known.first_shard == stored.shards.front().id &&
          known.revision == stored.schema->revision && known.replicas == stored.promise.replicas &&
+         known.data_centers == stored.promise.data_centers &&
          known.durable_writes == (stored.promise.durability != keyspace::Durability::kMemory);
 }
 

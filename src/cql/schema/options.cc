@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cql/types/text.h"
+#include "placement/data_centers.h"
 
 namespace coterie::cql {
 namespace {
@@ -50,14 +51,26 @@ Map Completed(std::string_view option, Map map) {
 
 CqlResult<std::uint32_t> ParseFactor(const std::string& text) {
   const auto factor = ParseScalar({TypeId::kInt}, text);
-  if (!factor || DecodeInteger(*factor) < 1) {
+  if (!factor || DecodeInteger(*factor) < 0) {
     return Refuse(Code::kConfiguration,
-                  "The replication factor must be a positive integer, not '{}'", text);
+                  "The replication factor must be an integer from 0, not '{}'", text);
   }
   return static_cast<std::uint32_t>(DecodeInteger(*factor));
 }
 
-CqlStatus ParseReplication(Map map, KeyspaceOptions& options) {
+/// A bare replication_factor applies to each data center that has none of its own, now or before.
+void ExpandFactor(Map& map, const placement::ClusterMap& cluster, const Keyspace* before) {
+  const auto shared = map.extract("replication_factor");
+  if (!shared) return;
+  for (const auto& [id, node] : cluster.nodes) {
+    const std::string name(DataCenterOf(node));
+    const bool had = before != nullptr && before->replication.contains(name);
+    if (!node.draining) map.try_emplace(name, had ? before->replication.at(name) : shared.mapped());
+  }
+}
+
+CqlStatus ParseReplication(Map map, const placement::ClusterMap& cluster, const Keyspace* before,
+                           KeyspaceOptions& options) {
   std::string strategy = map["class"];
   map.erase("class");
   if (strategy.starts_with(kLocatorPackage)) strategy.erase(0, kLocatorPackage.size());
@@ -68,17 +81,23 @@ CqlStatus ParseReplication(Map map, KeyspaceOptions& options) {
         "The replication class must be SimpleStrategy or NetworkTopologyStrategy, not '{}'",
         strategy);
   }
-  const std::string factor_name(by_topology ? kDataCenter : "replication_factor");
-  if (auto shared = map.extract("replication_factor"))
-    map.try_emplace(factor_name, shared.mapped());
+  if (map.empty()) map["replication_factor"] = "1";
+  if (by_topology) ExpandFactor(map, cluster, before);
   for (const auto& [name, value] : map) {
-    if (name == factor_name) continue;
-    if (!by_topology) return Refuse(Code::kConfiguration, "Unrecognized strategy option {}", name);
-    return Refuse(Code::kConfiguration,
-                  "Unknown data center '{}': Coterie supports one data center, named {}", name,
-                  kDataCenter);
+    COT_ASSIGN(const std::uint32_t factor, ParseFactor(value));
+    if (!by_topology && name != "replication_factor")
+      return Refuse(Code::kConfiguration, "Unrecognized strategy option {}", name);
+    if (factor == 0) continue;
+    if (by_topology && (name.empty() || CountOpenNodes(cluster, name) == 0)) {
+      return Refuse(Code::kConfiguration,
+                    "Unknown data center '{}': no node has this data_center setting", name);
+    }
+    options.factors[by_topology ? name : ""] = factor;
   }
-  COT_ASSIGN(options.replicas, ParseFactor(map.try_emplace(factor_name, "1").first->second));
+  if (options.factors.empty())
+    return Refuse(Code::kConfiguration, "A keyspace needs at least one replica");
+  if (by_topology)
+    std::erase_if(map, [&](const auto& entry) { return !options.factors.contains(entry.first); });
   map["class"] = std::string(kLocatorPackage) + strategy;
   options.replication = std::move(map);
   return {};
@@ -138,12 +157,14 @@ CqlStatus SetOptions(Table& table, const ast::Options& options) {
   return {};
 }
 
-CqlResult<KeyspaceOptions> ParseKeyspaceOptions(const ast::Options& options) {
+CqlResult<KeyspaceOptions> ParseKeyspaceOptions(const ast::Options& options,
+                                                const placement::ClusterMap& cluster,
+                                                const Keyspace* before) {
   KeyspaceOptions parsed;
   for (const auto& [name, option] : options) {
     const auto flag = ParseScalar({TypeId::kBoolean}, option.text);
     if (name == "replication" && option.map) {
-      COT_TRY(ParseReplication(*option.map, parsed));
+      COT_TRY(ParseReplication(*option.map, cluster, before, parsed));
     } else if (name == "durable_writes" && flag) {
       parsed.durable_writes = flag->front() != 0;
     } else {
@@ -153,9 +174,13 @@ CqlResult<KeyspaceOptions> ParseKeyspaceOptions(const ast::Options& options) {
   return parsed;
 }
 
-Map SimpleReplication(std::uint32_t replicas) {
-  return {{"class", std::string(kLocatorPackage) + "SimpleStrategy"},
-          {"replication_factor", std::to_string(replicas)}};
+Map ReplicationOf(const keyspace::Promise& promise) {
+  const bool simple = promise.data_centers.empty();
+  Map map{{"class",
+           std::string(kLocatorPackage) + (simple ? "SimpleStrategy" : "NetworkTopologyStrategy")}};
+  if (simple) map["replication_factor"] = std::to_string(promise.replicas);
+  for (const auto& [name, replicas] : promise.data_centers) map[name] = std::to_string(replicas);
+  return map;
 }
 
 }  // namespace coterie::cql

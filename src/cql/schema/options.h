@@ -11,8 +11,6 @@
 // The options of tables and keyspaces.
 namespace coterie::cql {
 
-/// All nodes are in this data centre, and a node's failure domain is its rack.
-inline constexpr std::string_view kDataCenter = "datacenter1";
 inline constexpr std::int64_t kTtlMax = 630'720'000;
 
 struct OptionInfo {
@@ -30,11 +28,14 @@ CqlStatus SetOptions(Table& table, const ast::Options& options);
 
 struct KeyspaceOptions {
   std::map<std::string, std::string> replication;  ///< empty: it was not given
-  std::uint32_t replicas = 0;
+  /// By data center, none of them 0. SimpleStrategy has one, under "".
+  std::map<std::string, std::uint32_t> factors;
   std::optional<bool> durable_writes;
 };
-/// Errors: kSyntax, kConfiguration.
-CqlResult<KeyspaceOptions> ParseKeyspaceOptions(const ast::Options& options);
-std::map<std::string, std::string> SimpleReplication(std::uint32_t replicas);
+/// `before` null: the keyspace is new. Errors: kSyntax, kConfiguration.
+CqlResult<KeyspaceOptions> ParseKeyspaceOptions(const ast::Options& options,
+                                                const placement::ClusterMap& cluster,
+                                                const Keyspace* before);
+std::map<std::string, std::string> ReplicationOf(const keyspace::Promise& promise);
 
 }  // namespace coterie::cql

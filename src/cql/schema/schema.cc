@@ -8,6 +8,7 @@
 #include "base/contains.h"
 #include "cql/parse/parse.h"
 #include "cql/schema/options.h"
+#include "cql/types/text.h"
 
 namespace coterie::cql {
 namespace {
@@ -43,6 +44,10 @@ CqlStatus CheckParts(const Type& type) {
 CqlResult<Type> Resolve(const std::string& keyspace, const ast::TypeName& name, bool frozen,
                         int depth, const FindUserType& find) {
   if (depth > kTypeDepthMax) return Invalid("Types may nest at most {} deep", kTypeDepthMax);
+  if (name.is_class) {
+    if (const auto known = FindClass(name.name.name)) return *known;
+    return Invalid("Coterie does not support custom types");
+  }
   const std::string_view word =
       name.quoted || !name.name.keyspace.empty() ? "" : std::string_view(name.name.name);
   const std::size_t count = name.parameters.size();
@@ -60,6 +65,16 @@ CqlResult<Type> Resolve(const std::string& keyspace, const ast::TypeName& name, 
                      name.name.keyspace);
     }
     COT_ASSIGN(type, find(name.name.name, depth + 1));
+  } else if (!name.dimension.empty()) {
+    const std::int64_t dimension =
+        DecodeInteger(ParseScalar({TypeId::kInt}, name.dimension).value_or(""));
+    if (dimension < 1) return Invalid("The dimension of a vector must be a positive int");
+    type = {
+        .id = TypeId::kVector, .frozen = true, .dimension = static_cast<std::uint32_t>(dimension)};
+    COT_ASSIGN(type.parts.emplace_back(),
+               Resolve(keyspace, name.parameters.front(), true, depth + 1, find));
+    if (ClassOf(type).size() > UINT16_MAX)
+      return Invalid("The type of this vector's elements is too large");
   } else if (word == "tuple" || (word == "map" && count == 2) ||
              ((word == "list" || word == "set") && count == 1)) {
     type.id = word == "tuple" ? TypeId::kTuple
@@ -303,6 +318,7 @@ CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
                     .stored_name = stored.promise.name,
                     .first_shard = stored.shards.front().id,
                     .replicas = stored.promise.replicas,
+                    .data_centers = stored.promise.data_centers,
                     .shards = stored.shards.size(),
                     .durable_writes = stored.promise.durability != keyspace::Durability::kMemory,
                     .revision = schema.revision,
@@ -318,7 +334,11 @@ CqlResult<Keyspace> DecodeSchema(const placement::Keyspace& stored) {
     }
     if (!in.Finished()) return Malformed(keyspace);
   }
-  if (keyspace.replication.empty()) keyspace.replication = SimpleReplication(keyspace.replicas);
+  // A restore or the admin API may have placed it differently than CQL declared.
+  if (keyspace.replication.empty() ||
+      keyspace.replication.contains("replication_factor") != keyspace.data_centers.empty()) {
+    keyspace.replication = ReplicationOf(stored.promise);
+  }
   return keyspace;
 }
 

@@ -75,6 +75,7 @@ struct Keyspace {
   std::string stored_name;
   ShardId first_shard;
   std::uint32_t replicas = 1;
+  decltype(keyspace::Promise::data_centers) data_centers;
   std::size_t shards = 1;
   bool durable_writes = true;
   std::uint64_t revision = 0;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cmath>
 
-#include "base/contains.h"
 #include "base/json_quote.h"
 #include "base/user_text.h"
 #include "cql/types/number.h"
@@ -69,9 +68,6 @@ CqlResult<Values> ConvertParts(const Type& type, std::string_view json) {
   if (type.has_fields() && parts.size() != type.parts.size()) {
     return Invalid("A {} needs {} items, not {}", ToText(type), type.parts.size(), parts.size());
   }
-  if (type.is_collection() && RangeContains(parts, Value())) {
-    return Invalid("null is not supported inside collections");
-  }
   return parts;
 }
 
@@ -89,7 +85,7 @@ CqlResult<Value> Convert(const Type& type, std::string_view json) {
   } else if (!type.is_scalar() &&
              kind == (type.id == TypeId::kMap || type.id == TypeId::kUser ? '{' : '[')) {
     COT_ASSIGN(Values parts, ConvertParts(type, json));
-    return JoinSorted(type, std::move(parts));
+    return JoinChecked(type, std::move(parts));
   }
   return Invalid("This JSON value is not a valid {}", ToText(type));
 }

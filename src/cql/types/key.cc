@@ -70,6 +70,11 @@ void AppendFixed(std::string& out, const Type& type, std::string_view bytes) {
   }
 }
 
+std::string FlipHalves(std::string uuid) {
+  for (std::size_t at = 0; at < uuid.size(); at += 8) FlipSign(uuid[at]);
+  return uuid;
+}
+
 void AppendUuid(std::string& out, const Type& type, std::string_view bytes) {
   const int version = bytes[6] >> 4 & 0xf;
   out.push_back(static_cast<char>(version));
@@ -113,6 +118,8 @@ void AppendAscending(std::string& out, const Type& type, std::string_view bytes)
     out += shortest;
   } else if (type.id == TypeId::kDecimal) {
     AppendDecimal(out, DecodeDecimal(bytes));
+  } else if (type.lexical_uuid) {
+    tables::PutEscaped(out, FlipHalves(std::string(bytes)));
   } else {
     tables::PutEscaped(out, bytes);
   }
@@ -175,6 +182,7 @@ Value TakeAscending(std::string_view& in, const Type& type) {
     const std::int64_t size = (DecodeInteger(Take(in, 3)) & 0xffffff) - 0x800000;
     return Take(in, std::min<std::size_t>(std::abs(size), in.size()));
   }
+  if (type.lexical_uuid) return FlipHalves(tables::GetEscaped(in).value_or(""));
   if (FixedBytes(type) == 0) return tables::GetEscaped(in).value_or("");
   std::string bytes = Take(in, FixedBytes(type));
   if (IsReal(type) && (bytes.front() & 0x80) == 0) {

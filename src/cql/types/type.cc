@@ -1,20 +1,40 @@
 #include "cql/types/type.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+
+#include "base/coding.h"
 
 namespace coterie::cql {
 namespace {
 
 using enum TypeId;
 
-constexpr ScalarName kScalars[] = {
-    {"ascii", kAscii},         {"bigint", kBigint},     {"blob", kBlob},
-    {"boolean", kBoolean},     {"counter", kCounter},   {"date", kDate},
-    {"decimal", kDecimal},     {"double", kDouble},     {"duration", kDuration},
-    {"float", kFloat},         {"inet", kInet},         {"int", kInt},
-    {"smallint", kSmallint},   {"text", kText},         {"time", kTime},
-    {"timestamp", kTimestamp}, {"timeuuid", kTimeuuid}, {"tinyint", kTinyint},
-    {"uuid", kUuid},           {"varchar", kText},      {"varint", kVarint}};
+constexpr ScalarName kScalars[] = {{"ascii", kAscii, "AsciiType"},
+                                   {"bigint", kBigint, "LongType"},
+                                   {"blob", kBlob, "BytesType"},
+                                   {"boolean", kBoolean, "BooleanType"},
+                                   {"counter", kCounter, "CounterColumnType"},
+                                   {"date", kDate, "SimpleDateType"},
+                                   {"decimal", kDecimal, "DecimalType"},
+                                   {"double", kDouble, "DoubleType"},
+                                   {"duration", kDuration, "DurationType"},
+                                   {"float", kFloat, "FloatType"},
+                                   {"inet", kInet, "InetAddressType"},
+                                   {"int", kInt, "Int32Type"},
+                                   {"smallint", kSmallint, "ShortType"},
+                                   {"text", kText, "UTF8Type"},
+                                   {"time", kTime, "TimeType"},
+                                   {"timestamp", kTimestamp, "TimestampType"},
+                                   {"timeuuid", kTimeuuid, "TimeUUIDType"},
+                                   {"tinyint", kTinyint, "ByteType"},
+                                   {"uuid", kUuid, "UUIDType"},
+                                   {"varchar", kText, "UTF8Type"},
+                                   {"varint", kVarint, "IntegerType"}};
+
+constexpr std::string_view kClassPackage = "org.apache.cassandra.db.marshal.";
+constexpr std::string_view kLexicalUuidClass = "LexicalUUIDType";
 
 constexpr std::string_view kReserved[] = {
     "add",      "allow",    "alter",    "and",          "apply",    "asc",    "authorize",
@@ -68,7 +88,37 @@ std::optional<TypeId> FindScalar(std::string_view name) {
   return found == std::end(kScalars) ? std::nullopt : std::optional(found->id);
 }
 
+std::string ClassOf(const Type& type) {
+  std::string name(kClassPackage);
+  if (type.is_scalar())
+    return name.append(type.lexical_uuid
+                           ? kLexicalUuidClass
+                           : std::ranges::find(kScalars, type.id, &ScalarName::id)->class_name);
+  if (type.id == kVector)
+    return fmt::format("{}VectorType({} , {})", name, ClassOf(type.parts.front()), type.dimension);
+  name += type.id == kUser   ? fmt::format("UserType({},{},", type.keyspace, Hex(type.name))
+          : type.id == kList ? "ListType("
+          : type.id == kSet  ? "SetType("
+          : type.id == kMap  ? "MapType("
+                             : "TupleType(";
+  for (std::size_t i = 0; i < type.parts.size(); ++i) {
+    if (type.id == kUser) name += Hex(type.fields[i]) + ':';
+    name += ClassOf(type.parts[i]) + (i + 1 < type.parts.size() ? ',' : ')');
+  }
+  return name;
+}
+
+std::optional<Type> FindClass(std::string_view name) {
+  if (name.starts_with(kClassPackage)) name.remove_prefix(kClassPackage.size());
+  if (name == kLexicalUuidClass) return Type{.lexical_uuid = true};
+  const auto* const found = std::ranges::find(kScalars, name, &ScalarName::class_name);
+  return found == std::end(kScalars) ? std::nullopt : std::optional(Type{found->id});
+}
+
 std::string ToText(const Type& type) {
+  if (type.lexical_uuid) return QuoteText(ClassOf(type));
+  if (type.id == kVector)
+    return fmt::format("vector<{}, {}>", ToText(type.parts.front()), type.dimension);
   if (type.is_scalar()) {
     return std::string(std::ranges::find(kScalars, type.id, &ScalarName::id)->name);
   }
@@ -98,7 +148,8 @@ bool IsAssignable(const Type& from, const Type& to) {
            (from.id == kTimestamp && to.id == kBigint) ||
            ((from.id == kInt || from.id == kBigint) && to.id == kVarint);
   }
-  return from.name == to.name && std::ranges::equal(from.parts, to.parts, IsAssignable);
+  return from.name == to.name && from.dimension == to.dimension &&
+         std::ranges::equal(from.parts, to.parts, IsAssignable);
 }
 
 bool IsReserved(std::string_view word) { return std::ranges::binary_search(kReserved, word); }

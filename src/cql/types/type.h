@@ -34,6 +34,7 @@ enum class TypeId : std::uint16_t {
   kList = 0x20,
   kMap = 0x21,
   kSet = 0x22,
+  kVector = 0x2F,  ///< the protocol has no number for it, and sends its class name
   kUser = 0x30,
   kTuple = 0x31,
 };
@@ -46,10 +47,13 @@ struct Type {
   std::string keyspace{};
   std::string name{};
   std::vector<std::string> fields{};
+  std::uint32_t dimension = 0;  ///< of a vector
+  bool lexical_uuid = false;    ///< a blob of 16 bytes that sorts as two signed numbers
 
   bool is_collection() const { return id >= TypeId::kList && id <= TypeId::kSet; }
   bool has_fields() const { return id >= TypeId::kUser; }
   bool is_scalar() const { return id < TypeId::kList; }
+  bool forbids_nulls() const { return is_collection() || id == TypeId::kVector; }
   /// Whether each element or field is stored as a cell of its own.
   bool is_multi_cell() const { return !frozen && (is_collection() || id == TypeId::kUser); }
   bool is_text() const { return id == TypeId::kText || id == TypeId::kAscii; }
@@ -71,6 +75,7 @@ inline Type SetOf(Type element) { return {TypeId::kSet, {std::move(element)}, tr
 struct ScalarName {
   std::string_view name;
   TypeId id;
+  std::string_view class_name;
 };
 std::span<const ScalarName> ScalarNames();
 /// `name` is in lower case.
@@ -78,6 +83,10 @@ std::optional<TypeId> FindScalar(std::string_view name);
 
 /// As CQL writes it: "frozen<map<text, int>>".
 std::string ToText(const Type& type);
+/// The name of its class in Cassandra, with those of its parts.
+std::string ClassOf(const Type& type);
+/// The scalar type with this class name, with or without its package.
+std::optional<Type> FindClass(std::string_view name);
 /// Whether every value of `from` is a value of `to` with the same bytes.
 bool IsAssignable(const Type& from, const Type& to);
 

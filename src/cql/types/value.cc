@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "base/contains.h"
 #include "base/utf8.h"
 #include "cql/types/key.h"
 #include "cql/types/number.h"
@@ -12,17 +13,15 @@
 namespace coterie::cql {
 namespace {
 
-/// Zig-zag encoded; the leading one bits of the first byte count the bytes that follow.
-void AppendVint(std::string& out, std::int64_t number) {
-  const std::uint64_t bits =
-      (static_cast<std::uint64_t>(number) << 1) ^ static_cast<std::uint64_t>(number >> 63);
+/// The leading one bits of the first byte count the bytes that follow.
+void AppendUnsignedVint(std::string& out, std::uint64_t bits) {
   const std::size_t extra = std::min<std::size_t>((std::bit_width(bits | 1) - 1) / 7, 8);
   const std::uint64_t first = extra == 8 ? 0 : bits >> 8 * extra;
   out.push_back(static_cast<char>(first | (0xff00U >> extra)));
   AppendInteger(out, static_cast<std::int64_t>(bits), extra);
 }
 
-std::optional<std::int64_t> TakeVint(std::string_view& in) {
+std::optional<std::uint64_t> TakeUnsignedVint(std::string_view& in) {
   if (in.empty()) return std::nullopt;
   const auto first = static_cast<std::uint8_t>(in.front());
   const auto extra = static_cast<std::size_t>(std::countl_one(first));
@@ -30,7 +29,44 @@ std::optional<std::int64_t> TakeVint(std::string_view& in) {
   std::uint64_t bits = first & (0xffU >> extra);
   for (const char byte : in.substr(1, extra)) bits = bits << 8 | static_cast<std::uint8_t>(byte);
   in.remove_prefix(extra + 1);
-  return static_cast<std::int64_t>((bits >> 1) ^ (0 - (bits & 1)));
+  return bits;
+}
+
+// Signed ones are zig-zag encoded.
+void AppendVint(std::string& out, std::int64_t number) {
+  AppendUnsignedVint(
+      out, (static_cast<std::uint64_t>(number) << 1) ^ static_cast<std::uint64_t>(number >> 63));
+}
+
+std::optional<std::int64_t> TakeVint(std::string_view& in) {
+  return TakeUnsignedVint(in).transform(
+      [](std::uint64_t bits) { return static_cast<std::int64_t>((bits >> 1) ^ (0 - (bits & 1))); });
+}
+
+/// The size of a vector's elements, if they are written without it; else 0.
+std::uint64_t ElementBytes(const Type& vector) {
+  using enum TypeId;
+  const Type& element = vector.parts.front();
+  const TypeId id = element.id;
+  if (id == kVector)
+    return std::min<std::uint64_t>(element.dimension * ElementBytes(element), UINT32_MAX);
+  if (id == kUuid || id == kTimeuuid || element.lexical_uuid) return 16;
+  return id == kBigint || id == kDouble || id == kTimestamp ? 8
+         : id == kInt || id == kFloat                       ? 4
+         : id == kBoolean                                   ? 1
+                                                            : 0;
+}
+
+std::optional<Values> SplitVector(const Type& type, std::string_view bytes) {
+  const std::uint64_t fixed = ElementBytes(type);
+  Values parts;
+  while (parts.size() < type.dimension) {
+    const std::optional<std::uint64_t> size = fixed > 0 ? fixed : TakeUnsignedVint(bytes);
+    if (!size || *size > bytes.size()) return std::nullopt;
+    parts.emplace_back(bytes.substr(0, *size));
+    bytes.remove_prefix(*size);
+  }
+  return bytes.empty() ? std::optional(std::move(parts)) : std::nullopt;
 }
 
 bool IsValidScalar(const Type& type, std::string_view bytes) {
@@ -70,7 +106,7 @@ bool IsValidScalar(const Type& type, std::string_view bytes) {
     case TypeId::kDuration:
       return DecodeDuration(bytes).has_value();
     default:
-      return true;
+      return !type.lexical_uuid || size == 16 || size == 0;
   }
 }
 
@@ -128,6 +164,7 @@ std::optional<CqlDuration> DecodeDuration(std::string_view bytes) {
 }
 
 std::optional<Values> Split(const Type& type, std::string_view bytes) {
+  if (type.id == TypeId::kVector) return SplitVector(type, bytes);
   const auto take_length = [&bytes]() -> std::optional<std::int64_t> {
     if (bytes.size() < 4) return std::nullopt;
     const std::int64_t length = DecodeInteger(bytes.substr(0, 4));
@@ -159,7 +196,11 @@ std::string Join(const Type& type, const Values& parts) {
   std::string bytes;
   if (type.is_collection()) AppendInteger(bytes, std::ssize(parts) / std::ssize(type.parts), 4);
   for (const Value& part : parts) {
-    AppendInteger(bytes, part ? std::ssize(*part) : -1, 4);
+    if (type.id != TypeId::kVector) {
+      AppendInteger(bytes, part ? std::ssize(*part) : -1, 4);
+    } else if (ElementBytes(type) == 0) {
+      AppendUnsignedVint(bytes, part ? part->size() : 0);
+    }
     if (part) bytes += *part;
   }
   return bytes;
@@ -184,6 +225,17 @@ std::string JoinSorted(const Type& type, Values parts) {
   return Join(type, sorted);
 }
 
+CqlResult<std::string> JoinChecked(const Type& type, Values parts) {
+  if (type.forbids_nulls() && RangeContains(parts, Value()))
+    return Invalid("null is not supported inside collections");
+  const bool is_vector = type.id == TypeId::kVector;
+  if (is_vector && (parts.size() != type.dimension ||
+                    (ElementBytes(type) > 0 && RangeContains(parts, Value(""))))) {
+    return Invalid("A {} needs {} values", ToText(type), type.dimension);
+  }
+  return JoinSorted(type, std::move(parts));
+}
+
 CqlResult<std::string> Normalize(const Type& type, std::string bytes) {
   if (type.is_scalar()) {
     if (IsValidScalar(type, bytes)) return bytes;
@@ -194,11 +246,11 @@ CqlResult<std::string> Normalize(const Type& type, std::string bytes) {
   if (!parts) return Invalid("Malformed value of type {}", ToText(type));
   for (std::size_t i = 0; i < parts->size(); ++i) {
     Value& part = (*parts)[i];
-    if (!part && type.is_collection()) return Invalid("null is not supported inside collections");
     if (!part) continue;
     COT_ASSIGN(*part, Normalize(PartType(type, i), std::move(*part)));
   }
-  return JoinSorted(type, std::move(*parts));
+  if (type.id == TypeId::kVector) return bytes;  // as in Cassandra, its sets keep their order
+  return JoinChecked(type, std::move(*parts));
 }
 
 }  // namespace coterie::cql

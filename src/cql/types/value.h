@@ -45,6 +45,9 @@ const Type& PartType(const Type& type, std::size_t index);
 /// As Join, with sets and maps sorted and without duplicates. The parts must be valid.
 std::string JoinSorted(const Type& type, Values parts);
 
+/// The same for parts from a client. Error kInvalid: a null in a collection, or a vector of another
+/// size.
+CqlResult<std::string> JoinChecked(const Type& type, Values parts);
 /// Checks bytes from a client, and sorts the sets and maps in them.
 CqlResult<std::string> Normalize(const Type& type, std::string bytes);
 

@@ -10,6 +10,7 @@
 #include "door/admin/lost_records.h"
 #include "keyspace/explain.h"
 #include "keyspace/redis_database.h"
+#include "placement/data_centers.h"
 #include "placement/drain.h"
 
 namespace coterie::door::admin {
@@ -81,6 +82,7 @@ json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
   out.Merge(ListenersJson(node.addresses, ""));
   return out.Add(
       {{"failure_domain", node.failure_domain},
+       {"data_center", placement::DataCenterOf(node)},
        {"draining", node.draining},
        {"drain", node.draining ? DrainJson(map, node.id, health) : json::Array()},
        {"replicas", replicas},
@@ -125,6 +127,11 @@ json::Object PromiseJson(const keyspace::Promise& promise) {
                    {"write", quorums.write},
                    {"conflict", ToText(promise.conflict)},
                    {"durability", ToText(promise.durability)}};
+  if (!promise.data_centers.empty()) {
+    out.Add("data_centers", json::ArrayOf(promise.data_centers, [](const auto& entry) {
+              return json::Object{{"name", entry.first}, {"replicas", entry.second}};
+            }));
+  }
   if (promise.ack == keyspace::Ack::kQuorum) return out;
   return out.Add({{"ack", ToText(promise.ack)},
                   {"copies", promise.copies},

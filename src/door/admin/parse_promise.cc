@@ -46,6 +46,24 @@ Status SetRedisDatabase(const element& value, std::uint32_t& field) {
                          keyspace::kRedisDatabaseMax));
 }
 
+Status SetDataCenters(const element& value, keyspace::Promise& promise) {
+  const auto bad = [] {
+    return Bad("'data_centers' must be a list of objects with a name and replicas.");
+  };
+  simdjson::dom::array entries;
+  if (value.get(entries) != simdjson::SUCCESS) return bad();
+  promise.data_centers.clear();
+  for (const element entry : entries) {
+    std::string_view name;
+    element replicas;
+    if (entry["name"].get(name) != simdjson::SUCCESS ||
+        entry["replicas"].get(replicas) != simdjson::SUCCESS)
+      return bad();
+    COT_TRY(SetNumber(replicas, "replicas", promise.data_centers[std::string(name)]));
+  }
+  return Ok();
+}
+
 Status SetMember(std::string_view name, const element& value, keyspace::Promise& promise) {
   if (name == "replicas") return SetNumber(value, name, promise.replicas);
   if (name == "read") return SetNumber(value, name, promise.read);
@@ -53,6 +71,7 @@ Status SetMember(std::string_view name, const element& value, keyspace::Promise&
   if (name == "shards") return SetNumber(value, name, promise.shards);
   if (name == "redis_database") return SetRedisDatabase(value, promise.redis_database);
   if (name == "copies") return SetNumber(value, name, promise.copies);
+  if (name == "data_centers") return SetDataCenters(value, promise);
   if (name == "split_at") {
     simdjson::dom::array keys;
     if (value.get(keys) != simdjson::SUCCESS) return Bad("'split_at' must be a list of texts.");

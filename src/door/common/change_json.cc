@@ -21,10 +21,11 @@ std::string ChangeJson(std::string_view keyspace, const feed::Change& change) {
       change.table().empty() ? "" : fmt::format(R"("table":{},)", Quote(change.table()));
   return fmt::format(
       R"({{"op":"{}","key":{},"before":{},"after":{},"ts_ms":{},"source":{{"keyspace":{},{})"
-      R"("shard":{},"position":"{}"}},"transaction":{{"id":"{}"}}}})",
+      R"("shard":{},"position":"{}"}},"transaction":{{"id":"{}"}}{}}})",
       op, text(change.key()), change.has_before() ? text(change.before()) : "null",
       change.has_after() ? text(change.after()) : "null", time, Quote(keyspace), more,
-      change.shard(), change.position(), change.at());
+      change.shard(), change.position(), change.at(),
+      change.mutation().empty() ? "" : R"(,"mutation":)" + change.mutation());
 }
 
 }  // namespace coterie::door

@@ -134,6 +134,9 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
   }
   COT_CO_ASSIGN(DecodedRequest decoded, DecodeRequest(*request, version));
   request->body = std::string();
+  std::optional<::coterie::cql::Trace> trace;
+  if ((request->flags & kTracingFlag) != 0)
+    decoded.request.options.trace = &trace.emplace(door_.engine());
   const Instant began = world_.Now();
   CqlResult<::coterie::cql::Response> response = co_await session_.Run(&decoded.request);
   const Duration took = world_.Now() - began;
@@ -143,13 +146,11 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
                                 : prepared == nullptr ? "other"
                                                       : prepared->verb();
   door_.DurationOf(verb).Observe(took);
+  // Other statements may hold a password.
+  const std::string_view text = prepared == nullptr || verb == "other" ? verb : prepared->text;
   if (world_.slow().IsSlow(took)) {
-    // Other statements may hold a password.
-    const std::string_view text = prepared == nullptr || verb == "other"
-                                      ? verb
-                                      : utf8::Prefix(prepared->text, kSlowTextBytesMax);
     runtime::SlowOperation slow{.door = "cql"};
-    slow.words = {std::string(text)};
+    slow.words = {std::string(utf8::Prefix(text, kSlowTextBytesMax))};
     slow.took = took;
     slow.outcome =
         response ? "OK" : fmt::format("{:#06x}", static_cast<int>(response.error().code));
@@ -157,9 +158,18 @@ Task<CqlResult<Envelope>> Connection::Execute(Envelope* request) {
     world_.slow().Note(std::move(slow));
   }
   if (!response) co_return std::unexpected(std::move(response.error()));
-  if ((request->flags & kTracingFlag) != 0)
-    response->warnings.emplace_back("Coterie does not support tracing");
-  co_return EncodeResult(*response, decoded);
+  if (trace) {
+    const CqlStatus stored = co_await trace->Store(stream_->peer().host, std::string(text));
+    if (!stored)
+      response->warnings.push_back("The trace was not stored: " + stored.error().message);
+    if (!stored) trace.reset();
+  }
+  Envelope result = EncodeResult(*response, decoded);
+  if (trace) {
+    result.flags |= kTracingFlag;
+    result.body.insert(0, trace->id());
+  }
+  co_return result;
 }
 
 Task<void> Connection::Serve(Envelope request) {

@@ -85,7 +85,9 @@ void ReadOptions(BodyReader& in, std::uint8_t version, DecodedRequest& decoded) 
 }
 
 void AppendType(std::string& out, const Type& type) {
-  AppendShort(out, static_cast<std::size_t>(type.id));
+  const bool by_class = type.id == TypeId::kVector || type.lexical_uuid;
+  AppendShort(out, by_class ? 0 : static_cast<std::size_t>(type.id));
+  if (by_class) return AppendString(out, ClassOf(type));
   if (type.id == TypeId::kUser) {
     AppendString(out, type.keyspace);
     AppendString(out, type.name);

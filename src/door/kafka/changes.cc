@@ -105,7 +105,7 @@ node::View ChangeTopics::Followed(std::string_view topic) const {
   const keyspace::Traits& traits = keyspace::TraitsOf(view.keyspace->promise);
   // What an appointed leader acknowledges may go with it, and its offsets would be given anew.
   const bool lasts = traits.model == keyspace::Model::kRanges ||
-                     traits.model == keyspace::Model::kCells ||
+                     traits.agreement == keyspace::Agreement::kNone ||
                      (traits.model == keyspace::Model::kKv && !traits.appointed);
   return lasts ? view : node::View();
 }
@@ -159,7 +159,7 @@ Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partit
   if (IsByTime(view)) {
     const std::uint64_t now_ms = clock::MiddleMs(world_.DateNow());
     // Replicas that merge begin with all that is there.
-    const bool merges = ModelOf(view) == keyspace::Model::kCells;
+    const bool merges = ModelOf(view) != keyspace::Model::kRanges;
     extent.start = merges ? 0 : OffsetAt(now_ms - kHistoryMs);
     extent.end = OffsetAt(now_ms);
   } else {

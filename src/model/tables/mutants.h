@@ -11,6 +11,7 @@ enum class Mutant {
   kPurgeUnstable,         ///< a tombstone is purged before every replica has it
   kJoinPurged,            ///< a repair brings back a field that was applied and purged
   kAckAtOne,              ///< a write is acknowledged by one replica at any consistency level
+  kAckAnywhere,           ///< a replica in another data center counts for a local quorum
   kReadAlone,             ///< a read asks no other replica at any consistency level
   kSkipUnfinished,        ///< a conditional write does not finish the one decided before it
   kIgnoreRegister,        ///< a conditional write does not check that the register is unchanged

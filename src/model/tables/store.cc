@@ -245,8 +245,8 @@ std::optional<std::string> Store::WithContext(std::string_view cell,
   return with.append(cell);
 }
 
-std::uint64_t Store::ApproximateBytes(ShardId id) const {
-  const std::string& prefix = shards_.at(id).prefix;
+std::uint64_t Store::ApproximateBytes(ShardId id, const std::string& within) const {
+  const std::string prefix = shards_.at(id).prefix + within;
   return engine_->ApproximateBytes(prefix, PrefixEnd(prefix));
 }
 

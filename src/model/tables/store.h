@@ -58,7 +58,8 @@ class Store final : public leaderless::ShardStore {
   /// have fewer rows than there are. Error kTooLarge: one row exceeds kRowBytesMax.
   Result<ReadReply> Read(ShardId id, const ReadRequest& request);
   static constexpr std::size_t kRowBytesMax = 28u << 20;
-  std::uint64_t ApproximateBytes(ShardId id) const;
+  /// Of the records whose keys begin with `within`.
+  std::uint64_t ApproximateBytes(ShardId id, const std::string& within = "") const;
 
   struct SweepOptions {
     /// Every replica has these mutations durably, and this one has all that they made before.

@@ -52,7 +52,7 @@ class TablesCut final : public Cut {
       request_.table = {table_->first, table_->second.revision};
       COT_CO_ASSIGN(const tables::ReadReply reply,
                     co_await client_.ReadShard(keyspace_.promise.name, shard_bound_, &request_,
-                                               replicas_, world.Now() + kReadTimeout));
+                                               AnyReplicas(replicas_), world.Now() + kReadTimeout));
       Advance(reply, *block);
       co_await Rest(world, began);
     }
@@ -152,7 +152,8 @@ Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant
                      "A wide-column keyspace must be restored with the same number of shards.");
     }
     if (writes.empty() || writes.back().partition != bound) {
-      writes.push_back({place->keyspace, std::string(bound), {}, view.keyspace->promise.write});
+      writes.push_back(
+          {place->keyspace, std::string(bound), {}, AnyReplicas(view.keyspace->promise.write)});
     }
     std::ranges::move(row.records, std::back_inserter(writes.back().request.records));
   }

@@ -22,6 +22,7 @@
 #include "node/control/expected.h"
 #include "node/control/founding.h"
 #include "node/control/users_codec.h"
+#include "placement/data_centers.h"
 #include "placement/plan.h"
 
 namespace coterie::node {
@@ -277,6 +278,13 @@ Status CanSpare(const ClusterMap& map, const NodeInfo& node) {
   const std::size_t left = StayingNodes(map) - (node.draining ? 0 : 1);
   if (left == 0) return Fail(ErrorCode::kTooFewNodes, "no node would be left");
   for (const auto& [name, keyspace] : map.keyspaces) {
+    const auto local = keyspace.promise.data_centers.find(placement::DataCenterOf(node));
+    if (local != keyspace.promise.data_centers.end() && !node.draining &&
+        placement::CountOpenNodes(map, local->first) <= local->second) {
+      return Fail(ErrorCode::kTooFewNodes,
+                  fmt::format("keyspace '{}' needs {} nodes in data center '{}'", name,
+                              local->second, local->first));
+    }
     const bool fits = keyspace::HasSites(keyspace.promise) || keyspace.promise.replicas <= left;
     if (name == kMainKeyspace || fits) continue;
     return Fail(ErrorCode::kTooFewNodes,
@@ -569,7 +577,9 @@ Status Understands(const control::Command& command, std::uint32_t version) {
     const auto holds_tables = [](const control::Promise& promise) {
       return promise.partition() == static_cast<std::uint32_t>(keyspace::Partition::kByToken);
     };
-    newer = newer || command.has_change_schema() || holds_tables(command.create_keyspace()) ||
+    newer = newer || command.has_change_schema() ||
+            !command.add_node().node().data_center().empty() ||
+            holds_tables(command.create_keyspace()) ||
             std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
   }
   if (version < kExpectedSince) newer = newer || IsExpectation(command.change_setting());

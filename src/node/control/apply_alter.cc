@@ -52,6 +52,8 @@ constexpr Part kParts[] = {PartOf<&Promise::replicas>("replicas"),
 constexpr std::string_view kRevision = "as_of";
 /// Not among kParts, whose values are cut to a byte. Nodes before version 10 refuse the name.
 constexpr std::string_view kRedisDatabasePart = "redis_database";
+/// Followed by the name of a data center. No replicas remove it from the keyspace.
+constexpr std::string_view kDataCenterPart = "data_center:";
 
 /// The inverse of AlterationText, as cluster `version` reads it. False: it is none.
 bool Change(std::string_view text, std::uint32_t version, Promise& promise,
@@ -72,6 +74,11 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     } else if (name == kRedisDatabasePart && version >= keyspace::kOptionalRedisDatabaseSince &&
                value <= keyspace::kNoRedisDatabase) {
       promise.redis_database = static_cast<std::uint32_t>(value);
+    } else if (name.starts_with(kDataCenterPart) && keyspace::HoldsTables(promise) &&
+               value <= keyspace::kReplicasMax) {
+      const std::string data_center(name.substr(kDataCenterPart.size()));
+      promise.data_centers[data_center] = static_cast<std::uint32_t>(value);
+      if (value == 0) promise.data_centers.erase(data_center);
     } else if (part != std::end(kParts)) {
       part->set(promise, static_cast<std::uint32_t>(std::min<std::uint64_t>(value, 255)));
     } else {
@@ -115,6 +122,11 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
     if (part.get(from) != part.get(to)) add(part.name, part.get(to));
   }
   if (from.redis_database != to.redis_database) add(kRedisDatabasePart, to.redis_database);
+  if (from.data_centers != to.data_centers) {
+    auto all = to.data_centers;
+    for (const auto& [name, replicas] : from.data_centers) all.try_emplace(name, 0);
+    for (const auto& [name, replicas] : all) add(std::string(kDataCenterPart) + name, replicas);
+  }
   if (revision > 0) add(kRevision, revision);
   return text;
 }

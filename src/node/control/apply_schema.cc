@@ -59,6 +59,7 @@ void PlaceAlike(const placement::ClusterMap& map, placement::Keyspace& created) 
   };
   for (const auto& [name, other] : map.keyspaces) {
     if (!keyspace::HoldsTables(other.promise) || other.shards.size() != created.shards.size() ||
+        other.promise.data_centers != created.promise.data_centers ||
         !std::ranges::all_of(other.shards, is_settled)) {
       continue;
     }

@@ -58,6 +58,7 @@ void ToProto(const NodeInfo& node, control::Node* out) {
   }
   out->set_failure_domain(node.failure_domain);
   out->set_draining(node.draining);
+  out->set_data_center(node.data_center);
 }
 
 NodeInfo FromProto(const control::Node& node) {
@@ -72,7 +73,8 @@ NodeInfo FromProto(const control::Node& node) {
           .peer = node.peer(),
           .addresses = std::move(addresses),
           .failure_domain = node.failure_domain(),
-          .draining = node.draining()};
+          .draining = node.draining(),
+          .data_center = node.data_center()};
 }
 
 void ToProto(const keyspace::Promise& promise, control::Promise* out) {
@@ -90,6 +92,11 @@ void ToProto(const keyspace::Promise& promise, control::Promise* out) {
   out->set_on_timeout(static_cast<std::uint32_t>(promise.on_timeout));
   out->set_partition(static_cast<std::uint32_t>(promise.partition));
   for (const std::string& key : promise.split_at) out->add_split_at(key);
+  for (const auto& [name, replicas] : promise.data_centers) {
+    control::Promise::DataCenter* const entry = out->add_data_centers();
+    entry->set_name(name);
+    entry->set_replicas(replicas);
+  }
 }
 
 // Kinds of a newer version are kept as they are: keyspace::Complete refuses what it does not know.
@@ -110,6 +117,8 @@ keyspace::Promise FromProto(const control::Promise& promise) {
   out.on_timeout = static_cast<keyspace::OnTimeout>(byte(promise.on_timeout()));
   out.partition = static_cast<keyspace::Partition>(byte(promise.partition()));
   out.split_at.assign(promise.split_at().begin(), promise.split_at().end());
+  for (const auto& entry : promise.data_centers())
+    out.data_centers[entry.name()] = entry.replicas();
   return out;
 }
 

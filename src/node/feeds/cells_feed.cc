@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
-#include "node/feeds/cell_row.h"
 #include "node/feeds/mutants.h"
 #include "runtime/at_once.h"
 
@@ -24,11 +23,13 @@ constexpr std::uint64_t kAnyTimeMs = 1'000'000'000;
 
 }  // namespace
 
-CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from)
+CellsFeed::CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from,
+                     Render render)
     : world_(world),
       directory_(shards.directory()),
       shards_(shards),
       keyspace_(std::move(keyspace)),
+      render_(std::move(render)),
       position_(from.position.value_or(CellsPosition{.shard = from.shard})),
       start_(from.start || (from.offset && from.offset->at < kAnyTimeMs)),
       offset_(std::move(from.offset)) {}
@@ -41,7 +42,7 @@ Task<Result<feed::Page>> CellsFeed::Next(std::size_t bytes, Instant until) {
     Round round{.bytes = bytes};
     COT_CO_TRY(co_await AskAll(&round));
     feed::Page page;
-    COT_CO_ASSIGN(const bool more, Take(round, page));
+    const bool more = Take(round, page);
     if (page.changes_size() > 0) Place(page, std::move(from));
     if (!more && !round.failure) caught_up_ms_ = began_ms;
     const bool over = !more && world_.Now() >= until;
@@ -69,7 +70,7 @@ Task<Status> CellsFeed::Begin() {
   if (round.failure) co_return std::unexpected(std::move(*round.failure));
   position_.shards.resize(round.told.size());
   feed::Page none;
-  COT_CO_TRY(Take(round, none));
+  Take(round, none);
   for (ShardPosition& shard : position_.shards) {
     if (start_) shard.scan.emplace();
   }
@@ -89,6 +90,7 @@ Task<Status> CellsFeed::AskAll(Round* round) {
   if (round->bytes > 0) round->bytes = round->bytes / count + 1;
   round->keyspace = view.keyspace;
   round->told.resize(count);
+  round->rendered.resize(count);
   const auto ask = [&](std::size_t i) { return AskShard(round, i); };
   co_await runtime::ForEachAtOnce(&world_.executor(), count, count, &ask);
   if (round->failure && IsOver(*round->failure)) {
@@ -107,6 +109,11 @@ Task<void> CellsFeed::AskShard(Round* round, std::size_t i) {
     request.scan = at.scan;
   }
   auto told = co_await AskAny(&shard, leaderless::Encode(request));
+  for (std::size_t n = 0; told && n < told->changes.size(); ++n) {
+    const Status rendered =
+        render_(*round->keyspace, told->changes[n], request.scan.has_value(), round->rendered[i]);
+    if (!rendered) told = std::unexpected(rendered.error());
+  }
   if (told) {
     round->told[i] = std::move(*told);
   } else if (!round->failure || !IsOver(*round->failure)) {
@@ -145,7 +152,7 @@ Task<Result<leaderless::ChangesReply>> CellsFeed::AskAny(const placement::Shard*
 }
 
 /// Whether there is more at once.
-Result<bool> CellsFeed::Take(Round& round, feed::Page& page) {
+bool CellsFeed::Take(Round& round, feed::Page& page) {
   bool more = false;
   for (std::size_t i = 0; i < round.told.size(); ++i) {
     if (!round.told[i]) continue;
@@ -156,11 +163,9 @@ Result<bool> CellsFeed::Take(Round& round, feed::Page& page) {
     at.seen.Join(reply.seen);
     at.scan = std::move(reply.scan);
     more = more || reply.more || (scanned && !at.scan);
-    for (const leaderless::ChangesReply::Change& cell : reply.changes) {
-      auto change = RowOfCell(cell, scanned);
-      if (!change) return Fail(ErrorCode::kMalformed, "a changed cell");
-      change->set_shard(round.keyspace->shards[i].id.value);
-      *page.add_changes() = std::move(*change);
+    for (feed::Change& change : round.rendered[i]) {
+      change.set_shard(round.keyspace->shards[i].id.value);
+      *page.add_changes() = std::move(change);
     }
   }
   const auto earlier = [](const feed::Change& a, const feed::Change& b) {

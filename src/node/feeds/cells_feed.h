@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,8 +29,13 @@ class CellsFeed final : public Feed {
     std::optional<CellsPosition> position{};
     std::optional<Position> offset{};
   };
+  /// Appends what users see of a changed cell. After an error the cell is requested again.
+  using Render = std::function<Status(const placement::Keyspace& keyspace,
+                                      const leaderless::ChangesReply::Change& cell, bool scanned,
+                                      std::vector<feed::Change>& out)>;
   /// All outlive it.
-  CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from);
+  CellsFeed(runtime::World& world, ShardClient& shards, std::string keyspace, From from,
+            Render render);
   runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
 
  private:
@@ -40,13 +46,14 @@ class CellsFeed final : public Feed {
     std::shared_ptr<const placement::Keyspace> keyspace{};
     std::vector<std::optional<leaderless::ChangesReply>> told{};  ///< nullopt: nobody could tell
     std::optional<Error> failure{};                               ///< why not
+    std::vector<std::vector<feed::Change>> rendered{};            ///< by shard
   };
   runtime::Task<Status> Begin();
   runtime::Task<Status> AskAll(Round* round);
   runtime::Task<void> AskShard(Round* round, std::size_t i);
   runtime::Task<Result<leaderless::ChangesReply>> AskAny(const placement::Shard* shard,
                                                          std::string request);
-  Result<bool> Take(Round& round, feed::Page& page);
+  bool Take(Round& round, feed::Page& page);
   void Place(feed::Page& page, CellsPosition from);
   std::string Text() const;
 
@@ -54,6 +61,7 @@ class CellsFeed final : public Feed {
   const Directory& directory_;
   ShardClient& shards_;
   const std::string keyspace_;
+  const Render render_;
   CellsPosition position_;  // without shards: it has not begun
   bool start_;
   std::optional<Position> offset_;

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "keyspace/traits.h"
-#include "node/feeds/cells_feed.h"
+#include "node/feeds/cell_row.h"
 #include "node/feeds/kv_feed.h"
 #include "node/feeds/position.h"
 #include "node/feeds/range_feed.h"
@@ -86,6 +86,14 @@ Result<CellsFeed::From> CellsFrom(const placement::Keyspace& keyspace, const std
   return from;
 }
 
+Status RenderCell(const placement::Keyspace&, const leaderless::ChangesReply::Change& cell,
+                  bool scanned, std::vector<feed::Change>& out) {
+  auto change = RowOfCell(cell, scanned);
+  if (!change) return Fail(ErrorCode::kMalformed, "a changed cell");
+  out.push_back(std::move(*change));
+  return Ok();
+}
+
 }  // namespace
 
 bool IsOver(const Error& error) {
@@ -116,12 +124,11 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
   const View view = directory_.Find(keyspace);
   if (view.keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, keyspace);
   const keyspace::Traits& traits = keyspace::TraitsOf(view.keyspace->promise);
-  if (traits.model == Model::kCells) {
+  if (traits.model == Model::kCells || (traits.model == Model::kTables && render_tables_)) {
     COT_ASSIGN(CellsFeed::From cells, CellsFrom(*view.keyspace, position));
-    return std::make_unique<CellsFeed>(world_, shards_, keyspace, std::move(cells));
-  }
-  if (traits.model == Model::kTables) {
-    return Fail(ErrorCode::kUnimplemented, "Wide-column keyspaces have no change feed.");
+    return std::make_unique<CellsFeed>(
+        world_, shards_, keyspace, std::move(cells),
+        traits.model == Model::kTables ? render_tables_ : RenderCell);
   }
   Position from{.shard = view.keyspace->shards.front().id.value};
   if (position == kStart) {

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "node/feeds/cells_feed.h"
 #include "node/host/peers.h"
 #include "node/kind/feeds.h"
 #include "node/route/shard_client.h"
@@ -27,6 +28,8 @@ class KeyspaceFeeds final : public Feeds {
   using Show = std::function<std::unique_ptr<Feed>(
       const std::string& keyspace, std::unique_ptr<Feed> changes, std::string_view within)>;
   void ShowRanges(Show show) { show_ = std::move(show); }
+  /// The same for wide-column keyspaces. Each feed gets a copy.
+  void ShowTables(CellsFeed::Render render) { render_tables_ = std::move(render); }
 
   Result<std::unique_ptr<Feed>> Open(const std::string& keyspace,
                                      const std::string& position) override;
@@ -58,6 +61,7 @@ class KeyspaceFeeds final : public Feeds {
   runtime::World& world_;
   const Directory& directory_;
   ShardClient& shards_;
+  CellsFeed::Render render_tables_;
   Show show_;
   std::deque<Kept> kept_;  // the oldest first
   bool forgetting_ = false;

@@ -73,6 +73,11 @@ struct NodeConfig {
   std::string name;
   std::string cluster = "coterie";  ///< its hash is the cluster id; a data directory remembers it
   std::string data_dir;
+  std::vector<std::string> chunk_dirs;          ///< one for each disk; empty: one below `data_dir`
+  std::uint64_t chunk_repair_rate = 64u << 20;  ///< bytes a second, for repair and rebalancing
+  Duration chunk_repair_delay = std::chrono::minutes(10);  ///< before a silent node counts as lost
+  Duration chunk_scrub_interval = std::chrono::days(7);
+  std::string s3_domain;  ///< below which a host name is that of a bucket
   runtime::Address peer_listen;
   DoorAddresses listen;  ///< of the doors that are open
   /// Entries of `listen` that the operator did not choose: skipped if their port is in use.
@@ -90,6 +95,7 @@ struct NodeConfig {
   /// `members` and no `id` then; a restart needs neither.
   std::vector<runtime::Address> join;
   std::string failure_domain;  ///< of this node; "": its own
+  std::string data_center;     ///< of this node; "": the default one
   /// Made beside `main` when the cluster is new.
   std::vector<keyspace::Promise> default_keyspaces;
   /// What this node knows; below kNewestVersion it stands for an earlier program, in tests.

@@ -158,7 +158,9 @@ runtime::Task<Result<std::string>> JoinTokenIn(runtime::Disk* disk, std::string 
 runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfig* config) {
   COT_CO_ASSIGN(const std::uint64_t token, co_await DrawnToken(world, config->data_dir, "joining"));
   control::AddNode request;
-  ToProto(SelfInfo(*config), request.mutable_node());
+  placement::NodeInfo self = SelfInfo(*config);
+  if (!config->data_center.empty()) self.addresses[kJoinDataCenterEntry] = config->data_center;
+  ToProto(self, request.mutable_node());
   request.set_token(token);
   request.set_version(config->version);
   const std::string token_path = config->data_dir + kJoinTokenFile;

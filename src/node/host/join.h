@@ -12,6 +12,10 @@
 
 namespace coterie::node {
 
+/// A joining node sends its data center as the address of a listener with this name. A node before
+/// version 10 would copy an unknown field into the log, where it stops the other old nodes.
+inline constexpr char kJoinDataCenterEntry[] = "data_center";
+
 /// This node as `config` describes it, for the cluster map. The id is `config`'s, or 0.
 placement::NodeInfo SelfInfo(const NodeConfig& config);
 /// A member as the configuration names it, for the first cluster map.

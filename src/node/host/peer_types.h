@@ -57,6 +57,7 @@ enum class Method : std::uint32_t {
   kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
   kTables = 64,             ///< a TableCall, to any replica; since version 10
+  kChunks = 65,             ///< a files::ChunkCall, on a bulk connection; since version 10
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that
@@ -94,6 +95,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kNotify:
     case Method::kQuotaUse:
     case Method::kTables:
+    case Method::kChunks:
       return false;
   }
   return false;  // a method of a newer version

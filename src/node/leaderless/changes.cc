@@ -172,6 +172,10 @@ Status CellChanges::TellChanges(const Slot& slot, const Request& request, Reply&
     const auto view = leaderless::DecodeMutation(mutation);
     COT_ASSERT(view.has_value());
     for (const auto& cell : view->cells) {
+      if (slot.tables) {
+        reply.changes.push_back({std::string(cell.key), std::string(cell.delta), view->time.value});
+        continue;
+      }
       std::string part = PartOf(cell.key);
       if (part.empty()) continue;
       HybridTime& time = parts[std::move(part)];
@@ -212,11 +216,15 @@ Status CellChanges::TellAll(const Slot& slot, const Request& request, Reply& rep
     if (reply.more) return false;
     bytes += key.size() + cell.size();
     last = key;
+    if (slot.tables) {
+      reply.changes.push_back({last, std::string(cell)});
+      return true;
+    }
     std::string part = PartOf(key);
     if (!part.empty() && (parts.empty() || parts.back() != part)) parts.push_back(std::move(part));
     return true;
   };
-  COT_TRY(state_.store.VisitCells(slot.id, *request.scan, "", visit));
+  COT_TRY(state_.StoreOf(slot).VisitCells(slot.id, *request.scan, "", visit));
   for (const std::string& part : parts) {
     auto text = TextOf(slot, part);
     if (text) reply.changes.push_back({.cell = part, .text = std::move(text)});

@@ -146,6 +146,7 @@ void LeaderlessReplicas::State::Serve() {
   scope.Spawn(WriteBackLoop());
   scope.Spawn(ScrubLoop());
   scope.Spawn(table_service->SweepLoop());
+  scope.Spawn(table_service->StatisticsLoop());
 }
 
 Task<void> LeaderlessReplicas::State::PrepareToStop(Instant deadline) {

@@ -9,6 +9,7 @@
 #include "keyspace/traits.h"
 #include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
+#include "placement/data_centers.h"
 #include "placement/plan.h"
 #include "placement/sites.h"
 
@@ -269,7 +270,8 @@ void LeaderlessReplicas::State::Place(const placement::ClusterMap& map,
     counted.push_back({.node = replica.node,
                        .failure_domain = std::move(domain),
                        .counts = counts,
-                       .leaves = leaves && meets && has_a_say});
+                       .leaves = leaves && meets && has_a_say,
+                       .data_center = std::string(DataCenterOf(map, replica.node))});
     if (sited && counts && replica.node != host.self) slot->site->others.push_back(replica.node);
     if (replica.node == host.self) {
       if (replica.phase == Phase::kLeaving && slot->phase != Phase::kLeaving)

@@ -37,14 +37,16 @@ struct LeaderlessReplicas::State::Refreshing {
 /// failed. When all were asked, those who have not answered are asked again: what was sent to one
 /// that has come back since is lost.
 Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId id,
-                                                                       std::uint32_t read,
+                                                                       leaderless::Quorum quorum,
                                                                        AgreeWith agree,
                                                                        Instant deadline) {
   Slot* slot = Find(id);
   if (slot == nullptr || !slot->active())
     co_return coterie::Fail(ErrorCode::kNotReplica, "the shard is not active here");
-  const std::uint32_t need = std::max(read, 1u) - 1;
-  const std::vector<NodeId> others = Others(*slot);
+  const std::uint32_t need =
+      std::max(quorum.replicas, 1u) - (slot->acks.IsIn(quorum, host.self) ? 1 : 0);
+  std::vector<NodeId> others = Others(*slot);
+  std::erase_if(others, [&](NodeId node) { return !slot->acks.IsIn(quorum, node); });
   if (others.size() < need)
     co_return coterie::Fail(ErrorCode::kTooFewReplicas, "R is more than the active replicas");
   Refreshing reading(world.executor(), std::move(agree));
@@ -80,7 +82,7 @@ Task<Status> LeaderlessReplicas::State::Refresh(ShardId id, std::string key, std
                                                 Instant deadline) {
   std::vector<KeyCell> received;
   const auto agree = [&](NodeId node) { return Agree(id, key, node, &received, deadline); };
-  COT_CO_ASSIGN(const std::vector<NodeId> agreed, co_await AskQuorum(id, read, agree, deadline));
+  COT_CO_ASSIGN(const std::vector<NodeId> agreed, co_await AskQuorum(id, {read}, agree, deadline));
   if (read < 3 || received.empty()) co_return Ok();
   // What one of them had, the others that agreed before it came may lack.
   for (const NodeId node : agreed) COT_CO_TRY(co_await Give(id, node, received, deadline));

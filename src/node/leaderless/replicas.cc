@@ -341,14 +341,22 @@ bool LeaderlessReplicas::State::IsAcknowledged(WriteTicket ticket) const {
 }
 
 Task<Status> LeaderlessReplicas::State::Acknowledged(WriteTicket ticket, Instant deadline) {
-  if (IsAcknowledged(ticket)) co_return Ok();
   const Named named = NamedBy(ticket);
+  return AwaitQuorum(named.slot, named.counter, {named.w}, deadline);
+}
+
+Task<Status> LeaderlessReplicas::State::AwaitQuorum(std::uint32_t slot_number,
+                                                    std::uint64_t counter,
+                                                    leaderless::Quorum quorum, Instant deadline) {
+  if (counter == 0) co_return Ok();
+  const Named named{slot_number, quorum.replicas, counter};
   Slot* slot = by_number[named.slot];
+  if (slot != nullptr && slot->acks.Promised(quorum) >= counter && Leads(*slot)) co_return Ok();
   while (slot != nullptr) {
     // The map may have changed since: it was promised by those who counted then.
     const Instant until = std::min(deadline, world.Now() + kLossCheck);
     const bool promised =
-        co_await Acknowledgement(world.executor(), slot->waiters[named.w], named.counter, until);
+        co_await Acknowledgement(world.executor(), slot->waiters[quorum], named.counter, until);
     slot = by_number[named.slot];
     if (promised && slot != nullptr && !Leads(*slot)) {
       // Whoever leads the site now may have begun without it.

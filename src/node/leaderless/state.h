@@ -89,7 +89,7 @@ struct Slot {
   clock::Actor actor;                                       ///< of this node's mutations in it
   std::uint64_t last = 0;                                   ///< how many it has made
   std::deque<std::pair<LogIndex, std::uint64_t>> unsynced;  ///< own, by journal position
-  std::map<std::uint32_t, AckWaiters> waiters;              ///< by W
+  std::map<leaderless::Quorum, AckWaiters> waiters;
 
   VersionVector durable;  ///< what no crash makes this replica forget
   std::optional<std::pair<LogIndex, VersionVector>> becoming_durable;
@@ -167,6 +167,9 @@ struct LeaderlessReplicas::State {
   WriteTicket Publish(Slot& slot, const leaderless::Mutation& mutation, std::uint32_t w);
   bool IsAcknowledged(WriteTicket ticket) const;
   Task<Status> Acknowledged(WriteTicket ticket, Instant deadline);
+  /// Waits until the quorum has this node's mutation `counter` of the slot with that number.
+  Task<Status> AwaitQuorum(std::uint32_t slot_number, std::uint64_t counter,
+                           leaderless::Quorum quorum, Instant deadline);
   void Made(Slot& slot, std::uint64_t counter, std::string_view mutation, LogIndex position);
   void Wake(Slot& slot);
   void WakeUpTo(AckWaiters& waiters, std::uint64_t counter, bool promised);
@@ -332,9 +335,9 @@ struct LeaderlessReplicas::State {
   struct Refreshing;
   Task<Status> Refresh(ShardId id, std::string key, std::uint32_t read, Instant deadline);
   using AgreeWith = std::function<Task<Status>(NodeId)>;
-  /// Runs `agree` with other replicas until it has succeeded with `read` - 1, and returns those.
-  Task<Result<std::vector<NodeId>>> AskQuorum(ShardId id, std::uint32_t read, AgreeWith agree,
-                                              Instant deadline);
+  /// Runs `agree` with other replicas until they and this one are a quorum, and returns them.
+  Task<Result<std::vector<NodeId>>> AskQuorum(ShardId id, leaderless::Quorum quorum,
+                                              AgreeWith agree, Instant deadline);
   Task<void> RefreshFrom(Refreshing* reading, NodeId node);
   Task<Status> Agree(ShardId id, std::string key, NodeId node,
                      std::vector<leaderless::KeyCell>* received, Instant deadline);

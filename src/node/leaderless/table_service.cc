@@ -58,10 +58,12 @@ Result<Slot*> TableService::Coordinating(ShardId shard,
   return slot;
 }
 
-Result<WriteTicket> TableService::Append(ShardId shard, const tables::WriteRequest& request,
-                                         std::uint32_t replicas, TableWriteReply& reply) {
+Result<TableService::Appended> TableService::Append(ShardId shard,
+                                                    const tables::WriteRequest& request,
+                                                    std::uint32_t replicas,
+                                                    TableWriteReply& reply) {
   COT_ASSIGN(Slot* const slot, Coordinating(shard, request.tables));
-  if (request.empty()) return WriteTicket();
+  if (request.empty()) return Appended();
   if (request.Bytes() > kMutationBytesMax) {
     return Fail(ErrorCode::kTooLarge, "A write to one shard exceeds 31 MiB.");
   }
@@ -84,18 +86,24 @@ Result<WriteTicket> TableService::Append(ShardId shard, const tables::WriteReque
     return FailUnknown(ErrorCode::kNotReplica, "the stored state of this node is damaged");
   }
   reply.loses_to_future = prepared.loses_to_future;
-  return state_.Publish(*slot, mutation, replicas);
+  state_.Publish(*slot, mutation, replicas);
+  statistics_.CountWrite(shard, mutation.cells);
+  return Appended{slot->number, dot.counter};
 }
 
 Task<Result<TableWriteReply>> TableService::Write(ShardId shard,
                                                   const tables::WriteRequest* request,
-                                                  std::uint32_t replicas, Instant deadline) {
-  replicas = COT_TABLES_MUTANT(kAckAtOne) ? 1 : std::clamp(replicas, 1u, keyspace::kReplicasMax);
+                                                  const Quorums* quorums, Instant deadline) {
   TableWriteReply reply;
-  COT_CO_ASSIGN(const WriteTicket ticket, co_await storage::ReadWithoutBlocking([&] {
-                  return Append(shard, *request, replicas, reply);
+  COT_CO_ASSIGN(const Appended appended, co_await storage::ReadWithoutBlocking([&] {
+                  return Append(shard, *request, quorums->front().replicas, reply);
                 }));
-  COT_CO_TRY(co_await state_.Acknowledged(ticket, deadline));
+  for (leaderless::Quorum quorum : *quorums) {
+    if (COT_TABLES_MUTANT(kAckAtOne)) quorum.replicas = 1;
+    if (COT_TABLES_MUTANT(kAckAnywhere)) quorum.data_center.clear();
+    COT_CO_TRY(
+        co_await state_.AwaitQuorum(appended.slot, appended.counter, std::move(quorum), deadline));
+  }
   co_return reply;
 }
 
@@ -159,15 +167,20 @@ Task<Status> TableService::WriteBack(QuorumRead* read, VersionVector shown,
 
 Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
                                                    const tables::ReadRequest* request,
-                                                   std::uint32_t replicas, Instant deadline) {
+                                                   const Quorums* quorums, Instant deadline) {
   const std::span<const tables::TableVersion> versions(&request->table, 1);
   QuorumRead read{.shard = shard, .single = request->single, .deadline = deadline};
   std::vector<NodeId> agreed;
-  if (replicas > 1 && !COT_TABLES_MUTANT(kReadAlone)) {
+  const bool alone = quorums->size() == 1 && quorums->front().replicas == 1;
+  if (!alone && !COT_TABLES_MUTANT(kReadAlone)) {
     COT_CO_TRY(Coordinating(shard, versions));
     read.range = RangeOf(*request);
     const auto exchange = [this, &read](NodeId node) { return Exchange(&read, node); };
-    COT_CO_ASSIGN(agreed, co_await state_.AskQuorum(shard, replicas, exchange, deadline));
+    for (const leaderless::Quorum& quorum : *quorums) {
+      COT_CO_ASSIGN(const std::vector<NodeId> nodes,
+                    co_await state_.AskQuorum(shard, quorum, exchange, deadline));
+      agreed.insert(agreed.end(), nodes.begin(), nodes.end());
+    }
   }
   VersionVector shown;
   const auto read_here = [&]() -> Result<tables::ReadReply> {
@@ -176,6 +189,7 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
     return state_.tables.Read(shard, *request);
   };
   COT_CO_ASSIGN(tables::ReadReply reply, co_await storage::ReadWithoutBlocking(read_here));
+  statistics_.CountRead(shard, *request, reply);
   if (agreed.empty()) co_return reply;
   if (reply.next) read.range.to = tables::TablePrefix(request->table.id) + *reply.next;
   const Status written = co_await WriteBack(&read, std::move(shown), std::move(agreed));
@@ -201,20 +215,23 @@ Task<Result<std::string>> TableService::OnCall(std::string body, Instant deadlin
   VarintReader in(body);
   const ShardId shard(in.Varint());
   const auto call = static_cast<TableCall>(in.Varint());
-  const std::uint32_t replicas = in.Varint32();
+  Quorums quorums(std::clamp<std::uint64_t>(in.Varint(), 1, keyspace::kReplicasMax + 1));
+  for (leaderless::Quorum& quorum : quorums) {
+    quorum = {std::clamp(in.Varint32(), 1u, keyspace::kReplicasMax), in.Bytes()};
+  }
   std::string out;
   if (call == TableCall::kWrite) {
     const tables::WriteRequest request = tables::GetWriteRequest(in);
     if (in.Finished()) {
       COT_CO_ASSIGN(const TableWriteReply reply,
-                    co_await Write(shard, &request, replicas, deadline));
+                    co_await Write(shard, &request, &quorums, deadline));
       PutVarint(out, reply.loses_to_future);
     }
   } else if (call == TableCall::kRead) {
     const tables::ReadRequest request = tables::GetReadRequest(in);
     if (in.Finished()) {
       COT_CO_ASSIGN(const tables::ReadReply reply,
-                    co_await Read(shard, &request, replicas, deadline));
+                    co_await Read(shard, &request, &quorums, deadline));
       tables::Put(out, reply);
     }
   } else if (call == TableCall::kAwaitSchema) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "node/kind/tables.h"
+#include "node/leaderless/partition_statistics.h"
 #include "node/leaderless/state.h"
 
 namespace coterie::node {
@@ -13,17 +14,19 @@ namespace coterie::node {
 /// README.md, "Tables", has the protocol.
 class TableService final : public TableReplicas {
  public:
-  explicit TableService(LeaderlessReplicas::State& state) : state_(state) {}
+  explicit TableService(LeaderlessReplicas::State& state) : state_(state), statistics_(state) {}
 
   // TableReplicas
+  std::vector<NotablePartition> NotablePartitions() const override { return statistics_.Notable(); }
   Task<Result<TableWriteReply>> Write(ShardId shard, const tables::WriteRequest* request,
-                                      std::uint32_t replicas, Instant deadline) override;
+                                      const Quorums* quorums, Instant deadline) override;
   Task<Result<tables::ReadReply>> Read(ShardId shard, const tables::ReadRequest* request,
-                                       std::uint32_t replicas, Instant deadline) override;
+                                       const Quorums* quorums, Instant deadline) override;
 
   /// Handles Method::kTables.
   Task<Result<std::string>> OnCall(std::string body, Instant deadline);
   Task<void> SweepLoop();
+  Task<void> StatisticsLoop() { return statistics_.Run(); }
 
  private:
   /// Another replica that takes part in a read.
@@ -40,17 +43,23 @@ class TableService final : public TableReplicas {
     std::vector<Witness> witnesses;
   };
 
+  struct Appended {
+    std::uint32_t slot = 0;
+    std::uint64_t counter = 0;  ///< 0: the request was empty
+  };
+
   /// Errors: kNotReplica, kNotFound.
   Result<Slot*> Coordinating(ShardId shard, std::span<const tables::TableVersion> versions) const;
   const placement::TableSchema& SchemaOf(const Slot& slot, const placement::ClusterMap& map) const;
-  Result<WriteTicket> Append(ShardId shard, const tables::WriteRequest& request,
-                             std::uint32_t replicas, TableWriteReply& reply);
+  Result<Appended> Append(ShardId shard, const tables::WriteRequest& request,
+                          std::uint32_t replicas, TableWriteReply& reply);
   Task<Status> Exchange(QuorumRead* read, NodeId node);
   Task<Status> WriteBack(QuorumRead* read, VersionVector shown, std::vector<NodeId> nodes);
   Task<Status> AwaitSchema(ShardId shard, std::uint64_t revision, Instant deadline);
   Result<bool> Sweep(ShardId shard);
 
   LeaderlessReplicas::State& state_;
+  PartitionStatistics statistics_;
 };
 
 }  // namespace coterie::node

@@ -5,6 +5,7 @@
 
 #include "node/paxos/acceptors.h"
 #include "node/paxos/mutants.h"
+#include "node/paxos/voters.h"
 #include "placement/plan.h"
 
 namespace coterie::node::registers {
@@ -120,6 +121,8 @@ Task<bool> Moves::CarryAll(ShardId shard, const Move* move) {
     const auto sweep = std::make_shared<Sweep>(world_.executor());
     runtime::Scope carrying;  // goes first
     for (std::string& key : keys) {
+      if (ReplicasOfRegister(*control_.map(), shard, key).voters.empty())
+        continue;  // its data center has left
       while (sweep->under_way >= carries_at_once_) co_await sweep->wake.Wait();
       if (sweep->failed) co_return false;
       ++sweep->under_way;

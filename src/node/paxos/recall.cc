@@ -4,8 +4,11 @@
 #include <optional>
 #include <utility>
 
+#include "base/contains.h"
 #include "node/paxos/acceptors.h"
 #include "node/paxos/mutants.h"
+#include "node/paxos/voters.h"
+#include "placement/data_centers.h"
 
 namespace coterie::node::registers {
 
@@ -98,6 +101,13 @@ Task<bool> Recall::Shard(placement::Shard shard) {
                   kBallotMarginUs;
   const std::vector<NodeId> answered = co_await RaiseFloors(shard, floor);
   if (answered.size() < needed) co_return false;
+  // Some majorities were of this data center alone.
+  if (const placement::ClusterMapPtr known = control_.map(); HasLocalRegisters(*known, shard.id)) {
+    for (const NodeId voter :
+         ReplicasOf(WithinDataCenter(*known, shard, DataCenterOf(*known, self_))).voters) {
+      if (voter != self_ && !RangeContains(answered, voter)) co_return false;
+    }
+  }
   for (const NodeId node : answered) {
     RecallAsked asked{.shard = shard.id,
                       .epoch = shard.epoch,

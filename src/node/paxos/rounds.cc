@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "node/paxos/codec.h"
+#include "node/paxos/voters.h"
 
 namespace coterie::node::registers {
 
@@ -35,11 +36,8 @@ Rounds::Rounds(runtime::World& world, NodeId self, Control& control, Transport& 
       options_(options),
       ballots_(proposer) {}
 
-std::optional<paxos::Replicas> Rounds::Replicas(ShardId shard) const {
-  const placement::ClusterMapPtr map = control_.map();
-  const placement::Shard* found = map->FindShard(shard);
-  if (found == nullptr) return std::nullopt;
-  paxos::Replicas replicas = ReplicasOf(*found);
+std::optional<paxos::Replicas> Rounds::Replicas(ShardId shard, std::string_view key) const {
+  paxos::Replicas replicas = ReplicasOfRegister(*control_.map(), shard, key);
   if (replicas.voters.empty()) return std::nullopt;
   return replicas;
 }
@@ -60,7 +58,7 @@ Rounds::Register& Rounds::Open(RegisterName name) {
 }
 
 Task<Result<Changed>> Rounds::Change(ShardId shard, std::string key, Fold fold, Instant deadline) {
-  const std::optional<paxos::Replicas> replicas = Replicas(shard);
+  const std::optional<paxos::Replicas> replicas = Replicas(shard, key);
   if (!replicas) co_return Fail(ErrorCode::kNoKeyspace, "the keyspace was dropped");
   if (KnownLost({shard, key}, *replicas)) co_return std::unexpected(Lost());
   Register& reg = Open({shard, std::move(key)});
@@ -147,7 +145,7 @@ Task<void> Rounds::RunRound(Register* reg, std::vector<std::shared_ptr<Waiting>>
       runtime::NoteWait(waiting->waits, runtime::Waits::For::kQuorum, world_.Now());
     round.deadline = std::max(round.deadline, waiting->deadline);
   }
-  std::optional<paxos::Replicas> replicas = Replicas(reg->name.first);
+  std::optional<paxos::Replicas> replicas = Replicas(reg->name.first, reg->name.second);
   if (!replicas) {
     FailAll(round, {ErrorCode::kNoKeyspace, Outcome::kNotApplied, "the keyspace was dropped"});
     co_return;
@@ -176,7 +174,7 @@ Task<void> Rounds::RunRound(Register* reg, std::vector<std::shared_ptr<Waiting>>
     if (!round.reached) next = std::min(next, round.reach_by);
     co_await reg->wake.WaitUntil(next);
     const Instant now = world_.Now();
-    replicas = Replicas(reg->name.first);
+    replicas = Replicas(reg->name.first, reg->name.second);
     const bool lonely = !round.reached && !reg->proposer.heard_majority() && now >= round.reach_by;
     if (now >= round.deadline || lonely || !replicas) {
       if (reg->proposer.idle()) continue;  // finished in this very turn

@@ -155,7 +155,8 @@ class Rounds {
   runtime::Task<void> AskKeys(NodeId to, KeysAsked asked, Instant deadline,
                               std::shared_ptr<std::map<NodeId, KeysReport>> reports,
                               std::shared_ptr<runtime::Notification> wake);
-  std::optional<paxos::Replicas> Replicas(ShardId shard) const;
+  /// `key` "": of the whole shard.
+  std::optional<paxos::Replicas> Replicas(ShardId shard, std::string_view key) const;
   /// What is known of a node's answers to this one.
   struct Heard {
     bool waiting = false;  ///< it was asked, and has answered nothing since

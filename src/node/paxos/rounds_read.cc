@@ -5,6 +5,7 @@
 
 #include "node/paxos/mutants.h"
 #include "node/paxos/rounds.h"
+#include "node/paxos/voters.h"
 
 namespace coterie::node::registers {
 
@@ -59,7 +60,7 @@ Task<Result<Bytes>> Rounds::ReadOnce(ShardId shard, std::string key, Instant dea
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteWait(waits, runtime::Waits::For::kQuorum, start);
   while (world_.Now() < give_up) {
-    const std::optional<paxos::Replicas> replicas = Replicas(shard);
+    const std::optional<paxos::Replicas> replicas = Replicas(shard, key);
     if (!replicas) co_return Fail(ErrorCode::kNoKeyspace, "the keyspace was dropped");
     if (KnownLost({shard, key}, *replicas)) co_return std::unexpected(Lost());
     const auto round = std::make_shared<ReadRound>(world_.executor(), *replicas, ++questions_);
@@ -81,7 +82,7 @@ Task<Result<Bytes>> Rounds::ReadOnce(ShardId shard, std::string key, Instant dea
       if (!round->stepped)
         co_await round->wake.WaitUntil(std::min(agree_by.value_or(give_up), give_up));
       round->stepped = false;
-      const std::optional<paxos::Replicas> newest = Replicas(shard);
+      const std::optional<paxos::Replicas> newest = Replicas(shard, key);
       if (!newest || newest->epoch != replicas->epoch) break;  // ask again in the new epoch
       // Somebody is ahead: the map is on its way here, and nobody is lost.
       if (round->later_epoch > replicas->epoch) {
@@ -151,7 +152,7 @@ Task<Result<Rounds::Listing>> Rounds::List(ShardId shard, std::string after, boo
                                            std::size_t max, Instant deadline) {
   const Instant give_up = std::min(deadline, world_.Now() + options_.reach_patience);
   while (world_.Now() < give_up) {
-    const std::optional<paxos::Replicas> replicas = Replicas(shard);
+    const std::optional<paxos::Replicas> replicas = Replicas(shard, "");
     if (!replicas) co_return Fail(ErrorCode::kNoKeyspace, "the keyspace was dropped");
     if (KnownLost({shard, after}, *replicas)) co_return std::unexpected(Lost());
     const auto reports = std::make_shared<std::map<NodeId, KeysReport>>();
@@ -166,10 +167,14 @@ Task<Result<Rounds::Listing>> Rounds::List(ShardId shard, std::string after, boo
     for (const NodeId voter : replicas->voters) {
       asking.Spawn(AskKeys(voter, asked, until, reports, wake));
     }
-    while (reports->size() < replicas->majority() && world_.Now() < until) {
+    const auto enough = [&, map = control_.map()] {
+      return reports->size() >= replicas->majority() &&
+             HasLocalMajorities(*map, shard, [&](NodeId node) { return reports->contains(node); });
+    };
+    while (!enough() && world_.Now() < until) {
       co_await wake->WaitUntil(until);
     }
-    if (reports->size() < replicas->majority()) continue;
+    if (!enough()) continue;
     Listing listing = Join(*reports, replicas->majority());
     listing.epoch = replicas->epoch;
     co_return listing;

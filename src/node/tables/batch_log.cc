@@ -51,7 +51,10 @@ Task<std::expected<TableWriteReply, LoggedBatchError>> WriteLogged(
   const std::string id = tables::PartitionId(now, unique);
   const TableWrite& first = writes->front();
   TableWrite log = LogWrite(first.keyspace, first.partition, id, entry, now);
-  log.replicas = std::clamp(client->CountReachable(log.keyspace, log.partition), 1u, 2u);
+  leaderless::Quorum& logged_by = log.quorums.front();
+  if (first.quorums.size() == 1) logged_by.data_center = first.quorums.front().data_center;
+  logged_by.replicas = std::clamp(
+      client->CountReachable(log.keyspace, log.partition, logged_by.data_center), 1u, 2u);
   if (const auto logged = co_await client->Write(&log, deadline); !logged) {
     co_return std::unexpected(LoggedBatchError{logged.error(), false});
   }
@@ -77,7 +80,7 @@ Task<Status> BatchReplayer::Replay(std::string entry) {
     write.request.tables.clear();
     const View view = client_.directory().Find(write.keyspace);
     if (view.keyspace == nullptr || view.keyspace->shards.front().id != first_shard) continue;
-    write.replicas = view.keyspace->promise.replicas / 2 + 1;
+    write.quorums = AnyReplicas(view.keyspace->promise.replicas / 2 + 1);
     writes.push_back(std::move(write));
   }
   if (!in.Finished()) co_return Fail(ErrorCode::kMalformed, "an entry of the batch log");
@@ -91,7 +94,7 @@ Task<Status> BatchReplayer::ReplayShard(std::string keyspace, std::string shard_
                               .to = tables::TokenBound(client_.NextTimestamp() - kReplayAfterUs)};
   for (;;) {
     COT_CO_ASSIGN(tables::ReadReply reply,
-                  co_await client_.ReadShard(keyspace, shard_bound, &request, 1,
+                  co_await client_.ReadShard(keyspace, shard_bound, &request, AnyReplicas(1),
                                              world.Now() + kReplayTimeout));
     for (tables::Partition& entry : reply.partitions) {
       if (entry.rows.empty() || entry.rows.front().cells.empty()) continue;

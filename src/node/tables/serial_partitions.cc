@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/contains.h"
+#include "keyspace/tables.h"
 #include "model/tables/mutants.h"
 #include "model/tables/store.h"
 #include "node/kind/registers.h"
@@ -16,10 +18,6 @@ constexpr Duration kBackoffMax = 50ms;
 /// A transaction that follows within this time finds the register known, and replaces its write.
 constexpr Duration kReleaseAfter = 100ms;
 constexpr Duration kReleaseTimeout = 5s;
-
-std::uint32_t MajorityOf(const placement::Keyspace& keyspace) {
-  return keyspace.promise.replicas / 2 + 1;
-}
 
 /// Runs on the first reactor, which has the registers.
 Task<Result<std::optional<std::string>>> SwapRegister(const Directory* directory,
@@ -76,8 +74,10 @@ Task<Status> SerialPartitions::Finish(const Transaction* transaction, Decision* 
   const View view = client_.directory().Find(transaction->keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, transaction->keyspace);
   VarintReader in(decision->write);
-  TableWrite write{transaction->keyspace, transaction->partition, tables::GetWriteRequest(in),
-                   MajorityOf(*view.keyspace)};
+  TableWrite write{transaction->keyspace,
+                   transaction->partition,
+                   tables::GetWriteRequest(in),
+                   {transaction->majority}};
   if (!in.Finished()) co_return Fail(ErrorCode::kMalformed, "the write in a register");
   write.request.tables.clear();
   // After the grace period the write is either on all replicas or on none, and it may have been
@@ -112,9 +112,9 @@ Task<Result<TableWriteReply>> SerialPartitions::RunFirst(const Transaction* tran
     if (!other) {
       if (!next) co_return TableWriteReply();
       queue->last = std::move(*next);
-      const View view = client_.directory().Find(transaction->keyspace);
-      if (view.keyspace == nullptr) co_return FailUnknown(ErrorCode::kNoKeyspace, write.keyspace);
-      write.replicas = std::max(transaction->replicas, MajorityOf(*view.keyspace));
+      write.quorums = transaction->commit;
+      if (!RangeContains(write.quorums, transaction->majority))
+        write.quorums.push_back(transaction->majority);
       // It is decided, so a change of the table since then must not stop it.
       write.request.tables.clear();
       const Result<TableWriteReply> written = co_await client_.Write(&write, deadline);
@@ -134,8 +134,10 @@ Task<Result<TableWriteReply>> SerialPartitions::RunFirst(const Transaction* tran
 
 Task<Result<TableWriteReply>> SerialPartitions::Run(Transaction transaction, Instant deadline) {
   // The token comes first, since it selects the shard.
-  const QueueKey key{transaction.keyspace,
-                     transaction.partition + tables::TablePrefix(transaction.table)};
+  const QueueKey key{
+      transaction.keyspace,
+      keyspace::TableRegisterKey(transaction.partition + tables::TablePrefix(transaction.table),
+                                 transaction.majority.data_center)};
   std::shared_ptr<Queue>& known = queues_[key];
   const bool is_new = known == nullptr;
   if (is_new) known = std::make_shared<Queue>(client_.world().executor());

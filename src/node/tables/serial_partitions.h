@@ -20,14 +20,16 @@ class SerialPartitions {
   /// `client` outlives it.
   explicit SerialPartitions(TableClient& client) : client_(client) {}
 
-  /// Reads the partition at a quorum, and returns what to write with `timestamp`, or nothing. It is
-  /// called once for each attempt, and the last call counts.
+  /// Reads the partition at the majority, and returns what to write with `timestamp`, or nothing.
+  /// It is called once for each attempt, and the last call counts.
   using Decide = std::function<runtime::Task<Result<tables::WriteRequest>>(tables::Timestamp)>;
   struct Transaction {
     std::string keyspace;
     tables::TableId table = 0;
     std::string partition;
-    std::uint32_t replicas = 0;  ///< that must acknowledge the write, if more than a majority
+    /// A majority of the replicas that order it: all, or those of one data center.
+    leaderless::Quorum majority;
+    Quorums commit{};  ///< that must acknowledge the write too
     Decide decide;
   };
   /// Errors: those of `decide`, TableClient and Registers; kContended and kOverloaded (not

@@ -6,6 +6,7 @@
 
 #include "keyspace/tables.h"
 #include "node/kind/cells.h"
+#include "placement/data_centers.h"
 #include "runtime/scope.h"
 
 namespace coterie::node {
@@ -13,11 +14,14 @@ namespace {
 
 using runtime::Task;
 
-std::string CallHeader(ShardId shard, TableCall call, std::uint32_t replicas) {
+std::string CallHeader(ShardId shard, TableCall call, const Quorums& quorums) {
   std::string header;
   PutVarint(header, shard.value);
   PutVarint(header, static_cast<std::uint64_t>(call));
-  PutVarint(header, replicas);
+  PutList(header, quorums, [&header](const leaderless::Quorum& quorum) {
+    PutVarint(header, quorum.replicas);
+    PutLengthPrefixed(header, quorum.data_center);
+  });
   return header;
 }
 
@@ -53,14 +57,15 @@ std::string NextShardBound(const placement::Keyspace& keyspace, std::string_view
   return bound;
 }
 
-std::uint32_t TableClient::CountReachable(std::string_view keyspace,
-                                          std::string_view partition) const {
+std::uint32_t TableClient::CountReachable(std::string_view keyspace, std::string_view partition,
+                                          std::string_view data_center) const {
   const placement::ClusterMapPtr map = directory().map();
   const placement::Keyspace* const found = map->Find(keyspace);
   if (found == nullptr) return 0;
   return static_cast<std::uint32_t>(
       std::ranges::count_if(found->ShardOf(partition).replicas, [&](const auto& replica) {
         return replica.phase == placement::Phase::kActive &&
+               (data_center.empty() || DataCenterOf(*map, replica.node) == data_center) &&
                (replica.node == directory().self() || shards_.IsConnected(replica.node));
       }));
 }
@@ -80,7 +85,7 @@ tables::Timestamp TableClient::NextTimestamp() {
 
 template <class Reply, class Here, class Put, class Get>
 Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_view partition,
-                                      TableCall call, std::uint32_t replicas, Instant deadline,
+                                      TableCall call, const Quorums* quorums, Instant deadline,
                                       Here here, Put put, Get get) {
   Retrier retrier(world_.executor(), {.deadline = deadline, .retry = Retry::kIfMisrouted});
   for (;;) {
@@ -89,7 +94,11 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
       co_return Fail(ErrorCode::kNoKeyspace, std::string(keyspace));
     }
     const placement::Shard& shard = view.keyspace->ShardOf(partition);
-    if (directory().Serves(*view.keyspace, shard)) {
+    // A request for one data center is coordinated there, so that it needs no other.
+    const std::string_view only =
+        quorums->size() == 1 ? quorums->front().data_center : std::string_view();
+    if (directory().Serves(*view.keyspace, shard) &&
+        (only.empty() || only == DataCenterOf(*view.map, directory().self()))) {
       Result<Reply> reply = co_await here(*directory().cells()->tables(), shard.id);
       const bool misrouted = !reply && reply.error().code == ErrorCode::kNotReplica &&
                              reply.error().outcome == Outcome::kNotApplied;
@@ -99,11 +108,12 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
         .method = Method::kTables, .writes = call == TableCall::kWrite, .deadline = deadline};
     request.encode = [&](const placement::Shard& to, std::uint64_t,
                          const std::optional<clock::VersionVector>&) {
-      std::string body = CallHeader(to.id, call, replicas);
+      std::string body = CallHeader(to.id, call, *quorums);
       put(body);
       return body;
     };
-    Result<std::string> bytes = co_await shards_.PassOn(std::move(request), view, shard);
+    placement::Shard among = only.empty() ? shard : WithinDataCenter(*view.map, shard, only);
+    Result<std::string> bytes = co_await shards_.PassOn(std::move(request), view, std::move(among));
     if (bytes) {
       VarintReader in(*bytes);
       Reply reply = get(in);
@@ -111,9 +121,12 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
       co_return reply;
     }
     // A replica of a new keyspace may be about to open here.
-    const bool opens_here = bytes.error().outcome == Outcome::kNotApplied && retrier.HasTime() &&
-                            bytes.error().code == ErrorCode::kTooFewReplicas &&
-                            CountReachable(keyspace, partition) >= replicas;
+    const bool opens_here =
+        bytes.error().outcome == Outcome::kNotApplied && retrier.HasTime() &&
+        bytes.error().code == ErrorCode::kTooFewReplicas &&
+        std::ranges::all_of(*quorums, [&](const leaderless::Quorum& quorum) {
+          return CountReachable(keyspace, partition, quorum.data_center) >= quorum.replicas;
+        });
     if (!opens_here && !retrier.Allows(bytes.error())) co_return std::unexpected(bytes.error());
     co_await retrier.Pause();
   }
@@ -121,9 +134,9 @@ Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_vie
 
 Task<Result<TableWriteReply>> TableClient::Write(const TableWrite* write, Instant deadline) {
   return Call<TableWriteReply>(
-      write->keyspace, write->partition, TableCall::kWrite, write->replicas, deadline,
+      write->keyspace, write->partition, TableCall::kWrite, &write->quorums, deadline,
       [write, deadline](TableReplicas& local, ShardId shard) {
-        return local.Write(shard, &write->request, write->replicas, deadline);
+        return local.Write(shard, &write->request, &write->quorums, deadline);
       },
       [write](std::string& out) { tables::Put(out, write->request); },
       [](VarintReader& in) { return TableWriteReply{.loses_to_future = in.Flag()}; });
@@ -151,20 +164,20 @@ Task<Result<TableWriteReply>> TableClient::WriteAll(const std::vector<TableWrite
 
 Task<Result<tables::ReadReply>> TableClient::ReadShard(std::string keyspace, std::string partition,
                                                        const tables::ReadRequest* request,
-                                                       std::uint32_t replicas, Instant deadline) {
+                                                       Quorums quorums, Instant deadline) {
   co_return co_await Call<tables::ReadReply>(
-      keyspace, partition, TableCall::kRead, replicas, deadline,
-      [request, replicas, deadline](TableReplicas& local, ShardId shard) {
-        return local.Read(shard, request, replicas, deadline);
+      keyspace, partition, TableCall::kRead, &quorums, deadline,
+      [request, &quorums, deadline](TableReplicas& local, ShardId shard) {
+        return local.Read(shard, request, &quorums, deadline);
       },
       [request](std::string& out) { tables::Put(out, *request); }, tables::GetReadReply);
 }
 
 Task<Result<tables::ReadReply>> TableClient::Read(std::string keyspace,
                                                   const tables::ReadRequest* request,
-                                                  std::uint32_t replicas, Instant deadline) {
+                                                  Quorums quorums, Instant deadline) {
   COT_CO_ASSIGN(tables::ReadReply reply,
-                co_await ReadShard(keyspace, request->from, request, replicas, deadline));
+                co_await ReadShard(keyspace, request->from, request, std::move(quorums), deadline));
   if (request->single || reply.next) co_return reply;
   const View view = directory().Find(keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
@@ -178,7 +191,7 @@ Task<Status> TableClient::AwaitSchema(std::string keyspace, bool needs_all, Inst
   if (view.keyspace == nullptr) co_return Ok();
   std::vector<Task<Result<std::string>>> calls;
   for (const placement::Shard& shard : view.keyspace->shards) {
-    std::string body = CallHeader(shard.id, TableCall::kAwaitSchema, 0);
+    std::string body = CallHeader(shard.id, TableCall::kAwaitSchema, AnyReplicas(1));
     PutVarint(body, view.keyspace->schema->revision);
     for (const placement::ShardReplica& replica : shard.replicas) {
       const bool local = replica.node == directory().self();

@@ -17,7 +17,7 @@ struct TableWrite {
   std::string keyspace;
   std::string partition;
   tables::WriteRequest request;
-  std::uint32_t replicas = 1;  ///< that must acknowledge it
+  Quorums quorums = AnyReplicas(1);  ///< that must acknowledge it
 };
 
 /// Sends requests to the shards of wide-column keyspaces, from any reactor of any node. Errors of
@@ -31,8 +31,10 @@ class TableClient {
   ShardClient& shards() const { return shards_; }
   const Directory& directory() const { return shards_.directory(); }
 
-  /// How many active replicas of the partition's shard this node can reach.
-  std::uint32_t CountReachable(std::string_view keyspace, std::string_view partition) const;
+  /// How many active replicas of the partition's shard this node can reach in a data center;
+  /// "": in any.
+  std::uint32_t CountReachable(std::string_view keyspace, std::string_view partition,
+                               std::string_view data_center = "") const;
   /// Whether this node can reach every node of the cluster.
   bool ReachesAllNodes() const;
   /// A timestamp of the cluster's clock, greater than all that this client returned before.
@@ -46,12 +48,12 @@ class TableClient {
   /// Reads from the shard that holds `request->from`, which outlives the task. A reply's `next` may
   /// lead to the next shard.
   runtime::Task<Result<tables::ReadReply>> Read(std::string keyspace,
-                                                const tables::ReadRequest* request,
-                                                std::uint32_t replicas, Instant deadline);
+                                                const tables::ReadRequest* request, Quorums quorums,
+                                                Instant deadline);
   /// The same from a given shard, for what each shard holds of its own, such as index entries.
   runtime::Task<Result<tables::ReadReply>> ReadShard(std::string keyspace, std::string partition,
                                                      const tables::ReadRequest* request,
-                                                     std::uint32_t replicas, Instant deadline);
+                                                     Quorums quorums, Instant deadline);
 
   /// Waits until every replica knows the keyspace's schema as this reactor does. Unless
   /// `needs_all`, it skips the nodes that cannot be reached.
@@ -61,7 +63,7 @@ class TableClient {
   /// Runs `here` if this reactor serves the shard, and else sends what `put` writes to a replica.
   template <class Reply, class Here, class Put, class Get>
   runtime::Task<Result<Reply>> Call(std::string_view keyspace, std::string_view partition,
-                                    TableCall call, std::uint32_t replicas, Instant deadline,
+                                    TableCall call, const Quorums* quorums, Instant deadline,
                                     Here here, Put put, Get get);
 
   runtime::World& world_;

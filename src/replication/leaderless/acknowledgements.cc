@@ -64,6 +64,30 @@ std::uint64_t Acknowledgements::Promised(std::uint32_t w) const {
   return needs_self_ ? std::min(promised, Of(self_)) : promised;
 }
 
+std::uint64_t Acknowledgements::Promised(const Quorum& quorum) const {
+  if (quorum.data_center.empty()) return Promised(quorum.replicas);
+  std::uint64_t promised = 0;
+  for (const Known& candidate : known_) {
+    if (candidate.counter <= promised) continue;
+    // Each leaving replica that lacks the mutation must be made up for by an active one.
+    std::int64_t votes = 0;
+    for (const Known& known : known_) {
+      if (known.replica.data_center != quorum.data_center) continue;
+      const bool has = known.counter >= candidate.counter;
+      if (known.replica.counts && has) ++votes;
+      if (known.replica.leaves && !has) --votes;
+    }
+    if (votes >= quorum.replicas) promised = candidate.counter;
+  }
+  return needs_self_ ? std::min(promised, Of(self_)) : promised;
+}
+
+bool Acknowledgements::IsIn(const Quorum& quorum, NodeId node) const {
+  return quorum.data_center.empty() || std::ranges::any_of(known_, [&](const Known& known) {
+           return known.replica.node == node && known.replica.data_center == quorum.data_center;
+         });
+}
+
 std::size_t Acknowledgements::DomainsOf(const std::function<bool(NodeId)>& holds) const {
   std::size_t alone = 0;
   std::set<std::string_view> domains;

@@ -9,6 +9,13 @@
 
 namespace coterie::leaderless {
 
+/// A number of replicas that a request waits for.
+struct Quorum {
+  std::uint32_t replicas = 1;
+  std::string data_center{};  ///< only its replicas count; "": all do
+  friend auto operator<=>(const Quorum&, const Quorum&) = default;
+};
+
 /// Which replicas of one shard have which of the mutations that this node made in it. Deliveries
 /// are in order, so one counter a replica says it all, and how far W replicas have come is the
 /// W-th greatest of them, as a leader finds its commit index [Raft §5.3]; here each failure domain
@@ -22,6 +29,7 @@ class Acknowledgements {
     /// It has been active, and may still answer who has not heard that it no longer is: what is
     /// promised must meet what it alone vouches for. Such a one does not count.
     bool leaves = false;
+    std::string data_center{};
   };
   /// Declares the replicas; what is known of those that stay is kept. `self` is among them unless
   /// this node only sends. `needs_self`: nothing is promised before this node has it itself.
@@ -38,6 +46,10 @@ class Acknowledgements {
   /// The greatest counter that replicas in `w` distinct failure domains have; while replicas leave,
   /// also one replica more for each of them, itself or another. w = 0 as 1.
   std::uint64_t Promised(std::uint32_t w) const;
+  /// The same. In a data center each replica counts, whatever its failure domain.
+  std::uint64_t Promised(const Quorum& quorum) const;
+  /// Whether that replica is among those of the quorum.
+  bool IsIn(const Quorum& quorum, NodeId node) const;
   /// How many failure domains count at all: with W above it nothing is ever promised.
   std::size_t domains() const { return ordered_.size(); }
   /// In how many of them there is one that counts of whom `holds` is true.

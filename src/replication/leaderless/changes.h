@@ -29,6 +29,7 @@ struct ChangesRequest {
 };
 
 struct ChangesReply {
+  /// Of a wide-column table it is a record, with the fields that one mutation wrote.
   struct Change {
     std::string cell;                 ///< its key
     std::optional<std::string> text;  ///< what is there now; nullopt: nothing
