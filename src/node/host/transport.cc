@@ -103,7 +103,10 @@ void Transport::Start(std::shared_ptr<runtime::Listener> listener) {
   for (const auto& [id, peer] : peers_) SharePeer(id);
   scope_.Spawn(AcceptLoop(std::move(listener)));
   world_.date().Begin(world_.BootNow());
-  for (auto& [id, peer] : peers_) peer->loop.Spawn(ConnectLoop(peer.get()));
+  for (auto& [id, peer] : peers_) {
+    // A new node whose connection was waiting has just become a peer, and has its loop already.
+    if (peer->loop.empty()) peer->loop.Spawn(ConnectLoop(peer.get()));
+  }
 }
 
 runtime::Task<void> Transport::ConnectLoop(Peer* peer) {

@@ -65,5 +65,44 @@ TEST(TransportRestart, AnswersDoNotOutliveTheProcessThatAsked) {
   EXPECT_EQ(answers, std::vector<std::string>{"after"});
 }
 
+/// Listens for a while before it starts, and does not know node 2.
+Task<void> StartLate(World* world, bool* connected) {
+  Transport transport(*world, NodeId(1), 1, {Members()[0]}, {});
+  transport.OnStranger([](const MemberConfig&) { return Ok(); });
+  auto listener = world->network().Listen(Members()[0].peer);
+  COT_ASSERT(listener.has_value());
+  co_await runtime::Sleep(world->executor(), 500ms);
+  transport.Start(std::move(*listener));
+  co_await runtime::Sleep(world->executor(), 2s);
+  *connected = transport.connected(NodeId(2));
+}
+
+Task<void> CountIntroductions(World* world, int* count) {
+  Transport transport(*world, NodeId(2), 1, Members(), {});
+  transport.OnIntroduced([count](NodeId, Transport::Manifest) {
+    ++*count;
+    return []() -> Task<Status> { co_return Ok(); }();
+  });
+  auto listener = world->network().Listen(Members()[1].peer);
+  COT_ASSERT(listener.has_value());
+  transport.Start(std::move(*listener));
+  co_await runtime::Sleep(world->executor(), std::chrono::hours(1));
+}
+
+// A node that joined while this one was down, and whose connection waits at its start, gets one
+// connection in return.
+TEST(TransportRestart, ConnectsOnceToANodeThatWasWaiting) {
+  runtime::Simulation simulation(runtime::SimOptions{});
+  bool connected = false;
+  int introductions = 0;
+  simulation.Start(simulation.AddNode("n1", "10.0.0.1"),
+                   [&](World& world) { return StartLate(&world, &connected); });
+  simulation.Start(simulation.AddNode("n2", "10.0.0.2"),
+                   [&](World& world) { return CountIntroductions(&world, &introductions); });
+  simulation.RunFor(3s);
+  EXPECT_TRUE(connected);
+  EXPECT_EQ(introductions, 1);
+}
+
 }  // namespace
 }  // namespace coterie::node
