@@ -13,6 +13,7 @@ import threading
 import time
 import urllib.request
 import zlib
+from pathlib import Path
 
 from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
 from software import fetched
@@ -224,6 +225,15 @@ def a_conditional_batch_can_refill_a_partition(demo):
     claim(list(session.execute("SELECT k FROM kv WHERE k = 55")) == [(55,)], "so it is without clustering columns")
 
 
+def a_failed_condition_shows_only_what_it_read(demo):
+    session = connect(demo)
+    session.execute("CREATE TABLE listed (p int, c int, v int, s list<int> STATIC, PRIMARY KEY (p, c))")
+    session.execute("INSERT INTO listed (p, s) VALUES (0, [1, 2])")
+    batch = "BEGIN BATCH UPDATE listed SET v = 1 WHERE p = 0 AND c = 0 IF v = {}; UPDATE listed SET s = s - [1] WHERE p = 0 APPLY BATCH"
+    claim([list(session.execute(batch.format(v))) for v in (5, "null")] == [[(False,)], [(True,)]], "the list is not in the result")
+    claim(list(session.execute("SELECT s FROM listed")) == [([2],)], "it is edited once the condition holds")
+
+
 def a_future_timestamp_causes_a_warning(demo):
     session = connect(demo)
     session.execute(f"INSERT INTO kv (k, note) VALUES (60, 'early') USING TIMESTAMP {int(time.time() + 3600) * 10**6}")
@@ -269,10 +279,13 @@ def bad_input_gets_an_error(demo):
         (query(b"CREATE TABLE app.t (k " + b"frozen<list<" * 10_000), invalid),
         (query(('SELECT "' + "é" * 30_000 + '" FROM app.kv').encode()), invalid),
     ]
-    for sent, expected in cases:
+    status = Path(f"/proc/{demo.coterie_state()['nodes'][0]['pid']}/status")
+    for sent, expected in cases * 20:
         claim(error_code(demo, sent) == expected, f"{sent[:60]} gets error {expected:#x}", error_code(demo, sent))
     claim(error_code(demo, b"\x09\0\2\0\0\0" + bytes(9) + struct.pack("<I", zlib.crc32(b"")), 5) == protocol, "so does a wrong checksum")
     claim(error_code(demo, query(select + b"= 1")) is None, "the node still serves")
+    peak_mib = int(re.search(r"VmHWM:\s*(\d+)", status.read_text())[1]) >> 10
+    claim(peak_mib < 512, "it has stayed within its memory", peak_mib)
 
 
 def a_backup_restores_rows_and_schema(demo):
@@ -391,6 +404,7 @@ if __name__ == "__main__":
         vectors_and_traces_reach_the_driver,
         values_expire,
         a_conditional_batch_can_refill_a_partition,
+        a_failed_condition_shows_only_what_it_read,
         a_future_timestamp_causes_a_warning,
         bad_input_gets_an_error,
         a_backup_restores_rows_and_schema,

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """The same drawn statements go to Apache Cassandra and to Coterie, and must give the same rows and error codes.
 
-STATEMENTS (default 3,000) and SEED (default 1) choose the run. Each 2,000 statements have tables of their own."""
+STATEMENTS (default 3,000) and SEED (default 1) choose the run. Each 2,000 statements have tables of their own, and
+FIRST=78000 begins with the tables t78000."""
 
 import os
 import sys
@@ -24,6 +25,7 @@ from cassandra.query import SimpleStatement, tuple_factory  # noqa: E402
 from cassandra import ConsistencyLevel  # noqa: E402
 
 STATEMENTS, SEED, PER_SCHEMA = int(os.environ.get("STATEMENTS", 3000)), int(os.environ.get("SEED", 1)), 2000
+FIRST = int(os.environ.get("FIRST", 0))
 
 
 def connect(address, replicas):
@@ -64,7 +66,7 @@ def drawn_statements_agree(demo):
             peer.wait()
             sessions = [connect(peer.address, 1), connect(demo.nodes["n1"]["address"], 3)]
             differences, counts = [], Counter()
-            for first in range(0, STATEMENTS, PER_SCHEMA):
+            for first in range(FIRST, FIRST + STATEMENTS, PER_SCHEMA):
                 drawn = Statements(f"{SEED} {first}", f"t{first}")
                 for table in drawn.tables:
                     for text in table.create():
@@ -72,7 +74,7 @@ def drawn_statements_agree(demo):
                         claim(theirs[0] == "rows" and not difference, "a table is created", difference, theirs)
                 built = "SELECT * FROM system.\"IndexInfo\" WHERE table_name = 'drawn'"
                 wait_for("Cassandra has built its indexes", lambda: len(list(sessions[0].execute(built))) == 2)  # noqa: B023
-                for _ in range(min(PER_SCHEMA, STATEMENTS - first)):
+                for _ in range(min(PER_SCHEMA, FIRST + STATEMENTS - first)):
                     text, page_size = drawn.next()
                     theirs, difference = compare(sessions, text, page_size)
                     counts[theirs[0] if theirs[0] != "rows" else "with rows" if theirs[2] else "without rows"] += 1

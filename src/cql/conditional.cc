@@ -41,13 +41,13 @@ class Transaction {
         COT_ASSIGN(Filter filter, MakeFilter(condition, mutation.context, true));
         filters.push_back(std::move(filter));
       }
-      if (mutation.reads() || ChecksRow(mutation))
-        rows.insert(mutation.rows.begin(), mutation.rows.end());
+      if (mutation.reads()) rows.insert(mutation.rows.begin(), mutation.rows.end());
       if (ChecksRow(mutation)) checked_rows_.insert(mutation.rows.begin(), mutation.rows.end());
       COT_TRY(CheckAgainstEarlier(mutation));
       NoteReadColumns(mutation);
     }
-    for (const std::string& row : rows) slices_.push_back(tables::PrefixSlice(row));
+    for (const std::string& row : checked_rows_) slices_.push_back(tables::PrefixSlice(row));
+    for (const std::string& row : rows) list_slices_.push_back(tables::PrefixSlice(row));
     return {};
   }
 
@@ -60,6 +60,17 @@ class Transaction {
     CqlResult<tables::Partition> current = co_await ReadPartition(
         &call_, &mutations_.front(), &read, call_.options.serial_consistency);
     call_.Note("Read the partition for the conditions; a Paxos round follows");
+    for (std::size_t i = 0; current && i < mutations_.size(); ++i) {
+      if (Holds(mutations_[i], filters_[i], *current)) continue;
+      response_ = Failure(*current);
+      co_return tables::WriteRequest();
+    }
+    // Lists are read by themselves, as in Cassandra, so that they never show in a failure's rows.
+    if (current && std::ranges::any_of(mutations_, &Mutation::reads)) {
+      const PartitionRead lists{partition(), list_slices_};
+      current = co_await ReadPartition(&call_, &mutations_.front(), &lists,
+                                       call_.options.serial_consistency);
+    }
     CqlResult<tables::WriteRequest> write =
         current ? Evaluate(*current, timestamp) : std::unexpected(current.error());
     if (write) co_return std::move(*write);
@@ -96,9 +107,6 @@ class Transaction {
   /// row, and all static ones if a conditional statement changes any. A failure returns only those.
   void NoteReadColumns(const Mutation& mutation) {
     const ModifyPlan& plan = *mutation.plan;
-    for (const Operation& operation : plan.operations) {
-      if (operation.reads()) read_columns_.insert(operation.column->id);
-    }
     const bool changes_statics =
         plan.is_conditional() && std::ranges::any_of(plan.operations, [](const Operation& o) {
           return o.column->is_static();
@@ -129,11 +137,6 @@ class Transaction {
   CqlResult<tables::WriteRequest> Evaluate(const tables::Partition& current,
                                            tables::Timestamp timestamp) {
     tables::WriteRequest request;
-    for (std::size_t i = 0; i < mutations_.size(); ++i) {
-      if (Holds(mutations_[i], filters_[i], current)) continue;
-      response_ = Failure(current);
-      return request;
-    }
     MutationWriter writer(timestamp);
     for (const Mutation& mutation : mutations_)
       COT_TRY(writer.Write(mutation, partition(), current, request));
@@ -176,9 +179,7 @@ class Transaction {
       Values& values = rows.emplace_back(1, std::string(1, '\0'));
       for (const Column* const column : columns) values.push_back(view.Get(*column));
     };
-    for (const tables::Row& row : current.rows) {
-      if (checked_rows_.empty() || checked_rows_.contains(row.clustering)) add(&row);
-    }
+    for (const tables::Row& row : current.rows) add(&row);
     if (rows.empty() && IsLive(table_, current.statics)) add(nullptr);
     ColumnSpecs specs{AppliedColumn()};
     if (rows.empty()) return RowsOf(std::move(specs), {{std::string(1, '\0')}});
@@ -192,8 +193,9 @@ class Transaction {
   const Table& table_;
   const bool is_batch_;
   std::vector<std::vector<Filter>> filters_;  // by mutation
-  std::vector<tables::Slice> slices_;
-  std::set<std::string> checked_rows_;  // those that have conditions
+  std::vector<tables::Slice> slices_;         // of `checked_rows_`
+  std::vector<tables::Slice> list_slices_;  // of the rows whose lists are edited by index or value
+  std::set<std::string> checked_rows_;      // those that have conditions
   std::set<tables::ColumnId> read_columns_;
   std::map<std::optional<std::string>, Modify::If> preconditions_;  // by row
   CqlResult<Response> response_;

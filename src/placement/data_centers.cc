@@ -10,7 +10,7 @@ std::string_view DataCenterOf(const NodeInfo& node) {
 
 std::string_view DataCenterOf(const ClusterMap& map, NodeId node) {
   const auto found = map.nodes.find(node);
-  return found == map.nodes.end() ? std::string_view() : DataCenterOf(found->second);
+  return found == map.nodes.end() ? "(removed)" : DataCenterOf(found->second);
 }
 
 std::uint32_t CountOpenNodes(const ClusterMap& map, std::string_view data_center) {

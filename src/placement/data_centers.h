@@ -14,7 +14,8 @@ namespace coterie::placement {
 inline constexpr std::string_view kDefaultDataCenter = "datacenter1";
 
 std::string_view DataCenterOf(const NodeInfo& node);
-/// "": the node has been removed.
+/// A removed node gets a name that no data center has. It must not be "", which means any in a
+/// quorum.
 std::string_view DataCenterOf(const ClusterMap& map, NodeId node);
 /// The nodes of a data center that are not draining; "": of the whole cluster.
 std::uint32_t CountOpenNodes(const ClusterMap& map, std::string_view data_center);
