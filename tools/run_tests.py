@@ -18,6 +18,13 @@ ROOT = Path(__file__).resolve().parent.parent
 RELEASE = ROOT / "build/release"
 SANITIZED = ROOT / "build/asan-ubsan"
 CLUSTER_TESTS_PER_JOB = 2
+TAIL_LINES, TAIL_LINES_MIN, TAIL_COLUMNS = 60, 5, 300  # the failed tests share TAIL_LINES in the summary
+
+
+def tail_of(output: str, count: int) -> list[str]:
+    """The last lines of a test's output, without the cases that GoogleTest reports as passed."""
+    lines = [line for line in output.splitlines() if line and not line.startswith(("[ RUN ", "[       OK ]", "[-----", "[====="))]
+    return [line[:TAIL_COLUMNS] for line in lines[-count:]]
 
 
 class Run:
@@ -30,6 +37,7 @@ class Run:
         self.began = time.monotonic()
         self.passed: list[str] = []
         self.failed: list[str] = []
+        self.outputs: dict[str, str] = {}  # of the failed tests
         self.skip_log.touch()
 
     def succeeds(self, step: str, *command: str | Path) -> bool:
@@ -52,13 +60,16 @@ class Run:
         """Runs the selected tests below `directory`. Steps that run at the same time need different directories for ctest's own files."""
         report = self.scratch / f"{step}.xml"
         passed = self.succeeds(step, "ctest", "--test-dir", directory, "--output-on-failure", "--no-tests=error", "--output-junit", report,
-                               f"-j{jobs or self.jobs}", *selection)
+                               "--test-output-truncation", "head", f"-j{jobs or self.jobs}", *selection)
         cases = ElementTree.parse(report).findall("testcase") if report.exists() else []
-        failures = [case.attrib["name"] for case in cases if case.get("status") != "run"]
+        failures = {case.attrib["name"]: case.findtext("system-out", "") for case in cases if case.get("status") != "run"}
+        self.outputs.update(failures)
         self.passed += [case.attrib["name"] for case in cases if case.get("status") == "run"]
-        self.failed += failures or ([] if passed else [step])
+        self.failed += list(failures) or ([] if passed else [step])
 
     def summarize(self) -> int:
+        for name, output in sorted(self.outputs.items()):
+            print(f"\nLast output of {name}:", *tail_of(output, max(TAIL_LINES_MIN, TAIL_LINES // len(self.outputs))), sep="\n  ")
         skipped = self.skip_log.read_text()
         print(f"\nSkipped:\n{skipped}" if skipped else "\nNothing was skipped.")
         if self.failed:
