@@ -26,13 +26,16 @@ struct Peer {
         command.replace(at, what.size(), with);
       }
     };
-    replace("(exec CTL", "(exec etcdctl --endpoints " + endpoint);
-    replace("CTL", "timeout 90 etcdctl --endpoints " + endpoint);
+    // Its default timeouts are 5 and 2 s; these only end a hang. They are flags because put and get
+    // set their deadline before they read the environment.
+    const std::string etcdctl =
+        "etcdctl --command-timeout 60s --dial-timeout 60s --keepalive-timeout 60s --endpoints " +
+        endpoint;
+    replace("(exec CTL", "(exec " + etcdctl);
+    replace("CTL", "timeout 90 " + etcdctl);
     replace("URL", "http://" + endpoint);
     replace("LEASE", lease);
-    // Its own limits are 5 and 2 s; here they only end a hang.
-    std::string output = Shell(
-        "export ETCDCTL_API=3 ETCDCTL_COMMAND_TIMEOUT=60s ETCDCTL_DIAL_TIMEOUT=60s; " + command);
+    std::string output = Shell("export ETCDCTL_API=3; " + command);
     std::smatch granted;
     if (std::regex_search(output, granted, std::regex("lease ([0-9a-f]{16}) granted")))
       lease = granted[1];
@@ -43,8 +46,8 @@ struct Peer {
 /// Reads the first COUNT lines that a command which does not end by itself prints, then kills it:
 /// asked to end, it might or might not find the time to release what it holds.
 std::string FirstLines(int count, const std::string& command) {
-  return "timeout 90 head -n " + std::to_string(count) + " < <(exec " + command +
-         " 2>&1); kill -9 $!; wait $! 2>/dev/null";
+  return "exec 3< <(exec " + command + " 2>&1); timeout 90 head -n " + std::to_string(count) +
+         " <&3; kill -9 $!; wait $! 2>/dev/null";
 }
 
 std::string Mask(std::string text) {
@@ -55,6 +58,8 @@ std::string Mask(std::string text) {
       {std::regex(R"re("(cluster_id|member_id|ID|leader)":"?\d+"?)re"), "\"$1\":<id>"},
       {std::regex(R"re("raft_term":"?\d+"?)re"), "\"raft_term\":<term>"},
       {std::regex(R"re(\b[0-9a-f]{15,16}\b)re"), "<hex>"},
+      // A random lease ID in a key has no leading zeros, so it may be shorter.
+      {std::regex(R"re(\b(mutex|election)/[0-9a-f]+)re"), "$1/<hex>"},
       {std::regex(R"re(took = [^\s]+)re"), "took = <time>"},
       // A failed precondition has been HTTP's 400 since etcd 3.5.
       {std::regex(R"re(\} 412)re"), "} 400"},
@@ -119,8 +124,10 @@ std::vector<std::string> Commands() {
       R"(printf 'create("none") = "0"\n\nput created 1\n\n\n' | CTL txn)",
       R"(printf '\nput dup 1\nput dup 2\n\n\n' | CTL txn)",
       R"(printf 'val("a") != "3"\n\n\nget a\nget b\n\n' | CTL txn)",
-      "CTL lease grant 600",
       "CTL lease grant 0",
+      "CTL lease revoke LEASE >/dev/null 2>&1",  // it lasts 2 s, and may have expired
+      "CTL lease grant 600",
+      "CTL lease grant 700",
       "CTL lease grant 9000000001",
       "CTL put leased 1 --lease LEASE; CTL get leased -w json | sed 's/\"lease\":[0-9]*/lease/'",
       "CTL lease list",
