@@ -58,6 +58,16 @@ Gate::Decision Refused(txn::Reply::Result result) {
   return decision;
 }
 
+/// Names the holder of a lock in the reply to a request that does not wait for it. The requester
+/// then checks that the holder still exists. Recent locks are left out: most are released soon.
+void ReportHolder(const txn::Owner& holder, std::optional<HybridTime> granted, HybridTime now,
+                  txn::Reply& reply) {
+  constexpr std::uint64_t kRecentMs = 1000;
+  const bool recent = granted && clock::PhysicalMs(now) < clock::PhysicalMs(*granted) + kRecentMs;
+  const auto is_holder = [&](const txn::Owner& one) { return txn::IsSame(one.id(), holder.id()); };
+  if (!recent && std::ranges::none_of(reply.waits(), is_holder)) *reply.add_waits() = holder;
+}
+
 /// A reader does not wait for a transaction that streams, unless it has failed to push it.
 Result<Gate::Decision> OfReader(Result<Gate::Decision> decision, const txn::Request& request) {
   if (decision && decision->reply.blocker().streams() && !request.patient()) {
@@ -297,6 +307,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   const bool waits = lock.if_locked() == txn::Lock::WAIT;
   const txn::LockMode mode = ModeOf(lock);
   std::vector<const std::string*> free;
+  txn::Reply reply;
   for (const std::string& key : lock.keys()) {
     if (IsUnsettled(SpanOf(key), UINT64_MAX)) return Decision{.what = Do::kWait};
     const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
@@ -327,19 +338,23 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
       if (waits && !own) locks_.Take(key, lock.owner(), mode, now);
       continue;
     }
-    if (lock.if_locked() == txn::Lock::FAIL) return Refused(txn::Reply::LOCKED);
+    if (!waits && (!intent || own)) {
+      ReportHolder(*in_the_way, locks_.GrantedAt(key, in_the_way->id()), now, reply);
+    }
+    if (lock.if_locked() == txn::Lock::FAIL) {
+      reply.set_result(txn::Reply::LOCKED);
+      return Decision{.reply = std::move(reply)};
+    }
     if (lock.if_locked() == txn::Lock::SKIP) continue;
     Decision decision = WaitFor(key, *in_the_way);
     locks_.StandInLine(key, lock.owner(), mode, now);
     return decision;
   }
-  Decision decision;
-  txn::Reply& reply = decision.reply;
   reply.set_at(lock.at() == 0 ? now.value : lock.at());
   for (const std::string* key : free) COT_TRY(Grant(lock, *key, now, reply));
   // Whoever may take the locks away writes after that.
   for (const std::string* key : free) read_.Add(SpanOf(*key), HybridTime(reply.at()), id);
-  return decision;
+  return Decision{.reply = std::move(reply)};
 }
 
 Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now,

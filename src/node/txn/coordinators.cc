@@ -17,6 +17,7 @@ constexpr std::uint32_t kLocks = 7;
 constexpr Duration kSilentFor = 3s;
 constexpr Duration kCutOffFor = 500ms;  // without a connection
 constexpr Duration kAskedLately = 3s;
+constexpr Duration kHolderCheckInterval = 1s;
 constexpr std::size_t kBufferedMax = 256u << 20;
 }  // namespace
 
@@ -83,6 +84,28 @@ runtime::Task<Result<txn::Reply>> Transactions::AskCoordinator(NodeId node, txn:
   if (now - silence.since < patience) co_return std::unexpected(answer.error());
   reply.set_state(txn::ABORTED);
   co_return reply;
+}
+
+runtime::Task<void> Transactions::ReleaseIfOrphaned(ShardId shard, txn::Owner holder) {
+  const auto [checked, is_new] = checked_holders_.emplace(shard, holder.id().number());
+  if (!is_new) co_return;
+  runtime::World& world = host_.world;
+  txn::Request request;
+  *request.mutable_waits()->mutable_owner() = holder;
+  // Enough attempts for AskCoordinator to give up on a silent node.
+  for (auto attempts = kSilentFor / kHolderCheckInterval + 2; attempts > 0; --attempts) {
+    const Instant next = world.Now() + kHolderCheckInterval;
+    const auto reply = co_await AskCoordinator(NodeId(holder.coordinator()), request, next);
+    if (reply && reply->state() == txn::ABORTED) {
+      txn::Request unlock;
+      *unlock.mutable_unlock()->mutable_id() = holder.id();
+      // If this fails, the next request that meets the lock starts another check.
+      (void)co_await AskLeader(shard, std::move(unlock), world.Now() + kHolderCheckInterval);
+    }
+    co_await runtime::SleepUntil(world.executor(), next);
+    if (reply) break;
+  }
+  checked_holders_.erase(checked);
 }
 
 bool Transactions::AllKnowLocks() const { return host_.control.map()->active_version >= kLocks; }

@@ -120,6 +120,48 @@ TEST_F(LocksAndShardsSim, ATransactionThatLostALockDoesNotCommit) {
   EXPECT_EQ(Story(merge), "second commits, first restarts");
 }
 
+/// Tries to lock "f" without waiting, every five seconds. Error kLocked: it never succeeded.
+Task<Status> PollForLock(Node* node, Transactions* transactions, txn::IfLocked if_locked) {
+  for (int attempt = 0; attempt < 4; ++attempt) {
+    co_await runtime::Sleep(node->world().executor(), 5s);
+    COT_CO_ASSIGN(const auto poll, transactions->Begin("bank", {}, node->world().Now() + 10s));
+    std::vector<std::string> keys(1, "f");
+    const auto locked = co_await poll->Lock(std::move(keys), txn::LockMode::kExclusive, if_locked);
+    if (locked && !locked->empty()) co_return Ok();
+  }
+  co_return Fail(ErrorCode::kLocked);
+}
+
+Task<void> HoldLock(Node* node) {
+  testing::NodeRoutes routes(*node);
+  Transactions transactions(testing::RangeCluster::HostOf(*node, routes));
+  const auto holder = transactions.Begin("bank", {}, node->world().Now() + 10s);
+  const Status locked = co_await LockOne(holder->get(), "f");
+  EXPECT_TRUE(locked.has_value());
+  co_await runtime::Sleep(node->world().executor(), std::chrono::hours(1));
+}
+
+class OrphanedLocksSim : public ShardsSim, public ::testing::WithParamInterface<txn::IfLocked> {};
+
+// NOWAIT and SKIP LOCKED respect a lock while its coordinator lives, and get the key after it died.
+TEST_P(OrphanedLocksSim, AreReleasedThoughNobodyWaits) {
+  testing::NodeCluster& nodes = cluster_.nodes();
+  const auto replicas = nodes.node(NodeId(1))->control().map()->Find("bank")->shards[1].replicas;
+  NodeId outsider(1);  // its death leaves the shard's leader, and so the lock, in place
+  while (std::ranges::count(replicas, outsider, &placement::ShardReplica::node) != 0) {
+    ++outsider.value;
+  }
+  nodes.On(outsider, [](Node& node) { return HoldLock(&node); });
+  const auto poll = [](Node& node, Transactions& all) {
+    return PollForLock(&node, &all, GetParam());
+  };
+  EXPECT_FALSE(Do(replicas[0].node, poll).has_value());
+  nodes.Kill(outsider, runtime::Death::kProcess);
+  EXPECT_TRUE(Do(replicas[0].node, poll).has_value());
+}
+INSTANTIATE_TEST_SUITE_P(Modes, OrphanedLocksSim,
+                         ::testing::Values(txn::IfLocked::kSkip, txn::IfLocked::kFail));
+
 TEST_F(ShardsSim, AllLeadersSpreadAtOnce) {
   std::map<std::uint64_t, int> led;
   const auto scatter = [&led](Node& node, Transactions& transactions) -> Task<Status> {

@@ -111,7 +111,9 @@ runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Re
       .deadline = deadline,
       .target = request.read().past() ? Target::kAnyReplica : Target::kLeader};
   auto reply = co_await host_.shards.Call(shard, std::move(request), options);
-  if (reply) (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
+  if (!reply) co_return reply;
+  (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
+  for (const txn::Owner& holder : reply->waits()) scope_.Spawn(ReleaseIfOrphaned(shard, holder));
   co_return reply;
 }
 

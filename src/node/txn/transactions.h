@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -98,6 +99,9 @@ class Transactions final : public Ranges, public TwoSteps {
   /// Asks about a transaction. Who has not answered for some time coordinates none any more.
   runtime::Task<Result<txn::Reply>> AskCoordinator(NodeId node, txn::Request request,
                                                    Instant deadline);
+  /// Releases the locks of `holder` in a shard if it no longer has a coordinator. For NOWAIT and
+  /// SKIP LOCKED: a transaction that waits for a lock makes this check itself.
+  runtime::Task<void> ReleaseIfOrphaned(ShardId shard, txn::Owner holder);
   /// Asks the reactor of this node that coordinates the transaction.
   runtime::Task<Result<txn::Reply>> AskOwnCoordinator(txn::Waits ask, Instant deadline);
   txn::Reply OnWaits(const txn::Waits& ask);
@@ -136,6 +140,8 @@ class Transactions final : public Ranges, public TwoSteps {
     Instant last;  // that it was asked
   };
   std::map<NodeId, Silence> silent_;
+  /// Those for which ReleaseIfOrphaned is running, by shard and transaction number.
+  std::set<std::pair<ShardId, std::uint64_t>> checked_holders_;
   /// Somebody waits for what transactions leave to be done together.
   runtime::Notification settle_;
   runtime::Scope scope_;
