@@ -1,6 +1,7 @@
 #include "node/route/directory.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace coterie::node {
@@ -56,15 +57,18 @@ std::size_t Directory::ReactorOf(ShardId shard) const {
 }
 
 std::vector<NodeId> Directory::Others(const placement::Shard& shard) const {
-  const bool beside = IsBeside(shard.id);
+  const std::size_t here = locator_ == nullptr ? 0 : locator_->index();
+  const bool beside =
+      here == 0 ? IsBeside(shard.id) : locator_->reactor(here).cell_lanes->LaneOf(shard.id) != here;
   std::vector<NodeId> others;
   for (const placement::ShardReplica& replica : shard.replicas) {
     const bool active = replica.phase == placement::Phase::kActive;
     if (active && (replica.node != self_ || beside)) others.push_back(replica.node);
   }
   if (detector_ != nullptr) {
-    std::ranges::sort(others, {},
-                      [this](NodeId node) { return std::pair(detector_->Cost(node), node); });
+    std::ranges::sort(others, {}, [this](NodeId node) {
+      return std::tuple(node != self_, detector_->Cost(node), node);
+    });
   }
   return others;
 }

@@ -155,15 +155,6 @@ std::vector<NodeId> ShardClient::OthersOf(const View& view, const placement::Sha
                                           Method method) const {
   std::vector<NodeId> others = directory_.Others(shard);
   if (!Merges(view)) return others;
-  // Only the first reactor knows which one has the shard. It passes on a call to this node.
-  const ShardLocator* const locator = directory_.locator();
-  const auto is_active_here = [&](const placement::ShardReplica& replica) {
-    return replica.node == directory_.self() && replica.phase == placement::Phase::kActive;
-  };
-  if (method == Method::kTables && locator != nullptr && locator->index() != 0 &&
-      std::ranges::any_of(shard.replicas, is_active_here)) {
-    others.insert(others.begin(), directory_.self());
-  }
   if (keyspace::HasSites(view.keyspace->promise))
     KeepSiteOf(directory_.self(), *view.map, shard, others);
   // Another replica may not have yet what clients of this node were shown, or wrote, at the last.
