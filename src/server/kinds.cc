@@ -250,6 +250,7 @@ void OpenKinds::OpenRoutes(node::Node* node, node::FailureDetector* detector, Op
   node::Peers* const peers = lanes == nullptr ? &node->transport() : lanes->first().peers;
   parts_->shards =
       std::make_unique<node::ShardClient>(node->world(), *parts_->directory, peers, detector);
+  node->groups().borders().SetShardClient(*parts_->shards);
   node::Transactions::Host host = HostOfTransactions(node, *parts_->shards);
   if (lanes != nullptr) host.buffered = lanes->buffered();
   parts_->transactions = std::make_unique<node::Transactions>(std::move(host));

@@ -208,6 +208,7 @@ void ReactorNode::Start() {
   Parts& parts = *parts_;
   // Kept last, so it goes first: the transport's tasks run handlers of all other parts.
   parts.lane.Keep({&parts.transport, [](node::ReactorTransport* transport) { transport->Stop(); }});
+  parts.groups->borders().SetShardClient(*parts.services->shards);
   parts.groups->Start();
   parts.services->access->Start();
   parts.services->streams->Start();

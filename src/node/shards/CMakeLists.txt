@@ -4,4 +4,4 @@ coterie_library(coterie_node_shards
           range_past.cc range_shards.cc range_survey.cc reactor_balancer.cc reactor_groups.cc replica_move.cc
           stream_group.cc stream_in_order.cc stream_queues.cc
   DEPS coterie_node_ordered coterie_model_events coterie_model_kv coterie_model_ranges coterie_model_streams coterie_placement
-       coterie_node_quota coterie_node_settings)
+       coterie_node_quota coterie_node_route coterie_node_settings)

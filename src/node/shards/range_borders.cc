@@ -6,6 +6,7 @@
 
 #include "coterie/control.pb.h"
 #include "node/control/apply.h"
+#include "node/route/shard_client.h"
 #include "node/shards/raft_groups.h"
 #include "node/shards/range_group.h"
 
@@ -150,21 +151,8 @@ runtime::Task<Status> RangeBorders::EndWork(ShardId right) {
 
 runtime::Task<Result<txn::Reply>> RangeBorders::AskShard(ShardId shard, txn::Request request) {
   const Instant deadline = host_.world.Now() + kPatience;
-  if (RangeGroup* const here = find_(shard)) {
-    auto reply = co_await here->Ask(std::move(request), deadline);
-    co_return reply;
-  }
-  const placement::ClusterMapPtr map = state_.map();
-  const Shard* const placed = map->FindShard(shard);
-  const std::string body = request.SerializeAsString();
-  for (const auto& replica : placed == nullptr ? decltype(placed->replicas)() : placed->replicas) {
-    if (replica.node != host_.self && !host_.transport.connected(replica.node)) continue;
-    auto answer =
-        co_await host_.transport.Call(replica.node, Method::kRange, body, deadline, shard);
-    txn::Reply reply;
-    if (answer && reply.ParseFromString(*answer)) co_return reply;
-  }
-  co_return Fail(ErrorCode::kNoLeader, "no replica of the shard answers");
+  if (shards_ == nullptr) co_return Fail(ErrorCode::kNoLeader, "the node is starting");
+  co_return co_await shards_->Call(shard, std::move(request), {.deadline = deadline});
 }
 
 runtime::Task<Status> RangeBorders::Propose(std::string command, Instant deadline) {

@@ -29,6 +29,9 @@ class RangeBorders final : public RangeReplica {
                RaftGroup* control, Find find)
       : host_(host), state_(state), locator_(locator), control_(control), find_(std::move(find)) {}
   void Start();
+  /// Merges and balancing wait for this call. `shards` is this reactor's, and lives as long as
+  /// the reactor runs this object's tasks.
+  void SetShardClient(ShardClient& shards) { shards_ = &shards; }
 
   /// What is asked of no shard: Change and Tell. Errors: those of the command
   /// (control/apply_ranges.h), and of proposals; kTimedOut (unknown): it is taken, and goes on.
@@ -51,7 +54,7 @@ class RangeBorders final : public RangeReplica {
   /// Puts all that the right shard holds into the left one's log.
   runtime::Task<Status> TakeIn(Place place);
   runtime::Task<Status> EndWork(ShardId right);
-  /// Errors: as RangeReplica::Ask.
+  /// Errors: as ShardClient::Call.
   runtime::Task<Result<txn::Reply>> AskShard(ShardId shard, txn::Request request);
   runtime::Task<Status> Propose(std::string command, Instant deadline);
   /// The loads of the shards that this node leads, and that this reactor leads.
@@ -74,6 +77,7 @@ class RangeBorders final : public RangeReplica {
   ShardLocator& locator_;
   RaftGroup* const control_;
   const Find find_;
+  ShardClient* shards_ = nullptr;
   std::set<ShardId> carried_;
   runtime::Scope scope_;
 };

@@ -18,7 +18,9 @@
 #include "node/node.h"
 #include "node/ordered/raft_replica.h"
 #include "node/ordered/snapshot_transfer.h"
+#include "node/shards/raft_groups.h"
 #include "node/testing/cluster_configs.h"
+#include "node/testing/node_routes.h"
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node::testing {
@@ -192,6 +194,8 @@ class NodeCluster {
       co_return;
     }
     const std::unique_ptr<Node> node = std::move(*started);
+    NodeRoutes routes(*node);
+    node->groups().borders().SetShardClient(routes.shards);
     node->Serve();
     runtime::Notification wake(world->executor());
     struct Listed {

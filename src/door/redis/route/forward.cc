@@ -149,7 +149,7 @@ Result<ForwardedCommand> DecodeForwarded(std::string_view body) {
 }
 
 Forwarder::Forwarder(node::ShardClient& router, node::Peers* peers, FindExecutor find)
-    : router_(router), peers_(peers), find_(std::move(find)) {
+    : router_(router), find_(std::move(find)) {
   if (peers == nullptr) return;
   peers->OnCall(node::Method::kRedisCommand,
                 [this](NodeId from, std::string body, Instant deadline) {
@@ -220,13 +220,12 @@ runtime::Task<std::string> Forwarder::RunAt(NodeId node, Context context, OwnedW
 
 runtime::Task<Result<std::string>> Forwarder::CallAt(NodeId node, Context context,
                                                      OwnedWords words) {
-  if (peers_ == nullptr) co_return Fail(ErrorCode::kNotLeader);
   const placement::Shard& shard = context.keyspace->shards.front();
   ForwardedCommand command = CommandOf(context, std::move(words));
   command.shard = shard.id;
   command.epoch = shard.epoch;
-  Result<std::string> reply = co_await peers_->Call(node, node::Method::kRedisCommand,
-                                                    Encode(command), context.deadline, shard.id);
+  Result<std::string> reply = co_await router_.CallNode(node, shard.id, node::Method::kRedisCommand,
+                                                        Encode(command), context.deadline);
   co_return reply;
 }
 
@@ -236,8 +235,8 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
   COT_CO_TRY(co_await router_.InTime(from, command.sent_ms, command.keyspace));
   if (router_.directory().IsBeside(command.shard)) {
     Result<std::string> answer =
-        co_await peers_->Call(router_.directory().self(), node::Method::kRedisCommand,
-                              std::move(body), deadline, command.shard);
+        co_await router_.CallNode(router_.directory().self(), command.shard,
+                                  node::Method::kRedisCommand, std::move(body), deadline);
     co_return answer;
   }
   node::ShardClient::Passed passed{.keyspace = command.keyspace,

@@ -68,7 +68,6 @@ class Forwarder {
                                              ForwardedCommand* command, Instant deadline);
 
   node::ShardClient& router_;
-  node::Peers* const peers_;
   const FindExecutor find_;
 };
 
