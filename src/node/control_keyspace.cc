@@ -380,12 +380,15 @@ runtime::Task<void> ControlKeyspace::LeadLoop() {
       co_await group_.replica().leadership_changed().Wait();
       continue;
     }
+    const bool founding = state_.map()->version == 0;
     auto advanced = co_await Advance();
     if (!advanced) {
       world_.log().Warn("control", "{}", Describe(advanced.error()));
       co_await runtime::Sleep(world_.executor(), 200ms);
       continue;
     }
+    // Clients are served from the first map on, with old limits until the version is raised.
+    if (founding && state_.map()->version != 0) continue;
     const Instant next = world_.Now() + kLook;
     co_await state_.changed().WaitUntil(next);
   }
