@@ -22,6 +22,7 @@
 #include "node/shards/kv_group.h"
 #include "node/shards/model_group.h"
 #include "node/shards/range_borders.h"
+#include "node/shards/scan_pacer.h"
 #include "node/shards/stream_group.h"
 #include "placement/reactor_moves.h"
 #include "storage/engine_space.h"
@@ -193,6 +194,7 @@ class RaftGroups final : public Kind {
   std::unique_ptr<RaftGroup> control_;  // null on reactors other than the first
   /// Of all range shards here, and heard of by the members of their groups.
   clock::HybridClock clock_{std::chrono::years(100)};
+  ScanPacer scans_{host_.world.executor()};
   std::map<ShardId, std::unique_ptr<ModelGroup>> groups_;   // but for control's
   std::map<ShardId, std::unique_ptr<ModelGroup>> retired_;  // still held by requests, perhaps
   std::map<ShardId, std::unique_ptr<Membership>> memberships_;

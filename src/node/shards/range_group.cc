@@ -9,6 +9,7 @@
 #include "node/kind/feeds.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
+#include "txn/only_values.h"
 #include "txn/parts.h"
 
 namespace coterie::node {
@@ -242,12 +243,15 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
   if (!repeatable && storage::DiskIsCold(world_)) {
     co_await storage::Prefetch([&] { ranges::PrefetchRequest(store_, request); });
   }
+  const bool scans = request.read().limit() == txn::kOnlyValues;
   const auto decide = [&]() -> Result<Decision> {
     if (!Leads(term)) return Fail(ErrorCode::kNotLeader);
     return gate_.Decide(request, Tick());
   };
   for (storage::ReadAttempts attempts;;) {
+    while (scans && among_.scans->paused()) co_await among_.scans->resumed().Wait();
     Result<Decision> decided = repeatable ? attempts.Run(decide) : decide();
+    if (scans && (!decided || !decided->reply.next().empty())) among_.scans->Pause();
     if (attempts.missed()) {
       co_await attempts.Fetch();
       continue;

@@ -13,6 +13,7 @@
 #include "model/ranges/store.h"
 #include "node/kind/ranges.h"
 #include "node/shards/model_group.h"
+#include "node/shards/scan_pacer.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -32,6 +33,8 @@ struct RangeStart {
   std::string end;
   /// The one of all range shards of this reactor; it outlives the group.
   clock::HybridClock* clock = nullptr;
+  /// Shared by all range shards of this reactor; it outlives the group.
+  ScanPacer* scans = nullptr;
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
   std::function<std::uint32_t()> active_version;

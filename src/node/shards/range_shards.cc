@@ -94,6 +94,7 @@ runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
   RangeStart among{.begin = map->FindShard(shard)->begin,
                    .end = control_state_.FoundersOf(shard).end,
                    .clock = &clock_,
+                   .scans = &scans_,
                    .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
                    .moved = [this] { control_state_.changed().NotifyAll(); },
                    .active_version = [this] { return control_state_.map()->active_version; }};
