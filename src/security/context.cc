@@ -63,6 +63,7 @@ Result<Context> NewContext() {
   SSL_CTX_set_session_cache_mode(&made, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_mode(&made, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
   SSL_CTX_set_max_cert_list(&made, kChainBytesMax);
+  Session::Prepare(context);
   return context;
 }
 

@@ -249,7 +249,8 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
                                                            .revoked = revoked_});
   std::copy_n(begin.begin(), *got, session->room().begin());
   session->Arrived(*got);
-  const Status agreed = co_await TlsStream::Secure(&world_, stream, std::move(session));
+  const Status agreed = co_await TlsStream::Secure(&world_, stream, std::move(session),
+                                                   at.pooled ? pool_.get() : nullptr);
   handshake.Leave();
   if (agreed && limited && PeerNameOf(**stream).empty()) co_return AdmitAnonymous(stream, at.name);
   if (agreed) co_return true;

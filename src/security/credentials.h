@@ -19,6 +19,8 @@
 
 namespace coterie::security {
 
+class HandshakePool;
+
 /// What a process shows to others and whom it believes, from the files in `Config::certs`. They are
 /// looked at again while it runs: who connects from then on meets the new ones, and the connections
 /// that there are stay.
@@ -29,6 +31,7 @@ class Credentials {
     std::string_view name;            ///< a door's, or "peers": for the log and the figures
     bool nodes = false;               ///< for nodes alone: they need a node's certificate
     std::string_view protocols = {};  ///< as Terms::protocols
+    bool pooled = false;              ///< handshakes may run on other reactors
   };
 
   /// Clients' handshakes under way, at all entrances together: each holds some 70 KiB. Of more, the
@@ -76,6 +79,9 @@ class Credentials {
     anonymous_allowed_ = std::move(allowed);
   }
 
+  /// Accept uses `pool` at entrances that are `pooled`. At most once.
+  void SetHandshakePool(std::shared_ptr<HandshakePool> pool) { pool_ = std::move(pool); }
+
   /// These are void from now on, also where they are in use.
   void Revoke(Revocations::All all) { revoked_->Set(std::move(all)); }
 
@@ -115,6 +121,7 @@ class Credentials {
   LogThrottle refusals_;
   runtime::Newcomers handshakes_;
   runtime::OneByOne greetings_;
+  std::shared_ptr<HandshakePool> pool_;
   const std::shared_ptr<const Metrics::Source> told_;
   std::vector<std::string> limited_entrances_;
   std::function<bool()> anonymous_allowed_;

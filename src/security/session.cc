@@ -96,6 +96,10 @@ struct Session::Wire {
   }
 };
 
+void Session::Prepare(const Context& context) {
+  SSL_CTX_set_alpn_select_cb(context.get(), Wire::ChooseProtocol, nullptr);
+}
+
 Session::Session(const Context& context, const Terms& terms)
     : ssl_(SSL_new(context.get())), terms_(terms), input_(kInputBytesMin) {
   COT_ASSERT(ssl_ != nullptr);  // there is no memory
@@ -107,7 +111,6 @@ Session::Session(const Context& context, const Terms& terms)
   // Between nodes both sides are ours.
   if (terms.node) SSL_set_min_proto_version(ssl_, TLS1_3_VERSION);
   if (terms.side == Terms::Side::kAccepts) {
-    SSL_CTX_set_alpn_select_cb(context.get(), Wire::ChooseProtocol, nullptr);
     SSL_set_accept_state(ssl_);
     return;
   }

@@ -51,6 +51,8 @@ class Session {
     kFailed,      ///< for good: failure() has the reason, and the output tells the other side
   };
 
+  /// Once for a new context, which sessions on any thread then only read.
+  static void Prepare(const Context& context);
   Session(const Context& context, const Terms& terms);
   ~Session();
   Session(const Session&) = delete;

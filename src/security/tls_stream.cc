@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "security/handshake_pool.h"
 
 namespace coterie::security {
 
@@ -47,9 +48,11 @@ struct TlsStream::State {
 };
 
 Task<Status> TlsStream::Secure(runtime::World* world, std::unique_ptr<runtime::Stream>* stream,
-                               std::unique_ptr<Session> session) {
+                               std::unique_ptr<Session> session, HandshakePool* pool) {
   for (;;) {
-    const Step step = session->Handshake();
+    auto stepping =
+        pool == nullptr ? runtime::Ready<Step>(session->Handshake()) : pool->Step(&session);
+    COT_CO_ASSIGN(const Step step, co_await std::move(stepping));
     if (session->output_bytes() > 0) {
       const Status sent = co_await (*stream)->Write(session->TakeOutput());
       if (!sent && step != Step::kFailed) co_return sent;

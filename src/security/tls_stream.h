@@ -10,6 +10,8 @@
 
 namespace coterie::security {
 
+class HandshakePool;
+
 /// A Stream whose bytes are encrypted on another one. As every Stream: one Read and one Write at
 /// the same time; its owner may destroy it while they wait. One that ends without the other side's
 /// word that it has sent all reads as an error, not as the end. It holds at most 64 KiB that are
@@ -18,9 +20,11 @@ class TlsStream final : public runtime::MovableStream {
  public:
   /// Agrees over `*stream` who both sides are; then that is the encrypted one. It stays its
   /// caller's all the time, and to close it ends the attempt. Errors: as Session::failure.
+  /// `pool` null: all of it runs on this reactor.
   static runtime::Task<Status> Secure(runtime::World* world,
                                       std::unique_ptr<runtime::Stream>* stream,
-                                      std::unique_ptr<Session> session);
+                                      std::unique_ptr<Session> session,
+                                      HandshakePool* pool = nullptr);
   ~TlsStream() override;
 
   runtime::Task<Result<std::size_t>> Read(std::span<char> into) override;

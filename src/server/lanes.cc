@@ -7,6 +7,8 @@
 #include "node/host/transport.h"
 #include "node/node.h"
 #include "runtime/turns.h"
+#include "security/credentials.h"
+#include "security/handshake_pool.h"
 #include "server/reactor_node.h"
 
 namespace coterie::server {
@@ -123,6 +125,12 @@ Task<void> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
 void OpenLanes::Start() {
   for (std::size_t i = 1; i < reactors_.size(); ++i) {
     lanes_[i]->Post([there = nodes_[i]] { there->Start(); });
+  }
+  if (const auto& credentials = node_->config().credentials) {
+    std::vector<runtime::Lane*> others;
+    for (std::size_t i = 1; i < node::CountActive(reactors_); ++i)
+      others.push_back(lanes_[i].get());
+    credentials->SetHandshakePool(std::make_shared<security::HandshakePool>(*lanes_[0], others));
   }
   balancer_->Start();
   scope_.Spawn(ShareSurroundings());

@@ -91,6 +91,22 @@ TEST_F(TlsTest, NodesAndClientsKnowEachOther) {
   }
 }
 
+// Handshakes that run on other reactors accept and refuse the same certificates.
+TEST_F(TlsTest, OtherReactorsCheckCertificates) {
+  EquipAll();
+  SetAll({.certs = "/certs"});
+  cluster_.config(NodeId(1)).reactors = 3;
+  cluster_.StartAll();
+  cluster_.AwaitLeader();
+  EXPECT_EQ(Put(1, /*tls=*/true), "");
+  Holder stranger = Authority("theirs").For("alice", Role::kClient);
+  stranger.authority = ours_.For("alice", Role::kClient).authority;
+  Equip(cluster_.client(), stranger);
+  EXPECT_NE(Put(1, /*tls=*/true), "");
+  Equip(cluster_.client(), ours_.For("alice", Role::kClient));
+  EXPECT_EQ(Put(1, /*tls=*/true), "");
+}
+
 // A machine with a client's certificate, or another authority's, does not become a node.
 TEST_F(TlsTest, StrangersDoNotJoin) {
   EquipAll();

@@ -172,8 +172,10 @@ runtime::Task<bool> Acceptor::Know(std::unique_ptr<runtime::Stream>* stream) {
   {
     const runtime::Newcomers::One newcomer(newcomers_, *stream);
     if (newcomers_.size() > NewcomersMax()) newcomers_.SendOldestAway();
-    known = co_await credentials_->Accept(stream, {.name = door_, .protocols = server_.protocols()},
-                                          deadline);
+    // Operators must get in while another reactor is stuck.
+    const security::Credentials::Entrance entrance{
+        .name = door_, .protocols = server_.protocols(), .pooled = from_ == From::kClient};
+    known = co_await credentials_->Accept(stream, entrance, deadline);
   }
   if (known) co_return true;
   const ErrorCode why = known.error().code;
