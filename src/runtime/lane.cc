@@ -36,12 +36,15 @@ void Lane::Clear() {
 
 void Lane::Post(Work work) {
   waiting_.fetch_add(1, std::memory_order_relaxed);
-  auto* const letter = new Letter{arrived_.load(std::memory_order_relaxed), std::move(work)};
-  while (!arrived_.compare_exchange_weak(letter->next, letter, std::memory_order_release,
+  // Once the letter is in the list, the lane may run and delete it.
+  Letter* previous = arrived_.load(std::memory_order_relaxed);
+  auto* const letter = new Letter{previous, std::move(work)};
+  while (!arrived_.compare_exchange_weak(previous, letter, std::memory_order_release,
                                          std::memory_order_relaxed)) {
+    letter->next = previous;
   }
   // Whoever has put the first one there has woken it, and it takes all.
-  if (letter->next == nullptr) ground_->Wake();
+  if (previous == nullptr) ground_->Wake();
 }
 
 void Lane::Arrived() {
