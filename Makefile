@@ -9,7 +9,7 @@ SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'sr
           'bench/*.cc' 'fuzz/*.cc' 'test/*.cc'
 
 .DEFAULT_GOAL := help
-.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize drawn sim judge \
+.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize tsan drawn sim judge \
         redis-peer upgrade bench fuzz lint tidy format docs reference clean
 
 help: ## list the targets
@@ -56,6 +56,9 @@ test-long: test-configure ## soak tests and the search for rare mutants (an hour
 
 sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan (an hour or more)
 	@tools/run_tests.py --jobs $(JOBS) sanitize --seeds $(or $(SEEDS),100)
+
+tsan: test-packages ## a short run of each protocol under TSan, on nodes with several reactors
+	@tools/run_tests.py --jobs $(JOBS) tsan
 
 drawn: test-packages ## drawn SQL and Redis requests under ASan and UBSan, in 3 GiB: SECONDS=1800 SEED=1
 	@$(CONFIGURE) asan-ubsan >/dev/null

@@ -17,6 +17,20 @@ from xml.etree import ElementTree
 ROOT = Path(__file__).resolve().parent.parent
 RELEASE = ROOT / "build/release"
 SANITIZED = ROOT / "build/asan-ubsan"
+THREAD_SANITIZED = ROOT / "build/tsan"
+# Cluster tests that together use every protocol on nodes with several reactors, with words that select their cases.
+THREAD_TESTS = {
+    "reactors": [],
+    "lanes": [],
+    "cql": ["every_version", "changed_table", "large_partition", "conditional_batch", "backup", "roles"],
+    "tls": ["all_doors"],
+    "etcdctl": ["every_node", "swaps", "watches"],
+    "sqs_api": ["message_ids", "dead_letter"],
+    "events_round_robin": [],
+    "streams": ["workers"],
+    "ranges": ["counter"],
+    "sagas": ["orders"],
+}
 CLUSTER_TESTS_PER_JOB = 2
 TAIL_LINES, TAIL_LINES_MIN, TAIL_COLUMNS = 60, 5, 300  # the failed tests share TAIL_LINES in the summary
 
@@ -101,9 +115,27 @@ def run_sanitized(run: Run, seeds: int) -> None:
             run.require(" ".join(["sim", *scenario]), SANITIZED / "coterie", "sim", *scenario, "--first", "1", "--seeds", str(seeds))
 
 
+def run_thread_sanitized(run: Run) -> None:
+    configured = run.require("configure", "cmake", "-Wno-dev", "--log-level=WARNING", "--preset", "tsan", "-DCOTERIE_TESTS=OFF")
+    if configured and run.build(THREAD_SANITIZED, "coterie"):
+        for clients in ("cql_clients", "kafka_clients", "kurrent_clients"):
+            run.require(clients, "/usr/bin/python3", "test/redis_software/packages.py", THREAD_SANITIZED / clients, f"test/{clients}")
+        run_thread_tests(run)
+
+
+def run_thread_tests(run: Run) -> None:
+    """A test fails if any process reports to TSan's log, even one that the test has killed."""
+    for name, cases in THREAD_TESTS.items():
+        options = f"TSAN_OPTIONS=log_path={run.scratch}/{name}.tsan"
+        passed = run.succeeds(name, "env", options, "/usr/bin/python3", f"test/e2e_{name}.py", THREAD_SANITIZED / "coterie", *cases)
+        reports = "".join(path.read_text() for path in run.scratch.glob(f"{name}.tsan.*"))
+        print(reports, end="", flush=True)
+        (run.passed if passed and not reports else run.failed).append(name)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("suite", choices=["all", "only", "long", "sanitize"])
+    parser.add_argument("suite", choices=["all", "only", "long", "sanitize", "tsan"])
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--pattern", default=".", help="for `only`: a regular expression of test names")
     parser.add_argument("--seeds", type=int, default=100, help="for `sanitize`: the number of seeds of each simulation")
@@ -114,6 +146,8 @@ def main() -> int:
             run_all(run)
         elif options.suite == "sanitize":
             run_sanitized(run, options.seeds)
+        elif options.suite == "tsan":
+            run_thread_sanitized(run)
         elif run.build(RELEASE, "all"):
             selection = ["--label-regex", "long"] if options.suite == "long" else ["-R", options.pattern, "--label-exclude", "long"]
             run.test("tests", RELEASE, *selection)
