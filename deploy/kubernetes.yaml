@@ -29,6 +29,8 @@ spec:
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
     - {name: cql, port: 9042}
+    - {name: s3, port: 9000}
+    - {name: webhdfs, port: 9870}
     - {name: admin, port: 7070}
 ---
 # Nodes know each other by IP address, and a pod's address changes when it is rescheduled. One Service per pod gives each
@@ -49,6 +51,8 @@ spec:
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
     - {name: cql, port: 9042}
+    - {name: s3, port: 9000}
+    - {name: webhdfs, port: 9870}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -68,6 +72,8 @@ spec:
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
     - {name: cql, port: 9042}
+    - {name: s3, port: 9000}
+    - {name: webhdfs, port: 9870}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -87,6 +93,8 @@ spec:
     - {name: queues, port: 7072}
     - {name: kurrent, port: 2113}
     - {name: cql, port: 9042}
+    - {name: s3, port: 9000}
+    - {name: webhdfs, port: 9870}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -167,6 +175,8 @@ spec:
             - {name: queues, containerPort: 7072}
             - {name: kurrent, containerPort: 2113}
             - {name: cql, containerPort: 9042}
+            - {name: s3, containerPort: 9000}
+            - {name: webhdfs, containerPort: 9870}
             - {name: admin, containerPort: 7070}
             - {name: peer, containerPort: 7071}
             - {name: health, containerPort: 7073}

@@ -42,6 +42,7 @@ coterie_client_packages(s3_server "^e2e_backup_s3")
 coterie_client_packages(kurrent_clients "^e2e_events")
 coterie_client_packages(cql_clients "^e2e_cql")
 coterie_client_packages(cassandra "^e2e_cql_peer")
+coterie_client_packages(file_clients "^e2e_files")
 coterie_client_packages(jaeger "^e2e_cql_jaeger")
 
 # `make test-long`: longer runs of subjects that also have a short run above.
@@ -79,3 +80,9 @@ coterie_script_test(jdbc_software_packages redis_software/packages.py LABEL long
 coterie_script_test(jdbc_software_long jdbc_software.py LABEL long ARGS ${binary})
 set_tests_properties(jdbc_software_packages PROPERTIES FIXTURES_SETUP jdbc_software)
 set_tests_properties(jdbc_software_long PROPERTIES FIXTURES_REQUIRED jdbc_software)
+foreach(folder hadoop spark)
+  coterie_script_test(${folder}_packages redis_software/packages.py LABEL long ARGS ${CMAKE_BINARY_DIR}/${folder} ${CMAKE_CURRENT_SOURCE_DIR}/${folder})
+  set_tests_properties(${folder}_packages PROPERTIES FIXTURES_SETUP hadoop)
+endforeach()
+coterie_script_test(files_hadoop_long files_hadoop.py LABEL long ARGS ${binary})
+set_tests_properties(files_hadoop_long PROPERTIES FIXTURES_REQUIRED hadoop)

@@ -72,10 +72,11 @@ class Running:
 class DemoCluster:
     """with DemoCluster(nodes=3) as demo: ..."""
 
-    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=()):
+    def __init__(self, nodes=3, directory=None, environment=None, launch=(), options=(), first_address=None):
         self.count, self.directory, self.more_environment = nodes, directory, environment or {}
         self.launch = launch  # a command that starts it: prlimit, say
         self.options = options
+        self.first_address = first_address
 
     def __enter__(self):
         # A failing claim inside __enter__ must not leave nodes behind either.
@@ -87,7 +88,8 @@ class DemoCluster:
                              "ETCDCTL_API": "3", "COTERIE_REACTORS": os.environ.get("COTERIE_REACTORS", "2"), **self.more_environment}
         try:
             started = run(*self.launch, BINARY, "demo", "--detach", "--nodes", self.count, "--dir", self.directory,
-                          "--first-address", f"{NETWORK}.1", "--output", "json", *self.options, environment=self.environment)
+                          "--first-address", self.first_address or f"{NETWORK}.1", "--output", "json", *self.options,
+                          environment=self.environment)
             claim(started.code == 0, "the demo starts", started)
             self.nodes = {node["name"]: node for node in started.json()["nodes"]}
         except BaseException:

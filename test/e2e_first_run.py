@@ -9,8 +9,11 @@ from demo_cluster import BINARY, claim, main, skip
 from machines import Machines
 
 PACKAGED = Path(__file__).parent.parent / "tools/package/coterie.toml"
-ALL_OPEN = ("listening: etcd 127.0.0.1:2379, redis 127.0.0.1:6379, admin 127.0.0.1:7070, postgres 127.0.0.1:5432, "
-            "kafka 127.0.0.1:9092, queues 127.0.0.1:7072, kurrent 127.0.0.1:2113, cql 127.0.0.1:9042, peers 127.0.0.1:7071")
+ALL_OPEN = (
+    "listening: etcd 127.0.0.1:2379, redis 127.0.0.1:6379, admin 127.0.0.1:7070, postgres 127.0.0.1:5432, "
+    "kafka 127.0.0.1:9092, queues 127.0.0.1:7072, kurrent 127.0.0.1:2113, cql 127.0.0.1:9042, "
+    "s3 127.0.0.1:9000, webhdfs 127.0.0.1:9870, peers 127.0.0.1:7071"
+)
 OCCUPY = "import signal, socket; s = socket.create_server(('127.0.0.1', 5432)); print('ready', flush=True); signal.pause()"
 
 
@@ -29,10 +32,13 @@ def without_flags_a_node_serves_every_protocol():
         claim(ALL_OPEN in node.output() and "not listening" not in node.output(), "the log names the listeners", node.output())
         claim((machines.root(1) / "root/coterie-data/identity").exists(), "the data is in the current directory")
         machines.run(1, "coterie status --wait healthy")
-        for script, expected in (("etcdctl put k v", "OK"), ("redis-cli ping", "PONG"),
-                                 ("psql -h 127.0.0.1 -U postgres -Atc 'SELECT 6 * 7'", "42"),
-                                 ("kcat -b 127.0.0.1 -m 60 -L", "broker 1 at 127.0.0.1:9092"),
-                                 ("curl -fsS -X PUT 127.0.0.1:7072/v1/queues/jobs && echo created", "created")):
+        for script, expected in (
+            ("etcdctl put k v", "OK"),
+            ("redis-cli ping", "PONG"),
+            ("psql -h 127.0.0.1 -U postgres -Atc 'SELECT 6 * 7'", "42"),
+            ("kcat -b 127.0.0.1 -m 60 -L", "broker 1 at 127.0.0.1:9092"),
+            ("curl -fsS -X PUT 127.0.0.1:7072/v1/queues/jobs && echo created", "created"),
+        ):
             machines.succeeds(1, script, expected)
         second = machines.attempt(1, "coterie start --data-dir other")
         claim(second.code == 4 and "127.0.0.1:7070" in second.err, "a second node needs ports of its own", second)
@@ -60,10 +66,19 @@ def the_packaged_configuration_skips_ports_in_use():
         doors = json.loads(machines.run(1, "curl -fsS 127.0.0.1:7070/status"))["doors"]
         claim(not doors.get("postgres") and doors["kafka"] == "127.0.0.1:9092", "which is not advertised", doors)
 
-        old = start(machines, "--data-dir=second", "--etcd-listen=127.0.0.1:12379", "--redis-listen=127.0.0.1:16379",
-                    "--admin-listen=127.0.0.1:17070", "--peer-listen=127.0.0.1:17071")
-        claim("not listening: postgres, kafka, queues, kurrent, cql;" in old.output(),
-              "an old command line opens no new port", old.output())
+        old = start(
+            machines,
+            "--data-dir=second",
+            "--etcd-listen=127.0.0.1:12379",
+            "--redis-listen=127.0.0.1:16379",
+            "--admin-listen=127.0.0.1:17070",
+            "--peer-listen=127.0.0.1:17071",
+        )
+        claim(
+            "not listening: postgres, kafka, queues, kurrent, cql, s3, webhdfs;" in old.output(),
+            "an old command line opens no new port",
+            old.output(),
+        )
 
 
 if __name__ == "__main__":

@@ -10,13 +10,13 @@ build=(
     librocksdb-dev libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev libicu-dev
-    libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev tzdata
+    libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev libpugixml-dev tzdata
 )
 # grpc++ is only the independent client of our own gRPC server's tests.
 test=(
     libclang-rt-19-dev llvm-19 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
     etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
-    postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml
+    postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd
     clang-format-19 clang-tidy-19 python3-pip python3-venv
     ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd
 )

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "keyspace/files.h"
 
 namespace coterie::cli {
 
@@ -44,13 +45,16 @@ Result<std::unique_ptr<BackupArchive>> BackupArchive::Of(
     const bool named = std::ranges::count(keyspaces, keyspace.name) > 0;
     if (!keyspaces.empty() && !named) continue;
     const BackupMoment moment = keyspace.moment();
-    const bool by_range = keyspace.declared["partition"].Text() == "range";
+    const bool by_range = keyspace.declared["partition"].Text() == "range" &&
+                          keyspace.name != keyspace::kFilesKeyspace;
     if (moment.revision == 0 && (!by_range || moment.at_ms == 0)) {
       if (!named) continue;
-      return Fail(ErrorCode::kUnimplemented,
-                  fmt::format("Keyspace '{}' cannot be archived: only raft, primary and "
-                              "range-partitioned keyspaces have an ordered change log.",
-                              keyspace.name));
+      return Fail(
+          ErrorCode::kUnimplemented,
+          fmt::format(
+              "Keyspace '{}' cannot be archived: only raft, primary and "
+              "range-partitioned keyspaces, except that of files, have an ordered change log.",
+              keyspace.name));
     }
     if (keyspace.archived.at_ms == 0) keyspace.archived = moment;
     archive->followed_.push_back(std::make_unique<Followed>(copy, keyspace));

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/text.h"
 #include "client/process.h"
 #include "runtime/real/real_world.h"
 #include "security/credentials.h"
@@ -20,25 +21,10 @@ constexpr Duration kAttemptTimeout = 60s;  // with one attempt: 16 MiB at 2 Mbit
 constexpr resilience::RetryPolicy kPolicy{
     .max_attempts = 8, .initial_backoff = 300ms, .max_backoff = 20s};
 
-/// Each byte that has a meaning in URLs as %XX.
-std::string Encoded(std::string_view text, bool slashes) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       std::string_view("-_.~").contains(c) || (c == '/' && !slashes);
-    if (plain) {
-      out += c;
-    } else {
-      out += fmt::format("%{:02X}", static_cast<unsigned char>(c));
-    }
-  }
-  return out;
-}
-
 std::string Encoded(const std::map<std::string, std::string>& query) {
   std::string out;
   for (const auto& [name, value] : query) {
-    out += fmt::format("{}{}={}", out.empty() ? "" : "&", name, Encoded(value, /*slashes=*/true));
+    out += fmt::format("{}{}={}", out.empty() ? "" : "&", name, text::PercentEncode(value));
   }
   return out;
 }
@@ -139,7 +125,7 @@ std::string TransientFailureOf(const S3Requests::Ask& ask, const net::HttpAnswer
   if (!ask.range.empty()) return IsWholeRange(answer) ? "" : kCut;
   // S3 sends 200 and blanks while it still works, so only the document tells the outcome.
   if (answer.body.contains("<Error>") || answer.body.contains("<Error ")) return WhyRefused(answer);
-  const bool document = ask.method == "POST" || ask.method == "GET";
+  const bool document = ask.method == "POST" || (ask.method == "GET" && !ask.query.empty());
   return document && !IsWholeDocument(answer.body) ? kCut : "";
 }
 
@@ -177,9 +163,10 @@ S3Requests::S3Requests(runtime::RealWorld& world, S3Access access,
       credentials_(std::move(credentials)),
       outgoing_(world, credentials_.get()) {}
 
-Result<std::unique_ptr<S3Requests>> S3Requests::Open(runtime::RealWorld& world, S3Access access) {
-  std::shared_ptr<security::Credentials> credentials;
-  if (access.tls) {
+Result<std::unique_ptr<S3Requests>> S3Requests::Open(
+    runtime::RealWorld& world, S3Access access,
+    std::shared_ptr<security::Credentials> credentials) {
+  if (access.tls && credentials == nullptr) {
     COT_ASSIGN(credentials, security::Credentials::ForServices(world, access.authorities));
   }
   return std::unique_ptr<S3Requests>(
@@ -195,13 +182,14 @@ Status S3Requests::FindStore() {
 
 Result<net::HttpAnswer> S3Requests::SignAndCall(const Ask& ask, Instant deadline) {
   COT_TRY(FindStore());
-  const std::string path = "/" + Encoded(ask.object, /*slashes=*/false);
+  const std::string path = "/" + text::PercentEncode(ask.object, "/");
   const std::string query = Encoded(ask.query);
   const std::time_t now = DateNow();
   net::Headers headers = {{"host", host_},
                           {"x-amz-content-sha256", security::Sha256(ask.body)},
                           {"x-amz-date", fmt::format("{:%Y%m%dT%H%M%SZ}", fmt::gmtime(now))}};
   if (!access_.token.empty()) headers.emplace_back("x-amz-security-token", access_.token);
+  headers.insert(headers.end(), ask.headers.begin(), ask.headers.end());
   if (!ask.range.empty()) headers.emplace_back("range", ask.range);
   const security::AwsRequest to_sign{ask.method, path, query, headers, ask.body};
   headers.emplace_back("authorization", security::SignAws(to_sign, access_.key));
@@ -240,6 +228,8 @@ Result<net::HttpAnswer> S3Requests::Send(const Ask& ask) {
   const std::string why = fmt::format("s3://{}: {}", ask.object, WhyRefused(answer));
   if (status == 401 || status == 403) return Fail(ErrorCode::kPermissionDenied, why);
   if (status == 429 || status >= 500) return Fail(ErrorCode::kLeftAlone, why);
+  if (status == 409 || status == 412 || access_.key.region.empty())
+    return Fail(ErrorCode::kInvalidArgument, why);
   return Fail(
       ErrorCode::kInvalidArgument,
       fmt::format("{}. The region is {}; set AWS_REGION to use another.", why, access_.key.region));

@@ -28,10 +28,13 @@ class S3Requests {
     std::string range{};  ///< "bytes=0-99"
     std::string body{};
     Duration deadline = std::chrono::minutes(5);  ///< with all attempts
+    net::Headers headers{};
   };
 
-  /// Error kInvalidConfig.
-  static Result<std::unique_ptr<S3Requests>> Open(runtime::RealWorld& world, S3Access access);
+  /// `credentials` null: those that `access` names. Error kInvalidConfig.
+  static Result<std::unique_ptr<S3Requests>> Open(
+      runtime::RealWorld& world, S3Access access,
+      std::shared_ptr<security::Credentials> credentials = nullptr);
 
   /// What the store answers to `ask` if that is a success, or says that there is no such thing:
   /// 404, 416. Errors: kPermissionDenied, kInvalidArgument (another region, a malformed name),

@@ -9,7 +9,8 @@ coterie_library(coterie_cli
           common/member_answers.cc common/output_format.cc config/config.cc config/etcd_flags.cc config/keyspace_text.cc config/settings.cc
           config/toml_file.cc data/events_command.cc data/feed_command.cc data/group_command.cc data/kv_command.cc data/queue_command.cc
           data/saga_command.cc data/stream_command.cc data/txn_command.cc data/view_command.cc data/yaml.cc demo/demo.cc
-          demo/demo_command.cc demo/fault_command.cc demo/fault_plan.cc help/command_pages.cc help/errors.cc help/version_command.cc
+          demo/demo_command.cc demo/fault_command.cc demo/fault_plan.cc files/fs_command.cc files/object_store.cc files/transfer.cc
+          help/command_pages.cc help/errors.cc help/version_command.cc
           keyspace/alter_command.cc keyspace/keyspace_command.cc keyspace/keyspace_request.cc keyspace/shard_command.cc
           security/cert_command.cc security/cert_files.cc security/user_command.cc start/log_line.cc
   DEPS coterie_backup coterie_health coterie_import coterie_client coterie_node_settings coterie_access coterie_model_proven

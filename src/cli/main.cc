@@ -18,6 +18,7 @@
 #include "cli/common/output_format.h"
 #include "cli/config/settings.h"
 #include "cli/data/stream_command.h"
+#include "cli/files/fs_command.h"
 #include "cli/keyspace/shard_command.h"
 #include "cli/start/start_etcd.h"
 #include "client/process.h"
@@ -135,6 +136,7 @@ int Main(std::span<char*> arguments) {
   AddQueues(app, run);
   AddEvents(app, run);
   AddFeed(app, run);
+  AddFiles(app, run);
   AddViews(app, run);
   AddSettings(app, run);
   AddContexts(app, run);

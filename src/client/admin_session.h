@@ -30,6 +30,8 @@ class AdminSession {
   Result<std::string> Ask(AdminRequest request, Duration timeout);
   /// For what else is done between requests.
   runtime::RealWorld& world() { return *world_; }
+  /// Null: plain text.
+  const std::shared_ptr<security::Credentials>& credentials() const { return credentials_; }
 
  private:
   explicit AdminSession(std::unique_ptr<runtime::RealWorld> world);

@@ -98,6 +98,30 @@ std::expected<std::optional<Http1Message>, int> Http1Parser::Next() {
   return std::exchange(message_, {});
 }
 
+std::expected<std::optional<Http1Message>, int> Http1Parser::NextHead() {
+  if (body_ended()) std::ignore = Next();
+  while (state_ == State::kStartLine || state_ == State::kHeaders) {
+    const Step step = Advance();
+    if (!step) return std::unexpected(step.error());
+    if (!*step) return std::nullopt;
+  }
+  return std::exchange(message_, {});
+}
+
+std::expected<std::size_t, int> Http1Parser::TakeBodyPart(std::span<char> into) {
+  while (need_ == 0 && !body_ended() && !failed_) {
+    const Step step = Advance();
+    if (!step) failed_ = step.error();
+    if (step && !*step) break;
+  }
+  if (failed_) return std::unexpected(*failed_);
+  const std::size_t taken =
+      buffer_.copy(into.data(), std::min<std::uint64_t>(need_, into.size()), position_);
+  position_ += taken;
+  need_ -= taken;
+  return taken;
+}
+
 bool Http1Parser::TakeContinue() {
   const bool body_missing =
       (state_ == State::kBody || state_ == State::kChunkSize) && buffered_bytes() == 0;
@@ -316,6 +340,8 @@ std::string_view ReasonOf(int status) {
       return "Accepted";
     case 204:
       return "No Content";
+    case 206:
+      return "Partial Content";
     case 301:
       return "Moved Permanently";
     case 302:
@@ -344,6 +370,8 @@ std::string_view ReasonOf(int status) {
       return "Content Too Large";
     case 415:
       return "Unsupported Media Type";
+    case 416:
+      return "Range Not Satisfiable";
     case 429:
       return "Too Many Requests";
     case 431:

@@ -2,6 +2,7 @@
 
 #include <expected>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -42,6 +43,20 @@ class Http1Parser {
   /// A message has begun and is not whole.
   bool mid_message() const { return state_ != State::kStartLine || position_ < buffer_.size(); }
   std::size_t buffered_bytes() const { return buffer_.size() - position_; }
+
+  // Instead of Next, for bodies that are not held whole. Errors: as Next.
+
+  /// The next message without its body. Requires: the body before it has ended.
+  std::expected<std::optional<Http1Message>, int> NextHead();
+  /// Moves buffered bytes of the body to `into`; 0: it needs more input, or the body has ended.
+  std::expected<std::size_t, int> TakeBodyPart(std::span<char> into);
+  /// So many of the next bytes are of the body. If none is buffered, the caller may read them
+  /// itself.
+  std::uint64_t body_bytes_ahead() const { return need_; }
+  void SkipBody(std::size_t bytes) { need_ -= bytes; }
+  bool body_ended() const {
+    return state_ == State::kDone || (state_ == State::kBody && need_ == 0);
+  }
 
  private:
   enum class State {

@@ -364,7 +364,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
     if (!done && done.error().code != ErrorCode::kStaleEpoch) co_return Only(std::move(done));
   }
   for (const auto& [id, info] : map->nodes) {
-    if (!info.draining || has_vote_(id)) continue;
+    if (!info.draining || has_vote_(id) || Retains(id)) continue;
     control::Command command;
     command.set_forget_node(id.value);
     auto done = co_await Propose(command.SerializeAsString(), deadline);

@@ -8,6 +8,7 @@
 #include <chrono>
 
 #include "base/coding.h"
+#include "base/text.h"
 #include "security/scram.h"
 
 namespace coterie::security {
@@ -16,6 +17,8 @@ namespace {
 constexpr std::string_view kAlgorithm = "AWS4-HMAC-SHA256";
 constexpr std::string_view kBodySum = "x-amz-content-sha256";
 constexpr std::string_view kUnsignedBody = "UNSIGNED-PAYLOAD";
+constexpr std::ptrdiff_t kSignedHeadersMax = 256;
+constexpr std::size_t kCanonicalBytesMax = 512u << 10;
 
 std::string Digest(std::string_view text) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
@@ -31,13 +34,7 @@ std::optional<std::string_view> HeaderOf(const AwsRequest& request, std::string_
   return found->second;
 }
 
-/// Splits off what stands before `end`, which goes as well.
-std::string_view Cut(std::string_view& text, char end) {
-  const std::size_t at = std::min(text.find(end), text.size());
-  const std::string_view part = text.substr(0, at);
-  text.remove_prefix(std::min(at + 1, text.size()));
-  return part;
-}
+using text::Cut;
 
 /// "Name=value" of the fields behind the algorithm's name.
 std::string_view FieldOf(std::string_view fields, std::string_view name) {
@@ -69,34 +66,28 @@ std::optional<std::int64_t> ReadTime(std::string_view text) {
   return (days * 86'400 + *hour * 3600 + *minute * 60 + *second) * 1000;
 }
 
-/// Every byte but those that never need it as %XX. Of a path that is in such a form already it
-/// makes the twice encoded one that is signed.
-std::string Encoded(std::string_view path) {
-  constexpr std::string_view kPlain =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~/";
-  constexpr std::string_view kDigits = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : path) {
-    if (kPlain.contains(c)) {
-      out += c;
-      continue;
-    }
-    const auto byte = static_cast<unsigned char>(c);
-    out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+using Parameters = std::vector<std::pair<std::string, std::string>>;
+
+/// Sorted, and encoded in the one way that is signed.
+Parameters CanonicalParameters(std::string_view query) {
+  const auto canonical = [](std::string_view part) {
+    return text::PercentEncode(text::PercentDecode(part, true));
+  };
+  Parameters parameters;
+  while (!query.empty()) {
+    std::string_view value = Cut(query, '&');
+    const std::string_view name = Cut(value, '=');
+    if (!name.empty()) parameters.emplace_back(canonical(name), canonical(value));
   }
-  return out;
+  std::ranges::sort(parameters);
+  return parameters;
 }
 
 std::string SortedQuery(std::string_view query) {
-  std::vector<std::string> parts;
-  while (!query.empty()) {
-    std::string part(Cut(query, '&'));
-    if (!part.contains('=')) part += '=';
-    parts.push_back(std::move(part));
-  }
-  std::ranges::sort(parts);
   std::string out;
-  for (const std::string& part : parts) out += (out.empty() ? "" : "&") + part;
+  for (const auto& [name, value] : CanonicalParameters(query)) {
+    if (name != "X-Amz-Signature") out += (out.empty() ? "" : "&") + name + "=" + value;
+  }
   return out;
 }
 
@@ -111,57 +102,87 @@ std::string Trimmed(std::string_view value) {
 }
 
 /// What `secret` makes of the request and of those of its headers; nullopt: it lacks one of them.
-std::optional<std::string> SignatureOf(const AwsRequest& request, const std::string& signed_headers,
-                                       const std::string& scope, std::string_view secret) {
+std::optional<std::string> SignatureOf(const AwsRequest& request, const AwsSignature& signature,
+                                       std::string_view secret) {
   // Amazon S3 alone signs a path as it is sent; all others encode that once more.
-  const bool as_sent = scope.ends_with("/s3/aws4_request");
+  const bool as_sent = signature.scope.ends_with("/s3/aws4_request");
   std::string canonical(request.method);
-  canonical += "\n" + (as_sent ? std::string(request.path) : Encoded(request.path)) + "\n" +
-               SortedQuery(request.query) + "\n";
-  for (std::string_view names = signed_headers; !names.empty();) {
+  canonical += "\n" +
+               (as_sent ? std::string(request.path) : text::PercentEncode(request.path, "/")) +
+               "\n" + SortedQuery(request.query) + "\n";
+  for (std::string_view names = signature.signed_headers; !names.empty();) {
     const std::string_view name = Cut(names, ';');
-    const auto value = HeaderOf(request, name);
-    if (!value) return std::nullopt;
-    canonical.append(name).append(":").append(Trimmed(*value)).append("\n");
+    if (canonical.size() > kCanonicalBytesMax) return std::nullopt;
+    canonical.append(name);
+    char separator = ':';
+    for (const auto& header : request.headers) {
+      if (header.first == name) canonical += std::exchange(separator, ',') + Trimmed(header.second);
+    }
+    if (separator == ':') return std::nullopt;
+    canonical += '\n';
   }
-  canonical += "\n" + signed_headers + "\n";
-  const auto told = HeaderOf(request, kBodySum);
+  canonical += "\n" + signature.signed_headers + "\n";
+  const auto told = signature.expires_s ? kUnsignedBody : HeaderOf(request, kBodySum);
   canonical += told ? std::string(*told) : Digest(request.body);
-
-  std::string key = "AWS4" + std::string(secret);
-  for (std::string_view parts = scope; !parts.empty();) key = Sign(key, Cut(parts, '/'));
-  const std::string text = std::string(kAlgorithm) + "\n" +
-                           std::string(HeaderOf(request, "x-amz-date").value_or("")) + "\n" +
-                           scope + "\n" + Digest(canonical);
-  return Hex(Sign(key, text));
+  const std::string text = std::string(kAlgorithm) + "\n" + signature.date + "\n" +
+                           signature.scope + "\n" + Digest(canonical);
+  return Hex(Sign(AwsSigningKey(secret, signature.scope), text));
 }
 
-}  // namespace
-
-std::optional<AwsSignature> ReadAwsSignature(const AwsRequest& request) {
-  std::string_view said = HeaderOf(request, "authorization").value_or("");
-  if (Cut(said, ' ') != kAlgorithm) return std::nullopt;
-  std::string_view scope = FieldOf(said, "Credential");
-  AwsSignature signature;
-  signature.key_id = Cut(scope, '/');
-  signature.scope = scope;
-  signature.signed_headers = FieldOf(said, "SignedHeaders");
-  signature.signature = FieldOf(said, "Signature");
-  const auto at_ms = ReadTime(HeaderOf(request, "x-amz-date").value_or(""));
+std::optional<AwsSignature> Completed(AwsSignature signature, std::string_view credential) {
+  signature.key_id = Cut(credential, '/');
+  signature.scope = credential;
+  const auto at_ms = ReadTime(signature.date);
   const bool whole = !signature.key_id.empty() && std::ranges::count(signature.scope, '/') == 3 &&
+                     std::ranges::count(signature.signed_headers, ';') < kSignedHeadersMax &&
                      signature.signature.size() == 2 * SHA256_DIGEST_LENGTH && at_ms;
   if (!whole) return std::nullopt;
   signature.at_ms = *at_ms;
   return signature;
 }
 
-bool IsSigned(const AwsRequest& request, const AwsSignature& signature, std::string_view secret) {
+}  // namespace
+
+std::string AwsSigningKey(std::string_view secret, std::string_view scope) {
+  std::string key = "AWS4" + std::string(secret);
+  while (!scope.empty()) key = Sign(key, Cut(scope, '/'));
+  return key;
+}
+
+std::optional<AwsSignature> ReadAwsSignature(const AwsRequest& request) {
+  std::string_view said = HeaderOf(request, "authorization").value_or("");
+  if (Cut(said, ' ') != kAlgorithm) return std::nullopt;
+  return Completed({.signed_headers = std::string(FieldOf(said, "SignedHeaders")),
+                    .signature = std::string(FieldOf(said, "Signature")),
+                    .date = std::string(HeaderOf(request, "x-amz-date").value_or(""))},
+                   FieldOf(said, "Credential"));
+}
+
+std::optional<AwsSignature> ReadPresigned(const AwsRequest& request) {
+  const Parameters parameters = CanonicalParameters(request.query);
+  const auto get = [&parameters](std::string_view name) {
+    const auto found = std::ranges::find(parameters, name, &Parameters::value_type::first);
+    return found == parameters.end() ? "" : text::PercentDecode(found->second, false);
+  };
+  if (get("X-Amz-Algorithm") != kAlgorithm) return std::nullopt;
+  return Completed({.signed_headers = get("X-Amz-SignedHeaders"),
+                    .signature = get("X-Amz-Signature"),
+                    .date = get("X-Amz-Date"),
+                    .expires_s = text::ParseUnsigned(get("X-Amz-Expires")).value_or(0)},
+                   get("X-Amz-Credential"));
+}
+
+bool IsHeadSigned(const AwsRequest& request, const AwsSignature& signature,
+                  std::string_view secret) {
   const std::string names = ";" + signature.signed_headers + ";";
-  if (!names.contains(";host;")) return false;
+  const auto wanted = SignatureOf(request, signature, secret);
+  return names.contains(";host;") && wanted && SameBytes(*wanted, signature.signature);
+}
+
+bool IsSigned(const AwsRequest& request, const AwsSignature& signature, std::string_view secret) {
   const auto told = HeaderOf(request, kBodySum);
   if (told && *told != kUnsignedBody && *told != Digest(request.body)) return false;
-  const auto wanted = SignatureOf(request, signature.signed_headers, signature.scope, secret);
-  return wanted && SameBytes(*wanted, signature.signature);
+  return IsHeadSigned(request, signature, secret);
 }
 
 std::string SignAws(const AwsRequest& request, const AwsKey& key) {
@@ -171,11 +192,14 @@ std::string SignAws(const AwsRequest& request, const AwsKey& key) {
   std::string signed_headers;
   for (const std::string& name : names)
     signed_headers += (signed_headers.empty() ? "" : ";") + name;
-  const std::string day(HeaderOf(request, "x-amz-date").value_or("").substr(0, 8));
-  const std::string scope = day + "/" + key.region + "/" + key.service + "/aws4_request";
+  const std::string date(HeaderOf(request, "x-amz-date").value_or(""));
+  const std::string scope =
+      date.substr(0, 8) + "/" + key.region + "/" + key.service + "/aws4_request";
   return std::string(kAlgorithm) + " Credential=" + key.id + "/" + scope +
-         ", SignedHeaders=" + signed_headers +
-         ", Signature=" + SignatureOf(request, signed_headers, scope, key.secret).value_or("");
+         ", SignedHeaders=" + signed_headers + ", Signature=" +
+         SignatureOf(request, {.scope = scope, .signed_headers = signed_headers, .date = date},
+                     key.secret)
+             .value_or("");
 }
 
 std::string Sha256(std::string_view text) { return Digest(text); }

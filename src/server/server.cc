@@ -8,12 +8,15 @@
 
 #include "cql/changes.h"
 #include "door/admin/admin_door.h"
+#include "keyspace/files.h"
 #include "net/outgoing.h"
 #include "node/access/access_control.h"
 #include "node/commit/commits.h"
 #include "node/control/operator_control.h"
 #include "node/events/event_keyspaces.h"
 #include "node/feeds/keyspace_feeds.h"
+#include "node/files/events.h"
+#include "node/files/file_storage.h"
 #include "node/host/descriptors.h"
 #include "node/host/gossip.h"
 #include "node/host/reactor_count.h"
@@ -77,6 +80,7 @@ struct Server::Parts {
   std::unique_ptr<node::BatchReplayer> batch_replayer;
   std::unique_ptr<node::KeyspaceFeeds> feeds;
   std::unique_ptr<sql::ViewWorkers> views;
+  std::unique_ptr<files::FileStorage> files;
 
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
@@ -180,12 +184,13 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
                                                       .streams = parts->streams.get(),
                                                       .speaks_tls = parts->credentials != nullptr});
   parts->feeds = std::make_unique<node::KeyspaceFeeds>(world, shards, node->transport());
-  parts->feeds->ShowRanges([&world, &directory](const std::string& keyspace,
-                                                std::unique_ptr<node::Feed> changes,
-                                                std::string_view within) {
-    return std::make_unique<sql::RowFeed>(world, *directory.ranges(), keyspace, std::move(changes),
-                                          within);
-  });
+  parts->feeds->ShowRanges(
+      [&world, &directory](const std::string& keyspace, std::unique_ptr<node::Feed> changes,
+                           std::string_view within) -> std::unique_ptr<node::Feed> {
+        if (keyspace == keyspace::kFilesKeyspace) return files::BucketEvents(std::move(changes));
+        return std::make_unique<sql::RowFeed>(world, *directory.ranges(), keyspace,
+                                              std::move(changes), within);
+      });
   parts->feeds->ShowTables(cql::ChangeRenderer());
   parts->MakeViews();
   parts->NoteStrangers();
@@ -212,6 +217,7 @@ void Server::Parts::BeginWork() {
   streams->Start();
   sagas->Start();
   views->Start();
+  files->Start();
   batch_replayer = std::make_unique<node::BatchReplayer>(node->world(), kinds->shards());
   batch_replayer->Start();
   scope.Spawn(FollowMap());
@@ -222,6 +228,9 @@ void Server::Parts::MakeDoors() {
     lanes->first().streams = streams.get();
     lanes->first().access = access.get();
   }
+  files = std::make_unique<files::FileStorage>(
+      files::FileStorage::Host{node->world(), node->config(), kinds->shards(), node->transport(),
+                               node->operators(), lanes ? &lanes->reactors() : nullptr});
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
                  .config = node->config(),
@@ -241,6 +250,7 @@ void Server::Parts::MakeDoors() {
                  .streams = streams.get(),
                  .sagas = sagas.get(),
                  .feeds = feeds.get(),
+                 .files = files.get(),
                  .outgoing = outgoing.get(),
                  .metrics = [this] { return door::admin::MetricsText(*offered); },
                  .doors = doors.all()});

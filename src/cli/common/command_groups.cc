@@ -19,7 +19,7 @@ struct CommandTopic {
 constexpr auto kCommandTopics = std::to_array<CommandTopic>({
     {"Run nodes", "start,demo,etcd"},
     {"Manage a cluster", "status,node,keyspace,shard,settings,set,context"},
-    {"Read and write data", "kv,stream,group,queue,events,feed,view,bft"},
+    {"Read and write data", "kv,fs,stream,group,queue,events,feed,view,bft"},
     {"Run workflows", "txn,saga,breakers"},
     {"Security", "auth,user,role,cert,audit"},
     {"Back up and migrate", "backup,recover,import"},

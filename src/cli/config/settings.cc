@@ -333,6 +333,42 @@ const std::array kSettings = {
             [](Text t, NodeConfig& c) { return SetBytes<kMiB, 4 * kGiB>(t, c.wal_segment_bytes); },
             [](const NodeConfig& c) { return BytesText(c.wal_segment_bytes); }},
     Live("disk_reserve"),
+    Setting{"chunk_dirs", "DIRECTORY,...",
+            "one directory on each disk for the chunks of files; without it, one in data_dir",
+            [](Text t, NodeConfig& c) {
+              c.chunk_dirs = ItemsIn(t);
+              return Ok();
+            },
+            [](const NodeConfig& c) {
+              return ListText(c.chunk_dirs, +[](const std::string& path) { return path; });
+            }},
+    Setting{"chunk_repair_rate", "BYTES", "bytes a second that this node repairs or rebalances",
+            [](Text t, NodeConfig& c) { return SetBytes<kMiB, 64 * kGiB>(t, c.chunk_repair_rate); },
+            [](const NodeConfig& c) { return BytesText(c.chunk_repair_rate); }},
+    Setting{"chunk_repair_delay", "DURATION",
+            "time that a node is unreachable before its chunks are rebuilt on others",
+            [](Text t, NodeConfig& c) {
+              return SetDuration<1000, 2'000'000'000>(t, c.chunk_repair_delay);
+            },
+            [](const NodeConfig& c) { return DurationText(c.chunk_repair_delay); }},
+    Setting{"chunk_scrub_interval", "DURATION",
+            "time in which all chunks on this node are read and verified once",
+            [](Text t, NodeConfig& c) {
+              return SetDuration<1000, 2'000'000'000>(t, c.chunk_scrub_interval);
+            },
+            [](const NodeConfig& c) { return DurationText(c.chunk_scrub_interval); }},
+    Setting{"chunk_delete_delay", "DURATION",
+            "time that the chunks of a deleted object stay, for downloads in progress",
+            [](Text t, NodeConfig& c) {
+              return SetDuration<1000, 2'000'000'000>(t, c.chunk_delete_delay);
+            },
+            [](const NodeConfig& c) { return DurationText(c.chunk_delete_delay); }},
+    Setting{"s3_domain", "DOMAIN", "domain for virtual-hosted S3 requests, as in BUCKET.DOMAIN",
+            [](Text t, NodeConfig& c) {
+              c.s3_domain = t;
+              return Ok();
+            },
+            [](const NodeConfig& c) { return c.s3_domain; }},
     Setting{"snapshot_every_entries", "COUNT", "log entries applied between two snapshots",
             [](Text t, NodeConfig& c) {
               return SetCount<10, 100'000'000>(t, c.snapshot_every_entries);

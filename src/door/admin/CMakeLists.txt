@@ -1,6 +1,6 @@
 find_package(simdjson REQUIRED)
 coterie_library(coterie_door_admin
-  SOURCES admin_door.cc backup.cc cluster_json.cc declarations.cc events.cc faults.cc feeds.cc guard.cc health.cc json_text.cc key_operations.cc keyspaces.cc lost_records.cc metrics.cc nodes.cc parse_promise.cc
+  SOURCES admin_door.cc backup.cc buckets.cc cluster_json.cc declarations.cc events.cc faults.cc feeds.cc guard.cc health.cc json_text.cc key_operations.cc keyspaces.cc lost_records.cc metrics.cc nodes.cc parse_promise.cc
           proven.cc proven_operations.cc queues.cc removals.cc routes.cc sagas.cc settings.cc shards.cc slow.cc status.cc streams.cc transactions.cc users.cc views.cc
           canonical_names.cc
   DEPS coterie_door_common coterie_json coterie_clock coterie_keyspace coterie_placement coterie_node coterie_node_backup coterie_node_commit

@@ -8,6 +8,7 @@
 #include "door/common/host.h"
 #include "node/access/logins.h"
 #include "node/backup/backups.h"
+#include "node/files/file_storage.h"
 #include "node/route/shard_client.h"
 #include "sql/views/live.h"
 #include "storage/backup_block.h"
@@ -27,6 +28,7 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
       {"/keyspaces/NAME/follow", parts.feeds},
       {"/keyspaces/NAME/saga", parts.sagas},
       {"/keyspaces/NAME/transactions", parts.commits},
+      {"/buckets", parts.files},
       {"/views", has_map && parts.directory->ranges() && parts.feeds},
       {"/nodes", parts.control},
       {"/settings", parts.control},
@@ -56,6 +58,7 @@ AdminParts PartsOf(const Host& host) {
           .commits = &host.commits,
           .events = host.events,
           .feeds = host.feeds,
+          .files = &host.files->On(0),
           .queues = host.queues,
           .streams = host.streams,
           .sagas = host.sagas,
@@ -79,8 +82,9 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
       acceptor_(node.world(), kName, server_, Acceptor::From::kOperator) {
   state_->live_reads = std::make_shared<sql::LiveReads>(node.world().executor());
   if (parts.shards != nullptr) {
-    state_->backups = std::make_shared<node::Backups>(node::Backups::Host{
-        node.world(), *parts.shards, node.operators(), node.ordered(), parts.streams, parts.feeds});
+    state_->backups = std::make_shared<node::Backups>(
+        node::Backups::Host{node.world(), *parts.shards, node.operators(), node.ordered(),
+                            parts.streams, parts.feeds, parts.files});
   }
   if (parts_.access != nullptr) scope_.Spawn(KeepOwner());
 }

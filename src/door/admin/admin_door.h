@@ -34,6 +34,10 @@ namespace coterie::sql {
 class LiveReads;
 }
 
+namespace coterie::files {
+class Service;
+}
+
 namespace coterie::door::admin {
 
 /// What the door shows and changes beside the node itself. Whatever is null is not there: requests
@@ -48,6 +52,7 @@ struct AdminParts {
   node::Commits* commits = nullptr;
   node::Events* events = nullptr;
   node::Feeds* feeds = nullptr;
+  files::Service* files = nullptr;  ///< the first reactor's
   node::Queues* queues = nullptr;
   node::Streams* streams = nullptr;
   node::Sagas* sagas = nullptr;

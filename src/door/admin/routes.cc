@@ -68,6 +68,8 @@ constexpr Route kRoutes[] = {
     {"POST", "/token", kAnyUser, CreateToken, Route::kAnyOrigin},
     {"POST", "/certificates", kCluster, RevokeCertificates},
 
+    {"POST", "/access-key", kAnyUser, GetAccessKey},
+    {"POST", "/buckets/NAME/check", kCluster, CheckBucket, Route::kReadOnly},
     {"GET", "/keyspaces", kAnyUser, ListKeyspaces},
     {"POST", "/keyspaces", kCluster, CreateKeyspace},
     {"GET", "/keyspaces/NAME", kAnyUser, GetKeyspace},

@@ -8,6 +8,7 @@
 #include "access/restore.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
+#include "node/access/access_key.h"
 #include "node/control/users_codec.h"
 #include "security/base64.h"
 
@@ -235,6 +236,18 @@ AsyncResponse CreateToken(Call* call) {
   }
   const Duration life = std::chrono::seconds(valid_for);
   co_return JsonReply({{"token", call->parts.access->MakeToken(*call->user, life)}});
+}
+
+AsyncResponse GetAccessKey(Call* call) {
+  const auto key =
+      call->user ? node::AccessKeyOf(call->parts.access->users(), call->user->user) : std::nullopt;
+  if (!key)
+    co_return Fail(ErrorCode::kUnimplemented,
+                   "Authentication is disabled, so any access key works.");
+  if (call->user->passing)
+    co_return Fail(ErrorCode::kPermissionDenied,
+                   "A token cannot be exchanged for an access key; log in.");
+  co_return JsonReply({{"access_key_id", key->identity.user}, {"secret_access_key", key->secret}});
 }
 
 AsyncResponse GetAudit(Call* call) {

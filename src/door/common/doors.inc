@@ -26,3 +26,8 @@ COT_DOOR(kurrent, 2113, "event stores' clients",
          "kurrentdb://{at}?tls=false        (what KurrentDB's clients connect to)\n")
 COT_DOOR(cql, 9042, "Cassandra clients",
          "cqlsh {host}\n")
+COT_DOOR(s3, 9000, "S3 clients",
+         "curl{certs} -X PUT http{s}://{at}/photos\n"
+         "curl{certs} -X PUT -d hello http{s}://{at}/photos/greeting.txt\n")
+COT_DOOR(webhdfs, 9870, "Hadoop's WebHDFS clients",
+         "curl{certs} 'http{s}://{at}/webhdfs/v1/?op=LISTSTATUS'\n")

@@ -10,6 +10,9 @@
 #include "node/host/config.h"
 #include "runtime/world.h"
 
+namespace coterie::files {
+class FileStorage;
+}
 namespace coterie::net {
 class Outgoing;
 }
@@ -46,14 +49,15 @@ struct Host {
   node::AccessControl& access;  ///< who a client is, and what it may do
   node::Transport& transport;
   const node::FailureDetector& detector;
-  node::ShardClient& shards;          ///< and its directory: every keyspace, by its name
-  node::Commits& commits;             ///< transactions with participants outside of the cluster
-  node::Lanes* lanes;                 ///< null: the node has one
-  node::Queues* queues = nullptr;     ///< on the same streams (node/kind/queues.h)
-  node::Events* events = nullptr;     ///< of all event keyspaces (node/kind/events.h)
-  node::Streams* streams = nullptr;   ///< of all stream keyspaces (node/kind/streams.h)
-  node::Sagas* sagas = nullptr;       ///< of all keyspaces partitioned by range (node/saga/)
-  node::Feeds* feeds = nullptr;       ///< of all keyspaces' changes (node/kind/feeds.h)
+  node::ShardClient& shards;         ///< and its directory: every keyspace, by its name
+  node::Commits& commits;            ///< transactions with participants outside of the cluster
+  node::Lanes* lanes;                ///< null: the node has one
+  node::Queues* queues = nullptr;    ///< on the same streams (node/kind/queues.h)
+  node::Events* events = nullptr;    ///< of all event keyspaces (node/kind/events.h)
+  node::Streams* streams = nullptr;  ///< of all stream keyspaces (node/kind/streams.h)
+  node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (node/saga/)
+  node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
+  files::FileStorage* files = nullptr;
   net::Outgoing* outgoing = nullptr;  ///< the way to services outside of the cluster
   /// The whole process's figures, as Prometheus reads them.
   std::function<std::string()> metrics;

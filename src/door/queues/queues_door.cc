@@ -9,6 +9,7 @@
 #include "door/common/host.h"
 #include "door/queues/http_reply.h"
 #include "keyspace/streams.h"
+#include "node/access/access_key.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::queues {
@@ -92,8 +93,12 @@ Task<Result<node::Identity>> QueuesDoor::Identify(const net::HttpRequest* reques
     const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.WallNow()));
     if (std::abs(signature->at_ms - now_ms) > kSkewMaxMs)
       co_return Stranger("The signature is too old, or the clocks are too far apart.");
+    const auto key = node::AccessKeyOf(access.users(), signature->key_id);
+    if (key && security::IsSigned(signed_request, *signature, key->secret)) co_return key->identity;
     if (token.empty() || !security::IsSigned(signed_request, *signature, token))
-      co_return Stranger("Sign with a token as the secret, and send it as the session's token.");
+      co_return Stranger(
+          "Sign with the user's access key, or with a token that is also sent as the session's "
+          "token.");
     auto known = access.ByToken(token);
     if (!known || known->user != signature->key_id)
       co_return Stranger("The token is not valid, or not that user's.");

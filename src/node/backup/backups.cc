@@ -5,6 +5,7 @@
 
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
+#include "keyspace/files.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
 #include "node/backup/cut.h"
@@ -65,6 +66,7 @@ backup::Place Backups::PlaceOf(std::string keyspace, std::string prefix) const {
           .places = host_.streams == nullptr ? nullptr : host_.streams->stream_places(),
           .streams = host_.streams,
           .feeds = host_.feeds,
+          .files = keyspace == keyspace::kFilesKeyspace ? host_.files : nullptr,
           .keyspace = std::move(keyspace),
           .prefix = std::move(prefix)};
 }
@@ -82,7 +84,7 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   if (what.since && model == Model::kKv) {
     const auto since = static_cast<std::int64_t>(*what.since);
     cut = co_await backup::CutKvChanges(std::move(place), since, deadline);
-  } else if (what.since && model == Model::kRanges) {
+  } else if (what.since && model == Model::kRanges && place.files == nullptr) {
     cut = co_await backup::CutRangeChanges(std::move(place), *what.since);
   } else if (what.since) {
     cut = Fail(ErrorCode::kUnimplemented, "what was changed in such keyspaces");

@@ -18,6 +18,10 @@
 #include "runtime/task.h"
 #include "runtime/world.h"
 
+namespace coterie::files {
+class Service;
+}
+
 namespace coterie::node {
 
 class Feeds;
@@ -34,9 +38,10 @@ class Backups {
     runtime::World& world;
     ShardClient& shards;
     OperatorControl& operators;
-    Kind& ordered;               ///< the first reactor's shards that have logs
-    Streams* streams = nullptr;  ///< null: it serves none
-    Feeds* feeds = nullptr;      ///< null: the same
+    Kind& ordered;                    ///< the first reactor's shards that have logs
+    Streams* streams = nullptr;       ///< null: it serves none
+    Feeds* feeds = nullptr;           ///< null: the same
+    files::Service* files = nullptr;  ///< null: the same
   };
   explicit Backups(Host host);
   ~Backups();

@@ -18,6 +18,10 @@
 #include "storage/backup_block.h"
 
 // What the files of this room share; no other room includes it.
+namespace coterie::files {
+class Service;
+}
+
 namespace coterie::node {
 class Feeds;
 class ShardClient;
@@ -57,6 +61,7 @@ struct Place {
   StreamPlaces* places = nullptr;
   Streams* streams = nullptr;
   Feeds* feeds = nullptr;
+  files::Service* files = nullptr;  ///< only for the keyspace of file storage
   std::string keyspace;
   bool alone = false;    ///< what this node has, without a word of others
   std::string prefix{};  ///< of the names of its streams, which backups do not have

@@ -11,6 +11,7 @@
 #include "clock/wall_interval.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
+#include "node/files/export.h"
 #include "node/settings/range_settings.h"
 
 namespace coterie::node::backup {
@@ -55,16 +56,26 @@ class RangesCut final : public Cut {
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
     while (!block->full()) {
-      if (span_ == kSpans.size()) co_return false;
+      if (span_ == kSpans.size() && chunks_.empty()) co_return false;
       co_await Hold();
       const TransactionOptions then{.as_of =
                                         COT_BACKUP_MUTANT(kReadNow) ? clock::HybridTime() : at_};
       const Instant deadline = place_.world.Now() + kReadPatience;
       COT_CO_ASSIGN(const auto past,
                     place_.directory.ranges()->Begin(place_.keyspace, then, deadline));
+      if (!chunks_.empty()) {
+        COT_CO_TRY(co_await ReadChunk(past.get(), block));
+        continue;
+      }
       ScanPart part{.begin = next_, .end = std::string(kSpans[span_].end)};
       COT_CO_ASSIGN(ScanPage page, co_await past->ScanSome(std::move(part)));
-      for (const txn::Item& item : page.items) Add(item, *block);
+      for (txn::Item& item : page.items) {
+        if (place_.files != nullptr && files::ChunkExport::IsChunkRow(item.key())) {
+          chunks_.push_back(std::move(item));
+        } else if (place_.files == nullptr || !files::ChunkExport::IsCellRow(item.key())) {
+          Add(item, *block);
+        }
+      }
       next_ = std::move(page.next);
       if (!next_.empty()) continue;
       if (++span_ < kSpans.size()) next_ = kSpans[span_].begin;
@@ -80,6 +91,23 @@ class RangesCut final : public Cut {
     // Whoever coordinates them goes on with the cluster's own records as soon as they are back.
     const bool passing = item.key() < kUsers;
     block.Add(item.key(), {.kind = BackupKind::kItem, .passing = passing, .bytes = bytes});
+  }
+
+  /// Adds the next rows of the first of `chunks_`.
+  Task<Status> ReadChunk(RangeTransaction* past, storage::BackupBlockWriter* block) {
+    if (!export_) {
+      COT_CO_ASSIGN(const auto unused,
+                    co_await past->Get(files::ChunkExport::GarbageRowOf(chunks_.front().key())));
+      if (!unused) export_.emplace(*place_.files, chunks_.front());
+    }
+    if (export_) {
+      COT_CO_ASSIGN(const std::vector<txn::Item> rows, co_await export_->Next());
+      for (const txn::Item& row : rows) Add(row, *block);
+      if (!rows.empty()) co_return Ok();
+    }
+    export_.reset();
+    chunks_.pop_front();
+    co_return Ok();
   }
 
   /// A keyspace may forget faster than it is read.
@@ -98,6 +126,8 @@ class RangesCut final : public Cut {
   std::size_t span_ = 0;
   std::string next_;
   Instant hold_at_{};
+  std::deque<txn::Item> chunks_;  // of files, whose data has yet to be added
+  std::optional<files::ChunkExport> export_;
 };
 
 /// Some key of each shard: so all of their leaders say what time it is.

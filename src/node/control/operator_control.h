@@ -38,12 +38,18 @@ class OperatorControl {
   using Asked =
       std::function<void(const std::string& name, const std::string& address, const Status& taken)>;
   virtual void OnAsked(Asked told) = 0;
+  /// A drained node stays a member while this returns true for it, for data that is not in shards.
+  void RetainNodes(std::function<bool(NodeId)> retains) { retains_ = std::move(retains); }
+  bool Retains(NodeId node) const { return retains_ && retains_(node); }
   /// What a join token's digest is of.
   static std::string DigestOf(std::string_view secret);
 
   /// Certificates of that name that begin to be valid before then are void.
   virtual runtime::Task<Status> Revoke(std::string name, std::uint64_t before_s,
                                        Instant deadline) = 0;
+
+ private:
+  std::function<bool(NodeId)> retains_;
 };
 
 }  // namespace coterie::node

@@ -77,6 +77,7 @@ struct NodeConfig {
   std::uint64_t chunk_repair_rate = 64u << 20;  ///< bytes a second, for repair and rebalancing
   Duration chunk_repair_delay = std::chrono::minutes(10);  ///< before a silent node counts as lost
   Duration chunk_scrub_interval = std::chrono::days(7);
+  Duration chunk_delete_delay = std::chrono::minutes(10);  ///< for downloads of deleted objects
   std::string s3_domain;  ///< below which a host name is that of a bucket
   runtime::Address peer_listen;
   DoorAddresses listen;  ///< of the doors that are open

@@ -57,7 +57,7 @@ enum class Method : std::uint32_t {
   kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
   kTables = 64,             ///< a TableCall, to any replica; since version 10
-  kChunks = 65,             ///< a files::ChunkCall, on a bulk connection; since version 10
+  kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that

@@ -106,6 +106,12 @@ class Transport final : public PeerEndpoint {
   /// Ends every connection and every answer under way. Before the objects that handlers use go.
   void Stop();
 
+  /// Opens a connection of its own, which the peer gives to its handler of `method`. Errors:
+  /// kConnectFailed, kConnectionClosed.
+  runtime::Task<Result<std::unique_ptr<runtime::Stream>>> OpenStream(NodeId to, Method method);
+  using StreamHandler = std::function<void(std::unique_ptr<runtime::Stream>)>;
+  void OnStream(Method method, StreamHandler handler) { on_stream_[method] = std::move(handler); }
+
   void SetFault(NodeId to, LinkFault fault);
   void Heal();
   std::vector<PeerStatus> peers() const;
@@ -124,6 +130,7 @@ class Transport final : public PeerEndpoint {
   runtime::Task<void> Ping(Peer* peer);
   runtime::Task<void> AcceptLoop(std::shared_ptr<runtime::Listener> listener);
   runtime::Task<void> ReadLoop(std::unique_ptr<runtime::Stream> stream);
+  runtime::Task<void> HandOver(Accepted* connection, Method method);
   void OnHungUp(const Accepted& connection);
   runtime::Task<void> CloseWhenSilent(Accepted* connection);
   /// Who `frame`, a connection's first, introduces.
@@ -133,6 +140,7 @@ class Transport final : public PeerEndpoint {
     NodeId from;
     Error refusal{};
     Manifest manifest{};
+    Method stream{};  ///< of a connection from OpenStream
     runtime::Address address{};
     std::size_t reactor = 0;  // of the peer; 0: its first
   };
@@ -170,6 +178,7 @@ class Transport final : public PeerEndpoint {
   std::map<NodeId, std::unique_ptr<Peer>> peers_;
   std::function<Status(const MemberConfig&)> on_stranger_;
   std::map<Method, CallHandler> on_guest_;
+  std::map<Method, StreamHandler> on_stream_;
   Acquaintance on_introduced_;
   std::function<void(NodeId, Error)> on_refused_;
   std::uint64_t name_id_;

@@ -85,6 +85,7 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
     return {.kind = Kind::kPeer,
             .from = from,
             .manifest = manifest,
+            .stream = static_cast<Method>(hello.method()),
             .address = told,
             .reactor = hello.reactor()};
   }
@@ -96,6 +97,7 @@ Transport::Introduction Transport::Introduced(const net::Frame& frame) {
   return {.kind = Kind::kPeer,
           .from = from,
           .manifest = manifest,
+          .stream = static_cast<Method>(hello.method()),
           .address = *address,
           .reactor = hello.reactor()};
 }
@@ -220,6 +222,7 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
           Status known = Ok();
           if (on_introduced_) known = co_await on_introduced_(who.from, who.manifest);
           if (known && !peers_.contains(who.from)) co_return;  // removed meanwhile
+          if (known && who.stream != Method()) co_return co_await HandOver(&connection, who.stream);
           if (known && who.reactor != 0) {
             co_return DealConnection(who.from, who.reactor, &connection.stream, std::move(decoder));
           }

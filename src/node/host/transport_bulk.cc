@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "coterie/peer.pb.h"
 #include "node/host/transport_connections.h"
+#include "security/credentials.h"
 
 namespace coterie::node {
 
@@ -45,6 +47,35 @@ bool Transport::Peer::PushBulk(Transport& owner, std::string_view call, std::uin
       frame);
   bulk->Push(std::move(frame));
   return true;
+}
+
+runtime::Task<Result<std::unique_ptr<runtime::Stream>>> Transport::OpenStream(NodeId to,
+                                                                              Method method) {
+  constexpr Duration kTimeout = 4s;
+  if (!connected(to) || peers_.at(to)->fault.cut) co_return Fail(ErrorCode::kConnectFailed);
+  const BulkConnection::Options as_main = peers_.at(to)->bulk_options;
+  peer::Hello hello;
+  hello.ParseFromString(as_main.hello);
+  hello.set_method(static_cast<std::uint32_t>(method));
+  std::string frame;
+  net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)},
+                   hello.SerializeAsString(), frame);
+  COT_CO_ASSIGN(auto stream, co_await security::Connect(&world_, as_main.address, kTimeout,
+                                                        as_main.credentials));
+  COT_CO_TRY(co_await stream->Write(std::move(frame)));
+  // Nothing is sent before the peer's one byte, so that nothing stays behind in its frame decoder.
+  // A refusal is longer.
+  char reply[2];
+  const auto read = co_await runtime::WithDeadline(world_.executor(), stream->Read(reply),
+                                                   world_.Now() + kTimeout);
+  if (!read || read->value_or(0) != 1) co_return Fail(ErrorCode::kConnectFailed);
+  co_return stream;
+}
+
+runtime::Task<void> Transport::HandOver(Accepted* connection, Method method) {
+  if (!on_stream_.contains(method)) co_return;
+  const Status written = co_await connection->stream->Write("+");
+  if (written) on_stream_.at(method)(std::move(connection->stream));
 }
 
 }  // namespace coterie::node

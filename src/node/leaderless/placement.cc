@@ -264,8 +264,7 @@ void LeaderlessReplicas::State::Place(const placement::ClusterMap& map,
     one_leaves |= leaves;
     // In a site each copy counts, and no other site's does.
     const bool has_a_say = !sited || placement::SameSite(map, replica.node, host.self);
-    // Consistency levels count replicas, as Cassandra's do.
-    if (sited || slot->tables) domain.clear();
+    if (sited || slot->tables) domain.clear();  // Cassandra's consistency levels count replicas.
     const bool counts = replica.phase == Phase::kActive && has_a_say;
     counted.push_back({.node = replica.node,
                        .failure_domain = std::move(domain),

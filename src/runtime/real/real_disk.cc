@@ -25,6 +25,7 @@ namespace coterie::runtime {
 namespace {
 
 constexpr std::size_t kInlineWriteMax = 64u << 10;
+constexpr std::size_t kInlineReadMax = 640u << 10;  // about 50 microseconds of copying
 
 std::unexpected<Error> FromErrno(int error, const char* call, const std::string& path,
                                  Outcome outcome = Outcome::kNotApplied) {
@@ -174,8 +175,9 @@ Task<Status> RealFile::WriteAndSync(std::uint64_t offset, std::string data) {
 
 Task<Result<std::string>> RealFile::Read(std::uint64_t offset, std::size_t size) {
   // Take what the page cache holds at once; leave the rest, and any doubt, to the pool.
-  if (size <= kInlineWriteMax) {
-    std::string out(size, '\0');
+  if (size <= kInlineReadMax) {
+    std::string out;
+    out.resize_and_overwrite(size, [size](char*, std::size_t) { return size; });
     const iovec into{out.data(), out.size()};
     const ssize_t n = ::preadv2(file_->fd, &into, 1, static_cast<off_t>(offset), RWF_NOWAIT);
     if (n == static_cast<ssize_t>(size)) co_return out;

@@ -29,7 +29,7 @@ struct RealOptions {
                             std::string_view message)>
       log_line;
   WallClock::Ask ask_clock = AskKernel;  ///< how wrong the date may be; on the World's thread
-  std::size_t pool_threads = 2;          ///< for blocking work
+  std::size_t pool_threads = 4;          ///< for blocking work
   /// Blocks SIGINT and SIGTERM and delivers them to WaitSignal. The mask is inherited by child
   /// processes: reset it before exec. Otherwise they end the process as usual.
   bool handle_signals = false;

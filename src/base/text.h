@@ -1,0 +1,56 @@
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+// Small pieces of text protocols.
+namespace coterie::text {
+
+/// Removes what is before the first `separator`, and the separator, and returns the former.
+inline std::string_view Cut(std::string_view& text, char separator) {
+  const std::string_view part = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(part.size() + 1, text.size()));
+  return part;
+}
+
+/// nullopt: it has anything but digits, or is too large.
+inline std::optional<std::uint64_t> ParseUnsigned(std::string_view text, int base = 10) {
+  std::uint64_t value = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), value, base);
+  return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
+}
+
+/// Writes every byte as %XX, except those that URLs never reserve and those in `kept`.
+inline std::string PercentEncode(std::string_view text, std::string_view kept = "") {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string out;
+  for (const char c : text) {
+    const auto byte = static_cast<unsigned char>(c);
+    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+    if (plain || std::string_view("-_.~").contains(c) || kept.contains(c)) {
+      out += c;
+    } else {
+      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
+    }
+  }
+  return out;
+}
+
+/// A '%' without two hexadecimal digits stays as it is. In a query, '+' is a space.
+inline std::string PercentDecode(std::string_view text, bool in_query) {
+  std::string out;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const auto byte = text[i] == '%' && i + 2 < text.size()
+                          ? ParseUnsigned(text.substr(i + 1, 2), 16)
+                          : std::nullopt;
+    out += byte ? static_cast<char>(*byte) : in_query && text[i] == '+' ? ' ' : text[i];
+    if (byte) i += 2;
+  }
+  return out;
+}
+
+}  // namespace coterie::text

@@ -1,0 +1,73 @@
+#include "door/common/file_door.h"
+
+#include "door/common/host.h"
+#include "node/files/file_storage.h"
+#include "node/files/reader.h"
+#include "node/kind/lanes.h"
+#include "runtime/lane.h"
+
+namespace coterie::door {
+namespace {
+
+class FileDoor final : public Door {
+ public:
+  FileDoor(runtime::World& world, std::string_view protocol,
+           net::StreamingHttpServer::Handler handler)
+      : server_(world, protocol, std::move(handler)), acceptor_(world, protocol, server_) {}
+  Acceptor& acceptor() override { return acceptor_; }
+
+ private:
+  net::StreamingHttpServer server_;
+  Acceptor acceptor_;
+};
+
+}  // namespace
+
+std::unique_ptr<Door> NewFileDoor(const Host& host, std::string_view protocol,
+                                  NewFileHandler new_handler) {
+  auto door =
+      std::make_unique<FileDoor>(host.world, protocol, new_handler(host.files->On(0), host.access));
+  if (host.lanes == nullptr) return door;
+  door->acceptor().SpreadOver(
+      host.lanes->reactors(),
+      [&host, protocol, new_handler](const node::Reactor& at, std::size_t index) {
+        const auto made = std::make_shared<FileDoor>(
+            at.lane->world(), protocol, new_handler(host.files->On(index), *at.access));
+        at.lane->Keep(made);
+        return &made->acceptor();
+      });
+  return door;
+}
+
+runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpExchange* exchange,
+                                            const files::Entry* entry, ByteRange range, int status,
+                                            std::function<void()> describe) {
+  const bool head = exchange->method() == "HEAD";
+  std::optional<runtime::Semaphore::Permit> permit;
+  if (!head && entry->object->size() > files::kInlineBytesMax) {
+    COT_CO_ASSIGN(auto admitted, co_await service->AdmitTransfer(entry->bucket.redundancy()));
+    permit.emplace(std::move(admitted));
+  }
+  files::ObjectReader reader(*service, *entry->object, range.offset, head ? 0 : range.length);
+  COT_CO_ASSIGN(std::string first, co_await reader.Next());
+  describe();
+  COT_CO_TRY(co_await exchange->Begin(status, range.length, std::move(first)));
+  for (;;) {
+    COT_CO_ASSIGN(std::string piece, co_await reader.Next());
+    if (piece.empty()) co_return files::FileStatus();
+    COT_CO_TRY(co_await exchange->Write(std::move(piece)));
+    // Neither a cached file nor a fast client suspends this.
+    co_await runtime::Yield(service->world().executor());
+  }
+}
+
+runtime::Task<files::FileResult<std::size_t>> ReadUpload(net::HttpExchange* exchange,
+                                                         std::span<char> into) {
+  const Result<std::size_t> read = co_await exchange->Read(into);
+  if (read) co_return *read;
+  if (read.error().code == ErrorCode::kTimedOut)
+    co_return files::Refuse({"RequestTimeout"}, "No part of the body arrived for 60 seconds.");
+  co_return files::Refuse(files::kIncompleteBody, "The body of the request ended early.");
+}
+
+}  // namespace coterie::door

@@ -1,0 +1,171 @@
+#include "door/s3/attributes.h"
+#include "base/user_text.h"
+#include "door/s3/body.h"
+#include "security/base64.h"
+
+namespace coterie::door::s3 {
+namespace {
+
+constexpr std::size_t kStoredHeaderBytesMax = 16u << 10;
+
+/// The encoding of the transfer is not one of the object.
+std::string WithoutAwsChunked(std::string_view encodings) {
+  std::string kept;
+  while (!encodings.empty()) {
+    const std::string_view encoding = text::Cut(encodings, ',');
+    if (user_text::Trimmed(encoding) != "aws-chunked")
+      kept.append(kept.empty() ? "" : ",").append(encoding);
+  }
+  return std::string(user_text::Trimmed(kept));
+}
+
+FileResult<Object> ReadAttributes(const Request& request) {
+  std::map<std::string, std::string> headers;
+  for (const auto& [name, value] : request.http.headers()) {
+    if (!headers.emplace(name, value).second) headers[name] += ',' + value;
+  }
+  // A presigned URL may carry them as parameters.
+  for (const auto& [name, value] : request.query) {
+    if (name.starts_with("x-amz-") && text::PercentEncode(name) == name)
+      headers.emplace(user_text::Lowercase(name), value);
+  }
+  Object object;
+  for (auto& [name, value] : headers) {
+    if (name == "content-encoding") value = WithoutAwsChunked(value);
+    if (!name.starts_with("x-amz-meta-") &&
+        (value.empty() || !std::ranges::count(kStoredHeaders, name)))
+      continue;
+    Pair& header = *object.add_headers();
+    header.set_name(name);
+    header.set_value(value);
+  }
+  if (object.ByteSizeLong() > kStoredHeaderBytesMax)
+    return Refuse({"MetadataTooLarge"}, "The metadata is larger than 16 KiB.");
+  for (const auto& [name, value] : net::ParseQuery(headers["x-amz-tagging"]))
+    COT_TRY(AddTag(*object.mutable_tags(), name, value, kObjectTagsMax));
+  COT_ASSIGN(const Acl acl, ParseAcl(headers["x-amz-acl"]));
+  object.set_acl(acl);
+  object.set_owner(request.caller.user());
+  return object;
+}
+
+std::string ChecksumText(const Object& object, const Blob* part) {
+  if (part != nullptr) return security::ToBase64(part->checksum());
+  return security::ToBase64(object.checksum()) +
+         (object.composite() ? '-' + std::to_string(object.blobs_size()) : "");
+}
+
+}  // namespace
+
+FileResult<Write> ReadWrite(const Request& request) {
+  Write write{request.path};
+  COT_ASSIGN(write.attributes, ReadAttributes(request));
+  if (write.attributes.acl() != PRIVATE) {
+    write.path.guard = [&request](const Bucket& bucket, const Object* object) -> FileStatus {
+      COT_TRY(request.path.guard(bucket, object));
+      return request.caller.Check({"PutObjectAcl", access::kAdmin}, bucket, request.path.key,
+                                  object);
+    };
+  }
+  const auto offset = request.http.Header("x-amz-write-offset-bytes");
+  write.append = offset.has_value();
+  write.condition = [&request, offset](const Object* current) -> FileStatus {
+    if (offset && text::ParseUnsigned(*offset) != (current ? current->size() : 0))
+      return Refuse({"InvalidWriteOffset"}, "The offset is not the current size of the object.");
+    if (current == nullptr) return request.http.Header("if-match") ? NoSuchKey() : FileStatus();
+    return EvaluatePreconditions(request, "", *current) == 200 ? FileStatus()
+                                                               : PreconditionFailed();
+  };
+  return write;
+}
+
+FileResult<std::string> ReadAlgorithm(const Request& request) {
+  std::string name = user_text::Lowercase(request.Header("x-amz-checksum-algorithm"));
+  if (name.empty() || std::ranges::count(kChecksumAlgorithms, name) > 0) return name;
+  return Refuse(kInvalidRequest,
+                "The checksum algorithm must be CRC32, CRC32C, CRC64NVME, SHA1 or SHA256.");
+}
+
+Task<FileResult<Entry>> FindCopySource(Request* request) {
+  std::string_view header = request->http.Header("x-amz-copy-source").value_or("");
+  const std::string name = text::PercentDecode(text::Cut(header, '?'), false);
+  const std::string version = net::ParseQuery(header)["versionId"];
+  std::string_view key = std::string_view(name).substr(name.starts_with('/') ? 1 : 0);
+  const std::string bucket(text::Cut(key, '/'));
+  if (key.empty()) co_return Refuse(kInvalidArgument, "The source of a copy must be BUCKET/KEY.");
+  const Path path = request->caller.PathFor(
+      version.empty() ? kGetObject : Action{"GetObjectVersion"}, bucket, std::string(key));
+  COT_CO_ASSIGN(Entry source,
+                co_await Transact<kReadOnly>(request->service, FindVersion, &path, version));
+  if (source.object->delete_marker()) co_return NoSuchKey();
+  if (EvaluatePreconditions(*request, "x-amz-copy-source-", *source.object) != 200)
+    co_return PreconditionFailed();
+  const bool changes = request->query.contains("uploadId") ||
+                       request->Header("x-amz-metadata-directive") == "REPLACE" ||
+                       request->http.Header("x-amz-storage-class") ||
+                       request->http.Header("x-amz-checksum-algorithm");
+  if (bucket == request->path.bucket && key == request->path.key && version.empty() && !changes)
+    co_return Refuse(kInvalidRequest,
+                     "An object can be copied to itself only to replace its metadata.");
+  if (source.object->versioned())
+    request->http.Add("x-amz-copy-source-version-id", VersionOf(*source.object));
+  co_return source;
+}
+
+bool MatchesEtag(std::string_view list, const Object& object) {
+  while (!list.empty()) {
+    const std::string_view etag = user_text::Trimmed(text::Cut(list, ','));
+    if (etag == "*" || etag == object.etag() || etag == QuotedEtag(object)) return true;
+  }
+  return false;
+}
+
+int EvaluatePreconditions(const Request& request, const std::string& prefix, const Object& object) {
+  const std::uint64_t modified = object.modified_ms() / 1000 * 1000;
+  const auto match = request.http.Header(prefix + "if-match");
+  const auto none_match = request.http.Header(prefix + "if-none-match");
+  const auto time = [&](const char* name) {
+    return request.http.Header(prefix + name).and_then(ParseTime);
+  };
+  if (match ? !MatchesEtag(*match, object)
+            : modified > time("if-unmodified-since").value_or(modified))
+    return 412;
+  return (none_match ? MatchesEtag(*none_match, object) : time("if-modified-since") >= modified)
+             ? 304
+             : 200;
+}
+
+std::unexpected<FileError> PreconditionFailed() {
+  return Refuse(kPreconditionFailed, "At least one of the preconditions does not hold.");
+}
+
+std::string AlgorithmName(std::string_view algorithm) {
+  std::string name(algorithm);
+  for (char& c : name) c = static_cast<char>(std::toupper(c));
+  return name;
+}
+
+std::string ChecksumXml(const Object& object, const Blob* part) {
+  if (object.checksum_algorithm().empty()) return "";
+  return Element("Checksum" + AlgorithmName(object.checksum_algorithm()),
+                 ChecksumText(object, part)) +
+         Element("ChecksumType", ChecksumType(object));
+}
+
+void AddChecksum(net::HttpExchange& http, const Object& object, const Blob* part) {
+  if (object.checksum_algorithm().empty()) return;
+  http.Add(std::string(kChecksumHeader) + object.checksum_algorithm(), ChecksumText(object, part));
+  http.Add("x-amz-checksum-type", ChecksumType(object));
+}
+
+void AddVersion(net::HttpExchange& http, const Object& object) {
+  if (object.versioned() || object.delete_marker()) http.Add("x-amz-version-id", VersionOf(object));
+  if (object.delete_marker()) http.Add("x-amz-delete-marker", "true");
+}
+
+std::string CopyXml(const Object& object) {
+  return Element("LastModified", IsoTime(object.modified_ms())) +
+         Element("ETag", QuotedEtag(object)) + ChecksumXml(object);
+}
+
+}  // namespace coterie::door::s3

@@ -1,0 +1,253 @@
+#include <fmt/format.h>
+#include <simdjson.h>
+#include <algorithm>
+#include <set>
+
+#include "base/text.h"
+#include "base/user_text.h"
+#include "door/s3/documents.h"
+
+namespace coterie::door::s3 {
+namespace {
+
+constexpr std::size_t kPolicyBytesMax = 20u << 10;
+
+/// 0 if the element is missing.
+FileResult<std::uint32_t> PositiveNumber(pugi::xml_node node) {
+  const std::uint64_t number = text::ParseUnsigned(node.child_value()).value_or(0);
+  if (node.empty() || (number > 0 && number <= INT32_MAX))
+    return static_cast<std::uint32_t>(number);
+  return Refuse(kInvalidArgument, fmt::format("{} must be a positive integer.", node.name()));
+}
+
+// An element that was ignored would make the rule delete more than was meant.
+FileStatus ReadFilter(pugi::xml_node filter, LifecycleRule& rule) {
+  for (const pugi::xml_node part : filter) {
+    const std::string_view name = part.name();
+    const auto size = text::ParseUnsigned(part.child_value());
+    if (name == "And" && name != filter.name()) {
+      COT_TRY(ReadFilter(part, rule));
+    } else if (name == "Prefix") {
+      rule.set_prefix(part.child_value());
+    } else if (name == "Tag") {
+      COT_TRY(AddTag(*rule.mutable_tags(), part.child_value("Key"), part.child_value("Value"),
+                     kObjectTagsMax));
+    } else if (name == "ObjectSizeGreaterThan" && size && *size < UINT64_MAX) {
+      rule.set_size_min(*size + 1);
+    } else if (name == "ObjectSizeLessThan" && size) {
+      rule.set_size_below(*size);
+    } else if (!name.empty() || !user_text::Trimmed(part.value()).empty()) {
+      return MalformedXml();
+    }
+  }
+  return {};
+}
+
+FileResult<LifecycleRule> ReadLifecycleRule(pugi::xml_node node) {
+  if (node.child("Transition") || node.child("NoncurrentVersionTransition"))
+    return Refuse(kNotImplemented, "Lifecycle transitions are not supported.");
+  if (!node.child("Prefix") && !node.child("Filter")) return MalformedXml();
+  LifecycleRule rule;
+  rule.set_prefix(node.child_value("Prefix"));
+  COT_TRY(ReadFilter(node.child("Filter"), rule));
+  for (const auto& [path, set] :
+       {std::pair{"Expiration/Days", &LifecycleRule::set_days},
+        {"NoncurrentVersionExpiration/NoncurrentDays", &LifecycleRule::set_noncurrent_days},
+        {"NoncurrentVersionExpiration/NewerNoncurrentVersions",
+         &LifecycleRule::set_noncurrent_kept},
+        {"AbortIncompleteMultipartUpload/DaysAfterInitiation", &LifecycleRule::set_upload_days}}) {
+    COT_ASSIGN(const std::uint32_t number, PositiveNumber(node.first_element_by_path(path)));
+    (rule.*set)(number);
+  }
+  const pugi::xml_node expiration = node.child("Expiration");
+  rule.set_lone_markers(expiration.child("ExpiredObjectDeleteMarker").text().as_bool());
+  rule.set_date_ms(ParseTime(expiration.child_value("Date")).value_or(0));
+  if (expiration.child("Date") && (rule.date_ms() == 0 || rule.date_ms() % 86'400'000 != 0))
+    return Refuse(kInvalidArgument, "Date must be at midnight in UTC.");
+  return rule;
+}
+
+std::unexpected<FileError> MalformedPolicy() {
+  return Refuse({"MalformedPolicy"},
+                "A policy is JSON of at most 20 KiB. Each statement needs an Effect, a Principal, "
+                "an Action and a Resource.");
+}
+
+std::vector<simdjson::dom::element> OneOrMany(simdjson::dom::element value) {
+  simdjson::dom::array array;
+  if (value.get(array) != simdjson::SUCCESS) return {value};
+  std::vector<simdjson::dom::element> items;
+  for (const simdjson::dom::element item : array) items.push_back(item);
+  return items;
+}
+
+FileStatus ReadPolicyField(std::string_view name, std::string_view value,
+                           PolicyStatement& statement) {
+  constexpr std::string_view kResource = "arn:aws:s3:::";
+  if (value.contains("${"))
+    return Refuse(kNotImplemented, "Variables in a policy are not supported.");
+  if (name == "Effect" && (value == "Allow" || value == "Deny")) {
+    statement.set_deny(value == "Deny");
+  } else if (name == "Principal" && (!value.starts_with("arn:") || value.contains(":user/"))) {
+    if (value.starts_with("arn:")) text::Cut(value, '/');
+    statement.add_users(std::string(value));
+  } else if (name == "Action") {
+    statement.add_actions(user_text::Lowercase(value));
+  } else if (name == "Resource" && (value == "*" || value.starts_with(kResource))) {
+    statement.add_resources(std::string(value.substr(value == "*" ? 0 : kResource.size())));
+  } else if (name != "Sid") {
+    return MalformedPolicy();
+  }
+  return {};
+}
+
+FileStatus ReadStatement(simdjson::dom::element json, PolicyStatement& statement) {
+  simdjson::dom::object fields;
+  if (json.get(fields) != simdjson::SUCCESS || !json["Effect"].is_string())
+    return MalformedPolicy();
+  for (auto [name, value] : fields) {
+    if (name == "Condition" || name.starts_with("Not"))
+      return Refuse(kNotImplemented, fmt::format("{} in a policy is not supported.", name));
+    if (name == "Principal" && value.is_object() && value["AWS"].get(value) != simdjson::SUCCESS)
+      return MalformedPolicy();
+    for (const simdjson::dom::element item : OneOrMany(value)) {
+      std::string_view text;
+      if (item.get(text) != simdjson::SUCCESS) return MalformedPolicy();
+      COT_TRY(ReadPolicyField(name, text, statement));
+    }
+  }
+  if (statement.users().empty() || statement.actions().empty() || statement.resources().empty())
+    return MalformedPolicy();
+  return {};
+}
+
+}  // namespace
+
+FileStatus AddTag(Pairs& tags, const std::string& name, const std::string& value, int count_max) {
+  const auto characters = [](const std::string& text) {
+    return std::ranges::count_if(text, [](char c) { return (c & 0xC0) != 0x80; });
+  };
+  if (tags.size() == count_max || name.empty() || characters(name) > 128 ||
+      characters(value) > 256 || std::ranges::count(tags, name, &Pair::name) > 0) {
+    return Refuse({"InvalidTag"}, fmt::format("At most {} tags are allowed, with distinct keys of "
+                                              "1 to 128 characters and values of up to 256.",
+                                              count_max));
+  }
+  Pair& tag = *tags.Add();
+  tag.set_name(name);
+  tag.set_value(value);
+  for (int i = tags.size() - 1; i > 0 && name < tags[i - 1].name(); --i)
+    tags.SwapElements(i, i - 1);
+  return {};
+}
+
+FileResult<Pairs> ParseTags(std::string_view text, int count_max) {
+  COT_ASSIGN(const pugi::xml_document document, ParseXml(text, "Tagging"));
+  Pairs tags;
+  for (const pugi::xml_node tag : document.first_child().child("TagSet").children("Tag"))
+    COT_TRY(AddTag(tags, tag.child_value("Key"), tag.child_value("Value"), count_max));
+  return tags;
+}
+
+std::string TagsDocument(const Pairs& tags) {
+  std::string xml;
+  for (const Pair& tag : tags)
+    xml += Wrap("Tag", Element("Key", tag.name()) + Element("Value", tag.value()));
+  return Document("Tagging", Wrap("TagSet", xml));
+}
+
+FileResult<Acl> ParseAcl(std::string_view name) {
+  if (name.empty() || name == "private" || name.starts_with("bucket-owner-")) return PRIVATE;
+  if (name == "public-read") return PUBLIC_READ;
+  if (name == "public-read-write") return PUBLIC_READ_WRITE;
+  return Refuse(kNotImplemented,
+                "Only the ACLs private, public-read and public-read-write are supported.");
+}
+
+std::string UserXml(const std::string& user) {
+  const std::string name = user.empty() ? "anonymous" : user;
+  return Element("ID", name) + Element("DisplayName", name);
+}
+
+std::string AclDocument(const std::string& owner, Acl acl) {
+  std::string grants;
+  const auto grant = [&grants](std::string_view type, const std::string& grantee,
+                               std::string_view permission) {
+    grants +=
+        Wrap("Grant", fmt::format(R"(<Grantee xmlns:xsi="{}" xsi:type="{}">{}</Grantee>)",
+                                  "http://www.w3.org/2001/XMLSchema-instance", type, grantee) +
+                          Element("Permission", permission));
+  };
+  const std::string everyone = Element("URI", "http://acs.amazonaws.com/groups/global/AllUsers");
+  if (acl != PRIVATE) grant("Group", everyone, "READ");
+  if (acl == PUBLIC_READ_WRITE) grant("Group", everyone, "WRITE");
+  grant("CanonicalUser", UserXml(owner), "FULL_CONTROL");
+  return Document("AccessControlPolicy",
+                  Wrap("Owner", UserXml(owner)) + Wrap("AccessControlList", grants));
+}
+
+FileStatus SetCors(Bucket& bucket, const std::string& text) {
+  COT_ASSIGN(const pugi::xml_document document, ParseXml(text, "CORSConfiguration"));
+  bucket.clear_cors();
+  for (const pugi::xml_node node : document.first_child().children("CORSRule")) {
+    CorsRule& rule = *bucket.add_cors();
+    for (const auto item : node.children("AllowedOrigin")) rule.add_origins(item.child_value());
+    for (const auto item : node.children("AllowedMethod")) rule.add_methods(item.child_value());
+    for (const auto item : node.children("AllowedHeader"))
+      rule.add_headers(user_text::Lowercase(item.child_value()));
+    for (const auto item : node.children("ExposeHeader")) rule.add_exposed(item.child_value());
+    rule.set_max_age_s(node.child_value("MaxAgeSeconds"));
+    if (rule.origins().empty() || rule.methods().empty()) return MalformedXml();
+  }
+  bucket.set_cors_document(text);
+  return bucket.cors().empty() ? MalformedXml() : FileStatus();
+}
+
+FileStatus SetLifecycle(Bucket& bucket, const std::string& text) {
+  COT_ASSIGN(const pugi::xml_document document, ParseXml(text, "LifecycleConfiguration"));
+  bucket.clear_lifecycle();
+  std::set<std::string_view> ids;
+  for (const pugi::xml_node node : document.first_child().children("Rule")) {
+    const std::string_view id = node.child_value("ID");
+    const std::string_view status = node.child_value("Status");
+    if (id.size() > 255 || (!id.empty() && !ids.insert(id).second))
+      return Refuse(kInvalidArgument,
+                    "The ID of a rule must be unique and have at most 255 bytes.");
+    if (status != "Enabled" && status != "Disabled") return MalformedXml();
+    COT_ASSIGN(LifecycleRule rule, ReadLifecycleRule(node));
+    if (status == "Enabled") *bucket.add_lifecycle() = std::move(rule);
+  }
+  bucket.set_lifecycle_document(text);
+  return {};
+}
+
+FileStatus SetPolicy(Bucket& bucket, const std::string& text) {
+  simdjson::dom::parser parser;
+  simdjson::dom::element statements;
+  if (text.size() > kPolicyBytesMax ||
+      parser.parse(text)["Statement"].get(statements) != simdjson::SUCCESS)
+    return MalformedPolicy();
+  bucket.clear_policy();
+  for (const auto statement : OneOrMany(statements))
+    COT_TRY(ReadStatement(statement, *bucket.add_policy()));
+  bucket.set_policy_document(text);
+  return {};
+}
+
+FileStatus SetTags(Bucket& bucket, const std::string& text) {
+  COT_ASSIGN(*bucket.mutable_tags(), ParseTags(text, kBucketTagsMax));
+  return {};
+}
+
+FileStatus SetVersioning(Bucket& bucket, const std::string& text) {
+  COT_ASSIGN(const pugi::xml_document document, ParseXml(text, "VersioningConfiguration"));
+  const std::string_view status = document.first_child().child_value("Status");
+  if (status != "Enabled" && status != "Suspended") return MalformedXml();
+  if (document.first_child().child_value("MfaDelete") == std::string_view("Enabled"))
+    return Refuse(kNotImplemented, "MfaDelete is not supported.");
+  if (!bucket.root().empty()) return Refuse(kNotImplemented, "A tree bucket cannot be versioned.");
+  bucket.set_versioning(status == "Enabled" ? Bucket::ENABLED : Bucket::SUSPENDED);
+  return {};
+}
+
+}  // namespace coterie::door::s3

@@ -1,0 +1,90 @@
+#include <fmt/format.h>
+
+#include "door/s3/request.h"
+
+namespace coterie::door::s3 {
+namespace {
+
+constexpr std::string_view kProtocol = "s3";
+
+/// The bucket is in the host's name if that ends with the configured domain, or else in the path.
+Path ReadPath(const net::HttpExchange& http, const std::string& domain) {
+  std::string_view rest = http.path();
+  text::Cut(rest, '/');
+  std::string_view authority = http.Header("host").value_or("");
+  const std::string_view host = text::Cut(authority, ':');
+  const bool in_host = !domain.empty() && host.ends_with('.' + domain);
+  const std::string_view bucket =
+      in_host ? host.substr(0, host.size() - domain.size() - 1) : text::Cut(rest, '/');
+  return {text::PercentDecode(bucket, false), text::PercentDecode(rest, false)};
+}
+
+AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* name) {
+  if (refusal != nullptr)
+    co_return Refuse(refusal->code == ErrorCode::kTooManyClients ? kSlowDown : kAccessDenied,
+                     Describe(*refusal));
+  Path& path = request->path;
+  path = ReadPath(request->http, request->service->config().s3_domain);
+  COT_CO_TRY(CheckKey(path.key));
+  COT_CO_ASSIGN(const Operation* const operation, Route(*request));
+  *name = operation->name;
+  if (operation->method != "OPTIONS") {
+    // Without a matching rule it is the browser that withholds the response.
+    if (request->http.Header("origin")) {
+      const FileStatus allowed = co_await ApplyCors(request);
+      // Any page can send an unsigned POST without a preflight.
+      if (operation->method == "POST" && !request->caller.access.on() &&
+          !request->http.Header("authorization"))
+        COT_CO_TRY(allowed);
+    }
+    COT_CO_TRY(Authenticate(*request));
+  }
+  Action action = operation->action;
+  if (!request->Parameter("versionId").empty()) {
+    if (action.name == kGetObject.name) action.name = "GetObjectVersion";
+    if (operation->name == "DeleteObject") action.name = "DeleteObjectVersion";
+  }
+  path = request->caller.PathFor(
+      action, path.bucket,
+      action.name.starts_with(kListBucket.name) ? request->Parameter("prefix") : path.key);
+  COT_CO_ASSIGN(Reply reply, co_await operation->run(request));
+  if (action.access == access::kAdmin)
+    request->caller.Audit(operation->name, path.bucket + '/' + path.key, false);
+  co_return reply;
+}
+
+Task<std::string_view> Serve(Service* service, node::AccessControl* access, net::HttpExchange* http,
+                             const Error* refusal) {
+  Request request{service,
+                  *http,
+                  {*access, kProtocol, http->stream().peer().host},
+                  net::ParseQuery(http->query())};
+  const std::string id = fmt::format("{:016X}", service->world().random().Below(UINT64_MAX));
+  http->Add("x-amz-request-id", id);
+  http->Add("Date", HttpTime(service->NowMs()));
+  std::string_view name = "other";
+  FileResult<Reply> reply = co_await Dispatch(&request, refusal, &name);
+  if (http->status() != 0) co_return name;
+  if (!reply) {
+    const FileError error = reply.error();
+    reply = Reply{
+        Document("Error", Element("Code", error.code.name) + Element("Message", error.message) +
+                              Element("Resource", http->path()) + Element("RequestId", id)),
+        error.code.status};
+  }
+  if (!reply->body.empty())
+    http->Add("Content-Type",
+              reply->body.starts_with('<') ? "application/xml" : "application/json");
+  std::ignore = co_await http->Respond(reply->status, std::move(reply->body));
+  co_return name;
+}
+
+}  // namespace
+
+std::unique_ptr<Door> NewDoor(const Host& host) {
+  return NewFileDoor(host, kProtocol, [](Service& service, node::AccessControl& access) {
+    return net::StreamingHttpServer::Handler(std::bind_front(Serve, &service, &access));
+  });
+}
+
+}  // namespace coterie::door::s3

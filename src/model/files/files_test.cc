@@ -1,0 +1,65 @@
+#include <gtest/gtest.h>
+
+#include "model/files/checksum.h"
+#include "model/files/redundancy.h"
+#include "model/files/rules.h"
+#include "placement/test_map.h"
+
+namespace coterie::files {
+namespace {
+
+// Each CRC gives its published check value, also when it is combined from two pieces.
+TEST(FileChecksums, CrcsHaveTheirCheckValues) {
+  const std::string text = "123456789";
+  for (const auto& [name, check] : {std::pair<std::string, std::string>("crc32", "cbf43926"),
+                                    {"crc32c", "e3069283"},
+                                    {"crc64nvme", "ae8b14860a799888"}}) {
+    for (std::size_t cut = 0; cut <= text.size(); ++cut) {
+      EXPECT_EQ(Hex(CombineCrcs(name, ChecksumOf(name, text.substr(0, cut)),
+                                ChecksumOf(name, text.substr(cut)), text.size() - cut)),
+                check);
+    }
+  }
+}
+
+TEST(FileRules, WildcardsBacktrack) {
+  EXPECT_TRUE(MatchesWildcard("a*b?d*", "aXbbcd"));
+  EXPECT_TRUE(MatchesWildcard("*", ""));
+  EXPECT_FALSE(MatchesWildcard("a/*", "a") || MatchesWildcard("a*b", "abc") ||
+               MatchesWildcard("", "a"));
+}
+
+TEST(FileRules, VersionsExpireAtMidnightAfterTheirPeriod) {
+  constexpr std::uint64_t kDay = 86'400'000;
+  Bucket bucket;
+  LifecycleRule& rule = *bucket.add_lifecycle();
+  rule.set_prefix("logs/");
+  rule.set_days(2);
+  rule.set_noncurrent_days(1);
+  rule.set_noncurrent_kept(1);
+  Object object;
+  object.set_modified_ms(kDay / 2);
+  EXPECT_FALSE(IsExpired(bucket, "logs/a", object, {}, 3 * kDay - 1));
+  EXPECT_TRUE(IsExpired(bucket, "logs/a", object, {}, 3 * kDay));
+  EXPECT_FALSE(IsExpired(bucket, "other", object, {}, 9 * kDay));
+  EXPECT_FALSE(IsExpired(bucket, "logs/a", object, {1, kDay}, 9 * kDay));
+  EXPECT_FALSE(IsExpired(bucket, "logs/a", object, {2, 8 * kDay}, 9 * kDay));
+  EXPECT_TRUE(IsExpired(bucket, "logs/a", object, {2, 7 * kDay}, 9 * kDay));
+  // Removing a marker that hides a version would bring the object back.
+  object.set_delete_marker(true);
+  EXPECT_FALSE(IsExpired(bucket, "logs/a", object, {}, 9 * kDay));
+  EXPECT_TRUE(IsExpired(bucket, "logs/a", object, {.oldest = true}, 9 * kDay));
+}
+
+TEST(FilePlacement, FragmentsAvoidSharedFailureDomains) {
+  placement::ClusterMap map;
+  std::vector<NodeId> all;
+  for (const char* const domain : {"a", "a", "b", "b", "c"})
+    placement::testing::AddNode(map, all.emplace_back(all.size() + 1).value, domain);
+  std::vector<NodeId> holders;
+  for (const int expected : {1, 3, 5, 2, 4, 0})
+    EXPECT_EQ(holders.emplace_back(ChooseNode(map, all, holders)), NodeId(expected));
+}
+
+}  // namespace
+}  // namespace coterie::files

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "model/files/rows.h"
+#include "placement/cluster_map.h"
+
+// How a chunk is divided into fragments, and which nodes they go to.
+namespace coterie::files {
+
+Redundancy MakeRedundancy(std::uint32_t data, std::uint32_t parity);
+inline std::uint32_t WidthOf(const Redundancy& redundancy) {
+  return redundancy.data() + redundancy.parity();
+}
+/// "replicas-1" to "replicas-5", "xor-2-1", "rs-3-2" or "rs-6-3". Error InvalidArgument.
+FileResult<Redundancy> ParseRedundancy(std::string_view text);
+std::string ToText(const Redundancy& redundancy);
+bool IsValid(const Redundancy& redundancy);
+
+/// Also checks its numbers. Error kCorruptState.
+Result<Chunk> ParseChunk(const std::string& bytes);
+/// A stripe is one frame of each fragment.
+std::uint32_t CountStripes(const Chunk& chunk);
+/// Of the data in each of a stripe's frames. The last stripe is padded with zeros to equal cells.
+std::size_t CellBytes(const Chunk& chunk, std::uint32_t stripe);
+inline std::uint32_t RoleOf(const Chunk& chunk, const Fragment& fragment) {
+  return chunk.redundancy().data() == 1 ? 0 : fragment.index();
+}
+
+/// How many of the nodes in `holders` are in the failure domain of `node`.
+std::size_t CountInDomain(const placement::ClusterMap& map, std::span<const NodeId> holders,
+                          NodeId node);
+/// The first of `candidates` that is no holder and shares its failure domain with the fewest
+/// holders; 0: there is none.
+NodeId ChooseNode(const placement::ClusterMap& map, std::span<const NodeId> candidates,
+                  std::span<const NodeId> holders);
+
+}  // namespace coterie::files

@@ -1,0 +1,111 @@
+#include "model/files/rules.h"
+
+#include <algorithm>
+
+#include "base/user_text.h"
+
+namespace coterie::files {
+namespace {
+
+constexpr std::uint64_t kDayMs = 86'400'000;
+
+bool NamesUser(const PolicyStatement& statement, std::string_view user) {
+  return std::ranges::any_of(statement.users(), [user](const std::string& name) {
+    return name == "*" || (!user.empty() && name == user);
+  });
+}
+
+/// As in S3, a period ends at the next midnight in UTC.
+bool HavePassed(std::uint32_t days, std::uint64_t since_ms, std::uint64_t now_ms) {
+  return days > 0 && now_ms / kDayMs > since_ms / kDayMs + days;
+}
+
+bool Selects(const LifecycleRule& rule, std::string_view key, const Object& object) {
+  const auto has = [&object](const Pair& wanted) {
+    return std::ranges::any_of(object.tags(), [&](const Pair& tag) {
+      return tag.name() == wanted.name() && tag.value() == wanted.value();
+    });
+  };
+  return key.starts_with(rule.prefix()) && std::ranges::all_of(rule.tags(), has) &&
+         object.size() >= rule.size_min() &&
+         (!rule.has_size_below() || object.size() < rule.size_below());
+}
+
+}  // namespace
+
+bool MatchesWildcard(std::string_view pattern, std::string_view text) {
+  std::size_t p = 0;
+  std::size_t after_star = 0;  // 0: there was none yet
+  std::size_t retry = 0;
+  for (std::size_t t = 0; t < text.size();) {
+    if (p < pattern.size() && pattern[p] == '*') {
+      after_star = ++p;
+      retry = t;
+    } else if (p < pattern.size() && (pattern[p] == '?' || pattern[p] == text[t])) {
+      ++p;
+      ++t;
+    } else if (after_star != 0) {
+      p = after_star;
+      t = ++retry;
+    } else {
+      return false;
+    }
+  }
+  return pattern.find_first_not_of('*', p) == pattern.npos;
+}
+
+std::optional<bool> PolicyAllows(const Bucket& bucket, std::string_view user,
+                                 std::string_view action, std::string_view key) {
+  const auto any_matches = [](const auto& patterns, const std::string& text) {
+    return std::ranges::any_of(
+        patterns, [&](const std::string& pattern) { return MatchesWildcard(pattern, text); });
+  };
+  std::optional<bool> allows;
+  for (const PolicyStatement& statement : bucket.policy()) {
+    if (!NamesUser(statement, user) ||
+        !any_matches(statement.actions(), "s3:" + user_text::Lowercase(action)) ||
+        !any_matches(statement.resources(),
+                     key.empty() ? bucket.name() : (bucket.name() + '/').append(key))) {
+      continue;
+    }
+    if (statement.deny()) return false;
+    allows = true;
+  }
+  return allows;
+}
+
+bool PolicyMayDenyBelow(const Bucket& bucket, std::string_view user, std::string_view prefix) {
+  const std::string below = (bucket.name() + '/').append(prefix);
+  const auto overlaps = [&below](std::string_view pattern) {
+    const std::size_t wildcard = pattern.find_first_of("*?");
+    return pattern.starts_with(below) ||
+           (wildcard != pattern.npos && below.starts_with(pattern.substr(0, wildcard)));
+  };
+  return std::ranges::any_of(bucket.policy(), [&](const PolicyStatement& statement) {
+    return statement.deny() && NamesUser(statement, user) &&
+           std::ranges::any_of(statement.resources(), overlaps);
+  });
+}
+
+bool IsExpired(const Bucket& bucket, std::string_view key, const Object& object,
+               const VersionRank& rank, std::uint64_t now_ms) {
+  return std::ranges::any_of(bucket.lifecycle(), [&](const LifecycleRule& rule) {
+    if (!Selects(rule, key, object)) return false;
+    if (rank.newer > 0)
+      return rank.newer > rule.noncurrent_kept() &&
+             HavePassed(rule.noncurrent_days(), rank.replaced_ms, now_ms);
+    const bool due = HavePassed(rule.days(), object.modified_ms(), now_ms) ||
+                     (rule.date_ms() != 0 && rule.date_ms() <= now_ms);
+    return object.delete_marker() ? rank.oldest && (due || rule.lone_markers()) : due;
+  });
+}
+
+bool IsAbandoned(const Bucket& bucket, std::string_view key, const Object& upload,
+                 std::uint64_t now_ms) {
+  return std::ranges::any_of(bucket.lifecycle(), [&](const LifecycleRule& rule) {
+    return key.starts_with(rule.prefix()) &&
+           HavePassed(rule.upload_days(), upload.modified_ms(), now_ms);
+  });
+}
+
+}  // namespace coterie::files

@@ -1,0 +1,105 @@
+#include "node/files/buckets.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/prefix_end.h"
+#include "keyspace/files.h"
+#include "keyspace/redis_database.h"
+#include "model/files/redundancy.h"
+#include "node/control/needed_keyspace.h"
+#include "node/files/listing.h"
+#include "node/files/uploads.h"
+#include "placement/data_centers.h"
+
+namespace coterie::files {
+namespace {
+
+constexpr Duration kCreateKeyspaceTimeout = 15s;
+
+Task<FileStatus> InsertBucket(Metadata* metadata, Bucket bucket) {
+  const std::string key = RowKey(Table::kBuckets, bucket.name());
+  COT_CO_ASSIGN(const auto existing, co_await metadata->Get<Bucket>(key));
+  if (existing && existing->owner() == bucket.owner())
+    co_return Refuse(kBucketExists, "You already have a bucket with this name.");
+  if (existing)
+    co_return Refuse({"BucketAlreadyExists", 409}, "Another user has a bucket with this name.");
+  bucket.set_created_ms(metadata->now_ms);
+  co_return metadata->Put(key, bucket);
+}
+
+Task<FileStatus> CollectBucket(const txn::Item* row, std::vector<Bucket>* buckets) {
+  COT_CO_ASSIGN(buckets->emplace_back(), ParseRow<Bucket>(row->value()));
+  co_return FileStatus();
+}
+
+}  // namespace
+
+FileStatus CheckRedundancy(const Service& service, const Redundancy& redundancy) {
+  const std::uint32_t nodes = CountOpenNodes(*service.directory().map(), "");
+  if (WidthOf(redundancy) <= nodes) return {};
+  return Refuse(kInvalidArgument,
+                fmt::format("Redundancy {} needs {} nodes, and the cluster has {}.",
+                            ToText(redundancy), WidthOf(redundancy), nodes));
+}
+
+Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
+  COT_CO_TRY(CheckBucketName(bucket.name()));
+  node::Control& control = service->directory().control();
+  const Instant deadline = service->world().Now() + kCreateKeyspaceTimeout;
+  while (control.map()->active_version < keyspace::kFilesSince) {
+    const bool changed = co_await control.changed().WaitUntil(deadline);
+    if (!changed)
+      co_return Refuse(kUnavailable, "File storage needs cluster version 10; upgrade all nodes.");
+  }
+  const keyspace::Promise promise{.name = keyspace::kFilesKeyspace,
+                                  .partition = keyspace::Partition::kRange};
+  COT_CO_TRY(co_await node::MakeNeededKeyspace(&service->world().executor(), &control, promise,
+                                               deadline, keyspace::kNoRedisDatabase));
+  if (!bucket.has_redundancy())
+    *bucket.mutable_redundancy() =
+        MakeRedundancy(1, std::clamp(CountOpenNodes(*control.map(), ""), 1u, 3u) - 1);
+  COT_CO_TRY(CheckRedundancy(*service, bucket.redundancy()));
+  if (tree) bucket.set_root(service->NewId());
+  co_return co_await Transact(service, InsertBucket, std::move(bucket));
+}
+
+Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
+  const ListRequest versions{.path = *path, .table = Table::kVersions, .limit = 1};
+  COT_CO_ASSIGN(Listing listing, co_await List(metadata, &versions));
+  if (!listing.entries.empty())
+    co_return Refuse({"BucketNotEmpty", 409}, "The bucket is not empty.");
+  const ListRequest uploads{.path = {path->bucket}, .table = Table::kUploads};
+  COT_CO_ASSIGN(listing, co_await List(metadata, &uploads));
+  if (listing.truncated)
+    co_return Refuse({"BucketNotEmpty", 409},
+                     "The bucket has over 1,000 open uploads; abort them first.");
+  for (const Listed& upload : listing.entries) {
+    const Path of{path->bucket, upload.key};
+    COT_CO_TRY(co_await AbortUpload(metadata, &of, upload.object.upload()));
+  }
+  Object root;
+  root.set_directory(listing.bucket.root());
+  co_return DiscardEntry(*metadata, path->bucket, RowKey(Table::kBuckets, path->bucket), root);
+}
+
+Task<FileStatus> EditBucket(Metadata* metadata, const Path* path,
+                            std::function<FileStatus(Bucket&)> edit) {
+  COT_CO_ASSIGN(Bucket bucket, co_await LoadBucket(metadata, path));
+  COT_CO_TRY(edit(bucket));
+  co_return metadata->Put(RowKey(Table::kBuckets, path->bucket), bucket);
+}
+
+Task<FileResult<std::vector<Bucket>>> ListBuckets(Service* service) {
+  std::vector<Bucket> buckets;
+  const std::string all = RowKey(Table::kBuckets);
+  const FileStatus visited =
+      co_await VisitRows(service, all, PrefixEnd(all),
+                         [&buckets](const txn::Item* row) { return CollectBucket(row, &buckets); });
+  if (!visited && visited.error().code != kNoSuchBucket) co_return std::unexpected(visited.error());
+  co_return buckets;
+}
+
+}  // namespace coterie::files

@@ -1,0 +1,46 @@
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "node/control/operator_control.h"
+#include "node/files/repairer.h"
+#include "node/host/reactors.h"
+#include "node/host/transport.h"
+
+namespace coterie::files {
+
+/// File storage on one node: a Service on each reactor, and the background work on the first.
+class FileStorage {
+ public:
+  /// All of it outlives this.
+  struct Host {
+    runtime::World& world;
+    const node::NodeConfig& config;
+    node::ShardClient& shards;
+    node::Transport& transport;
+    node::OperatorControl& operators;
+    const node::Reactors* reactors = nullptr;  ///< null: the node has one
+  };
+  explicit FileStorage(Host host);
+  ~FileStorage();
+  void Start();
+
+  /// To be called and used on that reactor, which must be active.
+  Service& On(std::size_t reactor);
+
+ private:
+  void Accept(std::unique_ptr<runtime::Stream> stream);
+  Task<void> Repeat(std::function<Task<FileStatus>()> pass);
+  Task<FileStatus> Collect();
+  Task<void> RemoveDropped();
+
+  const Host host_;
+  Service first_;
+  std::vector<Service*> services_;  // each is set on its reactor, which keeps it
+  std::size_t accepted_ = 0;
+  Repairer repairer_;
+  runtime::Scope scope_;
+};
+
+}  // namespace coterie::files

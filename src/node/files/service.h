@@ -1,0 +1,70 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "model/files/rows.h"
+#include "net/timed_stream.h"
+#include "node/host/config.h"
+#include "node/route/shard_client.h"
+#include "storage/chunks/store.h"
+
+namespace coterie::files {
+
+using runtime::Task;
+
+/// File storage on one reactor: what the functions of this module share.
+class Service {
+ public:
+  /// Opens a connection on which another node calls ServeFragments.
+  using Connect = std::function<Task<Result<std::unique_ptr<runtime::Stream>>>(NodeId)>;
+  /// `world` and `shards` outlive it.
+  Service(runtime::World& world, node::ShardClient& shards, const node::NodeConfig& config,
+          Connect connect);
+
+  runtime::World& world() const { return world_; }
+  const node::Directory& directory() const { return shards_.directory(); }
+  chunks::Store& store() { return store_; }
+  /// As of the node's start.
+  const node::NodeConfig& config() const { return config_; }
+  NodeId self() const { return directory().self(); }
+  /// The ID of the metadata keyspace's first shard; 0: there is no such keyspace.
+  std::uint64_t generation() const;
+  std::uint64_t NowMs() const;
+  std::string NewId() const;
+
+  bool IsReachable(NodeId node) const { return node == self() || shards_.IsConnected(node); }
+  /// Whether this node has the least ID of those that it can reach.
+  bool IsFirstReachable() const;
+  /// The reachable nodes that are not draining, in random order.
+  std::vector<NodeId> OpenNodes() const;
+
+  /// Waits until a transfer may hold its buffers. Error SlowDown.
+  Task<FileResult<runtime::Semaphore::Permit>> AdmitTransfer(const Redundancy& redundancy);
+
+  /// Sends a request to the node of its first fragment, and returns the connection once that node
+  /// has acknowledged it. Errors: kConnectFailed, kConnectionClosed, kTimedOut.
+  Task<Result<std::unique_ptr<net::TimedStream>>> Call(const FragmentRequest* request);
+  /// Takes back a connection whose request has ended.
+  void Release(NodeId node, std::unique_ptr<net::TimedStream> connection);
+  /// Serves a connection from another node.
+  void Accept(std::unique_ptr<runtime::Stream> stream);
+
+ private:
+  Task<void> CloseIdle();
+
+  runtime::World& world_;
+  node::ShardClient& shards_;
+  const node::NodeConfig config_;
+  const Connect connect_;
+  chunks::Store store_;
+  runtime::Semaphore buffers_;  // in frames
+  std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
+  runtime::Scope closing_;
+  runtime::Scope serving_;
+};
+
+}  // namespace coterie::files

@@ -1,0 +1,95 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "runtime/semaphore.h"
+#include "runtime/world.h"
+#include "storage/chunks/frame.h"
+
+namespace coterie::chunks {
+
+/// Fragments are in this many directories on each disk, by the first four bits of their chunk's ID.
+inline constexpr unsigned kPartitions = 16;
+
+struct FragmentName {
+  std::uint64_t generation = 0;  ///< of the metadata: the ID of its keyspace's first shard
+  std::string chunk;             ///< not empty
+  std::uint64_t id = 0;
+  std::uint32_t role = 0;  ///< as in FramePosition
+  std::string FileName() const;
+};
+
+class Store;
+
+/// An open fragment, which is either written from its beginning or read. Errors: those of the disk.
+class FragmentFile {
+ public:
+  FragmentFile(Store& store, FragmentName name, std::string directory,
+               std::unique_ptr<runtime::File> file)
+      : store_(store),
+        name_(std::move(name)),
+        directory_(std::move(directory)),
+        file_(std::move(file)) {}
+
+  runtime::Task<Status> Append(std::string frame);
+  /// Makes the file and its name durable.
+  runtime::Task<Status> Seal();
+  /// A frame that the fragment must have, with its checksums. If it is not intact, the fragment is
+  /// marked for repair, and the error is kCorruptState.
+  runtime::Task<Result<std::string>> Read(std::uint32_t frame);
+
+ private:
+  Store& store_;
+  const FragmentName name_;
+  const std::string directory_;
+  const std::unique_ptr<runtime::File> file_;
+  std::uint64_t size_ = 0;
+};
+
+/// The fragments on a node's disks, one file each. All state is on the disks, so each reactor has a
+/// Store of its own.
+class Store {
+ public:
+  /// `reserve`: bytes to leave free on each disk; 0: a share of its size.
+  Store(runtime::World& world, std::vector<std::string> disks, std::uint64_t reserve);
+
+  /// On a disk that works, drawn by free space. Errors: kDiskFull, kIo.
+  runtime::Task<Result<std::unique_ptr<FragmentFile>>> Create(FragmentName name);
+  /// Errors: kNotFound, kNoDescriptors.
+  runtime::Task<Result<std::unique_ptr<FragmentFile>>> Open(FragmentName name);
+
+  struct Listed {
+    std::size_t disk = 0;
+    bool corrupt = false;
+  };
+  /// By file name. A disk that fails is left out.
+  using Listing = std::map<std::string, Listed>;
+  runtime::Task<Listing> List(std::uint64_t generation, unsigned partition);
+  runtime::Task<Status> Remove(std::uint64_t generation, std::string file_name, Listed listed);
+  /// Removes the fragments of all generations below `before`, except `kept`.
+  runtime::Task<void> RemoveGenerations(std::uint64_t before, std::uint64_t kept);
+
+  const std::vector<std::string>& disks() const { return disks_; }
+  /// Limits work on the blocking pool, so that the write-ahead log always finds a free thread.
+  runtime::Semaphore& pool() { return pool_; }
+
+ private:
+  friend class FragmentFile;
+  std::string DirectoryOf(std::size_t disk, std::uint64_t generation, char partition) const;
+  runtime::Task<Result<std::uint64_t>> Prepare(std::size_t disk, std::string directory);
+
+  runtime::World& world_;
+  const std::vector<std::string> disks_;
+  const std::uint64_t reserve_;
+  std::set<std::string> durable_directories_;
+  runtime::Semaphore pool_;
+  Counter& read_bytes_;
+  Counter& written_bytes_;
+};
+
+}  // namespace coterie::chunks
