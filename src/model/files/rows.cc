@@ -7,6 +7,8 @@
 #include "base/text.h"
 #include "base/utf8.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 
 std::string RowKey(Table table, std::string_view rest) {

@@ -38,6 +38,8 @@ Task<FileStatus> CollectBucket(const txn::Item* row, std::vector<Bucket>* bucket
 }  // namespace
 
 FileStatus CheckRedundancy(const Service& service, const Redundancy& redundancy) {
+  if (service.directory().map()->nodes.empty())
+    return Refuse(kUnavailable, "This node has no cluster map yet.");
   const std::uint32_t nodes = CountOpenNodes(*service.directory().map(), "");
   if (WidthOf(redundancy) <= nodes) return {};
   return Refuse(kInvalidArgument,

@@ -30,8 +30,9 @@ Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
     COT_CO_ASSIGN(const Object object, ParseRow<Object>(row.value()));
     COT_CO_TRY(DiscardEntry(*metadata, trash->value(), row.key(), object));
   }
-  if (page.next.empty()) COT_CO_TRY(metadata->rows.Remove(trash->key()));
-  co_return page.next.empty();
+  if (!page.next.empty()) co_return false;
+  COT_CO_TRY(metadata->rows.Remove(trash->key()));
+  co_return true;
 }
 
 /// Returns whether nothing is left to do. From its first step on, the blob cannot be committed.

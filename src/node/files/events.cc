@@ -5,6 +5,8 @@
 #include "json/writer.h"
 #include "model/files/rows.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

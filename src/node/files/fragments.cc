@@ -4,6 +4,8 @@
 
 #include "model/files/redundancy.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

@@ -7,6 +7,8 @@
 
 #include "model/files/checksum.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

@@ -9,6 +9,8 @@
 #include "node/files/metadata.h"
 #include "storage/chunks/erasure.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

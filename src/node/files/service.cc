@@ -8,6 +8,8 @@
 #include "model/files/redundancy.h"
 #include "node/files/fragments.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

@@ -9,6 +9,8 @@
 #include "base/text.h"
 #include "model/files/checksum.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

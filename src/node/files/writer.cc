@@ -12,6 +12,8 @@
 #include "storage/chunks/erasure.h"
 #include "storage/chunks/mutants.h"
 
+#include "base/coding.h"
+
 namespace coterie::files {
 namespace {
 

@@ -8,6 +8,8 @@
 #include "base/text.h"
 #include "storage/chunks/mutants.h"
 
+#include "base/coding.h"
+
 namespace coterie::chunks {
 namespace {
 
