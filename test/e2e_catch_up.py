@@ -29,6 +29,11 @@ def bytes_written(demo, name):
     return int(re.search(r"(?m)^write_bytes: (\d+)", Path(f"/proc/{pid}/io").read_text())[1])
 
 
+def has_archives(demo):
+    """The shard may be on any reactor, and each has its own archive."""
+    return any(any(demo.directory.glob(f"n*/{reactor}log-archive/*")) for reactor in ("", "lanes/*/"))
+
+
 def at_leader(broker, request):
     def attempt():
         response = request(broker.leader(TOPIC))
@@ -86,7 +91,7 @@ def check_stream(demo):
     at_leader(other, lambda leader: leader.ask("DeleteRecords", topics=deletion, timeout_ms=60_000)["topics"][0]["partitions"][0])
     produce(other, MISSED_MB)
     end = at_leader(other, lambda leader: leader.offset(TOPIC, -1))["offset"]
-    claim(any(demo.directory.glob("n*/log-archive/*")), "the others archive the log")
+    claim(has_archives(demo), "the others archive the log")
 
     claim(demo.coterie("fault", "restart", away).code == 0, f"{away} is restarted")
     equal(elect(returned), end, "it has all records")
@@ -100,7 +105,7 @@ def check_stream(demo):
     for offset in (5, (aborted + end) // 2, end - 1):
         record = batches(returned.fetch(TOPIC, offset, max_bytes=len(HALF_MB))["records"])[0]["records"][0]
         claim((record[0], record[3]) == (offset, VALUE), f"the record at {offset} is intact")
-    wait_for("the archives are removed", lambda: not any(demo.directory.glob("n*/log-archive/*")))
+    wait_for("the archives are removed", lambda: not has_archives(demo))
 
 
 def a_key_value_replica_catches_up_over_tls():
