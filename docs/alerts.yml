@@ -46,6 +46,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The newest backup of keyspace {{ $labels.keyspace }} is more than 26 hours old."
+      - alert: CoterieChunksDegraded
+        expr: coterie_chunks_degraded > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} {{ $labels.state }} chunks of files lack fragments. Run coterie fs fsck."
       - alert: CoterieConsumerLag
         expr: coterie_consumer_lag_records > 10000 and delta(coterie_consumer_lag_records[15m]) > 0
         for: 15m

@@ -6,7 +6,7 @@ import json
 import sys
 
 from demo_cluster import DemoCluster, claim, main, run, wait_for
-from files_support import MIB, PACKAGES, code_of, connect, does, keys_of, noise, read, send, url_of
+from files_support import MIB, PACKAGES, boto3, code_of, connect, does, keys_of, noise, read, send, url_of
 
 FILES = {"empty": b"", "d/large": noise(20 * MIB), "d/a b+é%41": b"small"}
 KEYS = {}
@@ -31,6 +31,9 @@ def users_get_access_keys(demo):
     wait_for("an anonymous client is refused", lambda: send(demo, "GET", "/")[0] == 403)
     claim(code_of(connect(demo, key=("root", KEYS["alice"][1])).list_buckets) == "SignatureDoesNotMatch", "a wrong secret")
     claim(code_of(connect(demo, key=("nobody", "x")).list_buckets) == "InvalidAccessKeyId", "an unknown user")
+    for owner, accepted in (("root", True), ("alice", False)):
+        sqs = boto3.Session("root", KEYS[owner][1]).client("sqs", "us-east-1", endpoint_url=url_of(demo).replace(":9000", ":7072"))
+        claim((code_of(sqs.list_queues) is None) == accepted, "SQS checks the same keys")
 
 
 def grants_and_policies_limit_users(demo):

@@ -70,6 +70,9 @@ FileStatus RequestBody::Verify() const {
 Task<FileResult<std::string>> ReadDocument(Request* request, std::size_t bytes_max) {
   COT_CO_ASSIGN(RequestBody body,
                 RequestBody::Open(*request, !request->query.contains("uploadId")));
+  // A longer document counts as a transfer, and anonymous clients must not use those up.
+  if (request->caller.access.on() && !request->caller.identity)
+    bytes_max = std::min(bytes_max, kDocumentBytesMax);
   std::optional<runtime::Semaphore::Permit> permit;
   std::string document;
   for (std::string buffer(8192, '\0');;) {
@@ -79,7 +82,7 @@ Task<FileResult<std::string>> ReadDocument(Request* request, std::size_t bytes_m
     if (document.size() > bytes_max)
       co_return Refuse({"MaxMessageLengthExceeded"},
                        "The body is longer than " + std::to_string(bytes_max) + " bytes.");
-    if (permit || document.size() <= kInlineBytesMax) continue;
+    if (permit || document.size() <= kDocumentBytesMax) continue;
     const Redundancy single = MakeRedundancy(1, 0);
     COT_CO_ASSIGN(auto admitted, co_await request->service->AdmitTransfer(single));
     permit.emplace(std::move(admitted));

@@ -25,8 +25,10 @@ class RequestBody final : public Body {
   std::uint64_t received_ = 0;
 };
 
+inline constexpr std::size_t kDocumentBytesMax = 256u << 10;
 /// The whole body. Error MaxMessageLengthExceeded.
-Task<FileResult<std::string>> ReadDocument(Request* request, std::size_t bytes_max = 256u << 10);
+Task<FileResult<std::string>> ReadDocument(Request* request,
+                                           std::size_t bytes_max = kDocumentBytesMax);
 /// Enough for 10,000 parts or 1,000 keys.
 inline constexpr std::size_t kListDocumentBytesMax = 3u << 20;
 
