@@ -55,6 +55,12 @@ def run(*words, environment=None, timeout=120, stdin=""):
     return Result(done)
 
 
+def does(demo, *words, **more):
+    done = demo.coterie(*words, **more)
+    claim(done.code == 0, f"coterie {' '.join(map(str, words))} succeeds", done)
+    return done.out
+
+
 class Running:
     """A command that runs in the background."""
 

@@ -15,7 +15,7 @@ import urllib.request
 import zlib
 from pathlib import Path
 
-from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, does, main, wait_for
 from software import fetched
 
 PACKAGES = BINARY.parent / "cql_clients"
@@ -56,12 +56,6 @@ def error_of(session, text, level=Level.QUORUM):
     except Exception as error:
         return error
     return None
-
-
-def does(demo, *words, **more):
-    done = demo.coterie(*words, **more)
-    claim(done.code == 0, f"coterie {' '.join(map(str, words))} succeeds", done)
-    return done.out
 
 
 def fill(session, text, arguments):

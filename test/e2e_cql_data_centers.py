@@ -3,8 +3,8 @@
 
 import ssl
 
-from demo_cluster import DemoCluster, claim, main, wait_for
-from e2e_cql import Level, SimpleStatement, cassandra, connect, does, error_of, fill
+from demo_cluster import DemoCluster, claim, does, main, wait_for
+from e2e_cql import Level, SimpleStatement, cassandra, connect, error_of, fill
 
 
 def connect_with_tls(demo, node, keyspace="geo"):

@@ -7,8 +7,8 @@ import random
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
-from demo_cluster import DemoCluster, claim, main, wait_for
-from files_support import MIB, code_of, connect, does, keys_of, noise, read, send, url_of
+from demo_cluster import DemoCluster, claim, does, main, wait_for
+from files_support import MIB, code_of, connect, keys_of, noise, read, send, url_of
 
 
 def objects_of_every_size_come_back(demo):

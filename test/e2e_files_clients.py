@@ -5,8 +5,8 @@ import base64
 import json
 import sys
 
-from demo_cluster import DemoCluster, claim, main, run, wait_for
-from files_support import MIB, PACKAGES, boto3, code_of, connect, does, keys_of, noise, read, send, url_of
+from demo_cluster import DemoCluster, claim, does, main, run, wait_for
+from files_support import MIB, PACKAGES, boto3, code_of, connect, keys_of, noise, read, send, url_of
 
 FILES = {"empty": b"", "d/large": noise(20 * MIB), "d/a b+é%41": b"small"}
 KEYS = {}

@@ -4,8 +4,8 @@
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 
-from demo_cluster import NETWORK, DemoCluster, claim, main, wait_for
-from files_support import MIB, code_of, connect, does, noise, read, url_of
+from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
+from files_support import MIB, code_of, connect, noise, read, url_of
 
 BUCKETS = ("replicas-3", "rs-3-2")
 DATA = noise(4 * MIB + 5)

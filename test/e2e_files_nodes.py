@@ -4,8 +4,8 @@
 import tempfile
 from pathlib import Path
 
-from demo_cluster import DemoCluster, claim, main, wait_for
-from files_support import MIB, connect, does, noise, read, send
+from demo_cluster import DemoCluster, claim, does, main, wait_for
+from files_support import MIB, connect, noise, read, send
 
 
 def only_copies_are_moved_over_tls():

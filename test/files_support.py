@@ -4,7 +4,7 @@ import http.client
 import random
 import sys
 
-from demo_cluster import BINARY, claim
+from demo_cluster import BINARY
 from software import fetched
 
 PACKAGES = BINARY.parent / "file_clients"
@@ -31,12 +31,6 @@ def connect(demo, node="n1", key=("any", "any")):
     return boto3.client(
         "s3", "us-east-1", endpoint_url=url_of(demo, node), aws_access_key_id=key[0], aws_secret_access_key=key[1], config=config
     )
-
-
-def does(demo, *words, **more):
-    done = demo.coterie(*words, **more)
-    claim(done.code == 0, f"coterie {' '.join(map(str, words))} succeeds", done)
-    return done.out
 
 
 def code_of(call, *arguments, **named):
