@@ -1,0 +1,154 @@
+// The aggregated discovery service.
+#include <utility>
+#include "door/xds/streams.h"
+
+namespace coterie::door::xds {
+namespace {
+
+constexpr Duration kPushInterval = 25ms;  // changes within it go out together
+constexpr Duration kIdlePollInterval = 10s;
+constexpr Duration kCutOffStreamLife = 10s;
+
+class DiscoveryStream {
+ public:
+  DiscoveryStream(Client& client, std::shared_ptr<mesh::Proxies::Proxy> proxy)
+      : client_(client),
+        plane_(client.plane),
+        world_(plane_.world()),
+        proxy_(std::move(proxy)),
+        wake_(world_.executor()) {}
+
+  Task<Status> Run() {
+    runtime::Scope scope;
+    scope.Spawn(ReadRequests());
+    scope.Spawn(WatchRegistry());
+    const Instant opened = world_.Now();
+    for (Instant polled = opened; failure_;) {
+      if (plane_.mirror().cut_off() && world_.Now() > opened + kCutOffStreamLife)
+        co_return Fail(ErrorCode::kNoLeader,
+                       "This node is cut off from the cluster; connect to another.");
+      COT_CO_TRY(co_await client_.Authenticate());
+      if (proxy_->subscriber.wants_secrets()) COT_CO_TRY(co_await RenewSecrets());
+      if (std::exchange(due_, false) || world_.Now() >= polled + kIdlePollInterval) {
+        polled = world_.Now();
+        COT_CO_TRY(co_await Push());
+      }
+      if (!due_) co_await wake_.WaitUntil(world_.Now() + 1s);
+    }
+    co_return failure_;
+  }
+
+ private:
+  void Wake() {
+    due_ = true;
+    wake_.NotifyAll();
+  }
+
+  Task<void> ReadRequests() {
+    while (failure_) {
+      api::DiscoveryRequest request;
+      failure_ = co_await client_.Receive(&request);
+      if (failure_) failure_ = proxy_->subscriber.OnRequest(request);
+      Wake();
+      co_await runtime::Yield(world_.executor());
+    }
+  }
+
+  Task<void> WatchRegistry() {
+    for (;;) {
+      const std::uint64_t index = plane_.registry().index();
+      Wake();
+      co_await runtime::Sleep(world_.executor(), kPushInterval);
+      if (index == plane_.registry().index()) co_await plane_.mirror().changed().Wait();
+    }
+  }
+
+  /// A client must never get an older state than it has, or an empty one from a node that starts.
+  /// It names a version for each type, in separate requests, and the first may not be the newest.
+  /// So every resumed stream waits for the current state. If that is unreachable, the other
+  /// requests arrive during the wait, and the last known state serves unless it is older.
+  Task<Status> CatchUp() {
+    while (IsBehind() || (!asked_ && proxy_->subscriber.resumed_from() > 0)) {
+      const Status synced = co_await plane_.Sync();
+      if (!synced && IsBehind()) co_return synced;
+      asked_ = true;
+      synced_ = synced.has_value();
+      co_await runtime::Yield(world_.executor());
+    }
+    co_return Ok();
+  }
+
+  /// After a restore, even the current index can be lower than the client's.
+  bool IsBehind() const {
+    return !plane_.mirror().ready() ||
+           (!synced_ && proxy_->subscriber.resumed_from() > plane_.registry().index());
+  }
+
+  Task<Status> RenewSecrets() {
+    COT_CO_TRY(co_await CatchUp());
+    const std::string& service = client_.workload.service;
+    COT_CO_TRY(client_.caller.Require(access::kWrite, mesh::Object::kIdentity, service));
+    COT_CO_ASSIGN(auto identity, co_await plane_.ca().Issue(service));
+    std::string roots = plane_.ca().Roots();
+    if (identity == identity_ && roots == roots_) co_return Ok();
+    identity_ = std::move(identity);
+    roots_ = std::move(roots);
+    proxy_->subscriber.SetSecret(api::BuildTrustSecret(roots_));
+    proxy_->subscriber.SetSecret(
+        api::BuildIdentitySecret(identity_->pair.certificate, identity_->pair.key));
+    due_ = true;
+    co_return Ok();
+  }
+
+  Task<Status> Push() {
+    co_await client_.stream.Room();
+    COT_CO_TRY(co_await CatchUp());
+    if (!client_.caller.May(access::kRead, mesh::Object::kService, "", true)) {
+      for (const std::string& service : proxy_->subscriber.Services())
+        COT_CO_TRY(client_.caller.Require(access::kRead, mesh::Object::kService, service));
+    }
+    COT_CO_ASSIGN(const auto responses, proxy_->subscriber.Poll(world_.Now()));
+    COT_CO_TRY(plane_.proxies().Account(*proxy_));
+    for (const api::DiscoveryResponse& response : responses)
+      co_await client_.stream.Send(response.SerializeAsString());
+    co_return Ok();
+  }
+
+  Client& client_;
+  mesh::ControlPlane& plane_;
+  runtime::World& world_;
+  const std::shared_ptr<mesh::Proxies::Proxy> proxy_;
+  std::shared_ptr<const mesh::WorkloadCa::Identity> identity_;
+  std::string roots_;
+  Status failure_;
+  bool due_ = true;
+  bool asked_ = false;
+  bool synced_ = false;
+  runtime::Notification wake_;
+};
+
+/// Only the first request says who the client is.
+Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
+  api::DiscoveryRequest request;
+  COT_CO_TRY(co_await client->Receive(&request));
+  COT_CO_ASSIGN(client->workload, api::Workload::Parse(request.node()));
+  COT_CO_TRY(co_await client->Authenticate());
+  mesh::Report::Proxy about;
+  about.set_id(request.node().id().substr(0, 128));
+  about.set_service(client->workload.service);
+  about.set_agent(request.node().user_agent_name().substr(0, 128));
+  about.set_address(std::string(client->stream.context().client));
+  COT_CO_ASSIGN(auto proxy, client->plane.proxies().Add(client->workload, std::move(about)));
+  COT_CO_TRY(proxy->subscriber.OnRequest(request));
+  co_return proxy;
+}
+
+}  // namespace
+
+Task<Status> ServeDiscovery(Client* client) {
+  COT_CO_ASSIGN(auto proxy, co_await Admit(client));
+  DiscoveryStream stream(*client, std::move(proxy));
+  co_return co_await stream.Run();
+}
+
+}  // namespace coterie::door::xds

@@ -1,0 +1,7 @@
+#include "mesh/mutants.h"
+
+namespace coterie::mesh {
+
+Mutant active_mutant = Mutant::kNone;
+
+}  // namespace coterie::mesh

@@ -1,0 +1,22 @@
+#pragma once
+
+// Mistakes in the service mesh that the tests must notice. The library that ships is compiled
+// without COTERIE_MESH_MUTANTS, and there COT_MESH_MUTANT(x) is the constant false.
+
+#ifdef COTERIE_MESH_MUTANTS
+namespace coterie::mesh {
+enum class Mutant {
+  kNone,
+  kRouteBeforeCluster,  ///< a route does not wait for its clusters
+  kDropUsedCluster,     ///< a cluster is removed while the proxy's routes still name it
+  kForgetOnReconnect,   ///< the clusters of an earlier stream are not kept
+  kMissRemoval,         ///< a removed instance does not count as a change of its service
+  kWriteUnchecked,      ///< a write does not compare the index that it was computed from
+  kReadWithoutBarrier,  ///< a consistent read trusts the local replica
+};
+extern Mutant active_mutant;
+}  // namespace coterie::mesh
+#define COT_MESH_MUTANT(id) (::coterie::mesh::active_mutant == ::coterie::mesh::Mutant::id)
+#else
+#define COT_MESH_MUTANT(id) false
+#endif

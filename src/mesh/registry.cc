@@ -1,0 +1,225 @@
+#include "mesh/registry.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include "base/contains.h"
+#include "mesh/mutants.h"
+
+namespace coterie::mesh {
+namespace {
+
+bool RequiresMutualTls(const Instance& instance) {
+  return LabelOf(instance.meta(), "mtls") == "true";
+}
+
+std::vector<std::string> KeysOfRecord(const Record& record) {
+  const std::string& key = record.key();
+  std::vector<std::string> keys{key};
+  if (record.has_host()) keys.push_back(kHosts + key);
+  if (record.host().agent()) keys.push_back(kAgents + key);
+  if (record.has_instance()) keys.push_back(ServicePrefix(record.instance().service()) + key);
+  if (RequiresMutualTls(record.instance()))
+    keys.push_back(MutualTlsPrefix(record.instance().service()) + key);
+  for (const Check& check : record.checks())
+    keys.push_back(CheckKey(HostNameOf(record), check.id()));
+  if (record.has_session()) keys.push_back(HostSessionsPrefix(record.session().host()) + key);
+  if (!record.entry().session().empty())
+    keys.push_back(LocksPrefix(record.entry().session()) + key);
+  return keys;
+}
+
+std::size_t MemoryOf(const Record& record) {
+  const Instance& instance = record.instance();
+  const std::size_t parts =
+      5 + (record.checks_size() * 6) + instance.tags_size() + instance.meta_size();
+  return record.ByteSizeLong() + (parts * 100);
+}
+
+std::string DefinitionOf(const Record* record) {
+  return record == nullptr
+             ? ""
+             : record->host().SerializeAsString() + record->instance().SerializeAsString();
+}
+
+}  // namespace
+
+std::string_view LabelOf(const Labels& labels, std::string_view name) {
+  for (const Label& label : labels) {
+    if (label.name() == name) return label.value();
+  }
+  return "";
+}
+
+const Check* FindCheck(const Record& owner, std::string_view id) {
+  for (const Check& check : owner.checks()) {
+    if (check.id() == id) return &check;
+  }
+  return nullptr;
+}
+
+const std::string& HostNameOf(const Record& record) {
+  return record.has_host() ? record.host().name() : record.instance().host();
+}
+
+std::string_view HealthName(Health health) {
+  if (health == PASSING) return "passing";
+  return health == WARNING ? "warning" : "critical";
+}
+
+const std::string& Endpoint::address() const {
+  return instance().address().empty() ? host->host().address() : instance().address();
+}
+
+Health Endpoint::health() const {
+  Health worst = PASSING;
+  for (const Record* const owner : {record, host}) {
+    for (const Check& check : owner->checks()) worst = std::max(worst, check.status());
+  }
+  return worst;
+}
+
+std::uint32_t Endpoint::weight() const {
+  const Health status = health();
+  if (status == PASSING) return instance().passing_weight();
+  return status == WARNING ? instance().warning_weight() : 0;
+}
+
+std::string_view Endpoint::site() const {
+  const std::string_view own = LabelOf(instance().meta(), "site");
+  return own.empty() ? LabelOf(host->host().meta(), "site") : own;
+}
+
+bool Endpoint::mutual_tls() const { return RequiresMutualTls(instance()); }
+
+bool Endpoint::HasTag(std::string_view tag) const {
+  return RangeContains(instance().tags(), user_text::Lowercase(tag), user_text::Lowercase);
+}
+
+Settings Registry::DefaultSettings() {
+  Settings settings;
+  settings.set_default_deny(false);
+  settings.set_certificate_lifetime_s(24 * 3600);
+  settings.set_datacenter("dc1");
+  settings.set_dns_domain("coterie");
+  settings.set_dns_ttl_s(0);
+  return settings;
+}
+
+const Record* Registry::Find(std::string_view key) const {
+  const auto found = records_.find(key);
+  return found == records_.end() ? nullptr : found->second.get();
+}
+
+Endpoint Registry::EndpointOf(const Record& instance) const {
+  const Record* const host = Find(HostKey(instance.instance().host()));
+  return {&instance, host == nullptr ? &Record::default_instance() : host};
+}
+
+std::vector<Endpoint> Registry::Endpoints(std::string_view service) const {
+  std::vector<Endpoint> endpoints;
+  for (const RecordPtr& record : Scan(ServicePrefix(service))) {
+    const bool same_host =
+        !endpoints.empty() && endpoints.back().instance().host() == record->instance().host();
+    endpoints.push_back(same_host ? Endpoint{record.get(), endpoints.back().host}
+                                  : EndpointOf(*record));
+  }
+  return endpoints;
+}
+
+std::vector<Endpoint> Registry::Available(const Target& target) const {
+  std::vector<Endpoint> endpoints = Endpoints(target.service);
+  const auto policy = policies_.find(PolicyKey(target.service));
+  std::erase_if(endpoints, [&](const Endpoint& endpoint) {
+    if (endpoint.weight() == 0 || (!target.tag.empty() && !endpoint.HasTag(target.tag)))
+      return true;
+    if (policy == policies_.end()) return false;
+    const Policy::Drain& drain = policy->second->drain;
+    return RangeContains(drain.instances, endpoint.instance().id()) ||
+           RangeContains(drain.sites, endpoint.site()) ||
+           std::ranges::any_of(drain.tags, [&](const auto& tag) { return endpoint.HasTag(tag); });
+  });
+  return endpoints;
+}
+
+bool Registry::HasService(std::string_view service) const {
+  return !Scan(ServicePrefix(service)).empty() || policies_.contains(PolicyKey(service));
+}
+
+std::shared_ptr<const Policy> Registry::PolicyOf(const std::string& service) const {
+  const auto found = policies_.find(PolicyKey(service));
+  return found == policies_.end() ? std::make_shared<Policy>(service) : found->second;
+}
+
+bool Registry::ChangedSince(std::uint64_t index, std::string_view prefix) const {
+  if (index < log_floor_ || index > index_) return true;
+  for (const auto& [at, topic] : log_ | std::views::reverse) {
+    if (at <= index) break;
+    if (topic.starts_with(prefix)) return true;
+  }
+  return false;
+}
+
+RecordPtr Registry::Set(const std::string& key, const RecordPtr& record) {
+  const auto found = records_.find(key);
+  RecordPtr previous = found == records_.end() ? nullptr : found->second;
+  if (previous != nullptr) {
+    bytes_ -= MemoryOf(*previous);
+    for (const std::string& one : KeysOfRecord(*previous)) {
+      // Within one commit, a check's ID can pass to a record that was set earlier.
+      if (Find(one) == previous.get()) records_.erase(one);
+    }
+  }
+  policies_.erase(key);
+  if (key == kSettingsKey) settings_ = DefaultSettings();
+  if (record == nullptr) return previous;
+  bytes_ += MemoryOf(*record);
+  for (std::string& one : KeysOfRecord(*record)) records_[std::move(one)] = record;
+  if (key == kSettingsKey) settings_.MergeFrom(record->settings());
+  if (key.starts_with(kPolicies)) {
+    if (auto policy = ParsePolicy(record->policy().json()))
+      policies_[key] = std::make_shared<Policy>(std::move(*policy));
+  }
+  return previous;
+}
+
+void Registry::AddTopics(const Record& record, std::set<std::string>& topics) const {
+  topics.insert(record.key());
+  if (record.has_policy() || record.has_settings()) topics.insert(kConfigTopic);
+  if (record.has_instance()) topics.insert(ServicePrefix(record.instance().service()));
+  if (!record.has_host()) return;
+  for (const RecordPtr& hosted : Scan(record.key())) {
+    if (hosted->has_instance()) topics.insert(ServicePrefix(hosted->instance().service()));
+  }
+}
+
+void Registry::Commit(const Changes& changes, std::uint64_t index) {
+  std::set<std::string> topics;
+  std::map<std::string, bool> used_mutual_tls;
+  for (const auto& [key, record] : changes) {
+    if (DefinitionOf(Find(key)) != DefinitionOf(record.get())) topics.insert(kDefinitionsTopic);
+    for (const Record* const version :
+         {COT_MESH_MUTANT(kMissRemoval) ? nullptr : Find(key), record.get()}) {
+      if (version == nullptr) continue;
+      AddTopics(*version, topics);
+      const std::string& service = version->instance().service();
+      if (version->has_instance()) used_mutual_tls.emplace(service, UsesMutualTls(service));
+    }
+    Set(key, record);
+  }
+  for (const auto& [service, used] : used_mutual_tls) {
+    if (used != UsesMutualTls(service)) topics.insert(kConfigTopic);
+  }
+  index_ = index;
+  for (const std::string& topic : topics) log_.emplace_back(index, topic);
+  for (; log_.size() > kLogMax; log_.pop_front()) log_floor_ = log_.front().first;
+}
+
+void PreferSite(std::vector<Endpoint>& endpoints, std::string_view site) {
+  const auto remote = [wanted = user_text::Lowercase(site)](const Endpoint& endpoint) {
+    return !endpoint.site().empty() && user_text::Lowercase(endpoint.site()) != wanted;
+  };
+  if (!site.empty() && !std::ranges::all_of(endpoints, remote)) std::erase_if(endpoints, remote);
+}
+
+}  // namespace coterie::mesh

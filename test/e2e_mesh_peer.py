@@ -1,0 +1,198 @@
+#!/usr/bin/env python3
+"""Sends the same drawn requests to Consul and to Coterie, and compares. REQUESTS and SEED change the run."""
+
+import json
+import os
+import random
+import re
+from urllib.parse import quote
+
+from demo_cluster import NETWORK, DemoCluster, claim, main, wait_for
+from mesh_support import at, send, start
+
+DRAW = random.Random(int(os.environ.get("SEED", "1")))
+KEYS, SERVICES, STATES = ("a", "a/", "a/b", "a/b/c", "ab", "é y"), ("web", "db"), ("passing", "warning", "critical")
+FILTERS = (
+    '"a" in Service.Tags',
+    "Service.Meta.k == v or Service.Port != 80",
+    'not (Checks.Status == "critical") and Node.Node matches "^x"',
+    "Service.Tags is empty",
+    "k not in Service.Meta",
+    'Service.ID contains "1"',
+    "Checks.Status != passing",
+    'Service.Meta["k"] != w',
+)
+
+
+def pick(*choices):
+    return DRAW.choice(choices)
+
+
+def some(**fields):
+    return {name: value for name, value in fields.items() if DRAW.random() < 0.6}
+
+
+class Side:
+    """Indexes and IDs differ between the servers, so requests have placeholders for them."""
+
+    def __init__(self, address):
+        self.address, self.sessions = address, []
+
+    def fill(self, text):
+        def index_of(match):
+            entry = send(self.address, "/v1/kv/" + quote(KEYS[int(match[1])]))
+            return str(entry.body[0]["ModifyIndex"] if entry.status == 200 else 0)
+
+        return re.sub(r'"?INDEX(\d)"?', index_of, re.sub(r"SESSION(\d)", lambda match: self.sessions[-int(match[1])], text))
+
+    def plain(self, value, name=""):
+        if isinstance(value, list):
+            items = [self.plain(item) for item in value if not (isinstance(item, dict) and item.get("Service") == "consul")]
+            unordered = name in SERVICES or any(isinstance(item, dict) and {"Behavior", "CheckID", "Checks"} & set(item) for item in items)
+            return sorted(items, key=str) if unordered else items[: 1 if name == "Errors" else None]
+        if isinstance(value, dict):
+            ignored = {"CreateIndex", "ModifyIndex", "ContentHash", "What", "consul"}
+            if "CheckID" in value:
+                ignored.add("ServiceTags")  # Consul keeps the tags from when the check was last written
+            return {key: self.plain(item, key) for key, item in sorted(value.items()) if key not in ignored}
+        return self.sessions.index(value) if value in self.sessions else value
+
+    def ask(self, method, path, body=None):
+        response = send(self.address, "/v1/" + self.fill(path), method, body and self.fill(json.dumps(body)))
+        if path == "session/create" and response.status == 200:
+            self.sessions.append(response.body["ID"])
+        is_message = response.status >= 400 and isinstance(response.body, str)
+        return response.status, None if is_message else self.plain(response.body)
+
+
+def key_request():
+    def operation():
+        number = DRAW.randrange(len(KEYS))
+        verb = pick(
+            "get",
+            "get-tree",
+            "set",
+            "set",
+            "cas",
+            "lock",
+            "unlock",
+            "delete",
+            "delete-cas",
+            "check-index",
+            "check-session",
+            "check-not-exists",
+        )
+        session = {"Session": pick("SESSION1", "SESSION2")} if verb in ("lock", "unlock", "check-session") else {}
+        return {
+            "KV": {
+                "Verb": verb,
+                "Key": KEYS[number],
+                "Index": pick(0, 1, f"INDEX{number}"),
+                "Flags": DRAW.randrange(1 << 64),
+                **session,
+                **some(Value="eA=="),
+            }
+        }
+
+    number, session = DRAW.randrange(len(KEYS)), pick("SESSION1", "SESSION2", "SESSION3")
+    path, cas = f"kv/{quote(KEYS[number])}?", f"cas={pick(0, 1, f'INDEX{number}')}"
+    write = ("PUT", path + pick("", "flags=7", cas, f"acquire={session}", f"acquire={session}", f"release={session}"), pick(None, "x", "y"))
+    read = ("GET", pick(path, path, "kv/?") + pick("", "raw", "recurse", "keys", "keys&separator=/", "consistent"))
+    return pick(
+        write,
+        write,
+        write,
+        read,
+        read,
+        read,
+        ("DELETE", path + pick("", "recurse", cas)),
+        ("PUT", "txn", [operation(), operation()]),
+        pick(
+            ("PUT", "session/create", {"LockDelay": "0s", **some(Name="s", TTL="1h", Behavior="delete")}),
+            ("PUT", f"session/destroy/{session}"),
+        ),
+        pick(("PUT", f"session/renew/{session}"), ("GET", f"session/info/{session}"), ("GET", "session/list"), ("GET", "session/node/n1")),
+    )
+
+
+def catalog_request():
+    service, node = pick(*SERVICES), pick("x1", "x2")
+    instance = service + pick("1", "2")
+    fields = {
+        "ID": instance,
+        **some(
+            Tags=pick(["a"], ["b", "a"]),
+            Port=pick(80, 81),
+            Meta={"k": pick("v", "w")},
+            Address=pick(f"{NETWORK}.9", "::1", "host.test"),
+            Weights={"Passing": 3, "Warning": pick(0, 2)},
+        ),
+    }
+    check = pick({"Name": "disk"}, {"CheckID": "c" + instance, "Name": "c", "ServiceID": instance}) | some(
+        Status=pick(*STATES), Output="o", Notes="n"
+    )
+    query = pick("", "?tag=a", "?tag=a&tag=b", "?node-meta=rack:1", "?stale", "?dc=other")
+    return pick(
+        (
+            "PUT",
+            "agent/service/register" + pick("", "?replace-existing-checks"),
+            {"Name": service, **fields, **some(Check={"TTL": "1h", **some(Status="passing")})},
+        ),
+        (
+            "PUT",
+            "catalog/register",
+            {"Node": node, "Address": f"{NETWORK}.8", **some(NodeMeta={"rack": "1"}, Service={"Service": service, **fields}, Check=check)},
+        ),
+        pick(
+            ("PUT", f"agent/service/deregister/{instance}"),
+            ("PUT", "agent/check/deregister/" + pick("own", f"service:{instance}")),
+            ("PUT", "catalog/deregister", {"Node": node, **some(ServiceID=instance, CheckID="disk")}),
+            ("PUT", "agent/check/register", {"Name": "own", "TTL": "1h"}),
+            ("PUT", "agent/" + pick("maintenance", f"service/maintenance/{instance}") + f"?reason=r&enable={pick('true', 'false')}"),
+        ),
+        pick(
+            ("PUT", f"agent/check/{pick('pass', 'warn', 'fail')}/service:{instance}?note=n"),
+            ("PUT", "agent/check/update/own", {"Status": pick(*STATES, "x")}),
+        ),
+        ("GET", f"health/service/{service}" + pick(query, "?passing", "?filter=" + quote(pick(*FILTERS)))),
+        ("GET", f"catalog/service/{service}{query}"),
+        ("GET", "catalog/" + pick("services", "nodes", "datacenters", "node/n1", f"node/{node}", f"node-services/{node}")),
+        ("GET", "health/" + pick(f"checks/{service}", f"node/{node}", "node/n1", f"state/{pick('any', *STATES)}")),
+        ("GET", "agent/" + pick("services", "checks", f"service/{instance}")),
+    )
+
+
+def responses_are_equal(demo):
+    ours, theirs = Side(at(1, 8500)), Side(at(1, 18500))
+    start(
+        demo,
+        "consul",
+        "agent",
+        "-dev",
+        "-bind",
+        f"{NETWORK}.1",
+        "-client",
+        f"{NETWORK}.1",
+        "-node",
+        "n1",
+        "-http-port",
+        18500,
+        "-log-level",
+        "err",
+        "-node-id",
+        ours.ask("GET", "agent/self")[1]["Config"]["NodeID"],
+        "-hcl",
+        'disable_update_check=true check_update_interval="0s" ports{dns=-1 grpc=-1} connect{enabled=false}',
+    )
+    wait_for(
+        "Consul has registered itself",
+        lambda: all(word in str(theirs.ask("GET", "health/service/consul")) for word in ("serfHealth", "lan_ipv4")),
+    )
+    requests = [("PUT", "session/create", {"LockDelay": "0s"})] * 3
+    requests += [pick(key_request, catalog_request)() for _ in range(int(os.environ.get("REQUESTS", "3000")))]
+    for number, request in enumerate(requests):
+        expected, got = theirs.ask(*request), ours.ask(*request)
+        claim(got == expected, f"request {number}: {request}", f"Consul:  {expected}", f"Coterie: {got}")
+
+
+main(responses_are_equal, cluster=DemoCluster(nodes=1))
