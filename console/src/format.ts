@@ -1,0 +1,13 @@
+export function bytes(count?: number): string {
+  if (count === undefined) return "–";
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(count, 1)) / 10));
+  return `${(count / 1024 ** power).toFixed(power ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
+}
+
+export const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 }).format;
+
+export const time = (ms: number): string => (ms ? new Date(ms).toLocaleString() : "–");
+
+export const sum = (numbers: number[]): number => numbers.reduce((a, b) => a + b, 0);
+
+export const shorten = (text: string, length: number): string => (text.length > length ? text.slice(0, length - 1) + "…" : text);
