@@ -17,6 +17,7 @@ include(cmake/tests.cmake)
 include(cmake/sanitized.cmake)
 
 add_subdirectory(proto)
+add_subdirectory(console)
 add_subdirectory(src)
 if(COTERIE_TESTS)
   add_subdirectory(test)

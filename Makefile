@@ -97,7 +97,7 @@ fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or
 	tools/fuzz.sh build/fuzz/bin $(or $(FUZZ_SECONDS),30) $(TARGET)
 
 lint: test-configure ## the project's own rules on all files, and the linters on new files or on FILES=
-	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie_proto_kurrent coterie_proto_files coterie_proto_coterie coterie_door_kafka_protocol
+	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie_proto_kurrent coterie_proto_files coterie_proto_mesh coterie_console coterie_proto_coterie coterie_door_kafka_protocol
 	tools/tidy
 	tools/lint.py --build $(BUILD) --jobs $(JOBS) $(FILES)
 

@@ -222,6 +222,9 @@ def measure(system, options, _directory):
             measure_one(name, "leaderless", words, depth, options.requests * times, options.keys)
     if options.only in (None, "raft"):
         redis_cli(system.endpoint, "-n", str(system.databases["raft"]), "xgroup", "create", "stream", "g", "0", "mkstream")
+        load(system, "raft", LEADERLESS[0][1], 16, options.keys * 2, options.keys)
+        for name, words, depth, times in LEADERLESS:
+            measure_one(f"Raft keyspace: {name}", "raft", words, depth, options.requests * times, options.keys)
         for name, words, depth, times in RAFT:
             measure_one(name, "raft", words, depth, options.requests * times, options.keys)
         for members in (SMALL, options.members):
@@ -244,7 +247,7 @@ def main():
     print(f"{datetime.date.today()}, {machine()}, {redis}, coterie {commit()}; three servers each on one machine,\n"
           f"redis-benchmark -c 50, {options.keys} keys, values of 256 bytes, medians of {options.rounds} rounds.\n"
           "Redis: one primary, two replicas, appendfsync everysec, acknowledges from one copy.\n"
-          "Coterie: SET and GET leaderless, N=3 W=2 R=1, interval durability, acknowledged from two copies;\n"
+          "Coterie: unless another kind is named, SET and GET leaderless, N=3 W=2 R=1, interval durability, acknowledged from two copies;\n"
           "of primary keyspaces async from one disk, semi-sync from two, as a raft one; Redis with WAIT 1 from two memories;\n"
           "all else raft, acknowledged from the disks of two nodes.\n"
           "Ratio: above 1 is better than Redis.\n")

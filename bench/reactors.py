@@ -19,7 +19,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from compare import ROOT, Coterie, arguments, commit, cpu_seconds, in_turns, machine
+from compare import ROOT, Coterie, arguments, commit, cpu_seconds, field, h2load, in_turns, machine
 from sql import BIN, wait_until_ready
 
 ADDRESS = "127.0.0.51"
@@ -69,6 +69,7 @@ def pgbench(node: Node, *script: str) -> Load:
     def run(seconds: int) -> int:
         said = output_of(*command, "-n", "-M", "prepared", "-c", SHARDS, "-T", seconds, *script)
         return int(re.findall(r"actually processed: (\d+)", said)[0])
+
     return run
 
 
@@ -82,25 +83,61 @@ def kafka(_node: Node) -> Load:
         with ThreadPoolExecutor(PRODUCERS) as producers:
             reports = producers.map(lambda _: client("produce", 100, seconds), range(PRODUCERS))
             return sum(int(json.loads(report)["records"]) for report in reports)
+
     return run
 
 
-def redis(node: Node, *keyspace_options: str) -> Load:
-    node.command("keyspace", "create", "bench", "--replicas", 1, *keyspace_options)
-    database = next(one["redis_database"] for one in json.loads(node.command("keyspace", "list")) if one["name"] == "bench")
+def redis(node: Node, *keyspace_options: str, name: str = "bench") -> Load:
+    node.command("keyspace", "create", name, "--replicas", 1, *keyspace_options)
+    database = next(one["redis_database"] for one in json.loads(node.command("keyspace", "list")) if one["name"] == name)
     time.sleep(1)
 
     def run(seconds: int) -> int:
         requests, done, end = 50_000, 0, time.monotonic() + seconds
         while time.monotonic() < end:
             started = time.monotonic()
-            output_of("redis-benchmark", "-h", ADDRESS, "--dbnum", database, "-c", 50, "-d", 256, "-r", KEYS, "-n", requests,
-                      "-P", 16, "-t", "set,get", "--csv")
+            output_of(
+                "redis-benchmark",
+                "-h",
+                ADDRESS,
+                "--dbnum",
+                database,
+                "-c",
+                50,
+                "-d",
+                256,
+                "-r",
+                KEYS,
+                "-n",
+                requests,
+                "-P",
+                16,
+                "-t",
+                "set,get",
+                "--csv",
+            )
             done += 2 * requests
             # Long runs, because a new connection starts on the first reactor.
             requests = max(int(requests * (end - time.monotonic()) / (time.monotonic() - started)), 50_000)
         return done
+
     return run
+
+
+def redis_on_two_keyspaces(node: Node) -> Load:
+    loads = [redis(node, "--replication", "raft", name=name) for name in ("first", "second")]
+
+    def run(seconds: int) -> int:
+        with ThreadPoolExecutor(len(loads)) as clients:
+            return sum(clients.map(lambda load: load(seconds), loads))
+
+    return run
+
+
+def etcd_put(node: Node) -> Load:
+    message = field(1, b"bench") + field(2, os.urandom(256))
+    # h2load warms up for one more second.
+    return lambda seconds: int(h2load(f"{ADDRESS}:2379", "Put", message, seconds, node.directory)["per_second"] * (seconds + 1))
 
 
 BORDERS = [f"--split-at=key:{KEYS * number // SHARDS:012}" for number in range(1, SHARDS)]
@@ -108,9 +145,10 @@ LOADS: dict[str, Callable[[Node], Load]] = {
     "pgbench-select": lambda node: pgbench(node, "-S"),
     "pgbench-tpcb": pgbench,
     "kafka-produce": kafka,
+    "etcd-put": etcd_put,
+    "redis-raft": redis_on_two_keyspaces,
     "redis-range": lambda node: redis(node, "--replication", "raft", "--partition", "range", *BORDERS),
-    "redis-leaderless": lambda node: redis(node, "--replication", "leaderless", "--read", "1", "--write", "1",
-                                           "--durability", "interval"),
+    "redis-leaderless": lambda node: redis(node, "--replication", "leaderless", "--read", "1", "--write", "1", "--durability", "interval"),
 }
 
 
@@ -120,9 +158,11 @@ def measure(node: Node, options: argparse.Namespace, _directory: Path) -> Figure
     reactors, total, started = node.reactor_seconds(), cpu_seconds(node.pids), time.monotonic()
     operations = load(options.seconds)
     spent = [after - before for before, after in zip(reactors, node.reactor_seconds(), strict=True)]
-    return {"per_second": operations / (time.monotonic() - started),
-            "cpu_us": (cpu_seconds(node.pids) - total) * 1e6 / operations,
-            "least_percent": 100 * min(spent) / sum(spent)}
+    return {
+        "per_second": operations / (time.monotonic() - started),
+        "cpu_us": (cpu_seconds(node.pids) - total) * 1e6 / operations,
+        "least_percent": 100 * min(spent) / sum(spent),
+    }
 
 
 def medians(rounds: list[Figures]) -> Figures:
@@ -137,13 +177,18 @@ def main() -> None:
     options = parser.parse_args()
     kinds = [type("Kind", (Node,), {"name": f"reactors = {count}", "reactors": count}) for count in (1, options.reactors)]
     print(f"commit {commit()}; {machine()}\n")
-    print(f"| load | calls/s, 1 reactor | with {options.reactors} | CPU us/call, 1 reactor | with {options.reactors} | ratio "
-          "| share of the least busy reactor |\n" + "|---" * 7 + "|")
+    print(
+        f"| load | calls/s, 1 reactor | with {options.reactors} | CPU us/call, 1 reactor | with {options.reactors} | ratio "
+        "| share of the least busy reactor |\n" + "|---" * 7 + "|"
+    )
     for name in options.only or LOADS:
         options.load = name
         one, several = map(medians, in_turns(kinds, measure, options).values())
-        print(f"| {name} | {one['per_second']:,.0f} | {several['per_second']:,.0f} | {one['cpu_us']:.2f} | {several['cpu_us']:.2f} "
-              f"| {several['cpu_us'] / one['cpu_us']:.2f} | {several['least_percent']:.0f} % |", flush=True)
+        print(
+            f"| {name} | {one['per_second']:,.0f} | {several['per_second']:,.0f} | {one['cpu_us']:.2f} | {several['cpu_us']:.2f} "
+            f"| {several['cpu_us'] / one['cpu_us']:.2f} | {several['least_percent']:.0f} % |",
+            flush=True,
+        )
 
 
 if __name__ == "__main__":

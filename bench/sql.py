@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """SQL beside Debian's PostgreSQL 15: the same machine, disk, programs and tables, in turns.
 
-usage: bench/sql.py [--only select|tpcb|hot|group] [--nodes 1,3] [--clients N] [--seconds S] [--scale N] [--rows N] [--rounds N]
+usage: bench/sql.py [--only select|tpcb|hot|group|bulk] [--nodes 1,3] [--clients N] [--seconds S] [--scale N] [--rows N] [--rounds N]
        [--binary PATH] [--json FILE]
 
-PostgreSQL as Debian sets it up, fsync on; Coterie with one node, and with three of which two have each write on their disks. Load comes
+PostgreSQL as Debian sets it up, with fsync on and over TCP. One Coterie node is compared with one server, and three nodes with a primary
+and two standbys; in both, two servers have each write on their disks. `bulk` times statements over whole tables on one node. Load comes
 from PostgreSQL's own pgbench, prepared statements, at one node: -S reads a row by its key, the TPC-B-like transaction is at read
-committed; `hot` has serializable transactions move an amount between two of 100 rows, and counts those that are sent back. GROUP BY is one statement over --rows rows, on one core of each. Processor time is that of all servers together, from /proc:
+committed; `hot` has serializable transactions move an amount between two of 100 rows, and counts those that are sent back. `group` runs only if it is named, and is one GROUP BY over --rows rows, on one core of each. Processor time is that of all servers together, from /proc:
 on a busy machine that is the figure to go by. Nothing here passes or fails: machines differ, and their neighbours do too.
 """
 
@@ -32,16 +33,20 @@ UPDATE hot SET amount = amount - 1 WHERE id = :a;
 UPDATE hot SET amount = amount + 1 WHERE id = :b;
 COMMIT;
 """
+BULK = [("COPY", "\\copy bulk FROM '{file}'"), ("GROUP BY", "SELECT shop, count(*), sum(amount) FROM bulk GROUP BY shop"),
+        ("ORDER BY", "SELECT * FROM bulk ORDER BY amount, id"), ("self-join", "SELECT count(*) FROM bulk a JOIN bulk b ON a.amount = b.id"),
+        ("CREATE INDEX", "CREATE INDEX ON bulk (amount)"), ("DELETE of all", "DELETE FROM bulk")]
 FIGURES = [("per_second", "calls/s", True), ("latency_ms", "latency ms", False), ("cpu_us", "server CPU us/call", False),
-           ("sent_back", "% sent back (40001, 40P01)", False), ("seconds", "seconds", False), ("cpu_seconds", "server CPU s", False)]
+           ("sent_back", "% sent back (40001, 40P01)", False), ("ms", "ms", False), ("seconds", "seconds", False),
+           ("cpu_seconds", "server CPU s", False)]
 
 
 class Postgres:
-    name = "postgresql"
+    name, nodes = "postgresql", 1
+    host = "127.0.65.11"
 
     def __init__(self, _binary, directory):
-        self.directory = directory / "postgresql"
-        self.host = str(self.directory)
+        self.directory, self.pids = directory / "postgresql", []
 
     def run(self, program, *words):
         """As whoever may: the server does not run as root."""
@@ -53,30 +58,48 @@ class Postgres:
         if os.getuid() == 0:
             self.directory.parent.chmod(0o755)
             shutil.chown(self.directory, "postgres")
-        data = self.directory / "data"
-        self.run("initdb", "-D", data, "-U", "postgres", "-A", "trust", "--locale=C", "--encoding=UTF8")
-        self.run("pg_ctl", "-D", data, "-w", "-l", self.directory / "log", "-o",
-                 f"-k {self.directory} -c listen_addresses= -c max_parallel_workers_per_gather=0", "start")
-        self.pid = int((data / "postmaster.pid").read_text().split()[0])
+        self.run("initdb", "-D", self.directory / "0", "-U", "postgres", "-A", "trust", "--locale=C", "--encoding=UTF8")
+        for number in range(self.nodes):
+            data = self.directory / str(number)
+            if number > 0:
+                self.run("pg_basebackup", "-h", self.host, "-U", "postgres", "-D", data, "-R", "-c", "fast")
+            standbys = "ANY 1 (*)" if self.nodes > 1 else ""
+            self.run("pg_ctl", "-D", data, "-w", "-l", self.directory / f"{number}.log", "-o",
+                     f"-k '' -h {self.host} -p {5432 + number} -c max_parallel_workers_per_gather=0 "
+                     f"-c 'synchronous_standby_names={standbys}'", "start")
+            self.pids.append(int((data / "postmaster.pid").read_text().split()[0]))
 
     def cpu(self):
+        return sum(map(self.cpu_of, self.pids))
+
+    def cpu_of(self, pid):
         """Of the server and all that it has ever started."""
-        fields = Path(f"/proc/{self.pid}/stat").read_text().rsplit(")", 1)[1].split()
+        fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
         ended = sum(map(int, fields[13:15])) / os.sysconf("SC_CLK_TCK")
-        children = Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()
+        children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
         try:
-            return cpu_seconds([self.pid, *children]) + ended
+            return cpu_seconds([pid, *children]) + ended
         except (FileNotFoundError, ProcessLookupError):  # a client's process has ended meanwhile
-            return self.cpu()
+            return self.cpu_of(pid)
 
     def stop(self):
-        self.run("pg_ctl", "-D", self.directory / "data", "-m", "immediate", "stop")
+        for number in range(len(self.pids)):
+            self.run("pg_ctl", "-D", self.directory / str(number), "-m", "immediate", "stop")
         shutil.rmtree(self.directory, ignore_errors=True)
+
+
+class ReplicatedPostgres(Postgres):
+    name, nodes = "postgresql with standbys", 3
 
 
 class OneNode(Coterie):
     name, nodes = "one node", 1
     first_address = host = ADDRESS
+
+    def start(self):
+        # A node that is alone may use every core, as PostgreSQL does and as `coterie start` does by default.
+        self.environment["COTERIE_REACTORS"] = "auto" if self.nodes == 1 else "1"
+        super().start()
 
     def cpu(self):
         return cpu_seconds(self.pids)
@@ -109,14 +132,14 @@ def settle(system):
     for _ in range(60):
         before = system.cpu()
         time.sleep(1)
-        if system.cpu() - before < 0.05 * len(getattr(system, "pids", [0])):
+        if system.cpu() - before < 0.05 * len(system.pids):
             return
 
 
 def measure_load(system, words, options):
     settle(system)
     pgbench = ["-n", "-M", "prepared", "-c", options.clients, *words]
-    run("pgbench", system, *pgbench, "-T", 1)  # leaders and caches settle
+    run("pgbench", system, *pgbench, "-T", 3)  # leaders and caches settle
     before = system.cpu()
     out = run("pgbench", system, *pgbench, "-T", options.seconds)
     spent = system.cpu() - before
@@ -151,6 +174,19 @@ def measure_group(system, options):
     return {"seconds": min(took), "cpu_seconds": min(spent)}
 
 
+def measure_bulk(system, rows, directory):
+    """Each statement runs once, directly after the one before, so it also pays for the background work that this has left."""
+    file = directory / "bulk.tsv"
+    file.write_text("".join(f"{n}\t{n % 100}\t{n * 7919 % rows}\tname {n}\n" for n in range(rows)))
+    run("psql", system, "-Xc", "DROP TABLE IF EXISTS bulk", "-c", "CREATE TABLE bulk (id int PRIMARY KEY, shop int, amount int, name text)")
+    settle(system)
+    results = {}
+    for name, statement in BULK:
+        out = run("psql", system, "-XAt", "-o", os.devnull, "-c", "\\timing on", "-c", statement.format(file=file))
+        results[f"{rows:,} rows: {name}"] = {"ms": float(re.search(r"Time: ([\d.]+)", out).group(1))}
+    return results
+
+
 def measure(system, options, directory):
     wait_until_ready(system)
     results = {}
@@ -163,47 +199,44 @@ def measure(system, options, directory):
         results[label] = measure_load(system, words, options)
     if options.only in (None, "hot"):
         results["100 hot rows, serializable"] = measure_hot(system, options, directory)
-    if options.only in (None, "group"):
+    if options.only in (None, "bulk") and system.nodes == 1:
+        for rows in (options.rows // 10, options.rows):
+            results.update(measure_bulk(system, rows, directory))
+    if options.only == "group":
         results[f"GROUP BY over {options.rows:,} rows"] = measure_group(system, options)
     return results
 
 
-def print_table(rounds):
+def print_table(rounds, pairs):
     """Medians beside each other; a ratio above 1 is better than PostgreSQL."""
-    others = [name for name in rounds if name != Postgres.name]
-    print("| load | figure | postgresql | " + " | ".join(f"{name} | ratio" for name in others) + " |")
-    print("|---" * (3 + 2 * len(others)) + "|")
-
-    def median(system, load, figure):
-        return statistics.median(one[load][figure] for one in rounds[system])
-    for load, figures in rounds[Postgres.name][0].items():
-        for figure, label, more_is_better in FIGURES:
-            if figure not in figures:
-                continue
-            theirs = median(Postgres.name, load, figure)
-            cells = []
-            for name in others:
-                ours = median(name, load, figure)
+    print("| nodes | load | figure | PostgreSQL | Coterie | ratio |\n|---|---|---|---|---|---|")
+    for pair in pairs:
+        for load, figures in rounds[pair[0].name][0].items():
+            for figure, label, more_is_better in FIGURES:
+                if figure not in figures:
+                    continue
+                theirs, ours = (statistics.median(one[load][figure] for one in rounds[kind.name]) for kind in pair)
                 over, under = (ours, theirs) if more_is_better else (theirs, ours)
-                cells.append(f"{ours:,.2f} | " + (f"{over / under:.2f}" if under else "-"))
-            print(f"| {load} | {label} | {theirs:,.2f} | {' | '.join(cells)} |")
+                if over or under:
+                    ratio = f"{over / under:.2f}" if under else "-"
+                    print(f"| {pair[0].nodes} | {load} | {label} | {theirs:,.1f} | {ours:,.1f} | {ratio} |")
 
 
 def main():
     parser = arguments()
     parser.set_defaults(rounds=1)
-    parser.add_argument("--only", choices=[*LOADS, "hot", "group"])
+    parser.add_argument("--only", choices=[*LOADS, "hot", "group", "bulk"])
     parser.add_argument("--nodes", default="1,3")
     parser.add_argument("--clients", type=int, default=16)
     parser.add_argument("--seconds", type=int, default=10)
-    parser.add_argument("--scale", type=int, default=10, help="of pgbench: 100,000 accounts each")
+    parser.add_argument("--scale", type=int, default=4, help="of pgbench: 100,000 accounts each")
     parser.add_argument("--rows", type=int, default=1_000_000)
     options = parser.parse_args()
-    kinds = [Postgres] + [kind for kind in (OneNode, ThreeNodes) if str(kind.nodes) in options.nodes.split(",")]
-    rounds = in_turns(kinds, measure, options)
+    pairs = [pair for pair in ((Postgres, OneNode), (ReplicatedPostgres, ThreeNodes)) if str(pair[0].nodes) in options.nodes.split(",")]
+    rounds = in_turns([kind for pair in pairs for kind in pair], measure, options)
     print(f"{datetime.date.today()}, {machine()}, coterie {commit()}; {options.clients} clients, scale {options.scale}, fsync on, "
           f"medians of {options.rounds} rounds of {options.seconds} s.\n")
-    print_table(rounds)
+    print_table(rounds, pairs)
 
 
 if __name__ == "__main__":

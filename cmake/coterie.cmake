@@ -93,7 +93,7 @@ endfunction()
 
 # Libraries that no client request spends its time in. They compile faster at -O1.
 set(COTERIE_COLD_LIBRARIES
-    "^coterie_(cli|client|health|backup|import|sim|sim_etcd|check|node_backup|node_control|node_settings|model_redis_rdb|.*_(testing|simulated|asking))$")
+    "^coterie_(cli|client|health|backup|import|verify|sim|sim_etcd|check|node_backup|node_control|node_settings|model_redis_rdb|.*_(testing|simulated|asking))$")
 
 # coterie_library(NAME SOURCES a.cc b.cc DEPS coterie_base fmt::fmt)
 function(coterie_library name)

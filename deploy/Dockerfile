@@ -28,7 +28,7 @@ USER 10001:10001
 VOLUME /var/lib/coterie
 
 # etcd, Redis, PostgreSQL, Kafka, queues and SQS, KurrentDB, CQL, admin, peers, health probes
-EXPOSE 2379 6379 5432 9092 7072 2113 9042 9000 9870 7070 7071 7073
+EXPOSE 2379 6379 5432 9092 7072 2113 9042 9000 9870 8500 8600 8600/udp 8502 7070 7071 7073
 
 HEALTHCHECK --interval=10s --timeout=3s --start-period=60s CMD ["curl", "-fsS", "http://127.0.0.1:7073/readyz"]
 ENTRYPOINT ["coterie"]

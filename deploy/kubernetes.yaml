@@ -31,6 +31,10 @@ spec:
     - {name: cql, port: 9042}
     - {name: s3, port: 9000}
     - {name: webhdfs, port: 9870}
+    - {name: consul, port: 8500}
+    - {name: dns, port: 8600}
+    - {name: xds, port: 8502}
+    - {name: dns-udp, port: 8600, protocol: UDP}
     - {name: admin, port: 7070}
 ---
 # Nodes know each other by IP address, and a pod's address changes when it is rescheduled. One Service per pod gives each
@@ -53,6 +57,10 @@ spec:
     - {name: cql, port: 9042}
     - {name: s3, port: 9000}
     - {name: webhdfs, port: 9870}
+    - {name: consul, port: 8500}
+    - {name: dns, port: 8600}
+    - {name: xds, port: 8502}
+    - {name: dns-udp, port: 8600, protocol: UDP}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -74,6 +82,10 @@ spec:
     - {name: cql, port: 9042}
     - {name: s3, port: 9000}
     - {name: webhdfs, port: 9870}
+    - {name: consul, port: 8500}
+    - {name: dns, port: 8600}
+    - {name: xds, port: 8502}
+    - {name: dns-udp, port: 8600, protocol: UDP}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -95,6 +107,10 @@ spec:
     - {name: cql, port: 9042}
     - {name: s3, port: 9000}
     - {name: webhdfs, port: 9870}
+    - {name: consul, port: 8500}
+    - {name: dns, port: 8600}
+    - {name: xds, port: 8502}
+    - {name: dns-udp, port: 8600, protocol: UDP}
     - {name: admin, port: 7070}
     - {name: peer, port: 7071}
 ---
@@ -177,6 +193,10 @@ spec:
             - {name: cql, containerPort: 9042}
             - {name: s3, containerPort: 9000}
             - {name: webhdfs, containerPort: 9870}
+            - {name: consul, containerPort: 8500}
+            - {name: dns, containerPort: 8600}
+            - {name: xds, containerPort: 8502}
+            - {name: dns-udp, containerPort: 8600, protocol: UDP}
             - {name: admin, containerPort: 7070}
             - {name: peer, containerPort: 7071}
             - {name: health, containerPort: 7073}

@@ -14,6 +14,7 @@ coterie_proto(coterie_proto_etcd etcd/kv.proto etcd/rpc.proto etcd/auth.proto et
 coterie_proto(coterie_proto_kurrent kurrent/cluster.proto kurrent/persistent.proto kurrent/shared.proto
               kurrent/status.proto kurrent/streams.proto)
 coterie_proto(coterie_proto_files files/files.proto)
+coterie_proto(coterie_proto_mesh mesh/mesh.proto xds/config.proto xds/discovery.proto)
 file(GLOB COTERIE_PROTOS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS coterie/*.proto)
 if(COTERIE_PROTOS)
   coterie_proto(coterie_proto_coterie ${COTERIE_PROTOS})

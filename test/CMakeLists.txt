@@ -43,6 +43,7 @@ coterie_client_packages(kurrent_clients "^e2e_events")
 coterie_client_packages(cql_clients "^e2e_cql")
 coterie_client_packages(cassandra "^e2e_cql_peer")
 coterie_client_packages(file_clients "^e2e_files")
+coterie_client_packages(mesh_clients "^e2e_(mesh|console)")
 coterie_client_packages(jaeger "^e2e_cql_jaeger")
 
 # `make test-long`: longer runs of subjects that also have a short run above.
@@ -60,6 +61,8 @@ coterie_script_test(cql_peer_long e2e_cql_peer.py LABEL long ARGS ${binary} ENVI
 set_tests_properties(cql_peer_long PROPERTIES FIXTURES_REQUIRED "cql_clients;cassandra" TIMEOUT 7200)
 coterie_script_test(cql_large_long e2e_cql.py LABEL long ARGS ${binary} compression large_partition ENVIRONMENT ROWS=1000000)
 set_tests_properties(cql_large_long PROPERTIES FIXTURES_REQUIRED cql_clients)
+coterie_script_test(mesh_rotation_long e2e_mesh_envoy.py LABEL long ARGS ${binary} sidecars certificates ENVIRONMENT ROTATIONS=12)
+set_tests_properties(mesh_rotation_long PROPERTIES FIXTURES_REQUIRED mesh_clients)
 coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)
 coterie_script_test(kafka_kills_long kafka_kills.py LABEL long ARGS ${binary})
 coterie_script_test(franz_go_long franz_go_tests.py LABEL long ARGS ${binary})

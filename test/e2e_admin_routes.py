@@ -16,7 +16,7 @@ PAGE = (ROOT / "docs/reference/http-api.md").read_text().partition("## Admin por
 ROUTES = re.findall(r"^\| `([A-Z]+) (/[^`]*)` \| ([^|]+) \|", PAGE, re.M)
 # Every placeholder is NAME, and nothing of that name exists, so a request that is admitted changes nothing.
 NAME = "absent"
-# Each user has the permissions in its name on the keyspace NAME and on the stream NAME.
+# Each user has the permissions in its name on the keyspace, the stream and the service NAME.
 USERS = {"none": set(), "read": {"read"}, "write": {"write"}, "admin": {"admin"}, "read-write": {"read", "write"},
          "read-admin": {"read", "admin"}, "write-admin": {"write", "admin"}, "read-write-admin": {"read", "write", "admin"}}
 # These routes check the objects that their bodies name. The invalid setting keeps the stream from being created.
@@ -46,6 +46,8 @@ def add_users(demo):
         if permissions:
             command("user", "grant", user, ",".join(permissions), NAME)
             command("user", "grant", user, ",".join(permissions), "streams", "--key", NAME)
+            for kind in ("service", "policy", "identity"):
+                command("user", "grant", user, ",".join(permissions), "coterie-mesh", "--key", f"{kind}/{NAME}")
     command("stream", "create", "kept", "--partitions", "1")
     command("auth", "enable")
 
@@ -61,7 +63,8 @@ def each_route_needs_its_permission(demo):
         needed = set() if needs in ("nothing", "user") else set(needs.split(", "))
         for user, permissions in USERS.items():
             status = status_of(demo, user, method, path, body)
-            claim(status not in (401, 405) and (status == 403) != (needed <= permissions),
+            allowed = bool(permissions) if needs == "any grant" else needed <= permissions
+            claim(status not in (401, 405) and (status == 403) != allowed,
                   f"{method} {path} needs {needs}: as {user}", status)
         if needs == "cluster":
             claim(status_of(demo, "root", method, path, body) not in (401, 403, 405), f"root may {method} {path}")

@@ -213,6 +213,30 @@ def more_may_lie():
         claim(fewer.code != 0 and "could include all faulty ones" in str(fewer), "they never become fewer", fewer)
 
 
+def every_reactor_orders():
+    """Keyspaces that are created in a row are on different reactors, and stay there when the number of reactors changes."""
+    with DemoCluster(nodes=4, environment={"COTERIE_REACTORS": "2"}) as demo:
+        owner = lambda *words: demo.coterie("bft", *words, "--keys", demo.path / "owner")
+        databases = {}
+        for name in ("one", "other"):
+            create = ("keyspace", "create", name, "--replication", "pbft", "--replicas", "4", "--output", "json")
+            made = wait_for("it is created", lambda words=create: (done := demo.coterie(*words)).code == 0 and done.json())
+            databases[name] = made["redis_database"]
+            wait_for("it is claimed", lambda name=name: owner("claim", name).code == 0)
+            claim(owner("allow", name, "n1").code == 0, "n1 may sign for its clients")
+        claim(len(list((demo.directory / "n1").rglob("pbft/key"))) == 2, "both reactors have a replica")
+        for count, reactors in enumerate((1, 3), start=1):
+            claim(demo.coterie("fault", "kill", "n1").code == 0, "n1 is killed")
+            wait_for("it has ended", lambda: demo.process_gone("n1"))
+            demo.environment["COTERIE_REACTORS"] = str(reactors)
+            claim(demo.coterie("fault", "restart", "n1").code == 0, "it starts")
+            wait_for("it is ready", lambda: demo.ready("n1"))
+            for name, database in databases.items():
+                counted = run("redis-cli", "-h", demo.nodes["n1"]["address"], "-n", database, "-r", 10, "INCR", "count")
+                claim(owner("get", name, "count").out.strip() == str(10 * count), "each increment is applied once", counted)
+                claim(demo.coterie("kv", "txn", name, f"expect count {10 * count}", "put seen 1").code == 0, "the admin API reaches it")
+
+
 def nobody_invents_the_past():
     """Who orders after a known roster is proven; who did before it is one node's word, and signs nothing that counts."""
     raw = (coterie_bft.serialization.Encoding.Raw, coterie_bft.serialization.PublicFormat.Raw)
@@ -243,4 +267,4 @@ def nobody_invents_the_past():
         claim(followed.has_signed(signed) == counts, f"{name} signs {sequence}: {counts}")
 
 
-main(nobody_invents_the_past, one_may_lie, more_may_lie)
+main(nobody_invents_the_past, one_may_lie, more_may_lie, every_reactor_orders)

@@ -39,8 +39,10 @@ asyncio.run(main())
 """
 
 # Prints the response to KurrentDB's gossip request, whose strings are readable in protobuf.
-GOSSIP = ("head -c 5 /dev/zero | curl -fsS --data-binary @- -H 'content-type: application/grpc' -H 'te: trailers' "
-          "{} {}/event_store.client.gossip.Gossip/Read | tr -cd '[:print:]'")
+GOSSIP = (
+    "head -c 5 /dev/zero | curl -fsS --data-binary @- -H 'content-type: application/grpc' -H 'te: trailers' "
+    "{} {}/event_store.client.gossip.Gossip/Read | tr -cd '[:print:]'"
+)
 
 
 class Image:
@@ -54,7 +56,7 @@ class Image:
         self.environment = dict(pair.split("=", 1) for pair in shlex.split(last["ENV"]))
         self.command = json.loads(last["ENTRYPOINT"]) + json.loads(last["CMD"])
         self.health = shlex.join(json.loads(last["HEALTHCHECK"].split("CMD", 1)[1]))
-        self.user, self.volume, self.ports = last["USER"], last["VOLUME"], {int(port) for port in last["EXPOSE"].split()}
+        self.user, self.volume, self.ports = last["USER"], last["VOLUME"], set(last["EXPOSE"].split())
 
     def start(self, machines, number, environment):
         machines.install(number, BINARY)
@@ -83,7 +85,11 @@ def one_container():
         claim(refused.process.wait(120) == 1 and "without TLS" in refused.output(), "it is not open by accident", refused.output())
         image.restart(machines, 1, environment).waits_for("node: serving", "the node starts")
         machines.succeeds(1, image.health, "ok")
-        listening = {int(port) for port in re.findall(r":(\d+) ", machines.run(1, "ss -Hltn"))}
+        listening = {
+            port + suffix
+            for flag, suffix in (("t", ""), ("u", "/udp"))
+            for port in re.findall(r":(\d+) ", machines.run(1, f"ss -Hln{flag}"))
+        }
         claim(listening == image.ports, "the exposed ports are those that it listens on", listening)
         brokers = machines.client("kcat", "-b", "10.0.0.1", "-m", "60", "-L")
         claim("broker 1 at 127.0.0.1:9092" in brokers.out, "it advertises the address of a published port", brokers)
@@ -99,7 +105,7 @@ def compose():
         for number, service in services.items():
             address = service["networks"]["default"]["ipv4_address"]
             machines.run(number, f"ip address add {address}/{prefix} dev eth0")
-            published += [f":{address}:".join(ports.rsplit(":", 1)) for ports in service["ports"]]
+            published += [f":{address}:".join(ports.rsplit(":", 1)) for ports in service["ports"] if not ports.endswith("/udp")]
             image.start(machines, number, service["environment"])
         machines.start(HOST, ["/usr/bin/python3", "-c", PROXY, *published]).waits_for("ready", "the ports are published")
         for number in NODES:
@@ -108,8 +114,9 @@ def compose():
 
         machines.succeeds(HOST, "kcat -b 127.0.0.1 -m 60 -L", *(f"at 127.0.0.1:{port}" for port in (9092, 19092, 29092)))
         machines.succeeds(HOST, "echo hello | kcat -b 127.0.0.1:19092 -P -t t && kcat -b 127.0.0.1:29092 -C -t t -c 1", "hello")
-        machines.succeeds(HOST, "etcdctl endpoint health --cluster 2>&1",
-                          *(f"http://127.0.0.1:{port} is healthy" for port in (2379, 12379, 22379)))
+        machines.succeeds(
+            HOST, "etcdctl endpoint health --cluster 2>&1", *(f"http://127.0.0.1:{port} is healthy" for port in (2379, 12379, 22379))
+        )
         create = """-H 'x-amz-target: AmazonSQS.CreateQueue' -H 'content-type: application/x-amz-json-1.0' -d '{"QueueName": "jobs"}'"""
         machines.succeeds(HOST, f"curl -fsS {create} 127.0.0.1:17072", "http://127.0.0.1:17072/")
         machines.succeeds(HOST, "redis-cli -p 26379 ping", "PONG")
@@ -139,12 +146,20 @@ class Manifest:
         variables = {}
         for name, service in self.services.items():  # what the kubelet injects
             prefix, address, first = name.upper().replace("-", "_"), self.addresses[name], service["ports"][0]["port"]
-            variables |= {f"{prefix}_SERVICE_HOST": address, f"{prefix}_SERVICE_PORT": str(first),
-                          f"{prefix}_PORT": f"tcp://{address}:{first}"}
+            variables |= {
+                f"{prefix}_SERVICE_HOST": address,
+                f"{prefix}_SERVICE_PORT": str(first),
+                f"{prefix}_PORT": f"tcp://{address}:{first}",
+            }
             for port in service["ports"]:
-                link = f"{prefix}_PORT_{port['port']}_TCP"
-                variables |= {f"{prefix}_SERVICE_PORT_{port['name'].upper()}": str(port["port"]), link: f"tcp://{address}:{port['port']}",
-                              f"{link}_PROTO": "tcp", f"{link}_PORT": str(port["port"]), f"{link}_ADDR": address}
+                link = f"{prefix}_PORT_{port['port']}_{port.get('protocol', 'TCP')}"
+                variables |= {
+                    f"{prefix}_SERVICE_PORT_{port['name'].upper().replace('-', '_')}": str(port["port"]),
+                    link: f"tcp://{address}:{port['port']}",
+                    f"{link}_PROTO": "tcp",
+                    f"{link}_PORT": str(port["port"]),
+                    f"{link}_ADDR": address,
+                }
         fields = {"metadata.name": self.pods[number], "metadata.namespace": NAMESPACE}
         for each in self.container["env"]:
             value = each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
@@ -160,25 +175,35 @@ class Manifest:
 
 def clients_with_a_password():
     """For each protocol a command with {} for the password, and what it prints."""
-    kafka = ("-X security.protocol=SASL_SSL -X ssl.ca.location=ca/ca.crt -X sasl.mechanism=SCRAM-SHA-256 "
-             "-X sasl.username=root -X sasl.password={}")
+    kafka = (
+        "-X security.protocol=SASL_SSL -X ssl.ca.location=ca/ca.crt -X sasl.mechanism=SCRAM-SHA-256 "
+        "-X sasl.username=root -X sasl.password={}"
+    )
     advertised = [f"coterie-{i}.{NAMESPACE}.svc" for i in range(3)]
-    return (("etcdctl --endpoints https://coterie:2379 --cacert ca/ca.crt --user root:{} member list",
-             [f"https://{host}:2379" for host in advertised]),
-            ("redis-cli -h coterie --tls --cacert ca/ca.crt --user root --pass {} ping", ["PONG"]),
-            ("psql 'host=coterie user=root password={} dbname=postgres sslmode=verify-full sslrootcert=ca/ca.crt' -Atc 'SELECT 6 * 7'",
-             ["42"]),
-            (f"kcat -b coterie -m 60 -L {kafka}", [f"{host}:9092" for host in advertised]),
-            ("curl -fsS --cacert ca/ca.crt -u root:{} -X PUT https://coterie:7072/v1/queues/jobs && echo created", ["created"]),
-            (GOSSIP.format("--cacert ca/ca.crt -u root:{}", "https://coterie:2113"), advertised),
-            ("COTERIE_PASSWORD={} coterie status --wait healthy --endpoints coterie:7070 --certs only-ca --user root", ["coterie-2"]))
+    return (
+        (
+            "etcdctl --endpoints https://coterie:2379 --cacert ca/ca.crt --user root:{} member list",
+            [f"https://{host}:2379" for host in advertised],
+        ),
+        ("redis-cli -h coterie --tls --cacert ca/ca.crt --user root --pass {} ping", ["PONG"]),
+        ("psql 'host=coterie user=root password={} dbname=postgres sslmode=verify-full sslrootcert=ca/ca.crt' -Atc 'SELECT 6 * 7'", ["42"]),
+        (f"kcat -b coterie -m 60 -L {kafka}", [f"{host}:9092" for host in advertised]),
+        ("curl -fsS --cacert ca/ca.crt -u root:{} -X PUT https://coterie:7072/v1/queues/jobs && echo created", ["created"]),
+        (GOSSIP.format("--cacert ca/ca.crt -u root:{}", "https://coterie:2113"), advertised),
+        ("COTERIE_PASSWORD={} coterie status --wait healthy --endpoints coterie:7070 --certs only-ca --user root", ["coterie-2"]),
+    )
 
 
 def clients_without_a_certificate_are_refused(machines):
-    for script in ("curl -s --cacert ca/ca.crt https://coterie:7070/status", "curl -s --cacert ca/ca.crt https://coterie:2379/version",
-                   "curl -s --cacert ca/ca.crt https://coterie:7072/v1/queues", "curl -s --cacert ca/ca.crt https://coterie:2113/",
-                   "redis-cli -h coterie --tls --cacert ca/ca.crt ping", "psql 'host=coterie user=root sslmode=require' -c ''",
-                   "coterie user list --endpoints coterie:7070 --certs only-ca"):
+    for script in (
+        "curl -s --cacert ca/ca.crt https://coterie:7070/status",
+        "curl -s --cacert ca/ca.crt https://coterie:2379/version",
+        "curl -s --cacert ca/ca.crt https://coterie:7072/v1/queues",
+        "curl -s --cacert ca/ca.crt https://coterie:2113/",
+        "redis-cli -h coterie --tls --cacert ca/ca.crt ping",
+        "psql 'host=coterie user=root sslmode=require' -c ''",
+        "coterie user list --endpoints coterie:7070 --certs only-ca",
+    ):
         done = machines.attempt(HOST, script)
         claim("certificate is required until authentication is enabled" in done.out + done.err, f"refused: {script}", done)
     kafka = machines.attempt(HOST, "kcat -b coterie -m 1 -L -X security.protocol=SSL -X ssl.ca.location=ca/ca.crt")
@@ -198,8 +223,9 @@ def kubernetes():
             shutil.copytree(secret, machines.root(number) / mount.lstrip("/"))
             machines.run(number, f"chown -R {image.user} {mount}; echo secret >root-password")
             pods[number] = image.start(machines, number, manifest.environment(number))
-            wait_for("the node is alive", lambda n=number: manifest.probe(machines, n, "livenessProbe") == "200",
-                     evidence=pods[number].output)
+            wait_for(
+                "the node is alive", lambda n=number: manifest.probe(machines, n, "livenessProbe") == "200", evidence=pods[number].output
+            )
             if number == 1:
                 claim(manifest.probe(machines, 1, "readinessProbe") == "503", "but not ready without the others")
         wait_for("all are ready", lambda: all(manifest.probe(machines, number, "readinessProbe") == "200" for number in NODES))
@@ -215,8 +241,11 @@ def kubernetes():
 
         # One connection logs in, waits until authentication is off, and would then have full access.
         disable = "COTERIE_PASSWORD=secret coterie auth disable --endpoints coterie:7070 --certs ca/nodes --user root >&2"
-        session = machines.attempt(HOST, f"mkfifo replies; (echo AUTH root secret; read -r first <&3; echo $first >&2; {disable}; "
-                                         "echo PING; cat <&3 >&2) 3<replies | openssl s_client -quiet -connect coterie:6379 >replies")
+        session = machines.attempt(
+            HOST,
+            f"mkfifo replies; (echo AUTH root secret; read -r first <&3; echo $first >&2; {disable}; "
+            "echo PING; cat <&3 >&2) 3<replies | openssl s_client -quiet -connect coterie:6379 >replies",
+        )
         claim("+OK" in session.err and "PONG" not in session.err, "disabling authentication ends such connections", session)
         clients_without_a_certificate_are_refused(machines)
 

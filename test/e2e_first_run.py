@@ -12,7 +12,7 @@ PACKAGED = Path(__file__).parent.parent / "tools/package/coterie.toml"
 ALL_OPEN = (
     "listening: etcd 127.0.0.1:2379, redis 127.0.0.1:6379, admin 127.0.0.1:7070, postgres 127.0.0.1:5432, "
     "kafka 127.0.0.1:9092, queues 127.0.0.1:7072, kurrent 127.0.0.1:2113, cql 127.0.0.1:9042, "
-    "s3 127.0.0.1:9000, webhdfs 127.0.0.1:9870, peers 127.0.0.1:7071"
+    "s3 127.0.0.1:9000, webhdfs 127.0.0.1:9870, consul 127.0.0.1:8500, dns 127.0.0.1:8600, xds 127.0.0.1:8502, peers 127.0.0.1:7071"
 )
 OCCUPY = "import signal, socket; s = socket.create_server(('127.0.0.1', 5432)); print('ready', flush=True); signal.pause()"
 
@@ -75,7 +75,7 @@ def the_packaged_configuration_skips_ports_in_use():
             "--peer-listen=127.0.0.1:17071",
         )
         claim(
-            "not listening: postgres, kafka, queues, kurrent, cql, s3, webhdfs;" in old.output(),
+            "not listening: postgres, kafka, queues, kurrent, cql, s3, webhdfs, consul, dns, xds;" in old.output(),
             "an old command line opens no new port",
             old.output(),
         )

@@ -67,9 +67,15 @@ def churn(demo, seed):
     with contextlib.closing(connect(demo, NODES[seed % 3])) as connection:
         for _ in range(60):
             key = draw.randrange(3)
-            change = draw.choice((f"INSERT INTO parent VALUES ({key}, {key})", f"INSERT INTO child VALUES ({key})",
-                                  f"INSERT INTO part VALUES ({key})", f"DELETE FROM child WHERE p = {key}",
-                                  f"DELETE FROM child WHERE p = {key}; DELETE FROM parent WHERE id = {key}"))
+            change = draw.choice(
+                (
+                    f"INSERT INTO parent VALUES ({key}, {key})",
+                    f"INSERT INTO child VALUES ({key})",
+                    f"INSERT INTO part VALUES ({key})",
+                    f"DELETE FROM child WHERE p = {key}",
+                    f"DELETE FROM child WHERE p = {key}; DELETE FROM parent WHERE id = {key}",
+                )
+            )
             steps = (f"BEGIN ISOLATION LEVEL {draw.choice(LEVELS)}; SELECT FROM parent", change, "COMMIT")
             failed = next((answer for answer in (ask(connection, step) for step in steps) if isinstance(answer, str)), None)
             claim(failed in (None, "23503", "23505", "40001"), "it is committed, or refused for a reason", change, failed)
@@ -82,8 +88,12 @@ def churn(demo, seed):
 
 
 def foreign_keys_hold_at_every_level(demo):
-    made = ask_once(demo, "n1", "CREATE TABLE parent (id int PRIMARY KEY, code int UNIQUE); CREATE TABLE child (p int REFERENCES parent);"
-                    "CREATE TABLE part (p bigint REFERENCES parent (code) ON DELETE CASCADE); INSERT INTO parent VALUES (0, 0)")
+    made = ask_once(
+        demo,
+        "n1",
+        "CREATE TABLE parent (id int PRIMARY KEY, code int UNIQUE); CREATE TABLE child (p int REFERENCES parent);"
+        "CREATE TABLE part (p bigint REFERENCES parent (code) ON DELETE CASCADE); INSERT INTO parent VALUES (0, 0)",
+    )
     claim(made == [], "the tables are created", made)
     with ThreadPoolExecutor(4) as pool:
         results = list(pool.map(lambda seed: churn(demo, seed), range(4)))
@@ -91,10 +101,24 @@ def foreign_keys_hold_at_every_level(demo):
     claim(sum(commits for commits, _ in results) > 20, "transactions were committed", results)
 
 
+def a_statement_never_reads_a_swept_table(demo):
+    """The statement reads the catalog in one shard, and reaches the table's shard only after a rewrite."""
+    with contextlib.closing(connect(demo, "n1")) as reader, contextlib.closing(connect(demo, "n1")) as owner, ThreadPoolExecutor() as pool:
+        ask(owner, "CREATE TABLE moved AS SELECT g AS n FROM generate_series(1, 10) g")
+        split = demo.coterie("shard", "split", "shop", "\x01u")
+        claim(split.code == 0, "the rows and the catalog's version are in different shards", split)
+        ask(reader, "BEGIN")
+        counting = pool.submit(ask, reader, "SELECT count(*) FROM pg_sleep(2) UNION ALL SELECT count(*) FROM moved")
+        ask(owner, "SELECT pg_sleep(0.3)")
+        claim(ask(owner, "ALTER TABLE moved ALTER n TYPE text") == [], "the table is rewritten")
+        claim(counting.result() in ("40001", [(1,), (10,)]), "it counts all rows or fails", counting.result())
+
+
 def all_of_it():
     with SqlCluster() as demo:
         a_dropped_database_is_gone_everywhere(demo)
         foreign_keys_hold_at_every_level(demo)
+        a_statement_never_reads_a_swept_table(demo)
 
 
 if __name__ == "__main__":

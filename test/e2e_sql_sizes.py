@@ -21,8 +21,11 @@ MANY = "SELECT md5(g::text) FROM generate_series(1, 12000, 2) g"
 SPILLING = (
     "SELECT DISTINCT k, b FROM w ORDER BY 1, 2",
     "SELECT DISTINCT ON (k) k, id FROM w ORDER BY k DESC, s",
-    *(f"SELECT k, id % 2 FROM w {operation} SELECT k + 200, 0 FROM w WHERE id % 7 > 0 {operation} SELECT k, id % 2 FROM w WHERE id {rest} "
-      "ORDER BY 1, 2" for operation, rest in (("UNION", "> 0"), ("EXCEPT", "< 20"), ("EXCEPT ALL", "< 20"))),
+    *(
+        f"SELECT k, id % 2 FROM w {operation} SELECT k + 200, 0 FROM w WHERE id % 7 > 0 "
+        f"{operation} SELECT k, id % 2 FROM w WHERE id {rest} ORDER BY 1, 2"
+        for operation, rest in (("UNION", "> 0"), ("EXCEPT", "< 20"), ("EXCEPT ALL", "< 20"))
+    ),
     *(f"SELECT k FROM w {operation} SELECT k + 200 FROM w WHERE id < 2500 ORDER BY 1" for operation in ("INTERSECT", "INTERSECT ALL")),
     "SELECT g, count(DISTINCT k), sum(DISTINCT k), md5(string_agg(DISTINCT k::text, ',')), md5(string_agg(s, '' ORDER BY k DESC, id)) "
     "FROM (SELECT *, CASE WHEN id % 2 = 0 THEN 0 ELSE id END g FROM w) q GROUP BY g ORDER BY g",
@@ -33,7 +36,8 @@ SPILLING = (
     "SELECT id, dense_rank() OVER o, cume_dist() OVER o, sum(id) OVER o, count(*) FILTER (WHERE b) OVER (o RANGE 2 PRECEDING), "
     "min(s) OVER (o GROUPS BETWEEN 1 FOLLOWING AND 2 FOLLOWING), count(*) OVER () FROM w WINDOW o AS (ORDER BY k DESC) ORDER BY id",
     "SELECT id, lag(s, 1000) OVER o, lead(s, k, 'x') OVER o, ntile(7) OVER o, nth_value(s, 900) OVER o, max(s) OVER (o ROWS 3 PRECEDING) "
-    "FROM w WINDOW o AS (PARTITION BY b ORDER BY s) ORDER BY id")
+    "FROM w WINDOW o AS (PARTITION BY b ORDER BY s) ORDER BY id",
+)
 
 
 class SplittingCluster(SqlCluster):
@@ -85,6 +89,7 @@ def repeated(*works):
     def loop(work):
         while not stop.wait(0.005):
             work()
+
     with ThreadPoolExecutor(len(works)) as pool:
         running = [pool.submit(loop, work) for work in works]
         try:
@@ -149,6 +154,7 @@ def no_update_is_lost(demo):
         got = c("SELECT count(*) FROM v WHERE n >= 1000000")
         if got not in ([(0,)], [(ROWS,)]):
             claim(False, "a reader sees all of the update or nothing", got)
+
     with repeated(write, read):
         a("BEGIN; INSERT INTO filler SELECT generate_series(1, 6000)")
         a.expect("UPDATE v SET n = n + 1000000", f"UPDATE {ROWS}")
@@ -162,16 +168,17 @@ def statements_spill(demo):
     large("""CREATE TABLE w AS SELECT g AS id, nullif(g * 7919 % 1500, 5) AS k, md5(g::text) AS s, g / 3.0 AS d, g::float8 / 7 AS f,
              g % 2 = 0 AS b, g * interval '1 day -1 second' AS i, ARRAY[[g, NULL], [-g, 1]] AS a FROM generate_series(1, 3000) g""")
     for ordered, text in (
-            (True, "SELECT *, row_to_json(w)::text FROM w ORDER BY k DESC, s"),
-            (True, "SELECT row_to_json(r)::text FROM (SELECT w AS r FROM w ORDER BY s OFFSET 0) q"),
-            (False, "SELECT k, count(*), sum(id), min(id) FROM w GROUP BY k"),
-            (False, "SELECT k + 1, count(DISTINCT b), sum(d) FILTER (WHERE b), array_agg(s ORDER BY id)::text FROM w GROUP BY k + 1"),
-            (False, "SELECT k, b, grouping(k, b), count(*) FROM w GROUP BY CUBE (k, b)"),
-            (False, "SELECT x.id, y.s FROM w x JOIN w y ON x.k = y.k + 700"),
-            (False, "SELECT x.id, y.s FROM w x FULL JOIN w y ON x.k = y.k + 700 AND x.id < y.id"),
-            (False, "SELECT id, rank() OVER (PARTITION BY k % 100 ORDER BY s) FROM w"),
-            (True, "SELECT s FROM w ORDER BY k, id LIMIT 900"),
-            *((True, text) for text in SPILLING)):
+        (True, "SELECT *, row_to_json(w)::text FROM w ORDER BY k DESC, s"),
+        (True, "SELECT row_to_json(r)::text FROM (SELECT w AS r FROM w ORDER BY s OFFSET 0) q"),
+        (False, "SELECT k, count(*), sum(id), min(id) FROM w GROUP BY k"),
+        (False, "SELECT k + 1, count(DISTINCT b), sum(d) FILTER (WHERE b), array_agg(s ORDER BY id)::text FROM w GROUP BY k + 1"),
+        (False, "SELECT k, b, grouping(k, b), count(*) FROM w GROUP BY CUBE (k, b)"),
+        (False, "SELECT x.id, y.s FROM w x JOIN w y ON x.k = y.k + 700"),
+        (False, "SELECT x.id, y.s FROM w x FULL JOIN w y ON x.k = y.k + 700 AND x.id < y.id"),
+        (False, "SELECT id, rank() OVER (PARTITION BY k % 100 ORDER BY s) FROM w"),
+        (True, "SELECT s FROM w ORDER BY k, id LIMIT 900"),
+        *((True, text) for text in SPILLING),
+    ):
         got, wanted = small(text), large(text)
         same = got == wanted if ordered else sorted(map(repr, got)) == sorted(map(repr, wanted))
         claim(len(wanted) > 800 and same, f"{text} is the same on disk as in memory", str(got)[:300])
@@ -181,10 +188,45 @@ def statements_spill(demo):
         with contextlib.suppress(FileNotFoundError):
             return [name for name in map(os.readlink, Path(f"/proc/{pid}/fd").iterdir()) if "/spill-" in name]
         return spill_files()
+
     small("BEGIN; DECLARE c CURSOR FOR SELECT * FROM w ORDER BY s; FETCH c")
     claim([name.endswith("(deleted)") for name in spill_files()] == [True], "a sort has one file, without a name", spill_files())
     small("COMMIT")
     wait_for("the file is closed", lambda: not spill_files())
+
+
+def index_entries_are_sorted_on_disk(demo):
+    """CREATE INDEX and a large DELETE write their entries in key order, after all rows."""
+    a, rows = Client(demo, "n1"), [(n, n * 7919 % 5000, None if n % 5 == 0 else -n) for n in range(10_000)]
+    a("CREATE TABLE sorted (id int PRIMARY KEY, code int, one int)")
+    a.copy("sorted", [(n, code, r"\N" if one is None else one) for n, code, one in rows])
+    a.expect("CREATE UNIQUE INDEX ON sorted (code)", "23505")
+    a.expect("CREATE INDEX ON sorted (code); CREATE UNIQUE INDEX ON sorted (one)", "CREATE INDEX")
+    query = f"SELECT * FROM sorted WHERE code IN ({', '.join(map(str, range(0, 5000, 49)))})"
+    claim("sorted_code_idx" in str(a(f"EXPLAIN {query}")), "the query uses the index")
+    found = [row for row in rows if row[1] % 49 == 0]
+    for end in ("ROLLBACK", "COMMIT"):
+        claim(sorted(a(query)) == found, "the index has every row")
+        a.expect("BEGIN; DELETE FROM sorted WHERE id % 3 > 0", "DELETE 6666")
+        claim(sorted(a(query)) == [row for row in found if row[0] % 3 == 0], "the index has the rows that are left")
+        a.expect(end, end)
+    a.expect("INSERT INTO sorted SELECT g, -1, -g FROM generate_series(0, 9999) g WHERE g % 3 > 0", "INSERT 0 6666")
+    claim(sorted(a(query)) == [row for row in found if row[0] % 3 == 0], "no old entry leads to a new row")
+
+
+def lists_and_ranges_use_an_index(demo):
+    a = Client(demo, "n1")
+    a("CREATE TABLE ranged (id int PRIMARY KEY, up int, down int); CREATE INDEX ON ranged (up); CREATE INDEX ON ranged (down DESC)")
+    a("INSERT INTO ranged SELECT g, nullif(g % 50, 0), nullif(g % 47, 0) FROM generate_series(1, 1000) g")
+    for column in ("up", "down"):
+        for test in ("{0} IN (7, 3, 7, NULL)", "{0} = ANY ('{{}}')", "{0} BETWEEN 3 AND 5", "{0} > 45 AND {0} < 99", "{0} BETWEEN 5 AND 3"):
+            query, scanned = (f"SELECT * FROM ranged WHERE {test.format(value)}" for value in (column, f"{column} + 0"))
+            claim(f"ranged_{column}_idx" in str(a(f"EXPLAIN {query}")), f"{query} uses the index")
+            claim("Sort" not in str(a(f"EXPLAIN {query} ORDER BY id LIMIT 3")), "a few rows in key order need no sort")
+            for order in ("id", "id DESC LIMIT 3", f"{column}, id LIMIT 30"):
+                a.expect(f"{query} ORDER BY {order}", a(f"{scanned} ORDER BY {order}"))
+    a.expect("UPDATE ranged SET up = up + 1 WHERE up BETWEEN 3 AND 5", "UPDATE 60")
+    a.expect("DELETE FROM ranged WHERE up IN (3, 6)", "DELETE 40")
 
 
 def alter_table_finishes_beside_writers(demo):
@@ -199,6 +241,7 @@ def alter_table_finishes_beside_writers(demo):
     def write_in_block():
         update = c(f"BEGIN; UPDATE x SET n = n + 1 WHERE id = {random.randint(1, ROWS)}")
         in_blocks.append((update, c("COMMIT")))
+
     with repeated(write_alone, write_in_block):
         for change in ("ALTER n SET NOT NULL", "ADD CHECK (n >= 0)", "ALTER n TYPE bigint", "ADD FOREIGN KEY (p) REFERENCES parent"):
             a.expect(f"ALTER TABLE x {change}", "ALTER TABLE")
@@ -218,5 +261,14 @@ def a_dead_coordinator_leaves_nothing(demo):
 
 
 if __name__ == "__main__":
-    main(streamed_writes_are_isolated, streamed_writes_are_atomic, no_update_is_lost,
-         statements_spill, alter_table_finishes_beside_writers, a_dead_coordinator_leaves_nothing, cluster=SplittingCluster())
+    main(
+        streamed_writes_are_isolated,
+        streamed_writes_are_atomic,
+        no_update_is_lost,
+        index_entries_are_sorted_on_disk,
+        lists_and_ranges_use_an_index,
+        statements_spill,
+        alter_table_finishes_beside_writers,
+        a_dead_coordinator_leaves_nothing,
+        cluster=SplittingCluster(),
+    )

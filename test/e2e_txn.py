@@ -123,8 +123,7 @@ def all_or_none_of_them():
             chance = random.Random()
             while not stopping.is_set():
                 once.append(f"once-{len(once)}")
-                while not add_once(demo, chance.choice(list(demo.nodes)), once[-1]):
-                    pass
+                wait_for("an addition is committed", lambda: add_once(demo, chance.choice(list(demo.nodes)), once[-1]))
 
         threads = [threading.Thread(target=transfer, args=(worker,)) for worker in range(6)] + [threading.Thread(target=add)]
         for thread in threads:

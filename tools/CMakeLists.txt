@@ -3,10 +3,10 @@ find_program(PYTHON3 python3 REQUIRED)
 add_test(NAME tidy COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --report)
 add_test(NAME tidy_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/tidy --self-test)
 add_test(NAME batches COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/batches_test.py)
-add_test(NAME lint COMMAND nice ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint.py --build ${CMAKE_BINARY_DIR})
+add_test(NAME lint COMMAND nice ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint.py --jobs 2 --build ${CMAKE_BINARY_DIR})
 add_test(NAME lint_self_test COMMAND ${PYTHON3} ${CMAKE_SOURCE_DIR}/tools/lint_test.py ${CMAKE_BINARY_DIR})
 set_tests_properties(tidy tidy_self_test batches lint_self_test PROPERTIES LABELS tidy TIMEOUT 600)
-set_tests_properties(lint PROPERTIES LABELS tidy TIMEOUT 3600 COST 1000)  # the longest, so it starts first
+set_tests_properties(lint PROPERTIES LABELS tidy TIMEOUT 4800 COST 1000)  # the longest, so it starts first
 
 # Every page with a tested fence is a test. Their commands use the default addresses, so they run one at a time.
 file(GLOB_RECURSE pages RELATIVE ${CMAKE_SOURCE_DIR} CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/docs/*.md)

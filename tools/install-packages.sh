@@ -10,18 +10,19 @@ build=(
     librocksdb-dev libssl-dev libsodium-dev libprotobuf-dev protobuf-compiler libnghttp2-dev
     libcli11-dev libtomlplusplus-dev libfmt-dev libsimdjson-dev libxxhash-dev libisal-dev libjemalloc-dev
     liblua5.1-0-dev libpg-query-dev libprotobuf-c-dev libcctz-dev libgmp-dev libre2-dev libyaml-dev libicu-dev
-    libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev libpugixml-dev tzdata
+    libmpfr-dev lua-bitop-dev liblz4-dev libsnappy-dev libzstd-dev zlib1g-dev libbz2-dev libgflags-dev libminizip-dev libpugixml-dev libldns-dev tzdata
 )
 # grpc++ is only the independent client of our own gRPC server's tests.
 test=(
     libclang-rt-19-dev llvm-19 libgtest-dev libgmock-dev libbenchmark-dev libgrpc++-dev libgrpc-dev protobuf-compiler-grpc
     etcd-client etcd-server redis-tools redis-server nghttp2-client python3-redis python3-grpcio python3-protobuf patroni
-    postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd
+    postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
+    chromium chromium-driver python3-selenium fonts-liberation
     clang-format-19 clang-tidy-19 python3-pip python3-venv
     ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd
 )
 # These may come from elsewhere than Debian, so the command counts and not the package.
-declare -A commands=([node]=nodejs [npm]=npm [mvn]=maven [javac]=default-jdk-headless)
+declare -A commands=([mvn]=maven [javac]=default-jdk-headless)
 # Debian 12 has Go 1.19, and the Go clients need 1.26. Its backports have a Go that can fetch a newer toolchain as a module.
 go_needed=1.26 go_backport=1.23 go_toolchain=go1.27.3
 linters=(ruff==0.17.8 mypy==2.5.0)
@@ -59,6 +60,8 @@ install_tools() {
 }
 
 wanted=("${build[@]}")
+# The web console is bundled with packages from npm.
+command -v npm >/dev/null || wanted+=(nodejs npm)
 case ${1:-} in
 build) finish=true ;;
 test)
@@ -124,7 +127,7 @@ as_root env DEBIAN_FRONTEND=noninteractive apt-get "${options[@]}" install "${mi
 
 # Only services that this run brought in are kept from starting at the next boot; one that was here
 # before belongs to somebody.
-for package in etcd-server redis-server patroni prometheus; do
+for package in etcd-server redis-server patroni prometheus haproxy; do
     [[ " ${missing[*]} " == *" $package "* ]] || continue
     service=${package/etcd-server/etcd}
     if [[ -d /run/systemd/system ]]; then

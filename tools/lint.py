@@ -179,9 +179,12 @@ def main() -> int:
     os.environ["PATH"] = f"{ROOT}/build/tools/bin:{os.environ['PATH']}"
     files = [path.resolve() for path in options.files] or new_files(root, options.base)
     checks = [*python_checks(files, root, build), *go_checks(files), *typescript_checks(files, root), *cpp_checks(files, build)]
+    failures = 0
     with ThreadPoolExecutor(options.jobs) as pool:
-        failures = [found for found in pool.map(lambda check: check(), checks) if found]
-    print(*failures, f"lint: {len(failures)} of {len(checks)} checks failed on {len(files)} files", sep="\n")
+        for found in filter(None, pool.map(lambda check: check(), checks)):
+            print(found, flush=True)
+            failures += 1
+    print(f"lint: {failures} of {len(checks)} checks failed on {len(files)} files")
     return 1 if failures else 0
 
 

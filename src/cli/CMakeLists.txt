@@ -12,9 +12,11 @@ coterie_library(coterie_cli
           demo/demo_command.cc demo/fault_command.cc demo/fault_plan.cc files/fs_command.cc files/object_store.cc files/transfer.cc
           help/command_pages.cc help/errors.cc help/version_command.cc
           keyspace/alter_command.cc keyspace/keyspace_command.cc keyspace/keyspace_request.cc keyspace/shard_command.cc
+          mesh/bootstrap.cc mesh/changes.cc mesh/commands.cc mesh/mesh_client.cc mesh/mesh_demo.cc mesh/proxy.cc mesh/reports.cc
           security/cert_command.cc security/cert_files.cc security/user_command.cc start/log_line.cc
+          demo/node_faults.cc demo/tour.cc verify/live_run.cc verify/scratch_keyspace.cc verify/verify_command.cc
   DEPS coterie_backup coterie_health coterie_import coterie_client coterie_node_settings coterie_access coterie_model_proven
-       CLI11::CLI11 minizip yaml)
+       coterie_json coterie_mesh_xds coterie_verify CLI11::CLI11 minizip yaml)
 target_link_libraries(coterie_cli INTERFACE $<LINK_ONLY:coterie_node_host>)  # what a node would take of this machine
 
 add_executable(coterie main.cc)

@@ -20,7 +20,9 @@
 #include "cli/data/stream_command.h"
 #include "cli/files/fs_command.h"
 #include "cli/keyspace/shard_command.h"
+#include "cli/mesh/commands.h"
 #include "cli/start/start_etcd.h"
+#include "cli/verify/verify_command.h"
 #include "client/process.h"
 #include "client/version.h"
 
@@ -137,6 +139,8 @@ int Main(std::span<char*> arguments) {
   AddEvents(app, run);
   AddFeed(app, run);
   AddFiles(app, run);
+  AddMesh(app, run);
+  AddVerify(app, run);
   AddViews(app, run);
   AddSettings(app, run);
   AddContexts(app, run);

@@ -321,6 +321,12 @@ void UseLogin(std::string user, std::string password) {
   CurrentLogin() = {std::move(user), std::move(password)};
 }
 
+std::pair<std::string, std::string> LoginInUse() {
+  return {CurrentLogin().user, CurrentLogin().password};
+}
+
+void LogInAgain() { CurrentLogin().done = false; }
+
 std::string& OwnedDirectory() {
   static std::string directory;
   return directory;

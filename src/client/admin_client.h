@@ -102,6 +102,10 @@ void UseCertificates(std::string certs);
 
 /// From now on this process asks as that user ("": as nobody); it logs in with its first request.
 void UseLogin(std::string user, std::string password);
+/// The user and password of UseLogin, for other protocols.
+std::pair<std::string, std::string> LoginInUse();
+/// Makes the next request log in again, for a command that outlives its login.
+void LogInAgain();
 
 /// One request to one node's admin door.
 struct AdminRequest {

@@ -235,4 +235,9 @@ void Json::Append(std::string& out, int depth) const {
   out += object ? '}' : ']';
 }
 
+std::string Printable(const std::string& text) {
+  const bool plain = std::ranges::none_of(text, [](unsigned char c) { return c < ' '; });
+  return plain ? text : Json(text).ToText();
+}
+
 }  // namespace coterie::cli

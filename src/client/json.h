@@ -60,4 +60,7 @@ class Json {
   std::vector<Json> items_;
 };
 
+/// For a terminal: quoted if it has control characters.
+std::string Printable(const std::string& text);
+
 }  // namespace coterie::cli

@@ -22,6 +22,8 @@
 #include <sstream>
 
 #include "base/assert.h"
+#include "base/text.h"
+#include "client/process_files.h"
 #include "runtime/real/wall_clock.h"
 
 namespace coterie::cli {
@@ -96,8 +98,19 @@ std::string SelfExecutable() {
   return error ? "/proc/self/exe" : path.string();
 }
 
+std::optional<std::string> FindProgram(const std::string& name) {
+  const std::string all = Environment("PATH").value_or("");
+  for (std::string_view rest = all; !rest.empty();) {
+    std::string path = fmt::format("{}/{}", text::Cut(rest, ':'), name);
+    if (::access(path.c_str(), X_OK) == 0 && !IsDirectory(path)) return path;
+  }
+  return std::nullopt;
+}
+
 Result<Process> Launch(const LaunchSpec& spec) {
-  const int log = open(spec.log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  const int log = spec.log_path.empty() ? dup(STDERR_FILENO)
+                                        : open(spec.log_path.c_str(),
+                                               O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (log < 0) return Fail(ErrorCode::kIo, SystemError("opening", spec.log_path));
   std::vector<std::string> words = spec.arguments;
   words.insert(words.begin(), spec.executable);

@@ -29,13 +29,15 @@ enum class ProcessState { kGone, kRunning, kPaused };
 struct LaunchSpec {
   std::string executable;
   std::vector<std::string> arguments;  ///< without the program's own name
-  std::string log_path;                ///< stdout and stderr are appended here
+  std::string log_path;                ///< stdout and stderr are appended here; "": our stderr
   bool end_with_parent = false;        ///< SIGTERM to it when the calling thread ends
 };
 
 /// The path of this program.
 std::string SelfExecutable();
 
+/// The path of a program on PATH.
+std::optional<std::string> FindProgram(const std::string& name);
 /// Starts a program in a session of its own, with stdin from /dev/null. Error kIo.
 Result<Process> Launch(const LaunchSpec& spec);
 

@@ -58,7 +58,9 @@ WallInterval ClusterDate::Now(Instant now, const WallInterval& wall) {
 }
 
 void ClusterDate::Advance(Instant now, std::int64_t own) {
-  if (settled_ && now == last_) return;
+  // A request reads the date many times, and the median costs more than the clocks do.
+  constexpr Duration kRecomputeAfter = std::chrono::microseconds(100);
+  if (settled_ && now >= last_ && now < last_ + kRecomputeAfter) return;
   std::vector<std::int64_t> walls = {own};
   for (const auto& [id, peer] : peers_) {
     if (const Sample* sample = peer.best(now)) walls.push_back(sample->wall);

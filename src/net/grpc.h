@@ -105,6 +105,8 @@ class GrpcMethods {
   const StreamHandler* FindStreaming(std::string_view path) const;
   /// Whether any method is of this service ("etcdserverpb.KV").
   bool HasService(std::string_view service) const;
+  const auto& unary() const { return unary_; }
+  const auto& streaming() const { return streaming_; }
 
  private:
   std::map<std::string, UnaryHandler, std::less<>> unary_;

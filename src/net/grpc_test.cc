@@ -7,6 +7,7 @@
 #include "door/common/acceptor.h"
 #include "net/grpc_test_service.h"
 #include "net/http2_test_frames.h"
+#include "net/http_relay.h"
 
 namespace coterie::net::test {
 namespace {
@@ -19,18 +20,31 @@ Task<void> WriteOnce(runtime::Stream* stream, std::string bytes) {
 }
 
 Task<HttpResponse> ShowPath(HttpRequest request) {
+  if (request.path == "/events") {
+    request.events->EndWithClient();
+    co_await std::suspend_always();
+  }
   co_return HttpResponse{200, "text/plain",
                          request.method + " " + request.path + " " + request.body};
 }
 
-/// A server and clients on one in-memory network.
-class Grpc : public testing::Test {
+Task<void> RequestAndLeave(TestWorld* world) {
+  const auto stream = co_await world->network().Connect(kServer, 1s);
+  co_await WriteOnce(stream->get(), "GET /events HTTP/1.1\r\nHost: a\r\n\r\n");
+  (*stream)->ShutdownWrite();
+  co_await std::suspend_always();
+}
+
+/// A server and clients on one in-memory network. The parameter: the handlers are on another lane.
+class Grpc : public testing::TestWithParam<bool> {
  protected:
   void StartServer(HttpLimits limits = {}) {
     server_ = std::make_unique<HttpServer>(world_, limits, service_.methods(), ShowPath);
-    acceptor_ = std::make_unique<door::Acceptor>(world_, "http", *server_);
+    if (GetParam()) relay_ = std::make_unique<HttpRelay>(client_lane_, handler_lane_, *server_);
+    acceptor_ = std::make_unique<door::Acceptor>(world_, "http", Front());
     acceptor_->Serve(std::move(*world_.network().Listen(kServer)));
   }
+  HttpServer& Front() { return relay_ ? relay_->server() : *server_; }
   std::unique_ptr<GrpcChannel> Connect() {
     std::unique_ptr<GrpcChannel> channel;
     scope_.Spawn(ConnectInto(&world_, &channel));
@@ -71,12 +85,17 @@ class Grpc : public testing::Test {
   TestWorld world_;
   TestService service_{world_};
   std::unique_ptr<HttpServer> server_;
+  runtime::Lane client_lane_{runtime::GroundHere(world_)};
+  runtime::Lane handler_lane_{runtime::GroundHere(world_)};
+  std::unique_ptr<HttpRelay> relay_;
   std::unique_ptr<door::Acceptor> acceptor_;
   runtime::Scope scope_;
 };
 
+INSTANTIATE_TEST_SUITE_P(Relayed, Grpc, testing::Bool());
+
 // A unary call brings its request to the handler and its reply back, however large.
-TEST_F(Grpc, UnaryEchoesSmallEmptyAndLargeMessages) {
+TEST_P(Grpc, UnaryEchoesSmallEmptyAndLargeMessages) {
   StartServer();
   auto channel = Connect();
   ASSERT_TRUE(channel);
@@ -88,11 +107,11 @@ TEST_F(Grpc, UnaryEchoesSmallEmptyAndLargeMessages) {
     ASSERT_TRUE(reply->has_value()) << reply->error().message;
     EXPECT_EQ(**reply, std::string(size, 'x'));
   }
-  EXPECT_EQ(server_->requests(), 8u);
+  EXPECT_EQ(Front().requests(), 8u);
   EXPECT_EQ(acceptor_->clients(), 1u);
 }
 
-TEST_F(Grpc, OverlappingCallsEachGetTheirOwnAnswer) {
+TEST_P(Grpc, OverlappingCallsEachGetTheirOwnAnswer) {
   StartServer();
   auto channel = Connect();
   std::vector<std::optional<GrpcReply>> replies(500);
@@ -104,7 +123,7 @@ TEST_F(Grpc, OverlappingCallsEachGetTheirOwnAnswer) {
   }
 }
 
-TEST_F(Grpc, ErrorsCarryCodeAndAnyMessage) {
+TEST_P(Grpc, ErrorsCarryCodeAndAnyMessage) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> failed;
@@ -127,7 +146,7 @@ TEST_F(Grpc, ErrorsCarryCodeAndAnyMessage) {
   EXPECT_TRUE(channel->alive());
 }
 
-TEST_F(Grpc, ServerStreamEndsWithOk) {
+TEST_P(Grpc, ServerStreamEndsWithOk) {
   StartServer();
   auto channel = Connect();
   auto stream = channel->Open("/t.T/Count");
@@ -150,7 +169,7 @@ TEST_F(Grpc, ServerStreamEndsWithOk) {
   EXPECT_EQ(status->code, GrpcCode::kOk);
 }
 
-TEST_F(Grpc, BidirectionalStreamAnswersBeforeItsEndAndCarriesTrailers) {
+TEST_P(Grpc, BidirectionalStreamAnswersBeforeItsEndAndCarriesTrailers) {
   StartServer();
   auto channel = Connect();
   auto stream = channel->Open("/t.T/Chat");
@@ -169,7 +188,7 @@ TEST_F(Grpc, BidirectionalStreamAnswersBeforeItsEndAndCarriesTrailers) {
 
 // The deadline destroys the handler's frame at the server and answers the caller, both without the
 // other.
-TEST_F(Grpc, DeadlineEndsTheCallOnBothSides) {
+TEST_P(Grpc, DeadlineEndsTheCallOnBothSides) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> reply;
@@ -183,7 +202,7 @@ TEST_F(Grpc, DeadlineEndsTheCallOnBothSides) {
   EXPECT_EQ(reply->error().code, GrpcCode::kDeadlineExceeded);
 }
 
-TEST_F(Grpc, CancellationAndConnectionEndDestroyHandlerFrames) {
+TEST_P(Grpc, CancellationAndConnectionEndDestroyHandlerFrames) {
   StartServer();
   auto channel = Connect();
   auto other = Connect();
@@ -207,7 +226,7 @@ TEST_F(Grpc, CancellationAndConnectionEndDestroyHandlerFrames) {
   EXPECT_EQ(acceptor_->clients(), 1u);
 }
 
-TEST_F(Grpc, DestroyingTheServerDestroysFramesAndFailsCalls) {
+TEST_P(Grpc, DestroyingTheServerDestroysFramesAndFailsCalls) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> reply;
@@ -215,6 +234,7 @@ TEST_F(Grpc, DestroyingTheServerDestroysFramesAndFailsCalls) {
   Run(10ms);
   EXPECT_EQ(service_.alive, 1);
   acceptor_.reset();
+  if (GetParam()) Run(1ms);
   EXPECT_EQ(service_.alive, 0);
   Run(10ms);
   ASSERT_TRUE(reply);
@@ -222,7 +242,7 @@ TEST_F(Grpc, DestroyingTheServerDestroysFramesAndFailsCalls) {
   EXPECT_FALSE(channel->alive());
 }
 
-TEST_F(Grpc, DestroyingTheChannelAnswersItsCalls) {
+TEST_P(Grpc, DestroyingTheChannelAnswersItsCalls) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> reply;
@@ -236,7 +256,7 @@ TEST_F(Grpc, DestroyingTheChannelAnswersItsCalls) {
 }
 
 // A client that does not read stops the handler: what waits for it stays near the stream's bound.
-TEST_F(Grpc, SlowReaderHoldsTheSenderBack) {
+TEST_P(Grpc, SlowReaderHoldsTheSenderBack) {
   HttpLimits limits;
   StartServer(limits);
   auto channel = Connect();
@@ -258,7 +278,7 @@ TEST_F(Grpc, SlowReaderHoldsTheSenderBack) {
 }
 
 // A large answer is made in parts as the client reads it, and is one message to the client.
-TEST_F(Grpc, AnswerInParts) {
+TEST_P(Grpc, AnswerInParts) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> reply, none;
@@ -273,7 +293,7 @@ TEST_F(Grpc, AnswerInParts) {
 }
 
 // A handler that does not receive stops the client, and gets every message in the end.
-TEST_F(Grpc, SlowHandlerHoldsTheClientBack) {
+TEST_P(Grpc, SlowHandlerHoldsTheClientBack) {
   StartServer();
   auto channel = Connect();
   auto stream = channel->Open("/t.T/Lazy");
@@ -289,7 +309,7 @@ TEST_F(Grpc, SlowHandlerHoldsTheClientBack) {
   EXPECT_EQ(messages, std::vector<std::string>{"100"});
 }
 
-TEST_F(Grpc, CallsOverTheStreamLimitAreTold) {
+TEST_P(Grpc, CallsOverTheStreamLimitAreTold) {
   HttpLimits limits;
   limits.streams_max = 3;
   StartServer(limits);
@@ -315,7 +335,7 @@ Task<void> DrainInto(door::Acceptor* acceptor, Instant deadline, bool* done) {
   *done = true;
 }
 
-TEST_F(Grpc, DrainRefusesNewCallsAndWaitsForOpenOnes) {
+TEST_P(Grpc, DrainRefusesNewCallsAndWaitsForOpenOnes) {
   StartServer();
   auto channel = Connect();
   auto idle = Connect();
@@ -340,7 +360,7 @@ TEST_F(Grpc, DrainRefusesNewCallsAndWaitsForOpenOnes) {
   EXPECT_EQ(acceptor_->clients(), 0u);
 }
 
-TEST_F(Grpc, DrainCutsOffWhatIsLeftAtItsDeadline) {
+TEST_P(Grpc, DrainCutsOffWhatIsLeftAtItsDeadline) {
   StartServer();
   auto channel = Connect();
   std::optional<GrpcReply> reply;
@@ -362,7 +382,15 @@ Task<void> HttpInto(TestWorld* world, HttpRequest request,
   out->emplace(std::move(response));
 }
 
-TEST_F(Grpc, Http1SharesThePort) {
+TEST_P(Grpc, AHandlerThatEndsWithItsClientNoticesOneThatLeftAtOnce) {
+  StartServer();
+  scope_.Spawn(RequestAndLeave(&world_));
+  Run(100ms);
+  EXPECT_EQ(Front().requests(), 1u);
+  EXPECT_EQ(acceptor_->clients(), 0u);
+}
+
+TEST_P(Grpc, Http1SharesThePort) {
   StartServer();
   std::optional<Result<HttpResponse>> response;
   scope_.Spawn(HttpInto(&world_, {"POST", "/a/b", "q=1", {}, "body"}, &response));
@@ -375,7 +403,7 @@ TEST_F(Grpc, Http1SharesThePort) {
 
 // A peer that says nothing for the interval is pinged; one that then stays silent is let go, with
 // its calls.
-TEST_F(Grpc, KeepaliveEndsVanishedPeersOnly) {
+TEST_P(Grpc, KeepaliveEndsVanishedPeersOnly) {
   HttpLimits limits;
   limits.keepalive_interval = 60s;
   StartServer(limits);
@@ -393,7 +421,7 @@ TEST_F(Grpc, KeepaliveEndsVanishedPeersOnly) {
   EXPECT_EQ(acceptor_->clients(), 1u);
 }
 
-TEST_F(Grpc, IdleConnectionsAreToldToGoAway) {
+TEST_P(Grpc, IdleConnectionsAreToldToGoAway) {
   HttpLimits limits;
   limits.idle_timeout = 30s;
   StartServer(limits);
@@ -406,7 +434,7 @@ TEST_F(Grpc, IdleConnectionsAreToldToGoAway) {
   EXPECT_EQ(acceptor_->clients(), 1u);
 }
 
-TEST_F(Grpc, ConnectionsThatSayNothingAreClosed) {
+TEST_P(Grpc, ConnectionsThatSayNothingAreClosed) {
   StartServer();
   auto stream = world_.network().Dial(kServer);
   Run(9s);

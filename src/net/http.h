@@ -94,6 +94,10 @@ class HttpServer final : public StreamServer {
                                      const Error& why) override;
   std::string_view protocols() const override { return kHttpProtocols; }
   std::uint64_t requests() const;
+  // As given to the constructor. They are constant, so any reactor may read them.
+  const HttpLimits& limits() const;
+  const GrpcMethods& methods() const;
+  const HttpHandler& pages() const;
 
  private:
   const std::unique_ptr<ServerShared> shared_;

@@ -426,10 +426,14 @@ std::string EncodeHttp1Chunk(std::string_view bytes) {
 }
 
 std::string EncodeHttp1Request(const HttpRequest& request, std::string_view host) {
+  for (const auto& [name, value] : request.headers) {
+    if (name == "host") host = value;
+  }
   std::string out =
       fmt::format("{} {}{}{} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n", request.method,
                   request.path, request.query.empty() ? "" : "?", request.query, host);
   for (const auto& [name, value] : request.headers) {
+    if (name == "host") continue;
     fmt::format_to(std::back_inserter(out), "{}: {}\r\n", name, value);
   }
   const bool body = !request.body.empty() || request.method == "POST" || request.method == "PUT";

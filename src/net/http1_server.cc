@@ -123,6 +123,20 @@ void Http1ServerConnection::Start(Http1Message message) {
   if (eof_ && ends_with_client_) Abandon();
 }
 
+// A handler on another lane may say this after the client has gone.
+void Http1ServerConnection::EndWithClient() {
+  ends_with_client_ = true;
+  if (eof_) abandoning_.Spawn(AbandonSoon());
+}
+
+// The handler's frame may be running, so it is destroyed in a later turn.
+runtime::Task<void> Http1ServerConnection::AbandonSoon() {
+  co_await runtime::Yield(shared_.world.executor());
+  if (!ends_with_client_) co_return;
+  Abandon();
+  flush_();
+}
+
 void Http1ServerConnection::Abandon() {
   if (frame_) std::exchange(frame_, {}).destroy();
   last_ = true;

@@ -9,6 +9,7 @@
 #include "net/http2_server.h"
 #include "net/request_record.h"
 #include "net/transport.h"
+#include "runtime/scope.h"
 
 namespace coterie::net {
 
@@ -41,11 +42,12 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   void Refuse(int status);
   /// Ends the request under way without an answer: its client has gone.
   void Abandon();
+  runtime::Task<void> AbandonSoon();
 
   // HttpEvents, of the request under way.
   void BeginEvents(std::string_view content_type) override;
   runtime::Task<void> Send(std::string bytes) override;
-  void EndWithClient() override { ends_with_client_ = true; }
+  void EndWithClient() override;
 
   ServerShared& shared_;
   std::function<void()> flush_;
@@ -61,6 +63,7 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   bool chunks_ = true;             // its client takes a body in chunks
   bool events_begun_ = false;      // its answer's head is out
   bool ends_with_client_ = false;  // nobody would read its answer
+  runtime::Scope abandoning_;
   bool eof_ = false;
   bool draining_ = false;
   bool last_ = false;  // no request follows

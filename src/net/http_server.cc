@@ -190,5 +190,8 @@ std::unique_ptr<StreamServer::Connection> HttpServer::Refuse(
   return std::make_unique<HttpConnection>(*shared, std::move(stream));
 }
 std::uint64_t HttpServer::requests() const { return shared_->requests; }
+const HttpLimits& HttpServer::limits() const { return shared_->limits; }
+const GrpcMethods& HttpServer::methods() const { return shared_->methods; }
+const HttpHandler& HttpServer::pages() const { return shared_->http; }
 
 }  // namespace coterie::net

@@ -62,6 +62,10 @@ class Outgoing {
   /// When a service is worth asking again; now, or earlier: at once.
   Instant LeftAloneUntil(const runtime::Address& service) const;
 
+  void SetDiscovery(ServiceClient::Discovery discovery) {
+    client_.SetDiscovery(std::move(discovery));
+  }
+
   struct Breaker {
     std::string service;
     resilience::CircuitBreaker::State state{};

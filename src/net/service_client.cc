@@ -37,6 +37,20 @@ Status CheckCallable(const HttpUrl& url, bool has_certificate, std::uint32_t act
 
 Task<Result<ServiceClient::StreamPtr>> ServiceClient::Connect(runtime::Address service,
                                                               Instant deadline) {
+  std::vector<runtime::Address> instances;
+  if (discovery_) {
+    COT_CO_ASSIGN(instances, discovery_(service.host));
+  }
+  if (instances.empty()) instances.push_back(std::move(service));
+  for (std::size_t i = 0;; ++i) {
+    const Duration share = (deadline - world_.Now()) / static_cast<int>(instances.size() - i);
+    Result<StreamPtr> stream = co_await ConnectHost(instances[i], world_.Now() + share);
+    if (stream || i + 1 == instances.size()) co_return stream;
+  }
+}
+
+Task<Result<ServiceClient::StreamPtr>> ServiceClient::ConnectHost(runtime::Address service,
+                                                                  Instant deadline) {
   COT_CO_ASSIGN(const std::vector<std::string> hosts,
                 co_await resolver_.Resolve(service.host, deadline));
   for (std::size_t i = 0;; ++i) {
@@ -66,10 +80,12 @@ Task<Status> ServiceClient::Handshake(StreamPtr* stream, bool system_cas, std::s
   const WallInterval wall = world_.WallNow();
   auto session = std::make_unique<security::Session>(
       system_cas_,
-      security::Terms{.side = security::Terms::Side::kConnects,
-                      .protocols = alpn,
-                      .now_s = (wall.earliest_ns / 2 + wall.latest_ns / 2) / 1'000'000'000,
-                      .host = std::move(host)});
+      security::Terms{
+          .side = security::Terms::Side::kConnects,
+          .certificate = verifies_ ? security::Demand::kRequired : security::Demand::kNone,
+          .protocols = alpn,
+          .now_s = (wall.earliest_ns / 2 + wall.latest_ns / 2) / 1'000'000'000,
+          .host = std::move(host)});
   const std::optional<Status> secured = co_await runtime::WithDeadline(
       world_.executor(), security::TlsStream::Secure(&world_, stream, std::move(session)),
       deadline);

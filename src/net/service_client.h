@@ -34,11 +34,21 @@ class ServiceClient {
   runtime::Task<Result<HttpAnswer>> Call(HttpUrl url, Protocol protocol, HttpRequest request,
                                          Instant deadline, std::size_t answer_bytes_max);
 
- private:
   using StreamPtr = std::unique_ptr<runtime::Stream>;
+  /// A plain connection to the first of the service's addresses that accepts it.
+  runtime::Task<Result<StreamPtr>> Connect(runtime::Address service, Instant deadline);
+
+  /// Returns the instances that a host name stands for, in the order to try them. Empty: the name
+  /// is left to the system's resolver.
+  using Discovery = std::function<Result<std::vector<runtime::Address>>(const std::string& host)>;
+  void SetDiscovery(Discovery discovery) { discovery_ = std::move(discovery); }
+  /// Accepts any server certificate, for health checks that ask for it. Requires: no `cluster`.
+  void SkipVerification() { verifies_ = false; }
+
+ private:
   static constexpr std::size_t kRememberedMax = 1000;
 
-  runtime::Task<Result<StreamPtr>> Connect(runtime::Address service, Instant deadline);
+  runtime::Task<Result<StreamPtr>> ConnectHost(runtime::Address service, Instant deadline);
   runtime::Task<Result<StreamPtr>> ConnectTls(runtime::Address service, std::string_view alpn,
                                               Instant deadline);
   runtime::Task<Status> Handshake(StreamPtr* stream, bool system_cas, std::string host,
@@ -47,6 +57,8 @@ class ServiceClient {
   runtime::World& world_;
   security::Credentials* const cluster_;
   Resolver resolver_;
+  Discovery discovery_;
+  bool verifies_ = true;
   security::Context system_cas_;  // loaded on first use
   /// Services last verified by the system's CAs, which are therefore tried first.
   std::set<runtime::Address> public_services_;

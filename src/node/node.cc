@@ -276,9 +276,11 @@ runtime::Task<Status> Node::Parts::OpenStorage() {
   const MemoryShares shares = SharesOfMemory(config.memory);
   auto log_memory = std::make_shared<LogMemory>();
   log_memory->bytes_max = config.raft_log_bytes == 0 ? shares.raft_log : config.raft_log_bytes;
-  host = std::make_unique<GroupHost>(GroupHost{world, config, config.id, *wal, *transport,
-                                               lost.get(), std::move(log_memory),
-                                               std::make_shared<kv::KeyCacheMemory>(shares.keys)});
+  // The other reactors share the other half.
+  const std::size_t key_cache_bytes = config.reactors > 1 ? shares.keys / 2 : shares.keys;
+  host = std::make_unique<GroupHost>(
+      GroupHost{world, config, config.id, *wal, *transport, lost.get(), std::move(log_memory),
+                std::make_shared<kv::KeyCacheMemory>(key_cache_bytes)});
   COT_CO_TRY(co_await OpenGroups());
 
   std::vector<placement::NodeInfo> first;
@@ -469,8 +471,7 @@ UserStore& Node::users() { return *parts_->control; }
 OperatorControl& Node::operators() { return *parts_->control; }
 LiveSettings& Node::settings() { return *parts_->settings; }
 std::optional<QuotaUse> Node::QuotaUseOf(ShardId shard) {
-  KvGroup* const here = parts_->groups->kv(shard);
-  return here == nullptr ? std::nullopt : here->quota_use();
+  return parts_->groups->QuotaUseOf(shard);
 }
 std::uint16_t Node::incarnation() const { return parts_->identity.incarnation; }
 

@@ -14,6 +14,8 @@ using What = RangeStep::What;
 /// Neighbours merge if together they have less than this part of what splits one.
 constexpr std::uint64_t kMergedBytesPart = 4;
 constexpr double kMergedRequestsPart = 10;
+/// A shard follows its gateway from this fraction of the load that splits it.
+constexpr double kFollowedRequestsPart = 5;
 
 /// How many shards each node leads that has a replica of one, or that leads one.
 std::map<NodeId, std::size_t> CountLed(const std::vector<Shard>& shards,
@@ -39,6 +41,7 @@ class Steps {
   std::vector<RangeStep> Take() {
     for (std::size_t n = 0; n < shards_.size(); ++n) Split(n);
     for (std::size_t n = 1; n < shards_.size() && rules_.merge; ++n) Merge(n);
+    for (std::size_t n = 0; n < shards_.size(); ++n) Follow(n);
     Spread();
     return std::move(steps_);
   }
@@ -51,11 +54,31 @@ class Steps {
     return true;
   }
 
+  /// Calling a remote leader costs the gateway about as much as serving the request itself.
+  bool FollowsGateway(std::size_t n) const {
+    const RangeLoad& load = loads_[n];
+    const auto is_gateway = [&](const ShardReplica& replica) {
+      return replica.node == load.gateway && replica.phase == Phase::kActive;
+    };
+    return rules_.split_requests > 0 &&
+           load.requests >= rules_.split_requests / kFollowedRequestsPart &&
+           std::ranges::any_of(shards_[n].replicas, is_gateway);
+  }
+
+  void Follow(std::size_t n) {
+    if (!FollowsGateway(n)) return;
+    if (loads_[n].leader != loads_[n].gateway) {
+      Add({.what = What::kLead, .shard = shards_[n].id, .to = loads_[n].gateway}, n);
+    }
+    taken_[n] = true;  // so that Spread does not move it away again
+  }
+
   void Split(std::size_t n) {
     const RangeLoad& load = loads_[n];
+    const double factor = FollowsGateway(n) ? rules_.gateway_factor : 1;
     if (rules_.split_bytes > 0 && load.bytes > rules_.split_bytes) {
       Add({.what = What::kHalve, .shard = shards_[n].id}, n);
-    } else if (rules_.split_requests > 0 && load.requests > rules_.split_requests &&
+    } else if (rules_.split_requests > 0 && load.requests > factor * rules_.split_requests &&
                load.balanced > shards_[n].begin) {
       Add({.what = What::kSplit, .shard = shards_[n].id, .at = load.balanced}, n);
     }

@@ -17,6 +17,7 @@ struct RangeLoad {
   std::string balanced{};   ///< a key with about as many requests before it as behind; "": unknown
   bool busy = false;        ///< it is being moved, split or merged
   bool kept = false;        ///< it is not to be merged with the one before yet
+  NodeId gateway{};         ///< sends nearly all of its requests; 0: no node does
 };
 
 /// Whether a replica of the shard joins or leaves.
@@ -29,6 +30,8 @@ struct RangeRules {
   std::uint64_t split_bytes = 0;     ///< 0: none is split for its size
   std::uint32_t split_requests = 0;  ///< a second; 0: none is split for its load
   bool merge = false;
+  /// A shard that follows its gateway is split only at this multiple of split_requests.
+  std::uint32_t gateway_factor = 1;
 };
 
 struct RangeStep {
@@ -51,7 +54,8 @@ inline constexpr std::size_t kRangeStepsMax = 4;
 /// What is to be done with the shards of a keyspace that is partitioned by range; `loads` are those
 /// of its shards, in their order. Large and busy ones are split; neighbours that are small and
 /// seldom asked become one again, far below where they would be split; and of the nodes with
-/// replicas none leads two more than another. No shard has a part in two steps. Pure.
+/// replicas none leads two more than another, except that a busy shard is led by its gateway. No
+/// shard has a part in two steps. Pure.
 std::vector<RangeStep> NextRangeSteps(const Keyspace& keyspace, const std::vector<RangeLoad>& loads,
                                       const RangeRules& rules);
 

@@ -63,6 +63,32 @@ TEST_F(RangeStepsTest, BusyOnesAreSplitWhereThatHelps) {
   EXPECT_EQ(Steps(), "");
 }
 
+TEST_F(RangeStepsTest, BusyShardsAreLedByTheirGateway) {
+  Make({20, 20, 20});
+  for (RangeLoad& load : loads_) load.gateway = NodeId(1);
+  EXPECT_EQ(Steps(), "");
+  for (RangeLoad& load : loads_) load.requests = 1000;
+  EXPECT_EQ(Steps(), "lead 2 by n1; lead 3 by n1");
+  for (RangeLoad& load : loads_) load.leader = NodeId(1);
+  EXPECT_EQ(Steps(), "");
+  loads_[2].gateway = NodeId(4);  // which has no replica
+  EXPECT_EQ(Steps(), "lead 3 by n2");
+  rules_.split_requests = 0;
+  EXPECT_EQ(Steps(), "lead 1 by n2");
+}
+
+TEST_F(RangeStepsTest, AShardWithOneGatewayIsSplitLater) {
+  Make({20});
+  rules_.gateway_factor = 10;
+  loads_[0].requests = 14'000;
+  loads_[0].balanced = "m";
+  EXPECT_EQ(Steps(), "split 1 at m");
+  loads_[0].gateway = NodeId(1);
+  EXPECT_EQ(Steps(), "");
+  loads_[0].requests = 16'000;
+  EXPECT_EQ(Steps(), "split 1 at m");
+}
+
 TEST_F(RangeStepsTest, SmallAndColdNeighboursMerge) {
   Make({1, 2, 20, 1, 20});
   EXPECT_EQ(Steps(), "merge 2");

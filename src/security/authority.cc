@@ -69,19 +69,22 @@ bool DrawSerial(X509& certificate) {
          BN_to_ASN1_INTEGER(number.get(), X509_get_serialNumber(&certificate)) != nullptr;
 }
 
-bool ExtendFor(Role role, const std::vector<std::string>& hosts, X509& certificate, X509& issuer) {
+bool ExtendFor(Role role, const std::vector<std::string>& hosts, const std::string& uri,
+               X509& certificate, X509& issuer) {
   if (role == Role::kAuthority) {
     return Extend(certificate, issuer, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
            Extend(certificate, issuer, NID_key_usage, "critical,keyCertSign,cRLSign") &&
            Extend(certificate, issuer, NID_subject_key_identifier, "hash");
   }
-  const char* const usage = role == Role::kNode ? "serverAuth,clientAuth" : "clientAuth";
+  const char* const usage =
+      role == Role::kNode || !uri.empty() ? "serverAuth,clientAuth" : "clientAuth";
+  const std::string names = uri.empty() ? HostsText(hosts) : "URI:" + uri;
   return Extend(certificate, issuer, NID_basic_constraints, "critical,CA:FALSE") &&
          Extend(certificate, issuer, NID_key_usage, "critical,digitalSignature") &&
          Extend(certificate, issuer, NID_ext_key_usage, usage) &&
          Extend(certificate, issuer, NID_subject_key_identifier, "hash") &&
          Extend(certificate, issuer, NID_authority_key_identifier, "keyid") &&
-         (hosts.empty() || Extend(certificate, issuer, NID_subject_alt_name, HostsText(hosts)));
+         (names.empty() || Extend(certificate, issuer, NID_subject_alt_name, names));
 }
 
 std::string TextOf(BIO& pem) {
@@ -102,7 +105,7 @@ Result<KeyPair> AsPem(X509& certificate, EVP_PKEY& key) {
 
 /// `issuer` nullptr: it signs itself.
 Result<KeyPair> Make(const Certificate& wanted, std::int64_t now_s, X509* issuer,
-                     EVP_PKEY* issuer_key) {
+                     EVP_PKEY* issuer_key, const std::string& uri = "") {
   if (wanted.name.empty() || wanted.name.size() > kNameMax) {
     return Fail(ErrorCode::kInvalidArgument,
                 fmt::format("A certificate's name has 1 to {} bytes.", kNameMax));
@@ -126,7 +129,7 @@ Result<KeyPair> Make(const Certificate& wanted, std::int64_t now_s, X509* issuer
       X509_set_issuer_name(made.get(),
                            issuer == nullptr ? subject : X509_get_subject_name(issuer)) == 1 &&
       X509_set_pubkey(made.get(), key.get()) == 1 &&
-      ExtendFor(wanted.role, wanted.hosts, *made, issuer == nullptr ? *made : *issuer) &&
+      ExtendFor(wanted.role, wanted.hosts, uri, *made, issuer == nullptr ? *made : *issuer) &&
       X509_sign(made.get(), issuer_key == nullptr ? key.get() : issuer_key, EVP_sha256()) > 0;
   if (!written) return Failed("making a certificate");
   return AsPem(*made, *key);
@@ -216,6 +219,13 @@ Result<KeyPair> MakeAuthority(std::string name, std::int64_t now_s, std::int64_t
 }
 
 Result<KeyPair> Issue(const KeyPair& authority, const Certificate& wanted, std::int64_t now_s) {
+  return IssueForWorkload(authority, wanted, "", now_s);
+}
+
+Result<KeyPair> IssueForWorkload(const KeyPair& authority, const Certificate& wanted,
+                                 const std::string& uri, std::int64_t now_s) {
+  // OpenSSL would read what follows a comma as another name.
+  if (uri.contains(',')) return Fail(ErrorCode::kInvalidArgument, "A SPIFFE ID has no comma.");
   const CertificatePtr issuer = NextCertificate(*Reading(authority.certificate));
   const KeyPtr key = ReadKey(authority.key);
   if (issuer == nullptr || key == nullptr || X509_check_ca(issuer.get()) == 0 ||
@@ -223,7 +233,7 @@ Result<KeyPair> Issue(const KeyPair& authority, const Certificate& wanted, std::
     return Fail(ErrorCode::kInvalidArgument,
                 "The authority's certificate and key cannot be read, or do not belong together.");
   }
-  return Make(wanted, now_s, issuer.get(), key.get());
+  return Make(wanted, now_s, issuer.get(), key.get(), uri);
 }
 
 Result<Certificate> ReadCertificate(std::string_view pem) {

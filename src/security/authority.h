@@ -42,6 +42,11 @@ Result<KeyPair> MakeAuthority(std::string name, std::int64_t now_s, std::int64_t
 /// Errors: and kInvalidArgument if `authority` is none.
 Result<KeyPair> Issue(const KeyPair& authority, const Certificate& wanted, std::int64_t now_s);
 
+/// A SPIFFE certificate for a workload, valid for servers and clients, with `uri` as its only
+/// alternative name. Errors: as Issue.
+Result<KeyPair> IssueForWorkload(const KeyPair& authority, const Certificate& wanted,
+                                 const std::string& uri, std::int64_t now_s);
+
 /// The first certificate in a PEM text. Error kInvalidArgument.
 Result<Certificate> ReadCertificate(std::string_view pem);
 

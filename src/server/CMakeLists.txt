@@ -1,5 +1,5 @@
 coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc reactor_node.cc server.cc
-  DEPS coterie_door_admin coterie_door_cql coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_door_s3 coterie_door_webhdfs coterie_security
+  DEPS coterie_door_admin coterie_door_consul coterie_door_cql coterie_door_dns coterie_door_etcd coterie_door_kafka coterie_door_kurrent coterie_door_postgres coterie_door_queues coterie_door_redis coterie_door_s3 coterie_door_webhdfs coterie_door_xds coterie_security
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
        coterie_node_txn)
 coterie_test(server_sim_test
@@ -18,3 +18,6 @@ coterie_test(server_tables_mutants_test SOURCES tables_mutants_test.cc tables_si
 coterie_mutants(coterie_node_files_mutants storage/chunks/mutants.h COTERIE_FILES_MUTANTS coterie_node_files coterie_storage_chunks)
 coterie_test(server_files_mutants_test SOURCES files_mutants_test.cc files_sim_test.cc
   DEPS coterie_node_files_mutants coterie_server coterie_runtime_sim)
+coterie_mutants(coterie_mesh_mutants mesh/mutants.h COTERIE_MESH_MUTANTS coterie_mesh coterie_mesh_xds coterie_node_mesh)
+coterie_test(server_mesh_mutants_test SOURCES ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
+  DEPS coterie_mesh_mutants coterie_server coterie_runtime_sim)

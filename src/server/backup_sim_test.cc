@@ -12,7 +12,9 @@
 
 #include "base/coding.h"
 #include "base/random.h"
+#include "node/host/shard_locator.h"
 #include "node/host/transport.h"
+#include "node/kind/kind.h"
 #include "runtime/scope.h"
 #include "server/testing/cluster.h"
 #include "storage/backup_block.h"
@@ -246,7 +248,11 @@ TEST(BackupSim, AnOrderedKeyspaceComesBackAsOfItsRevision) {
       all.set_revision(backup.revision());
       const auto then = server->node().kv(node::kMainShard)->store().Range(all);
       all.set_revision(0);
-      const auto now = server->node().kv(copy)->store().Range(all);
+      const node::ShardLocator& locator = server->node().locator();
+      const std::size_t reactor = locator.ReactorOf(copy);
+      node::Kind& logs =
+          reactor == 0 ? server->node().ordered() : *locator.reactor(reactor).ordered;
+      const auto now = logs.kv(copy)->store().Range(all);
       ASSERT_TRUE(then && now);
       EXPECT_GT(now->kvs_size(), 500);
       ASSERT_EQ(now->kvs_size(), then->kvs_size());

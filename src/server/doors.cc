@@ -76,7 +76,7 @@ void Doors::Make(const door::Host& host) {
 
 void Doors::Serve(security::Credentials* credentials) {
   for (std::size_t i = 0; i < doors_.size(); ++i) {
-    doors_[i]->acceptor().Serve(std::move(ports_[i].listener), credentials);
+    doors_[i]->Serve(std::move(ports_[i].listener), credentials);
   }
 }
 

@@ -72,15 +72,102 @@ node::LeaderlessOptions OptionsOfCells(const node::NodeConfig& config, std::size
   return options;
 }
 
-/// The first lane has all keyspaces with conditional writes or sites, so it gets half of the
-/// memory.
+node::PaxosOptions OptionsOfRegisters(const node::NodeConfig& config, std::size_t parts) {
+  const node::MemoryShares memory = node::SharesOfMemory(config.memory);
+  return {.cache_bytes_max = memory.registers / parts,
+          .dirty_bytes = memory.registers_dirty / parts};
+}
+
+/// The first lane also has the keyspaces of earlier versions, so it gets half of the memory.
 constexpr std::size_t kPartsForFirstLane = 2;
 
-node::Kinds KindsOfLane(node::Kind& raft, node::Kind& leaderless) {
+/// Where the drivers on different lanes find each other.
+struct Siblings {
+  explicit Siblings(std::size_t lanes)
+      : paxos(std::make_shared<std::vector<node::PaxosKeyspaces*>>(lanes)),
+        pbft(std::make_shared<std::vector<node::PbftKeyspaces*>>(lanes)) {}
+  std::shared_ptr<std::vector<node::PaxosKeyspaces*>> paxos;
+  std::shared_ptr<std::vector<node::PbftKeyspaces*>> pbft;
+};
+
+/// What the other lanes need of the node to open their protocols.
+struct LaneSeed {
+  NodeId self;
+  std::uint16_t incarnation;
+  std::string data_dir;
+  storage::EngineFactory engines;
+  node::PaxosOptions options;
+  Siblings siblings;
+};
+
+Task<Result<node::Kinds>> OpenKindsOfLane(LaneSeed seed, const node::Reactor* reactor,
+                                          node::LaneBase base, node::LaneCells* cells) {
+  runtime::World& world = cells->world();
+  const std::string dir = node::DirOfLane(seed.data_dir, reactor->locator->index());
+  const auto journal_at = [&](ShardId place) -> Journal& {
+    const auto journal =
+        std::make_shared<Journal>(world, *base.wal, place, reactor->groups->TakeJournal(place));
+    reactor->lane->Keep(journal);
+    return *journal;
+  };
+  node::PaxosKeyspaces::Host registers{.world = world,
+                                       .self = seed.self,
+                                       .incarnation = seed.incarnation,
+                                       .control = *base.control,
+                                       .transport = *reactor->endpoint,
+                                       .journal = journal_at(Journal::kPaxos),
+                                       .lost = *base.lost,
+                                       .engines = seed.engines,
+                                       .dir = dir + "/registers",
+                                       .detector = base.detector,
+                                       .cells = &cells->replicas(),
+                                       .admission = &cells->admission(),
+                                       .locator = reactor->locator,
+                                       .siblings = seed.siblings.paxos};
+  COT_CO_ASSIGN(const std::shared_ptr<node::PaxosKeyspaces> paxos,
+                co_await node::PaxosKeyspaces::Open(std::move(registers), seed.options));
+  reactor->lane->Keep(paxos);
+  const auto sites =
+      std::make_shared<node::SiteLeaders>(node::SiteLeaders::Host{.world = world,
+                                                                  .self = seed.self,
+                                                                  .incarnation = seed.incarnation,
+                                                                  .control = *base.control,
+                                                                  .transport = cells->peers(),
+                                                                  .copies = cells->replicas(),
+                                                                  .cells = cells->replicas()});
+  reactor->lane->Keep(sites);
+  cells->SetProtocols(
+      {paxos.get(), sites.get(), std::bind_front(&node::PaxosKeyspaces::UseOf, paxos.get())});
+  node::PbftKeyspaces::Host proven{.world = world,
+                                   .self = seed.self,
+                                   .control = *base.control,
+                                   .transport = *reactor->endpoint,
+                                   .journal = journal_at(node::bft::kJournal),
+                                   .lost = *base.lost,
+                                   .engines = seed.engines,
+                                   .dir = dir + "/pbft",
+                                   .locator = reactor->locator,
+                                   .siblings = seed.siblings.pbft,
+                                   .first_dir = seed.data_dir + "/pbft"};
+  COT_CO_ASSIGN(const std::shared_ptr<node::PbftKeyspaces> pbft,
+                co_await node::PbftKeyspaces::Open(std::move(proven)));
+  reactor->lane->Keep(pbft);
   node::Kinds kinds;
-  kinds.Add(Replication::kRaft, raft);
-  kinds.Add(Replication::kLeaderless, leaderless);
-  return kinds;
+  kinds.Add(Replication::kRaft, *reactor->ordered);
+  kinds.Add(Replication::kPrimary, *reactor->ordered);  // it has their logs too
+  kinds.Add(Replication::kLeaderless, cells->replicas());
+  kinds.Add(Replication::kMultiLeader, *sites);
+  kinds.Add(Replication::kPaxos, *paxos);
+  kinds.Add(Replication::kPbft, *pbft);
+  co_return kinds;
+}
+
+OpenLanes::KindsOf KindsOfLanes(node::Node& node, const Siblings& siblings) {
+  const node::NodeConfig& config = node.config();
+  const std::size_t parts = kPartsForFirstLane * (siblings.paxos->size() - 1);
+  return std::bind_front(OpenKindsOfLane,
+                         LaneSeed{config.id, node.incarnation(), config.data_dir, node.engines(),
+                                  OptionsOfRegisters(config, parts), siblings});
 }
 
 /// Ends the lanes of a start that fails, before the parts that they use are destroyed.
@@ -149,13 +236,14 @@ node::Transactions::Host HostOfTransactions(node::Node* node, node::ShardClient&
           }};
 }
 
-std::unique_ptr<node::SiteLeaders> OpenSites(node::Node& node, node::LeaderlessReplicas& copies) {
+std::unique_ptr<node::SiteLeaders> OpenSites(node::Node& node, node::Peers& peers,
+                                             node::LeaderlessReplicas& copies) {
   return std::make_unique<node::SiteLeaders>(
       node::SiteLeaders::Host{.world = node.world(),
                               .self = node.config().id,
                               .incarnation = node.incarnation(),
                               .control = node.control(),
-                              .transport = node.transport(),
+                              .transport = peers,
                               .copies = copies,
                               .cells = copies});
 }
@@ -169,7 +257,9 @@ node::PrimaryKeyspaces::Host HostOfPrimaries(node::Node& node) {
           .transport = node.transport(),
           .logs = node.ordered(),
           .dir = config.data_dir + "/lost",
-          .lease = config.election_timeout};
+          .lease = config.election_timeout,
+          .locator = &node.locator(),
+          .policy_on = [](const node::Reactor& at) { return at.groups->control_state().policy(); }};
 }
 
 }  // namespace
@@ -185,20 +275,22 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
   list.Add(Replication::kRaft, node->ordered());
   parts.admission = std::make_unique<node::Admission>(node->world());
   node::Admission* const admission = parts.admission.get();
+  const Siblings siblings(lanes ? lanes->reactors().size() : 1);
   if (lanes != nullptr) {
     COT_CO_ASSIGN(parts.lanes, co_await OpenCellLanes(node, detector, admission, lanes, &list));
-    co_await lanes->OpenServices(parts.lanes.get(), KindsOfLane);
+    COT_CO_TRY(co_await lanes->OpenServices(parts.lanes.get(), KindsOfLanes(*node, siblings)));
   }
   parts.leaderless_journal = JournalAt(*node, Journal::kLeaderless);
   auto cells =
       HostOfCells(node, *detector, *parts.leaderless_journal, list, *admission, parts.lanes.get());
-  const node::LeaderlessOptions options =
-      OptionsOfCells(config, lanes == nullptr ? 1 : kPartsForFirstLane);
+  const std::size_t shares = lanes == nullptr ? 1 : kPartsForFirstLane;
+  const node::LeaderlessOptions options = OptionsOfCells(config, shares);
   COT_CO_ASSIGN(parts.leaderless,
                 co_await node::LeaderlessReplicas::Open(std::move(cells), options));
   list.Add(Replication::kLeaderless, *parts.leaderless);
   if (parts.lanes) parts.lanes->Serve();
-  parts.sites = OpenSites(*node, *parts.leaderless);
+  parts.sites =
+      OpenSites(*node, lanes ? parts.lanes->peers() : node->transport(), *parts.leaderless);
   list.Add(keyspace::Replication::kMultiLeader, *parts.sites);
 
   parts.paxos_journal = JournalAt(*node, Journal::kPaxos);
@@ -213,11 +305,10 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
                                        .dir = config.data_dir + "/registers",
                                        .detector = detector,
                                        .cells = parts.leaderless.get(),
-                                       .admission = admission};
-  const node::MemoryShares memory = node::SharesOfMemory(config.memory);
-  node::PaxosOptions paxos_options;
-  paxos_options.cache_bytes_max = memory.registers;
-  paxos_options.dirty_bytes = memory.registers_dirty;
+                                       .admission = admission,
+                                       .locator = lanes == nullptr ? nullptr : &node->locator(),
+                                       .siblings = siblings.paxos};
+  const node::PaxosOptions paxos_options = OptionsOfRegisters(config, shares);
   COT_CO_ASSIGN(parts.paxos,
                 co_await node::PaxosKeyspaces::Open(std::move(registers), paxos_options));
   list.Add(Replication::kPaxos, *parts.paxos);
@@ -233,7 +324,9 @@ Task<Result<std::unique_ptr<OpenKinds>>> OpenKinds::Open(node::Node* node,
                                    .journal = *parts.pbft_journal,
                                    .lost = node->lost_memory(),
                                    .engines = node->engines(),
-                                   .dir = config.data_dir + "/pbft"};
+                                   .dir = config.data_dir + "/pbft",
+                                   .locator = lanes == nullptr ? nullptr : &node->locator(),
+                                   .siblings = siblings.pbft};
   COT_CO_ASSIGN(parts.pbft, co_await node::PbftKeyspaces::Open(std::move(proven)));
   list.Add(keyspace::Replication::kPbft, *parts.pbft);
 
@@ -277,8 +370,8 @@ std::optional<node::QuotaUse> OpenKinds::HeldIn(node::Node& node,
     if (!bytes) return std::nullopt;
     return node::QuotaUse{.bytes = *bytes};
   }
+  if (parts_->directory->ReactorOf(shard.id) != 0) return parts_->lanes->UseOf(shard.id);
   if (model == keyspace::Model::kRegisters) return parts_->paxos->UseOf(shard.id);
-  if (parts_->lanes && parts_->lanes->LaneOf(shard.id) != 0) return parts_->lanes->UseOf(shard.id);
   return parts_->leaderless->UseOf(shard.id);
 }
 

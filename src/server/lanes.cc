@@ -62,6 +62,7 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
     ReactorNode::Seed seed{.reactors = &reactors_,
                            .index = i,
                            .config = node->config(),
+                           .node_dir = dir,
                            .cluster_id = node->cluster_id(),
                            .engines = node->engines(),
                            .wal = node->wal_options(),
@@ -89,14 +90,20 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
   co_return Ok();
 }
 
-Task<void> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
+Task<Status> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
   cells_ = cells;
   first().peers = &cells->peers();
   node::ShardLocator& locator = node_->locator();
   for (std::size_t i = 1; i < reactors_.size(); ++i) {
-    const auto open = [there = nodes_[i], lane = &cells->of(i), kinds_of,
+    const auto open_kinds = [kinds_of, base = bases_[i],
+                             lane = &cells->of(i)](const node::Reactor& reactor) {
+      return kinds_of(&reactor, base, lane);
+    };
+    COT_CO_ASSIGN(const node::Kinds kinds,
+                  co_await locator.Ask<node::Kinds>(i, Instant::max(), open_kinds));
+    const auto open = [there = nodes_[i], lane = &cells->of(i), kinds,
                        buffered = buffered_](const node::Reactor& reactor) {
-      there->OpenServices(*lane, kinds_of(*reactor.ordered, lane->replicas()), buffered);
+      there->OpenServices(*lane, kinds, buffered);
       return Ready<node::Reactor>(there->Describe(reactor));
     };
     const node::Reactor opened = *co_await locator.Ask<node::Reactor>(i, Instant::max(), open);
@@ -108,18 +115,19 @@ Task<void> OpenLanes::OpenServices(node::CellLanes* cells, KindsOf kinds_of) {
     reactors_[i].streams = opened.streams;
     reactors_[i].access = opened.access;
   }
-  balancer_ = std::make_unique<node::ReactorBalancer>(node::ReactorBalancer::Host{
-      .world = node_->world(),
-      .self = node_->config().id,
-      .data_dir = node_->config().data_dir,
-      .state = node_->groups().control_state(),
-      .locator = locator,
-      .active = node::CountActive(reactors_),
-      .on_map = [cells](const placement::ClusterMap& map) { cells->Assign(map); }});
+  balancer_ = std::make_unique<node::ReactorBalancer>(
+      node::ReactorBalancer::Host{.world = node_->world(),
+                                  .self = node_->config().id,
+                                  .data_dir = node_->config().data_dir,
+                                  .state = node_->groups().control_state(),
+                                  .locator = locator,
+                                  .active = node::CountActive(reactors_),
+                                  .on_map = std::bind_front(&node::CellLanes::Assign, cells)});
   node_->groups().PublishWith([this](std::shared_ptr<const node::ControlData> data) {
     return balancer_->Publish(std::move(data));
   });
   co_await Refresh();
+  co_return Ok();
 }
 
 void OpenLanes::Start() {

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <vector>
 
@@ -35,9 +36,11 @@ class OpenLanes final : public node::Lanes {
   runtime::Task<Status> OpenNodes(node::Node* node, node::FailureDetector* detector);
   /// For the leaderless replicas of each reactor but the first.
   const std::vector<node::LaneBase>& bases() const { return bases_; }
-  /// `kinds_of` lists the replication protocols that run on a reactor.
-  using KindsOf = node::Kinds (*)(node::Kind& raft, node::Kind& leaderless);
-  runtime::Task<void> OpenServices(node::CellLanes* cells, KindsOf kinds_of);
+  /// Opens the replication protocols of a reactor, on that reactor.
+  using KindsOf = std::function<runtime::Task<Result<node::Kinds>>(
+      const node::Reactor*, node::LaneBase, node::LaneCells*)>;
+  /// Errors: those of `kinds_of`.
+  runtime::Task<Status> OpenServices(node::CellLanes* cells, KindsOf kinds_of);
   /// The first reactor's entry, for the server to complete.
   node::Reactor& first() { return reactors_.front(); }
   /// After the front ends were created, and the first reactor's transport was started.

@@ -1,5 +1,6 @@
 // Nodes with several lanes: the same as nodes with one, seen from outside.
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <set>
@@ -7,6 +8,8 @@
 #include <vector>
 
 #include "model/cells/store.h"
+#include "node/host/lane_view.h"
+#include "node/host/shard_locator.h"
 #include "node/kind/cells.h"
 #include "server/testing/cluster.h"
 
@@ -33,12 +36,9 @@ class LanesTest : public ::testing::Test {
     });
     cluster->StartAll();
     const NodeId leader = cluster->AwaitLeader();
-    keyspace::Promise promise;
+    cluster->sim().RunFor(5s);  // until the newest version is active
     promise.name = "cart";
-    promise.replication = keyspace::Replication::kLeaderless;
     promise.replicas = static_cast<std::uint32_t>(nodes);
-    promise.write = nodes > 1 ? 2 : 1;
-    promise.shards = kShards;
     promise.redis_database = 5;
     Status made = Fail(ErrorCode::kIo, "not run");
     node::Control& control = cluster->servers().at(leader)->node().control();
@@ -73,6 +73,9 @@ class LanesTest : public ::testing::Test {
     return lanes.size();
   }
 
+  void CheckConditionsAcrossRestarts();
+
+  keyspace::Promise promise{.replication = keyspace::Replication::kLeaderless, .shards = kShards};
   std::unique_ptr<Cluster> cluster;
 };
 
@@ -159,6 +162,94 @@ TEST_F(LanesTest, ReplicasNeedNotHaveTheSameLanes) {
     }
     EXPECT_EQ(digests.size(), 1) << "shard " << shard.id.value;
   }
+}
+
+// Node 1 begins as earlier versions did: everything is on one reactor, and it has no shard table.
+void LanesTest::CheckConditionsAcrossRestarts() {
+  Begin(3, {1, 2, 3});
+  const auto reactor_on = [&](std::uint64_t id) {
+    node::Node& node = cluster->servers().at(NodeId(id))->node();
+    return node.locator().ReactorOf(node.control().map()->Find("cart")->shards.front().id);
+  };
+  ASSERT_NE(reactor_on(3), 0U);
+  Pipeline taken;
+  for (const std::uint32_t reactors : {4U, 1U, 2U}) {
+    for (int node = 1; node <= 3; ++node) {
+      Pipeline fresh;
+      for (int i = 0; i < 8; ++i) {
+        const std::string key = fmt::format("k{}-{}-{}", reactors, node, i);
+        fresh.Add("SETNX " + key + " v", ":1");
+        taken.Add("SETNX " + key + " late", ":0");
+        taken.Add("GET " + key, "$1\r\nv");
+      }
+      EXPECT_EQ(Ask(node, fresh.lines), fresh.replies) << node;
+    }
+    cluster->sim().RunFor(2s);
+    for (int node = 1; node <= 3; ++node) Restart(node, reactors, runtime::Death::kMachine);
+    for (int node = 1; node <= 3; ++node) EXPECT_EQ(Ask(node, taken.lines), taken.replies) << node;
+    EXPECT_EQ(reactor_on(1), 0U);
+  }
+}
+
+TEST_F(LanesTest, LastWriterShardsOutliveAnyNumberOfReactors) {
+  promise.conflict = keyspace::Conflict::kLww;
+  CheckConditionsAcrossRestarts();
+  EXPECT_EQ(LanesUsed(1), 1);
+  EXPECT_EQ(LanesUsed(3), 3);
+}
+
+TEST_F(LanesTest, PaxosRegistersOutliveAnyNumberOfReactors) {
+  promise.replication = keyspace::Replication::kPaxos;
+  CheckConditionsAcrossRestarts();
+}
+
+TEST_F(LanesTest, SiteCopiesOutliveAnyNumberOfReactors) {
+  promise = {.replication = keyspace::Replication::kMultiLeader,
+             .conflict = keyspace::Conflict::kLww};
+  CheckConditionsAcrossRestarts();
+}
+
+// Only nodes 1 and 3 accept the value, and node 3 then loses the log of the keyspace's reactor.
+TEST_F(LanesTest, AReactorThatLostItsLogDoesNotVoteUntilItHasCaughtUp) {
+  promise.replication = keyspace::Replication::kPaxos;
+  Begin(3, {2});
+  cluster->Kill(NodeId(2));
+  ASSERT_EQ(Ask(1, "SET k v\r\n"), "+OK\r\n");
+  cluster->Kill(NodeId(1));
+  cluster->Kill(NodeId(3));
+  runtime::DiskImage& disk = cluster->sim().disk(cluster->handles().at(NodeId(3)));
+  const std::string log = node::DirOfLane(cluster->config(NodeId(3)).data_dir, 1) + "/wal";
+  for (const std::string& path : disk.Files()) {
+    if (path.starts_with(log + "/")) disk.Remove(path);
+  }
+  cluster->Start(NodeId(2));
+  cluster->Start(NodeId(3));
+  cluster->sim().RunFor(10s);
+  EXPECT_TRUE(Ask(3, "GET k\r\n").starts_with('-'));
+  cluster->Start(NodeId(1));
+  cluster->sim().RunFor(10s);
+  cluster->Kill(NodeId(1));
+  EXPECT_EQ(Ask(3, "GET k\r\n"), "$1\r\nv\r\n");
+}
+
+// Each node writes the same keys while the other is down, so every key has one loser.
+TEST_F(LanesTest, ConflictsOfAllLanesAreListed) {
+  promise.conflict = keyspace::Conflict::kLww;
+  promise.read = promise.write = 1;
+  Begin(2, {3});
+  for (const int node : {1, 2}) {
+    cluster->Kill(NodeId(node == 1 ? 2 : 1), runtime::Death::kMachine);
+    if (node == 2) cluster->Start(NodeId(2));
+    cluster->sim().RunFor(5s);
+    Pipeline all;
+    for (int i = 0; i < 20; ++i) all.Add(fmt::format("SET k{} {}", i, node), "+OK");
+    ASSERT_EQ(Ask(node, all.lines), all.replies);
+    cluster->sim().RunFor(2s);
+  }
+  cluster->Start(NodeId(1));
+  cluster->sim().RunFor(15s);
+  const std::string listed = Ask(1, "COTERIE CONFLICTS\r\n");
+  EXPECT_TRUE(listed.contains("count\r\n:20\r\n$6\r\nnewest\r\n*20\r\n")) << listed;
 }
 
 }  // namespace

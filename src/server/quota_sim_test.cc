@@ -7,6 +7,7 @@
 #include <functional>
 #include <string>
 
+#include "node/host/shard_locator.h"
 #include "server/testing/cluster.h"
 
 namespace coterie::server {
@@ -107,6 +108,15 @@ TEST_F(QuotaSim, LeaderlessBytesOnSeveralLanes) {
   Begin(/*reactors=*/3);
   Create("leaderless");
   Set("cart", "bytes_max", "2KiB");
+  FillAndEmpty();
+}
+
+TEST_F(QuotaSim, PaxosKeysOnAnotherReactor) {
+  Begin(/*reactors=*/3);
+  Create("paxos");
+  node::Node& node = cluster_->servers().at(NodeId(1))->node();
+  ASSERT_NE(node.locator().ReactorOf(node.control().map()->Find("cart")->shards.front().id), 0U);
+  Set("cart", "keys_max", "20");
   FillAndEmpty();
 }
 

@@ -3,8 +3,10 @@
 #include <string>
 #include <utility>
 
+#include "model/kv/key_cache.h"
 #include "node/access/access_control.h"
 #include "node/control/codec.h"
+#include "node/host/memory.h"
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"
@@ -20,6 +22,8 @@ constexpr Duration kReactorFollowInterval = 1s;
 }  // namespace
 
 struct ReactorNode::Parts {
+  static constexpr const char* kOpening = "reactor";
+
   explicit Parts(Seed the_seed)
       : seed(std::move(the_seed)),
         lane(*(*seed.reactors)[seed.index].lane),
@@ -92,6 +96,8 @@ Task<Status> ReactorNode::Parts::OpenLog() {
   if (!seed.wal.used_before) COT_CO_TRY(co_await wal->MarkEnd());
   lost = std::make_unique<node::LostMemory>(world, *wal);
   lost->SetMapBarrier([this] { return AwaitNewestMap(); });
+  // The loss must not be forgotten before every protocol has been opened and has seen it.
+  if (lost->lost()) lost->Begin(kOpening);
   co_return Ok();
 }
 
@@ -113,12 +119,15 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   COT_CO_TRY(co_await parts.OpenLog());
   made->Take(std::move(parts.seed.surroundings));
   const node::NodeConfig& config = parts.seed.config;
-  parts.host = std::make_unique<node::GroupHost>(
-      node::GroupHost{parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
-                      parts.seed.log_memory, /*key_cache=*/nullptr});
+  const std::size_t key_cache_bytes =
+      node::SharesOfMemory(config.memory).keys / 2 / (parts.seed.reactors->size() - 1);
+  parts.host = std::make_unique<node::GroupHost>(node::GroupHost{
+      parts.world, config, config.id, *parts.wal, parts.transport, parts.lost.get(),
+      parts.seed.log_memory, std::make_shared<kv::KeyCacheMemory>(key_cache_bytes)});
   parts.groups = std::make_unique<node::RaftGroups>(
       *parts.host, parts.state, parts.locator, parts.seed.engines, parts.seed.cluster_id,
       std::vector<NodeId>(), parts.wal->TakeRecovered(), node::KvGroup::Machines());
+  parts.groups->SetNodeDirectory(parts.seed.node_dir);
   COT_CO_TRY(co_await parts.groups->Open(parts.seed.map_may_be_old));
   parts.lane.Keep(made);
   co_return made.get();
@@ -210,6 +219,7 @@ void ReactorNode::Start() {
   parts.lane.Keep({&parts.transport, [](node::ReactorTransport* transport) { transport->Stop(); }});
   parts.groups->borders().SetShardClient(*parts.services->shards);
   parts.groups->Start();
+  parts.lost->Recovered(Parts::kOpening);
   parts.services->access->Start();
   parts.services->streams->Start();
   parts.lane.scope().Spawn(parts.FollowMap());

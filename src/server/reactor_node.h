@@ -12,10 +12,6 @@
 #include "node/shards/raft_groups.h"
 #include "node/txn/transactions.h"
 
-namespace coterie::node {
-class Node;
-}
-
 namespace coterie::server {
 
 /// A reactor other than the first, as a small node: its log, engines, peer connections, Raft
@@ -28,6 +24,7 @@ class ReactorNode {
     const node::Reactors* reactors = nullptr;
     std::size_t index = 0;
     node::NodeConfig config;  ///< with the reactor's own directory as `data_dir`
+    std::string node_dir;
     std::uint64_t cluster_id = 0;
     storage::EngineFactory engines;
     storage::WalOptions wal;

@@ -36,10 +36,11 @@ struct Tally {
 };
 
 /// The reply to one command that returns an integer; nullopt: there was none.
-Task<std::optional<std::int64_t>> AskInteger(World* world, std::uint64_t node, std::string line) {
+Task<std::optional<std::int64_t>> AskInteger(World* world, std::uint64_t node, std::size_t database,
+                                             std::string line) {
   constexpr std::string_view kBefore = "+OK\r\n:";
   std::string replies;
-  line = "SELECT 7\r\n" + line + "\r\n";
+  line = fmt::format("SELECT {}\r\n{}\r\n", database, line);
   co_await AskRedis(world, fmt::format("10.0.0.{}", node), std::move(line), &replies);
   if (!replies.starts_with(kBefore)) co_return std::nullopt;
   std::int64_t number = 0;
@@ -56,6 +57,19 @@ Task<void> CreateRanges(node::Control* control, World* world) {
   EXPECT_TRUE(made) << Describe(made.error());
 }
 
+/// One keyspace for each counter, Raft and primary-backup in turns if there are several nodes.
+Task<void> CreateKeyValues(node::Control* control, World* world) {
+  for (std::uint32_t i = 0; i < kRangeCount; ++i) {
+    keyspace::Promise promise{.name = fmt::format("counter{}", i)};
+    if (i % 2 == 1 && control->map()->nodes.size() > 1)
+      promise.replication = keyspace::Replication::kPrimary;
+    promise.replicas = std::min(static_cast<std::uint32_t>(control->map()->nodes.size()), 3U);
+    promise.redis_database = 7 + i;
+    const Status made = co_await control->CreateKeyspace(std::move(promise), world->Now() + 10s);
+    EXPECT_TRUE(made) << Describe(made.error());
+  }
+}
+
 class ReactorsTest : public ::testing::Test {
  protected:
   void Begin(std::uint64_t seed, std::vector<std::uint32_t> reactors) {
@@ -69,13 +83,17 @@ class ReactorsTest : public ::testing::Test {
     cluster_->StartAll();
     node::Control& control = cluster_->servers().at(cluster_->AwaitLeader())->node().control();
     cluster_->sim().RunFor(3s);
-    cluster_->Ask([&](World& world) { return CreateRanges(&control, &world); });
+    cluster_->Ask([&](World& world) {
+      return (key_value_ ? CreateKeyValues : CreateRanges)(&control, &world);
+    });
     cluster_->sim().RunFor(3s);
   }
 
   Server& First() { return *cluster_->servers().at(NodeId(1)); }
   ShardId Range(std::size_t number) {
-    return First().node().control().map()->Find("bank")->shards.at(number).id;
+    const placement::ClusterMapPtr map = First().node().control().map();
+    if (key_value_) return map->Find(fmt::format("counter{}", number))->shards.front().id;
+    return map->Find("bank")->shards.at(number).id;
   }
   std::vector<std::size_t> Placement() {
     std::vector<std::size_t> reactors(kRangeCount);
@@ -99,7 +117,8 @@ class ReactorsTest : public ::testing::Test {
     ++tally.sent;
     const std::int64_t least = tally.acknowledged + 1;
     const std::uint64_t node = 1 + random_.Below(nodes_);
-    const auto value = co_await AskInteger(world, node, fmt::format("INCR {}", KeyOfRange(range)));
+    const auto value = co_await AskInteger(world, node, key_value_ ? 7 + range : 7,
+                                           fmt::format("INCR {}", KeyOfRange(range)));
     if (!value) co_return;
     ++tally.acknowledged;
     EXPECT_GE(*value, least) << "an acknowledged increment was lost";
@@ -144,6 +163,7 @@ class ReactorsTest : public ::testing::Test {
   void StartMoves() { First().node().locator().reactor(0).lane->scope().Spawn(MoveForever()); }
 
   Random random_{0};
+  bool key_value_ = false;  // the counters are in keyspaces of their own, not in ranges
   std::size_t nodes_ = 0;
   std::array<Tally, kRangeCount> tallies_{};
   std::size_t moves_ = 0;
@@ -161,6 +181,28 @@ TEST_F(ReactorsTest, ShardsKeepTheirReactorsWhateverNumberANodeIsStartedWith) {
     EXPECT_TRUE(AllProgress()) << reactors;
     cluster_->sim().Kill(cluster_->client(), runtime::Death::kProcess);
   }
+}
+
+TEST_F(ReactorsTest, KeyValueKeyspacesSurvivePowerLossAndAnyNumberOfReactors) {
+  key_value_ = true;
+  for (std::uint64_t seed = 1; seed <= 12; ++seed) {
+    SCOPED_TRACE(seed);
+    const std::uint32_t first = seed % 4 == 0 ? 1 : 3;
+    Begin(seed, seed % 3 == 0 ? std::vector{first} : std::vector{first, 2U, 4U});
+    const std::vector<std::size_t> placed = Placement();
+    EXPECT_EQ(std::set(placed.begin(), placed.end()).size(), first);
+    StartClients();
+    for (const std::uint32_t reactors : {1U, 4U, 2U}) {
+      cluster_->sim().RunFor(std::chrono::microseconds(random_.Below(300'000)));
+      RestartFirst(reactors);
+      cluster_->sim().Kill(cluster_->client(), runtime::Death::kProcess);
+      StartClients();
+      ASSERT_TRUE(AllProgress()) << reactors;
+      if (reactors > 1) StartMoves();
+      EXPECT_EQ(Placement(), placed);
+    }
+  }
+  EXPECT_EQ(moves_, 0U);
 }
 
 TEST_F(ReactorsTest, NoRequestFailsWhileReplicasMove) {

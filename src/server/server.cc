@@ -21,6 +21,7 @@
 #include "node/host/gossip.h"
 #include "node/host/reactor_count.h"
 #include "node/host/transport.h"
+#include "node/mesh/control_plane.h"
 #include "node/route/shard_client.h"
 #include "node/saga/sagas.h"
 #include "node/settings/live_settings.h"
@@ -81,6 +82,7 @@ struct Server::Parts {
   std::unique_ptr<node::KeyspaceFeeds> feeds;
   std::unique_ptr<sql::ViewWorkers> views;
   std::unique_ptr<files::FileStorage> files;
+  std::unique_ptr<mesh::ControlPlane> mesh;
 
   std::unique_ptr<door::Host> offered;  // what the doors stand on
   Doors doors;
@@ -218,6 +220,7 @@ void Server::Parts::BeginWork() {
   sagas->Start();
   views->Start();
   files->Start();
+  mesh->Start();
   batch_replayer = std::make_unique<node::BatchReplayer>(node->world(), kinds->shards());
   batch_replayer->Start();
   scope.Spawn(FollowMap());
@@ -231,6 +234,10 @@ void Server::Parts::MakeDoors() {
   files = std::make_unique<files::FileStorage>(
       files::FileStorage::Host{node->world(), node->config(), kinds->shards(), node->transport(),
                                node->operators(), lanes ? &lanes->reactors() : nullptr});
+  mesh = std::make_unique<mesh::ControlPlane>(
+      mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,
+                                node->users(), node->config().name, node->config().failure_domain});
+  outgoing->SetDiscovery([this](const std::string& host) { return mesh->Resolve(host); });
   offered = std::make_unique<door::Host>(
       door::Host{.world = node->world(),
                  .config = node->config(),
@@ -251,6 +258,7 @@ void Server::Parts::MakeDoors() {
                  .sagas = sagas.get(),
                  .feeds = feeds.get(),
                  .files = files.get(),
+                 .mesh = mesh.get(),
                  .outgoing = outgoing.get(),
                  .metrics = [this] { return door::admin::MetricsText(*offered); },
                  .doors = doors.all()});

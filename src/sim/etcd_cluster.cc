@@ -11,6 +11,7 @@
 #include "consensus/raft/invariants.h"
 #include "door/common/doors.h"
 #include "keyspace/pbft.h"
+#include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
@@ -22,6 +23,7 @@
 #include "node/kind/proven.h"
 #include "node/ordered/raft_replica.h"
 #include "node/ordered/snapshot_transfer.h"
+#include "node/route/shard_client.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "server/server.h"
@@ -104,6 +106,10 @@ class EtcdCluster final : public Cluster {
                            .replicas = 3,
                            .redis_database = kFirstLedgerDatabase + n});
     }
+    // With such a keyspace the cluster is founded at a version that spreads the others over
+    // reactors.
+    if (lanes_ && plan.older.empty())
+      keyspaces.push_back({.name = "unnumbered", .redis_database = keyspace::kNoRedisDatabase});
     founders_ = plan.replicas;
     machines_.resize(members.size());
     for (std::uint32_t i = 0; i < members.size(); ++i) {
@@ -243,8 +249,12 @@ class EtcdCluster final : public Cluster {
   Status Misbehave(std::uint32_t i, std::string_view keyspace,
                    std::string_view behaviour) override {
     server::Server* const server = machines_[i].server;
-    node::ProvenRegisters* const registers =
-        server == nullptr ? nullptr : node::ProvenOf(server->kinds().registers(keyspace));
+    if (server == nullptr) return Fail(ErrorCode::kNotReplica);
+    node::ProvenRegisters* registers = node::ProvenOf(server->kinds().registers(keyspace));
+    const node::ShardLocator& locator = server->node().locator();
+    for (std::size_t at = 1; registers == nullptr && at < locator.count(); ++at) {
+      registers = node::ProvenOf(locator.reactor(at).shards->directory().registers(keyspace));
+    }
     if (registers == nullptr) return Fail(ErrorCode::kNotReplica);
     return registers->Misbehave(behaviour);
   }
@@ -416,11 +426,17 @@ class EtcdCluster final : public Cluster {
     return nullptr;
   }
 
+  /// All reactors of a simulated node share one thread.
+  static node::KvKeyspace* KvOf(node::Node& node, ShardId shard) {
+    const std::size_t reactor = node.locator().ReactorOf(shard);
+    return reactor == 0 ? node.kv(shard) : node.locator().reactor(reactor).ordered->kv(shard);
+  }
+
   std::string ShardDivergence(const placement::Shard& shard) const {
     std::string first;
     for (const placement::ShardReplica& replica : shard.replicas) {
       server::Server* const server = ServerOf(replica.node);
-      node::KvKeyspace* const kv = server == nullptr ? nullptr : server->node().kv(shard.id);
+      node::KvKeyspace* const kv = server == nullptr ? nullptr : KvOf(server->node(), shard.id);
       if (kv == nullptr) return fmt::format("node {} does not have it", replica.node.value);
       const std::string state = StateOf(*kv);
       if (first.empty()) first = state;
@@ -508,7 +524,7 @@ class EtcdCluster final : public Cluster {
     scope.Spawn(MakeLater(&server->node(), later_));
     if (configs_[i].reactors > 1) scope.Spawn(MoveReplicas(server.get()));
     while (!server->node().end()) {
-      Observe(server->node());
+      Observe(*server);
       for (; !jobs.empty(); jobs.pop_front()) scope.Spawn(jobs.front()(server->node()));
       co_await wake.Wait();
     }
@@ -523,6 +539,9 @@ class EtcdCluster final : public Cluster {
       co_await runtime::Sleep(node.world().executor(), pause);
       std::vector<ShardId> shards;
       for (const auto& [name, keyspace] : node.control().map()->keyspaces) {
+        const keyspace::Traits& traits = keyspace::TraitsOf(keyspace.promise);
+        if (traits.model == keyspace::Model::kKv || traits.membership == keyspace::Membership::kMap)
+          continue;
         for (const placement::Shard& shard : keyspace.shards) {
           const node::ShardTable::Entry* const entry = node.locator().table()->Find(shard.id);
           if (entry != nullptr && entry->local) shards.push_back(shard.id);
@@ -546,12 +565,13 @@ class EtcdCluster final : public Cluster {
     }
   }
 
-  void Observe(node::Node& node) {
+  void Observe(server::Server& server) {
+    node::Node& node = server.node();
     invariants_[node::kMainShard].Observe(node.raft_replica(node::kMainShard)->core());
     for (const auto& [name, keyspace] : node.control().map()->keyspaces) {
       if (!name.starts_with("ledger")) continue;
       const ShardId shard = keyspace.shards.front().id;
-      node::RaftReplica* const replica = node.raft_replica(shard);
+      node::RaftReplica* const replica = server.ReplicaOf(shard);
       if (replica != nullptr) {
         invariants_[shard].Observe(replica->core());
       } else {

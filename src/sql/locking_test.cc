@@ -39,6 +39,44 @@ class Locking : public ::testing::Test {
   const std::unique_ptr<Session> b_;
 };
 
+// Claim: a row that moves to another storage while a statement waits for it, however briefly, is
+// not reported as missing by a transaction that commits.
+TEST_F(Locking, ARowThatMovesDuringAShortWaitIsNotMissed) {
+  for (const char* statement :
+       {"UPDATE t SET state = 'x' WHERE id = 2", "SELECT n FROM t WHERE id = 2 FOR UPDATE",
+        "SELECT n FROM t WHERE id + 0 = 2 FOR SHARE"}) {
+    db_.Ask(*a_, "SELECT FROM t WHERE id = 2 FOR UPDATE");
+    const Pending waiting = db_.Start(*b_, statement);
+    db_.sim().RunFor(5ms);
+    EXPECT_EQ(db_.Ask("TRUNCATE t; INSERT INTO t VALUES (2, 20, 'new')").tag, "INSERT 0 1");
+    db_.sim().RunFor(20ms);
+    db_.Ask(*a_, "ROLLBACK; BEGIN");
+    EXPECT_NE(After(waiting), "(waits)");
+    EXPECT_EQ(db_.Ask(*b_, "COMMIT").state, "40001") << statement;
+    db_.Ask(*b_, "BEGIN");
+  }
+}
+
+// Claim: a reader whose rows or index entries are removed with their storage fails, and does not
+// end early. PostgreSQL makes the schema change wait instead.
+TEST_F(Locking, AReaderOfARetiredStorageFails) {
+  db_.Ask("CREATE TABLE big (id int PRIMARY KEY, n int); CREATE INDEX by_n ON big (n)");
+  db_.Ask("INSERT INTO big SELECT g, g FROM generate_series(1, 5) g");
+  const auto fetch_after = [&](const char* change) {
+    db_.Ask(*a_,
+            "ROLLBACK; BEGIN; DECLARE c CURSOR FOR SELECT 0 FROM generate_series(1, 5000) "
+            "UNION ALL SELECT id FROM big WHERE n = 3; FETCH c");
+    EXPECT_EQ(db_.Ask(change).state, "");
+    db_.sim().RunFor(20ms);
+    db_.Ask(*a_, "SELECT FROM t");  // moves the transaction to the present
+    const Seen rest = db_.Ask(*a_, "MOVE ALL c");
+    return rest.state.empty() ? rest.tag : rest.state;
+  };
+  EXPECT_EQ(fetch_after("TRUNCATE t; ALTER TABLE big ADD note text"), "MOVE 5000");
+  EXPECT_EQ(fetch_after("DROP INDEX by_n"), "40001");
+  EXPECT_EQ(fetch_after("ALTER TABLE big ALTER n TYPE numeric"), "40001");
+}
+
 // Claim: by default a statement sees what was committed before it began; at other levels the
 // transaction sees one moment, and SHOW says which it is.
 TEST_F(Locking, LevelsSeeWhatTheyPromise) {

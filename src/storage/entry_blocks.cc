@@ -58,6 +58,8 @@ std::size_t EntryBlocks::Row::SlotOf(const Key& key, std::size_t known) const {
   if (!Fits(key, known)) return Key::Of(slots[0].entry) < key ? size : 0;
   const std::uint64_t word = key.Word(shared);
   const Slot* const begin = slots.data();
+  // The search would otherwise wait for one cache line after another.
+  for (std::size_t i = 0; i < size; i += 64 / sizeof(Slot)) __builtin_prefetch(begin + i);
   const Slot* const found = std::partition_point(begin, begin + size, [&](const Slot& slot) {
     return slot.word != word ? slot.word < word : Key::Of(slot.entry) < key;
   });

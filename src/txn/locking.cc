@@ -19,7 +19,7 @@ constexpr std::size_t kSearchMax = 100;  // others that are asked whom they wait
 Status Transaction::Lock(std::vector<std::string> keys, LockMode mode, IfLocked if_locked) {
   COT_ASSERT(stage_ == Stage::kOpen && options_.coordinator != 0);
   if (options_.as_of.value != 0) return Fail(ErrorCode::kInvalidArgument, "it reads the past");
-  std::ranges::sort(keys);
+  if (!std::ranges::is_sorted(keys)) std::ranges::sort(keys);
   const auto same = std::ranges::unique(keys);
   keys.erase(same.begin(), same.end());
   if (!keys.empty() && keys.front().empty()) return Fail(ErrorCode::kEmptyKey);
@@ -53,7 +53,9 @@ std::optional<std::vector<LockedKey>> Transaction::TakeLocked() {
 void Transaction::LockOn() {
   if (locking_.next == locking_.keys.size()) {
     // Those of a shard that was split meanwhile came in no order.
-    std::ranges::sort(locking_.taken, {}, &LockedKey::key);
+    if (!std::ranges::is_sorted(locking_.taken, {}, &LockedKey::key)) {
+      std::ranges::sort(locking_.taken, {}, &LockedKey::key);
+    }
     stage_ = Stage::kOpen;
     return;
   }
@@ -150,7 +152,7 @@ bool Transaction::UnlockSome(std::uint64_t savepoint) {
   for (std::size_t n = 0; n < kLocksAtOnceMax && lock_undo_.size() > upto; ++n) {
     auto& [key, before] = lock_undo_.back();
     kept[routes_.ShardOf(key)][key] = before ? static_cast<std::uint32_t>(before->mode) : kNone;
-    before ? void(locked_.insert_or_assign(key, *before)) : void(locked_.erase(key));
+    before ? void(locked_[key] = *before) : locked_.erase(key);
     lock_undo_.pop_back();
   }
   for (const auto& [shard, keys] : kept) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/finger_map.h"
 #include "base/status.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
@@ -390,7 +391,7 @@ class Transaction {
     std::string end{};  // of a span lock; its keys are where the span begins in each shard
   };
   Locking locking_;
-  std::map<std::string, Found, std::less<>> locked_;
+  FingerMap<Found> locked_;
   struct LockUndo {
     std::string key;
     std::optional<Found> before;  // nullopt: it was not locked

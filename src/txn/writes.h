@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/finger_map.h"
 #include "base/status.h"
 
 namespace coterie::txn {
@@ -27,7 +28,7 @@ class Writes {
     bool removed = false;
     std::uint64_t since = 0;  ///< when its statement began to read; 0: never mind
   };
-  using Map = std::map<std::string, Value, std::less<>>;
+  using Map = FingerMap<Value>;
 
   /// Errors: kEmptyKey, kTooManyOperations, kTooLarge.
   Status Set(std::string key, Value value);

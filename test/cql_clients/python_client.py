@@ -5,6 +5,9 @@ import threading
 import time
 
 from cassandra.cluster import Cluster, NoHostAvailable
+from cassandra.connection import ConnectionException
+from cassandra.policies import FallthroughRetryPolicy
+from cassandra.protocol import ErrorMessage
 from cassandra.query import SimpleStatement
 
 from cassandra import ConsistencyLevel, DriverException, OperationTimedOut
@@ -16,6 +19,8 @@ with Cluster([host], connect_timeout=60, control_connection_timeout=60) as clust
     session.execute("CREATE TABLE python (k int PRIMARY KEY, n int)")
     session.execute("INSERT INTO python (k, n) VALUES (0, 0) IF NOT EXISTS")
     step = session.prepare("UPDATE python SET n = ? WHERE k = 0 IF n = ?")
+    # By default the driver repeats a request whose connection broke, and hides that its outcome was unknown.
+    step.retry_policy = FallthroughRetryPolicy()
     waiting = threading.Thread(target=sys.stdin.read)
     waiting.start()
     n, unknown, lost = 0, False, 0
@@ -26,7 +31,7 @@ with Cluster([host], connect_timeout=60, control_connection_timeout=60) as clust
             n, unknown = n + 1, False
             if n == 20:
                 print("ready", section, flush=True)
-        except (DriverException, OperationTimedOut, NoHostAvailable) as error:
+        except (ConnectionException, DriverException, ErrorMessage, OperationTimedOut, NoHostAvailable) as error:
             print(error, file=sys.stderr)
             unknown = True
         time.sleep(0.01)

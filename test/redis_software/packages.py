@@ -30,6 +30,8 @@ FETCHES = {
                    [["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1", "--fetch-timeout=30000"]]),
     "go": (["go/go.mod", "go/go.sum", "go/main.go"], [["go", "mod", "download"]]),
     "go_tools": (["go_tools/go.mod", "go_tools/go.sum"], [["go", "build", "-gcflags=all=-l -dwarf=false", "-o", ".", "tool"]]),
+    "conda": (["conda.txt"],
+              [["micromamba", "create", "--quiet", "--yes", "--prefix", "./env", "--channel", "conda-forge", "--file", "conda.txt"]]),
     "java": (["java/pom.xml", "java/Software.java"],
              [["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"]]),
 }

@@ -21,9 +21,10 @@ constexpr auto kCommandTopics = std::to_array<CommandTopic>({
     {"Manage a cluster", "status,node,keyspace,shard,settings,set,context"},
     {"Read and write data", "kv,fs,stream,group,queue,events,feed,view,bft"},
     {"Run workflows", "txn,saga,breakers"},
+    {"Connect services", "mesh"},
     {"Security", "auth,user,role,cert,audit"},
     {"Back up and migrate", "backup,recover,import"},
-    {"Diagnose and test", "doctor,debug,errors,bench,fault,sim"},
+    {"Diagnose and test", "doctor,debug,errors,verify,bench,fault,sim"},
 });
 
 struct CommandAlias {

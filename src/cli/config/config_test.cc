@@ -426,8 +426,8 @@ TEST(Config, ListenHost) {
   const Result<Configuration> chosen = Configure(FileSources(moved + "listen_host = '[::1]'"));
   ASSERT_TRUE(chosen) << chosen.error().message;
   EXPECT_EQ(chosen->node.listen_if_free,
-            (std::vector<std::string>{"cql", "kafka", "kurrent", "postgres", "queues", "redis",
-                                      "s3", "webhdfs"}));
+            (std::vector<std::string>{"consul", "cql", "dns", "kafka", "kurrent", "postgres",
+                                      "queues", "redis", "s3", "webhdfs", "xds"}));
 }
 
 // Claim: clients are told names as they were written, and other nodes are told an IP address.

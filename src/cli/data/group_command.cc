@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/text.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -44,7 +45,8 @@ int ListGroups(const GroupOptions& options) {
 }
 
 int Describe(const GroupOptions& options) {
-  AdminRequest request{.method = "GET", .path = "/groups/" + options.name};
+  AdminRequest request{.method = "GET",
+                       .path = "/groups/" + text::PercentEncode(options.name, ":@")};
   const Result<Json> group = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!group) return Complain(group.error());
   std::map<std::string, Json> streams;

@@ -478,6 +478,10 @@ std::string ExamplesOf(const door::DoorInfo& door, const DemoState& state) {
 
 }  // namespace
 
+std::string ConsoleUrl(const DemoState& state) {
+  return fmt::format("http{}://{}/", state.tls ? "s" : "", ToText(state.nodes.front().admin()));
+}
+
 std::string DemoBanner(const DemoState& state) {
   std::string text =
       fmt::format("\nA cluster of {} nodes is ready. Data: {}{}\n\n", state.nodes.size(), state.dir,
@@ -489,7 +493,7 @@ std::string DemoBanner(const DemoState& state) {
   for (const DemoNode& node : state.nodes) {
     text += fmt::format("  {}  {:<11} {}pid {}\n", node.name, node.host, ports, node.process.pid);
   }
-  text += "\nIn another terminal:\n\n";
+  text += fmt::format("\nConsole: {}\n\nIn another terminal:\n\n", ConsoleUrl(state));
   if (state.tls) {
     text += fmt::format("  CERTS=\"--cacert {0}/ca.crt --cert {0}/tls.crt --key {0}/tls.key\"\n",
                         state.CertsOf(DemoState::kClientHolder));

@@ -33,6 +33,9 @@ struct DemoOptions {
 /// ended), kIo.
 Result<DemoState> StartDemo(const DemoOptions& options, const std::function<bool()>& interrupted);
 
+/// Of the first node.
+std::string ConsoleUrl(const DemoState& state);
+
 /// Stops every node, and removes a temporary directory.
 Status StopDemo(const std::string& dir);
 

@@ -10,6 +10,7 @@
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
 #include "cli/demo/demo.h"
+#include "cli/demo/tour.h"
 #include "client/json.h"
 #include "client/process.h"
 
@@ -22,6 +23,7 @@ struct DemoCommandOptions {
   bool detach = false;
   bool stop = false;
   bool list = false;
+  bool tour = false;
   OutputFormat format = OutputFormat::kText;
 };
 
@@ -113,12 +115,19 @@ bool Watch(const DemoState& started, SignalWatch& signals) {
 int StartCommand(const DemoCommandOptions& options) {
   SignalWatch signals;  // from the first node on, an interruption must not leave any behind
   DemoOptions demo = options.demo;
+  if (options.tour && demo.nodes < 3)
+    return Complain(Fail(ErrorCode::kInvalidArgument, "--tour needs at least 3 nodes.").error());
   if (!options.dir.empty()) demo.dir = options.dir;
   demo.end_with_parent = !options.detach;
   const Result<DemoState> state =
       StartDemo(demo, [&signals] { return signals.Wait(Duration::zero()).has_value(); });
   if (!state) return Complain(state.error());
-  Announce(*state, options);
+  if (!options.tour) {
+    Announce(*state, options);
+  } else if (const Result<bool> valid = GiveTour(*state, signals); !valid.value_or(false)) {
+    std::ignore = StopDemo(state->dir);
+    return valid ? kExitCheckFailed : Complain(valid.error());
+  }
   if (options.detach) return kExitOk;
   if (!Watch(*state, signals)) {
     fmt::print("Stopped by another command.\n");
@@ -164,6 +173,13 @@ void AddDemo(Command& app, Run& run) {
       ->Excludes("--detach")
       ->Excludes("--stop");
   AddOutput(*command, options->format);
+  command
+      ->AddFlag(
+          "--tour", options->tour,
+          "begin with a tour of about a minute: protocols, a partition and a consistency check")
+      ->Excludes("--stop")
+      ->Excludes("--list")
+      ->Excludes("--output");
   command->OnChosen([&run, options] {
     run = [options] {
       return options->list   ? ListDemosCommand(*options)

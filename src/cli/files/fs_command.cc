@@ -57,7 +57,7 @@ Status ListFiles(const FsOptions& options, const ObjectStore& store) {
         return options.Print(ObjectJson(info),
                              fmt::format("{:24} {:>13} {}", info.modified,
                                          info.etag.empty() ? "DIR" : std::to_string(info.size),
-                                         PrintablePath("s3://" + info.path)));
+                                         Printable("s3://" + info.path)));
       });
 }
 
@@ -232,7 +232,7 @@ int CheckFiles(const FsOptions& options) {
       std::ignore =
           options.Print(finding, fmt::format("{} {} (version {}), on nodes {}",
                                              finding["readable"].Bool() ? "degraded" : "UNREADABLE",
-                                             PrintablePath(finding["key"].Text()),
+                                             Printable(finding["key"].Text()),
                                              finding["version"].Text(), finding["nodes"].ToText()));
     }
   } while (!(*page)["next_key"].Text().empty());

@@ -28,14 +28,8 @@ std::string HeaderValue(const net::Headers& headers, std::string_view name) {
   return found == headers.end() ? "" : found->second;
 }
 
-std::string PrintablePath(const std::string& path) {
-  return std::ranges::any_of(path, [](unsigned char c) { return c < ' '; }) ? Json(path).ToText()
-                                                                            : path;
-}
-
 std::unexpected<Error> NoSuchObject(const std::string& path) {
-  return Fail(ErrorCode::kInvalidArgument,
-              "There is no object " + PrintablePath("s3://" + path) + '.');
+  return Fail(ErrorCode::kInvalidArgument, "There is no object " + Printable("s3://" + path) + '.');
 }
 
 Result<ObjectStore> ObjectStore::OfCluster(const ClusterChoice& cluster) {
@@ -65,7 +59,7 @@ Result<net::HttpAnswer> ObjectStore::Send(const S3Requests::Ask& ask) const {
   COT_ASSIGN(net::HttpAnswer answer, requests_->Send(ask));
   if (answer.status / 100 == 2) return answer;
   return Fail(ErrorCode::kInvalidArgument,
-              PrintablePath("s3://" + ask.object) + ": " + WhyRefused(answer));
+              Printable("s3://" + ask.object) + ": " + WhyRefused(answer));
 }
 
 Result<std::optional<ObjectInfo>> ObjectStore::Find(const std::string& path) const {

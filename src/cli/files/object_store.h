@@ -51,8 +51,6 @@ inline std::string AsDirectory(const std::string& path) {
 }
 /// "": it is missing.
 std::string HeaderValue(const net::Headers& headers, std::string_view name);
-/// Quoted if it has control characters.
-std::string PrintablePath(const std::string& path);
 std::unexpected<Error> NoSuchObject(const std::string& path);
 
 }  // namespace coterie::cli

@@ -50,7 +50,7 @@ class TransferSource {
     if (!terminal_) return;
     fmt::print(stderr, "\r[{:<20}] {} of {} MiB  {:.32}\x1b[K",
                std::string(offset_ * 20 / info_.size, '#'), offset_ >> 20, info_.size >> 20,
-               PrintablePath(info_.path.substr(info_.path.rfind('/') + 1)));
+               Printable(info_.path.substr(info_.path.rfind('/') + 1)));
   }
 
   const ObjectStore* store_;
@@ -154,7 +154,7 @@ Result<TransferTotals> RunTransfer(const Transfer& transfer) {
     if (transfer.to.store == nullptr &&
         (('/' + rest + '/').contains("/../") || rest.contains('\0')))
       return Fail(ErrorCode::kInvalidArgument,
-                  PrintablePath(info.path) + " would be written outside the destination.");
+                  Printable(info.path) + " would be written outside the destination.");
     return TransferOne(transfer, info, to + rest, totals);
   };
   if (transfer.from.store != nullptr) {

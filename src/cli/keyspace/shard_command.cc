@@ -159,9 +159,9 @@ void AddShards(Command& app, Run& run) {
                  "split shards larger than this; 0 disables it (default: 64MiB)")
       ->ByteSize();
   limit
-      .AddOption(
-          "--split-requests", options->split_requests,
-          "split shards with more requests per second than this; 0 disables it (default: 1500)")
+      .AddOption("--split-requests", options->split_requests,
+                 "split shards with more requests per second than this; 0 disables it (default: "
+                 "1500, which means 48000 for a shard whose requests come from one node)")
       ->Number();
   limit
       .AddOption("--merge", options->merge, "merge small, idle shards automatically (default: yes)")

@@ -124,7 +124,7 @@ void AddStart(Command& app, Run& run) {
       "overrides the file. Sizes look like 512MiB, 1.5Gi or 2GB, durations like 500ms or 1m30s.\n"
       "\n"
       "If you set any listen address but not --listen-host, the PostgreSQL, Kafka, queues,\n"
-      "KurrentDB, CQL, S3 and WebHDFS listeners stay closed unless you set theirs too.");
+      "KurrentDB, CQL, S3, WebHDFS and mesh listeners stay closed unless you set theirs too.");
   const auto options = std::make_shared<StartOptions>();
   command->AddOption("--config", options->config_path, "read settings from this TOML file");
   const auto add = [&](const auto& setting) {

@@ -17,6 +17,9 @@ struct Config {
   /// A commit index that nobody is known to wait for elsewhere goes with the next entries, or after
   /// this time by itself. 0: at once.
   Duration commit_notice_delay = Duration::zero();
+  /// A read round asks only the members that confirmed the last one, and the others after this
+  /// time. 0: all at once.
+  Duration read_hedge_delay = Duration::zero();
   /// A group in which nothing has happened for so long quiesces: its leader sends a heartbeat every
   /// quiesced_heartbeat_interval only, and its followers' patience is three times that. 0: never.
   Duration quiesce_after = Duration::zero();

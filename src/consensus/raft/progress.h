@@ -58,6 +58,8 @@ class Progress {
   bool recovering = false;
   /// A message must go even if empty: heartbeat or read round.
   bool must_send = false;
+  /// It had answered when the last read round was confirmed.
+  bool in_read_quorum = true;
   /// The commit index the member was last told.
   LogIndex commit_sent;
 

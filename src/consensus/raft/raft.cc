@@ -91,6 +91,7 @@ void Core::Tick() {
   if (auto* leader = std::get_if<Leader>(&role_)) {
     if (leader->transfer && leader->transfer->give_up_at <= now_) leader->transfer.reset();
     if (leader->announce_at <= now_) AnnounceCommit(*leader);
+    if (leader->reads.hedge_at <= now_) HedgeReads(*leader);
     if (leader->heartbeat_at <= now_) Heartbeat();
     return;
   }
@@ -100,7 +101,7 @@ void Core::Tick() {
 Instant Core::NextDeadline() const {
   if (const auto* leader = std::get_if<Leader>(&role_)) {
     Instant next = leader->peers.empty() ? Instant::max() : leader->heartbeat_at;
-    next = std::min(next, leader->announce_at);
+    next = std::min({next, leader->announce_at, leader->reads.hedge_at});
     if (leader->transfer) next = std::min(next, leader->transfer->give_up_at);
     return next;
   }

@@ -51,7 +51,20 @@ void Core::StartRound(Leader& leader) {
   ++reads.newest;
   reads.under_way.push_back({reads.newest, log_.commit(), std::exchange(reads.waiting, {})});
   if (config_.appointed) return;  // the lease confirms them
-  for (auto& [node, peer] : leader.peers) peer.must_send = true;
+  for (auto& [node, peer] : leader.peers) {
+    if (peer.in_read_quorum || config_.read_hedge_delay == Duration::zero()) {
+      peer.must_send = true;
+    } else {
+      reads.hedge_at = std::min(reads.hedge_at, now_ + config_.read_hedge_delay);
+    }
+  }
+}
+
+void Core::HedgeReads(Leader& leader) {
+  leader.reads.hedge_at = Instant::max();
+  for (auto& [node, peer] : leader.peers) {
+    if (!std::exchange(peer.in_read_quorum, true)) peer.must_send = true;
+  }
 }
 
 void Core::ConfirmReads(Leader& leader) {
@@ -73,6 +86,9 @@ void Core::ConfirmReads(Leader& leader) {
     for (ReadId id : round.ids) reads_.push_back({id, round.index});
     reads.under_way.pop_front();
   }
+  if (!reads.under_way.empty()) return;
+  reads.hedge_at = Instant::max();
+  for (auto& [node, peer] : leader.peers) peer.in_read_quorum = acked_by(node) >= confirmed;
 }
 
 void Core::FailReads(Leader& leader) {

@@ -221,6 +221,8 @@ bool Scenario::GroupCommand(const Words& words) {
     config_.append_bytes_max = config_.inflight_messages_max = 1;
   } else if (words[0] == "notices") {
     config_.commit_notice_delay = std::chrono::milliseconds(std::stoll(words[1]));
+  } else if (words[0] == "hedges") {
+    config_.read_hedge_delay = std::chrono::milliseconds(std::stoll(words[1]));
   } else if (words[0] == "quiesces") {
     config_.quiesce_after = std::chrono::milliseconds(std::stoll(words[1]));
     config_.quiesced_heartbeat_interval = std::chrono::milliseconds(std::stoll(words[2]));
@@ -318,7 +320,7 @@ bool Scenario::NetworkCommand(const Words& words) {
 
 bool Scenario::MachineCommand(const Words& words) {
   const std::string& verb = words[0];
-  if (verb == "timeout" || verb == "heartbeat" || verb == "notice") {
+  if (verb == "timeout" || verb == "heartbeat" || verb == "notice" || verb == "hedge") {
     Node& node = At(words[1]);
     // Others keep their patience: only this node's clock runs ahead.
     node.raft->Tick(std::max(now_, node.raft->NextDeadline()));

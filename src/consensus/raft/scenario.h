@@ -22,6 +22,7 @@ namespace coterie::raft {
 ///   before it:
 ///     narrow               one entry a message, one message under way
 ///     notices MS           how long a commit index waits for entries to go with
+///     hedges MS            how long a read round asks only the quorum of the last one
 ///     quiesces MS MS       how long nothing happens before; between heartbeats then
 ///     appointed            leaders are named, not elected
 ///   after it:
@@ -29,6 +30,7 @@ namespace coterie::raft {
 ///     relays N 4<3 5<3     N has 3 pass its words on to 4 and 5
 ///     timeout N            N's election deadline passes
 ///     heartbeat N          N's heartbeat is due; `notice N`: its word of what is committed
+///     hedge N              N has waited long enough for the quorum of its last read round
 ///     pass MS              time moves; only due ticks run
 ///     propose N TEXT [elsewhere]   its client waits at another replica
 ///     change N VOTERS [learners L] | transfer N TO | read N ID | compact N INDEX

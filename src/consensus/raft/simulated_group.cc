@@ -46,6 +46,7 @@ SimulatedGroup::SimulatedGroup(std::uint64_t seed) : random_(seed) {
     *weight *= kFactor[random_.Below(4)];
   }
   if (random_.Chance(0.5)) config_.commit_notice_delay = config_.heartbeat_interval / 4;
+  config_.read_hedge_delay = config_.commit_notice_delay;
   if (random_.Chance(0.5)) {
     config_.quiesce_after = config_.heartbeat_interval * (1 + random_.Below(3));
     config_.quiesced_heartbeat_interval = config_.heartbeat_interval * (2 + random_.Below(8));

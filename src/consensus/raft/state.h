@@ -54,6 +54,7 @@ struct ReadRounds {
   std::deque<Round> under_way;  ///< ascending numbers
   std::size_t pending = 0;      ///< waiting and under way
   std::uint64_t newest = 0;
+  Instant hedge_at = Instant::max();  ///< when the members that were left out are asked
 };
 
 struct Transfer {
@@ -161,6 +162,7 @@ class Core {
   Status Read(ReadId id);
   bool CanStartRound(const Leader& leader) const;
   void StartRound(Leader& leader);
+  void HedgeReads(Leader& leader);
   void ConfirmReads(Leader& leader);
   void FailReads(Leader& leader);
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "door/admin/other_nodes.h"
 #include "door/admin/routes.h"
 #include "door/common/host.h"
 #include "node/access/logins.h"
@@ -29,6 +30,10 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
       {"/keyspaces/NAME/saga", parts.sagas},
       {"/keyspaces/NAME/transactions", parts.commits},
       {"/buckets", parts.files},
+      {"/mesh", parts.mesh},
+      {"/cluster", has_map},
+      {"/session", has_map},
+      {"/keyspaces/NAME/sql", parts.doors},
       {"/views", has_map && parts.directory->ranges() && parts.feeds},
       {"/nodes", parts.control},
       {"/settings", parts.control},
@@ -59,6 +64,7 @@ AdminParts PartsOf(const Host& host) {
           .events = host.events,
           .feeds = host.feeds,
           .files = &host.files->On(0),
+          .mesh = host.mesh,
           .queues = host.queues,
           .streams = host.streams,
           .sagas = host.sagas,
@@ -106,6 +112,9 @@ net::HttpHandler AdminDoor::Http() {
 runtime::Task<net::HttpResponse> AdminDoor::Handle(net::HttpRequest request) {
   Call call{.node = node_, .parts = parts_, .state = *state_, .request = std::move(request)};
   const Route route = FindRoute(call.request, call.arguments);
+  // Unlike other names in paths, that of a consumer group can have any character.
+  if (route.permission.scope == Permission::Scope::kGroup)
+    call.arguments.front() = text::PercentDecode(call.name(), false);
   const bool open = parts_.access == nullptr || !parts_.access->on();
   auto served = open ? Dispatch(&route, &call) : DispatchAuthenticated(&route, &call);
   net::HttpResponse response = co_await std::move(served);
@@ -120,7 +129,11 @@ runtime::Task<net::HttpResponse> AdminDoor::Dispatch(const Route* route, Call* c
   }
   if (!allowed) co_return Refuse(allowed.error());
   call->deadline = call->Now() + node_.config().request_timeout;
-  Result<net::HttpResponse> response = co_await route->handler(call);
+  const std::string_view target = call->Header(kNodeHeader);
+  const bool elsewhere =
+      parts_.control != nullptr && !target.empty() && target != node_.config().name;
+  Handler& handler = elsewhere ? ForwardToNode : route->handler;
+  Result<net::HttpResponse> response = co_await handler(call);
   co_return response ? std::move(*response) : Refuse(response.error());
 }
 

@@ -34,6 +34,9 @@ namespace coterie::sql {
 class LiveReads;
 }
 
+namespace coterie::mesh {
+class ControlPlane;
+}
 namespace coterie::files {
 class Service;
 }
@@ -53,6 +56,7 @@ struct AdminParts {
   node::Events* events = nullptr;
   node::Feeds* feeds = nullptr;
   files::Service* files = nullptr;  ///< the first reactor's
+  mesh::ControlPlane* mesh = nullptr;
   node::Queues* queues = nullptr;
   node::Streams* streams = nullptr;
   node::Sagas* sagas = nullptr;

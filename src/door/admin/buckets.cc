@@ -1,9 +1,57 @@
+#include "node/files/buckets.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/reply.h"
+#include "model/files/redundancy.h"
+#include "node/files/caller.h"
 #include "node/files/check.h"
 
 namespace coterie::door::admin {
+namespace {
+
+std::unexpected<Error> FileFailure(const files::FileError& error) {
+  const ErrorCode code =
+      error.code.status == 403 ? ErrorCode::kPermissionDenied : ErrorCode::kInvalidArgument;
+  return std::unexpected(error.cause.value_or(Error{code, Outcome::kNotApplied, error.message}));
+}
+
+files::Caller FileCaller(const Call& call) {
+  return {*call.parts.access, "admin", call.request.client, call.user};
+}
+
+}  // namespace
+
+AsyncResponse ListBuckets(Call* call) {
+  const auto buckets = co_await files::ListBuckets(call->parts.files);
+  if (!buckets) co_return FileFailure(buckets.error());
+  json::Array list;
+  for (const files::Bucket& bucket : *buckets) {
+    if (!FileCaller(*call).May(files::kListBucket, bucket, "", nullptr)) continue;
+    list.Add({{"name", bucket.name()},
+              {"layout", bucket.root().empty() ? "flat" : "tree"},
+              {"redundancy", ToText(bucket.redundancy())},
+              {"created_ms", bucket.created_ms()}});
+  }
+  co_return JsonReply({{"buckets", list}});
+}
+
+AsyncResponse ListObjects(Call* call) {
+  const files::Caller caller = FileCaller(*call);
+  const files::ListRequest request{
+      .path = caller.PathFor(files::kListBucket, call->name(), call->QueryText("prefix")),
+      .delimiter = "/",
+      .after_key = call->QueryText("after"),
+      .limit = 200};
+  const auto listing = co_await files::Transact(call->parts.files, files::List, &request);
+  if (!listing) co_return FileFailure(listing.error());
+  json::Array objects;
+  for (const files::Listed& one : listing->entries)
+    objects.Add(
+        {{"key", one.key}, {"size", one.object.size()}, {"modified_ms", one.object.modified_ms()}});
+  co_return JsonReply({{"objects", objects},
+                       {"prefixes", json::ArrayOf(listing->prefixes)},
+                       {"next", json::OrNull(listing->truncated ? listing->last_key : "")}});
+}
 
 AsyncResponse CheckBucket(Call* call) {
   COT_CO_ASSIGN(auto texts, ParseTexts(call->request.body));
@@ -12,9 +60,7 @@ AsyncResponse CheckBucket(Call* call) {
                                    .after_id = texts["after_id"]};
   const auto report =
       co_await files::CheckObjects(call->parts.files, request, texts["deep"] == "true");
-  if (!report)
-    co_return std::unexpected(report.error().cause.value_or(
-        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, report.error().message}));
+  if (!report) co_return FileFailure(report.error());
   const placement::ClusterMapPtr map = call->parts.directory->map();
   json::Array findings;
   for (const auto& finding : report->findings) {

@@ -11,9 +11,12 @@
 #include <vector>
 
 #include "access/grant.h"
+#include "base/text.h"
 #include "door/admin/admin_door.h"
 #include "door/admin/query.h"
 #include "door/admin/reply.h"
+#include "json/writer.h"
+#include "net/resolver.h"
 #include "security/scram.h"
 
 namespace coterie::door::admin {
@@ -29,6 +32,7 @@ struct AdminState {
   Instant started;
   std::shared_ptr<node::Backups> backups{};  ///< null without a directory
   std::shared_ptr<sql::LiveReads> live_reads{};
+  std::shared_ptr<net::Resolver> resolver{};
   std::map<std::string, PendingLogin> logins{};   ///< by nonce
   std::map<std::size_t, node::LaneLoad> loads{};  ///< by reactor, as of an earlier /status
 };
@@ -49,6 +53,10 @@ struct Call {
   std::optional<std::string_view> Query(std::string_view key) const {
     return Parameter(request.query, key);
   }
+  /// Decoded; empty if it is absent.
+  std::string QueryText(std::string_view key) const {
+    return text::PercentDecode(Query(key).value_or(""), true);
+  }
   std::optional<std::uint64_t> QueryNumber(std::string_view key) const {
     return Number(Query(key));
   }
@@ -64,6 +72,10 @@ struct Call {
   }
   /// Empty if it is absent. `key` is in lower case.
   std::string_view Header(std::string_view key) const;
+  /// Null: authentication is disabled. Valid until the next suspension.
+  const access::Rights* rights() const;
+  /// Checks read permission on keys of the keyspace name(). Error: kPermissionDenied.
+  Status PermitReading(const access::Range& keys) const;
   /// A handler that streams ends when this changes, so that its client is authorized again.
   std::uint64_t UsersRevision() const;
 
@@ -79,12 +91,19 @@ struct Call {
 using AsyncResponse = runtime::Task<Result<net::HttpResponse>>;
 using Handler = AsyncResponse(Call* call);
 
+/// What `?detail=1` adds to /status.
+json::Object StatusDetail(const Call& call);
+
 // The handlers. routes.cc has their paths, and docs/reference/http-api.md their parameters.
 Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, GetLog, InjectFault;
 Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;
 Handler GetSettings, ChangeSetting, RevokeCertificates;
 Handler ListUsers, ChangeUsers, LogIn, CreateToken, GetAccessKey, GetAudit;
-Handler CheckBucket;
+Handler GetConsoleAsset, GetSession, GetCluster, ExplainKeyspace, ControlDemoNode;
+Handler ListKeys, GetKeyValue, RunSql, ListBuckets, ListObjects, CheckBucket;
+Handler ListMeshServices, GetMeshService, RegisterInstance, DeregisterInstance, DrainInstance;
+Handler ApplyMeshPolicy, DeleteMeshPolicy, RollBackMeshPolicy, GetMeshPolicies, IssueIdentity;
+Handler ListMeshProxies, GetMeshTraffic, GetMeshSettings, ChangeMeshSettings, RotateWorkloadCa;
 Handler ListKeyspaces, CreateKeyspace, GetKeyspace, AlterKeyspace, DropKeyspace, TransferLeader;
 Handler GetDigest, GetConflicts, GetLostWrites, BackUpKeyspace, RestoreKeyspace;
 Handler GetHeat, SplitShard, MergeShards, ScatterShards, SetShardLimits;

@@ -16,7 +16,7 @@
 #include "node/kind/replica.h"
 #include "node/node.h"
 #include "node/route/directory.h"
-#include "node/route/kv_client.h"
+#include "node/route/kv_reactor.h"
 #include "node/settings/read_default.h"
 
 namespace coterie::door::admin {
@@ -167,8 +167,8 @@ AsyncResponse TransferLeader(Call* call) {
                                "shard and primary ones have.",
                                name));
   }
-  const node::KvClient here(call->node.world(), *call->parts.directory, name);
-  const auto status = here.status();
+  runtime::World* const world = &call->node.world();
+  const auto status = co_await node::KvStatusOf(world, call->parts.directory, name, call->deadline);
   if (!status || !status->leading) co_return Fail(ErrorCode::kNotLeader, name);
   // Where leaders are appointed another one would be, after a pause.
   const std::vector<NodeId>& in_sync = keyspace->shards.front().leadership.in_sync;
@@ -176,7 +176,12 @@ AsyncResponse TransferLeader(Call* call) {
     co_return Fail(ErrorCode::kBadTransferee, fmt::format("{} is not in sync", wanted));
   }
   if (node->first != status->self) {
-    COT_CO_TRY(co_await here.TransferLeadership(node->first, call->deadline));
+    const auto transfer = [to = node->first,
+                           deadline = call->deadline](const node::KvClient& here) {
+      return here.TransferLeadership(to, deadline);
+    };
+    COT_CO_TRY(co_await node::RunAtKvReplica<void>(world, call->parts.directory, name,
+                                                   call->deadline, transfer));
   }
   co_return JsonReply({{"keyspace", name}, {"leader", wanted}});
 }

@@ -1,8 +1,11 @@
 // Faults that a demo injects into its nodes.
 #include <tuple>
 
+#include "client/demo_state.h"
+#include "door/admin/browser.h"
 #include "door/admin/call.h"
 #include "door/admin/proven.h"
+#include "door/admin/reply.h"
 #include "node/host/transport.h"
 
 namespace coterie::door::admin {
@@ -36,12 +39,47 @@ net::HttpResponse PlainError(int status, const Error& error) {
   return {.status = status, .body = Describe(error) + "\n"};
 }
 
+/// Runs `coterie fault`, so that a restarted node is not a child of this one. Blocks.
+Status ControlProcess(const std::string& data_dir, const std::string& action,
+                      const std::string& name) {
+  COT_ASSIGN(cli::DemoState demo, cli::LoadDemo(data_dir.substr(0, data_dir.rfind('/'))));
+  if (demo.Find(name) == nullptr) return Fail(ErrorCode::kNoNode, name);
+  COT_ASSIGN(const cli::Process command, cli::Launch({demo.executable,
+                                                      {"fault", action, name, "--dir", demo.dir},
+                                                      demo.dir + "/faults.log"}));
+  cli::WaitGone(command, 40s);
+  cli::ReapChildren();
+  COT_ASSIGN(demo, cli::LoadDemo(demo.dir));
+  const cli::DemoNode* const node = demo.Find(name);
+  if (node != nullptr &&
+      (cli::StateOf(node->process) == cli::ProcessState::kGone) == (action == "kill"))
+    return Ok();
+  return Fail(
+      ErrorCode::kIo,
+      fmt::format("Could not {} {}; see faults.log in the demo's directory.", action, name));
+}
+
 }  // namespace
+
+AsyncResponse ControlDemoNode(Call* call) {
+  const node::NodeConfig& config = call->node.config();
+  if (!config.demo) co_return Fail(ErrorCode::kRefusedOutsideDemo);
+  if (call->name() == config.name) co_return Bad("Send this request to another node.");
+  const std::string action = call->request.path.ends_with("/kill") ? "kill" : "restart";
+  const auto done = std::make_shared<Status>();
+  std::function<void()> work = [done, action, dir = config.data_dir, name = call->name()] {
+    *done = ControlProcess(dir, action, name);
+  };
+  co_await call->node.world().Offload(std::move(work));
+  COT_CO_TRY(*done);
+  co_return JsonReply({{"node", call->name()}});
+}
 
 AsyncResponse InjectFault(Call* call) {
   if (!call->node.config().demo) {
     co_return PlainError(403, Fail(ErrorCode::kRefusedOutsideDemo).error());
   }
+  COT_CO_TRY(CheckOrigin(*call));
   const node::Directory* const directory = call->parts.directory;
   if (call->QueryNumber("heal") == 1) {
     call->node.transport().Heal();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "access/denial.h"
+#include "door/admin/browser.h"
 #include "door/admin/routes.h"
 #include "keyspace/streams.h"
 #include "node/access/logins.h"
@@ -84,6 +85,23 @@ Status Call::PermitOnEvents(access::Access access, std::string_view stream) cons
                                       all ? std::string_view(name()) : stream));
 }
 
+const access::Rights* Call::rights() const {
+  static const access::Rights kNoRights;
+  if (parts.access == nullptr || !parts.access->on()) return nullptr;
+  const access::Rights* const found = user ? parts.access->RightsOf(*user) : nullptr;
+  return found == nullptr ? &kNoRights : found;
+}
+
+Status Call::PermitReading(const access::Range& keys) const {
+  const access::Rights* const held = rights();
+  if (held == nullptr || held->administers() ||
+      held->AllowsRange(access::kRead, name(), keys.begin, keys.end))
+    return Ok();
+  return Fail(ErrorCode::kPermissionDenied,
+              access::LacksPermission(user ? user->user : "", access::kRead, name() + " keys",
+                                      ToText(keys)));
+}
+
 std::uint64_t Call::UsersRevision() const {
   return parts.access == nullptr ? 0 : parts.access->users().revision;
 }
@@ -99,12 +117,7 @@ runtime::Task<void> AdminDoor::KeepOwner() {
 }
 
 Status AdminDoor::CheckMayChange(const Call& call) const {
-  // A page that a browser on this machine shows could send here, too; browsers say where from.
-  for (const auto& [name, value] : call.request.headers) {
-    if (name == "origin") {
-      return Fail(ErrorCode::kPermissionDenied, "Web pages may not change a cluster.");
-    }
-  }
+  COT_TRY(CheckOrigin(call));
   if (parts_.access != nullptr && parts_.access->on()) return Ok();  // the user was authorized
   const runtime::Address address = node::AddressOf(node_.config().listen, "admin");
   const security::Config& security = node_.config().security;
@@ -139,7 +152,8 @@ runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Authorize(const Route
     net::HttpResponse response = Refuse(identity.error());
     if (identity.error().code == ErrorCode::kPermissionDenied) {
       response.status = 401;
-      response.challenge = kChallenge;
+      // It would make the browser ask for a password itself.
+      if (call->Header(kConsoleHeader).empty()) response.challenge = kChallenge;
     }
     co_return response;
   }
@@ -164,7 +178,8 @@ runtime::Task<net::HttpResponse> AdminDoor::DispatchAuthenticated(const Route* r
     refused = response->status == 403 && (scope == kPerObject || scope == kStream);
   }
   const net::HttpRequest& request = call->request;
-  if (refused || (!IsRead(request) && request.path != "/login")) {
+  const bool routine = IsRead(request) || (route->flags & Route::kRoutine) != 0;
+  if (refused || (!routine && request.path != "/login")) {
     parts_.access->audit().Note({.door = "admin",
                                  .client = request.client,
                                  .user = user,

@@ -8,7 +8,7 @@
 #include "keyspace/explain.h"
 #include "keyspace/traits.h"
 #include "node/host/transport.h"
-#include "node/route/kv_client.h"
+#include "node/route/kv_reactor.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -70,9 +70,12 @@ runtime::Task<Status> CheckReadiness(Call* call, Instant deadline) {
       continue;
     }
     if (call->parts.directory == nullptr) continue;
-    const node::KvClient here(call->node.world(), *call->parts.directory, name);
-    if (!here.status()) continue;  // requests are passed on
-    Status read = co_await here.ReadBarrier({.deadline = deadline});
+    const auto check = [deadline](const node::KvClient& here) {
+      // Without a replica, requests are passed on.
+      return here.status() ? here.ReadBarrier({.deadline = deadline}) : runtime::Ready(Ok());
+    };
+    Status read = co_await node::RunAtKvReplica<void>(&call->node.world(), call->parts.directory,
+                                                      name, deadline, check);
     if (read) continue;
     read.error().message = name + ": " + read.error().message;
     co_return read;

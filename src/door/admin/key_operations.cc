@@ -18,7 +18,7 @@
 #include "keyspace/traits.h"
 #include "model/kv/command_codec.h"
 #include "node/kind/key_commands.h"
-#include "node/route/kv_client.h"
+#include "node/route/kv_reactor.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -95,18 +95,18 @@ etcdserverpb::TxnRequest TxnOf(const OptimisticAttempt& attempt) {
   return txn;
 }
 
-Task<Result<net::HttpResponse>> TransactOnStore(KeysHost host, std::string name,
+Task<Result<net::HttpResponse>> TransactOnStore(const node::KvClient* keyspace, Instant deadline,
+                                                std::string name,
                                                 std::vector<RangeOperation> operations) {
   const bool scans = std::ranges::count(operations, Kind::kScan, &RangeOperation::kind) > 0;
   if (scans && operations.size() > 1) {
     co_return Fail(ErrorCode::kUnimplemented,
                    "A scan must be the only step, except in a keyspace partitioned by range.");
   }
-  const node::KvClient keyspace(*host.world, *host.directory, name);
   do {
-    COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = host.deadline}));
-    if (scans) co_return co_await ScanStore(&keyspace, operations.front());
-    COT_CO_ASSIGN(auto values, co_await keyspace.GetMany(KeysReadBy(operations)));
+    COT_CO_TRY(co_await keyspace->ReadBarrier({.deadline = deadline}));
+    if (scans) co_return co_await ScanStore(keyspace, operations.front());
+    COT_CO_ASSIGN(auto values, co_await keyspace->GetMany(KeysReadBy(operations)));
     OptimisticAttempt attempt{
         .peek = [&values](const std::string& key) { return std::move(values[key]); }};
     for (const RangeOperation& operation : operations) COT_CO_TRY(attempt.Do(operation));
@@ -120,28 +120,28 @@ Task<Result<net::HttpResponse>> TransactOnStore(KeysHost host, std::string name,
     }
     std::string command = kv::EncodeTxn(TxnOf(attempt).SerializeAsString());
     COT_CO_ASSIGN(const auto done,
-                  co_await keyspace.Propose(std::move(command), {.deadline = host.deadline}));
+                  co_await keyspace->Propose(std::move(command), {.deadline = deadline}));
     if (std::get<etcdserverpb::TxnResponse>(done).succeeded()) co_return attempt.Response();
-  } while (host.world->Now() < host.deadline);
+  } while (keyspace->world().Now() < deadline);
   co_return Fail(ErrorCode::kContended);
 }
 
-Task<Result<net::HttpResponse>> RemoveFromStore(KeysHost host, std::string name, std::string body) {
+Task<Result<net::HttpResponse>> RemoveFromStore(const node::KvClient* keyspace, Instant deadline,
+                                                std::string body) {
   COT_CO_ASSIGN(const access::Range keys, KeysToRemove(body));
-  const node::KvClient keyspace(*host.world, *host.directory, name);
-  COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = host.deadline}));
+  COT_CO_TRY(co_await keyspace->ReadBarrier({.deadline = deadline}));
   node::KvScan first{.key = keys.begin,
                      .range_end = RangeEnd(keys.end),
                      .keys_only = true,
                      .items_max = kDeletedAtOnce + 1};
-  COT_CO_ASSIGN(const node::KvItems found, co_await keyspace.Scan(std::move(first)));
+  COT_CO_ASSIGN(const node::KvItems found, co_await keyspace->Scan(std::move(first)));
   const bool more = found.size() > kDeletedAtOnce;
   etcdserverpb::DeleteRangeRequest part;
   part.set_key(keys.begin);
   part.set_range_end(more ? found.back().first : RangeEnd(keys.end));
   std::string command = kv::EncodeDeleteRange(part.SerializeAsString());
   COT_CO_ASSIGN(const auto done,
-                co_await keyspace.Propose(std::move(command), {.deadline = host.deadline}));
+                co_await keyspace->Propose(std::move(command), {.deadline = deadline}));
   const std::int64_t removed = std::get<etcdserverpb::DeleteRangeResponse>(done).deleted();
   co_return JsonReply({{"removed", removed}, {"more", more}});
 }
@@ -191,8 +191,12 @@ Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise pr
       ToText(promise.replication));
   if (removes) {
     if (!has_store) co_return refused(one_key);
-    auto removed = co_await RemoveFromStore(host, promise.name, std::move(request.body));
-    co_return removed;
+    auto remove = [deadline = host.deadline,
+                   body = std::move(request.body)](const node::KvClient& here) {
+      return RemoveFromStore(&here, deadline, body);
+    };
+    co_return co_await node::RunAtKvReplica<net::HttpResponse>(
+        host.world, host.directory, promise.name, host.deadline, std::move(remove));
   }
   COT_CO_ASSIGN(std::vector<RangeOperation> operations, node::ParseOperations(request.body));
   COT_CO_ASSIGN(const std::uint64_t at_ms, node::ParseAtMs(request.body));
@@ -203,10 +207,13 @@ Task<Result<net::HttpResponse>> DispatchKeys(KeysHost host, keyspace::Promise pr
   if (!has_store && (operations.size() != 1 || RedisCommandOf(operations.front()).empty())) {
     co_return refused(one_key);
   }
-  auto run = has_store ? TransactOnStore(host, promise.name, std::move(operations))
-                       : RunAsRedis(host, promise.name, std::move(operations.front()));
-  auto done = co_await std::move(run);
-  co_return done;
+  if (!has_store) co_return co_await RunAsRedis(host, promise.name, std::move(operations.front()));
+  auto transact = [deadline = host.deadline, name = promise.name,
+                   steps = std::move(operations)](const node::KvClient& here) mutable {
+    return TransactOnStore(&here, deadline, name, std::move(steps));
+  };
+  co_return co_await node::RunAtKvReplica<net::HttpResponse>(
+      host.world, host.directory, promise.name, host.deadline, std::move(transact));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/key_operations.h"
 #include "door/admin/proven.h"
+#include "keyspace/pbft.h"
 #include "keyspace/traits.h"
 #include "node/commit/commits.h"
 #include "node/commit/operations.h"
@@ -12,6 +13,7 @@
 #include "node/control/operator_control.h"
 #include "node/kind/cells.h"
 #include "node/kind/proven.h"
+#include "node/route/conflicts.h"
 
 namespace coterie::door::admin {
 
@@ -119,8 +121,9 @@ AsyncResponse GetDigest(Call* call) {
 AsyncResponse GetConflicts(Call* call) {
   const ClusterMapPtr map = call->parts.control->map();
   COT_CO_ASSIGN(const Keyspace* const keyspace, MergingKeyspace(*call, *map));
-  co_return JsonReply(ConflictsJson(call->node.config().name, *keyspace,
-                                    call->parts.directory->cells()->conflicts(*keyspace)));
+  COT_CO_ASSIGN(const auto conflicts,
+                co_await node::CollectConflicts(call->parts.directory, *keyspace, call->deadline));
+  co_return JsonReply(ConflictsJson(call->node.config().name, *keyspace, conflicts));
 }
 
 AsyncResponse GetLostWrites(Call* call) {
@@ -144,13 +147,8 @@ AsyncResponse TransactKeys(Call* call) {
   }
   COT_CO_TRY(call->ranges());
   COT_CO_ASSIGN(auto operations, node::ParseOperations(call->request.body));
-  if (node::ProvenRegisters* const proven = node::ProvenOf(directory.registers(call->name()))) {
-    co_return co_await TransactProven(proven, std::move(operations), call->deadline);
-  }
-  if (keyspace != nullptr &&
-      keyspace::TraitsOf(keyspace->promise).model == keyspace::Model::kRegisters &&
-      !directory.Serves(*keyspace, keyspace->shards.front())) {
-    co_return Fail(ErrorCode::kNotReplica, call->name());
+  if (keyspace != nullptr && keyspace::IsByzantine(keyspace->promise)) {
+    co_return co_await TransactAtReplica(call, std::move(operations));
   }
   co_return co_await TransactOnRanges(call, std::move(operations));
 }

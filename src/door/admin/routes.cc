@@ -44,6 +44,10 @@ bool ReadsLocalData(const net::HttpRequest& request) {
 }
 
 constexpr Route kRoutes[] = {
+    {"GET", "/", kPublic, GetConsoleAsset},
+    {"GET", "/console/FILE", kPublic, GetConsoleAsset},
+    {"GET", "/session", kAnyUser, GetSession},
+    {"GET", "/cluster", kAnyUser, GetCluster},
     {"GET", "/status", kAnyUser, GetStatus},
     {"GET", "/healthz", kMonitoring, GetHealth},
     {"GET", "/metrics", kMonitoring, GetMetrics},
@@ -60,6 +64,8 @@ constexpr Route kRoutes[] = {
     {"GET", "/settings", kAnyUser, GetSettings},
     {"POST", "/settings", kCluster, ChangeSetting},
     {"POST", "/fault", kCluster, InjectFault, Route::kAnyOrigin},
+    {"POST", "/nodes/NAME/kill", kCluster, ControlDemoNode},
+    {"POST", "/nodes/NAME/restart", kCluster, ControlDemoNode},
 
     {"GET", "/users", kCluster, ListUsers, Route::kForOwner},
     {"POST", "/users", kCluster, ChangeUsers, kRecovery, CopiesUsers},
@@ -69,6 +75,8 @@ constexpr Route kRoutes[] = {
     {"POST", "/certificates", kCluster, RevokeCertificates},
 
     {"POST", "/access-key", kAnyUser, GetAccessKey},
+    {"GET", "/buckets", kPerObject, ListBuckets},
+    {"GET", "/buckets/NAME", kPerObject, ListObjects},
     {"POST", "/buckets/NAME/check", kCluster, CheckBucket, Route::kReadOnly},
     {"GET", "/keyspaces", kAnyUser, ListKeyspaces},
     {"POST", "/keyspaces", kCluster, CreateKeyspace},
@@ -90,6 +98,10 @@ constexpr Route kRoutes[] = {
     {"POST", "/keyspaces/NAME/scatter", kAdmin, ScatterShards},
     {"POST", "/keyspaces/NAME/limits", kAdmin, SetShardLimits},
 
+    {"GET", "/keyspaces/NAME/explain", kAnyUser, ExplainKeyspace},
+    {"GET", "/keyspaces/NAME/keys", kPerObject, ListKeys},
+    {"GET", "/keyspaces/NAME/value", kPerObject, GetKeyValue},
+    {"POST", "/keyspaces/NAME/sql", kPerObject, RunSql},
     {"POST", "/keyspaces/NAME/txn", kReadWrite, TransactKeys},
     {"POST", "/keyspaces/NAME/remove", kReadWrite, RemoveKeys},
     // The replicas authorize a signed request by its signature.
@@ -115,6 +127,24 @@ constexpr Route kRoutes[] = {
     {"POST", "/keyspaces/NAME/sagas/ID/skip", kReadWrite, SkipSagaStep},
     {"POST", "/keyspaces/NAME/saga-tasks[/]", kReadWrite, SettleSagaTask},
     {"POST", "/keyspaces/NAME/saga-tasks/QUEUE+", kReadWrite, TakeSagaTasks},
+
+    {"GET", "/mesh/services", kPerObject, ListMeshServices},
+    {"POST", "/mesh/services", kPerObject, RegisterInstance, Route::kRoutine},
+    {"GET", "/mesh/services/NAME", kPerObject, GetMeshService},
+    {"DELETE", "/mesh/services/NAME/ID", kPerObject, DeregisterInstance},
+    {"POST", "/mesh/services/NAME/ID/drain", kPerObject, DrainInstance},
+    {"DELETE", "/mesh/services/NAME/ID/drain", kPerObject, DrainInstance},
+    {"POST", "/mesh/policies", kPerObject, ApplyMeshPolicy},
+    {"GET", "/mesh/policies/NAME", kPerObject, GetMeshPolicies},
+    {"DELETE", "/mesh/policies/NAME", kPerObject, DeleteMeshPolicy},
+    {"POST", "/mesh/policies/NAME/rollback", kPerObject, RollBackMeshPolicy},
+    {"POST", "/mesh/identities/NAME", kPerObject, IssueIdentity,
+     Route::kReadOnly | Route::kRoutine},
+    {"POST", "/mesh/ca", kCluster, RotateWorkloadCa},
+    {"GET", "/mesh/proxies", kPerObject, ListMeshProxies},
+    {"GET", "/mesh/traffic", kPerObject, GetMeshTraffic},
+    {"GET", "/mesh/settings", kAnyUser, GetMeshSettings},
+    {"POST", "/mesh/settings", kCluster, ChangeMeshSettings},
 
     {"GET", "/views[/]", kCluster, ListViews},
     {"POST", "/views[/]", kCluster, CreateView},
@@ -172,7 +202,7 @@ bool MatchPath(std::string_view pattern, std::string_view path,
     const std::string_view wanted = TakeSegment(pattern);
     const bool takes_rest = wanted.ends_with('+') || wanted.ends_with('*');
     const std::string_view found = takes_rest ? std::exchange(path, {}) : TakeSegment(path);
-    if (wanted[1] > 'Z') {
+    if (wanted == "/" || wanted[1] > 'Z') {
       if (found != wanted) return false;
     } else if (found == "/" && pattern.empty() && !wanted.ends_with('*')) {
       return false;

@@ -39,6 +39,7 @@ struct Route {
     kForOwner = 2,   ///< the owner of the data directory may call it, as any GET for all users
     kAnyOrigin = 4,  ///< exempt from the checks of the Origin header and the listener's address
     kNoHead = 8,     ///< a GET that does not also serve HEAD
+    kRoutine = 16,   ///< programs repeat it every few seconds, so only refusals are audited
   };
   std::string_view method;
   /// A segment in capitals is a placeholder. With "+" it takes the rest of the path, and with "*"

@@ -10,12 +10,14 @@
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "node/control/apply.h"
 #include "node/host/join.h"
 #include "node/host/transport.h"
 #include "node/kind/cells.h"
 #include "node/kind/log_health.h"
 #include "node/kind/site_copies.h"
 #include "node/route/kv_client.h"
+#include "node/route/shard_client.h"
 #include "placement/sites.h"
 #include "runtime/turns.h"
 
@@ -74,9 +76,9 @@ json::Array RelaysJson(const std::map<NodeId, NodeId>& relays) {
   return list;
 }
 
-json::Object GroupJson(std::string_view keyspace, const node::KvClient& replica, bool ready) {
-  const node::KvStatus status = *replica.status();
-  const node::KvDetails details = *replica.details();
+json::Object GroupJson(std::string_view keyspace, const node::LogHealth::Details& details,
+                       bool ready) {
+  const node::ReplicaStatus& status = details.status;
   const node::GroupView& group = details.group;
   return {{"keyspace", keyspace},
           {"role", group.role},
@@ -93,12 +95,17 @@ json::Object GroupJson(std::string_view keyspace, const node::KvClient& replica,
 json::Array GroupsJson(node::Node& node, const AdminParts& parts,
                        const placement::ClusterMap& map) {
   json::Array list;
-  list.Add(GroupJson("main", node.main_client(), node.ready()));
+  std::map<ShardId, node::LogHealth::Details> here;
+  for (node::LogHealth& log : node::LogHealthOf(node.ordered())) {
+    if (log.details) here[log.shard] = std::move(*log.details);
+  }
+  list.Add(GroupJson("main", here[node::kMainShard], node.ready()));
   if (parts.directory == nullptr) return list;
   for (const auto& [name, keyspace] : map.keyspaces) {
-    const node::KvClient here(node.world(), *parts.directory, name);
-    const auto status = here.status();
-    if (name != "main" && status) list.Add(GroupJson(name, here, status->leader != NodeId()));
+    if (name == "main" || keyspace.shards.empty()) continue;
+    const auto log = here.find(keyspace.shards.front().id);
+    if (log == here.end()) continue;
+    list.Add(GroupJson(name, log->second, log->second.status.leader != NodeId()));
   }
   return list;
 }
@@ -132,29 +139,44 @@ json::Array LogsJson(node::Node& node, const placement::ClusterMap& map) {
   return list;
 }
 
-/// Of the keyspaces whose sites order their own writes, those with a copy here: whether this node
-/// leads its site, and how far it is behind the others.
-json::Array SitesJson(node::Node& node, const AdminParts& parts, const placement::ClusterMap& map) {
-  json::Array list;
-  if (parts.directory == nullptr || parts.directory->cells() == nullptr) return list;
-  node::Cells& cells = *parts.directory->cells();
+/// Whether this node leads its site of a multi-leader keyspace, and how far it is behind the
+/// others. Error kNotReplica: the directory's reactor has no copy.
+Result<json::Object> SiteJson(const node::Directory& directory, const placement::ClusterMap& map,
+                              const placement::Keyspace& keyspace) {
+  const placement::Shard& shard = keyspace.shards.front();
+  node::Cells& cells = *directory.cells();
   const node::SiteCopies* const copies = cells.site_copies();
-  if (copies == nullptr) return list;
-  const NodeId self = node.config().id;
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    const placement::Shard& shard = keyspace.shards.front();
-    if (!keyspace::HasSites(keyspace.promise) || !cells.Holds(shard.id)) continue;
-    json::Array behind;
-    for (const auto& [site, ms] :
-         placement::BehindOf(map, self, cells.WallMs(), copies->HeardUntil(shard.id))) {
-      behind.Add({{"site", site}, {"ms", ms}});
-    }
-    list.Add({{"keyspace", name},
-              {"site", placement::SiteOf(map, self)},
-              {"leads", cells.Serves(shard)},
-              {"behind", behind}});
+  if (copies == nullptr || !cells.Holds(shard.id)) return Fail(ErrorCode::kNotReplica);
+  json::Array behind;
+  for (const auto& [site, ms] :
+       placement::BehindOf(map, directory.self(), cells.WallMs(), copies->HeardUntil(shard.id))) {
+    behind.Add({{"site", site}, {"ms", ms}});
   }
-  return list;
+  return json::Object{{"keyspace", keyspace.promise.name},
+                      {"site", placement::SiteOf(map, directory.self())},
+                      {"leads", cells.Serves(shard)},
+                      {"behind", behind}};
+}
+
+runtime::Task<json::Array> SitesJson(Call* call) {
+  constexpr Duration kReactorTimeout = 250ms;  // the status must not wait for a stuck reactor
+  json::Array list;
+  const node::Directory* const directory = call->parts.directory;
+  if (directory == nullptr || directory->cells() == nullptr) co_return list;
+  const placement::ClusterMapPtr map = directory->map();
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    if (!keyspace::HasSites(keyspace.promise)) continue;
+    Result<json::Object> site = SiteJson(*directory, *map, keyspace);
+    if (const std::size_t owner = directory->ReactorOf(keyspace.shards.front().id); owner != 0) {
+      const auto read = [map, of = &keyspace](const node::Reactor& there) {
+        return runtime::Ready(SiteJson(there.shards->directory(), *map, *of));
+      };
+      site = co_await directory->locator()->Ask<json::Object>(owner, call->Now() + kReactorTimeout,
+                                                              read);
+    }
+    if (site) list.Add(*site);
+  }
+  co_return list;
 }
 
 json::Array ConditionsJson(runtime::World& world) {
@@ -217,7 +239,8 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
       });
       // Of a site's copies one alone serves.
       const bool copy =
-          keyspace::HasSites(keyspace.promise) && parts.directory->cells()->Holds(shard.id);
+          keyspace::HasSites(keyspace.promise) &&
+          (parts.directory->cells()->Holds(shard.id) || parts.directory->IsBeside(shard.id));
       if (wanted && !copy && !parts.directory->IsOpen(keyspace, shard)) {
         return Fail(ErrorCode::kNotReplica, fmt::format("A shard of {} is not open yet.", name));
       }
@@ -228,6 +251,7 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
 
 AsyncResponse GetStatus(Call* call) {
   if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
+  const json::Array sites = co_await SitesJson(call);
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
   const node::KvStatus status = *node.main_client().status();
@@ -262,11 +286,12 @@ AsyncResponse GetStatus(Call* call) {
            {"health", HealthJson(*map, health, call->Now())},
            {"keyspaces", SummariesJson(*map, group)},
            {"groups", GroupsJson(node, parts, *map)},
-           {"sites", SitesJson(node, parts, *map)},
+           {"sites", sites},
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
            {"logs", LogsJson(node, *map)},
            {"state_bytes", details.bytes}});
+  if (call->Query("detail") == "1") out.Merge(StatusDetail(*call));
   co_return JsonReply(out);
 }
 

@@ -16,6 +16,7 @@
 #include "model/streams/records.h"
 #include "model/streams/settings.h"
 #include "node/kind/streams.h"
+#include "node/route/stream_append.h"
 
 namespace coterie::door::admin {
 
@@ -219,8 +220,9 @@ AsyncResponse ProduceRecords(Call* call) {
   if (number >= info.partitions) co_return Fail(ErrorCode::kNoStream, "it has fewer partitions");
   const StreamPartition partition{info.name, static_cast<std::uint32_t>(number)};
   COT_CO_ASSIGN(const auto appended,
-                co_await call->parts.streams->Append(
-                    partition, streams::MakeBatch(produced.records), call->deadline));
+                co_await node::AppendWithRetries(
+                    &call->node.world().executor(), call->parts.streams, partition,
+                    streams::MakeBatch(produced.records), call->deadline));
   co_return JsonReply({{"partition", number},
                        {"first", appended.first},
                        {"last", appended.first + std::ssize(produced.records) - 1}});

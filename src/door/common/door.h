@@ -9,6 +9,10 @@ namespace coterie::node {
 class KeyCommands;
 }
 
+namespace coterie::sql {
+class Server;
+}
+
 namespace coterie::door {
 
 struct Host;
@@ -21,9 +25,16 @@ class Door {
   virtual ~Door() = default;
   /// Where its clients come in: whoever runs the door serves and drains it there.
   virtual Acceptor& acceptor() = 0;
+  /// Starts to accept clients, as Acceptor::Serve.
+  virtual void Serve(std::unique_ptr<runtime::Listener> listener,
+                     security::Credentials* credentials) {
+    acceptor().Serve(std::move(listener), credentials);
+  }
   /// Its commands on keys, for other front ends to run on a reactor, where this is called; null:
   /// it offers none.
   virtual node::KeyCommands* key_commands(std::size_t /*reactor*/) { return nullptr; }
+  /// Its databases on the first reactor; null: it does not serve SQL.
+  virtual sql::Server* sql_server() { return nullptr; }
 };
 
 /// Of the first front end that offers them; null: none does.

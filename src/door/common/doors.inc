@@ -31,3 +31,9 @@ COT_DOOR(s3, 9000, "S3 clients",
          "curl{certs} -X PUT -d hello http{s}://{at}/photos/greeting.txt\n")
 COT_DOOR(webhdfs, 9870, "Hadoop's WebHDFS clients",
          "curl{certs} 'http{s}://{at}/webhdfs/v1/?op=LISTSTATUS'\n")
+COT_DOOR(consul, 8500, "Consul clients",
+         "curl{certs} http{s}://{at}/v1/catalog/services\n")
+COT_DOOR(dns, 8600, "DNS queries for services",
+         "dig @{host} -p 8600 web.service.consul SRV\n")
+COT_DOOR(xds, 8502, "Envoy and gRPC's xDS clients",
+         "coterie mesh demo\n")

@@ -13,6 +13,9 @@
 namespace coterie::files {
 class FileStorage;
 }
+namespace coterie::mesh {
+class ControlPlane;
+}
 namespace coterie::net {
 class Outgoing;
 }
@@ -58,6 +61,7 @@ struct Host {
   node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (node/saga/)
   node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
   files::FileStorage* files = nullptr;
+  mesh::ControlPlane* mesh = nullptr;
   net::Outgoing* outgoing = nullptr;  ///< the way to services outside of the cluster
   /// The whole process's figures, as Prometheus reads them.
   std::function<std::string()> metrics;

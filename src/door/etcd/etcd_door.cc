@@ -5,11 +5,13 @@
 #include <vector>
 
 #include "door/common/host.h"
+#include "door/common/spread_http.h"
 #include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "node/control/control.h"
 #include "node/control/expected.h"
 #include "node/host/failure_detector.h"
+#include "node/kind/lanes.h"
 #include "node/node.h"
 #include "node/settings/live_settings.h"
 
@@ -65,6 +67,7 @@ EtcdDoor::EtcdDoor(node::KvClient keyspace, EtcdDoorOptions options)
 EtcdDoor::~EtcdDoor() = default;
 
 Acceptor& EtcdDoor::acceptor() { return services_->acceptor; }
+const net::HttpServer& EtcdDoor::server() const { return services_->server; }
 void EtcdDoor::SetTimes(Duration request_timeout, Duration watch_progress_interval) {
   services_->shared.options.request_timeout = request_timeout;
   services_->shared.options.watch_progress_interval = watch_progress_interval;
@@ -91,6 +94,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   EtcdDoorOptions options;
   options.request_bytes_max = host.config.request_bytes_max;
   options.metrics = host.metrics;
+  if (host.lanes != nullptr) options.refresh_metrics = [&host] { return host.lanes->Refresh(); };
   options.access = &host.access;
   options.active_version = [&host] { return host.control.map()->active_version; };
   options.strangers = host.config.security.AnswersStrangers(
@@ -113,6 +117,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   host.settings.Follow([made = door.get()](const node::NodeConfig& now) {
     made->SetTimes(now.request_timeout, now.watch_progress_interval);
   });
+  SpreadHttp(host, door->acceptor(), door->server());
   return door;
 }
 

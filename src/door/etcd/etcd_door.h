@@ -64,6 +64,8 @@ struct EtcdDoorOptions {
   std::optional<Membership> membership;  ///< none: MemberAdd and MemberRemove are refused
   /// What /metrics answers: etcd's are on its clients' port. Empty: there is no such page.
   std::function<std::string()> metrics;
+  /// Fetches what the other reactors have counted. May be empty.
+  std::function<runtime::Task<void>()> refresh_metrics;
   /// The cluster's active version. Empty: commands are proposed as the first version has them.
   std::function<std::uint32_t()> active_version;
 };
@@ -78,6 +80,7 @@ class EtcdDoor final : public Door {
   ~EtcdDoor() override;
 
   Acceptor& acceptor() override;
+  const net::HttpServer& server() const;
 
   /// As of the options, from now on.
   void SetTimes(Duration request_timeout, Duration watch_progress_interval);

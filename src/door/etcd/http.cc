@@ -141,6 +141,7 @@ Task<HttpResponse> Serve(Shared* shared, HttpRequest request) {
     co_return answer;
   }
   if (request.path == "/metrics" && shared->options.metrics) {
+    if (shared->options.refresh_metrics) co_await shared->options.refresh_metrics();
     const std::string own = shared->options.metrics();
     co_return HttpResponse{.content_type = "text/plain; version=0.0.4",
                            .body = own + EtcdMetrics(*shared, own)};

@@ -11,7 +11,7 @@
 #include "keyspace/traits.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
-#include "node/route/kv_client.h"
+#include "node/route/kv_reactor.h"
 
 namespace coterie::door::kafka {
 
@@ -126,7 +126,7 @@ node::StreamPlace ChangeTopics::PlaceOf(const StreamPartition& partition) const 
   if (keyspace.empty()) return streams_.PlaceOf(partition);
   const node::View view = Followed(partition.stream);
   const bool here = view.keyspace == nullptr || feeds_ == nullptr || IsByTime(view) ||
-                    node::KvClient(world_, directory_, std::string(keyspace)).status().has_value();
+                    directory_.IsOpen(*view.keyspace, view.keyspace->shards.front());
   const NodeId node =
       here ? directory_.self() : view.keyspace->shards.front().replicas.front().node;
   return {.leader = node, .epoch = Term(1), .replicas = {node}};
@@ -163,7 +163,8 @@ Task<Result<ChangeTopics::Extent>> ChangeTopics::ExtentOf(StreamPartition partit
     extent.start = merges ? 0 : OffsetAt(now_ms - kHistoryMs);
     extent.end = OffsetAt(now_ms);
   } else {
-    const auto here = node::KvClient(world_, directory_, view.keyspace->promise.name).status();
+    const auto here =
+        co_await node::KvStatusOf(&world_, &directory_, view.keyspace->promise.name, deadline);
     if (!here) co_return Fail(ErrorCode::kNotLeader);
     const kv::Revision begin = std::max<kv::Revision>(here->compact_revision, 1);
     extent.start = OffsetAt(static_cast<std::uint64_t>(begin));

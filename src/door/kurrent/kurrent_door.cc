@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/common/host.h"
+#include "door/common/spread_http.h"
 #include "door/kurrent/service.h"
 #include "net/http.h"
 #include "node/host/failure_detector.h"
@@ -63,6 +64,7 @@ KurrentDoor::KurrentDoor(runtime::World& world, KurrentDoorOptions options)
 KurrentDoor::~KurrentDoor() = default;
 
 Acceptor& KurrentDoor::acceptor() { return services_->acceptor; }
+const net::HttpServer& KurrentDoor::server() const { return services_->server; }
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
   KurrentDoorOptions options{.events = host.events, .access = &host.access};
@@ -71,7 +73,9 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   options.members = [&directory, &detector] { return MembersOf(*directory.map(), detector); };
   options.request_timeout = host.config.request_timeout;
   options.append_bytes_max = host.config.request_bytes_max;
-  return std::make_unique<KurrentDoor>(host.world, std::move(options));
+  auto door = std::make_unique<KurrentDoor>(host.world, std::move(options));
+  SpreadHttp(host, door->acceptor(), door->server());
+  return door;
 }
 
 }  // namespace coterie::door::kurrent

@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "door/common/door.h"
 #include "net/grpc.h"
+#include "net/http.h"
 #include "runtime/world.h"
 
 namespace coterie::node {
@@ -41,6 +42,7 @@ class KurrentDoor final : public Door {
   KurrentDoor(runtime::World& world, KurrentDoorOptions options);
   ~KurrentDoor() override;
   Acceptor& acceptor() override;
+  const net::HttpServer& server() const;
 
  private:
   struct Services;

@@ -60,8 +60,8 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
   const auto server = std::make_shared<sql::Server>(host.world, host.shards.directory(),
                                                     host.control, &host.transport, &host.access);
   server->SetTempDir(host.config.data_dir);
-  auto door =
-      std::make_unique<PostgresDoor>(host.world, OptionsOf(host, server, &host.access, 0, spread));
+  auto door = std::make_unique<PostgresDoor>(
+      host.world, OptionsOf(host, server, &host.access, 0, spread), server.get());
   if (spread == nullptr) return door;
   spread->doors.front() = door.get();
   door->acceptor().SpreadOver(spread->reactors, [&host, spread, dir = host.config.data_dir](

@@ -104,8 +104,8 @@ void DoorState::Cancel(std::string_view request) {
   if (fields.problem().empty() && found != connections.end()) found->second->Cancel(key);
 }
 
-PostgresDoor::PostgresDoor(runtime::World& world, PostgresDoorOptions options)
-    : state_(std::make_unique<DoorState>(world, std::move(options))) {}
+PostgresDoor::PostgresDoor(runtime::World& world, PostgresDoorOptions options, sql::Server* server)
+    : state_(std::make_unique<DoorState>(world, std::move(options))), server_(server) {}
 PostgresDoor::~PostgresDoor() = default;
 
 Acceptor& PostgresDoor::acceptor() { return state_->acceptor; }

@@ -31,15 +31,17 @@ struct PostgresDoorOptions {
 /// conversation. README.md says what of it there is.
 class PostgresDoor final : public Door {
  public:
-  PostgresDoor(runtime::World& world, PostgresDoorOptions options);
+  PostgresDoor(runtime::World& world, PostgresDoorOptions options, sql::Server* server = nullptr);
   ~PostgresDoor() override;
 
   Acceptor& acceptor() override;
+  sql::Server* sql_server() override { return server_; }
   /// Obeys the body of a CancelRequest.
   void Cancel(std::string_view request);
 
  private:
   const std::unique_ptr<struct DoorState> state_;
+  sql::Server* const server_;
 };
 
 }  // namespace coterie::door::postgres

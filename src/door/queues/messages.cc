@@ -13,6 +13,7 @@
 #include "model/streams/once.h"
 #include "model/streams/priorities.h"
 #include "model/streams/settings.h"
+#include "node/route/stream_append.h"
 
 namespace coterie::door::queues {
 
@@ -142,7 +143,8 @@ Task<Result<std::vector<std::string>>> Messages::Send(std::string queue,
   const auto now_ms = static_cast<std::int64_t>(clock::MiddleMs(world_.WallNow()));
   const std::size_t count = messages.size();
   COT_CO_ASSIGN(const auto appended,
-                co_await streams_.Append(partition, BatchOf(messages, now_ms, once), deadline));
+                co_await node::AppendWithRetries(&world_.executor(), &streams_, partition,
+                                                 BatchOf(messages, now_ms, once), deadline));
   std::vector<std::string> ids;
   for (std::size_t i = 0; i < count; ++i) {
     ids.push_back(

@@ -7,6 +7,7 @@
 #include "access/rights.h"
 #include "clock/wall_interval.h"
 #include "door/common/host.h"
+#include "door/common/spread_http.h"
 #include "door/queues/http_reply.h"
 #include "keyspace/streams.h"
 #include "node/access/access_key.h"
@@ -139,13 +140,15 @@ void Call::Note(std::string_view action, std::string_view queue, const Status& d
 }
 
 std::unique_ptr<Door> NewDoor(const Host& host) {
-  return std::make_unique<QueuesDoor>(
+  auto door = std::make_unique<QueuesDoor>(
       host.world, QueuesDoorOptions{.streams = host.streams,
                                     .queues = host.queues,
                                     .control = &host.control,
                                     .access = &host.access,
                                     .request_timeout = host.config.request_timeout,
                                     .tls = host.config.credentials != nullptr});
+  SpreadHttp(host, door->acceptor(), door->server());
+  return door;
 }
 
 }  // namespace coterie::door::queues

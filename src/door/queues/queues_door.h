@@ -35,6 +35,7 @@ class QueuesDoor final : public Door {
   QueuesDoor(runtime::World& world, QueuesDoorOptions options);
   ~QueuesDoor() override;
   Acceptor& acceptor() override { return acceptor_; }
+  const net::HttpServer& server() const { return server_; }
 
  private:
   runtime::Task<net::HttpResponse> Handle(net::HttpRequest request);

@@ -106,6 +106,12 @@ Executor* Connection::ExecutorOfDoor(const Command& row, Words words) {
     RefreshKeyspace();
     return context_.keyspace != nullptr ? &door_.sessions : nullptr;
   }
+  if (row.id == CommandId::kCoterie && words.size() == 2 && IsWord(words[1], "conflicts")) {
+    RefreshKeyspace();
+    const bool merges =
+        context_.keyspace != nullptr && (KindOf(context_.keyspace->promise) & kCells) != 0;
+    return merges && door_.cells != nullptr ? &door_.waiting : nullptr;
+  }
   if (WaitingCommands::CountsCopies(row)) {
     RefreshKeyspace();
     const placement::Keyspace* const keyspace = context_.keyspace;
@@ -366,7 +372,8 @@ bool Connection::BeginOnKeyspace(const Command& row, Words words, Reply& reply) 
     case Step::kSuspend:
       break;
   }
-  suspended_in_ = traveller_ == nullptr || kind == kRanges ? executor : door_.first_lane.get();
+  suspended_in_ =
+      traveller_ == nullptr || executor == &door_.ordered ? executor : door_.first_lane.get();
   suspended_.push_back({context_, OwnedWords(words.begin(), words.end())});
   suspended_at_.push_back(out_.size());
   return true;

@@ -10,6 +10,7 @@
 #include "model/redis/reply/text.h"
 #include "node/control/control.h"
 #include "node/route/client_session.h"
+#include "node/route/conflicts.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -106,8 +107,7 @@ void Level(Connection& connection, std::string_view word, Reply& reply) {
   reply.Ok();
 }
 
-void Conflicts(const DoorState& door, const placement::Keyspace& keyspace, Reply& reply) {
-  const auto conflicts = door.directory.cells()->conflicts(keyspace);
+void Conflicts(const node::Cells::Conflicts& conflicts, Reply& reply) {
   reply.Map(2);
   reply.Bulk("count");
   reply.Integer(static_cast<std::int64_t>(conflicts.count));
@@ -222,12 +222,7 @@ bool RunCoterie(DoorState& door, Connection& connection, Words words, Reply& rep
     Fresh(connection, words[2], reply);
   } else if (is("conflicts", 2)) {
     const placement::Keyspace* keyspace = Current(connection, reply);
-    if (keyspace == nullptr) return true;
-    if (IsLeaderless(*keyspace) && door.cells != nullptr) {
-      Conflicts(door, *keyspace, reply);
-    } else {
-      NeedsLeaderless(words[1], *keyspace, reply);
-    }
+    if (keyspace != nullptr) NeedsLeaderless(words[1], *keyspace, reply);  // see ListConflicts
   } else if (is("help", 2)) {
     reply.Array(std::size(kHelp));
     for (const std::string_view line : kHelp) reply.Simple(line);
@@ -235,6 +230,15 @@ bool RunCoterie(DoorState& door, Connection& connection, Words words, Reply& rep
     UnknownSubcommand(words, reply);
   }
   return true;
+}
+
+runtime::Task<std::string> ListConflicts(const DoorState* door, Context context) {
+  const auto conflicts =
+      co_await node::CollectConflicts(&door->directory, *context.keyspace, context.deadline);
+  std::string out;
+  Reply reply(out, context.protocol);
+  conflicts ? Conflicts(*conflicts, reply) : reply.Error(conflicts.error());
+  co_return out;
 }
 
 }  // namespace coterie::door::redis

@@ -124,6 +124,8 @@ struct DoorState final : net::StreamServer, node::KeyCommands {
   std::shared_ptr<const LanePlace> place;         // null: the node has one lane
   std::unique_ptr<Residences> residences;         // of the first of several
   std::unique_ptr<FirstLaneCommands> first_lane;  // of the others
+  std::vector<std::pair<std::string, std::string>>
+      unpublished;  // channel and message, for the first
   std::shared_ptr<const Metrics::Source> told;
   runtime::Scope upkeep;
   Acceptor acceptor;  // last: its connections use everything above
@@ -149,6 +151,8 @@ void RunWait(Connection& connection, Words words, Reply& reply);
 void RunHelp(const Command& command, Reply& reply);
 void RunCommandCommand(Words words, Reply& reply);
 bool RunCoterie(DoorState& door, Connection& connection, Words words, Reply& reply);
+/// The reply to COTERIE CONFLICTS on a leaderless keyspace.
+runtime::Task<std::string> ListConflicts(const DoorState* door, Context context);
 void RunPubSubCommand(DoorState& door, Connection& connection, Words words, Reply& reply);
 
 /// Whether CONFIG SET may be as these words have it; the error is written if not.

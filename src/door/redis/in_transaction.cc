@@ -33,7 +33,7 @@ std::string JsonOfReply(std::string_view reply) {
   return !scalar ? "null" : reply.starts_with(':') ? *scalar : Quote(*scalar);
 }
 
-Result<const Command*> Admit(const node::KeyCommands::Asked& asked) {
+Result<const Command*> Admit(const node::KeyCommands::Asked& asked, bool alone) {
   const std::vector<std::string_view> words(asked.words.begin(), asked.words.end());
   const Command* const command = FindCommand(words.front());
   if (command == nullptr || !command->AcceptsWords(words.size())) {
@@ -45,7 +45,7 @@ Result<const Command*> Admit(const node::KeyCommands::Asked& asked) {
   const bool served = (command->kinds & kKv) != 0 && (command->flags & (kRead | kWrite)) != 0 &&
                       command->group != "scripting" && keys && !keys->empty() &&
                       !ordered::AsksToWait(*command, asked.words);
-  if (!served) {
+  if (!served && !(alone && command->name == "scan")) {
     return Fail(ErrorCode::kUnimplemented,
                 fmt::format("'{}' is no command on keys that can be a part of a transaction",
                             command->name));
@@ -104,7 +104,7 @@ runtime::Task<Result<std::string>> RunAlone(DoorState* door, Context context, Ow
 runtime::Task<Result<std::optional<std::string>>> DoorState::RunIn(
     node::RangeTransaction* transaction, node::KeyCommands::Asked asked) {
   Context context{.map = directory.map(), .operation = {}, .fresh_ms = {}};
-  COT_CO_ASSIGN(context.command, Admit(asked));
+  COT_CO_ASSIGN(context.command, Admit(asked, transaction == nullptr));
   context.keyspace = context.map->Find(asked.keyspace);
   if (context.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, asked.keyspace);
   auto run = transaction == nullptr ? RunAlone(this, context, std::move(asked.words))

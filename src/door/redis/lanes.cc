@@ -11,6 +11,7 @@
 #include "model/redis/reply/reply_limits.h"
 #include "model/redis/types/gather.h"
 #include "node/kind/lanes.h"
+#include "node/route/client_session.h"
 
 namespace coterie::door::redis {
 
@@ -154,7 +155,9 @@ bool LaneCrossings::Add(const Context& context, Words words) {
   // With an R or a W, or a name, of its own it is a matter of more than the lane.
   const bool plain = context.read == 0 && context.write == 0 && context.operation.empty() &&
                      context.keyspace->promise.read <= 1;
-  if (!one_key || !plain || full()) return false;
+  // A crossing does not note what the session has seen.
+  const bool in_session = context.session != nullptr && context.session->read;
+  if (!one_key || !plain || in_session || full()) return false;
   const LanePlace& place = *door_.place;
   const std::size_t lane = place.shards->LaneOf(context.keyspace->ShardOf(words[1]).id);
   if (lane == place.number) return false;

@@ -9,7 +9,10 @@
 #include "door/redis/door_state.h"
 #include "door/redis/migration_mutants.h"
 #include "door/redis/tracking.h"
+#include "keyspace/sites.h"
 #include "model/redis/words/range_kind.h"
+#include "node/route/kv_reactor.h"
+#include "session/seen.h"
 
 namespace coterie::door::redis {
 
@@ -65,6 +68,13 @@ Task<Result<std::string>> RunForConnection(DoorState* door, std::uint64_t id, In
 bool RunsOnAnyLane(const Command& command, std::uint8_t kind) {
   if (command.id == CommandId::kPing || command.id == CommandId::kEcho) return true;
   if ((command.kinds & kDoor) != 0 || (command.flags & kBlocking) != 0) return false;
+  if (kind == kKv || kind == kRegisters) {
+    // Transactions, the other keyspaces and the clients that a flush invalidates are the first's.
+    const bool local_state = command.group == "transactions" || command.id == CommandId::kCopy ||
+                             command.id == CommandId::kMove;
+    const bool on_keys = command.first > 0 || command.group == "scripting";
+    return (command.kinds & kind) != 0 && on_keys && !local_state;
+  }
   if (kind != kRanges) return (command.kinds & kCells) != 0;
   // Cursors, scripts, transactions and the other keyspaces are the first lane's.
   const bool local_state = command.name.ends_with("scan") || command.group == "scripting" ||
@@ -107,7 +117,7 @@ void Connection::NoteRead() {
 
 bool Connection::MayMigrate() {
   Residence& residence = *residence_;
-  if (residence.settled < residence.settled_after || residence.lane.value_or(1) == 0) return false;
+  if (residence.settled < residence.settled_after) return false;
   residence.settled = 0;
   const bool silent = input_.unread().empty() && out_.empty() && outbox_.empty() && !writing_ &&
                       behind_.empty() && !push_scheduled_;
@@ -120,10 +130,22 @@ bool Connection::MayMigrate() {
   const placement::Keyspace* const keyspace = context_.keyspace;
   if (keyspace == nullptr || !user_->MayUseAll(keyspace->promise.name)) return false;
   if (context_.read != 0) return false;  // its owner has just said what reads ask for
+  if (KindOf(keyspace->promise) == kKv) {
+    residence.destination =
+        node::OtherKvReactor(door_.directory, keyspace->promise.name).value_or(0);
+    return !session_->read && door_.lanes->at(residence.destination)->own_reactor;
+  }
+  const bool leads_site = keyspace::HasSites(keyspace->promise) && HasCellsOnOtherLanes(*keyspace);
+  if (KindOf(keyspace->promise) == kRegisters || leads_site) {
+    residence.destination = door_.directory.ReactorOf(keyspace->shards.front().id);
+    return !session_->read && door_.lanes->at(residence.destination)->own_reactor;
+  }
+  if (residence.lane == 0U) return false;
   const bool ranges = KindOf(keyspace->promise) == kRanges;
   if (ranges ? session_->read.has_value() : !HasCellsOnOtherLanes(*keyspace)) return false;
   if (!residence.lane) residence.lane = door_.residences->Join(*door_.lanes);
-  return *residence.lane != 0;
+  residence.destination = *residence.lane;
+  return residence.destination != 0;
 }
 
 bool Connection::HasCellsOnOtherLanes(const placement::Keyspace& keyspace) const {
@@ -139,7 +161,7 @@ bool Connection::HasCellsOnOtherLanes(const placement::Keyspace& keyspace) const
 
 Task<void> Connection::LiveElsewhere() {
   Residence& residence = *residence_;
-  LaneDoor* const there = door_.lanes->at(*residence.lane).get();
+  LaneDoor* const there = door_.lanes->at(residence.destination).get();
   auto stream = runtime::Depart(&stream_, door_.world, there->lane->world());
   if (stream == nullptr) {  // TLS, say
     residence.settled_after = kSettledAfterMax;
@@ -161,6 +183,8 @@ Task<void> Connection::LiveElsewhere() {
                       .map_version = context_.map->version,
                       .recalls = recalls,
                       .seen = seen};
+  if (KindOf(context_.keyspace->promise) == kKv)
+    traveller.log = context_.keyspace->shards.front().id;
   Result<Traveller> back =
       co_await runtime::Ask<Traveller>(door_.place->here().lane, there->lane, Instant::max(),
                                        [there, traveller = std::move(traveller)]() mutable {
@@ -179,13 +203,17 @@ Task<void> Connection::LiveElsewhere() {
   }
   if (closing_) co_return;
   Put(input_, back->input);
+  for (const auto& [log, revision] : back->revisions) {
+    if (revision.empty()) session_->unnoted.insert(log);
+    session_->seen[log].Join(revision);
+  }
   const bool called =
       door_.residences->recalls() != recalls || door_.directory.map() != context_.map;
   if (!called) residence.settled_after = std::min(2 * residence.settled_after, kSettledAfterMax);
 }
 
 void Connection::EndElsewhere(bool drain) {
-  LaneDoor* const there = door_.lanes->at(*residence_->lane).get();
+  LaneDoor* const there = door_.lanes->at(residence_->destination).get();
   there->lane->Post([there, drain, id = id] {
     const auto found = there->state->connections.find(id);
     if (found == there->state->connections.end()) return;  // it is on its way back
@@ -193,7 +221,7 @@ void Connection::EndElsewhere(bool drain) {
   });
 }
 
-std::size_t Connection::lane() const { return away() ? residence_->lane.value_or(0) : 0; }
+std::size_t Connection::lane() const { return away() ? residence_->destination : 0; }
 
 void Connection::HearOfIt() {
   if (!away()) return;
@@ -252,6 +280,20 @@ void Connection::TellSighting() {
 Traveller Connection::GoBack() {
   Traveller back;
   if (!leaving_ || closing_) return back;
+  if (traveller_->log != ShardId()) {
+    // Without its replica, or after another node has responded, the revision is not known.
+    const placement::ClusterMapPtr map = door_.directory.map();
+    const placement::Keyspace* const keyspace = map->KeyspaceOf(traveller_->log);
+    clock::VersionVector& shown = back.revisions[traveller_->log];
+    if (keyspace != nullptr && session_->unnoted.empty()) {
+      const auto status =
+          node::KvClient(door_.world, door_.directory, keyspace->promise.name).status();
+      if (status) {
+        shown = session_->seen[traveller_->log];
+        shown.Join(session::AtRevision(static_cast<std::uint64_t>(status->revision)));
+      }
+    }
+  }
   back.stream = runtime::Depart(&stream_, door_.world, door_.place->first().lane->world());
   if (!COT_MIGRATION_MUTANT(kLeaveInput)) back.input = input_.unread();
   return back;
@@ -268,7 +310,7 @@ Task<Result<Traveller>> ServeTraveller(LaneDoor* there, Traveller traveller) {
 }
 
 void DoorState::TellFirstLane() {
-  if (stats.commands == 0 && stats.input_bytes == 0 && stats.output_bytes == 0) return;
+  if (stats.commands + stats.input_bytes + stats.output_bytes + stats.expired_keys == 0) return;
   place->first().lane->Post(
       [first = &place->first(), done = std::exchange(stats, {}), counts = records.Take()] {
         first->state->stats += done;

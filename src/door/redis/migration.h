@@ -12,6 +12,7 @@
 #include "door/redis/command_records.h"
 #include "door/redis/lanes.h"
 #include "node/redis/executor.h"
+#include "node/route/client_session.h"
 #include "runtime/moving_stream.h"
 
 namespace coterie::door::redis {
@@ -19,8 +20,8 @@ namespace coterie::door::redis {
 class Connection;
 
 /// Whether a connection may run a command on whichever lane it lives, in a keyspace of `kind`: most
-/// of those on keys of leaderless and range-partitioned keyspaces, and what is about nothing. Any
-/// other takes it back to the first lane.
+/// of those on keys of leaderless, Raft and range-partitioned keyspaces, and what is about nothing.
+/// Any other takes it back to the first lane.
 bool RunsOnAnyLane(const Command& command, std::uint8_t kind);
 
 /// What the first lane sees of a connection that lives on another.
@@ -35,6 +36,7 @@ struct Sighting {
 struct Traveller {
   std::unique_ptr<runtime::MovingStream> stream;  ///< null: it has ended
   std::string input;                              ///< that no command has taken
+  session::Seen revisions{};  ///< on the way back: what its Raft keyspace may have shown it
   // From the first lane to another:
   std::uint64_t id = 0;
   std::uint32_t database = 0;
@@ -45,6 +47,7 @@ struct Traveller {
   std::uint64_t map_version = 0;  ///< of the map by which it may live there
   std::uint64_t recalls = 0;      ///< that there were by then
   std::shared_ptr<Sighting> seen;
+  ShardId log{};  ///< of its keyspace, if that is a key-value one
 };
 
 /// Where the connections of a node live. Each comes in on the first lane, and that knows it for as
@@ -74,6 +77,7 @@ struct Residence {
   static constexpr std::uint32_t kSettledAfter = 4;
 
   std::optional<std::size_t> lane;              ///< for life, once it has one
+  std::size_t destination = 0;                  ///< `lane`, or that of its Raft keyspace
   std::uint32_t settled = 0;                    ///< so many times in a row it has
   std::uint32_t settled_after = kSettledAfter;  ///< twice as much after each return
   std::shared_ptr<Sighting> seen;               ///< while it is away

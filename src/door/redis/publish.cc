@@ -69,6 +69,7 @@ Publisher::Subscribed& Publisher::Of(Topic topic) {
 void Publisher::Subscribe(Connection& connection, Topic topic, std::string_view name) {
   if (!NamesOf(connection, topic).emplace(name).second) return;
   Of(topic)[std::string(name)].emplace(connection.id, &connection);
+  ReportCount(topic, name);
 }
 
 void Publisher::Unsubscribe(Connection& connection, Topic topic, std::string_view name) {
@@ -76,15 +77,31 @@ void Publisher::Unsubscribe(Connection& connection, Topic topic, std::string_vie
   const auto found = names.find(name);
   if (found == names.end()) return;
   Remove(Of(topic), connection, name);
+  ReportCount(topic, name);
   names.erase(found);
 }
 
 void Publisher::Forget(Connection& connection) {
   for (const Topic topic : {Topic::kChannel, Topic::kPattern, Topic::kShard}) {
     auto& names = NamesOf(connection, topic);
-    for (const std::string& name : names) Remove(Of(topic), connection, name);
+    for (const std::string& name : names) {
+      Remove(Of(topic), connection, name);
+      ReportCount(topic, name);
+    }
     names.clear();
   }
+}
+
+void Publisher::ReportCount(Topic topic, std::string_view name) {
+  if (!count_changed_ || topic == Topic::kShard) return;
+  const auto found = Of(topic).find(name);
+  count_changed_(topic, name, found == Of(topic).end() ? 0 : found->second.size());
+}
+
+void Publisher::Mirror(Topic topic, const std::string& name, std::size_t count) {
+  auto& counts = topic == Topic::kPattern ? mirrored_patterns_ : mirrored_channels_;
+  counts[name] = count;
+  if (count == 0) counts.erase(name);
 }
 
 std::size_t Publisher::DeliverToShard(std::string_view channel, std::string_view message) {
@@ -144,6 +161,10 @@ std::size_t Publisher::Subscribers(std::string_view channel, bool shard) const {
 
 std::size_t Publisher::Receivers(std::string_view channel) const {
   std::size_t receivers = Subscribers(channel);
+  const auto mirrored = mirrored_channels_.find(channel);
+  if (mirrored != mirrored_channels_.end()) receivers += mirrored->second;
+  for (const auto& [pattern, count] : mirrored_patterns_)
+    if (GlobMatch(pattern, channel)) receivers += count;
   for (const auto& [pattern, subscribed] : patterns_)
     if (GlobMatch(pattern, channel)) receivers += subscribed.size();
   return receivers;

@@ -36,6 +36,11 @@ class Publisher {
   std::size_t Subscribers(std::string_view channel, bool shard = false) const;
   /// Connections here that a message to `channel` would go to, those by patterns included.
   std::size_t Receivers(std::string_view channel) const;
+  /// Scripts on other reactors need Receivers too. `changed` is told each new count of subscribers,
+  /// for Mirror on those reactors.
+  using CountChanged = std::function<void(Topic, std::string_view name, std::size_t count)>;
+  void OnCountChanged(CountChanged changed) { count_changed_ = std::move(changed); }
+  void Mirror(Topic topic, const std::string& name, std::size_t count);
   std::vector<std::string> Patterns() const;
   std::size_t patterns() const { return patterns_.size(); }
   std::size_t channels() const { return channels_.size(); }
@@ -48,12 +53,15 @@ class Publisher {
  private:
   using Subscribed = std::map<std::string, std::map<std::uint64_t, Connection*>, std::less<>>;
   Subscribed& Of(Topic topic);
+  void ReportCount(Topic topic, std::string_view name);
   std::size_t DeliverToShard(std::string_view channel, std::string_view message);
 
   NodeId self_;
   node::Transport* transport_;
   std::function<std::vector<NodeId>()> other_nodes_;
   Subscribed channels_, patterns_, shards_;
+  CountChanged count_changed_;
+  std::map<std::string, std::size_t, std::less<>> mirrored_channels_, mirrored_patterns_;
   std::uint64_t messages_ = 0;
   bool sentinel_hello_seen_ = false;
 };

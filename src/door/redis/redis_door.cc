@@ -63,6 +63,44 @@ void CloseRenumbered(DoorState& door, const placement::ClusterMap& before,
   }
 }
 
+/// The messages of a turn go together: one transaction can have more than a lane's queue holds.
+runtime::Task<void> SendUnpublished(DoorState* door) {
+  co_await runtime::Yield(door->world.executor());
+  auto messages = std::exchange(door->unpublished, {});
+  LaneDoor* const first = &door->place->first();
+  if (first->lane->full()) co_return;  // delivery is at most once
+  first->lane->Post([first, messages = std::move(messages)] {
+    for (const auto& [channel, text] : messages) first->state->publisher.Publish(channel, text);
+  });
+}
+
+/// All subscribers are on the first lane.
+void PublishOnFirstLane(DoorState& door, std::string_view channel, std::string_view message) {
+  if (door.first_lane == nullptr) {
+    door.publisher.Publish(channel, message);
+    return;
+  }
+  door.unpublished.emplace_back(channel, message);
+  if (door.unpublished.size() == 1) door.upkeep.Spawn(SendUnpublished(&door));
+}
+
+void MirrorSubscribers(const LaneDoors* doors, Topic topic, std::string_view name,
+                       std::size_t count) {
+  for (std::size_t i = 1; i < doors->size(); ++i) {
+    LaneDoor* const door = doors->at(i).get();
+    door->lane->Post([door, topic, name = std::string(name), count] {
+      door->state->publisher.Mirror(topic, name, count);
+    });
+  }
+}
+
+/// Whether it is a key-value keyspace whose replica is on the door's lane, or would be.
+bool IsSweptBy(const DoorState& door, const placement::Keyspace* keyspace) {
+  if (keyspace == nullptr || KindOf(keyspace->promise) != kKv) return false;
+  const node::ShardLocator* const locator = door.directory.locator();
+  return locator == nullptr || locator->ReactorOf(keyspace->shards.front().id) == locator->index();
+}
+
 }  // namespace
 
 RedisDoorStats& RedisDoorStats::operator+=(const RedisDoorStats& other) {
@@ -100,15 +138,20 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
                [this](Context context, OwnedWords words) {
                  return forwarder.PassOn(std::move(context), std::move(words));
                },
-           .publishing = {.publish = [this](auto channel,
-                                            auto message) { publisher.Publish(channel, message); },
-                          .receivers =
-                              [this](auto channel) { return publisher.Receivers(channel); },
-                          .expired = [this](std::uint64_t keys) { stats.expired_keys += keys; }},
+           .publishing =
+               {.publish = [this](auto channel,
+                                  auto message) { PublishOnFirstLane(*this, channel, message); },
+                .receivers = [this](auto channel) { return publisher.Receivers(channel); },
+                .expired = [this](std::uint64_t keys) { stats.expired_keys += keys; }},
            .history = options.history,
            .ranges = [this] { return directory.ranges(); },
            .map = [this] { return directory.map(); },
-           .call_at = std::bind_front(&Forwarder::CallAt, &forwarder)}),
+           .call_at = std::bind_front(&Forwarder::CallAt, &forwarder),
+           .directory = &directory,
+           .on_reactor = [first = options.place ? options.place->first().state
+                                                : this](std::size_t reactor) -> OrderedCommands& {
+             return first->lanes->at(reactor)->state->ordered;
+           }}),
       waiting(*this),
       sessions(*this),
       tracking(*this),
@@ -117,7 +160,7 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       place(options.place),
       told(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })),
       acceptor(world, "redis", *this) {
-  if (options.transport != nullptr || options.peers == nullptr) upkeep.Spawn(SweepKeyspaces());
+  upkeep.Spawn(SweepKeyspaces());
   if (options.leader && options.transport != nullptr) upkeep.Spawn(sentinel.Monitor());
   if (directory.cells() == nullptr) return;
   cells = std::make_unique<CellCommands>(world, *directory.cells(), forwarder);
@@ -125,6 +168,7 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
   if (options.lanes != nullptr) {
     lanes = OpenLaneDoors(options, this);
     place = std::make_shared<const LanePlace>(LanePlace{0, lanes.get(), options.lanes});
+    publisher.OnCountChanged(std::bind_front(MirrorSubscribers, lanes.get()));
     residences = std::make_unique<Residences>(lanes->size());
     if (options.access != nullptr) upkeep.Spawn(FollowUsers());
   } else if (place != nullptr) {
@@ -148,11 +192,10 @@ runtime::Task<void> DoorState::SweepKeyspaces() {
     CloseRenumbered(*this, *before, *map);
     before = map;
     for (const auto& [name, keyspace] : map->keyspaces) {
-      const bool stored = KindOf(keyspace.promise) == kKv;
-      if (stored && swept.insert(name).second) ordered.SweepExpired(name);
+      if (IsSweptBy(*this, &keyspace) && swept.insert(name).second) ordered.SweepExpired(name);
     }
     std::erase_if(swept, [&](const std::string& name) {
-      if (map->Find(name) != nullptr) return false;
+      if (IsSweptBy(*this, map->Find(name))) return false;
       ordered.EndSweep(name);
       return true;
     });

@@ -8,6 +8,7 @@
 #include "keyspace/traits.h"
 #include "model/redis/reply/text.h"
 #include "node/kind/kv_keyspace.h"
+#include "node/route/kv_reactor.h"
 
 namespace coterie::door::redis {
 namespace {
@@ -59,23 +60,21 @@ void Tell(CommandId id, const placement::Keyspace* keyspace, std::int64_t copies
 }
 
 /// Copies that have on disk all that was answered before this call, as who leads is told by each:
-/// as soon as there are `wanted`, or at `until`. nullopt: this node does not lead.
-Task<std::optional<std::int64_t>> CountHere(const DoorState* door, std::string name,
-                                            std::int64_t wanted, Instant until) {
+/// as soon as there are `wanted`, or at `until`. Errors: kNotLeader, kNotReplica.
+Task<Result<std::int64_t>> CountHere(const node::KvClient* here, std::int64_t wanted,
+                                     Instant until) {
   constexpr Duration kLookAgain = 2ms;
   std::optional<LogIndex> answered;
   for (;;) {
-    node::KvKeyspace* const here = door->directory.kv(name);
-    if (here == nullptr) co_return std::nullopt;
-    const node::ReplicaStatus status = here->replica().status();
-    if (!status.leading) co_return std::nullopt;
+    COT_CO_ASSIGN(const node::KvStatus status, here->status());
+    if (!status.leading) co_return Fail(ErrorCode::kNotLeader);
     if (!answered) answered = status.commit;
-    const node::GroupView group = here->replica().group();
+    const node::GroupView group = here->details()->group;
     const std::int64_t copies = std::ranges::count_if(group.match, [&](const auto& copy) {
       return copy.first != status.self && copy.second >= *answered;
     });
-    if (copies >= wanted || door->world.Now() >= until) co_return copies;
-    co_await runtime::Sleep(door->world.executor(), kLookAgain);
+    if (copies >= wanted || here->world().Now() >= until) co_return copies;
+    co_await runtime::Sleep(here->world().executor(), kLookAgain);
   }
 }
 
@@ -104,16 +103,21 @@ Task<std::string> WaitingCommands::CountCopies(Context context, OwnedWords words
   const std::int64_t promised = CopiesPromised(keyspace.promise);
   std::int64_t wanted = std::min<std::int64_t>(wish->copies, keyspace.promise.replicas - 1);
   if (wanted <= promised) wanted = 0;  // they have it: how many more do is told at once
-  node::KvKeyspace* const here = door_.directory.kv(name);
-  const NodeId leader = here != nullptr ? here->replica().status().leader
-                                        : keyspace.shards.front().leadership.primary;
+  const auto here =
+      co_await node::KvStatusOf(&door_.world, &door_.directory, name, context.deadline);
+  const NodeId leader = here ? here->leader : keyspace.shards.front().leadership.primary;
   const Instant began = door_.world.Now();
   const bool bounded = wish->timeout > Duration::zero();
   const Instant until =
       bounded ? std::min(context.deadline, began + wish->timeout) : context.deadline;
   std::optional<std::int64_t> copies;
   if (leader == door_.directory.self()) {
-    copies = co_await CountHere(&door_, name, wanted, until);
+    const auto count = [wanted, until](const node::KvClient& replica) {
+      return CountHere(&replica, wanted, until);
+    };
+    const auto counted = co_await node::RunAtKvReplica<std::int64_t>(&door_.world, &door_.directory,
+                                                                     name, until, count);
+    if (counted) copies = *counted;
   } else if (leader != NodeId() && !context.forwarded) {
     std::string told = co_await door_.forwarder.RunAt(leader, context, std::move(words));
     if (!told.starts_with('-')) co_return told;

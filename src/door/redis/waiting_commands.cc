@@ -49,6 +49,8 @@ bool WaitingCommands::IsOne(const Command& command, Words words) {
 }
 
 Task<std::string> WaitingCommands::Run(Context context, OwnedWords words) {
+  if (context.command->id == CommandId::kCoterie)
+    co_return co_await ListConflicts(&door_, std::move(context));
   std::string reply;
   if (CountsCopies(*context.command)) {
     reply = co_await CountCopies(std::move(context), std::move(words));

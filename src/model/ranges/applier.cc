@@ -31,7 +31,7 @@ std::uint64_t Before(std::uint64_t at, std::uint64_t ms) {
 }
 
 /// Streamed intents count towards a shard's size, so that it splits while they come.
-std::uint64_t StreamedBytes(const std::string& key, const std::optional<txn::Intent>& intent) {
+std::uint64_t StreamedBytes(const std::string& key, const txn::Intent* intent) {
   return intent && intent->sequence() != 0 ? 1 + key.size() + intent->ByteSizeLong() : 0;
 }
 
@@ -94,8 +94,9 @@ Result<Reply> Applier::JudgeRemoval(const txn::Span& span, std::uint64_t at) {
   return reply;
 }
 
-Result<Reply> Applier::Judge(const txn::Write& write) {
-  if (const auto span = txn::RemovedBy(write)) return JudgeRemoval(*span, write.at());
+Result<Reply> Applier::Judge(const txn::Write& write, std::uint64_t at) {
+  if (const auto span = txn::RemovedBy(write)) return JudgeRemoval(*span, at);
+  if (keys_.empty()) keys_.reserve(static_cast<std::size_t>(write.mutations_size()));
   Reply reply;
   for (const txn::Mutation& mutation : write.mutations()) {
     COT_ASSIGN(const auto intent, IntentOf(mutation.key()));
@@ -121,13 +122,13 @@ Result<Reply> Applier::Judge(const txn::Write& write) {
     COT_ASSIGN(const auto own, IntentOf(mutation.key()));
     if (!own || own->sequence() == 0) return Changed();
   }
-  reply.set_at(std::max(write.at(), last.value + 1));
-  if (reply.at() != write.at()) reply.set_result(Reply::LATER);
+  reply.set_at(std::max(at, last.value + 1));
+  if (reply.at() != at) reply.set_result(Reply::LATER);
   return reply;
 }
 
 Result<Reply> Applier::Run(const txn::Write& write) {
-  COT_ASSIGN(Reply reply, Judge(write));
+  COT_ASSIGN(Reply reply, Judge(write, write.at()));
   if (reply.result() != Reply::DONE) return reply;
   if (write.staged_at() != 0) {
     COT_ASSIGN(auto decided, Stage(write));
@@ -139,6 +140,8 @@ Result<Reply> Applier::Run(const txn::Write& write) {
     ++work_;
     return reply;
   }
+  auto* const owner = google::protobuf::Arena::CreateMessage<txn::Owner>(&arena_);
+  if (!write.final()) *owner = write.owner();
   std::uint64_t since = 0;  // when the last of its intents was written
   for (const txn::Mutation& mutation : write.mutations()) {
     if (write.final()) {
@@ -148,15 +151,15 @@ Result<Reply> Applier::Run(const txn::Write& write) {
     }
     COT_ASSIGN(const auto before, IntentOf(mutation.key()));
     if (before && before->sequence() > write.sequence()) continue;  // a late duplicate
-    txn::Intent intent;
-    *intent.mutable_owner() = write.owner();
+    txn::Intent& intent = *google::protobuf::Arena::CreateMessage<txn::Intent>(&arena_);
+    intent.unsafe_arena_set_allocated_owner(owner);  // shared; the arena frees it
     intent.set_sequence(write.sequence());
     // A request that comes twice must not make it invisible to those who have to wait for it.
     intent.set_at(before ? std::min(before->at(), write.at()) : write.at());
     intent.set_removed(mutation.removed());
     intent.set_value(mutation.value());
     since = std::max(since, intent.at());
-    SetIntent(mutation.key(), std::move(intent));
+    SetIntent(mutation.key(), &intent);
   }
   if (!write.final()) reply.set_at(since);
   meta_.set_newest(std::max(meta_.newest(), write.at()));
@@ -177,7 +180,7 @@ Result<Reply> Applier::Run(const txn::Resolve& resolve) {
       COT_TRY(PutVersion(key, HybridTime(resolve.at()),
                          {.removed = intent->removed(), .moved = moved, .value = intent->value()}));
     }
-    SetIntent(key, std::nullopt);
+    SetIntent(key, nullptr);
     released_.push_back(key);
   }
   if (resolve.committed()) meta_.set_newest(std::max(meta_.newest(), resolve.at()));
@@ -369,41 +372,52 @@ Status Applier::PutVersion(const std::string& key, HybridTime at, const layout::
   }
   meta_.set_bytes(meta_.bytes() + bytes);
   batch_.Put(std::move(record), std::move(value));
-  if (last.at <= at) newest_[key] = {.at = at, .bytes = version.removed ? 0 : bytes};
+  if (last.at <= at) StateOf(key).newest = Last{.at = at, .bytes = version.removed ? 0 : bytes};
   if (written_ != nullptr) written_->push_back({at, key});
   ++work_;
   return Ok();
 }
 
+Applier::KeyState& Applier::StateOf(const std::string& key) {
+  if (last_key_ != nullptr && last_key_->first == key) return last_key_->second;
+  auto found = keys_.find(key);
+  if (found == keys_.end()) {
+    auto* const copy = static_cast<char*>(key_memory_.allocate(key.size(), 1));
+    found = keys_.try_emplace(std::string_view(copy, key.copy(copy, key.size()))).first;
+  }
+  last_key_ = &*found;
+  return found->second;
+}
+
 Result<Applier::Last> Applier::NewestOf(const std::string& key) {
-  const auto known = newest_.find(key);
-  if (known != newest_.end()) return known->second;
-  ++work_;
-  COT_ASSIGN(const Lookups::Version* const newest, lookups_.Newest(key));
-  const Last last{.at = newest->at, .bytes = newest->removed ? 0 : newest->bytes};
-  return newest_.emplace(key, last).first->second;
+  std::optional<Last>& known = StateOf(key).newest;
+  if (!known) {
+    ++work_;
+    COT_ASSIGN(const Lookups::Version* const newest, lookups_.Newest(key));
+    known = Last{.at = newest->at, .bytes = newest->removed ? 0 : newest->bytes};
+  }
+  return *known;
 }
 
 Result<const txn::Intent*> Applier::IntentOf(const std::string& key) {
-  auto known = intents_.find(key);
-  if (known == intents_.end()) {
+  std::optional<const txn::Intent*>& known = StateOf(key).intent;
+  if (!known) {
     ++work_;
-    COT_ASSIGN(auto intent, lookups_.IntentOn(key));
-    known = intents_.emplace(key, std::move(intent)).first;
+    COT_ASSIGN(known, lookups_.IntentOn(key, arena_));
   }
-  return known->second ? &*known->second : nullptr;
+  return *known;
 }
 
-void Applier::SetIntent(const std::string& key, std::optional<txn::Intent> intent) {
+void Applier::SetIntent(const std::string& key, const txn::Intent* intent) {
   if (intent) {
     batch_.Put(layout::IntentKey(key), intent->SerializeAsString());
   } else {
     batch_.Delete(layout::IntentKey(key));
   }
-  std::optional<txn::Intent>& known = intents_[key];
+  const txn::Intent*& known = *StateOf(key).intent;
   const std::uint64_t bytes = meta_.bytes() + StreamedBytes(key, intent);
   meta_.set_bytes(bytes - std::min(bytes, StreamedBytes(key, known)));
-  known = std::move(intent);
+  known = intent;
   ++work_;
 }
 

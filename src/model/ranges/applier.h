@@ -1,6 +1,9 @@
 #pragma once
 
+#include <google/protobuf/arena.h>
+
 #include <map>
+#include <memory_resource>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,9 +38,9 @@ class Applier {
 
   /// Errors: kNewerCommand, kCorruptState, kIo.
   Result<txn::Reply> Run(const txn::Request& command);
-  /// DONE: nothing is in the way of the write. Of one that removes a span requires: all before it
-  /// is in the engine.
-  Result<txn::Reply> Judge(const txn::Write& write);
+  /// DONE: nothing is in the way of the write at `at`. Of one that removes a span requires: all
+  /// before it is in the engine.
+  Result<txn::Reply> Judge(const txn::Write& write, std::uint64_t at);
 
   storage::Batch& batch() { return batch_; }
   const std::vector<std::string>& released() const { return released_; }
@@ -69,25 +72,34 @@ class Applier {
   /// The record that comes with intents; a reply: it says already what becomes of them.
   Result<std::optional<txn::Reply>> Stage(const txn::Write& write);
   void PutRecord(const txn::Owner& owner, const txn::Record& record, bool first);
-  Status PutVersion(const std::string& key, HybridTime at, const layout::Version& version);
   struct Last {
     HybridTime at;
     std::size_t bytes = 0;  // of its record; 0: it removed the key, and goes by itself
   };
+  /// A key as the commands so far have left it. What is nullopt has not been looked up.
+  struct KeyState {
+    std::optional<Last> newest;
+    std::optional<const txn::Intent*> intent;
+  };
+  KeyState& StateOf(const std::string& key);
+  Status PutVersion(const std::string& key, HybridTime at, const layout::Version& version);
   /// When the key was last written; 0: never, or so long ago that no write can be before it.
   Result<Last> NewestOf(const std::string& key);
-  /// Null: it has none. Valid until SetIntent of the key.
+  /// Null: it has none. Valid as long as this.
   Result<const txn::Intent*> IntentOf(const std::string& key);
-  /// Requires: IntentOf(key) was called.
-  void SetIntent(const std::string& key, std::optional<txn::Intent> intent);
+  /// Null removes it. Requires: IntentOf(key) was called, and `intent` is in arena_.
+  void SetIntent(const std::string& key, const txn::Intent* intent);
 
   const storage::Engine& engine_;
   Lookups& lookups_;
   txn::ShardMeta& meta_;
   std::vector<Written>* const written_;
   storage::Batch batch_;
-  std::unordered_map<std::string, Last> newest_;
-  std::unordered_map<std::string, std::optional<txn::Intent>> intents_;
+  // A large write would otherwise allocate and free ten small blocks for each key.
+  google::protobuf::Arena arena_;
+  std::pmr::monotonic_buffer_resource key_memory_;
+  std::pmr::unordered_map<std::string_view, KeyState> keys_{&key_memory_};
+  std::pair<const std::string_view, KeyState>* last_key_ = nullptr;
   std::map<std::string, std::optional<txn::Record>> records_;
   std::vector<std::string> released_;
   std::size_t work_ = 0;

@@ -20,9 +20,7 @@ void Gate::Lead(HybridTime now) {
   const bool forgets = COT_TXN_MUTANT(kSplitForgetsReads) && store_.applied() == kSplitIndex;
   read_.Reset(forgets ? HybridTime() : now);
   locks_.Clear();
-  in_flight_.clear();
-  writes_.clear();
-  removals_.clear();
+  pending_ = {};
   finals_.clear();
   closing_ = 0;
 }
@@ -43,6 +41,22 @@ txn::Span SpanOf(const std::string& key) {
   span.set_begin(key);
   span.set_end(key + '\0');
   return span;
+}
+
+/// The write at `at`, without the reads and locks that only the leader checks.
+txn::Write ForTheLog(const txn::Write& write, std::uint64_t at) {
+  txn::Write logged;
+  *logged.mutable_owner() = write.owner();
+  *logged.mutable_mutations() = write.mutations();
+  logged.set_at(at);
+  logged.set_may_move(write.may_move());
+  logged.set_final(write.final());
+  logged.set_sequence(write.sequence());
+  if (at <= write.staged_at()) {  // else its record would promise what is not so
+    logged.set_staged_at(write.staged_at());
+    *logged.mutable_promised() = write.promised();
+  }
+  return logged;
 }
 
 /// Names one grant of a lock to its holder.
@@ -144,17 +158,11 @@ Result<Gate::Decision> Gate::Decide(const txn::Request& request, HybridTime now)
 }
 
 bool Gate::IsUnsettled(const txn::Span& span, std::uint64_t at) const {
-  if (COT_TXN_MUTANT(kReadPastWrites)) return false;
-  auto here = in_flight_.lower_bound(span.begin());
-  const auto end = span.end().empty() ? in_flight_.end() : in_flight_.lower_bound(span.end());
-  for (; here != end; ++here) {
-    if (here->second.value <= at) return true;
-  }
-  return std::ranges::any_of(removals_, [&](const auto& one) {
-    const auto& [removed, removed_at] = one.second;
-    return removed_at.value <= at && span.begin() < removed.end() &&
-           (span.end().empty() || removed.begin() < span.end());
-  });
+  return !COT_TXN_MUTANT(kReadPastWrites) && pending_.Overlaps(span.begin(), span.end(), at);
+}
+
+bool Gate::IsUnsettled(std::string_view key, std::uint64_t at) const {
+  return !COT_TXN_MUTANT(kReadPastWrites) && pending_.Contains(key, at);
 }
 
 // From here on nobody writes there at that time or before.
@@ -162,24 +170,34 @@ Gate::Decision Gate::Answered(txn::Reply reply, const txn::Span& span, std::uint
                               const txn::Id& reader, bool reverse) {
   if (reply.blocker().streams()) reply.set_at(at);  // which it is to be pushed past
   if (reply.result() == txn::Reply::BLOCKED) return {.what = Do::kWait, .reply = std::move(reply)};
-  if (reply.result() == txn::Reply::DONE) {
+  if (reply.result() == txn::Reply::DONE && reply.next().empty()) {
+    read_.Add(span, HybridTime(at), reader);
+  } else if (reply.result() == txn::Reply::DONE) {
     txn::Span read = span;
-    if (!reply.next().empty()) {
-      reverse ? read.set_begin(reply.next()) : read.set_end(reply.next());
-    }
+    reverse ? read.set_begin(reply.next()) : read.set_end(reply.next());
     read_.Add(read, HybridTime(at), reader);
   }
   return {.what = Do::kAnswer, .reply = std::move(reply)};
 }
 
-Result<Gate::Decision> Gate::Decide(txn::Read read, HybridTime now) {
-  if (read.at() == 0) read.set_at(now.value);
+Result<Gate::Decision> Gate::Decide(const txn::Read& read, HybridTime now) {
+  const std::uint64_t at = read.at() == 0 ? now.value : read.at();
   // All that was acknowledged here before the reader asked has an earlier time than this clock,
   // however wrong it is.
-  if (read.seen() == 0) read.set_seen(now.value);
-  if (IsUnsettled(read.span(), read.at())) return Decision{.what = Do::kWait};
-  COT_ASSIGN(txn::Reply reply, store_.Read(read));
-  return Answered(std::move(reply), read.span(), read.at(), read.id(), read.reverse());
+  const std::uint64_t seen = read.seen() == 0 ? now.value : read.seen();
+  if (IsUnsettled(read.span(), at)) return Decision{.what = Do::kWait};
+  Result<Decision> point;
+  COT_ASSIGN(const bool found, store_.ReadOne(read.span(), at, point->reply));
+  if (found) {
+    point->reply.set_seen(seen);
+    read_.Add(read.span(), HybridTime(at), read.id());
+    return point;
+  }
+  txn::Read timed = read;
+  timed.set_at(at);
+  timed.set_seen(seen);
+  COT_ASSIGN(txn::Reply reply, store_.Read(timed));
+  return Answered(std::move(reply), read.span(), at, read.id(), read.reverse());
 }
 
 Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
@@ -193,10 +211,9 @@ Result<Gate::Decision> Gate::Decide(const txn::Refresh& refresh) {
   return Answered(std::move(reply), refresh.span(), refresh.upto(), refresh.id());
 }
 
-Result<Gate::Decision> Gate::Decide(txn::Write write, HybridTime now) {
-  if (const auto span = txn::RemovedBy(write)) return DecideRemoval(std::move(write), *span, now);
+Result<Gate::Decision> Gate::Decide(const txn::Write& write, HybridTime now) {
+  if (const auto span = txn::RemovedBy(write)) return DecideRemoval(write, *span, now);
   const std::uint64_t wanted = write.at() == 0 ? now.value : write.at();
-  write.set_at(wanted);
   for (const txn::Mutation& mutation : write.mutations()) {
     // If it waited it might hold what the span's holder needs to commit, and would be outdated
     // then.
@@ -213,7 +230,7 @@ Result<Gate::Decision> Gate::Decide(txn::Write write, HybridTime now) {
     locks_.StandInLine(mutation.key(), write.owner(), mode, now);
     return decision;
   }
-  COT_ASSIGN(txn::Reply refusal, store_.Judge(write));
+  COT_ASSIGN(txn::Reply refusal, store_.Judge(write, wanted));
   if (refusal.result() == txn::Reply::BLOCKED) {
     return Decision{.what = Do::kWait, .reply = std::move(refusal)};
   }
@@ -232,21 +249,10 @@ Result<Gate::Decision> Gate::Decide(txn::Write write, HybridTime now) {
     return Decision{.what = Do::kAnswer, .reply = std::move(later)};
   }
   Decision decision{.what = Do::kPropose, .write = next_write_++};
-  for (const txn::Mutation& mutation : write.mutations()) {
-    writes_[decision.write].push_back(in_flight_.emplace(mutation.key(), HybridTime(at)));
-  }
-  if (write.final()) finals_[decision.write] = write.owner().id().number();
-  write.set_at(at);
-  // Its record would promise what is not so.
-  if (at > write.staged_at()) {
-    write.clear_staged_at();
-    write.clear_promised();
-  }
-  write.clear_read();
-  write.clear_read_at();
-  write.clear_locked();
   decision.command.set_clock(now.value);
-  *decision.command.mutable_write() = std::move(write);
+  *decision.command.mutable_write() = ForTheLog(write, at);
+  pending_.Add(decision.write, decision.command.write());
+  if (write.final()) finals_[decision.write] = write.owner().id().number();
   return decision;
 }
 
@@ -258,8 +264,8 @@ Result<bool> Gate::HasLost(const txn::Write& write) const {
     std::uint64_t known = mutation.since() == 0 ? UINT64_MAX : mutation.since();
     if (read) known = std::min<std::uint64_t>(known, write.read_at());
     if (known == UINT64_MAX) continue;
-    COT_ASSIGN(const txn::Item newest, store_.Newest(mutation.key()));
-    if (newest.since() > known) return true;
+    COT_ASSIGN(const std::uint64_t since, store_.LastWritten(mutation.key()));
+    if (since > known) return true;
   }
   return false;
 }
@@ -268,7 +274,7 @@ Result<std::optional<Gate::Decision>> Gate::LookAgain(const txn::Write& write, s
                                                       bool moves) {
   const txn::Id& id = write.owner().id();
   for (const txn::Item& item : write.locked()) {
-    if (IsUnsettled(SpanOf(item.key()), at)) return Decision{.what = Do::kWait};
+    if (IsUnsettled(item.key(), at)) return Decision{.what = Do::kWait};
     COT_ASSIGN(const bool holds, Holds(item, id));
     if (!holds) return Refused(txn::Reply::CHANGED);
   }
@@ -290,9 +296,13 @@ Result<std::optional<Gate::Decision>> Gate::LookAgain(const txn::Write& write, s
     later.reply.set_at(at);
     return later;
   }
+  auto next = write.mutations().begin();  // locks on written keys come in the same order
   for (const txn::Item& item : write.locked()) {
-    const bool written =
-        std::ranges::binary_search(write.mutations(), item.key(), {}, &txn::Mutation::key);
+    const auto end = write.mutations().end();
+    if (next == end || next->key() != item.key()) {
+      next = std::ranges::lower_bound(write.mutations(), item.key(), {}, &txn::Mutation::key);
+    }
+    const bool written = next != end && next++->key() == item.key();
     if (!written) read_.Add(SpanOf(item.key()), HybridTime(at), id);
   }
   if (!moves) return std::nullopt;
@@ -309,7 +319,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   std::vector<const std::string*> free;
   txn::Reply reply;
   for (const std::string& key : lock.keys()) {
-    if (IsUnsettled(SpanOf(key), UINT64_MAX)) return Decision{.what = Do::kWait};
+    if (IsUnsettled(key, UINT64_MAX)) return Decision{.what = Do::kWait};
     const Locks::SpanLock* const span = locks_.SpanInTheWay(key, lock.owner());
     if (span != nullptr && waits) return WaitFor(span->span.begin(), span->who);
     const txn::Owner* in_the_way =
@@ -352,9 +362,23 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
   }
   reply.set_at(lock.at() == 0 ? now.value : lock.at());
   for (const std::string* key : free) COT_TRY(Grant(lock, *key, now, reply));
-  // Whoever may take the locks away writes after that.
-  for (const std::string* key : free) read_.Add(SpanOf(*key), HybridTime(reply.at()), id);
+  MarkLocked(free, HybridTime(reply.at()), id);
   return Decision{.reply = std::move(reply)};
+}
+
+// Many keys get one mark. That only moves writers of the keys in between to a later time.
+void Gate::MarkLocked(const std::vector<const std::string*>& keys, HybridTime at,
+                      const txn::Id& id) {
+  constexpr std::size_t kSingleMarksMax = 128;
+  if (keys.size() <= kSingleMarksMax) {
+    for (const std::string* key : keys) read_.Add(SpanOf(*key), at, id);
+    return;
+  }
+  const auto [first, last] =
+      std::ranges::minmax(keys, {}, [](const std::string* key) { return std::string_view(*key); });
+  txn::Span span = SpanOf(*last);
+  span.set_begin(*first);
+  read_.Add(span, at, id);
 }
 
 Status Gate::Grant(const txn::Lock& lock, const std::string& key, HybridTime now,
@@ -416,13 +440,13 @@ Result<bool> Gate::Holds(const txn::Item& item, const txn::Id& id) const {
   }
   if (item.stays() && item.absent()) return true;
   if (item.stays()) return store_.HasStayed(item.key(), HybridTime(item.since()));
-  COT_ASSIGN(const txn::Item now, store_.Newest(item.key()));
-  return item.absent() ? now.since() <= item.since() : now.since() == item.since();
+  COT_ASSIGN(const std::uint64_t since, store_.LastWritten(item.key()));
+  return item.absent() ? since <= item.since() : since == item.since();
 }
 
 Result<Gate::Decision> Gate::Decide(const txn::Check& check) {
   for (const txn::Item& item : check.keys()) {
-    if (IsUnsettled(SpanOf(item.key()), check.at())) return Decision{.what = Do::kWait};
+    if (IsUnsettled(item.key(), check.at())) return Decision{.what = Do::kWait};
     COT_ASSIGN(const bool holds, Holds(item, check.id()));
     if (!holds) return Refused(txn::Reply::CHANGED);
   }
@@ -434,7 +458,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Check& check) {
 
 Result<Gate::Decision> Gate::Decide(const txn::Prove& prove) {
   for (const std::string& key : prove.keys()) {
-    if (IsUnsettled(SpanOf(key), prove.at())) return Decision{.what = Do::kWait};
+    if (IsUnsettled(key, prove.at())) return Decision{.what = Do::kWait};
   }
   for (const std::string& key : prove.keys()) {
     COT_ASSIGN(const auto intent, store_.IntentOn(key));
@@ -475,26 +499,23 @@ std::vector<std::string> Gate::Unlock(const txn::Unlock& unlock) {
 Result<Gate::Decision> Gate::DecideRemoval(txn::Write write, const txn::Span& span,
                                            HybridTime now) {
   if (IsUnsettled(span, UINT64_MAX)) return Decision{.what = Do::kWait};
-  write.set_at(now.value);  // nobody has read here later
-  COT_ASSIGN(txn::Reply refusal, store_.Judge(write));
+  // Nobody has read here later.
+  COT_ASSIGN(txn::Reply refusal, store_.Judge(write, now.value));
   if (refusal.result() == txn::Reply::BLOCKED) {
     return Decision{.what = Do::kWait, .reply = std::move(refusal)};
   }
   write.set_at(refusal.at());
   Decision decision{.what = Do::kPropose, .write = next_write_++};
-  removals_[decision.write] = {span, HybridTime(write.at())};
+  pending_.Add(decision.write, write);
   decision.command.set_clock(now.value);
   *decision.command.mutable_write() = std::move(write);
   return decision;
 }
 
 void Gate::Settle(std::uint64_t write) {
-  removals_.erase(write);
+  pending_.Remove(write);
   finals_.erase(write);
   if (write == closing_) closing_ = 0;
-  const auto found = writes_.extract(write);
-  if (found.empty()) return;  // of an earlier leadership
-  for (const Flights::iterator flight : found.mapped()) in_flight_.erase(flight);
 }
 
 }  // namespace coterie::ranges

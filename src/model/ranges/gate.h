@@ -10,6 +10,7 @@
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 #include "model/ranges/locks.h"
+#include "model/ranges/pending_writes.h"
 #include "model/ranges/store.h"
 #include "model/ranges/timestamp_cache.h"
 
@@ -64,9 +65,9 @@ class Gate {
   void Widen(const txn::Span& span, HybridTime now) { read_.Add(span, now, {}); }
 
  private:
-  Result<Decision> Decide(txn::Read read, HybridTime now);
+  Result<Decision> Decide(const txn::Read& read, HybridTime now);
   Result<Decision> Decide(const txn::Refresh& refresh);
-  Result<Decision> Decide(txn::Write write, HybridTime now);
+  Result<Decision> Decide(const txn::Write& write, HybridTime now);
   /// Whether what a write's transaction has read and locked here is the same at `at`, and stays so.
   /// nullopt: it is.
   Result<std::optional<Decision>> LookAgain(const txn::Write& write, std::uint64_t at, bool moves);
@@ -86,16 +87,16 @@ class Gate {
   Result<bool> Holds(const txn::Item& item, const txn::Id& id) const;
   /// Whether a write that may come to be in the span's past at `at` is on its way.
   bool IsUnsettled(const txn::Span& span, std::uint64_t at) const;
+  bool IsUnsettled(std::string_view key, std::uint64_t at) const;
+  /// Whoever may take the locks on these keys away writes after `at`.
+  void MarkLocked(const std::vector<const std::string*>& keys, HybridTime at, const txn::Id& id);
   Decision Answered(txn::Reply reply, const txn::Span& span, std::uint64_t at,
                     const txn::Id& reader, bool reverse = false);
 
   const Store& store_;
   TimestampCache read_;
   Locks locks_;
-  using Flights = std::multimap<std::string, HybridTime, std::less<>>;
-  Flights in_flight_;  // by key: when it will have been written
-  std::map<std::uint64_t, std::vector<Flights::iterator>> writes_;
-  std::map<std::uint64_t, std::pair<txn::Span, HybridTime>> removals_;  // on their way, too
+  PendingWrites pending_;
   std::map<std::uint64_t, std::uint64_t> finals_;  // of those writes: the transactions they end
   std::uint64_t next_write_ = 1;
   std::uint64_t closing_ = 0;  // the write that takes the keys from closed_from_ on away; 0: none

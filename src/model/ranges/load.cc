@@ -43,12 +43,24 @@ void Load::Compare(std::string_view key) {
   if (compared_++ % kReplaced == 0 || next.key.empty()) next = {.key = std::string(key)};
 }
 
+NodeId Load::Gateway() const {
+  std::map<NodeId, std::uint64_t> origins = last_.origins;
+  for (const auto& [node, requests] : now_.origins) origins[node] += requests;
+  std::uint64_t all = 0;
+  for (const auto& [node, requests] : origins) all += requests;
+  for (const auto& [node, requests] : origins) {
+    if (requests >= kEnough && 10 * requests >= 9 * all) return node;
+  }
+  return {};
+}
+
 void Load::Tell(Instant now, txn::ShardLoad& out) const {
   if (now - now_.began >= 2 * kWindow) return;  // nothing since
   const double seconds = Seconds(now - (last_.requests > 0 ? last_.began : now_.began));
   const auto writes = last_.writes + now_.writes;
   out.set_requests(static_cast<double>(last_.requests + now_.requests) / seconds);
   out.set_writes(static_cast<double>(writes) / seconds);
+  out.set_gateway(Gateway().value);
   out.set_tail(writes >= kWritesMin && 2 * (last_.ahead + now_.ahead) > writes);
   double best = 0.15;  // 35 to 65 % are before it
   for (const Sample& sample : samples_) {

@@ -2,9 +2,11 @@
 
 #include <array>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 
+#include "base/ids.h"
 #include "base/time.h"
 #include "coterie/txn.pb.h"
 
@@ -16,6 +18,8 @@ class Load {
  public:
   /// A request about `key` and what lies behind it.
   void Note(std::string_view key, bool writes, Instant now);
+  /// A request came from a coordinator on `node`.
+  void NoteOrigin(NodeId node) { ++now_.origins[node]; }
   /// Fills in what is known of the last seconds.
   void Tell(Instant now, txn::ShardLoad& out) const;
 
@@ -25,6 +29,7 @@ class Load {
     std::uint64_t requests = 0;
     std::uint64_t writes = 0;
     std::uint64_t ahead = 0;  // of the writes: behind all keys that were written before
+    std::map<NodeId, std::uint64_t> origins{};
   };
   /// A key that was asked for, and the requests since on each side of it.
   struct Sample {
@@ -32,6 +37,7 @@ class Load {
     std::uint64_t before = 0;
     std::uint64_t behind = 0;
   };
+  NodeId Gateway() const;
   void Compare(std::string_view key);
 
   Window last_, now_;

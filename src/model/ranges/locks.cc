@@ -21,8 +21,8 @@ txn::LockMode ModeOf(const txn::Lock& lock) {
 }
 
 Locks::Places::iterator Locks::Find(Places& places, const txn::Id& who) {
-  return std::ranges::find_if(places,
-                              [&](const Place& place) { return txn::IsSame(place.who.id(), who); });
+  return std::ranges::find_if(
+      places, [&](const Place& place) { return txn::IsSame(place.who->id(), who); });
 }
 
 const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn::LockMode mode,
@@ -31,17 +31,17 @@ const txn::Owner* Locks::InTheWay(std::string_view key, const txn::Id& who, txn:
   if (found == keys_.end() || COT_TXN_MUTANT(kNoLocks)) return nullptr;
   bool holds = false;
   for (const Place& holder : found->second.holders) {
-    if (txn::IsSame(holder.who.id(), who)) {
+    if (txn::IsSame(holder.who->id(), who)) {
       holds = true;
     } else if (txn::Exclude(mode, holder.mode)) {
-      return &holder.who;
+      return holder.who.get();
     }
   }
   if (holds) return nullptr;  // and may want more of it than those who wait
   for (const Place& before : found->second.line) {
-    if (txn::IsSame(before.who.id(), who)) break;
+    if (txn::IsSame(before.who->id(), who)) break;
     const bool waits = clock::PhysicalMs(now) <= clock::PhysicalMs(before.asked) + kInLineMs;
-    if (waits && txn::Exclude(mode, before.mode)) return &before.who;
+    if (waits && txn::Exclude(mode, before.mode)) return before.who.get();
   }
   return nullptr;
 }
@@ -51,7 +51,8 @@ const txn::Owner* Locks::HolderBut(std::string_view key, const txn::Id& who,
   const auto found = keys_.find(key);
   if (found == keys_.end() || COT_TXN_MUTANT(kNoLocks)) return nullptr;
   for (const Place& holder : found->second.holders) {
-    if (!txn::IsSame(holder.who.id(), who) && txn::Exclude(mode, holder.mode)) return &holder.who;
+    if (!txn::IsSame(holder.who->id(), who) && txn::Exclude(mode, holder.mode))
+      return holder.who.get();
   }
   return nullptr;
 }
@@ -60,7 +61,7 @@ std::optional<clock::HybridTime> Locks::GrantedAt(std::string_view key, const tx
   const auto found = keys_.find(key);
   if (found == keys_.end()) return std::nullopt;
   for (const Place& holder : found->second.holders) {
-    if (txn::IsSame(holder.who.id(), who)) return holder.asked;
+    if (txn::IsSame(holder.who->id(), who)) return holder.asked;
   }
   return std::nullopt;
 }
@@ -70,12 +71,12 @@ txn::Many Locks::Export(std::string_view from, const std::set<std::uint64_t>& en
   std::map<std::uint64_t, std::map<Grant, txn::Lock>> by_holder;
   for (auto key = keys_.lower_bound(from); key != keys_.end(); ++key) {
     for (const Place& holder : key->second.holders) {
-      if (ending.contains(holder.who.id().number())) continue;
-      txn::Lock& lock = by_holder[holder.who.id().number()][{holder.asked, holder.mode}];
+      if (ending.contains(holder.who->id().number())) continue;
+      txn::Lock& lock = by_holder[holder.who->id().number()][{holder.asked, holder.mode}];
       lock.add_keys(key->first);
       if (lock.has_owner()) continue;
       using enum txn::LockMode;
-      *lock.mutable_owner() = holder.who;
+      *lock.mutable_owner() = *holder.who;
       lock.set_at(holder.asked.value);
       lock.set_shared(holder.mode <= kShared);
       lock.set_lenient(holder.mode == kKeyShare || holder.mode == kNoKeyUpdate);
@@ -116,10 +117,21 @@ void Locks::Inherit(const txn::Many& locks) {
   }
 }
 
+std::shared_ptr<const txn::Owner> Locks::Share(const txn::Owner& who) {
+  const bool same =
+      last_owner_ != nullptr && txn::IsSame(last_owner_->id(), who.id()) &&
+      last_owner_->alive() == who.alive() && last_owner_->settled() == who.settled() &&
+      last_owner_->streams() == who.streams() && last_owner_->anchor() == who.anchor();
+  if (!same) last_owner_ = std::make_shared<const txn::Owner>(who);
+  return last_owner_;
+}
+
 Locks::Key& Locks::Note(const std::string& key, const txn::Id& who) {
   if (keys_.size() >= keys_max_ && !keys_.contains(key)) keys_.erase(keys_.begin());
   Key& noted = keys_[key];
-  of_[who.number()].insert(key);
+  if (Find(noted.holders, who) != noted.holders.end()) return noted;
+  std::set<std::string>& own = of_[who.number()];
+  own.insert(own.end(), key);
   return noted;
 }
 
@@ -129,7 +141,7 @@ clock::HybridTime Locks::Take(const std::string& key, const txn::Owner& who, txn
   const auto waited = Find(noted.line, who.id());
   if (waited != noted.line.end()) noted.line.erase(waited);
   const auto held = Find(noted.holders, who.id());
-  if (held == noted.holders.end()) return noted.holders.emplace_back(who, mode, now).asked;
+  if (held == noted.holders.end()) return noted.holders.emplace_back(Share(who), mode, now).asked;
   held->mode = std::max(held->mode, mode);
   return held->asked;
 }
@@ -139,7 +151,7 @@ void Locks::StandInLine(const std::string& key, const txn::Owner& who, txn::Lock
   Key& noted = Note(key, who.id());
   const auto place = Find(noted.line, who.id());
   if (place == noted.line.end()) {
-    noted.line.push_back({who, mode, now});
+    noted.line.push_back({Share(who), mode, now});
   } else {
     place->asked = now;
   }
@@ -157,7 +169,12 @@ void Locks::GiveBack(const std::string& key, const txn::Id& who,
     return;
   }
   noted.holders.erase(held);
-  of_[who.number()].erase(key);
+  std::set<std::string>& own = of_[who.number()];
+  if (!own.empty() && *own.begin() == key) {  // a flush gives them back in order
+    own.erase(own.begin());
+  } else {
+    own.erase(key);
+  }
   if (noted.holders.empty() && noted.line.empty()) keys_.erase(found);
 }
 
@@ -188,7 +205,7 @@ const Locks::SpanLock* Locks::SpanInTheWay(std::string_view key, const txn::Owne
 }
 
 bool Locks::HasOthersIn(const txn::Span& span, const txn::Id& who) const {
-  const auto is_other = [&](const Place& holder) { return !txn::IsSame(holder.who.id(), who); };
+  const auto is_other = [&](const Place& holder) { return !txn::IsSame(holder.who->id(), who); };
   return std::any_of(
       keys_.lower_bound(span.begin()), keys_.lower_bound(span.end()),
       [&](const auto& key) { return std::ranges::any_of(key.second.holders, is_other); });

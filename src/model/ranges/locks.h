@@ -3,12 +3,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/finger_map.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 #include "txn/options.h"
@@ -65,7 +67,7 @@ class Locks {
 
  private:
   struct Place {
-    txn::Owner who;
+    std::shared_ptr<const txn::Owner> who;
     txn::LockMode mode;
     HybridTime asked;  // in line: the last time; of a holder: when it was granted
   };
@@ -75,12 +77,15 @@ class Locks {
     Places line;  // in the order in which they came
   };
   static Places::iterator Find(Places& places, const txn::Id& who);
+  /// A copy that the locks of one request have in common.
+  std::shared_ptr<const txn::Owner> Share(const txn::Owner& who);
   Key& Note(const std::string& key, const txn::Id& who);
 
   const std::size_t keys_max_;
-  std::map<std::string, Key, std::less<>> keys_;
+  FingerMap<Key> keys_;
   std::map<std::uint64_t, std::set<std::string>> of_;  // by the number of a transaction
   std::vector<SpanLock> spans_;
+  std::shared_ptr<const txn::Owner> last_owner_;
 };
 
 txn::LockMode ModeOf(const txn::Lock& lock);

@@ -14,11 +14,6 @@ namespace coterie::ranges {
 using storage::Batch;
 
 namespace {
-constexpr std::size_t kSlotsMin = 64;
-constexpr std::size_t kSlotsMax = 4096;
-constexpr std::size_t kGapsMax = 1024;
-constexpr std::size_t kKeptBytesMax = 512;  // of a value, and of a key
-
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
 std::optional<Lookups::Version> Parse(std::string_view record, std::string_view bytes) {
@@ -35,14 +30,24 @@ std::optional<Lookups::Version> Parse(std::string_view record, std::string_view 
 Lookups::Batched::Batched(Lookups& lookups, const txn::Request& request)
     : lookups_(lookups), records_(request) {
   if (records_.empty()) return;
-  if (lookups.MayHaveIntents(records_.span())) records_.ReadIntents(*lookups.engine_);
-  records_.ReadVersions(*lookups.engine_);
+  // The keys of one request usually have the same history, so two of them stand for all.
+  const std::string_view first = records_.keys().front();
+  const std::string_view last = records_.keys().back();
+  if (!lookups.MayHaveIntents(records_.span())) {
+    records_.AssumeNoIntents();
+  } else if (lookups.MayHaveIntent(first) || lookups.MayHaveIntent(last)) {
+    records_.ReadIntents(*lookups.engine_);
+  }
+  if (!lookups.versions_.Contains(first) || !lookups.versions_.Contains(last)) {
+    records_.ReadVersions(*lookups.engine_);
+  }
+  for (const std::string_view key : records_.keys()) lookups.versions_.Prefetch(key);
   lookups.ahead_ = &records_;
 }
 
 Status Lookups::Load(const storage::Engine& engine) {
   engine_ = &engine;
-  slots_.clear();
+  versions_.Clear();
   tombstones_.Clear();
   const auto at = engine.Iterate(std::string(1, layout::kTombstones),
                                  kv::layout::SpaceEnd(layout::kTombstones));
@@ -54,7 +59,7 @@ Status Lookups::Load(const storage::Engine& engine) {
   COT_TRY(at->status());
   knows_intents_ = false;
   too_many_intents_ = false;
-  gaps_.clear();
+  summary_ = {};
   return FindIntents();
 }
 
@@ -80,7 +85,7 @@ Status Lookups::FindIntents() {
   if (!at->status()) intents_.clear();  // a cache miss, after which the store goes on
   COT_TRY(at->status());
   knows_intents_ = true;
-  gaps_.clear();
+  summary_ = {};
   return Ok();
 }
 
@@ -88,40 +93,43 @@ Status Lookups::SkipResolved() {
   if (knows_intents_) return Ok();
   COT_ASSIGN(const std::string first, FirstIntentIn({}));
   knows_intents_ = first.empty();
-  if (knows_intents_) gaps_.clear();
+  if (knows_intents_) summary_ = {};
   return Ok();
 }
 
+bool Lookups::MayHaveIntent(std::string_view key) const {
+  return knows_intents_ ? intents_.contains(key) : summary_.MayContain(key);
+}
+
 void Lookups::ForgetIntents() {
-  NoteGap(layout::IntentKey({}), layout::IntentKey(*intents_.begin()));
-  NoteGap(layout::IntentKey(*intents_.rbegin()) + '\0', layout::IntentsEnd({}));
+  summary_.StartFilter();
+  for (const std::string& key : intents_) summary_.AddToFilter(key);
+  summary_.AddGap(layout::IntentKey({}), layout::IntentKey(*intents_.begin()));
+  summary_.AddGap(layout::IntentKey(*intents_.rbegin()) + '\0', layout::IntentsEnd({}));
   intents_.clear();
   knows_intents_ = false;
   too_many_intents_ = true;
 }
 
-void Lookups::NoteGap(std::string begin, const std::string& end) const {
-  if (begin >= end) return;
-  std::string last = end;
-  auto next = gaps_.lower_bound(begin);
-  if (next != gaps_.begin() && std::prev(next)->second >= begin) begin = (--next)->first;
-  for (; next != gaps_.end() && next->first <= last; next = gaps_.erase(next)) {
-    last = std::max(last, next->second);
+// The gaps between the keys of a large write to one table are too small to be worth keeping.
+void Lookups::RemoveGaps(const Batch& batch) {
+  constexpr std::ptrdiff_t kRunMin = 32;
+  constexpr std::size_t kCommonBytes = 7;  // the tag of the record and the prefix of a table
+  std::vector<const std::string*> records;
+  for (const Batch::Change& change : batch.changes()) {
+    if (change.kind == Batch::Kind::kPut && change.key[0] == layout::kIntents) {
+      records.push_back(&change.key);
+    }
   }
-  if (gaps_.size() == kGapsMax) gaps_.erase(std::prev(gaps_.end()));
-  gaps_.emplace(std::move(begin), std::move(last));
-}
-
-void Lookups::CutGap(const std::string& record) {
-  const auto next = gaps_.upper_bound(record);
-  if (next == gaps_.begin() || std::prev(next)->second <= record) return;
-  auto gap = gaps_.extract(std::prev(next));
-  NoteGap(std::move(gap.key()), record);
-  NoteGap(record + '\0', gap.mapped());
-}
-
-Lookups::Slot& Lookups::SlotOf(std::string_view prefix) {
-  return slots_[std::hash<std::string_view>()(prefix) % slots_.size()];
+  const auto ends_run = [](const std::string* one, const std::string* next) {
+    return *next < *one || one->compare(0, kCommonBytes, *next, 0, kCommonBytes) != 0;
+  };
+  for (auto first = records.begin(); first != records.end();) {
+    const auto last =
+        std::min(std::adjacent_find(first, records.end(), ends_run), records.end() - 1);
+    if (last - first >= kRunMin) summary_.RemoveGaps(**std::exchange(first, last + 1), **last);
+    for (; first <= last; ++first) summary_.RemoveGaps(**first, **first);
+  }
 }
 
 void Lookups::Follow(const Batch& batch) {
@@ -136,7 +144,7 @@ void Lookups::Follow(const Batch& batch) {
       continue;
     }
     if (change.key[0] == layout::kIntents && !knows_intents_) {
-      if (put) CutGap(change.key);
+      if (put) summary_.AddToFilter(std::string_view(change.key).substr(1));
       too_many_intents_ = too_many_intents_ && put;
     } else if (change.key[0] == layout::kIntents) {
       const std::string_view key = std::string_view(change.key).substr(1);
@@ -144,29 +152,22 @@ void Lookups::Follow(const Batch& batch) {
         const auto found = intents_.find(key);
         if (found != intents_.end()) intents_.erase(found);
       } else {
-        intents_.emplace(key);
+        intents_.emplace_hint(intents_.end(), key);
         if (intents_.size() > intents_max_) ForgetIntents();
       }
-    } else if (change.key[0] == kv::layout::kKeys && !slots_.empty()) {
-      const auto record = kv::layout::ParseKeyRecord(change.key);
-      if (!record) continue;
-      Slot& slot = SlotOf(record->prefix);
-      if (slot.prefix != record->prefix) continue;
-      const clock::HybridTime at(static_cast<std::uint64_t>(record->revision));
-      if (at < slot.version.at) continue;
-      auto version = put && change.value.size() <= kKeptBytesMax ? Parse(change.key, change.value)
-                                                                 : std::nullopt;
-      if (version) {
-        slot.version = std::move(*version);
-      } else {
-        slot.prefix.clear();
-      }
+    } else if (change.key[0] == kv::layout::kKeys) {
+      versions_.OnRecord(change.key, change.value);
     }
   }
+  if (!knows_intents_) RemoveGaps(batch);
 }
 
 void Lookups::Drop(std::string_view begin, std::string_view end) {
-  if (begin.empty() || begin[0] != layout::kIntents) return slots_.clear();
+  if (begin < kv::layout::SpaceEnd(kv::layout::kKeys) &&
+      end > kv::layout::SpaceBegin(kv::layout::kKeys)) {
+    versions_.Clear();
+  }
+  if (begin.empty() || begin[0] != layout::kIntents) return;
   too_many_intents_ = false;
   const auto last =
       end[0] == layout::kIntents ? intents_.lower_bound(end.substr(1)) : intents_.end();
@@ -183,48 +184,48 @@ Result<const Lookups::Version*> Lookups::Newest(std::string_view key) {
 
 Result<const Lookups::Version*> Lookups::NewestRecord(std::string_view key) {
   COT_ASSERT(engine_ != nullptr);
-  if (const auto* const read = ahead_ == nullptr ? nullptr : ahead_->NewestVersion(key)) {
-    auto version = *read ? Parse((*read)->key, (*read)->value) : Version();
-    if (!version) return Corrupt("ranges: version");
-    large_ = std::move(*version);
-    return &large_;
+  const ReadAhead::Record* read = ahead_ == nullptr ? nullptr : ahead_->NewestVersion(key);
+  // Finding no record costs a scan less than it would cost the cache.
+  if (read != nullptr && !*read) return &absent_;
+  if (versions_.Find(key, last_)) return &last_;
+  ReadAhead::Record single;
+  if (read == nullptr) {
+    COT_ASSIGN(single, engine_->FirstVersion(kv::layout::KeyPrefix(key)));
+    read = &single;
   }
-  if (slots_.empty()) slots_.resize(kSlotsMin);
-  std::string prefix = kv::layout::KeyPrefix(key);
-  if (const Slot& slot = SlotOf(prefix); slot.prefix == prefix) return &slot.version;
-  if (++missed_ > 2 * slots_.size() && slots_.size() < kSlotsMax) {
-    const std::size_t size = 2 * slots_.size();
-    slots_.clear();
-    slots_.resize(size);
-    missed_ = 0;
+  auto version = *read ? Parse((*read)->key, (*read)->value) : Version();
+  if (!version) return Corrupt("ranges: version");
+  last_ = std::move(*version);
+  versions_.Insert(key, last_);
+  return &last_;
+}
+
+Result<const std::string*> Lookups::IntentRecord(const std::string& key,
+                                                 std::optional<std::string>& buffer) const {
+  COT_ASSERT(engine_ != nullptr);
+  if (const auto* const read = ahead_ == nullptr ? nullptr : ahead_->Intent(key)) {
+    return *read ? &(*read)->value : nullptr;
   }
-  COT_ASSIGN(const auto first, engine_->FirstVersion(prefix));
-  Version version;
-  if (first) {
-    auto parsed = Parse(first->key, first->value);
-    if (!parsed) return Corrupt("ranges: version");
-    version = std::move(*parsed);
-  }
-  if (version.bytes > 2 * kKeptBytesMax || prefix.size() > kKeptBytesMax) {
-    large_ = std::move(version);
-    return &large_;
-  }
-  Slot& slot = SlotOf(prefix);
-  slot = {std::move(prefix), std::move(version)};
-  return &slot.version;
+  if (!MayHaveIntent(key)) return nullptr;
+  COT_ASSIGN(buffer, engine_->Get(layout::IntentKey(key)));
+  return buffer ? &*buffer : nullptr;
 }
 
 Result<std::optional<txn::Intent>> Lookups::IntentOn(const std::string& key) const {
-  COT_ASSERT(engine_ != nullptr);
+  std::optional<std::string> buffer;
+  COT_ASSIGN(const std::string* const bytes, IntentRecord(key, buffer));
   std::optional<txn::Intent> intent;
-  if (knows_intents_ && !intents_.contains(key)) return intent;
-  if (const auto* const read = ahead_ == nullptr ? nullptr : ahead_->Intent(key)) {
-    if (*read && !intent.emplace().ParseFromString((*read)->value))
-      return Corrupt("ranges: intent");
-    return intent;
-  }
-  COT_ASSIGN(const auto bytes, engine_->Get(layout::IntentKey(key)));
   if (bytes && !intent.emplace().ParseFromString(*bytes)) return Corrupt("ranges: intent");
+  return intent;
+}
+
+Result<const txn::Intent*> Lookups::IntentOn(const std::string& key,
+                                             google::protobuf::Arena& arena) const {
+  std::optional<std::string> buffer;
+  COT_ASSIGN(const std::string* const bytes, IntentRecord(key, buffer));
+  if (bytes == nullptr) return nullptr;
+  auto* const intent = google::protobuf::Arena::CreateMessage<txn::Intent>(&arena);
+  if (!intent->ParseFromString(*bytes)) return Corrupt("ranges: intent");
   return intent;
 }
 
@@ -233,28 +234,31 @@ Result<std::string> Lookups::FirstIntentIn(const txn::Span& span) const {
   if (knows_intents_) return *intents_.lower_bound(span.begin());
   const std::string begin = layout::IntentKey(span.begin());
   const std::string end = layout::IntentsEnd(span.end());
+  const IntentSummary::Gaps& gaps = summary_.gaps();
   for (std::string from = begin; from < end;) {
-    const auto next = gaps_.upper_bound(from);
-    if (next != gaps_.begin() && std::prev(next)->second > from) {
+    const auto next = gaps.upper_bound(from);
+    if (next != gaps.begin() && std::prev(next)->second > from) {
       from = std::prev(next)->second;
       continue;
     }
-    const std::string upto = next == gaps_.end() ? end : std::min(end, next->first);
+    const std::string upto = next == gaps.end() ? end : std::min(end, next->first);
     const auto at = engine_->Iterate(from, upto);
     at->SeekToFirst();
     COT_TRY(at->status());
     if (at->Valid()) {
-      NoteGap(begin, std::string(at->key()));
+      summary_.AddGap(begin, std::string(at->key()));
       return std::string(at->key().substr(1));
     }
     from = upto;
   }
-  NoteGap(begin, end);
+  summary_.AddGap(begin, end);
   return std::string();
 }
 
 bool Lookups::MayHaveIntents(const txn::Span& span) const {
-  if (!knows_intents_) return true;
+  if (!knows_intents_) {
+    return !summary_.IsGap(layout::IntentKey(span.begin()), layout::IntentsEnd(span.end()));
+  }
   const auto first = intents_.lower_bound(span.begin());
   return first != intents_.end() && (span.end().empty() || *first < span.end());
 }

@@ -11,8 +11,10 @@
 
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
+#include "model/ranges/intent_summary.h"
 #include "model/ranges/read_ahead.h"
 #include "model/ranges/tombstones.h"
+#include "model/ranges/version_cache.h"
 #include "storage/engine.h"
 
 namespace coterie::ranges {
@@ -22,13 +24,7 @@ namespace coterie::ranges {
 /// kept at hand. Single reactor.
 class Lookups {
  public:
-  /// What a key was written with last.
-  struct Version {
-    clock::HybridTime at{};  ///< 0: never, as far as is known
-    bool removed = true;
-    std::string value{};
-    std::size_t bytes = 0;  ///< of its record
-  };
+  using Version = NewestVersion;
 
   /// While it lives, lookups of a request's keys are answered by a ReadAhead. The Engine is not
   /// written to meanwhile, and there is one at a time.
@@ -45,7 +41,8 @@ class Lookups {
   };
 
   /// `intents_max`: of the keys that are remembered; beyond, the Engine is asked.
-  explicit Lookups(std::size_t intents_max = 20'000) : intents_max_(intents_max) {}
+  explicit Lookups(std::shared_ptr<kv::KeyCacheMemory> memory, std::size_t intents_max = 20'000)
+      : intents_max_(intents_max), versions_(std::move(memory)) {}
 
   /// Begins anew with the state of `engine`, which outlives its use here. Errors: its.
   Status Load(const storage::Engine& engine);
@@ -57,6 +54,8 @@ class Lookups {
   /// Valid until the next call. Errors: kCorruptState, kIo.
   Result<const Version*> Newest(std::string_view key);
   Result<std::optional<txn::Intent>> IntentOn(const std::string& key) const;
+  /// The same in `arena`; null: there is none.
+  Result<const txn::Intent*> IntentOn(const std::string& key, google::protobuf::Arena& arena) const;
   /// False: there is none in the span.
   bool MayHaveIntents(const txn::Span& span) const;
   /// The first key of the span that has one; "": none has. Error: the Engine's.
@@ -66,34 +65,30 @@ class Lookups {
   const RangeTombstones& tombstones() const { return tombstones_; }
 
  private:
-  struct Slot {
-    std::string prefix;  // of the key's records; "": it is free
-    Version version;
-  };
-  Slot& SlotOf(std::string_view prefix);
   /// As its own record says.
   Result<const Version*> NewestRecord(std::string_view key);
   void Drop(std::string_view begin, std::string_view end);
 
   /// Keeps only the gaps before the first and behind the last.
   void ForgetIntents();
-  void NoteGap(std::string begin, const std::string& end) const;
-  void CutGap(const std::string& record);
+  bool MayHaveIntent(std::string_view key) const;
+  /// The encoded intent, which may be in `buffer`; null: there is none.
+  Result<const std::string*> IntentRecord(const std::string& key,
+                                          std::optional<std::string>& buffer) const;
+  void RemoveGaps(const storage::Batch& batch);
 
   const std::size_t intents_max_;
   const storage::Engine* engine_ = nullptr;
   const ReadAhead* ahead_ = nullptr;
-  std::vector<Slot> slots_;  // as many as are worth it
-  std::size_t missed_ = 0;   // since they became so many
-  Version large_;            // that was asked for last, and is not kept
-  Version removed_;          // the same, of one that went with a span
+  VersionCache versions_;
+  Version last_;     // that was asked for last
+  Version removed_;  // the same, of one that went with a span
+  const Version absent_;
   RangeTombstones tombstones_;
   std::set<std::string, std::less<>> intents_;  // their keys
   bool knows_intents_ = false;
   bool too_many_intents_ = false;  // and none was removed since, so a search would be in vain
-  // While intents are too many to be known: spans of records without any, as begin and end. The
-  // Engine would otherwise step over each removed intent in every scan.
-  mutable std::map<std::string, std::string> gaps_;
+  mutable IntentSummary summary_;  // unless it knows them
 };
 
 }  // namespace coterie::ranges

@@ -30,6 +30,10 @@ std::vector<ReadAhead::Record> MergeJoin(storage::Iterator& at,
   std::size_t bytes = 0;
   at.SeekToFirst();
   for (const std::string_view key : keys) {
+    if (!at.Valid()) {
+      if (at.status()) records.resize(keys.size());
+      break;
+    }
     const std::string prefix = prefix_of(key);
     for (; at.Valid() && at.key() < prefix; at.Next()) {
       if (++steps > kStepsSpare + kStepsForKey * records.size()) return records;
@@ -79,9 +83,14 @@ void ReadAhead::ReadVersions(const storage::Engine& engine) {
 
 const ReadAhead::Record* ReadAhead::Find(const std::vector<Record>& records,
                                          std::string_view key) const {
-  const auto found = std::ranges::lower_bound(keys_, key);
-  const auto index = static_cast<std::size_t>(found - keys_.begin());
-  return index < records.size() && *found == key ? &records[index] : nullptr;
+  if (records.empty()) return nullptr;
+  if (keys_[cursor_] != key) {
+    auto found = keys_.begin() + static_cast<std::ptrdiff_t>(cursor_) + 1;
+    if (found == keys_.end() || *found != key) found = std::ranges::lower_bound(keys_, key);
+    if (found == keys_.end() || *found != key) return nullptr;
+    cursor_ = static_cast<std::size_t>(found - keys_.begin());
+  }
+  return cursor_ < records.size() ? &records[cursor_] : nullptr;
 }
 
 }  // namespace coterie::ranges

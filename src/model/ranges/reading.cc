@@ -22,7 +22,7 @@ constexpr std::size_t kItemsMax = 1000;
 constexpr std::size_t kBytesMax = 256u << 10;
 constexpr std::size_t kRecordsMax = 5000;
 constexpr std::size_t kValuesMax = 10'000;  // where only those are wanted
-constexpr int kStepsBeforeSeek = 8;  // over older versions: a seek looks into every file
+constexpr int kStepsBeforeSeek = 8;         // over older versions: a seek looks into every file
 constexpr int kBlockedKeysMax = 100;
 constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be resolved at once
 constexpr std::size_t kListedBytesMax = 256u << 10;
@@ -267,22 +267,25 @@ Result<bool> Store::HasStayed(const std::string& key, HybridTime since) const {
   return true;
 }
 
-Result<std::optional<Reply>> Store::ReadOne(const txn::Read& read) const {
-  const txn::Span& span = read.span();
+Result<std::uint64_t> Store::LastWritten(const std::string& key) const {
+  COT_ASSIGN(const Lookups::Version* const newest, lookups_.Newest(key));
+  return std::max<std::uint64_t>(newest->at.value, 1);
+}
+
+Result<bool> Store::ReadOne(const txn::Span& span, std::uint64_t at, Reply& reply) const {
   const bool one = span.end().size() == span.begin().size() + 1 && span.end().back() == '\0' &&
                    span.end().starts_with(span.begin());
-  if (!one || COT_TXN_MUTANT(kReadPastIntents)) return std::nullopt;
+  if (!one || HybridTime(at) < history_begin() || COT_TXN_MUTANT(kReadPastIntents)) return false;
   COT_ASSIGN(const auto intent, IntentOn(span.begin()));
-  if (intent) return std::nullopt;
-  COT_ASSIGN(txn::Item item, Newest(span.begin()));
-  if (item.since() > read.at()) return std::nullopt;
-  Reply reply;
-  reply.set_at(read.at());
-  reply.set_seen(read.seen());
-  if (item.absent()) return reply;
-  item.clear_since();
-  *reply.add_items() = std::move(item);
-  return reply;
+  if (intent) return false;
+  COT_ASSIGN(const Lookups::Version* const newest, lookups_.Newest(span.begin()));
+  if (newest->at.value > at) return false;
+  reply.set_at(at);
+  if (newest->removed) return true;
+  txn::Item& item = *reply.add_items();
+  item.set_key(span.begin());
+  item.set_value(newest->value);
+  return true;
 }
 
 Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span) const {
@@ -291,7 +294,8 @@ Result<Reply> Store::ListIntents(const txn::Id& id, const txn::Span& span) const
   if (first.empty()) return reply;
   const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
   std::size_t work = 0, bytes = 0;
-  txn::Intent intent;
+  google::protobuf::Arena arena;
+  txn::Intent& intent = *google::protobuf::Arena::CreateMessage<txn::Intent>(&arena);
   for (at->SeekToFirst(); at->Valid(); at->Next(), ++work) {
     std::string key(at->key().substr(1));
     // Values count, since resolving copies them.
@@ -325,8 +329,8 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     reply.set_result(Reply::CHANGED);
     return reply;
   }
-  COT_ASSIGN(auto one, ReadOne(read));
-  if (one) return std::move(*one);
+  COT_ASSIGN(const bool one, ReadOne(read.span(), read.at(), reply));
+  if (one) return reply;
   // Who reads the past does not ask for what was written since.
   const std::uint64_t seen = read.past() ? 0 : read.seen();
   const std::uint64_t upto = std::max(read.at(), seen);

@@ -50,10 +50,10 @@ bool Store::Adds(std::string_view command) const {
 
 HybridTime Store::history_begin() const { return HistoryBegin(meta_); }
 
-Result<txn::Reply> Store::Judge(const txn::Write& write) const {
+Result<txn::Reply> Store::Judge(const txn::Write& write, std::uint64_t at) const {
   COT_ASSERT(engine_ != nullptr);
   txn::ShardMeta meta = meta_;
-  return Applier(*engine_, lookups_, meta).Judge(write);
+  return Applier(*engine_, lookups_, meta).Judge(write, at);
 }
 
 Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
@@ -86,7 +86,8 @@ Result<std::vector<std::unique_ptr<model::StateMachine::Answer>>> Store::Apply(
   txn::ShardMeta meta = meta_;
   std::vector<Written> written;
   Applier applier(*engine_, lookups_, meta, follower_ == nullptr ? nullptr : &written);
-  txn::Request request;
+  google::protobuf::Arena arena;
+  txn::Request& request = *google::protobuf::Arena::CreateMessage<txn::Request>(&arena);
   for (const Command& command : commands) {
     const auto size = static_cast<int>(command.payload.size());
     if (!request.ParseFromArray(command.payload.data(), size)) {

@@ -55,8 +55,12 @@ class Store final : public model::StateMachine {
  public:
   /// One turn looks at about so many records at most. Until its log says otherwise it has the keys
   /// in [begin, end); `end` "": all from `begin` on.
-  explicit Store(std::size_t records_max = 2000, std::string begin = {}, std::string end = {})
-      : records_max_(records_max), first_begin_(std::move(begin)), first_end_(std::move(end)) {}
+  explicit Store(std::size_t records_max = 2000, std::string begin = {}, std::string end = {},
+                 std::shared_ptr<kv::KeyCacheMemory> key_cache = nullptr)
+      : records_max_(records_max),
+        first_begin_(std::move(begin)),
+        first_end_(std::move(end)),
+        lookups_(std::move(key_cache)) {}
 
   // StateMachine
   Status Load(storage::Engine& engine) override;
@@ -82,12 +86,17 @@ class Store final : public model::StateMachine {
   Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span) const;
   /// What a key holds, whoever may have an intent there, and since when.
   Result<txn::Item> Newest(const std::string& key) const;
+  /// Its `since` alone.
+  Result<std::uint64_t> LastWritten(const std::string& key) const;
+  /// Answers a read of a single key that has no intent and no version after `at`. False: it is
+  /// another read, and `reply` is unchanged.
+  Result<bool> ReadOne(const txn::Span& span, std::uint64_t at, txn::Reply& reply) const;
   /// Whether a key has had a value ever since; it may have been another.
   Result<bool> HasStayed(const std::string& key, HybridTime since) const;
   /// Makes the lookups of a request's keys cheaper while the result lives.
   Lookups::Batched Batched(const txn::Request& request) const { return {lookups_, request}; }
   /// What applying it would answer, as things stand: DONE, BLOCKED, LATER or CHANGED.
-  Result<txn::Reply> Judge(const txn::Write& write) const;
+  Result<txn::Reply> Judge(const txn::Write& write, std::uint64_t at) const;
 
   /// The latest time at which anything was written here.
   HybridTime newest() const { return HybridTime(meta_.newest()); }
@@ -174,9 +183,6 @@ class Store final : public model::StateMachine {
   }
 
  private:
-  /// The short way for one key that nobody is about to write; nullopt: it takes the long one.
-  Result<std::optional<txn::Reply>> ReadOne(const txn::Read& read) const;
-
   /// Read, without the reader's own intents, which are added to `own`.
   using OwnIntents = std::vector<std::pair<std::string, txn::Intent>>;
   Result<txn::Reply> ReadVersions(const txn::Read& read, OwnIntents* own) const;

@@ -47,7 +47,8 @@ void TimestampCache::Add(const txn::Span& span, HybridTime at, const txn::Id& re
 }
 
 TimestampCache::Mark TimestampCache::Find(const Marks& marks, std::string_view key) {
-  const auto next = marks.upper_bound(key);
+  const auto next = marks.lower_bound(key);
+  if (next != marks.end() && next->first == key) return next->second;
   return next == marks.begin() ? Mark() : std::prev(next)->second;
 }
 

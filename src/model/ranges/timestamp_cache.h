@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/finger_map.h"
 #include "clock/hybrid.h"
 #include "coterie/txn.pb.h"
 
@@ -34,7 +35,7 @@ class TimestampCache {
     friend bool operator==(const Mark&, const Mark&) = default;
   };
   /// By where they begin; each holds until the next.
-  using Marks = std::map<std::string, Mark, std::less<>>;
+  using Marks = FingerMap<Mark>;
   static Marks::iterator SplitAt(Marks& marks, const std::string& key);
   static Mark Find(const Marks& marks, std::string_view key);
 

@@ -83,7 +83,10 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   const Model model = keyspace::TraitsOf(view.keyspace->promise).model;
   if (what.since && model == Model::kKv) {
     const auto since = static_cast<std::int64_t>(*what.since);
-    cut = co_await backup::CutKvChanges(std::move(place), since, deadline);
+    const auto open = [since, deadline](backup::Place at, const std::vector<ShardId>&) {
+      return backup::CutKvChanges(std::move(at), since, deadline);
+    };
+    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
   } else if (what.since && model == Model::kRanges && place.files == nullptr) {
     cut = co_await backup::CutRangeChanges(std::move(place), *what.since);
   } else if (what.since) {
@@ -96,7 +99,11 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
     };
     cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
   } else if (model == Model::kKv) {
-    cut = co_await backup::CutKv(std::move(place), what.revision, deadline);
+    const auto open = [revision = what.revision, deadline](backup::Place at,
+                                                           const std::vector<ShardId>&) {
+      return backup::CutKv(std::move(at), revision, deadline);
+    };
+    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
   } else if (model == Model::kRanges) {
     cut = co_await backup::CutRanges(std::move(place), deadline);
   } else if (model == Model::kTables) {
@@ -189,7 +196,9 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
     done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
                                               backup::RestoreEvents, deadline);
   } else if (model == Model::kKv) {
-    done = co_await backup::RestoreKv(&place, &returned, deadline);
+    returned.shards = AllShardsOf(*view.keyspace);
+    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
+                                              backup::RestoreKv, deadline);
   } else if (model == Model::kRanges) {
     done = co_await backup::RestoreRanges(&place, &returned, deadline);
   } else if (model == Model::kTables) {

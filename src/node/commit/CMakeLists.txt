@@ -4,3 +4,4 @@ coterie_library(coterie_node_commit
   DEPS coterie_json coterie_txn_commit coterie_net coterie_node_host coterie_node_route coterie_clock coterie_keyspace coterie_proto_coterie
        fmt::fmt)
 target_link_libraries(coterie_node_commit PRIVATE simdjson::simdjson)
+coterie_test(node_commit_test SOURCES commit_run_test.cc DEPS coterie_node_commit coterie_node coterie_runtime_sim)

@@ -201,7 +201,11 @@ Task<void> CommitRun::Choose(Choice choice) {
   if (!stands) co_return;
   *record_.mutable_chosen() = stands->chosen();
   record_.set_reason(stands->reason());
-  core_->OnChosen({choice.slot, ChosenOf(*stands).at(choice.slot)}, Now());
+  // Another slot may have decided the transaction, and a record that has ended takes no more.
+  const atomic_commit::Chosen chosen = ChosenOf(*stands);
+  if (const auto slot = chosen.find(choice.slot); slot != chosen.end()) {
+    core_->OnChosen({choice.slot, slot->second}, Now());
+  }
   changed_.NotifyAll();
 }
 

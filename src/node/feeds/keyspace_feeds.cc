@@ -12,6 +12,8 @@
 #include "node/feeds/kv_feed.h"
 #include "node/feeds/position.h"
 #include "node/feeds/range_feed.h"
+#include "node/route/kv_reactor.h"
+#include "runtime/remote.h"
 
 namespace coterie::node {
 
@@ -71,6 +73,44 @@ class DistantFeed final : public Feed {
   ShardClient& shards_;
   const std::string keyspace_;
   std::string position_;
+};
+
+/// A KvFeed on the reactor that has this node's replica.
+class ReactorFeed final : public Feed {
+ public:
+  ReactorFeed(const ShardLocator& locator, std::size_t reactor, std::string keyspace, Position from,
+              bool forgets)
+      : here_(locator.reactor(locator.index())),
+        there_(locator.reactor(reactor)),
+        keyspace_(std::move(keyspace)),
+        position_(std::move(from)),
+        forgets_(forgets) {}
+
+  Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override {
+    // A cancelled call takes the feed along, because that may be ahead of position_.
+    auto feed = feed_ != nullptr ? std::move(feed_) : Open();
+    auto page = co_await feed->Call<feed::Page>(
+        Instant::max(), [bytes, until](KvFeed& there) { return there.Next(bytes, until); });
+    if (page) position_ = ParsePosition(page->next()).value_or(position_);
+    feed_ = std::move(feed);
+    co_return page;
+  }
+
+ private:
+  std::unique_ptr<runtime::Remote<KvFeed>> Open() const {
+    auto make = [there = &there_, keyspace = keyspace_, from = position_, forgets = forgets_] {
+      KvClient local(there->lane->world(), there->shards->directory(), keyspace);
+      return std::make_unique<KvFeed>(std::move(local), from, forgets);
+    };
+    return std::make_unique<runtime::Remote<KvFeed>>(here_.lane, there_.lane, std::move(make));
+  }
+
+  const Reactor& here_;
+  const Reactor& there_;
+  const std::string keyspace_;
+  Position position_;
+  const bool forgets_;
+  std::unique_ptr<runtime::Remote<KvFeed>> feed_;
 };
 
 /// Behind a position, or an offset; or where its word says.
@@ -147,6 +187,10 @@ Result<std::unique_ptr<Feed>> KeyspaceFeeds::OpenHere(const std::string& keyspac
     return show(keyspace, std::move(changes), std::string_view(position).substr(within));
   }
   if (traits.model == Model::kKv) {
+    if (const auto other = OtherKvReactor(directory_, keyspace)) {
+      return std::make_unique<ReactorFeed>(*directory_.locator(), *other, keyspace, std::move(from),
+                                           traits.appointed);
+    }
     KvClient local(world_, directory_, keyspace);
     if (local.status()) {
       return std::make_unique<KvFeed>(std::move(local), std::move(from), traits.appointed);

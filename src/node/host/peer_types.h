@@ -58,6 +58,7 @@ enum class Method : std::uint32_t {
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
   kTables = 64,             ///< a TableCall, to any replica; since version 10
   kChunks = 65,             ///< fragments of files, by Transport::OpenStream; since version 10
+  kMesh = 70,               ///< a mesh::PeerRequest; since version 10
 };
 
 /// Whether the replica of an ordered shard handles it, rather than the node. A node without that
@@ -96,6 +97,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kQuotaUse:
     case Method::kTables:
     case Method::kChunks:
+    case Method::kMesh:
       return false;
   }
   return false;  // a method of a newer version

@@ -7,9 +7,10 @@
 
 namespace coterie::node {
 
-// Engines for cells, streams and other groups, and a log, which takes no more than an engine.
+// Engines for cells, registers, streams and other groups, and a log, which takes no more than an
+// engine.
 std::size_t EnginesOfReactors(std::size_t reactors) {
-  return 4 * (std::max<std::size_t>(reactors, 1) - 1);
+  return 5 * (std::max<std::size_t>(reactors, 1) - 1);
 }
 
 std::uint32_t AutomaticReactors(std::size_t processors, std::size_t memory,

@@ -7,7 +7,10 @@
 #include <iterator>
 #include <utility>
 
+#include "keyspace/redis_database.h"
+#include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "node/control/apply.h"
 #include "node/control/codec.h"
 #include "node/host/reactors.h"
 #include "node/host/summed_text.h"
@@ -20,9 +23,21 @@ namespace {
 constexpr std::string_view kShardTableHead = "coterie shard table 1\n";
 constexpr std::size_t kShardTableBytesMax = std::size_t{64} << 20;
 
-bool UsesAnyReactor(keyspace::Model model) {
+bool UsesAnyReactor(const keyspace::Promise& promise) {
+  const keyspace::Model model = keyspace::TraitsOf(promise).model;
+  if (model == keyspace::Model::kRegisters) return true;
+  // Other leaderless shards have no state beside their cells, so CellLanes finds them by those.
+  if (model == keyspace::Model::kCells)
+    return promise.conflict == keyspace::Conflict::kLww || keyspace::HasSites(promise);
   return model == keyspace::Model::kRanges || model == keyspace::Model::kStreams ||
-         model == keyspace::Model::kEvents;
+         model == keyspace::Model::kEvents || model == keyspace::Model::kKv;
+}
+
+/// All users of a key-value keyspace that Redis clients cannot select are on the first reactor.
+bool BeginsOnFirstReactor(const keyspace::Promise& promise) {
+  const keyspace::Model model = keyspace::TraitsOf(promise).model;
+  return (model == keyspace::Model::kKv || model == keyspace::Model::kRegisters) &&
+         promise.redis_database == keyspace::kNoRedisDatabase;
 }
 
 /// Takes a decimal number and the `separator` after it off `text`.
@@ -50,7 +65,7 @@ bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reacto
   bool added = false;
   for (const auto& [name, keyspace] : data.map.keyspaces) {
     const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
-    if (!UsesAnyReactor(model)) continue;
+    if (!UsesAnyReactor(keyspace.promise) || name == kMainKeyspace) continue;
     std::optional<std::size_t> previous;
     for (const placement::Shard& shard : keyspace.shards) {
       Entry& entry = next[shard.id];
@@ -63,6 +78,11 @@ bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reacto
         const bool founded = founders != data.founders.end() && !founders->second.nodes.empty();
         const bool split_off = model == keyspace::Model::kRanges && previous && !founded;
         entry.reactor = split_off ? *previous : shard.id.value % reactors;
+        // Commands on several registers need all of them on one reactor.
+        if (model == keyspace::Model::kRegisters) {
+          entry.reactor = previous.value_or(shard.id.value / keyspace.shards.size() % reactors);
+        }
+        if (BeginsOnFirstReactor(keyspace.promise)) entry.reactor = 0;
         added = true;
       }
       entry.local = std::ranges::count(shard.replicas, self, &placement::ShardReplica::node) != 0;

@@ -18,7 +18,7 @@ struct ControlData;
 /// From this cluster version on, Raft groups may be on other reactors than the first.
 inline constexpr std::uint32_t kShardTableSince = 10;
 
-/// Which reactor of this node has each range, stream and event shard. All other Raft groups are on
+/// Which reactor of this node has each shard with a log. The control group and `main` are on
 /// the first one. A shard keeps its entry while this node has no replica of it, because the vote
 /// that the node last gave in its group is in that reactor's log.
 class ShardTable {

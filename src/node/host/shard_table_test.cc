@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "keyspace/redis_database.h"
 #include "node/control/codec.h"
 
 namespace coterie::node {
@@ -33,7 +34,7 @@ std::vector<std::size_t> ReactorsOfRanges(const ShardTable& table, const Control
   return reactors;
 }
 
-TEST(ShardTable, SpreadsRangeShardsAndLeavesKeyValueShardsOnTheFirstReactor) {
+TEST(ShardTable, SpreadsRangeShardsAndLeavesMainOnTheFirstReactor) {
   const ControlData data = FourRanges();
   ShardTable table;
   EXPECT_TRUE(table.Follow(data, kSelf, 3));
@@ -42,6 +43,40 @@ TEST(ShardTable, SpreadsRangeShardsAndLeavesKeyValueShardsOnTheFirstReactor) {
   EXPECT_TRUE(table.Find(ShardId(4))->local);
   EXPECT_FALSE(table.Find(ShardId(5))->local);
   EXPECT_EQ(table.ReactorsNeeded(), 3U);
+}
+
+TEST(ShardTable, SpreadsOnlyNewKeyValueShardsThatRedisClientsCanSelect) {
+  ControlData data = FourRanges();
+  ShardTable table;
+  data.map.keyspaces["old"].shards.push_back({.id = ShardId(7)});
+  table.Follow(data, kSelf, 1);
+  data.map.keyspaces["new"].shards.push_back({.id = ShardId(9)});
+  placement::Keyspace& internal = data.map.keyspaces["internal"];
+  internal.shards.push_back({.id = ShardId(11)});
+  data.map.next_shard = 12;
+  // A number that is given later must not separate the shard from its data.
+  for (const std::uint32_t database : {keyspace::kNoRedisDatabase, 5U}) {
+    internal.promise.redis_database = database;
+    table.Follow(data, kSelf, 2);
+    EXPECT_EQ(table.ReactorOf(ShardId(7)), 0U);
+    EXPECT_EQ(table.ReactorOf(ShardId(9)), 1U);
+    EXPECT_EQ(table.ReactorOf(ShardId(11)), 0U);
+  }
+}
+
+TEST(ShardTable, SpreadsLastWriterShardsAndKeepsAPaxosKeyspaceTogether) {
+  ControlData data = FourRanges();
+  keyspace::Promise& promise = data.map.keyspaces["bank"].promise;
+  promise = {.replication = keyspace::Replication::kLeaderless,
+             .conflict = keyspace::Conflict::kLww};
+  ShardTable lww;
+  lww.Follow(data, kSelf, 3);
+  EXPECT_EQ(ReactorsOfRanges(lww, data), (std::vector<std::size_t>{2, 0, 1, 2}));
+  promise = {.replication = keyspace::Replication::kPaxos};
+  for (placement::Shard& shard : data.map.keyspaces["bank"].shards) shard.id.value += 4;
+  ShardTable paxos;
+  paxos.Follow(data, kSelf, 3);
+  EXPECT_EQ(ReactorsOfRanges(paxos, data), (std::vector<std::size_t>{1, 1, 1, 1}));
 }
 
 TEST(ShardTable, UsesOneReactorWhileAnOlderReleaseMayReturn) {

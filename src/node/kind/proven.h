@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -60,6 +62,17 @@ class ProvenRegisters {
   /// kInvalidArgument, kNotReplica.
   virtual Status Misbehave(std::string_view behaviour) = 0;
 };
+
+/// The number of a behaviour that Misbehave takes. Error kInvalidArgument lists them.
+inline Result<std::size_t> ParseMisbehaviour(std::string_view behaviour) {
+  constexpr std::array<std::string_view, 8> kNames = {
+      "honest", "silent", "equivocate", "slow", "lie-state", "bad-view-change", "replay", "censor"};
+  const auto named = std::ranges::find(kNames, behaviour);
+  if (named != kNames.end()) return static_cast<std::size_t>(named - kNames.begin());
+  std::string all;
+  for (const std::string_view name : kNames) all += (all.empty() ? "" : ", ") + std::string(name);
+  return Fail(ErrorCode::kInvalidArgument, all);
+}
 
 /// Null: these do not.
 inline ProvenRegisters* ProvenOf(Registers* registers) {

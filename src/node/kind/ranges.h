@@ -124,7 +124,7 @@ class OpenTransaction : public RangeTransaction {
   /// Nothing of it is shown to its owner any more after an error. Errors: kContended (others were
   /// faster: it may be begun anew); kTimedOut and kLeaderChanged may be unknown.
   virtual runtime::Task<Status> Commit() = 0;
-  /// When it took place, by the clocks of the cluster. Requires: it is committed.
+  /// When it took place, by the clocks of the cluster; before the commit, its read time.
   virtual clock::HybridTime at() const = 0;
   /// Its age.
   virtual clock::HybridTime began() const = 0;

@@ -4,7 +4,9 @@
 #include <variant>
 
 #include "base/coding.h"
+#include "node/host/shard_locator.h"
 #include "replication/leaderless/changes.h"
+#include "replication/multi_leader/wire.h"
 
 namespace coterie::node {
 
@@ -48,7 +50,7 @@ Task<Result<std::string>> LanePeers::Serve(NodeId from, Method method, std::stri
 }
 
 LaneExchange::LaneExchange(Transport& transport, NodeId self, const Reactors& reactors)
-    : transport_(transport), self_(self) {
+    : transport_(transport), locator_(*reactors.front().locator), self_(self) {
   for (std::size_t i = 0; i < reactors.size(); ++i) {
     lanes_.push_back(reactors[i].lane);
     peers_.push_back(std::make_unique<LanePeers>(*this, i, reactors, self_));
@@ -57,6 +59,10 @@ LaneExchange::LaneExchange(Transport& transport, NodeId self, const Reactors& re
                        [this](NodeId from, std::string_view body) { OnMutations(from, body); });
   transport_.OnMessage(FrameType::kMutationAcks,
                        [this](NodeId from, std::string_view body) { OnAnswers(from, body); });
+  transport_.OnMessage(FrameType::kSiteLeaders, [this](NodeId from, std::string_view body) {
+    const auto message = multi_leader::DecodeMessage(body);
+    Deliver(message ? LaneOf(message->shard) : 0, from, FrameType::kSiteLeaders, std::string(body));
+  });
   transport_.OnCall(Method::kCells, [this](NodeId from, std::string body, Instant deadline) {
     const auto request = leaderless::DecodeCellsRequest(body);
     const std::size_t lane = request ? LaneOf(leaderless::ShardOf(*request)) : 0;
@@ -91,7 +97,8 @@ Task<Result<std::string>> LaneExchange::CallLane(std::size_t lane, NodeId from, 
 Task<Result<std::string>> LaneExchange::Call(NodeId to, Method method, std::string body,
                                              Instant deadline, ShardId shard) {
   if (to != self_) return transport_.Call(to, method, std::move(body), deadline, shard);
-  return CallLane(LaneOf(shard), self_, method, std::move(body), deadline);
+  const std::size_t lane = IsDealt(shard) ? LaneOf(shard) : locator_.ReactorOf(shard);
+  return CallLane(lane, self_, method, std::move(body), deadline);
 }
 
 void LaneExchange::Deliver(std::size_t lane, NodeId from, FrameType type, std::string body) {

@@ -92,6 +92,7 @@ class LaneExchange {
                                               std::string body, Instant deadline);
 
   Transport& transport_;
+  const ShardLocator& locator_;
   const NodeId self_;
   std::vector<runtime::Lane*> lanes_;
   std::vector<std::unique_ptr<LanePeers>> peers_;

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "keyspace/traits.h"
+#include "node/host/shard_locator.h"
+
 namespace coterie::node {
 
 using runtime::Task;
@@ -42,6 +45,11 @@ Task<Result<std::shared_ptr<LaneCells>>> LaneCells::Open(Host host) {
           },
       .dir = at.dir + "/cells",
       .engines = at.engines,
+      .has_followed =
+          [cells](const placement::Shard& shard) {
+            return cells->protocols_.paxos != nullptr &&
+                   cells->protocols_.paxos->HasFollowed(shard);
+          },
       .ask_followed =
           [cells](ShardId shard, Epoch epoch) {
             const Host& host = cells->host_;
@@ -82,8 +90,10 @@ void LaneCells::TellUses() {
   for (const auto& [name, bound] : admission_.bounds()) {
     const placement::Keyspace* const keyspace = bound.counted ? map->Find(name) : nullptr;
     if (keyspace == nullptr) continue;
+    const bool paxos = keyspace::TraitsOf(keyspace->promise).model == keyspace::Model::kRegisters;
     for (const placement::Shard& shard : keyspace->shards) {
-      if (const auto use = replicas_->UseOf(shard.id)) uses[shard.id] = *use;
+      const auto use = paxos ? protocols_.use_of_registers(shard.id) : replicas_->UseOf(shard.id);
+      if (use) uses[shard.id] = *use;
     }
   }
   host_.home.Post([&all = host_.all, lane = host_.number, uses = std::move(uses)]() mutable {
@@ -120,6 +130,7 @@ void LaneCells::Take(std::map<ShardId, std::size_t> lanes) {
 }
 
 Task<Status> LaneCells::PrepareToStop(Instant deadline) {
+  co_await protocols_.sites->PrepareToStop(deadline);
   co_await replicas_->PrepareToStop(deadline);
   co_return Ok();
 }
@@ -173,23 +184,23 @@ Task<Result<std::unique_ptr<CellLanes>>> CellLanes::Open(Host host) {
 /// `here`: the first lane has had it.
 bool CellLanes::Takes(ShardId shard, bool here) {
   if (here && !exchange_.IsDealt(shard)) exchange_.Deal(shard, 0);
-  if (!exchange_.IsDealt(shard)) Deal(*host_.control.map());
+  if (!exchange_.IsDealt(shard)) Deal(*host_.control.map(), table());
   return exchange_.LaneOf(shard) == 0;
 }
 
-/// Gives each new shard to the lane with the fewest. Conditional writes go by registers on the
-/// first lane: shards that have them are there, too.
-void CellLanes::Deal(const placement::ClusterMap& map) {
+const ShardTable& CellLanes::table() const { return *host_.reactors.front().locator->table(); }
+
+/// Gives each new shard to the lane that `table` names, or else to the one with the fewest.
+void CellLanes::Deal(const placement::ClusterMap& map, const ShardTable& table) {
   std::vector<std::size_t> shards(CountActive(host_.reactors));
   std::vector<ShardId> fresh;
   for (const auto& [name, keyspace] : map.keyspaces) {
-    if (keyspace.promise.replication != keyspace::Replication::kLeaderless) continue;
-    const bool any = keyspace.promise.conflict != keyspace::Conflict::kLww;
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       const bool here = std::ranges::any_of(
           shard.replicas, [this](const auto& replica) { return replica.node == host_.self; });
       if (!here) continue;
-      if (!any && !exchange_.IsDealt(shard.id)) exchange_.Deal(shard.id, 0);
+      if (const auto* entry = table.Find(shard.id)) exchange_.Deal(shard.id, entry->reactor);
       if (!exchange_.IsDealt(shard.id)) {
         fresh.push_back(shard.id);
       } else if (const std::size_t lane = exchange_.LaneOf(shard.id); lane < shards.size()) {
@@ -211,15 +222,15 @@ bool CellLanes::HasFollowed(ShardId shard, Epoch epoch) const {
 }
 
 void CellLanes::Serve() {
-  Assign(*host_.control.map());
+  Assign(*host_.control.map(), table());
   scope_.Spawn(ShareBounds());
 }
 
-void CellLanes::Assign(const placement::ClusterMap& map) {
-  Deal(map);
+void CellLanes::Assign(const placement::ClusterMap& map, const ShardTable& table) {
+  Deal(map, table);
   std::map<ShardId, std::size_t> lanes;
   for (const auto& [name, keyspace] : map.keyspaces) {
-    if (keyspace.promise.replication != keyspace::Replication::kLeaderless) continue;
+    if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kNone) continue;
     for (const placement::Shard& shard : keyspace.shards) {
       lanes[shard.id] = exchange_.LaneOf(shard.id);
     }
@@ -250,8 +261,8 @@ Admission::Bounds CellLanes::BoundsOf(std::size_t lane) const {
       ++here;
       if (exchange_.LaneOf(shard.id) == lane) ++there;
     }
-    bound.writes_per_second = std::max<std::uint64_t>(
-        1, bound.writes_per_second * there / std::max<std::uint64_t>(here, 1));
+    if (here == 0) continue;  // a paxos keyspace is on one lane
+    bound.writes_per_second = std::max<std::uint64_t>(1, bound.writes_per_second * there / here);
   }
   return bounds;
 }
@@ -264,7 +275,7 @@ const LaneShard* CellLanes::Find(ShardId shard) const {
 }
 
 std::optional<QuotaUse> CellLanes::UseOf(ShardId shard) const {
-  const auto lane = uses_.find(exchange_.LaneOf(shard));
+  const auto lane = uses_.find(exchange_.IsDealt(shard) ? LaneOf(shard) : table().ReactorOf(shard));
   if (lane == uses_.end()) return std::nullopt;
   const auto found = lane->second.find(shard);
   return found == lane->second.end() ? std::nullopt : std::optional(found->second);

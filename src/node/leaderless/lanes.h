@@ -11,6 +11,7 @@
 #include "node/host/journal.h"
 #include "node/host/lane_view.h"
 #include "node/host/lost_memory.h"
+#include "node/host/shard_table.h"
 #include "node/kind/lanes.h"
 #include "node/leaderless/lane_peers.h"
 #include "node/leaderless/replicas.h"
@@ -57,6 +58,16 @@ class LaneCells final : public ShardLanes {
   LanePeers& peers() { return host_.peers; }
   runtime::World& world() { return host_.lane.world(); }
 
+  Admission& admission() { return admission_; }
+
+  /// The lane's other protocols, which are opened after its replicas.
+  struct Protocols {
+    Kind* paxos = nullptr;
+    Kind* sites = nullptr;
+    std::function<std::optional<QuotaUse>(ShardId)> use_of_registers;
+  };
+  void SetProtocols(Protocols protocols) { protocols_ = std::move(protocols); }
+
   /// Where the leaderless shards of the next map are.
   void Take(std::map<ShardId, std::size_t> lanes);
   std::size_t LaneOf(ShardId shard) const override {
@@ -74,6 +85,7 @@ class LaneCells final : public ShardLanes {
 
   const Host host_;
   Admission admission_;
+  Protocols protocols_;
   std::map<ShardId, std::size_t> lanes_;
   std::unique_ptr<Journal> journal_;
   std::unique_ptr<LeaderlessReplicas> replicas_;
@@ -94,8 +106,8 @@ class CellLanes {
     std::function<runtime::Task<Result<clock::Actor>>()> next_actor;
     std::string data_dir;
     storage::EngineFactory engines;
-    LeaderlessOptions options;  ///< of one lane
-    Admission& admission;       ///< the first lane's
+    LeaderlessOptions options;                                  ///< of one lane
+    Admission& admission;                                       ///< the first lane's
     std::function<bool(const placement::Shard&)> has_followed;  ///< as the first lane's
   };
   /// Opens the lanes beside the first. All that `host` names outlives it, and the lanes are ended
@@ -112,7 +124,7 @@ class CellLanes {
   /// Once those are open.
   void Serve();
   /// Gives the map's new shards a lane, and tells all lanes. Before any of them follows the map.
-  void Assign(const placement::ClusterMap& map);
+  void Assign(const placement::ClusterMap& map, const ShardTable& table);
   runtime::Task<void> PrepareToStop(Instant deadline);
 
   std::size_t LaneOf(ShardId shard) const { return exchange_.LaneOf(shard); }
@@ -127,7 +139,8 @@ class CellLanes {
 
  private:
   explicit CellLanes(Host host);
-  void Deal(const placement::ClusterMap& map);
+  const ShardTable& table() const;
+  void Deal(const placement::ClusterMap& map, const ShardTable& table);
   /// Its share of what this node may take, by how many of each keyspace's shards it has.
   Admission::Bounds BoundsOf(std::size_t lane) const;
   runtime::Task<void> ShareBounds();

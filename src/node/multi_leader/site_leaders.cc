@@ -131,7 +131,7 @@ void SiteLeaders::Tell(MetricSamples& out) const {
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (!keyspace::HasSites(keyspace.promise)) continue;
     const placement::Shard& shard = keyspace.shards.front();
-    if (!leases_.contains(shard.id)) continue;
+    if (!leases_.contains(shard.id) || !host_.cells.Holds(shard.id)) continue;
     out.Add(Metric::kSiteLeads, host_.cells.Serves(shard) ? 1 : 0, {name});
     for (const auto& [site, ms] :
          placement::BehindOf(*map, host_.self, now_ms, host_.copies.HeardUntil(shard.id))) {

@@ -16,6 +16,8 @@ std::string GroupDir(const NodeConfig& config, ShardId shard) {
 namespace {
 // Longer than one client alone takes from answer to answer: its next command carries the notice.
 constexpr Duration kCommitNoticeDelay = 1ms;
+// Several round trips of a local network: the most that a slow follower adds to a read.
+constexpr Duration kReadHedgeDelay = 2ms;
 // Where nobody asks other replicas what was just written.
 constexpr Duration kLateNoticeDelay = 20ms;
 // What a command adds to a client's request.
@@ -29,6 +31,7 @@ RaftReplicaOptions OptionsOf(const GroupHost& host, ShardId shard) {
   options.raft.election_timeout = config.election_timeout;
   options.raft.heartbeat_interval = config.heartbeat_interval;
   options.raft.commit_notice_delay = kCommitNoticeDelay;
+  options.raft.read_hedge_delay = kReadHedgeDelay;
   options.command_bytes_max =
       std::max(options.command_bytes_max, config.request_bytes_max + kCommandOverhead);
   options.raft.uncommitted_bytes_max =

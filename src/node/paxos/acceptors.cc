@@ -45,7 +45,8 @@ bool HasRegisters(const placement::Keyspace& keyspace) {
 Result<Epoch> Acceptors::EpochOf(ShardId shard) const {
   const placement::ClusterMapPtr map = control_.map();
   const placement::Shard* found = map->FindShard(shard);
-  if (found == nullptr || ReplicaOn(self_, *found) == nullptr) return Fail(ErrorCode::kNotReplica);
+  if (found == nullptr || ReplicaOn(self_, *found) == nullptr || !Owns(shard))
+    return Fail(ErrorCode::kNotReplica);
   // After a restart the map may lag behind what was promised before.
   if (found->epoch < store_.fence(shard)) return Fail(ErrorCode::kNotReplica, "map is behind");
   if (store_.damaged())
@@ -170,6 +171,7 @@ void Acceptors::FollowMap() {
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (!HasRegisters(keyspace)) continue;
     for (const placement::Shard& shard : keyspace.shards) {
+      if (!Owns(shard.id)) continue;
       if (ReplicaOn(self_, shard) != nullptr) {
         if (shard.epoch > store_.fence(shard.id)) store_.Fence(shard.id, shard.epoch);
       } else if (const Epoch fence = store_.fence(shard.id);

@@ -42,6 +42,7 @@ class Acceptors {
   /// Fences shards in their newest epoch, and forgets registers of shards that have left this node.
   /// After every new map.
   void FollowMap();
+  bool Owns(ShardId shard) const { return store_.Owns(shard); }
 
  private:
   /// This node's acceptor of the shard in the newest epoch known here.

@@ -37,7 +37,7 @@ void Moves::FollowMap() {
     for (const placement::Shard& shard : keyspace.shards) {
       const auto replica = std::ranges::find(shard.replicas, self_, &placement::ShardReplica::node);
       if (replica == shard.replicas.end() || moves_.contains(shard.id)) continue;
-      if (!placement::IsAsked(*map, shard, *replica)) continue;
+      if (!store_.Owns(shard.id) || !placement::IsAsked(*map, shard, *replica)) continue;
       auto& move = moves_[shard.id];
       move = std::make_unique<Move>();
       move->epoch = shard.epoch;
@@ -51,7 +51,7 @@ void Moves::FollowMap() {
 bool Moves::HasFollowed(const placement::Shard& shard) const {
   const auto replica = std::ranges::find(shard.replicas, self_, &placement::ShardReplica::node);
   if (replica == shard.replicas.end()) return false;
-  if (!placement::IsAsked(*control_.map(), shard, *replica)) return true;
+  if (!store_.Owns(shard.id) || !placement::IsAsked(*control_.map(), shard, *replica)) return true;
   const auto move = moves_.find(shard.id);
   return move != moves_.end() && move->second->epoch == shard.epoch && move->second->done;
 }

@@ -1,8 +1,10 @@
 #include "node/paxos/paxos_keyspaces.h"
 
+#include <functional>
 #include <map>
 #include <utility>
 
+#include "base/coding.h"
 #include "keyspace/sites.h"
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
@@ -15,6 +17,7 @@
 #include "node/paxos/register_store.h"
 #include "node/paxos/rounds.h"
 #include "node/quota/census.h"
+#include "node/route/reactor_registers.h"
 #include "storage/durable_dir.h"
 #include "storage/engine_home.h"
 
@@ -24,11 +27,12 @@ using runtime::Task;
 
 namespace {
 
-registers::StoreOptions StoreOptionsOf(const PaxosOptions& options) {
+registers::StoreOptions StoreOptionsOf(const PaxosOptions& options, const ShardLocator* locator) {
   return {.cache_bytes_max = options.cache_bytes_max,
           .dirty_bytes = options.dirty_bytes,
           .journal_bytes = options.journal_bytes,
-          .write_back_interval = options.write_back_interval};
+          .write_back_interval = options.write_back_interval,
+          .locator = locator};
 }
 
 registers::RoundsOptions RoundsOptionsOf(const PaxosOptions& options) {
@@ -49,7 +53,7 @@ struct PaxosKeyspaces::Parts {
   Parts(Host h, PaxosOptions o)
       : host(std::move(h)),
         options(o),
-        store(world, host.journal, StoreOptionsOf(o)),
+        store(world, host.journal, StoreOptionsOf(o, host.locator)),
         census(world, [this](ShardId shard) { return Count(shard); }),
         acceptors(world, self, control, store) {}
 
@@ -58,6 +62,8 @@ struct PaxosKeyspaces::Parts {
   void Tell(MetricSamples& out) const;
   void FollowMap();
   Task<void> MapLoop();
+  using Handler = Task<Result<std::string>> (Parts::*)(std::string body);
+  Task<Result<std::string>> Route(Handler handler, NodeId from, std::string body, Instant deadline);
   Task<Result<std::string>> OnPaxos(std::string body);
   Task<Result<std::string>> OnKeys(std::string body);
   Task<Result<std::string>> OnRecall(std::string body);
@@ -66,7 +72,7 @@ struct PaxosKeyspaces::Parts {
   runtime::World& world = host.world;
   const NodeId self = host.self;
   Control& control = host.control;
-  Transport& transport = host.transport;
+  Peers& transport = host.transport;
   const PaxosOptions options;
   registers::RegisterStore store;
   Census census;
@@ -74,6 +80,7 @@ struct PaxosKeyspaces::Parts {
   std::unique_ptr<registers::Rounds> rounds;
   std::map<std::string, std::unique_ptr<registers::KeyspaceRegisters>, std::less<>> keyspaces;
   std::map<std::string, std::unique_ptr<ConditionalWrites>, std::less<>> conditional;
+  std::map<std::string, std::unique_ptr<ReactorRegisters>, std::less<>> elsewhere;
   std::unique_ptr<registers::Moves> moves;
   std::unique_ptr<registers::Recall> recall;  ///< after a loss
   std::shared_ptr<const Metrics::Source> told;
@@ -130,15 +137,26 @@ void PaxosKeyspaces::Parts::Begin() {
                                                  host.lost);
     recall->Begin();
   }
-  transport.OnCall(Method::kPaxos,
-                   [this](NodeId, std::string body, Instant) { return OnPaxos(std::move(body)); });
-  transport.OnCall(Method::kPaxosKeys,
-                   [this](NodeId, std::string body, Instant) { return OnKeys(std::move(body)); });
-  transport.OnCall(Method::kPaxosRecall,
-                   [this](NodeId, std::string body, Instant) { return OnRecall(std::move(body)); });
+  transport.OnCall(Method::kPaxos, std::bind_front(&Parts::Route, this, &Parts::OnPaxos));
+  transport.OnCall(Method::kPaxosKeys, std::bind_front(&Parts::Route, this, &Parts::OnKeys));
+  transport.OnCall(Method::kPaxosRecall, std::bind_front(&Parts::Route, this, &Parts::OnRecall));
   FollowMap();
   told = world.metrics().AddSource([this](MetricSamples& out) { Tell(out); });
   scope.Spawn(MapLoop());
+}
+
+/// Runs `handler` on the reactor of the shard that the request begins with.
+Task<Result<std::string>> PaxosKeyspaces::Parts::Route(Handler handler, NodeId /*from*/,
+                                                       std::string body, Instant deadline) {
+  std::string_view in = body;
+  const ShardId shard(GetVarint(in).value_or(0));
+  if (store.Owns(shard)) return (this->*handler)(std::move(body));
+  const std::size_t owner = host.locator->ReactorOf(shard);
+  return host.locator->Ask<std::string>(
+      owner, deadline,
+      [all = host.siblings, owner, handler, body = std::move(body)](const Reactor&) mutable {
+        return std::invoke(handler, *(*all)[owner]->parts_, std::move(body));
+      });
 }
 
 void PaxosKeyspaces::Parts::Tell(MetricSamples& out) const {
@@ -190,7 +208,10 @@ Task<void> PaxosKeyspaces::Parts::MapLoop() {
   }
 }
 
-PaxosKeyspaces::PaxosKeyspaces(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+PaxosKeyspaces::PaxosKeyspaces(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {
+  const Host& host = parts_->host;
+  if (host.locator != nullptr) (*host.siblings)[host.locator->index()] = this;
+}
 PaxosKeyspaces::~PaxosKeyspaces() = default;
 
 Registers* PaxosKeyspaces::registers(std::string_view name) {
@@ -206,6 +227,11 @@ Registers* PaxosKeyspaces::registers(std::string_view name) {
   // A wide-column keyspace has a register for each partition with conditional writes.
   if (keyspace->promise.replication == keyspace::Replication::kPaxos ||
       keyspace::HoldsTables(keyspace->promise)) {
+    if (!parts.store.Owns(keyspace->shards.front().id)) {
+      return find(parts.elsewhere, [&] {
+        return std::make_unique<ReactorRegisters>(*parts.host.locator, std::string(name));
+      });
+    }
     return find(parts.keyspaces, [&] {
       return std::make_unique<registers::KeyspaceRegisters>(
           parts.world, parts.control, *parts.rounds, parts.host.admission, std::string(name));

@@ -4,13 +4,14 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "node/control/control.h"
 #include "node/host/failure_detector.h"
 #include "node/host/journal.h"
 #include "node/host/lost_memory.h"
-#include "node/host/transport.h"
+#include "node/host/peers.h"
 #include "node/kind/kind.h"
 #include "node/kind/registers.h"
 #include "node/settings/quota.h"
@@ -21,6 +22,7 @@
 namespace coterie::node {
 
 class Admission;
+class ShardLocator;
 namespace registers {
 class Rounds;
 }
@@ -44,10 +46,10 @@ struct PaxosStats {
   std::uint64_t carried = 0;        ///< registers decided anew for a replica that moves
 };
 
-/// Paxos keyspaces on one node: the acceptors of the shards that have a replica here, and access to
-/// every register of the cluster from here. Beside last-writer-wins keyspaces there are registers,
-/// too: what conditional writes of them are decided in. Serves Method::kPaxos, kPaxosKeys and
-/// kPaxosRecall.
+/// Paxos keyspaces on one reactor: the acceptors of the shards that have a replica here, and access
+/// to every register of the cluster from here. Beside last-writer-wins keyspaces there are
+/// registers, too: what conditional writes of them are decided in. Serves Method::kPaxos,
+/// kPaxosKeys and kPaxosRecall.
 class PaxosKeyspaces final : public Kind {
  public:
   /// What it stands on; all of it outlives it.
@@ -56,7 +58,7 @@ class PaxosKeyspaces final : public Kind {
     NodeId self;
     std::uint16_t incarnation;  ///< of this start of the node: no other start had it
     Control& control;
-    Transport& transport;
+    Peers& transport;
     Journal& journal;  ///< Journal::kPaxos, not replayed yet
     LostMemory& lost;
     storage::EngineFactory engines;
@@ -65,6 +67,9 @@ class PaxosKeyspaces final : public Kind {
     Cells* cells = nullptr;  ///< null: there are no conditional writes
     /// What its keyspaces may take; null: whatever there is room for.
     Admission* admission = nullptr;
+    const ShardLocator* locator = nullptr;  ///< null: the node has one reactor
+    /// By reactor; required with `locator`. Each entry is set and used only on its reactor.
+    std::shared_ptr<std::vector<PaxosKeyspaces*>> siblings = nullptr;
   };
   /// Recovers what this node's acceptors have promised, from the journal and the engine, and sets
   /// the transport's handlers; call before Transport::Start, and stop the transport first. Errors:

@@ -63,6 +63,34 @@ TEST(Paxos, FoldsWhatWaits) {
   EXPECT_LE(cluster.node(kA)->paxos->stats().rounds, 5u);
 }
 
+runtime::Task<void> UpdateAndLeave(testing::PaxosNode* node, Duration patience, int* late_calls) {
+  const auto left = std::make_shared<bool>(false);
+  Registers::Decide decide = [left, late_calls](const std::optional<Registers::Value>& current) {
+    *late_calls += *left ? 1 : 0;
+    return Append("x")(current);
+  };
+  (void)co_await node->paxos->registers("r")->Update("k", decide, node->world->Now() + patience);
+  *left = true;
+}
+
+// A change may refer to its caller's variables, and its round goes on for the others in it.
+TEST(Paxos, AChangeIsNotCalledAfterItsCallerHasLeft) {
+  PaxosCluster cluster(3, 3, 3);
+  cluster.StartAll();
+  for (const NodeId node : {kB, kC}) cluster.sim().Pause(cluster.handle(node));
+  int late_calls = 0;
+  for (const Duration patience : {10ms, 5000ms}) {
+    cluster.On(kA, [&late_calls, patience](testing::PaxosNode& node) {
+      return UpdateAndLeave(&node, patience, &late_calls);
+    });
+  }
+  cluster.sim().RunFor(50ms);
+  for (const NodeId node : {kB, kC}) cluster.sim().Resume(cluster.handle(node));
+  cluster.sim().RunFor(1s);
+  EXPECT_EQ(late_calls, 0);
+  EXPECT_EQ(cluster.Text(kB, "k"), "x");
+}
+
 // On a full disk a node refuses what adds, before anything happened, and takes what removes; others
 // go on, and so does it once there is space.
 TEST(Paxos, AFullDiskTakesRemovalsOnly) {

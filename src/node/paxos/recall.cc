@@ -49,6 +49,7 @@ Task<bool> Recall::AllShards() {
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (!HasRegisters(keyspace)) continue;
     for (const placement::Shard& shard : keyspace.shards) {
+      if (!store_.Owns(shard.id)) continue;
       const auto mine = std::ranges::find(shard.replicas, self_, &placement::ShardReplica::node);
       if (mine == shard.replicas.end() || !store_.forgetful(shard.id)) continue;
       // One that joins has voted in no epoch that counts any more.

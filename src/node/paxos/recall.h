@@ -9,7 +9,7 @@
 #include "clock/dot.h"
 #include "node/control/control.h"
 #include "node/host/lost_memory.h"
-#include "node/host/transport.h"
+#include "node/host/peers.h"
 #include "node/paxos/codec.h"
 #include "node/paxos/register_store.h"
 #include "runtime/scope.h"
@@ -24,7 +24,7 @@ namespace coterie::node::registers {
 class Recall {
  public:
   /// All outlive it. `self_ballots`: of this start's proposers.
-  Recall(runtime::World& world, NodeId self, Control& control, Transport& transport,
+  Recall(runtime::World& world, NodeId self, Control& control, Peers& transport,
          RegisterStore& store, clock::Actor self_ballots, LostMemory& lost)
       : world_(world),
         self_(self),
@@ -61,7 +61,7 @@ class Recall {
   runtime::World& world_;
   const NodeId self_;
   Control& control_;
-  Transport& transport_;
+  Peers& transport_;
   RegisterStore& store_;
   const clock::Actor proposer_;
   LostMemory& lost_;

@@ -12,6 +12,7 @@
 #include "base/status.h"
 #include "consensus/paxos/acceptor.h"
 #include "node/host/journal.h"
+#include "node/host/shard_locator.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -27,6 +28,7 @@ struct StoreOptions {
   std::size_t dirty_bytes = 16u << 20;
   std::uint64_t journal_bytes = 64u << 20;
   Duration write_back_interval = 30s;
+  const ShardLocator* locator = nullptr;  ///< null: the node has one reactor
 };
 
 /// What the acceptors of one node must not forget: the registers of all its shards, each shard's
@@ -42,6 +44,12 @@ class RegisterStore {
   Status Load(std::unique_ptr<storage::Engine> engine, std::uint64_t start);
   /// The start of this node that Load counted, `start` or more; durable when Load's records are.
   std::uint64_t starts() const { return starts_; }
+
+  /// Whether this reactor has the node's proposer of the shard, and its acceptor if there is one.
+  bool Owns(ShardId shard) const {
+    return options_.locator == nullptr ||
+           options_.locator->ReactorOf(shard) == options_.locator->index();
+  }
 
   /// The register, to be changed in place; call Save right after a change. Valid until the next
   /// call of Find. Errors: kCorruptState, kIo (the engine), to be told to OnDamage.

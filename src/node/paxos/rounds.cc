@@ -24,7 +24,7 @@ struct Rounds::Round {
   bool reached = false;
 };
 
-Rounds::Rounds(runtime::World& world, NodeId self, Control& control, Transport& transport,
+Rounds::Rounds(runtime::World& world, NodeId self, Control& control, Peers& transport,
                Acceptors& acceptors, clock::Actor proposer, FailureDetector* detector,
                RoundsOptions options)
     : world_(world),
@@ -38,7 +38,7 @@ Rounds::Rounds(runtime::World& world, NodeId self, Control& control, Transport& 
 
 std::optional<paxos::Replicas> Rounds::Replicas(ShardId shard, std::string_view key) const {
   paxos::Replicas replicas = ReplicasOfRegister(*control_.map(), shard, key);
-  if (replicas.voters.empty()) return std::nullopt;
+  if (replicas.voters.empty() || !acceptors_.Owns(shard)) return std::nullopt;
   return replicas;
 }
 
@@ -115,7 +115,8 @@ std::uint64_t Rounds::NowUs() const {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(0, world_.WallNow().earliest_ns / 1000));
 }
 
-// The batch is fixed from here on: every try folds the same changes, in order.
+// Every try folds the batch's changes in order. One whose caller has left is skipped: its outcome
+// is unknown already, and it may refer to that caller's variables.
 void Rounds::StartChange(Register& reg, Round& round) {
   ++stats_.rounds;
   stats_.folded += round.batch.size();
@@ -127,8 +128,10 @@ void Rounds::StartChange(Register& reg, Round& round) {
         std::vector<Bytes>& results = state->results[number];
         paxos::Decision all{.write = false, .bytes = current};
         for (const auto& waiting : state->batch) {
-          paxos::Decision decision = waiting->fold(all.bytes, number);
-          if (decision.write) all = std::move(decision);
+          if (!waiting->abandoned) {
+            paxos::Decision decision = waiting->fold(all.bytes, number);
+            if (decision.write) all = std::move(decision);
+          }
           results.push_back(all.bytes);
         }
         return all;

@@ -17,7 +17,7 @@
 #include "consensus/paxos/proposer.h"
 #include "node/control/control.h"
 #include "node/host/failure_detector.h"
-#include "node/host/transport.h"
+#include "node/host/peers.h"
 #include "node/paxos/acceptors.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -67,7 +67,7 @@ struct RoundsStats {
 /// Reads and changes of single registers by asking the replicas of their shard, wherever they are.
 class Rounds {
  public:
-  Rounds(runtime::World& world, NodeId self, Control& control, Transport& transport,
+  Rounds(runtime::World& world, NodeId self, Control& control, Peers& transport,
          Acceptors& acceptors, clock::Actor proposer, FailureDetector* detector,
          RoundsOptions options);
 
@@ -173,7 +173,7 @@ class Rounds {
   runtime::World& world_;
   const NodeId self_;
   Control& control_;
-  Transport& transport_;
+  Peers& transport_;
   Acceptors& acceptors_;
   FailureDetector* const detector_;
   const RoundsOptions options_;

@@ -1,6 +1,5 @@
 // Lies on purpose, for demo clusters and tests: what the others are for.
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "consensus/pbft/codec.h"
@@ -12,19 +11,12 @@ namespace {
 
 constexpr Duration kJustInTime = 800ms;  // a request may wait for a second
 constexpr std::size_t kOverheardMax = 256;
-constexpr std::array<std::string_view, 8> kNames = {
-    "honest", "silent", "equivocate", "slow", "lie-state", "bad-view-change", "replay", "censor"};
 
 }  // namespace
 
 Status Replica::Misbehave(std::string_view behaviour) {
-  const auto named = std::ranges::find(kNames, behaviour);
-  if (named == kNames.end()) {
-    std::string all;
-    for (const std::string_view name : kNames) all += (all.empty() ? "" : ", ") + std::string(name);
-    return Fail(ErrorCode::kInvalidArgument, all);
-  }
-  behaviour_ = static_cast<Behaviour>(named - kNames.begin());
+  COT_ASSIGN(const std::size_t number, ParseMisbehaviour(behaviour));
+  behaviour_ = static_cast<Behaviour>(number);
   censored_.clear();
   overheard_.clear();
   host_.world.log().Warn("pbft", "{}: this replica is {} now", keyspace_, behaviour);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "node/pbft/replica.h"
 #include "node/pbft/shelf.h"
 #include "node/pbft/wire.h"
+#include "node/route/reactor_registers.h"
 #include "placement/occupancy.h"
 #include "placement/plan.h"
 #include "runtime/disk.h"
@@ -30,9 +32,16 @@ constexpr std::uint64_t kJournalBytes = 64u << 20;
 constexpr Duration kReports = 500ms;
 constexpr Duration kReportPatience = 5s;
 
-/// The node's key, made when it is first needed.
-Task<Result<security::SigningKey>> OwnKey(runtime::World* world, std::string path) {
+/// The node's key, made when it is first needed. Another reactor begins with a copy of the one in
+/// `first_dir`, if there is one yet.
+Task<Result<security::SigningKey>> OwnKey(runtime::World* world, std::string path,
+                                          std::string first_dir) {
   auto seed = co_await runtime::ReadFile(world->disk(), path, security::kSeedBytes);
+  if (!seed && seed.error().code == ErrorCode::kNotFound && !first_dir.empty()) {
+    first_dir += "/key";
+    seed = co_await runtime::ReadFile(world->disk(), first_dir, security::kSeedBytes);
+    if (seed) COT_CO_TRY(co_await runtime::ReplaceFile(world->disk(), path, *seed));
+  }
   if (seed) {
     auto read = security::SigningKey::Read(*seed);
     if (!read) co_return Fail(ErrorCode::kCorruptState, path);
@@ -172,6 +181,12 @@ struct PbftKeyspaces::Parts {
 
   Task<Status> Prepare();
   void Begin();
+  bool Owns(ShardId shard) const {
+    return host.locator == nullptr || host.locator->ReactorOf(shard) == host.locator->index();
+  }
+  void AnnounceServed();
+  Task<Result<std::string>> RouteCall(NodeId from, std::string body, Instant deadline);
+  void RouteFrame(NodeId from, std::string_view body);
   bool IsNeeded(const placement::ClusterMap& map) const;
   void FollowMap();
   Task<void> MapLoop();
@@ -189,13 +204,16 @@ struct PbftKeyspaces::Parts {
   std::map<ShardId, std::shared_ptr<bft::Replica>> replicas;
   std::vector<ShardId> dropped;  ///< whose states the engine still has
   std::map<std::string, std::unique_ptr<Front>, std::less<>> fronts;
+  std::map<std::string, ReactorRegisters, std::less<>> elsewhere;
+  std::set<ShardId> announced;
   runtime::Scope scope;
 };
 
 /// A node without such a replica pays for none.
 Task<Status> PbftKeyspaces::Parts::Prepare() {
   COT_CO_TRY(co_await storage::MakeDirDurable(host.world.disk(), host.dir));
-  COT_CO_ASSIGN(security::SigningKey own, co_await OwnKey(&host.world, host.dir + "/key"));
+  COT_CO_ASSIGN(security::SigningKey own,
+                co_await OwnKey(&host.world, host.dir + "/key", host.first_dir));
   storage::DirectoryHome home(host.world, host.engines, host.dir);
   COT_CO_ASSIGN(auto engine, co_await home.OpenCurrent());
   COT_CO_ASSIGN(found, shelf.Load(std::move(engine)));
@@ -217,9 +235,9 @@ Task<Result<std::unique_ptr<PbftKeyspaces>>> PbftKeyspaces::Open(Host host) {
 
 void PbftKeyspaces::Parts::Begin() {
   host.transport.OnMessage(FrameType::kPbft,
-                           [this](NodeId from, std::string_view body) { OnFrame(from, body); });
-  host.transport.OnCall(Method::kPbft, [this](NodeId from, std::string body, Instant) {
-    return OnCall(from, std::move(body));
+                           [this](NodeId from, std::string_view body) { RouteFrame(from, body); });
+  host.transport.OnCall(Method::kPbft, [this](NodeId from, std::string body, Instant deadline) {
+    return RouteCall(from, std::move(body), deadline);
   });
   host.journal.OnDurable([this] {
     for (const auto& [shard, replica] : replicas) replica->OnDurable();
@@ -233,7 +251,8 @@ bool PbftKeyspaces::Parts::IsNeeded(const placement::ClusterMap& map) const {
   return std::ranges::any_of(map.keyspaces, [this](const auto& entry) {
     const placement::Keyspace& keyspace = entry.second;
     return keyspace.promise.replication == keyspace::Replication::kPbft &&
-           FindIn(keyspace.shards.front(), host.self) != nullptr;
+           FindIn(keyspace.shards.front(), host.self) != nullptr &&
+           Owns(keyspace.shards.front().id);
   });
 }
 
@@ -242,7 +261,7 @@ void PbftKeyspaces::Parts::FollowMap() {
   for (const auto& [name, keyspace] : map->keyspaces) {
     if (keyspace.promise.replication != keyspace::Replication::kPbft) continue;
     for (const placement::Shard& shard : keyspace.shards) {
-      if (FindIn(shard, host.self) == nullptr) continue;
+      if (FindIn(shard, host.self) == nullptr || !Owns(shard.id)) continue;
       const bft::Replica::Place place = PlaceIn(*map, shard, host.self);
       const auto here = replicas.find(shard.id);
       if (here != replicas.end()) {
@@ -277,12 +296,26 @@ void PbftKeyspaces::Parts::FollowMap() {
     if (is_gone(entry.first)) dropped.push_back(entry.first);
     return is_gone(entry.first);
   });
+  AnnounceServed();
+}
+
+void PbftKeyspaces::Parts::AnnounceServed() {
+  if (host.locator == nullptr) return;
+  std::set<ShardId> served;
+  for (const auto& [shard, replica] : replicas) {
+    if (!replica->serves()) continue;
+    served.insert(shard);
+    if (announced.erase(shard) == 0) host.locator->AnnounceOpen(shard, NodeId(), Term());
+  }
+  for (const ShardId shard : announced) host.locator->AnnounceClosed(shard);
+  announced = std::move(served);
 }
 
 /// Says of the replicas here that the keyspace has moved, once it has.
 Task<void> PbftKeyspaces::Parts::ReportLoop() {
   for (;;) {
     co_await runtime::Sleep(host.world.executor(), kReports);
+    AnnounceServed();
     const placement::ClusterMapPtr map = host.control.map();
     std::vector<std::pair<ShardId, Epoch>> moved;
     for (const auto& [id, replica] : replicas) {
@@ -343,6 +376,31 @@ Task<Status> PbftKeyspaces::Parts::Save() {
   co_return Ok();
 }
 
+void PbftKeyspaces::Parts::RouteFrame(NodeId from, std::string_view body) {
+  std::string_view in = body;
+  const ShardId shard(GetVarint(in).value_or(0));
+  if (Owns(shard)) return OnFrame(from, body);
+  const std::size_t owner = host.locator->ReactorOf(shard);
+  runtime::Lane* const lane = host.locator->reactor(owner).lane;
+  if (lane->full()) return;  // the protocol tolerates lost messages
+  lane->Post([all = host.siblings, owner, from, frame = std::string(body)] {
+    (*all)[owner]->parts_->OnFrame(from, frame);
+  });
+}
+
+Task<Result<std::string>> PbftKeyspaces::Parts::RouteCall(NodeId from, std::string body,
+                                                          Instant deadline) {
+  std::string_view in = std::string_view(body).substr(body.empty() ? 0 : 1);
+  const ShardId shard(GetVarint(in).value_or(0));
+  if (Owns(shard)) return OnCall(from, std::move(body));
+  const std::size_t owner = host.locator->ReactorOf(shard);
+  return host.locator->Ask<std::string>(
+      owner, deadline,
+      [all = host.siblings, owner, from, body = std::move(body)](const Reactor&) mutable {
+        return (*all)[owner]->parts_->OnCall(from, std::move(body));
+      });
+}
+
 void PbftKeyspaces::Parts::OnFrame(NodeId from, std::string_view body) {
   const auto shard = GetVarint(body);
   const auto replica = shard ? replicas.find(ShardId(*shard)) : replicas.end();
@@ -367,7 +425,10 @@ Task<Result<std::string>> PbftKeyspaces::Parts::OnCall(NodeId from, std::string 
   co_return Fail(ErrorCode::kUnimplemented, "pbft: a call of a newer version");
 }
 
-PbftKeyspaces::PbftKeyspaces(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+PbftKeyspaces::PbftKeyspaces(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {
+  const Host& host = parts_->host;
+  if (host.locator != nullptr) (*host.siblings)[host.locator->index()] = this;
+}
 PbftKeyspaces::~PbftKeyspaces() { parts_->host.journal.OnDurable({}); }
 
 bool PbftKeyspaces::Serves(const placement::Shard& shard) const {
@@ -380,6 +441,11 @@ Registers* PbftKeyspaces::registers(std::string_view name) {
   const placement::Keyspace* const keyspace = map->Find(name);
   if (keyspace == nullptr || keyspace->promise.replication != keyspace::Replication::kPbft)
     return nullptr;
+  const ShardLocator* const locator = parts_->host.locator;
+  if (locator != nullptr && locator->FindSibling(keyspace->shards.front().id) != nullptr) {
+    const std::string& key = keyspace->promise.name;
+    return &parts_->elsewhere.try_emplace(key, *locator, key).first->second;
+  }
   if (!Serves(keyspace->shards.front())) return nullptr;  // one that does is asked
   const auto known = parts_->fronts.find(name);
   if (known != parts_->fronts.end()) return known->second.get();

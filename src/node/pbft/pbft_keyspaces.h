@@ -3,12 +3,13 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "node/control/control.h"
 #include "node/host/journal.h"
 #include "node/host/lost_memory.h"
-#include "node/host/transport.h"
+#include "node/host/peers.h"
 #include "node/kind/kind.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
@@ -16,7 +17,9 @@
 
 namespace coterie::node {
 
-/// Keyspaces whose replicas may lie, on one node: the replicas that the cluster map places here.
+class ShardLocator;
+
+/// Keyspaces whose replicas may lie, on one reactor: the replicas that the cluster map places here.
 /// Serves FrameType::kPbft and Method::kPbft.
 class PbftKeyspaces final : public Kind {
  public:
@@ -25,12 +28,16 @@ class PbftKeyspaces final : public Kind {
     runtime::World& world;
     NodeId self;
     Control& control;
-    Transport& transport;
+    Peers& transport;
     Journal& journal;  ///< bft::kJournal, not replayed yet
     LostMemory& lost;
     storage::EngineFactory engines;
-    std::string dir;               ///< of the engine and the node's key, made if missing
-    Duration save_interval = 10s;  ///< of the states; the journal has what came since
+    std::string dir;                  ///< of the engine and the node's key, made if missing
+    Duration save_interval = 10s;     ///< of the states; the journal has what came since
+    ShardLocator* locator = nullptr;  ///< null: the node has one reactor
+    /// By reactor; required with `locator`. Each entry is set and used only on its reactor.
+    std::shared_ptr<std::vector<PbftKeyspaces*>> siblings = nullptr;
+    std::string first_dir = {};  ///< the first reactor's `dir`; empty on that reactor
   };
   /// Recovers the replicas that the node has, and sets the transport's handlers; call before
   /// Transport::Start, and stop the transport first. Errors: kCorruptState, kCorruptLog, kDiskFull,
@@ -40,7 +47,8 @@ class PbftKeyspaces final : public Kind {
 
   // Kind
   bool Serves(const placement::Shard& shard) const override;
-  /// Of a pbft keyspace that has a replica here: ProvenRegisters as well (node/kind/proven.h).
+  /// Of a pbft keyspace that has a replica here: ProvenRegisters as well (node/kind/proven.h),
+  /// but only on the replica's reactor.
   Registers* registers(std::string_view keyspace) override;
 
  private:

@@ -14,7 +14,7 @@
 #include "model/proven/answer.h"
 #include "model/proven/ledger.h"
 #include "node/host/lost_memory.h"
-#include "node/host/transport.h"
+#include "node/host/peers.h"
 #include "node/kind/proven.h"
 #include "node/pbft/shelf.h"
 #include "runtime/scope.h"
@@ -31,7 +31,7 @@ class Replica final : public pbft::Service {
   struct Host {
     runtime::World& world;
     NodeId self;
-    Transport& transport;
+    Peers& transport;
     Shelf& shelf;
     const security::SigningKey& key;
     LostMemory& lost;

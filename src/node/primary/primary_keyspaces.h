@@ -12,10 +12,8 @@
 #include "node/kind/appointed.h"
 #include "node/kind/kind.h"
 #include "node/primary/lost_writes.h"
+#include "node/primary/primary_replicas.h"
 #include "node/primary/rulings.h"
-#include "replication/primary/ack_change.h"
-#include "replication/primary/cascade.h"
-#include "replication/primary/in_sync.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 
@@ -33,9 +31,11 @@ class PrimaryKeyspaces final : public Kind {
     Control& control;
     OperatorControl& operators;  ///< have promises changed
     Transport& transport;
-    Kind& logs;       ///< has the replicas: Kind::kv, Kind::appointed
-    std::string dir;  ///< for what is lost
-    Duration lease;   ///< how long a primary may answer unconfirmed
+    Kind& logs;                             ///< has the replicas: Kind::kv, Kind::appointed
+    std::string dir;                        ///< for what is lost
+    Duration lease;                         ///< how long a primary may answer unconfirmed
+    const ShardLocator* locator = nullptr;  ///< null: the node has one reactor
+    PolicyPtr (*policy_on)(const Reactor&) = nullptr;  ///< called on that reactor
   };
   /// Sets the transport's handler; call before Transport::Start, and stop the transport first.
   /// Errors: kIo, kCorruptState.
@@ -47,28 +47,13 @@ class PrimaryKeyspaces final : public Kind {
   runtime::Task<Result<LostWrites>> Lost(placement::Keyspace keyspace) override;
 
  private:
-  struct Here {
-    primary::InSync in_sync;
-    primary::AckChange ack_change;
-    primary::Cascade cascade;
-    bool asking = false;     // the control keyspace
-    bool rewinding = false;  // nothing else is done meanwhile
-  };
-
   explicit PrimaryKeyspaces(Host host);
+  void StartReplicas();
+  /// Runs `work`, which is given the Kind with the logs and returns a Result<T>, on the shard's
+  /// reactor.
+  template <class T, class Work>
+  runtime::Task<Result<T>> AtLog(ShardId shard, Work work) const;
   runtime::Task<void> FollowLoop();
-  /// Carries out what it can; when to look again though the map stays as it is.
-  Duration FollowMap();
-  void Carry(const placement::Keyspace& keyspace, const placement::Shard& shard,
-             AppointedReplica& replica, Here& here);
-  void MindInSync(const placement::Keyspace& keyspace, const placement::Shard& shard,
-                  AppointedReplica& replica, Here& here);
-  void MindRelays(const placement::ClusterMap& map, AppointedReplica& replica, Here& here);
-  void Ask(ShardId shard, Here& here, primary::Change change);
-  runtime::Task<void> AskControl(ShardId shard, primary::Change change);
-  runtime::Task<void> ChangeAck(ShardId shard, keyspace::Promise from, keyspace::Promise to,
-                                std::uint64_t revision);
-  runtime::Task<void> Rewind(ShardId shard, LogIndex after);
 
   /// A node that is being drained gives its lost writes to the nodes that stay.
   void MindDrain(const placement::ClusterMap& map);
@@ -82,9 +67,9 @@ class PrimaryKeyspaces final : public Kind {
   const Host host_;
   Rulings rulings_;
   std::unique_ptr<LostTails> lost_;
-  std::map<ShardId, Here> here_;
-  std::map<NodeId, std::uint64_t> handed_;  // who has, or is being sent, all of LostTails::kept
-  std::uint64_t seen_ = 0;                  // the number of the last answer about leases
+  std::unique_ptr<PrimaryReplicas> replicas_;  // the other reactors keep their own
+  std::map<NodeId, std::uint64_t> handed_;     // who has, or is being sent, all of LostTails::kept
+  std::uint64_t seen_ = 0;                     // the number of the last answer about leases
   runtime::Scope scope_;
 };
 

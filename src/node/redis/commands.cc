@@ -194,6 +194,12 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
 }
 
 Task<std::string> OrderedCommands::State::PassOn(Context context, OwnedWords words) {
+  if (const auto other = OtherReactorOf(context)) {
+    std::vector<Request> alone;
+    alone.push_back({std::move(context), std::move(words)});
+    auto replies = co_await RunOnReactor(*other, std::move(alone));
+    co_return std::move(replies.front());
+  }
   if (context.forwarded || !parts.pass_on) {
     co_return Encoded(context.protocol, {ErrorCode::kNotReplica, Outcome::kNotApplied,
                                          "keyspace " + NameOf(context)});
@@ -391,6 +397,9 @@ Task<std::vector<std::string>> OrderedCommands::State::RunTogetherOnRaft(
     std::vector<Request> requests) {
   const std::string keyspace = NameOf(requests.front().context);
   if (parts.kv(keyspace) == nullptr) {
+    if (const auto other = OtherReactorOf(requests.front().context)) {
+      co_return co_await RunOnReactor(*other, std::move(requests));
+    }
     PipelineReplies forwarded;
     for (Request& request : requests) {
       if (forwarded.RefuseIfFull()) continue;
@@ -447,7 +456,9 @@ Task<void> OrderedCommands::State::Sweep(std::string keyspace) {
 }
 
 OrderedCommands::OrderedCommands(runtime::World& world, Parts parts)
-    : state_(std::make_unique<State>(world, std::move(parts))) {}
+    : state_(std::make_unique<State>(world, std::move(parts))) {
+  state_->ShareScripts();
+}
 OrderedCommands::~OrderedCommands() = default;
 
 Step OrderedCommands::Begin(const Context& context, Words words, std::string& out,
@@ -465,7 +476,7 @@ Task<std::string> OrderedCommands::Run(Context context, OwnedWords words) {
   }
   node::Registers* registers =
       state_->parts.registers ? state_->parts.registers(NameOf(context)) : nullptr;
-  if (registers == nullptr) {
+  if (registers == nullptr || state_->OtherReactorOf(context)) {
     reply = co_await state_->PassOn(std::move(context), std::move(words));
     co_return reply;
   }
@@ -501,6 +512,9 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
   node::Registers* registers =
       state_->parts.registers ? state_->parts.registers(NameOf(front)) : nullptr;
   if (one_keyspace && registers != nullptr) {
+    if (const auto other = state_->OtherReactorOf(front)) {
+      co_return co_await state_->RunOnReactor(*other, std::move(requests));
+    }
     ordered::UserRegisters visible(*registers);
     replies = co_await ordered::RunTogetherOnRegisters(
         state_->world, state_->cursors, state_->scripting, visible, std::move(requests));
@@ -541,21 +555,27 @@ Task<void> OrderedCommands::Follow(Context context,
   context.session = nullptr;
   context.protocol = 2;
   context.listens = true;
-  std::int64_t since = 0;
+  if (const auto other = state_->OtherReactorOf(context)) {
+    return state_->FollowOnReactor(*other, std::move(context), std::move(take));
+  }
+  return state_->Follow(std::move(context), 0, std::move(take));
+}
+
+Task<void> OrderedCommands::State::Follow(Context context, std::int64_t since, Take take) {
   for (;;) {
     context.operation = ordered::EncodeFollows(since);
-    context.deadline = state_->world.Now() + kFollows;
+    context.deadline = world.Now() + kFollows;
     OwnedWords words = {"TYPE", ""};
-    const std::string reply = co_await state_->RunOnRaft(context, std::move(words));
+    const std::string reply = co_await RunOnRaft(context, std::move(words));
     const auto changes = ordered::DecodeChanges(BytesOf(reply));
     if (!changes) {
       take({.revision = 0, .lost = true, .keys = {}});
-      co_await runtime::Sleep(state_->world.executor(), kFollowPause);
+      co_await runtime::Sleep(world.executor(), kFollowPause);
       since = 0;
       continue;
     }
     since = changes->revision;
-    co_await runtime::Yield(state_->world.executor());  // whoever made them here is noted by then
+    co_await runtime::Yield(world.executor());  // whoever made them here is noted by then
     take(*changes);
   }
 }
@@ -566,6 +586,8 @@ Task<Result<std::string>> OrderedCommands::RunIn(node::RangeTransaction* transac
 }
 
 std::uint64_t OrderedCommands::WriterOf(const std::string& keyspace, std::int64_t revision) const {
+  const auto relayed = state_->relayed_writers.find(revision);
+  if (relayed != state_->relayed_writers.end()) return relayed->second;
   const auto found = state_->jobs.find(keyspace);
   return found == state_->jobs.end() ? 0 : found->second->WriterOf(revision);
 }

@@ -17,6 +17,10 @@
 #include "runtime/task.h"
 #include "runtime/world.h"
 
+namespace coterie::node {
+class Directory;
+}
+
 namespace coterie::redis {
 
 /// Redis commands on raft and paxos keyspaces and those partitioned by range, every one of them
@@ -52,6 +56,10 @@ class OrderedCommands final : public Executor {
     std::function<placement::ClusterMapPtr()> map = {};
     /// Has that node run the command: Forwarder::CallAt. Empty: writes run where they arrive.
     std::function<runtime::Task<Result<std::string>>(NodeId, Context, OwnedWords)> call_at = {};
+    /// Tells which reactor has a replica. Null: there is only this one.
+    const node::Directory* directory = nullptr;
+    /// The commands of a reactor, to be called on that one. Required if there are several.
+    std::function<OrderedCommands&(std::size_t reactor)> on_reactor = {};
   };
 
   OrderedCommands(runtime::World& world, Parts parts);

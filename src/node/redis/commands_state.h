@@ -37,8 +37,25 @@ struct OrderedCommands::State {
                                                 std::string request, Instant deadline);
   ordered::RangeJobs& RangesOf(const Context& context);
   void NoteHere(const Context& context);
+  using Take = std::function<void(const ordered::Changes&)>;
+  /// The changes after `since`; 0: from now on, beginning with a loss.
+  runtime::Task<void> Follow(Context context, std::int64_t since, Take take);
   runtime::Task<void> Sweep(std::string keyspace);
   ordered::BlockedClients& Blocked(const std::string& keyspace);
+
+  // other_reactor.cc
+  struct ReactorBatch;
+  using Writers = std::map<std::int64_t, std::uint64_t>;  ///< clients by revision
+  std::optional<std::size_t> OtherReactorOf(const Context& context) const;
+  /// Runs requests of one client and keyspace there, in order.
+  runtime::Task<std::vector<std::string>> RunOnReactor(std::size_t reactor,
+                                                       std::vector<Request> requests);
+  runtime::Task<ReactorBatch> ServeReactor(ReactorBatch batch);
+  runtime::Task<void> FollowOnReactor(std::size_t reactor, Context context, Take take);
+  /// Posts the changes to `deliver` on that reactor.
+  using Deliver = std::function<void(const ordered::Changes&, Writers)>;
+  runtime::Task<Status> RelayChanges(std::size_t reactor, Context context, Deliver deliver);
+  void ShareScripts();
 
   runtime::World& world;
   const Parts parts;
@@ -47,6 +64,7 @@ struct OrderedCommands::State {
   std::map<std::string, std::unique_ptr<ordered::RaftJobs>> jobs;
   std::map<std::string, std::unique_ptr<ordered::BlockedClients>> blocked;  // they use the jobs
   std::map<std::string, std::unique_ptr<ordered::RangeJobs>> range_jobs;
+  Writers relayed_writers;  // while another reactor's changes are being taken
   std::map<std::string, runtime::Scope> sweeps;
 };
 

@@ -52,7 +52,12 @@ std::vector<LogHealth> RaftGroups::log_health() const {
     }
   };
   if (control_ != nullptr) judge(kControlShard, *control_);
-  for (const auto& [shard, here] : groups_) judge(shard, here->group());
+  for (const auto& [shard, here] : groups_) {
+    judge(shard, here->group());
+    if (here->kv() == nullptr) continue;
+    const Replica& replica = here->group().replica();
+    all.back().details = {replica.status(), replica.group(), replica.relays()};
+  }
   for (const auto& [reactor, report] : reports_) {
     all.insert(all.end(), report.health.begin(), report.health.end());
   }

@@ -623,14 +623,15 @@ runtime::Task<void> RaftGroups::Retire(ShardId shard) {
 runtime::Task<void> RaftGroups::KeepLost(ShardId shard, ModelGroup* group) {
   const placement::ClusterMapPtr map = control_state_.map();
   KvGroup* const kv = group->kv();
+  NodeConfig config = host_.config;
+  config.data_dir = node_dir_;
   for (;;) {
     Status kept = Fail(ErrorCode::kUnimplemented, "its keyspace has no backups");
     if (kv != nullptr) {
       kept = co_await ApplyRest(&host_.world, &group->group().replica(), &kv->store());
     }
     if (kept) {
-      kept =
-          co_await KeepAsBackup(&host_.world, &host_.config, &kv->store(), map->KeyspaceOf(shard));
+      kept = co_await KeepAsBackup(&host_.world, &config, &kv->store(), map->KeyspaceOf(shard));
     }
     if (kept) co_return;
     host_.world.log().Error("node", "shard {}: nothing is kept of the group that was lost: {}",

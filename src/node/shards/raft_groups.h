@@ -54,6 +54,8 @@ class RaftGroups final : public Kind {
   /// Has `publish` make durable control data visible, instead of ControlState::Publish.
   using Publish = std::function<runtime::Task<void>(std::shared_ptr<const ControlData>)>;
   void PublishWith(Publish publish) { publish_ = std::move(publish); }
+  /// On reactors other than the first: where operators look for what is kept of lost groups.
+  void SetNodeDirectory(std::string dir) { node_dir_ = std::move(dir); }
   void Start();
 
   ControlState& control_state() { return control_state_; }
@@ -95,11 +97,14 @@ class RaftGroups final : public Kind {
     std::vector<LogHealth> health;
     std::set<NodeId> members;
     std::map<ShardId, std::uint64_t> bytes;
+    std::map<ShardId, QuotaUse> quota_use;
   };
   Report MakeReport() const;
   void SetReport(std::size_t reactor, Report report) { reports_[reactor] = std::move(report); }
   /// Of this node's replica, on this or a reporting reactor; nullopt: there is none.
   std::optional<std::uint64_t> BytesOf(ShardId shard) const;
+  /// As KvGroup::quota_use, on this or a reporting reactor.
+  std::optional<QuotaUse> QuotaUseOf(ShardId shard) const;
   /// Each `load` is RaftReplica::work, a running total.
   std::vector<placement::ReplicaLoad> TotalLoads() const;
 
@@ -187,6 +192,7 @@ class RaftGroups final : public Kind {
   ControlState& control_state_;
   ShardLocator& locator_;
   Publish publish_;
+  std::string node_dir_ = host_.config.data_dir;
   LogArchive archive_;                                   // outlives the groups
   std::unique_ptr<storage::EngineSpace> space_;          // null: none has needed it yet
   std::unique_ptr<storage::EngineSpace> streams_space_;  // null: no streams have been here

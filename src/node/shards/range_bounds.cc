@@ -148,6 +148,8 @@ txn::ShardLoad RangeGroup::load() const {
   load.set_leader(host_.self.value);
   load.set_bytes(store_.bytes());
   load_.Tell(world_.Now(), load);
+  // Moving the leader of a busy shard would cost its transactions their locks.
+  if (among_.active_version() < kLockHandoverSince) load.clear_gateway();
   return load;
 }
 

@@ -26,6 +26,9 @@ constexpr Duration kPatience = 5s;
 constexpr std::uint64_t kKeptAfterLoadMs = 30 * 60 * 1000;
 /// A cluster of one node has so much larger shards, unless somebody has said how large they are.
 constexpr std::uint64_t kAloneFactor = 16;
+/// Both halves of a shard with one gateway stay on that node, so a split helps only near the
+/// capacity of a reactor. A limit that an operator has set is used as it is.
+constexpr std::uint32_t kGatewayFactor = 32;
 /// As long as a backup holds the history for, so that neither shortens the other's hold.
 constexpr std::uint64_t kHistoryHeldMs = 10 * 60 * 1000;
 }  // namespace
@@ -95,7 +98,8 @@ runtime::Task<void> RangeBorders::Decide(std::string name) {
       load = {.leader = NodeId(found->second.leader()),
               .bytes = found->second.bytes(),
               .requests = found->second.requests(),
-              .balanced = alone ? std::string() : found->second.balanced()};
+              .balanced = alone ? std::string() : found->second.balanced(),
+              .gateway = NodeId(found->second.gateway())};
     }
     load.busy = std::ranges::any_of(shard.replicas, [&](const placement::ShardReplica& replica) {
       return replica.phase != placement::Phase::kActive || !map->nodes.contains(replica.node);
@@ -114,9 +118,11 @@ runtime::Task<void> RangeBorders::Decide(std::string name) {
   const Status judged = co_await JudgeQuota(name, bytes, all);
   if (!judged) host_.world.log().Info("ranges", "{}: {}", name, Describe(judged.error()));
   const bool larger = alone && limits.split_bytes == RangeLimits().split_bytes;
+  const bool default_rate = limits.split_requests == RangeLimits().split_requests;
   const placement::RangeRules rules{.split_bytes = limits.split_bytes * (larger ? kAloneFactor : 1),
                                     .split_requests = limits.split_requests,
-                                    .merge = limits.merge};
+                                    .merge = limits.merge,
+                                    .gateway_factor = default_rate ? kGatewayFactor : 1};
   const auto reached = [this](NodeId node) {
     return node == host_.self || host_.transport.connected(node);
   };

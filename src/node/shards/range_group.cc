@@ -66,7 +66,7 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
       shard_(shard),
       among_(std::move(among)),
       clock_(*among_.clock),
-      store_(host.config.apply_records_max, among_.begin, among_.end),
+      store_(host.config.apply_records_max, among_.begin, among_.end, host.key_cache),
       gate_(store_),
       locks_(world_.executor()),
       settled_(world_.executor()) {
@@ -92,8 +92,8 @@ void RangeGroup::Start() {
       [this](std::string_view command) { ranges::PrefetchCommand(store_, command); });
   group_->Start();
   host_.transport.OnShardCall(shard_, Method::kRange,
-                              [this](NodeId, std::string body, Instant deadline) {
-                                return OnAsk(std::move(body), deadline);
+                              [this](NodeId from, std::string body, Instant deadline) {
+                                return OnAsk(from, std::move(body), deadline);
                               });
   host_.transport.OnShardCall(shard_, Method::kRangeChanges,
                               [this](NodeId, std::string body, Instant deadline) {
@@ -110,14 +110,20 @@ void RangeGroup::Stop() {
   locks_.ReleaseAll();
 }
 
-runtime::Task<Result<std::string>> RangeGroup::OnAsk(std::string body, Instant deadline) {
+runtime::Task<Result<std::string>> RangeGroup::OnAsk(NodeId from, std::string body,
+                                                     Instant deadline) {
   txn::Request request;
   if (!request.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "range request");
-  COT_CO_ASSIGN(const txn::Reply reply, co_await Ask(std::move(request), deadline));
+  COT_CO_ASSIGN(const txn::Reply reply, co_await Serve(from, std::move(request), deadline));
   co_return reply.SerializeAsString();
 }
 
 runtime::Task<Result<txn::Reply>> RangeGroup::Ask(txn::Request request, Instant deadline) {
+  return Serve(host_.self, std::move(request), deadline);
+}
+
+runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request request,
+                                                    Instant deadline) {
   // However far ahead: the coordinator may have that time from what another shard has stored.
   COT_CO_TRY(clock_.Observe(clock::HybridTime(request.clock()), world_.WallNow()));
   const ReplicaStatus status = replica().status();
@@ -127,6 +133,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Ask(txn::Request request, Instant 
     auto reply = co_await std::move(answer);
     co_return reply;
   }
+  load_.NoteOrigin(from);
   const bool governs = request.has_split() || request.has_freeze() || request.has_page() ||
                        request.has_lead() || request.has_halve();
   auto answered = governs              ? Govern(std::move(request), status.term, deadline)
@@ -154,7 +161,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::PassOn(txn::Request request, Insta
 clock::HybridTime RangeGroup::Tick() {
   const WallInterval wall = world_.WallNow();
   (void)clock_.Observe(store_.latest(), wall);  // its drift has no bound
-  return clock_.Next(source_.Read(world_.BootNow(), wall, world_.DateNow(), clock_.last()));
+  const Instant boot = world_.BootNow();
+  return clock_.Next(source_.Read(boot, wall, world_.date().Now(boot, wall), clock_.last()));
 }
 
 // Whoever elected it had heard of every time at which a leader before was confirmed, and read; so

@@ -88,7 +88,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
 
   RangeGroup(const GroupHost& host, ShardId shard, RangeStart among);
   RaftReplica& replica() { return group_->replica(); }
-  runtime::Task<Result<std::string>> OnAsk(std::string body, Instant deadline);
+  runtime::Task<Result<std::string>> OnAsk(NodeId from, std::string body, Instant deadline);
+  runtime::Task<Result<txn::Reply>> Serve(NodeId from, txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> PassOn(txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> Lead(txn::Request request, Term term, Instant deadline);
   runtime::Task<Result<txn::Reply>> LeadMany(txn::Request together, Term term, Instant deadline);

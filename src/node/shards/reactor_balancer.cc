@@ -80,7 +80,7 @@ Task<void> ReactorBalancer::Publish(std::shared_ptr<const ControlData> data) {
     const Status stored = co_await Store(table.get());
     if (!stored) co_return host_.world.Crash(Describe(stored.error()));
   }
-  host_.on_map(data->map);
+  host_.on_map(data->map, *table);
   co_await Distribute(std::move(data), std::move(table));
 }
 

@@ -30,7 +30,7 @@ class ReactorBalancer {
     ShardLocator& locator;
     std::size_t active;  ///< reactors that get shards
     /// Is shown each map before any reactor follows it.
-    std::function<void(const placement::ClusterMap&)> on_map;
+    std::function<void(const placement::ClusterMap&, const ShardTable&)> on_map;
   };
   explicit ReactorBalancer(Host host);
 

@@ -33,6 +33,8 @@ runtime::Task<void> RaftGroups::AnnounceLeaders(ShardId shard, RaftReplica* repl
 bool RaftGroups::CanMove(ShardId shard) const {
   ModelGroup* const group = Find(shard);
   if (group == nullptr || locator_.table()->Find(shard) == nullptr || IsRecovering()) return false;
+  // Watchers, cursors and queued Redis commands point into a key-value replica.
+  if (group->kv() != nullptr) return false;
   if (!group->group().replica().CanMove()) return false;
   const placement::ClusterMapPtr map = control_state_.map();
   const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
@@ -71,13 +73,23 @@ std::vector<placement::ReplicaLoad> RaftGroups::TotalLoads() const {
 }
 
 RaftGroups::Report RaftGroups::MakeReport() const {
-  Report report{.health = log_health(), .members = {}, .bytes = {}};
+  Report report{.health = log_health(), .members = {}, .bytes = {}, .quota_use = {}};
   for (const auto& [shard, group] : groups_) {
     const auto members = raft::MembersOf(group->group().replica().core().configuration());
     report.members.insert(members.begin(), members.end());
     report.bytes[shard] = group->bytes();
+    if (const auto use = QuotaUseOf(shard)) report.quota_use[shard] = *use;
   }
   return report;
+}
+
+std::optional<QuotaUse> RaftGroups::QuotaUseOf(ShardId shard) const {
+  if (ModelGroup* const group = Find(shard)) {
+    return group->kv() == nullptr ? std::nullopt : group->kv()->quota_use();
+  }
+  const auto report = reports_.find(locator_.ReactorOf(shard));
+  if (report == reports_.end() || !report->second.quota_use.contains(shard)) return std::nullopt;
+  return report->second.quota_use.at(shard);
 }
 
 std::optional<std::uint64_t> RaftGroups::BytesOf(ShardId shard) const {

@@ -9,6 +9,7 @@
 #include "model/streams/cleaner.h"
 #include "model/streams/once.h"
 #include "model/streams/records.h"
+#include "node/route/stream_append.h"
 #include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
 #include "node/testing/node_routes.h"
@@ -303,6 +304,42 @@ Task<Result<std::string>> DelayBeyondRetention(Node* node) {
 TEST(StreamLeaders, ADelayedMessageOutlivesRetention) {
   EXPECT_EQ(RunOnOneNode(DelayBeyondRetention),
             "stored 0 1 given 0 | stored 1 | stored 1 given 1 | stored | ");
+}
+
+Task<Result<NodeId>> LeaderOfStream(Node* node) {
+  Served served(*node);
+  COT_CO_TRY(co_await served.streams.CatchUp(served.Deadline()));
+  co_return served.streams.PlaceOf({"s", 0}).leader;
+}
+
+Task<void> AppendInASecond(Node* node, std::string* outcomes) {
+  Served served(*node);
+  (void)co_await served.streams.CatchUp(served.Deadline());
+  co_await runtime::Sleep(served.world.executor(), 1s);
+  const streams::NewRecord record{.value = "v"};
+  const auto once = co_await served.Append(record);
+  const auto again =
+      co_await AppendWithRetries(&served.world.executor(), &served.streams, {"s", 0},
+                                 streams::MakeBatch({&record, 1}), served.Deadline());
+  *outcomes = fmt::format("{}, {}", once ? "stored" : "refused", again ? again->first : -1);
+}
+
+TEST(StreamLeaders, AnAppendWithRetriesWaitsForTheNextLeader) {
+  testing::NodeCluster cluster(1, 3);
+  cluster.StartAll();
+  cluster.AwaitLeader();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    cluster.On(NodeId(id), [](Node& node) { return ServeOn(&node); });
+  cluster.sim().RunFor(15s);
+  const auto leader = cluster.Run<NodeId>(NodeId(1), [](Node& n) { return LeaderOfStream(&n); });
+  ASSERT_TRUE(leader);
+  std::string outcomes;
+  cluster.On(NodeId(leader->value % 3 + 1),
+             [&](Node& n) { return AppendInASecond(&n, &outcomes); });
+  cluster.sim().RunFor(990ms);
+  cluster.Kill(*leader, runtime::Death::kProcess);
+  cluster.sim().RunFor(25s);
+  EXPECT_EQ(outcomes, "refused, 0");
 }
 
 /// Appends a record if asked to, and says a little later who lags.

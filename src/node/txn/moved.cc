@@ -11,18 +11,21 @@ namespace coterie::node {
 runtime::Task<Result<txn::Reply>> Transactions::Ask(const std::string* keyspace, ShardId shard,
                                                     txn::Request request, Instant deadline) {
   auto reply = co_await AskLeader(shard, request, deadline);
-  const bool gone = !reply && reply.error().outcome == Outcome::kNotApplied &&
-                    host_.control.map()->FindShard(shard) == nullptr;
-  const bool moved = reply && reply->result() == txn::Reply::MOVED;
-  if (!gone && !moved) co_return reply;
-  if (gone && request.has_write()) {
+  if (!HasMoved(shard, reply)) co_return reply;
+  if (!reply && request.has_write()) {
     // Ids only grow, so a shard below a keyspace's first belonged to an earlier one of its name.
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(*keyspace));
     if (shard < routes->parts.front().shard) co_return Fail(ErrorCode::kNoKeyspace, *keyspace);
   }
-  const std::uint64_t map = moved ? reply->map() : 0;
+  const std::uint64_t map = reply ? reply->map() : 0;
   reply = co_await AskElsewhere(keyspace, std::move(request), map, deadline);
   co_return reply;
+}
+
+bool Transactions::HasMoved(ShardId shard, const Result<txn::Reply>& reply) const {
+  if (reply) return reply->result() == txn::Reply::MOVED;
+  return reply.error().outcome == Outcome::kNotApplied &&
+         host_.control.map()->FindShard(shard) == nullptr;
 }
 
 runtime::Task<Result<txn::Reply>> Transactions::AskElsewhere(const std::string* keyspace,

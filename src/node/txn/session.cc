@@ -336,13 +336,19 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const bool once = call.request.has_write() && call.request.write().final();
   const bool reads = call.request.has_read() || call.request.has_refresh();
   const Instant until = once ? deadline_ : world.Now() + kAnswerWithin;
+  const bool routed = call.coordinator == 0 && !call.request.has_unlock();
   auto asked = call.coordinator != 0
                    ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
                : call.request.has_unlock()
                    ? owner_.Unlock(&keyspace_, core_.routes().SpanOf(call.shard),
                                    std::move(call.request), until)
-                   : owner_.Ask(&keyspace_, call.shard, std::move(call.request), until);
-  const auto reply = co_await std::move(asked);
+                   : owner_.AskLeader(call.shard, std::move(call.request), until);
+  auto reply = co_await std::move(asked);
+  // Only a request whose keys have moved needs the copy that Ask keeps.
+  if (routed && owner_.HasMoved(call.shard, reply)) {
+    const txn::Request* const wanted = core_.RequestOf(number);
+    if (wanted != nullptr) reply = co_await owner_.Ask(&keyspace_, call.shard, *wanted, until);
+  }
   if (reply) {
     backoff_.Reset();
     if (reads && IsEmptyPage(*reply))

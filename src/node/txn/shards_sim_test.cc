@@ -206,6 +206,30 @@ TEST_F(ShardsSim, WhoAsksForManyKeysAtOnceIsNoCrowd) {
   EXPECT_LT(most, RangeLimits().split_requests / 3);
 }
 
+TEST_F(ShardsSim, TheLeaderOfABusyShardFollowsItsGateway) {
+  txn::ShardLoad busiest;
+  const auto read = [&busiest](Node& node, Transactions& transactions) -> Task<Status> {
+    std::vector<std::string> keys;
+    for (int i = 0; i < 200; ++i) keys.push_back(fmt::format("a-{:03}", i));
+    for (const Instant until = node.world().Now() + 14s; node.world().Now() < until;) {
+      COT_CO_ASSIGN(const auto reader, transactions.Begin("bank", {}, node.world().Now() + 5s));
+      COT_CO_TRY(co_await reader->GetMany(keys));
+      co_await runtime::Sleep(node.world().executor(), 15ms);
+    }
+    COT_CO_ASSIGN(const auto heat, co_await transactions.HeatOf("bank", node.world().Now() + 5s));
+    busiest.Clear();
+    for (const auto& [shard, load] : heat.loads) {
+      if (load.requests() > busiest.requests()) busiest = load;
+    }
+    co_return Ok();
+  };
+  for (const NodeId gateway : {NodeId(2), NodeId(3)}) {
+    ASSERT_TRUE(Do(gateway, read).has_value());
+    EXPECT_EQ(busiest.gateway(), gateway.value);
+    EXPECT_EQ(busiest.leader(), gateway.value) << busiest.requests() << " requests per second";
+  }
+}
+
 /// What 16 clients do with 100 keys that all want.
 struct Hot {
   static constexpr std::uint64_t kKeys = 100;

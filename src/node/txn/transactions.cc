@@ -17,8 +17,9 @@ constexpr std::int64_t kPauseMaxMs = 64;
 
 clock::HybridTime Transactions::Tick() {
   runtime::World& world = host_.world;
-  return clock_.Next(
-      source_.Read(world.BootNow(), world.WallNow(), world.DateNow(), clock_.last()));
+  const Instant boot = world.BootNow();
+  const WallInterval wall = world.WallNow();
+  return clock_.Next(source_.Read(boot, wall, world.date().Now(boot, wall), clock_.last()));
 }
 
 Result<Transactions::RoutesPtr> Transactions::RoutesOf(const std::string& name) {

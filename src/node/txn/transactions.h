@@ -90,6 +90,8 @@ class Transactions final : public Ranges, public TwoSteps {
                                         txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> AskElsewhere(const std::string* keyspace, txn::Request request,
                                                  std::uint64_t map, Instant deadline);
+  /// Whether a request did nothing because its shard was split or merged.
+  bool HasMoved(ShardId shard, const Result<txn::Reply>& reply) const;
   /// Asks all that have keys of `span` by now.
   runtime::Task<Result<txn::Reply>> Unlock(const std::string* keyspace, txn::Span span,
                                            txn::Request request, Instant deadline);
@@ -131,7 +133,7 @@ class Transactions final : public Ranges, public TwoSteps {
   const Host host_;
   clock::HybridClock clock_{std::chrono::years(100)};
   clock::HybridSource source_;
-  placement::ClusterMapPtr map_;       // that routes_ are made of, by keyspace
+  placement::ClusterMapPtr map_;  // that routes_ are made of, by keyspace
   std::map<std::string, RoutesPtr> routes_;
   std::map<std::uint64_t, Session*> sessions_;  // by the number of the transaction
   std::atomic<std::size_t>& buffered_ = *host_.buffered;

@@ -1,9 +1,11 @@
 #include "runtime/real/process_limits.h"
 
+#include <execinfo.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstring>
 #include <exception>
@@ -67,6 +69,8 @@ void OnTerminate() {
   } catch (...) {
     Say("coterie: an exception that nobody expected\n");
   }
+  std::array<void*, 64> frames{};
+  ::backtrace_symbols_fd(frames.data(), ::backtrace(frames.data(), frames.size()), STDERR_FILENO);
   std::abort();
 }
 

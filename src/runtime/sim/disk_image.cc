@@ -80,7 +80,7 @@ Result<DiskImage::InodePtr> DiskImage::Create(const std::string& path) {
 
 Status DiskImage::Rename(const std::string& from, const std::string& to) {
   if (Find(from) == nullptr || !IsDir(ParentOf(to))) return Fail(ErrorCode::kNotFound, from);
-  if (from != to) Note({from, to, nullptr});
+  if (from != to) Note({from, to, *Find(from)});
   return Ok();
 }
 
@@ -132,7 +132,11 @@ void DiskImage::Crash() {
   // lost too.
   for (const Change& change : journal_) {
     if (random_.Chance(0.5)) continue;
-    if (!change.from.empty() && !durable_.contains(change.from)) continue;
+    if (!change.from.empty()) {
+      // An older file may still have the name, and that one was never renamed.
+      const auto source = durable_.find(change.from);
+      if (source == durable_.end() || source->second != change.inode) continue;
+    }
     Apply(change, durable_);
   }
   journal_.clear();

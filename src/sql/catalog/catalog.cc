@@ -57,6 +57,13 @@ Table::Table(catalog::Relation relation) : stored(std::move(relation)) {
   }
 }
 
+std::set<std::uint32_t> Table::Storages() const {
+  std::set<std::uint32_t> out = {stored.storage()};
+  for (const catalog::Index& index : stored.indexes()) out.insert(index.storage());
+  out.erase(0);  // a view has none
+  return out;
+}
+
 const catalog::Index* Table::primary() const {
   for (const catalog::Index& index : stored.indexes()) {
     if (index.primary()) return &index;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -48,6 +49,8 @@ struct Table {
   bool is_system() const { return is_table() && stored.storage() == 0; }
   /// Null: it has none.
   const catalog::Index* primary() const;
+  /// Those of its rows and of its indexes.
+  std::set<std::uint32_t> Storages() const;
   /// From 0; -1: none of that name.
   int ColumnOf(std::string_view column) const;
 };

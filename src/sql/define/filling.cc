@@ -7,6 +7,7 @@
 #include "sql/define/definer.h"
 #include "sql/define/span_lock.h"
 #include "sql/run/inner.h"
+#include "sql/run/sorter.h"
 #include "sql/run/table_writer.h"
 #include "sql/types/type.h"
 
@@ -150,11 +151,12 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   const PlanPtr plan = ReadAll(table);
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   TableWriter writer(rules, x);
+  Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
   for (;;) {
     COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
-    if (rows.empty()) co_return SqlStatus();
+    if (rows.empty()) co_return co_await writer.WriteSorted(&entries);
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
-    COT_CO_TRY(co_await writer.Index(&rows));
+    COT_CO_TRY(co_await writer.Index(&rows, &entries));
   }
 }
 

@@ -196,6 +196,13 @@ bool IsCovered(const catalog::Index& index, const Source& source) {
 
 namespace {
 
+/// There are no statistics. As PostgreSQL does without them, it takes a list of values or a range
+/// with two ends to select few enough rows for an index to beat a scan of the table.
+bool IsNarrow(const Bounds& bounds) {
+  if (bounds.any != nullptr) return bounds.any->lookup_type == 0;
+  return bounds.low != nullptr && bounds.high != nullptr;
+}
+
 Access Through(const catalog::Index& index, const Source& source,
                const std::vector<Restriction>& all, double table_rows) {
   constexpr double kSomeRows = 0.03;  // of an index that has not all
@@ -235,9 +242,13 @@ Access Through(const catalog::Index& index, const Source& source,
     out.unique = true;
     out.rows = 1;
   }
-  out.rows = std::max(out.rows, 1.0);
   out.covered = !index.primary() && IsCovered(index, source);
   const bool direct = index.primary() || out.covered;
+  if (!direct && !out.used.empty() && IsNarrow(out.bounds)) {
+    out.rows /= 2;
+    out.may_be_wide = !out.unique && out.bounds.equal.empty() && index.predicate().empty();
+  }
+  out.rows = std::max(out.rows, 1.0);
   out.cost = kRequestCost + out.rows;
   if (!direct) out.cost += kRequestCost + out.rows * kLookupCost;
   return out;

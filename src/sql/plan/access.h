@@ -15,8 +15,9 @@ struct Access {
   std::set<std::size_t> used{};  ///< conditions that the bounds see to, by their number
   bool unique = false;           ///< it finds one row at most
   bool covered = false;
-  double rows = 0;  ///< that it may find
-  double cost = 0;  ///< in rows that are read one after the other
+  bool may_be_wide = false;  ///< only an assumption makes it cheaper than a scan of the table
+  double rows = 0;           ///< that it may find
+  double cost = 0;           ///< in rows that are read one after the other
 };
 
 inline constexpr double kRequestCost = 20;

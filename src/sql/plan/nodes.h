@@ -58,6 +58,8 @@ struct TableScan final : Plan {
   Bounds bounds{};
   bool unique = false;   ///< at most one row equals the bounds
   bool covered = false;  ///< all that is looked at is in the index
+  /// The same without its index, if that may select many rows; for ORDER BY with LIMIT.
+  std::shared_ptr<const TableScan> sequential;
   Condition condition{};
   std::string alias{};
   COT_PLAN_STEP;

@@ -79,9 +79,8 @@ std::shared_ptr<const TableScan> InOrder(const TableScan& scan, const Source& so
                                          std::span<const OrderKey> keys, double rows,
                                          double wanted) {
   const Bounds& bounds = scan.bounds;
-  if (bounds.any != nullptr) return nullptr;
   const catalog::Index* const own = scan.index != nullptr ? scan.index : scan.table->primary();
-  if (own != nullptr) {
+  if (own != nullptr && bounds.any == nullptr) {
     if (const auto turned = IsTurned(scan, *own, bounds.equal.size(), keys)) {
       auto out = std::make_shared<TableScan>(scan);
       if (*turned) out->index = own;
@@ -89,7 +88,8 @@ std::shared_ptr<const TableScan> InOrder(const TableScan& scan, const Source& so
       return out;
     }
   }
-  const bool ranges = bounds.low != nullptr || bounds.high != nullptr;
+  if (scan.sequential != nullptr) return InOrder(*scan.sequential, source, keys, rows, wanted);
+  const bool ranges = bounds.any != nullptr || bounds.low != nullptr || bounds.high != nullptr;
   const double looks = wanted / (scan.condition.empty() ? 1 : kPassing) * (1 + kLookupCost);
   const bool pays = scan.index != nullptr || looks + 2 * kRequestCost < rows;
   if (ranges || !pays) return nullptr;

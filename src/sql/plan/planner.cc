@@ -149,15 +149,20 @@ class Planner {
     Access access = ChooseAccess(source, conditions, known, RowsOf(source));
     auto scan = std::make_shared<TableScan>();
     scan->table = source.table;
-    scan->index = access.index;
-    scan->part_types = std::move(access.part_types);
     scan->places = source.places;
     scan->columns = source.used.empty() ? 0 : *source.used.rbegin() + 1;
     scan->key_place = item.key_place;
+    scan->alias = source.name;
+    if (access.may_be_wide) {
+      const auto sequential = std::make_shared<TableScan>(*scan);
+      sequential->condition = Joined(conditions);
+      scan->sequential = sequential;
+    }
+    scan->index = access.index;
+    scan->part_types = std::move(access.part_types);
     scan->bounds = std::move(access.bounds);
     scan->unique = access.unique;
     scan->covered = access.covered;
-    scan->alias = source.name;
     Exprs rest;
     for (std::size_t i = 0; i < conditions.size(); ++i) {
       if (!access.used.contains(i)) rest.push_back(std::move(conditions[i]));

@@ -125,11 +125,13 @@ void Database::NoteCatalog(const CatalogPtr& catalog) {
 Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   if (!std::exchange(swept_, true)) scope_.Spawn(SweepLost());
   COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
-  work->NoteCatalog();
   const std::string record = found.value_or(std::string());
   catalog::Version version;
   if (!version.ParseFromString(record)) co_return Refuse("XX001", "the catalog cannot be read");
-  if (version.number() == catalog_->version()) co_return catalog_;
+  if (version.number() == catalog_->version()) {
+    work->NoteCatalog(catalog_);
+    co_return catalog_;
+  }
 
   std::vector<txn::Item> entries;
   std::string from = EntryKey(0);
@@ -142,6 +144,7 @@ Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   }
   COT_CO_ASSIGN(CatalogPtr catalog, Catalog::Read(record, entries));
   if (catalog->version() > catalog_->version()) catalog_ = catalog;
+  work->NoteCatalog(catalog);
   co_return catalog;
 }
 

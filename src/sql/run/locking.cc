@@ -120,8 +120,16 @@ class LockCursor final : public Cursor {
     if (!key) co_return SqlStatus();
     std::vector<std::string> keys = {*key};
     if (plan_.targets.front().whole) keys.push_back(ReferenceKey(*key));
-    COT_CO_TRY(co_await LockKeys(&x_, std::move(keys), plan_.targets.front().mode));
+    COT_CO_ASSIGN(Work::Held held,
+                  co_await LockKeys(&x_, std::move(keys), plan_.targets.front().mode));
+    if (!held[*key]) NoteMissing(*scan->table);
     co_return SqlStatus();
+  }
+
+  /// The row may have moved with its table instead of being deleted. The commit finds that out.
+  void NoteMissing(const Table& table) {
+    x_.work.NoteWriting(table.oid(), x_.session.catalog);
+    x_.work.Trust();
   }
 
   static std::string KeyOf(const LockRows::Target& target, const Row& row) {
@@ -148,6 +156,7 @@ class LockCursor final : public Cursor {
       const auto now = held->find(key);
       const bool taken = now != held->end() && now->second.has_value() &&
                          (!target->whole || held->contains(ReferenceKey(key)));
+      if (now != held->end() && !now->second) NoteMissing(*target->table);
       if (!taken) continue;
       COT_CO_ASSIGN(const bool holds, co_await Holds(target, &*now->second, &row));
       if (holds) kept.push_back(std::move(row));

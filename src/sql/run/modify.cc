@@ -9,6 +9,7 @@
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
+#include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/work.h"
 
@@ -134,6 +135,9 @@ class ModifyCursor final : public Cursor {
     // looked up as it is now that they are locked.
     COT_CO_TRY(co_await AddValues());
     if (count_ > 0) COT_CO_TRY(x_.work.BeginStatement());
+    if (SortsEntries()) {
+      entries_ = std::make_unique<Sorter>(x_, std::vector<SortKey>{{.type = type_oid::kBytea}});
+    }
     while (!spilled_.empty()) {
       COT_CO_ASSIGN(Batch rows, co_await file_.Read(&spilled_));
       COT_CO_TRY(co_await ChangeAll(&rows));
@@ -141,9 +145,19 @@ class ModifyCursor final : public Cursor {
     COT_CO_TRY(co_await ChangeAll(&found_));
     found_ = {};
     memory_.GiveAll();
+    if (entries_ != nullptr) COT_CO_TRY(co_await writer_.WriteSorted(entries_.get()));
+    entries_.reset();
     COT_CO_TRY(co_await writer_.Finish());
     if (plan_.counts) x_.changed += count_;
     co_return SqlStatus();
+  }
+
+  /// A large DELETE removes index entries last and in order, if nothing reads them meanwhile.
+  bool SortsEntries() const {
+    constexpr std::size_t kRowsMin = 4096;
+    return plan_.remove && count_ >= kRowsMin && !plan_.rules->entries.empty() &&
+           plan_.rules->views.empty() && plan_.returning.empty() && !plan_.calls_writers &&
+           !ReadsMore();
   }
 
   Task<SqlStatus> Find() {
@@ -297,7 +311,7 @@ class ModifyCursor final : public Cursor {
     std::string key = (*wide)[static_cast<std::size_t>(plan_.key_place)].text();
     if (plan_.calls_writers) COT_CO_TRY(co_await CheckUnchanged(key, &before));
     if (plan_.remove) {
-      COT_CO_TRY(co_await writer_.Remove(std::move(key), before));
+      COT_CO_TRY(co_await writer_.Remove(std::move(key), before, entries_.get()));
     } else {
       Row after = before;
       for (std::size_t i = 0; i < values->size(); ++i) {
@@ -320,11 +334,12 @@ class ModifyCursor final : public Cursor {
   TableWriter writer_;
   Memory memory_;
   SpillFile file_;
-  SpillFile::Run spilled_;    // the rows that were found first
-  Batch found_;               // the rest
-  std::size_t count_ = 0;     // of both, without those that turned out not to be wanted
-  std::size_t locked_ = 0;    // so many of the first ones were locked when they were found
-  std::size_t changing_ = 0;  // the number of the row that is changed next
+  SpillFile::Run spilled_;           // the rows that were found first
+  Batch found_;                      // the rest
+  std::size_t count_ = 0;            // of both, without those that turned out not to be wanted
+  std::size_t locked_ = 0;           // so many of the first ones were locked when they were found
+  std::size_t changing_ = 0;         // the number of the row that is changed next
+  std::unique_ptr<Sorter> entries_;  // null unless SortsEntries
   std::vector<ExprPtr> sources_;
   Returned returned_;
   bool done_ = false;

@@ -11,6 +11,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/session_state.h"
+#include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
 #include "sql/run/work.h"
 #include "sql/types/type.h"
@@ -182,18 +183,39 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Index(const Batch* rows) {
+Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
   std::vector<Record> records;
   for (const Row& row : *rows) {
     COT_CO_ASSIGN(Record record, co_await RecordOf(&row, table_.prefix + row.back().text()));
     records.push_back(std::move(record));
   }
   COT_CO_TRY(co_await RefuseTakenEntries(&records, rows));
-  for (const Record& record : records) {
-    for (const Entry& entry : record.entries) COT_CO_TRY(x_.work.Put(entry.key, entry.value));
+  for (Record& record : records) {
+    for (Entry& entry : record.entries) {
+      if (entry.unique) {
+        COT_CO_TRY(x_.work.Put(std::move(entry.key), std::move(entry.value)));
+        continue;
+      }
+      Row pair(2);
+      pair[0] = Datum::Text(std::move(entry.key));
+      pair[1] = Datum::Text(std::move(entry.value));
+      COT_CO_TRY(later->Add(std::move(pair)));
+    }
   }
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
-  co_return SqlStatus();
+  co_return co_await later->Write();
+}
+
+Task<SqlStatus> TableWriter::WriteSorted(Sorter* entries) {
+  for (;;) {
+    COT_CO_ASSIGN(const Batch pairs, co_await entries->Next(kBatchRows));
+    if (pairs.empty()) co_return SqlStatus();
+    for (const Row& pair : pairs) {
+      COT_CO_TRY(pair[1].is_null() ? x_.work.Remove(pair[0].text())
+                                   : x_.work.Put(pair[0].text(), pair[1].text()));
+      if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());
+    }
+  }
 }
 
 Task<SqlStatus> TableWriter::IndexAgain(const Batch* rows) {
@@ -249,7 +271,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
     }
     // Who counts on the row counts on what it is unique by.
     if (!claims.empty()) claims.push_back({.key = old.key});
-    COT_CO_TRY(co_await Take(std::move(claims)));
+    if (!claims.empty()) COT_CO_TRY(co_await Take(std::move(claims)));
   } else {
     for (const Claim& claim : claims)
       COT_CO_TRY(co_await RefuseTaken(claim.index, {claim.key}, &rows));
@@ -285,19 +307,23 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   co_return SqlStatus();
 }
 
-Task<SqlStatus> TableWriter::Remove(std::string key, Row row) {
+Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
   COT_CO_ASSIGN(const Record old, co_await RecordOf(&row, table_.prefix + key));
   if (locks()) {
     std::vector<Claim> claims;
     for (const Entry& entry : old.entries) {
       if (entry.unique) claims.push_back({.key = entry.key});
     }
-    COT_CO_TRY(co_await Take(std::move(claims)));
+    if (!claims.empty()) COT_CO_TRY(co_await Take(std::move(claims)));
   }
   if (MayBeLarge(row)) COT_CO_TRY(co_await RemoveChunks(&x_, old.key));
   COT_CO_TRY(x_.work.Remove(old.key));
   COT_CO_TRY(co_await Unhold(old.key));
-  for (const Entry& entry : old.entries) COT_CO_TRY(x_.work.Remove(entry.key));
+  for (const Entry& entry : old.entries) {
+    const bool now = later == nullptr || entry.unique;
+    COT_CO_TRY(now ? x_.work.Remove(entry.key) : later->Add({Datum::Text(entry.key), Datum()}));
+  }
+  if (later != nullptr) COT_CO_TRY(co_await later->Write());
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = row};
     COT_CO_TRY(co_await views_->Take(std::move(went)));

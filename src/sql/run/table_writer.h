@@ -13,6 +13,7 @@
 namespace coterie::sql {
 
 class InlineViews;
+class Sorter;
 
 /// Writes a table's rows and all that goes with them, by its rules. Errors: 23502, 23505, 23514,
 /// 23503 and those of expressions. Nothing of a call is written if it fails.
@@ -25,13 +26,17 @@ class TableWriter {
   /// `key`: of the only one, behind the table's prefix; "": each has its own.
   runtime::Task<SqlStatus> Insert(Batch* rows, std::string key = {});
   /// Puts rows that are there into indexes that are new. `rows`: the values of all columns, and
-  /// behind them the row's own key.
-  runtime::Task<SqlStatus> Index(const Batch* rows);
-  /// The same while others write to them: they may have put rows there already.
+  /// behind them the row's own key. Entries that need no uniqueness check go to `later`, as rows of
+  /// key and value (NULL for a removal).
+  runtime::Task<SqlStatus> Index(const Batch* rows, Sorter* later);
+  /// Writes those entries. A shard checks and stores neighbouring keys several times as fast.
+  runtime::Task<SqlStatus> WriteSorted(Sorter* entries);
+  /// As Index, while others write to them: they may have put rows there already.
   runtime::Task<SqlStatus> IndexAgain(const Batch* rows);
   /// `key`: of the row, behind the table's prefix.
   runtime::Task<SqlStatus> Update(std::string key, Row before, Row* after);
-  runtime::Task<SqlStatus> Remove(std::string key, Row row);
+  /// With `later`, as in Index, the indexes must not be read before WriteSorted.
+  runtime::Task<SqlStatus> Remove(std::string key, Row row, Sorter* later = nullptr);
   /// Whichever of the three it takes, in a table without a primary key.
   runtime::Task<SqlStatus> Replace(std::string key, std::optional<Row> before,
                                    std::optional<Row> after);

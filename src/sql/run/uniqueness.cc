@@ -45,7 +45,9 @@ Task<SqlStatus> TableWriter::Take(std::vector<Claim> claims) {
     if (claim.index == nullptr) continue;
     const auto now = held.find(claim.key);
     const bool taken = now != held.end() && now->second.has_value();
-    const bool twin = !wanted.insert(claim.key).second && !COT_SQL_MUTANT(kTwins);
+    const std::size_t before = wanted.size();
+    wanted.insert(wanted.end(), claim.key);  // keys often ascend
+    const bool twin = wanted.size() == before && !COT_SQL_MUTANT(kTwins);
     if (taken || twin) co_return std::unexpected(Duplicate(*claim.index, *claim.row));
   }
   co_return SqlStatus();
@@ -72,7 +74,7 @@ Task<SqlStatus> TableWriter::TakeAll(const std::vector<Record>* records, const B
 Task<SqlResult<std::optional<std::size_t>>> TableWriter::FirstTaken(std::vector<std::string> keys) {
   std::map<std::string, std::size_t> wanted;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const bool fresh = wanted.try_emplace(keys[i], i).second;
+    const bool fresh = wanted.try_emplace(wanted.end(), std::move(keys[i]), i)->second == i;
     if (!fresh && !COT_SQL_MUTANT(kTwins)) co_return i;
   }
   if (wanted.empty()) co_return std::nullopt;

@@ -1,6 +1,7 @@
 #include "sql/run/work.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -21,7 +22,6 @@ namespace {
 /// For each thing that is asked of the keyspace.
 constexpr Duration kPatience = 30s;
 constexpr std::size_t kLocksAtOnce = 1000;
-constexpr Duration kLongLockWait = 100ms;
 
 using Portion = std::map<std::string, std::optional<std::string>>;
 
@@ -87,9 +87,46 @@ SqlStatus Work::JudgeCatalog(const std::optional<std::string>& found) {
   catalog::Version version;
   const bool sound = version.ParseFromString(found.value_or(""));
   const bool same = version.number() == assumed->version() || COT_SQL_MUTANT(kOldCatalog);
-  if (sound && same) return {};
+  if (sound && same) {
+    NoteCatalog(assumed);
+    return {};
+  }
   written_ = std::move(written_before_);
   return Refuse(kOldCatalog, "the catalog has changed");
+}
+
+void Work::NoteCatalog(CatalogPtr catalog) {
+  has_catalog_ = true;
+  if (isolation_ != txn::Isolation::kReadCommitted) return;
+  catalog_at_ = at();
+  if (newest_catalog_ != nullptr) {
+    if (catalog->version() <= newest_catalog_->version()) return;
+    for (const auto& [oid, table] : newest_catalog_->tables()) {
+      if (table->is_table() && !table->is_temporary()) retired_.merge(table->Storages());
+    }
+    for (const auto& [oid, table] : catalog->tables()) {
+      for (const std::uint32_t storage : table->Storages()) retired_.erase(storage);
+    }
+  }
+  newest_catalog_ = std::move(catalog);
+}
+
+// At read committed the read time can pass that of the plan's catalog: when a statement first
+// reaches another shard, or when other statements run while a cursor is open.
+Task<SqlStatus> Work::CheckNotRetired(std::uint32_t storage) {
+  if (newest_catalog_ == nullptr || storage == 0) co_return SqlStatus();
+  const auto is_checked_at_commit = [this, storage](const auto& written) {
+    const TablePtr table = written.second->Find(written.first);
+    return statement_trusts_ && table != nullptr && table->Storages().contains(storage);
+  };
+  if (at() != catalog_at_ && std::ranges::none_of(written_, is_checked_at_commit)) {
+    Work committed(database_);  // does not see this transaction's own schema changes
+    ++rounds_;
+    COT_CO_ASSIGN(CatalogPtr catalog, co_await database_.CatalogOf(&committed));
+    NoteCatalog(std::move(catalog));
+  }
+  if (!retired_.contains(storage)) co_return SqlStatus();
+  co_return Refuse("40001", "could not serialize access due to a concurrent change of a table");
 }
 
 Task<SqlResult<node::OpenTransaction*>> Work::ReaderOf(std::string key) {
@@ -110,8 +147,10 @@ Task<SqlResult<std::vector<txn::Item>>> Work::Scan(std::string begin, std::strin
   if (assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(begin));
   ++rounds_;
+  const std::uint32_t storage = StorageOf(begin);
   auto items = co_await from->Scan(std::move(begin), std::move(end), limit);
   if (!items) co_return std::unexpected(ErrorOf(items.error()));
+  COT_CO_TRY(co_await CheckNotRetired(storage));
   co_return std::move(*items);
 }
 
@@ -119,8 +158,10 @@ Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::Scan
   if (assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(parts.front().begin));
   ++rounds_;
+  const std::uint32_t storage = StorageOf(parts.front().begin);
   auto pages = co_await from->ScanMany(std::move(parts));
   if (!pages) co_return std::unexpected(ErrorOf(pages.error()));
+  COT_CO_TRY(co_await CheckNotRetired(storage));
   co_return std::move(*pages);
 }
 
@@ -157,9 +198,12 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
       ask.push_back(std::move(keys[places[next]]));
     COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(ask.back()));
     ++rounds_;
+    const std::uint32_t storage = StorageOf(ask.back());
     auto found = co_await from->GetMany(std::move(ask));
     if (!found) co_return std::unexpected(ErrorOf(found.error()));
     if (judges) COT_CO_TRY(JudgeCatalog(found->front()));
+    if (std::ranges::any_of(*found, std::logical_not()))
+      COT_CO_TRY(co_await CheckNotRetired(storage));
     auto value = found->begin() + (judges ? 1 : 0);
     for (std::size_t n = first; n < next; ++n) values[places[n]] = std::move(*value++);
   }
@@ -176,6 +220,7 @@ Task<SqlResult<RangeTransaction*>> Work::Lend() {
 
 SqlStatus Work::BeginStatement() {
   assumed_.reset();
+  statement_trusts_ = false;
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
   transaction->BeginStatement();
   return {};
@@ -196,17 +241,15 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     }
   }
   if (!ask.empty() && assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
-  std::ranges::sort(ask);  // who wants the same waits for it, and not for each other
+  // Who wants the same waits for it, and not for each other.
+  if (!std::ranges::is_sorted(ask)) std::ranges::sort(ask);
   for (std::size_t from = 0; from < ask.size(); from += kLocksAtOnce) {
     const auto begin = ask.begin() + static_cast<std::ptrdiff_t>(from);
     const auto end = begin + static_cast<std::ptrdiff_t>(std::min(kLocksAtOnce, ask.size() - from));
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
     transaction->SetDeadline(deadline);
     ++rounds_;
-    const Instant asked = database_.world().Now();
     auto locked = co_await transaction->Lock({begin, end}, mode, if_locked);
-    // ALTER TABLE may have moved the rows meanwhile: the commit checks, even if none is found.
-    if (database_.world().Now() - asked >= kLongLockWait && !written_.empty()) Trust();
     if (!locked) {
       const bool old = locked.error().code == ErrorCode::kUnimplemented;
       if (!old || if_locked != txn::IfLocked::kWait)
@@ -219,8 +262,10 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     }
     locks_ += locked->size();
     for (RangeTransaction::Locked& one : *locked) {
+      // ALTER TABLE may have moved the row meanwhile: the commit checks, even without a write.
+      if (!one.value && !written_.empty()) Trust();
       if (mode >= txn::LockMode::kNoKeyUpdate) Know(one.key, one.value, mode);
-      out.emplace(std::move(one.key), std::move(one.value));
+      out.emplace_hint(out.end(), std::move(one.key), std::move(one.value));
     }
   }
   co_return out;
@@ -242,7 +287,7 @@ Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writ
 
 void Work::Know(const std::string& key, const std::optional<std::string>& value,
                 txn::LockMode mode) {
-  known_bytes_ += key.size() + value.value_or("").size();
+  known_bytes_ += key.size() + (value ? value->size() : 0);
   if (known_bytes_ > kKnownBytes) {
     known_.clear();
     known_bytes_ = 0;
@@ -306,7 +351,7 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
   if (IsOwn(key)) {
     ++own_[StorageOf(key)];
     pending_bytes_ += key.size() + (value ? value->size() : 0);
-    pending_[std::move(key)] = std::move(value);
+    pending_.insert_or_assign(pending_.end(), std::move(key), std::move(value));
     return {};
   }
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
@@ -345,13 +390,13 @@ Task<SqlStatus> Work::FlushPortions() {
     for (std::size_t bytes = 0;
          !pending_.empty() && bytes < kPortionBytes && portion->size() < kPortionKeys;) {
       auto next = pending_.extract(pending_.begin());
-      bytes += next.key().size() + next.mapped().value_or("").size();
+      bytes += next.key().size() + (next.mapped() ? next.mapped()->size() : 0);
       const std::uint32_t storage = StorageOf(next.key());
       if (noted_.insert(storage).second) {
         const std::int64_t now_ns = database_.world().WallNow().earliest_ns;
         (*portion)[GarbageKey(storage)] = EncodeGarbage({.noted_ns = now_ns});
       }
-      portion->insert(std::move(next));
+      portion->insert(portion->end(), std::move(next));
     }
     const auto done = co_await database_.ranges().Run(
         database_.keyspace(), [portion](RangeTransaction& t) { return WriteAll(&t, portion); },

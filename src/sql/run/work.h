@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/finger_map.h"
 #include "clock/hybrid.h"
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
@@ -65,10 +66,11 @@ class Work {
   void Assume(CatalogPtr catalog);
   /// Whether the catalog's version was looked up in this transaction.
   bool has_catalog() const { return has_catalog_; }
-  void NoteCatalog() { has_catalog_ = true; }
+  /// It has just read this catalog.
+  void NoteCatalog(CatalogPtr catalog);
   /// The statement that begins goes by the catalog of the one before: what it writes, or does not,
   /// is right if the tables are still the same when the transaction is committed.
-  void Trust() { trusts_ = true; }
+  void Trust() { trusts_ = statement_trusts_ = true; }
   bool trusts() const { return trusts_; }
 
   using Held = std::map<std::string, std::optional<std::string>>;
@@ -149,7 +151,7 @@ class Work {
   /// Whether it reads what others have prepared as it was before, as it does at first. Else it
   /// waits until that is decided.
   void PassPrepared(bool passes);
-  /// When it took place. Requires: it is committed.
+  /// When it took place; before the commit, the time at which it reads.
   clock::HybridTime at() const {
     return transaction_ == nullptr ? clock::HybridTime() : transaction_->at();
   }
@@ -179,6 +181,8 @@ class Work {
   /// Whether the catalog is as it was assumed: by its version, which LookUpCatalog reads.
   SqlStatus JudgeCatalog(const std::optional<std::string>& version);
   runtime::Task<SqlStatus> LookUpCatalog();
+  /// To be awaited after a read. Error 40001: the storage may have been swept before it.
+  runtime::Task<SqlStatus> CheckNotRetired(std::uint32_t storage);
 
   Database& database_;
   txn::Isolation isolation_;
@@ -199,14 +203,20 @@ class Work {
     std::optional<std::string> value;
     txn::LockMode mode;
   };
-  std::map<std::string, Known> known_;  // of what is locked: nobody else changes it
+  FingerMap<Known> known_;  // of what is locked: nobody else changes it
   std::size_t known_bytes_ = 0;
   std::map<Oid, CatalogPtr> written_;
   std::map<std::string, std::size_t> wrote_;  // at repeatable read: keys, numbered as first written
   CatalogPtr assumed_;                        // null: nothing is, or it was looked up
   std::map<Oid, CatalogPtr> written_before_;  // that was assumed
+  // At read committed: the newest catalog seen, the read time for which it is recent enough, and
+  // the storages that only the catalogs before it had.
+  CatalogPtr newest_catalog_;
+  clock::HybridTime catalog_at_;
+  std::set<std::uint32_t> retired_;
   bool has_catalog_ = false;
   bool trusts_ = false;
+  bool statement_trusts_ = false;
   bool alone_ = false;
   bool has_written_ = false;
   bool shares_rows_ = false;

@@ -16,16 +16,9 @@ using runtime::Task;
 
 namespace {
 
-std::set<std::uint32_t> StoragesOf(const Table& table) {
-  std::set<std::uint32_t> out = {table.stored.storage()};
-  for (const catalog::Index& index : table.stored.indexes()) out.insert(index.storage());
-  out.erase(0);  // a view has none
-  return out;
-}
-
 std::set<std::uint32_t> StoragesOf(const SessionState::Temporaries& all) {
   std::set<std::uint32_t> out;
-  for (const auto& [oid, one] : all) out.merge(StoragesOf(*one.table));
+  for (const auto& [oid, one] : all) out.merge(one.table->Storages());
   return out;
 }
 
@@ -74,7 +67,7 @@ Task<SqlStatus> SqlSession::SettleTemporary(Work* work) {
   for (const auto& [oid, one] : std::views::reverse(all)) {
     if (one.at_commit == AtCommit::kDrop) {
       left.erase(oid);
-      for (const std::uint32_t storage : StoragesOf(*one.table))
+      for (const std::uint32_t storage : one.table->Storages())
         COT_CO_TRY(work->EndStorage(storage));
     } else if (one.at_commit == AtCommit::kEmpty && work->written().contains(oid)) {
       Execution x({.world = state_.database.world(), .work = *work, .session = state_}, none,

@@ -233,7 +233,10 @@ runtime::Task<Result<std::string>> Forwarder::Serve(NodeId from, std::string bod
                                                     Instant deadline) {
   COT_CO_ASSIGN(ForwardedCommand command, DecodeForwarded(body));
   COT_CO_TRY(co_await router_.InTime(from, command.sent_ms, command.keyspace));
-  if (router_.directory().IsBeside(command.shard)) {
+  // Calls from other nodes arrive on the first reactor.
+  const node::ShardLocator* const locator = router_.directory().locator();
+  const bool on_first = locator == nullptr || locator->index() == 0;
+  if (on_first && router_.directory().ReactorOf(command.shard) != 0) {
     Result<std::string> answer =
         co_await router_.CallNode(router_.directory().self(), command.shard,
                                   node::Method::kRedisCommand, std::move(body), deadline);

@@ -19,6 +19,8 @@ struct Interpreter::State {
     bool library = false;
     std::uint64_t used = 0;
     Declared declared;
+    bool compiled = true;         ///< another interpreter's script is compiled when it first runs
+    std::uint64_t shared_at = 0;  ///< `additions` when it was last shared
   };
 
   Machine machine;
@@ -26,6 +28,8 @@ struct Interpreter::State {
   std::map<std::string, Kept> kept;  ///< their functions are in the registry, by the same name
   std::size_t kept_bytes = 0;
   std::uint64_t uses = 0;
+  std::uint64_t additions = 0;
+  std::function<void(const CacheChange&)> share;
   std::string last_text, last_sha1;  // what clients send again and again
   std::size_t memory_after_collection = 0;
 
@@ -37,6 +41,8 @@ struct Interpreter::State {
   /// Calls `function` within the bounds of a script: what it raised, "" if nothing did.
   std::string RunBounded(lua_CFunction function, void* argument, Host& host,
                          std::uint64_t steps_max, std::uint64_t seed);
+  void Share(const std::string& sha1, Kept& script) const;
+  void Clear();
   void MakeRoom();
   void CollectSometimes();
 };
@@ -96,9 +102,31 @@ std::string Interpreter::State::Compile(std::string_view text, const std::string
 
 void Interpreter::State::Add(const std::string& name, Kept script) {
   script.used = ++uses;
+  ++additions;
   kept_bytes += script.text.size();
   kept[name] = std::move(script);
   MakeRoom();
+}
+
+// Any later addition may have evicted the script where it is not used, so it is then shared again.
+void Interpreter::State::Share(const std::string& sha1, Kept& script) const {
+  if (!share || script.shared_at == additions) return;
+  script.shared_at = additions;
+  const auto copy = std::make_shared<Kept>(script);
+  copy->compiled = false;
+  copy->shared_at = 0;
+  share([sha1, copy](Interpreter& other) {
+    State& there = *other.state_;
+    const auto found = there.kept.find(sha1);
+    if (found == there.kept.end()) return there.Add(sha1, *copy);
+    found->second.used = ++there.uses;
+  });
+}
+
+void Interpreter::State::Clear() {
+  for (const auto& [sha1, script] : kept) Drop(sha1);
+  kept.clear();
+  kept_bytes = 0;
 }
 
 void Interpreter::State::Drop(const std::string& name) {
@@ -128,6 +156,7 @@ std::string Interpreter::Keep(std::string_view text, Reply& reply) {
   std::string sha1 = state_->last_sha1;
   if (const auto found = state_->kept.find(sha1); found != state_->kept.end()) {
     found->second.used = ++state_->uses;
+    state_->Share(sha1, found->second);
     return sha1;
   }
   const FirstLine first = ReadFirstLine(text);
@@ -142,6 +171,7 @@ std::string Interpreter::Keep(std::string_view text, Reply& reply) {
   }
   state_->Add(sha1,
               {.text = std::string(text), .head_size = first.size, .declared = first.declared});
+  state_->Share(sha1, state_->kept.at(sha1));
   return sha1;
 }
 
@@ -192,14 +222,18 @@ bool Interpreter::CopyTo(const std::string& sha1, Interpreter& other) const {
   State::Kept script = found->second;  // compiling may suspend the fiber
   const std::string_view body = std::string_view(script.text).substr(script.head_size);
   if (!other.state_->Compile(body, sha1, script.library).empty()) return false;
+  script.compiled = true;
   other.state_->Add(sha1, std::move(script));
   return true;
 }
 
 void Interpreter::Forget() {
-  for (const auto& [sha1, kept] : state_->kept) state_->Drop(sha1);
-  state_->kept.clear();
-  state_->kept_bytes = 0;
+  state_->Clear();
+  if (state_->share) state_->share([](Interpreter& other) { other.state_->Clear(); });
+}
+
+void Interpreter::ShareCache(std::function<void(const CacheChange&)> share) {
+  state_->share = std::move(share);
 }
 
 Interpreter::Declared Interpreter::DeclaredBy(const std::string& sha1) const {
@@ -251,6 +285,12 @@ Interpreter::Taken Interpreter::Execute(const Run& run, Host& host, Reply& reply
   COT_ASSERT(kept != state_->kept.end());
   kept->second.used = ++state_->uses;
   if (run.steps_max < kStepsOfAnyScript) return {0, true};
+  if (State::Kept& script = kept->second; !script.compiled) {
+    // It has compiled elsewhere, so only a bound can prevent it here.
+    const std::string_view body = std::string_view(script.text).substr(script.head_size);
+    if (!state_->Compile(body, run.sha1, false).empty()) return {0, true};
+    script.compiled = true;
+  }
   const std::size_t begin = reply.out().size();
   Execution execution{run, reply};
   state_->machine.time_max = run.time_max;

@@ -64,6 +64,11 @@ class Interpreter {
   /// Has `other` keep a script or library that is kept here. False: it is not, or cannot be.
   bool CopyTo(const std::string& sha1, Interpreter& other) const;
 
+  /// A change of the cache, to be applied to another interpreter on that one's thread.
+  using CacheChange = std::function<void(Interpreter& other)>;
+  /// Passes what Keep and Forget change to `share`. Applied changes are not passed on.
+  void ShareCache(std::function<void(const CacheChange&)> share);
+
   /// What the first line of a script says of it ("#!lua flags=no-writes"). Requires: it is kept.
   struct Declared {
     bool any = false;  ///< there is such a line

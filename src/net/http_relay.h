@@ -1,0 +1,44 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <string>
+
+#include "net/grpc.h"
+#include "net/http.h"
+#include "runtime/lane.h"
+
+namespace coterie::net {
+
+/// An HTTP and gRPC server on one lane whose handlers are those of a server on another. Sockets,
+/// TLS and framing are this lane's work, and the handlers' state keeps a single owner. Cancellation
+/// and flow control reach the handlers as they do on their own lane.
+class HttpRelay {
+ public:
+  /// Of requests whose handlers have not started. Beyond it, requests are refused as unavailable.
+  static constexpr std::size_t kQueuedBytesMax = std::size_t{256} << 20;
+
+  /// On `here`. `origin` is on `home`, and outlives both lanes' tasks.
+  HttpRelay(runtime::Lane& here, runtime::Lane& home, const HttpServer& origin);
+
+  HttpServer& server() { return server_; }
+
+ private:
+  GrpcMethods RelayMethods(const GrpcMethods& origin);
+  HttpHandler RelayPages(const HttpHandler& origin);
+  runtime::Task<GrpcReply> Unary(const UnaryHandler* handler, const GrpcContext* context,
+                                 std::string request);
+  runtime::Task<GrpcStatus> Streaming(const StreamHandler* handler, GrpcStream* stream);
+  runtime::Task<HttpResponse> Page(const HttpHandler* handler, HttpRequest request);
+  bool IsOverloaded() const { return home_.full() || *queued_bytes_ > kQueuedBytesMax; }
+
+  runtime::Lane& here_;
+  runtime::Lane& home_;
+  const std::shared_ptr<std::atomic<std::size_t>> queued_bytes_ =
+      std::make_shared<std::atomic<std::size_t>>(0);
+  const GrpcMethods methods_;
+  HttpServer server_;
+};
+
+}  // namespace coterie::net
