@@ -42,11 +42,19 @@ class Ledger(threading.Thread):
         while not self.stopping.wait(0.005):
             key, value = f"key{draw.randrange(KEYS)}", None if draw.random() < 0.2 else str(len(self.entries))
             began = time.time()
-            if value is None:
-                self.client.delete(key)
-            else:
-                self.client.set(key, value)
+            while not self.write(key, value):
+                pass
             self.entries.append((began, time.time(), key, value))
+
+    def write(self, key, value):
+        """False: the outcome is unknown, because the killed node led the key's shard. Repeating the write changes nothing."""
+        try:
+            self.client.delete(key) if value is None else self.client.set(key, value)
+        except redis.ResponseError as error:
+            if "outcome unknown" not in str(error):
+                raise
+            return False
+        return True
 
     def fold(self, count):
         state = {}
