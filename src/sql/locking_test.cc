@@ -57,6 +57,34 @@ TEST_F(Locking, ARowThatMovesDuringAShortWaitIsNotMissed) {
   }
 }
 
+// Claim: a schema change that commits while a node loads the catalog does not fail LOCK TABLE.
+TEST_F(Locking, LockTableSurvivesAChangeWhileTheCatalogLoads) {
+  const auto other = db_.ConnectElsewhere();
+  db_.Ask(*other, "BEGIN");
+  db_.Ask("CREATE TABLE first ()");
+  db_.ranges().next_scan_delay = 50ms;
+  const Pending locking = db_.Start(*other, "LOCK t IN EXCLUSIVE MODE");
+  ASSERT_FALSE(locking->has_value());
+  db_.Ask("CREATE TABLE second ()");
+  EXPECT_EQ(After(locking), "LOCK TABLE");
+}
+
+// Claim: at read committed, such a change is not cached under the version before it.
+TEST_F(Locking, ACatalogHasTheVersionOfItsEntries) {
+  const auto other = db_.ConnectElsewhere();
+  db_.Ask(*a_, "SELECT FROM t");
+  db_.Ask(*other, "CREATE TABLE first ()");
+  db_.ranges().next_scan_delay = 50ms;
+  const Pending reading = db_.Start(*a_, "SELECT FROM t WHERE id = 0");
+  ASSERT_FALSE(reading->has_value());
+  db_.Ask(*other, "CREATE TABLE second ()");
+  EXPECT_EQ(After(reading), "SELECT 0");
+  const CatalogPtr cached = db_.database().catalog();
+  db_.Ask("SELECT FROM second");
+  EXPECT_EQ(cached->tables().size(), db_.database().catalog()->tables().size());
+  EXPECT_EQ(cached->version(), db_.database().catalog()->version());
+}
+
 // Claim: a reader whose rows or index entries are removed with their storage fails, and does not
 // end early. PostgreSQL makes the schema change wait instead.
 TEST_F(Locking, AReaderOfARetiredStorageFails) {

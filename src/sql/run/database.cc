@@ -29,6 +29,19 @@ constexpr std::uint32_t kCatalogPage = 500;
 constexpr std::int64_t kLostAfterNs = std::chrono::nanoseconds(std::chrono::hours(24)).count();
 constexpr Duration kNoteKeptEvery = std::chrono::hours(6);
 
+Task<SqlResult<std::vector<txn::Item>>> ReadEntries(Work* work) {
+  std::vector<txn::Item> entries;
+  std::string from = EntryKey(0);
+  const std::string end = PrefixEnd(from.substr(0, 2));
+  for (bool more = true; more;) {
+    COT_CO_ASSIGN(auto page, co_await work->Scan(from, end, kCatalogPage));
+    more = page.size() == kCatalogPage;
+    if (more) from = page.back().key() + '\0';
+    std::ranges::move(page, std::back_inserter(entries));
+  }
+  co_return entries;
+}
+
 Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
   const std::string key = StoragesKey();
   COT_CO_ASSIGN(const auto items, co_await transaction->Scan(key, key + '\0', 1));
@@ -124,28 +137,32 @@ void Database::NoteCatalog(const CatalogPtr& catalog) {
 
 Task<SqlResult<CatalogPtr>> Database::CatalogOf(Work* work) {
   if (!std::exchange(swept_, true)) scope_.Spawn(SweepLost());
-  COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
-  const std::string record = found.value_or(std::string());
-  catalog::Version version;
-  if (!version.ParseFromString(record)) co_return Refuse("XX001", "the catalog cannot be read");
-  if (version.number() == catalog_->version()) {
-    work->NoteCatalog(catalog_);
-    co_return catalog_;
+  for (;;) {
+    COT_CO_ASSIGN(const std::optional<std::string> found, co_await work->Get(VersionKey()));
+    const std::string record = found.value_or(std::string());
+    catalog::Version version;
+    if (!version.ParseFromString(record)) co_return Refuse("XX001", "the catalog cannot be read");
+    if (version.number() == catalog_->version()) {
+      work->NoteCatalog(catalog_);
+      co_return catalog_;
+    }
+    const clock::HybridTime version_at = work->at();
+    COT_CO_ASSIGN(const std::vector<txn::Item> entries, co_await ReadEntries(work));
+    // At read committed the read time can move, and the entries would be those of another version.
+    if (work->at() != version_at) continue;
+    COT_CO_ASSIGN(CatalogPtr catalog, Catalog::Read(record, entries));
+    if (catalog->version() > catalog_->version()) catalog_ = catalog;
+    work->NoteCatalog(catalog);
+    co_return catalog;
   }
+}
 
-  std::vector<txn::Item> entries;
-  std::string from = EntryKey(0);
-  const std::string end = PrefixEnd(from.substr(0, 2));
-  for (bool more = true; more;) {
-    COT_CO_ASSIGN(auto page, co_await work->Scan(from, end, kCatalogPage));
-    more = page.size() == kCatalogPage;
-    if (more) from = page.back().key() + '\0';
-    std::ranges::move(page, std::back_inserter(entries));
+Task<SqlResult<CatalogPtr>> Database::LatestCatalog() {
+  for (const Instant deadline = world_.Now() + kPatience;;) {
+    Work reader(*this);
+    SqlResult<CatalogPtr> catalog = co_await CatalogOf(&reader);
+    if (catalog || catalog.error().state != "40001" || world_.Now() >= deadline) co_return catalog;
   }
-  COT_CO_ASSIGN(CatalogPtr catalog, Catalog::Read(record, entries));
-  if (catalog->version() > catalog_->version()) catalog_ = catalog;
-  work->NoteCatalog(catalog);
-  co_return catalog;
 }
 
 Task<SqlResult<std::uint32_t>> Database::NewStorage() {

@@ -82,6 +82,9 @@ class Database {
   /// The catalog that a transaction sees, which has read its version then: should that change, the
   /// transaction cannot be committed.
   runtime::Task<SqlResult<CatalogPtr>> CatalogOf(Work* work);
+  /// The committed catalog, read outside any client's transaction. A concurrent schema change makes
+  /// it read again instead of failing.
+  runtime::Task<SqlResult<CatalogPtr>> LatestCatalog();
 
   /// The number of a storage that has never been used.
   runtime::Task<SqlResult<std::uint32_t>> NewStorage();

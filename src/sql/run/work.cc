@@ -120,9 +120,8 @@ Task<SqlStatus> Work::CheckNotRetired(std::uint32_t storage) {
     return statement_trusts_ && table != nullptr && table->Storages().contains(storage);
   };
   if (at() != catalog_at_ && std::ranges::none_of(written_, is_checked_at_commit)) {
-    Work committed(database_);  // does not see this transaction's own schema changes
     ++rounds_;
-    COT_CO_ASSIGN(CatalogPtr catalog, co_await database_.CatalogOf(&committed));
+    COT_CO_ASSIGN(CatalogPtr catalog, co_await database_.LatestCatalog());
     NoteCatalog(std::move(catalog));
   }
   if (!retired_.contains(storage)) co_return SqlStatus();

@@ -113,8 +113,7 @@ Task<SqlStatus> LockTable(SqlSession* session, StatementPtr statement) {
   SqlResult<std::vector<TablePtr>> tables;
   if (session->is_untouched()) {
     // The transaction's snapshot must not be taken before the lock is granted.
-    Work reader(state.database);
-    COT_CO_ASSIGN(CatalogPtr shared, co_await state.database.CatalogOf(&reader));
+    COT_CO_ASSIGN(CatalogPtr shared, co_await state.database.LatestCatalog());
     CatalogPtr seen = std::exchange(state.catalog, state.WithTemporary(std::move(shared)));
     tables = TablesToLock(state, *statement);
     state.catalog = std::move(seen);

@@ -363,8 +363,9 @@ Task<SqlStatus> SqlSession::SeeCatalog(Work* work) {
 
 Task<SqlStatus> SqlSession::ReadCatalog() {
   if (work_ == nullptr) {
-    Work only(state_.database);
-    co_return co_await SeeCatalog(&only);
+    COT_CO_ASSIGN(CatalogPtr shared, co_await state_.database.LatestCatalog());
+    state_.catalog = state_.WithTemporary(std::move(shared));
+    co_return SqlStatus();
   }
   COT_CO_TRY(co_await SeeCatalog(work_.get()));
   planned_ = true;

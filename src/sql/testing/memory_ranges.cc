@@ -26,6 +26,11 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   Task<Result<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
                                             std::uint32_t limit) override {
     ++all_.scans;
+    if (limit != 1 && all_.next_scan_delay != Duration()) {
+      co_await runtime::Sleep(*all_.executor, std::exchange(all_.next_scan_delay, {}));
+      if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
+      at_ = all_.now_;
+    }
     std::vector<txn::Item> out;
     auto stored = all_.versions_.lower_bound(begin);
     auto written = writes_.lower_bound(begin);
@@ -190,13 +195,7 @@ class MemoryRanges::Open final : public node::OpenTransaction {
           co_return Fail(ErrorCode::kContended);
         }
       }
-      for (const auto& [begin, end] : reads_) {
-        for (auto i = all_.versions_.lower_bound(begin);
-             i != all_.versions_.end() && (end.empty() || i->first < end); ++i) {
-          if (!i->second.empty() && i->second.rbegin()->first > at_)
-            co_return Fail(ErrorCode::kContended);
-        }
-      }
+      if (ReadsHaveChanged()) co_return Fail(ErrorCode::kContended);
       at_ = ++all_.now_;
       for (auto& [key, value] : writes_) all_.versions_[key][at_] = value;
     }
@@ -207,6 +206,15 @@ class MemoryRanges::Open final : public node::OpenTransaction {
   void SetDeadline(Instant) override {}
 
  private:
+  bool ReadsHaveChanged() const {
+    for (const auto& [begin, end] : reads_) {
+      for (auto i = all_.versions_.lower_bound(begin);
+           i != all_.versions_.end() && (end.empty() || i->first < end); ++i) {
+        if (!i->second.empty() && i->second.rbegin()->first > at_) return true;
+      }
+    }
+    return false;
+  }
   /// Whether somebody else has locked the key so that it cannot be had in `mode`.
   bool IsHeld(const std::string& key, txn::LockMode mode) const {
     const auto holders = all_.holders_.find(key);

@@ -38,6 +38,9 @@ class MemoryRanges final : public node::Ranges {
   runtime::Executor* executor = nullptr;
   /// So many commits from now on fail as if others had been faster.
   int contended = 0;
+  /// The next scan of several keys takes so long, and must then see what was committed meanwhile,
+  /// as it does on a shard if that write was in progress when the transaction first read there.
+  Duration next_scan_delay{};
   bool down = false;                   ///< nobody answers what Run asks
   std::vector<std::string> borders{};  ///< where shards would begin
   bool folds = true;                   ///< as nodes from version 8 on do
