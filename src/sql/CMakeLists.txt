@@ -6,9 +6,9 @@ coterie_library(coterie_sql
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
           bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
           run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
-          run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc
+          run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc
           run/pushed_fold.cc run/rows.cc run/scan.cc run/sequences.cc run/session_functions.cc run/session_state.cc run/set_operation.cc run/settings.cc run/shared.cc
-          run/shared_functions.cc run/sort.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
+          run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
           run/system_dependencies.cc run/system_descriptions.cc run/system_functions.cc run/system_scan.cc run/view_definitions.cc
           run/costly_calls.cc run/fiber.cc run/large_rows.cc run/offloader.cc run/privilege_functions.cc run/row_store.cc run/sorter.cc run/value_set.cc
           run/spill_file.cc run/uniqueness.cc run/window.cc run/work.cc
@@ -22,7 +22,7 @@ coterie_library(coterie_sql
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_mutants(coterie_sql_mutants sql/mutants.h COTERIE_SQL_MUTANTS coterie_sql)
 coterie_test(sql_test
-  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sql_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
+  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sort_and_join_test.cc sql_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
   DEPS coterie_sql_mutants coterie_sql_testing)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES LABELS peers TIMEOUT 600)

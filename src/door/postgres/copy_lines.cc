@@ -38,6 +38,11 @@ sql::SqlResult<std::optional<std::string_view>> CopyLines::Next() {
     begin_ = 0;
   }
   while (!over_ && at_ < data_.size()) {
+    // In the text format nearly all bytes are ordinary, and Look costs far more than this test.
+    if (const char c = data_[at_]; !csv_ && c != '\\' && c != '\r' && c != '\n') {
+      ++at_;
+      continue;
+    }
     const auto found = Look();
     if (!found) return std::unexpected(found.error());
     switch (*found) {

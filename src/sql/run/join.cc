@@ -1,11 +1,12 @@
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <unordered_map>
+#include <string_view>
 #include <utility>
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/join_table.h"
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
@@ -157,7 +158,13 @@ class LookupCursor final : public Cursor {
 class HashCursor final : public Cursor {
  public:
   HashCursor(const HashJoin& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), frame_(frame), left_(plan.left->Open(x, frame)), memory_(x), file_(x) {}
+      : plan_(plan),
+        x_(x),
+        frame_(frame),
+        left_(plan.left->Open(x, frame)),
+        memory_(x),
+        file_(x),
+        kept_(WidthOf(plan.right_places)) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!built_) COT_CO_TRY(co_await Build());
@@ -170,15 +177,17 @@ class HashCursor final : public Cursor {
   }
 
  private:
-  struct Kept {
-    Row values;  // in the order of right_places
-    bool matched = false;
-    const std::string* key = nullptr;  // in buckets_; null: it has none
-  };
+  using Key = std::optional<std::string_view>;  // nullopt: a value of it is NULL
   struct Sides {
     SpillFile::Run left;
     SpillFile::Run right;
   };
+
+  static std::size_t WidthOf(const std::vector<Places>& all) {
+    std::size_t width = 0;
+    for (const Places& places : all) width += static_cast<std::size_t>(places.count);
+    return width;
+  }
 
   Task<SqlResult<Batch>> JoinSome(std::size_t want) {
     Batch out;
@@ -196,38 +205,48 @@ class HashCursor final : public Cursor {
     co_return out;
   }
 
-  /// False: a key is NULL, and so equals none.
-  Task<SqlResult<bool>> KeyOf(const std::vector<ExprPtr>* keys, const Row* row, std::string* out) {
-    const Frame frame{.row = row, .outer = frame_.outer};
-    if (!x_.TryInTurn(*keys, frame, &key_)) COT_CO_TRY(co_await x_.Compute(keys, frame, &key_));
-    out->clear();
-    for (std::size_t i = 0; i < key_.size(); ++i) {
-      if (key_[i].is_null()) co_return false;
-      AppendKey(plan_.key_types[i], key_[i], false, *out);
+  /// Encodes the values in key_values_. Valid until the next call.
+  Key EncodedKey() {
+    key_.clear();
+    for (std::size_t i = 0; i < key_values_.size(); ++i) {
+      if (key_values_[i].is_null()) return std::nullopt;
+      AppendKey(plan_.key_types[i], key_values_[i], false, key_);
     }
-    co_return true;
+    return key_;
+  }
+
+  /// Removes the key from the end of a spilled row. Valid until the next call.
+  Key TakeSpilledKey(Row& row) {
+    const bool null = row.back().is_null();
+    if (!null) key_ = row.back().text();
+    row.pop_back();
+    return null ? Key() : key_;
   }
 
   Task<SqlStatus> Build() {
     built_ = true;
     const std::unique_ptr<Cursor> right = plan_.right->Open(x_, frame_);
-    std::string key;
+    Row values;
     for (;;) {
-      COT_CO_ASSIGN(const Batch rows, co_await right->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await right->Next(kBatchRows));
       if (rows.empty()) break;
       if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
-      for (const Row& row : rows) {
-        COT_CO_ASSIGN(const bool usable, co_await KeyOf(&plan_.right_keys, &row, &key));
-        if (!usable && plan_.kind != HashJoin::Kind::kFull) continue;
-        Row values;
+      for (Row& row : rows) {
+        const Frame frame{.row = &row, .outer = frame_.outer};
+        if (!x_.TryInTurn(plan_.right_keys, frame, &key_values_)) {
+          COT_CO_TRY(co_await x_.Compute(&plan_.right_keys, frame, &key_values_));
+        }
+        const Key key = EncodedKey();
+        if (!key && plan_.kind != HashJoin::Kind::kFull) continue;
+        values.clear();
         for (const Places& places : plan_.right_places) {
           const auto begin = row.begin() + places.first;
-          values.insert(values.end(), begin, begin + places.count);
+          std::move(begin, begin + places.count, std::back_inserter(values));
         }
         if (partitions_.empty()) {
-          COT_CO_TRY(Keep(std::move(values), usable ? &key : nullptr));
+          COT_CO_TRY(Keep(values, key));
         } else {
-          Spill(std::move(values), usable ? &key : nullptr, &Sides::right);
+          Spill(values, key, &Sides::right);
         }
       }
       // Without keys all rows would be in one partition.
@@ -241,44 +260,53 @@ class HashCursor final : public Cursor {
     co_return co_await LoadPartition();
   }
 
-  SqlStatus Keep(Row values, const std::string* key) {
-    COT_TRY(memory_.Take(kept_.emplace_back(std::move(values)).values));
-    if (key == nullptr) return {};
-    auto& [stored, bucket] = *buckets_.try_emplace(*key).first;
-    kept_.back().key = &stored;
-    if (bucket.empty()) COT_TRY(memory_.Take(key->size()));
-    bucket.push_back(kept_.size() - 1);
+  /// Moves the values out of the row.
+  SqlStatus Keep(Row& values, Key key) {
+    COT_TRY(memory_.Take(JoinTable::kRowOverheadBytes + key.value_or("").size()));
+    COT_TRY(memory_.Take(values));
+    kept_.Add(values, key);
+    kept_matched_.push_back(false);
     return {};
   }
 
-  void Spill(Row row, const std::string* key, SpillFile::Run Sides::* side) {
-    row.push_back(key == nullptr ? Datum() : Datum(*key));
-    const std::size_t partition = key == nullptr ? 0 : SpillFile::PartitionOf(*key, 0);
-    file_.Add(row, &(partitions_[partition].*side));
+  void ClearKept() {
+    kept_.Clear();
+    kept_matched_.clear();
+    memory_.GiveAll();
+    unmatched_ = 0;
+  }
+
+  /// Appends the key to the row.
+  void Spill(Row& row, Key key, SpillFile::Run Sides::* side) {
+    row.push_back(key ? Datum::Text(*key) : Datum());
+    file_.Add(row, &(partitions_[key ? SpillFile::PartitionOf(*key, 0) : 0].*side));
   }
 
   Task<SqlStatus> SpillKept() {
     partitions_.resize(SpillFile::kPartitions);
-    for (Kept& kept : kept_) {
-      Spill(std::move(kept.values), kept.key, &Sides::right);
+    Row values;
+    for (std::uint32_t row = 0; row < kept_.size(); ++row) {
+      values.assign(kept_.ValuesOf(row).begin(), kept_.ValuesOf(row).end());
+      Spill(values, kept_.KeyOf(row), &Sides::right);
       COT_CO_TRY(co_await file_.Write());
     }
-    buckets_.clear();
-    kept_.clear();
-    memory_.GiveAll();
+    ClearKept();
     co_return SqlStatus();
   }
 
   Task<SqlStatus> SpillLeft() {
-    std::string key;
     for (;;) {
       COT_CO_ASSIGN(Batch rows, co_await left_->Next(kBatchRows));
       if (rows.empty()) co_return SqlStatus();
       if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
       for (Row& row : rows) {
-        COT_CO_ASSIGN(const bool usable, co_await KeyOf(&plan_.left_keys, &row, &key));
-        if (!usable && plan_.kind == HashJoin::Kind::kInner) continue;
-        Spill(std::move(row), usable ? &key : nullptr, &Sides::left);
+        const Frame frame{.row = &row, .outer = frame_.outer};
+        if (!x_.TryInTurn(plan_.left_keys, frame, &key_values_)) {
+          COT_CO_TRY(co_await x_.Compute(&plan_.left_keys, frame, &key_values_));
+        }
+        const Key key = EncodedKey();
+        if (!key && plan_.kind == HashJoin::Kind::kInner) continue;
+        Spill(row, key, &Sides::left);
         COT_CO_TRY(co_await file_.Write());
       }
     }
@@ -286,55 +314,45 @@ class HashCursor final : public Cursor {
 
   /// The right side of the last partition.
   Task<SqlStatus> LoadPartition() {
-    kept_.clear();
-    buckets_.clear();
-    memory_.GiveAll();
-    unmatched_ = 0;
+    ClearKept();
     while (!partitions_.back().right.empty()) {
       COT_CO_ASSIGN(Batch rows, co_await file_.Read(&partitions_.back().right));
       for (Row& row : rows) {
-        const Datum key = std::move(row.back());
-        row.pop_back();
-        COT_CO_TRY(Keep(std::move(row), key.is_null() ? nullptr : &key.text()));
+        const Key key = TakeSpilledKey(row);
+        COT_CO_TRY(Keep(row, key));
       }
     }
     co_return SqlStatus();
   }
 
-  /// `row` with the kept values in their places.
-  Row Joined(const Row& row, const Kept& kept) const {
-    Row out = row;
-    auto from = kept.values.begin();
+  /// `row` with the values of a kept row in their places.
+  Row Joined(Row row, std::uint32_t kept) const {
+    auto from = kept_.ValuesOf(kept).begin();
     for (const Places& places : plan_.right_places) {
-      std::copy(from, from + places.count, out.begin() + places.first);
+      std::copy(from, from + places.count, row.begin() + places.first);
       from += places.count;
     }
-    return out;
+    return row;
   }
 
   /// One row of the left side, or the next part of what it meets.
   Task<SqlStatus> Probe(Batch* out) {
     Row& row = rows_[at_];
-    if (bucket_ == nullptr) {
-      std::string key;
-      bool usable = false;
-      if (partitions_.empty()) {
-        COT_CO_ASSIGN(usable, co_await KeyOf(&plan_.left_keys, &row, &key));
-      } else {
-        usable = !row.back().is_null();
-        if (usable) key = row.back().text();
-        row.pop_back();
+    if (candidate_ == JoinTable::kNone) {
+      const Frame frame{.row = &row, .outer = frame_.outer};
+      if (partitions_.empty() && !x_.TryInTurn(plan_.left_keys, frame, &key_values_)) {
+        COT_CO_TRY(co_await x_.Compute(&plan_.left_keys, frame, &key_values_));
       }
-      const auto found = usable ? buckets_.find(key) : buckets_.end();
-      static const std::vector<std::size_t> kNone;
-      bucket_ = found == buckets_.end() ? &kNone : &found->second;
-      in_bucket_ = 0;
+      const Key key = partitions_.empty() ? EncodedKey() : TakeSpilledKey(row);
+      if (key) candidate_ = kept_.First(*key);
       matched_ = false;
     }
     Row holds;
-    for (std::size_t n = 0; in_bucket_ < bucket_->size() && n < kBatchRows; ++n) {
-      Kept& kept = kept_[(*bucket_)[in_bucket_++]];
-      Row joined = Joined(row, kept);
+    for (std::size_t n = 0; candidate_ != JoinTable::kNone && n < kBatchRows; ++n) {
+      const std::uint32_t kept = std::exchange(candidate_, kept_.Next(candidate_));
+      const bool last_use = candidate_ == JoinTable::kNone &&
+                            (plan_.condition.empty() || plan_.kind == HashJoin::Kind::kInner);
+      Row joined = Joined(last_use ? std::move(row) : Row(row), kept);
       if (!plan_.condition.empty()) {
         const Frame frame{.row = &joined, .outer = frame_.outer};
         if (!x_.TryInTurn(plan_.condition, frame, &holds)) {
@@ -342,12 +360,11 @@ class HashCursor final : public Cursor {
         }
         if (holds[0].is_null() || !holds[0].boolean()) continue;
       }
-      matched_ = kept.matched = true;
+      kept_matched_[kept] = matched_ = true;
       out->push_back(std::move(joined));
     }
     if (x_.Count(kBatchRows / 8)) COT_CO_TRY(co_await x_.Rest());
-    if (in_bucket_ < bucket_->size()) co_return SqlStatus();
-    bucket_ = nullptr;
+    if (candidate_ != JoinTable::kNone) co_return SqlStatus();
     if (!matched_ && plan_.kind != HashJoin::Kind::kInner) out->push_back(std::move(row));
     ++at_;
     co_return SqlStatus();
@@ -355,7 +372,7 @@ class HashCursor final : public Cursor {
 
   void AddUnmatched(std::size_t want, Batch* out) {
     for (; unmatched_ < kept_.size() && out->size() < want; ++unmatched_) {
-      if (!kept_[unmatched_].matched) out->push_back(Joined(*frame_.row, kept_[unmatched_]));
+      if (!kept_matched_[unmatched_]) out->push_back(Joined(*frame_.row, unmatched_));
     }
   }
 
@@ -366,16 +383,16 @@ class HashCursor final : public Cursor {
   Memory memory_;
   SpillFile file_;
   std::vector<Sides> partitions_;  // the last one is being joined; none: nothing has spilled
-  std::vector<Kept> kept_;
-  std::unordered_map<std::string, std::vector<std::size_t>> buckets_;
+  JoinTable kept_;                 // the right side's values, in the order of right_places
+  std::vector<bool> kept_matched_;
   bool built_ = false;
   Batch rows_;
   std::size_t at_ = 0;
-  Row key_;
-  const std::vector<std::size_t>* bucket_ = nullptr;  // of the row at_
-  std::size_t in_bucket_ = 0;
+  Row key_values_;
+  std::string key_;
+  std::uint32_t candidate_ = JoinTable::kNone;  // the next kept row that the row at_ meets
   bool matched_ = false;
-  std::size_t unmatched_ = 0;
+  std::uint32_t unmatched_ = 0;
 };
 
 }  // namespace

@@ -1,9 +1,9 @@
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/sort_prefix.h"
 #include "sql/run/sorter.h"
 #include "sql/types/type.h"
 
@@ -29,15 +29,17 @@ int CompareRows(const std::vector<SortKey>& keys, const Row& a, const Row& b) {
 }
 
 void SortRows(const std::vector<SortKey>& keys, Batch* rows) {
-  std::vector<std::size_t> order(rows->size());
-  std::iota(order.begin(), order.end(), std::size_t{0});
-  std::ranges::sort(order, [&](std::size_t a, std::size_t b) {
-    const int compared = CompareRows(keys, (*rows)[a], (*rows)[b]);
-    return compared != 0 ? compared < 0 : a < b;
+  std::vector<std::pair<SortPrefix, std::size_t>> order;
+  order.reserve(rows->size());
+  for (const Row& row : *rows) order.emplace_back(SortPrefixOf(keys, row), order.size());
+  std::ranges::sort(order, [&](const auto& a, const auto& b) {
+    if (a.first != b.first) return a.first < b.first;
+    const int compared = CompareRows(keys, (*rows)[a.second], (*rows)[b.second]);
+    return compared != 0 ? compared < 0 : a.second < b.second;
   });
   Batch sorted;
   sorted.reserve(order.size());
-  for (const std::size_t at : order) sorted.push_back(std::move((*rows)[at]));
+  for (const auto& [prefix, at] : order) sorted.push_back(std::move((*rows)[at]));
   *rows = std::move(sorted);
 }
 

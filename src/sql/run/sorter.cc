@@ -1,7 +1,6 @@
 #include "sql/run/sorter.h"
 
 #include <algorithm>
-#include <functional>
 #include <iterator>
 
 namespace coterie::sql {
@@ -67,21 +66,28 @@ void Sorter::CloseRun() {
 }
 
 void Sorter::BeginMerge() {
-  for (std::size_t i = 0; i < runs_.size(); ++i) heads_.push_back(i);
-  std::ranges::make_heap(heads_, std::bind_front(&Sorter::IsLater, this));
+  for (std::size_t i = 0; i < runs_.size(); ++i) heads_.push_back(HeadOf(i));
+  std::ranges::make_heap(heads_, [this](const Head& a, const Head& b) { return IsLater(a, b); });
 }
 
-bool Sorter::IsLater(std::size_t a, std::size_t b) const {
-  const int order = CompareRows(keys_, runs_[a].rows[runs_[a].at], runs_[b].rows[runs_[b].at]);
-  return order != 0 ? order > 0 : a > b;
+Sorter::Head Sorter::HeadOf(std::size_t run) const {
+  return {SortPrefixOf(keys_, runs_[run].rows[runs_[run].at]), run};
+}
+
+bool Sorter::IsLater(const Head& a, const Head& b) const {
+  if (a.prefix != b.prefix) return a.prefix > b.prefix;
+  const Run& first = runs_[a.run];
+  const Run& second = runs_[b.run];
+  const int order = CompareRows(keys_, first.rows[first.at], second.rows[second.at]);
+  return order != 0 ? order > 0 : a.run > b.run;
 }
 
 Task<SqlResult<Batch>> Sorter::Merge(std::size_t want) {
-  const auto later = std::bind_front(&Sorter::IsLater, this);
+  const auto later = [this](const Head& a, const Head& b) { return IsLater(a, b); };
   Batch out;
   if (x_.Count(want)) COT_CO_TRY(co_await x_.Rest());
   for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes && !heads_.empty();) {
-    Run& from = runs_[heads_.front()];
+    Run& from = runs_[heads_.front().run];
     std::ranges::pop_heap(heads_, later);
     out.push_back(std::move(from.rows[from.at++]));
     if (from.rest != nullptr) {
@@ -92,6 +98,7 @@ Task<SqlResult<Batch>> Sorter::Merge(std::size_t want) {
       }
     }
     if (from.at < from.rows.size()) {
+      heads_.back() = HeadOf(heads_.back().run);
       std::ranges::push_heap(heads_, later);
     } else {
       heads_.pop_back();

@@ -6,6 +6,7 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/sort_prefix.h"
 #include "sql/run/spill_file.h"
 
 namespace coterie::sql {
@@ -39,9 +40,16 @@ class Sorter {
     SpillFile::Run* rest = nullptr;  ///< what follows `rows`; null: nothing
   };
 
+  /// The next row of a run.
+  struct Head {
+    SortPrefix prefix;
+    std::size_t run;
+  };
+
   void CloseRun();
   void BeginMerge();
-  bool IsLater(std::size_t a, std::size_t b) const;
+  Head HeadOf(std::size_t run) const;
+  bool IsLater(const Head& a, const Head& b) const;
   runtime::Task<SqlResult<Batch>> Merge(std::size_t want);
   runtime::Task<SqlStatus> OpenSpilled();
 
@@ -52,8 +60,8 @@ class Sorter {
   Batch open_;  // not sorted yet
   std::vector<SpillFile::Run> spilled_;
   std::vector<Run> runs_;
-  std::vector<std::size_t> heads_;  // a heap of the runs that have rows
-  std::size_t most_ = 0;            // 0: all
+  std::vector<Head> heads_;  // a heap of the runs that have rows
+  std::size_t most_ = 0;     // 0: all
   bool merges_ = false;
   Batch peeked_;
   std::size_t peeked_at_ = 0;
