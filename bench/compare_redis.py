@@ -85,6 +85,9 @@ class Redis:
         wait_until(lambda: all("master_link_status:up" in redis_cli(a, "info", "replication")
                                for a in self.addresses[1:]), "the replicas did not connect")
 
+    def set_leases(self, _value):
+        """A primary always reads without asking its replicas."""
+
     def stop(self):
         for process in self.processes:
             process.terminate()
@@ -99,7 +102,7 @@ class Coterie:
 
     def __init__(self, binary, directory):
         self.binary, self.directory = binary, directory / "coterie"
-        self.environment = dict(os.environ, XDG_RUNTIME_DIR=str(directory))
+        self.environment = dict(os.environ, XDG_RUNTIME_DIR=str(directory), COTERIE_CLOCK_SOURCE="1ms")  # the nodes read the same clock
 
     def run(self, *words):
         return subprocess.run([self.binary, *words, "--dir", self.directory, "--output", "json"],
@@ -120,6 +123,10 @@ class Coterie:
             wait_until(lambda: redis_cli(self.endpoint, "-n", str(database), "set", "k", "v").strip() == "OK",
                        "a keyspace does not serve")
         self.run("keyspace", "lead", "main", nodes[0]["name"])
+
+    def set_leases(self, value):
+        self.run("set", "leader_leases", value, "--keyspace", "main")
+        time.sleep(1)
 
     def makes_primary(self, ack):
         return subprocess.run([self.binary, "keyspace", "create", ack, "--replication", "primary", "--ack", ack, "--dir", self.directory],
@@ -225,6 +232,10 @@ def measure(system, options, _directory):
         load(system, "raft", LEADERLESS[0][1], 16, options.keys * 2, options.keys)
         for name, words, depth, times in LEADERLESS:
             measure_one(f"Raft keyspace: {name}", "raft", words, depth, options.requests * times, options.keys)
+        system.set_leases("yes")
+        for name, words, depth, times in LEADERLESS[1::2]:
+            measure_one(f"Raft keyspace with leader leases: {name}", "raft", words, depth, options.requests * times, options.keys)
+        system.set_leases("no")
         for name, words, depth, times in RAFT:
             measure_one(name, "raft", words, depth, options.requests * times, options.keys)
         for members in (SMALL, options.members):

@@ -72,6 +72,9 @@ class Postgres:
     def cpu(self):
         return sum(map(self.cpu_of, self.pids))
 
+    def set_leases(self, _value):
+        """A primary always reads without asking its standbys."""
+
     def cpu_of(self, pid):
         """Of the server and all that it has ever started."""
         fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
@@ -99,10 +102,15 @@ class OneNode(Coterie):
     def start(self):
         # A node that is alone may use every core, as PostgreSQL does and as `coterie start` does by default.
         self.environment["COTERIE_REACTORS"] = "auto" if self.nodes == 1 else "1"
+        self.environment["COTERIE_CLOCK_SOURCE"] = "1ms"  # the nodes read the same clock
         super().start()
 
     def cpu(self):
         return cpu_seconds(self.pids)
+
+    def set_leases(self, value):
+        subprocess.run([self.binary, "set", "leader_leases", value, "--keyspace", "postgres", "--dir", self.directory],
+                       check=True, capture_output=True, env=self.environment)
 
 
 class ThreeNodes(OneNode):
@@ -197,6 +205,11 @@ def measure(system, options, directory):
     for name in wanted:
         label, words = LOADS[name]
         results[label] = measure_load(system, words, options)
+    if system.nodes > 1:
+        system.set_leases("yes")
+        for label, words in (LOADS[name] for name in wanted):
+            results[f"{label}, leader leases"] = measure_load(system, words, options)
+        system.set_leases("no")
     if options.only in (None, "hot"):
         results["100 hot rows, serializable"] = measure_hot(system, options, directory)
     if options.only in (None, "bulk") and system.nodes == 1:

@@ -183,12 +183,31 @@ def clusters_have_names(demo):
     claim([one["name"] for one in listed] == ["here"], "the list", listed)
 
 
+def leader_leases_are_a_setting_of_raft_keyspaces(demo):
+    def configurations():
+        return [line for log in demo.directory.glob("n*.log") for line in log.read_text(errors="replace").splitlines() if "shard 1: 3 voters" in line]
+
+    refused = demo.coterie("set", "leader_leases", "yes", "--keyspace", "cart")
+    claim(refused.code != 0 and "does not use Raft" in refused.err, "a leaderless keyspace has no leader", refused)
+    refused = demo.coterie("set", "leader_leases", "sometimes", "--keyspace", "main")
+    claim(refused.code == 1 and "yes or no" in refused.err, "a wrong value is refused", refused)
+    does(demo, "set", "leader_leases", "yes", "--keyspace", "main")
+    wait_for("the group has leases", lambda: any(line.endswith(", leases") for line in configurations()), evidence=configurations)
+    wait_for("the setting is listed", lambda: "leader_leases" in does(demo, "settings", "--keyspace", "main"))
+    demo.done("put", "leased", "1")
+    demo.coterie("fault", "restart", demo.leader())
+    wait_for("a successor has the write", lambda: demo.etcdctl("get", "leased").out == "leased\n1\n")
+    does(demo, "set", "leader_leases", "default", "--keyspace", "main")
+    demo.settled()
+
+
 def everything():
     with DemoCluster(nodes=3) as demo:
         settings_are_taken_up_at_once(demo)
         a_full_keyspace_takes_nothing_that_adds(demo)
         keyspaces_without_a_leader_have_one_too(demo)
         tables_have_a_quota(demo)
+        leader_leases_are_a_setting_of_raft_keyspaces(demo)
         clusters_have_names(demo)
         machines_stay_after_all(demo)
         machines_join_by_tokens(demo)

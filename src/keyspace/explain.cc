@@ -156,8 +156,10 @@ Section WhoAgrees(const Promise& promise, const Quorums& quorums) {
       section.rows.push_back(
           {"a write", fmt::format("the leader appends it to the log; {} of {} replicas store it",
                                   quorums.write, quorums.replicas)});
-      section.rows.push_back({"a read", fmt::format("{} of {} replicas confirm the leader",
-                                                    quorums.read, quorums.replicas)});
+      section.rows.push_back(
+          {"a read", fmt::format("{} of {} replicas confirm the leader; if `leader_leases` is set, "
+                                 "that holds for 20 ms on a leader with a synchronized clock",
+                                 quorums.read, quorums.replicas)});
       break;
     case Replication::kPaxos:
       section.rows.push_back(
@@ -258,8 +260,12 @@ Section Faults(const Promise& promise, const Quorums& quorums) {
       section.rows.push_back({"the leader is lost",
                               "unavailable until a new leader is elected: one to two election "
                               "timeouts"});
-      section.rows.push_back({"a clock is wrong",
-                              fmt::format("no effect on consensus and leases; {}", kExpiryClocks)});
+      section.rows.push_back(
+          {"a clock is wrong",
+           fmt::format(
+               "no effect on consensus and leases; {}; if `leader_leases` is set, reads can "
+               "be stale when a leader's clock stops or is 20% slower than another",
+               kExpiryClocks)});
       break;
     case Replication::kPaxos:
       section.rows.push_back({"any node is lost", "no pause: there is no leader to replace"});

@@ -8,7 +8,7 @@ coterie_library(coterie_sim_testing SOURCES toy_cluster.cc DEPS coterie_sim cote
 coterie_test(sim_test SOURCES plan_test.cc runner_test.cc DEPS coterie_sim coterie_sim_testing)
 
 coterie_library(coterie_sim_etcd
-  SOURCES byzantine_scenario.cc etcd_client.cc etcd_cluster.cc http_client.cc ranges_scenario.cc register_client.cc
+  SOURCES byzantine_scenario.cc etcd_client.cc etcd_cluster.cc http_client.cc keyspace_setup.cc ranges_scenario.cc register_client.cc
   DEPS coterie_sim coterie_server coterie_net coterie_model_proven coterie_proto_etcd)
 # With the traps: a clock, entropy or a thread behind the World's back aborts the run.
 coterie_test(sim_cluster_test

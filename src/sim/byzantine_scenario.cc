@@ -59,7 +59,7 @@ struct Run {
                                    .replication = keyspace::Replication::kPbft,
                                    .replicas = kReplicas,
                                    .redis_database = 9}},
-                                 0, /*slow_storage=*/true)(sim, plan);
+                                 0, /*varied=*/true)(sim, plan);
     client = sim.AddNode("client", "10.0.1.1");
     for (std::uint64_t i = 0; i < kClients; ++i) keys.push_back(Bytes32(random));
   }

@@ -21,7 +21,7 @@ std::uint64_t Setting(const char* name, std::uint64_t otherwise) {
 TEST(ClusterSim, KeepsItsPromiseUnderFaults) {
   const std::uint64_t first = Setting("COTERIE_SIM_FIRST", 1);
   const std::uint64_t count = Setting("COTERIE_SIM_SEEDS", 500);
-  const ClusterFactory factory = EtcdClusterFactory({}, 0, /*slow_storage=*/true);
+  const ClusterFactory factory = EtcdClusterFactory({}, 0, /*varied=*/true);
   int failures = 0;
   std::uint64_t answered = 0, undecided = 0;
   for (std::uint64_t seed = first; seed < first + count && failures < 5; ++seed) {

@@ -28,6 +28,7 @@
 #include "runtime/sync.h"
 #include "server/server.h"
 #include "sim/etcd_client.h"
+#include "sim/keyspace_setup.h"
 #include "sim/redis_workload.h"
 #include "storage/slow_engine.h"
 
@@ -71,11 +72,12 @@ std::vector<keyspace::Promise> FirstKeyspaces() {
 class EtcdCluster final : public Cluster {
  public:
   EtcdCluster(runtime::Simulation& simulation, const Plan& plan,
-              const std::vector<keyspace::Promise>& more, std::uint32_t sites, bool slow_storage)
+              const std::vector<keyspace::Promise>& more, std::uint32_t sites, bool varied)
       : simulation_(simulation),
         reactor_random_(plan.seed ^ 0x6c616e65),
-        lanes_(reactor_random_.Below(3) == 0) {
-    if (slow_storage && plan.seed % 2 == 1) storage_random_.emplace(plan.seed ^ 0x6469736b);
+        lanes_(reactor_random_.Below(3) == 0),
+        leases_(varied && plan.seed % 4 >= 2) {
+    if (varied && plan.seed % 2 == 1) storage_random_.emplace(plan.seed ^ 0x6469736b);
     std::vector<node::MemberConfig> members;  // of the spares, too
     for (std::uint32_t i = 0; i < plan.machines(); ++i) {
       const std::string host = fmt::format("10.0.0.{}", i + 1);
@@ -355,16 +357,6 @@ class EtcdCluster final : public Cluster {
   }
 
   /// Makes what waits for all nodes to know its kind.
-  static Task<void> MakeLater(node::Node* node, std::vector<keyspace::Promise> later) {
-    for (const keyspace::Promise& promise : later) {
-      while (node->control().map()->Find(promise.name) == nullptr) {
-        const Instant deadline = node->world().Now() + 2s;
-        (void)co_await node->control().CreateKeyspace(promise, deadline);
-        co_await runtime::Sleep(node->world().executor(), 200ms);
-      }
-    }
-  }
-
   /// "" or what is amiss with a machine, be it a member or none any more.
   std::string Unsettled(const placement::ClusterMap& map, std::uint32_t i) const {
     const Machine& machine = machines_[i];
@@ -521,7 +513,8 @@ class EtcdCluster final : public Cluster {
     runtime::Scope scope;
     scope.Spawn(WakeAtEnd(&server->node(), &wake));
     scope.Spawn(WakeOften(world, &wake));
-    scope.Spawn(MakeLater(&server->node(), later_));
+    scope.Spawn(CreateKeyspaces(&server->node(), later_));
+    if (leases_ && i == 0) scope.Spawn(ToggleLeaderLeases(&server->node()));
     if (configs_[i].reactors > 1) scope.Spawn(MoveReplicas(server.get()));
     while (!server->node().end()) {
       Observe(*server);
@@ -584,6 +577,7 @@ class EtcdCluster final : public Cluster {
   std::uint32_t founders_ = 0;
   Random reactor_random_;
   const bool lanes_;  // some nodes have several
+  const bool leases_;
   std::vector<runtime::NodeHandle> nodes_;
   std::vector<node::NodeConfig> configs_;
   std::vector<Machine> machines_;
@@ -596,9 +590,9 @@ class EtcdCluster final : public Cluster {
 }  // namespace
 
 ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more, std::uint32_t sites,
-                                  bool slow_storage) {
+                                  bool varied) {
   return [=](runtime::Simulation& simulation, const Plan& plan) -> std::unique_ptr<Cluster> {
-    return std::make_unique<EtcdCluster>(simulation, plan, more, sites, slow_storage);
+    return std::make_unique<EtcdCluster>(simulation, plan, more, sites, varied);
   };
 }
 

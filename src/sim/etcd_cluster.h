@@ -10,8 +10,9 @@ namespace coterie::sim {
 
 /// Whole Coterie processes as the system under test, asked over their etcd doors. They have the
 /// keyspaces of a demo, and `more`. `sites`: the machines are dealt to so many; 0: each is its own.
-/// `slow_storage`: with odd seeds the engines draw cache misses and write stalls.
+/// `varied`: with odd seeds the engines draw cache misses and write stalls, and with half of all
+/// seeds the Raft keyspaces use leader leases.
 ClusterFactory EtcdClusterFactory(std::vector<keyspace::Promise> more = {}, std::uint32_t sites = 0,
-                                  bool slow_storage = false);
+                                  bool varied = false);
 
 }  // namespace coterie::sim

@@ -52,7 +52,7 @@ struct Run {
     for (char at = 1; at < kShards; ++at)
       bank.split_at.emplace_back(1, static_cast<char>('a' + at));
     borders.insert(bank.split_at.begin(), bank.split_at.end());
-    cluster = EtcdClusterFactory({std::move(bank)}, 0, /*slow_storage=*/true)(sim, plan);
+    cluster = EtcdClusterFactory({std::move(bank)}, 0, /*varied=*/true)(sim, plan);
     client = sim.AddNode("client", "10.0.1.1");
   }
   std::int64_t now_ns() { return sim.Now().time_since_epoch().count(); }
@@ -274,7 +274,9 @@ Task<void> ClientMain(Run* run, World* world) {
 
 void SetClock(Run& run, runtime::NodeHandle node) {
   const std::int64_t offset_ns = run.random.Between(-200, 200) * 1'000'000;
-  run.sim.SetClock(node, {.offset_ns = offset_ns, .honest = run.random.Chance(0.5)});
+  const std::int64_t drift_ppb = run.random.Between(-50, 50) * 1'000'000;
+  run.sim.SetClock(
+      node, {.offset_ns = offset_ns, .drift_ppb = drift_ppb, .honest = run.random.Chance(0.5)});
 }
 
 /// Something befalls a node, and passes.

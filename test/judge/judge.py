@@ -511,6 +511,8 @@ def round_of(demo, number, options, clocks, disks, totals):
     draw = random.Random(f"{options.seed} {number}")
     classes = {name: CLASSES[name](demo, number, f"{options.seed} {number}") for name in options.only}
     faults = Faults(demo, draw, clocks, disks, options.faults)
+    for name in ("main", "postgres") if options.leases else ():
+        demo.coterie("set", "leader_leases", "no" if number % 2 else "yes", "--keyspace", name)
     for each in classes.values():
         each.troubles = faults.done
         each.start()
@@ -550,6 +552,7 @@ def main():
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--churn", action="store_true", help="in every third round a machine comes and goes")
+    parser.add_argument("--leases", action="store_true", help="Raft keyspaces use leader leases in every second round")
     parser.add_argument("--only", type=lambda text: text.split(","), default=list(CLASSES))
     parser.add_argument("--faults", type=lambda text: text.split(","), default=list(KINDS))
     parser.add_argument("--tell", action="store_true", help="say what is done to the cluster")
@@ -568,8 +571,9 @@ def main():
         clocks = Clocks(Path(home) / "clocks")
         directory = Path(home) / "demo"
         names = [f"n{i + 1}" for i in range(options.nodes)] if "full" in options.faults else []
+        environment = clocks.environment() | ({"COTERIE_CLOCK_SOURCE": "5s"} if options.leases else {})
         with small_disks(directory, names, DISK_MEBIBYTES) as disks, \
-                DemoCluster(nodes=options.nodes, directory=directory, environment=clocks.environment()) as demo:
+                DemoCluster(nodes=options.nodes, directory=directory, environment=environment) as demo:
             if disks is None:
                 demo_cluster.skip("full disks, since this user cannot mount a file system")
             made = demo.coterie("keyspace", "create", "judged", "--replication", "leaderless", "--conflict", "lww",

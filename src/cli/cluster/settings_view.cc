@@ -10,6 +10,7 @@
 #include "client/listed.h"
 #include "keyspace/quota.h"
 #include "node/control/policy.h"
+#include "node/settings/leader_leases.h"
 #include "node/settings/quota.h"
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
@@ -129,6 +130,7 @@ Json AvailableSettings() {
   add(node::kReadLevelSetting, "keyspace",
       "linearizable, sequential, causal, session, bounded(<ms>), bounded(<n>versions), eventual",
       "set by the replication protocol", "consistency level of reads that do not request one");
+  add(node::kLeaderLeasesSetting, "Raft keyspace", "yes, no", "no", node::kLeaderLeasesHelp);
   add(node::kHistorySetting, "range keyspace", "1m to 365d", "10m",
       node::HelpOfRangeSetting(node::kHistorySetting));
   add(node::kStrictSetting, "range keyspace", "yes, no", "no",

@@ -84,7 +84,7 @@ Json JsonOf(const sim::Plan& plan, const sim::RunReport& report) {
 
 /// A smaller plan that fails before the same judge, to stdout.
 void PrintShrunk(const sim::Plan& plan, const sim::RunReport& report) {
-  const sim::ClusterFactory factory = sim::EtcdClusterFactory({}, 0, /*slow_storage=*/true);
+  const sim::ClusterFactory factory = sim::EtcdClusterFactory({}, 0, /*varied=*/true);
   const auto fails = [&](const sim::Plan& smaller) {
     const sim::RunReport again = report.judge == "determinism" ? sim::RunTwice(smaller, factory)
                                                                : sim::RunPlan(smaller, factory);
@@ -98,7 +98,7 @@ void PrintShrunk(const sim::Plan& plan, const sim::RunReport& report) {
 }
 
 void Play(const sim::Plan& plan, const SimSettings& settings, bool single, Counts& counts) {
-  const sim::ClusterFactory factory = sim::EtcdClusterFactory({}, 0, /*slow_storage=*/true);
+  const sim::ClusterFactory factory = sim::EtcdClusterFactory({}, 0, /*varied=*/true);
   const sim::RunOptions options = OptionsOf(settings);
   const bool twice = single ? !settings.trace && !settings.log : plan.seed % kTwiceEvery == 0;
   const sim::RunReport report =

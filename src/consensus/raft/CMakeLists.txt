@@ -3,7 +3,7 @@ coterie_library(coterie_consensus_raft
     appointment.cc candidate.cc cluster_invariants.cc configuration.cc follower.cc invariants.cc leader.cc
     leadership_transfer.cc log.cc membership_change.cc on_append_entries.cc
     on_append_entries_reply.cc on_install_snapshot.cc on_request_vote.cc output.cc progress.cc
-    quiescence.cc quorum.cc raft.cc read_index.cc recovery.cc relay.cc send_append_entries.cc
+    quiescence.cc quorum.cc raft.cc read_index.cc read_lease.cc recovery.cc relay.cc send_append_entries.cc
   DEPS coterie_base)
 
 coterie_test(raft_random_test

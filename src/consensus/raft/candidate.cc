@@ -64,7 +64,7 @@ void Core::CountVotes() {
   if (config_.appointed) return BecomeLeader();  // nobody else votes
   candidate->ballots[config_.self] = Ballot::kGranted;
   const VoteResult result = Tally(configuration(), candidate->ballots);
-  if (result == VoteResult::kWon) BecomeLeader();
+  if (result == VoteResult::kWon) OnElected(*candidate);
   if (result == VoteResult::kLost) BecomeFollower(term_, NodeId(0));
 }
 

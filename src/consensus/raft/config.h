@@ -7,6 +7,10 @@
 
 namespace coterie::raft {
 
+/// How long a confirmed leader may serve reads alone. A successor must assume the same value, so
+/// changing it takes a new format of Configuration.
+inline constexpr Duration kLeaseDuration = 20ms;
+
 struct Config {
   NodeId self;
   /// Terms and leaders are named from outside: nobody campaigns or votes. See appointment.cc.

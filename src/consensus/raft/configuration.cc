@@ -12,6 +12,7 @@ namespace {
 
 // Stored in logs and sent between versions: numeric values never change.
 constexpr std::uint64_t kFormat = 1;
+constexpr std::uint64_t kFormatWithLeases = 2;
 
 void PutNodes(std::string& out, const std::vector<NodeId>& nodes) {
   PutVarint(out, nodes.size());
@@ -43,7 +44,7 @@ bool Contains(const std::vector<NodeId>& nodes, NodeId node) {
 
 std::string Encode(const Configuration& configuration) {
   std::string out;
-  PutVarint(out, kFormat);
+  PutVarint(out, configuration.leases ? kFormatWithLeases : kFormat);
   PutNodes(out, configuration.voters);
   PutNodes(out, configuration.outgoing);
   PutNodes(out, configuration.learners);
@@ -52,7 +53,9 @@ std::string Encode(const Configuration& configuration) {
 
 std::optional<Configuration> DecodeConfiguration(std::string_view bytes) {
   Configuration configuration;
-  if (GetVarint(bytes) != kFormat) return std::nullopt;
+  const std::optional<std::uint64_t> format = GetVarint(bytes);
+  configuration.leases = format == kFormatWithLeases;
+  if (format != kFormat && !configuration.leases) return std::nullopt;
   if (!GetNodes(bytes, configuration.voters)) return std::nullopt;
   if (!GetNodes(bytes, configuration.outgoing)) return std::nullopt;
   if (!GetNodes(bytes, configuration.learners)) return std::nullopt;

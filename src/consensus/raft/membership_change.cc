@@ -16,7 +16,7 @@ const Configuration& Core::configuration() const {
 }
 
 Result<LogIndex> Core::ProposeConfiguration(std::vector<NodeId> voters,
-                                            std::vector<NodeId> learners) {
+                                            std::vector<NodeId> learners, bool leases) {
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return Fail(ErrorCode::kNotLeader);
   Configuration next{.voters = std::move(voters), .outgoing = {}, .learners = std::move(learners)};
@@ -36,6 +36,7 @@ Result<LogIndex> Core::ProposeConfiguration(std::vector<NodeId> voters,
     }
   }
   next.outgoing = configuration().voters;
+  next.leases = leases;
   COT_ASSERT(IsJoint(next));
   return AppendAsLeader(EntryKind::kConfiguration, Encode(next));
 }

@@ -34,6 +34,8 @@ struct Configuration {
   std::vector<NodeId> voters;
   std::vector<NodeId> outgoing;
   std::vector<NodeId> learners;
+  /// Leaders may read under a lease, so each waits for that of its predecessor: see read_lease.h.
+  bool leases = false;
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 /// Of an appointed leader's group: an entry is committed once `needed` of `members` have it

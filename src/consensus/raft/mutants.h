@@ -27,6 +27,9 @@ enum class Mutant {
   R21,  ///< learners count when entries are committed
   R22,  ///< a member that refuses what it had acknowledged is still counted on
   R23,  ///< a quiesced follower never doubts its leader
+  // Of read leases.
+  kLeadAtOnce,        ///< a new leader does not wait for its predecessor's lease to end
+  kLeaseUncommitted,  ///< a lease is used before the configuration that allows it is committed
   // Of appointed leaders.
   kAnswerAlone,   ///< one replica counts for all: an entry is committed before the copies have it
   kRelayAnswers,  ///< what a relay has durably counts for those whom it passes it on to

@@ -20,6 +20,7 @@ struct Case {
   Mutant mutant;
   const char* name;
   std::uint64_t seeds_max;
+  std::optional<double> lease_clock_rate{};
 };
 
 class RaftMutant : public testing::TestWithParam<Case> {
@@ -30,7 +31,7 @@ class RaftMutant : public testing::TestWithParam<Case> {
 TEST_P(RaftMutant, IsKilled) {
   active_mutant = GetParam().mutant;
   for (std::uint64_t seed = 1; seed <= GetParam().seeds_max; ++seed) {
-    SimulatedGroup group(seed);
+    SimulatedGroup group(seed, GetParam().lease_clock_rate);
     const std::string failure = group.Run(2500);
     if (failure.empty()) continue;
     std::printf("killed by seed %lu: %s\n", seed, failure.c_str());
@@ -48,7 +49,9 @@ INSTANTIATE_TEST_SUITE_P(
                     Case{Mutant::R10, "R10", 5000}, Case{Mutant::R12, "R12", 5000},
                     Case{Mutant::R13, "R13", 5000}, Case{Mutant::R14, "R14", 5000},
                     Case{Mutant::R15, "R15", 20000}, Case{Mutant::R16, "R16", 5000},
-                    Case{Mutant::R21, "R21", 5000}),
+                    Case{Mutant::R21, "R21", 5000},
+                    Case{Mutant::kLeadAtOnce, "LeadAtOnce", 5000, 1},
+                    Case{Mutant::kLeaseUncommitted, "LeaseUncommitted", 20000, 1}),
     [](const testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 // Figure 8 needs a rare order of elections; the scenario plays exactly that one.

@@ -95,6 +95,7 @@ void Core::Tick() {
     if (leader->heartbeat_at <= now_) Heartbeat();
     return;
   }
+  if (AwaitsLeaseEnd()) return AwaitLeaseEnd(std::get<Candidate>(role_));
   BecomePreCandidate();
 }
 
@@ -105,6 +106,7 @@ Instant Core::NextDeadline() const {
     if (leader->transfer) next = std::min(next, leader->transfer->give_up_at);
     return next;
   }
+  if (AwaitsLeaseEnd()) return std::get<Candidate>(role_).lead_at.value_or(now_);
   if (!Promotable()) return Instant::max();
   if (const auto* follower = std::get_if<Follower>(&role_)) return follower->election_at;
   if (const auto* asking = std::get_if<PreCandidate>(&role_)) return asking->retry_at;
@@ -140,9 +142,12 @@ Result<LogIndex> Raft::Propose(std::string command, bool awaited_elsewhere) {
 }
 
 Result<LogIndex> Raft::ProposeConfiguration(std::vector<NodeId> voters,
-                                            std::vector<NodeId> learners) {
-  return core_->ProposeConfiguration(std::move(voters), std::move(learners));
+                                            std::vector<NodeId> learners, bool leases) {
+  return core_->ProposeConfiguration(std::move(voters), std::move(learners), leases);
 }
+
+bool Raft::MayLease() const { return core_->MayLease(); }
+bool Raft::AwaitsLeaseEnd() const { return core_->AwaitsLeaseEnd(); }
 
 Status Raft::Read(ReadId id, Instant now) {
   core_->Advance(now);

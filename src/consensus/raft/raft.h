@@ -45,7 +45,8 @@ class Raft {
 
   /// A message arrived. Any order, loss, duplication and delay is fine.
   void Step(NodeId from, Message message, Instant now);
-  /// Time passed. Call at NextDeadline() or later; calling more often is harmless.
+  /// Time passed. Call at NextDeadline() or later; calling more often is harmless. `now` was read
+  /// after all earlier inputs had arrived.
   void Tick(Instant now);
   /// When Tick next has something to do.
   Instant NextDeadline() const;
@@ -57,10 +58,15 @@ class Raft {
   /// Starts moving to `target`'s voters and learners: joint first, then alone [Raft §6]. Errors:
   /// kNotLeader, kProposalDropped (a change or a leadership transfer is under way, or no entry of
   /// this term is committed yet), kInvalidArgument (no voters, a node named twice, too many).
-  Result<LogIndex> ProposeConfiguration(std::vector<NodeId> voters, std::vector<NodeId> learners);
+  Result<LogIndex> ProposeConfiguration(std::vector<NodeId> voters, std::vector<NodeId> learners,
+                                        bool leases = false);
   /// Asks for a read index: answered in Output::reads or reads_failed. Errors: kNotLeader,
   /// kOverloaded.
   Status Read(ReadId id, Instant now);
+  /// Whether it leads, and every successor will wait for its lease to end (read_lease.h).
+  bool MayLease() const;
+  /// Whether it has won its term, and waits for its predecessor's lease to end before it leads.
+  bool AwaitsLeaseEnd() const;
   /// Asks the leader to hand over to `to`. Errors: kNotLeader, kBadTransferee.
   Status TransferLeadership(NodeId to, Instant now);
 

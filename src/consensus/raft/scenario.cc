@@ -22,7 +22,7 @@ std::string Describe(const Configuration& configuration) {
   std::string text = "{" + NamesOf(configuration.voters);
   if (!configuration.outgoing.empty()) text += " from " + NamesOf(configuration.outgoing);
   if (!configuration.learners.empty()) text += " learners " + NamesOf(configuration.learners);
-  return text + "}";
+  return text + (configuration.leases ? " leases}" : "}");
 }
 
 }  // namespace
@@ -272,11 +272,11 @@ bool Scenario::ClientCommand(const Words& words) {
     for (std::size_t i = 2; i < words.size(); ++i) {
       if (words[i] == "learners") {
         list = &learners;
-      } else {
+      } else if (words[i] != "leases") {
         list->push_back(NodeId(std::stoull(words[i])));
       }
     }
-    answer(At(words[1]).raft->ProposeConfiguration(voters, learners));
+    answer(At(words[1]).raft->ProposeConfiguration(voters, learners, words.back() == "leases"));
   } else {
     return false;
   }

@@ -23,7 +23,7 @@ void SimulatedGroup::Read(Node& node) {
   const ReadId id(next_read_++);
   // Whatever anybody knows to be committed at this moment, the read has to see.
   if (!node.raft->Read(id, now_)) return;
-  node.reads[id] = invariants_.committed();
+  node.reads[id] = {invariants_.committed(), node.raft->term(), LeaseClock()};
   Observe(node);
 }
 
@@ -39,7 +39,8 @@ void SimulatedGroup::Reconfigure(Node& node) {
   const NodeId learner = Pick().id;
   if (std::find(voters.begin(), voters.end(), learner) == voters.end()) learners.push_back(learner);
   std::sort(voters.begin(), voters.end());
-  const Result<LogIndex> index = node.raft->ProposeConfiguration(voters, learners);
+  const bool leases = lease_clock_rate_ && random_.Chance(0.6);
+  const Result<LogIndex> index = node.raft->ProposeConfiguration(voters, learners, leases);
   if (index) {
     ++coverage_.changes;
     Note(fmt::format("{} changes membership at {}", node.id.value, index->value));

@@ -30,7 +30,8 @@ std::vector<NodeId> Some(Random& random, std::size_t count) {
 
 }  // namespace
 
-SimulatedGroup::SimulatedGroup(std::uint64_t seed) : random_(seed) {
+SimulatedGroup::SimulatedGroup(std::uint64_t seed, std::optional<double> lease_clock_rate)
+    : random_(seed), lease_clock_rate_(lease_clock_rate) {
   config_.election_timeout = 100ms;
   config_.heartbeat_interval = 20ms;
   config_.append_bytes_max = 1 + random_.Below(400);
@@ -72,6 +73,13 @@ SimulatedGroup::SimulatedGroup(std::uint64_t seed) : random_(seed) {
     for (NodeId node : Some(random_, 2)) {
       if (!IsVoter(first, node)) first.learners.push_back(node);
     }
+  }
+  if (lease_clock_rate) {
+    // A lease is short, so a stale one shows only where leaders change in little time.
+    first.leases = random_.Chance(0.7);
+    weights_.read = 40;
+    weights_.transfer = 6;
+    weights_.time = std::min<std::uint64_t>(weights_.time, 20);
   }
   for (std::size_t i = 1; i <= kNodes; ++i) {
     nodes_.push_back(std::make_unique<Node>(NodeId(i), random_.Next()));
@@ -131,6 +139,7 @@ void SimulatedGroup::Crash(Node& node) {
   for (std::uint64_t i = 0; i < kept; ++i) ApplyWrite(node.disk, node.writes[i]);
   node.writes.clear();
   node.reads.clear();
+  node.lease = {};
   node.raft.reset();
 }
 
@@ -201,6 +210,22 @@ void SimulatedGroup::CheckMatches(Node& leader) {
   }
 }
 
+Instant SimulatedGroup::LeaseClock() const {
+  const auto elapsed = now_.time_since_epoch() * lease_clock_rate_.value_or(1);
+  return Instant(std::chrono::duration_cast<Duration>(elapsed));
+}
+
+// Every holder of a lease could serve a read at this moment.
+void SimulatedGroup::CheckLeases() {
+  for (auto& node : nodes_) {
+    if (!node->raft || !node->lease.Covers(*node->raft, LeaseClock())) continue;
+    ++coverage_.lease_reads;
+    if (node->raft->commit_index() >= invariants_.committed()) continue;
+    Fail(fmt::format("stale lease: node {} reads at {}, {} is committed", node->id.value,
+                     node->raft->commit_index().value, invariants_.committed().value));
+  }
+}
+
 // A vote may be counted as soon as it is sent, so it must be past a crash by then.
 void SimulatedGroup::CheckPromises(const Node& node, const std::vector<Envelope>& envelopes) {
   for (const Envelope& envelope : envelopes) {
@@ -263,10 +288,11 @@ void SimulatedGroup::Apply(Node& node, const Output& output) {
   for (const ReadReady& read : output.reads) {
     const auto at = node.reads.find(read.id);
     if (at == node.reads.end()) return Fail("a read is answered twice");
-    if (read.index < at->second) {
+    if (read.index < at->second.floor) {
       return Fail(fmt::format("stale read: node {} reads at {}, {} was committed before",
-                              node.id.value, read.index.value, at->second.value));
+                              node.id.value, read.index.value, at->second.floor.value));
     }
+    node.lease.Renew(at->second.term, at->second.began);
     node.reads.erase(at);
     ++coverage_.reads;
   }
@@ -328,7 +354,10 @@ void SimulatedGroup::TickAll() {
 }
 
 std::string SimulatedGroup::Run(int steps) {
-  for (int i = 0; i < steps && failure_.empty(); ++i) RandomEvent();
+  for (int i = 0; i < steps && failure_.empty(); ++i) {
+    RandomEvent();
+    if (lease_clock_rate_) CheckLeases();
+  }
   if (failure_.empty()) Fail(Settle());
   return failure_;
 }

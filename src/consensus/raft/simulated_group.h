@@ -12,6 +12,7 @@
 #include "base/random.h"
 #include "consensus/raft/invariants.h"
 #include "consensus/raft/raft.h"
+#include "consensus/raft/read_lease.h"
 
 namespace coterie::raft {
 
@@ -29,7 +30,9 @@ struct Weights {
 /// itself after each event.
 class SimulatedGroup {
  public:
-  explicit SimulatedGroup(std::uint64_t seed);
+  /// With a `lease_clock_rate`, leases are turned on and off, and leaders time theirs by a clock
+  /// that runs at this fraction of the true rate.
+  explicit SimulatedGroup(std::uint64_t seed, std::optional<double> lease_clock_rate = {});
   ~SimulatedGroup();
 
   /// `steps` random events, then all faults end and the group must commit, answer and agree again.
@@ -41,7 +44,7 @@ class SimulatedGroup {
   /// What a run covered, to prove that it is not idle.
   struct Coverage {
     std::uint64_t elections = 0, committed = 0, reads = 0, snapshots = 0, changes = 0, crashes = 0,
-                  transfers = 0;
+                  transfers = 0, lease_reads = 0;
   };
   const Coverage& coverage() const { return coverage_; }
   /// Depends on every event of the run.
@@ -64,6 +67,11 @@ class SimulatedGroup {
     std::optional<InstallSnapshot> install;
     std::vector<Envelope> after;
   };
+  struct PendingRead {
+    LogIndex floor;  ///< what was committed anywhere when it began
+    Term term;
+    Instant began;  ///< by the lease's clock
+  };
   struct Node {
     Node(NodeId node, std::uint64_t seed) : id(node), random(seed) {}
     NodeId id;
@@ -72,7 +80,8 @@ class SimulatedGroup {
     std::unique_ptr<Raft> raft;  ///< null: crashed
     std::deque<Write> writes;
     LogIndex applied;
-    std::map<ReadId, LogIndex> reads;  ///< floor of each read under way
+    std::map<ReadId, PendingRead> reads;
+    ReadLease lease;
   };
   struct Flight {
     NodeId from, to;
@@ -104,6 +113,8 @@ class SimulatedGroup {
   void CheckPromises(const Node& node, const std::vector<Envelope>& envelopes);
   void Reconfigure(Node& node);
   void Read(Node& node);
+  Instant LeaseClock() const;
+  void CheckLeases();
   void Propose(Node& node);
   void CutRandomly();
   bool IsCut(NodeId from, NodeId to) const { return cut_.contains({from, to}); }
@@ -117,6 +128,7 @@ class SimulatedGroup {
   void Note(const std::string& line);
 
   Random random_;
+  const std::optional<double> lease_clock_rate_;
   Weights weights_;
   Config config_;
   Instant now_{};

@@ -40,6 +40,8 @@ struct Candidate {
   std::map<NodeId, Ballot> ballots;  ///< its own appears once the vote is durable
   bool leadership_transfer;
   Instant retry_at;
+  bool elected = false;            ///< only where it must wait for a lease to end
+  std::optional<Instant> lead_at;  ///< set by the first Tick after that
 };
 
 /// Reads grouped into rounds: one round of messages confirms all reads that were waiting when it
@@ -166,8 +168,15 @@ class Core {
   void ConfirmReads(Leader& leader);
   void FailReads(Leader& leader);
 
+  // read_lease.cc
+  bool MayLease() const;
+  bool AwaitsLeaseEnd() const;
+  void OnElected(Candidate& candidate);
+  void AwaitLeaseEnd(Candidate& candidate);
+
   // membership_change.cc
-  Result<LogIndex> ProposeConfiguration(std::vector<NodeId> voters, std::vector<NodeId> learners);
+  Result<LogIndex> ProposeConfiguration(std::vector<NodeId> voters, std::vector<NodeId> learners,
+                                        bool leases);
   const Configuration& configuration() const;
   void OnConfigurationAppended();
   void OnConfigurationCommitted();

@@ -7,6 +7,7 @@
 #include "keyspace/traits.h"
 #include "node/control/operator_control.h"
 #include "node/node.h"
+#include "node/settings/leader_leases.h"
 #include "node/settings/live_settings.h"
 #include "node/settings/range_settings.h"
 #include "node/settings/read_default.h"
@@ -41,12 +42,14 @@ json::Object SettingJson(const node::LiveSettings::InForce& one) {
 /// Those of a keyspace that are no quotas.
 json::Array OtherSettingsJson(const node::Policy& policy, const std::string& keyspace) {
   json::Array list;
-  for (const std::string_view name :
-       {node::kHistorySetting, node::kStrictSetting, std::string_view(node::kReadLevelSetting)}) {
+  const std::pair<std::string_view, std::string_view> all[] = {
+      {node::kHistorySetting, node::HelpOfRangeSetting(node::kHistorySetting)},
+      {node::kStrictSetting, node::HelpOfRangeSetting(node::kStrictSetting)},
+      {node::kReadLevelSetting, kHelpOfReadLevel},
+      {node::kLeaderLeasesSetting, node::kLeaderLeasesHelp}};
+  for (const auto& [name, help] : all) {
     const auto set = policy.settings.find({keyspace, std::string(name)});
     if (set == policy.settings.end()) continue;
-    const std::string_view help =
-        name == node::kReadLevelSetting ? kHelpOfReadLevel : node::HelpOfRangeSetting(name);
     list.Add({{"name", name},
               {"value", set->second},
               {"max", 0},
@@ -90,6 +93,9 @@ Result<std::string> Checked(const placement::ClusterMap& map, const node::Settin
   const placement::Keyspace* const keyspace = map.Find(of.keyspace);
   if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, of.keyspace);
   if (of.name == node::kReadLevelSetting) return node::CheckedReadLevel(keyspace->promise, value);
+  if (of.name == node::kLeaderLeasesSetting) {
+    return node::CheckedLeaderLeases(map, keyspace->promise, value);
+  }
   const keyspace::Traits& traits = keyspace::TraitsOf(keyspace->promise);
   if (traits.model == keyspace::Model::kRanges && !node::HelpOfRangeSetting(of.name).empty()) {
     return value.empty() ? std::string() : node::CheckedRangeSetting(of.name, value);

@@ -38,6 +38,8 @@ enum class Mutant {
   kMoveWithoutFlush,        ///< a replica moves to a reactor before its state is durable there
   kMoveWithoutLog,          ///< the same for its log
   kMoveWithoutTable,        ///< the stored shard table keeps the reactor that a replica has left
+  kLeaseWithoutHorizon,     ///< a lease allows reads at any timestamp
+  kLeadBelowHorizon,        ///< a new leader ignores the timestamps that a lease allowed
 };
 extern Mutant active_mutant;
 }  // namespace coterie::node

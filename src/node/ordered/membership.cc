@@ -50,8 +50,9 @@ std::optional<raft::Configuration> NextConfiguration(const raft::Configuration& 
   if (next.voters.empty()) return std::nullopt;
   next.voters = Sorted(std::move(next.voters));
   next.learners = Sorted(std::move(next.learners));
-  const bool there =
-      next.voters == Sorted(current.voters) && next.learners == Sorted(current.learners);
+  next.leases = plan.leases;
+  const bool there = next.voters == Sorted(current.voters) &&
+                     next.learners == Sorted(current.learners) && next.leases == current.leases;
   if (there) return std::nullopt;
   return next;
 }
@@ -82,10 +83,10 @@ runtime::Task<bool> Membership::Step() {
     co_await group_.HandOver(next->voters, deadline);
     co_return true;
   }
-  auto changed = co_await replica.ChangeMembership(next->voters, next->learners, deadline);
+  auto changed = co_await replica.ChangeMembership(*next, deadline);
   if (changed) {
-    world_.log().Info("raft", "shard {}: {} voters, {} learners", group_.shard().value,
-                      next->voters.size(), next->learners.size());
+    world_.log().Info("raft", "shard {}: {} voters, {} learners{}", group_.shard().value,
+                      next->voters.size(), next->learners.size(), next->leases ? ", leases" : "");
   } else if (changed.error().code != ErrorCode::kProposalDropped) {
     world_.log().Warn("raft", "shard {}: membership: {}", group_.shard().value,
                       Describe(changed.error()));

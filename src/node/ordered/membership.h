@@ -17,6 +17,7 @@ struct GroupPlan {
   std::vector<NodeId> learners;  ///< to have the log without a vote
   /// May keep a vote until every voter to be has one.
   std::vector<NodeId> leaving;
+  bool leases = false;  ///< as in raft::Configuration
   friend bool operator==(const GroupPlan&, const GroupPlan&) = default;
 };
 

@@ -39,7 +39,7 @@ struct GroupStart {
   raft::Configuration first;
   bool appointed = false;        ///< as raft::Config
   bool asked_at_leader = false;  ///< its other replicas need not hurry to apply what is written
-  const clock::HybridClock* clock = nullptr;  ///< as RaftReplicaOptions
+  clock::HybridClock* clock = nullptr;  ///< as RaftReplicaOptions
 };
 
 /// Where a group has its state if that is in a directory of its own: `<data_dir>/shards/<shard>`.

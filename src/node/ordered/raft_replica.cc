@@ -98,7 +98,7 @@ void RaftReplica::Schedule() {
 }
 
 void RaftReplica::Tick() {
-  if (!frozen_) core_.Tick(world_.Now());
+  if (!frozen_) core_.AwaitsLeaseEnd() ? TickAsElected() : core_.Tick(world_.Now());
   Schedule();
 }
 
@@ -583,12 +583,11 @@ bool RaftReplica::ConfigurationSettled() const {
   return !raft::IsJoint(newest) && core_.ConfigurationAt(core_.commit_index()) == newest;
 }
 
-runtime::Task<Status> RaftReplica::ChangeMembership(std::vector<NodeId> voters,
-                                                    std::vector<NodeId> learners,
-                                                    Instant deadline) {
+runtime::Task<Status> RaftReplica::ChangeMembership(raft::Configuration next, Instant deadline) {
   if (frozen_ || !leading()) co_return Fail(ErrorCode::kNotLeader);
   const Term term = core_.term();
-  auto index = core_.ProposeConfiguration(std::move(voters), std::move(learners));
+  auto index =
+      core_.ProposeConfiguration(std::move(next.voters), std::move(next.learners), next.leases);
   if (!index) co_return std::unexpected(std::move(index.error()));
   Schedule();
   // The joint phase ends by itself: the leader appends the second configuration.

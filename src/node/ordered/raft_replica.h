@@ -12,6 +12,7 @@
 
 #include "clock/hybrid.h"
 #include "consensus/raft/raft.h"
+#include "consensus/raft/read_lease.h"
 #include "model/state_machine.h"
 #include "node/host/peer_endpoint.h"
 #include "node/kind/appointed.h"
@@ -58,7 +59,7 @@ struct RaftReplicaOptions {
   std::function<void()> on_recovered;  ///< Restored::forgotten is made good, durably
   /// Told with every message, where the model needs it: who is elected has heard of every time that
   /// a leader before had seen when a quorum last confirmed it. nullptr: not told.
-  const clock::HybridClock* clock = nullptr;
+  clock::HybridClock* clock = nullptr;
 };
 
 /// Drives one Raft core on one node: persist -> send -> apply, in the order Output asks for. Knows
@@ -125,12 +126,11 @@ class RaftReplica final : public Replica, public AppointedReplica {
   void SetRelays(const std::map<NodeId, NodeId>& relays) override;
   std::map<NodeId, NodeId> relays() const override { return core_.relays(); }
 
-  /// Moves the group to these voters and learners, and answers when that is committed and the old
-  /// ones have no say any more [Raft §6]. Errors: kNotLeader, kProposalDropped (another change, or
-  /// a transfer of leadership, is under way), kInvalidArgument (not applied); kLeaderChanged,
+  /// Moves the group to `next`, which is not joint, and answers when that is committed and the old
+  /// voters have no say any more [Raft §6]. Errors: kNotLeader, kProposalDropped (another change,
+  /// or a transfer of leadership, is under way), kInvalidArgument (not applied); kLeaderChanged,
   /// kTimedOut (unknown).
-  runtime::Task<Status> ChangeMembership(std::vector<NodeId> voters, std::vector<NodeId> learners,
-                                         Instant deadline);
+  runtime::Task<Status> ChangeMembership(raft::Configuration next, Instant deadline);
   /// The configuration in force is committed, and not a joint one.
   bool ConfigurationSettled() const;
 
@@ -258,7 +258,16 @@ class RaftReplica final : public Replica, public AppointedReplica {
 
   runtime::Task<void> RunReadRound(std::shared_ptr<ReadRound> round);
   runtime::Task<Result<LogIndex>> AskReadIndex(Instant deadline);
+  /// From the lease if that holds, and otherwise from ConfirmReadIndex.
   runtime::Task<Result<LogIndex>> LocalReadIndex(Instant deadline);
+  /// Has a quorum confirm this leader, which also renews its lease.
+  runtime::Task<Result<LogIndex>> ConfirmReadIndex(Instant deadline);
+  /// Whether a read that has arrived may be served at the commit index without a round.
+  bool HoldsReadLease();
+  /// The latest hybrid time at which a lease that began now would allow reads.
+  clock::HybridTime LeaseHorizon() const;
+  /// Ticks a core that waits for its predecessor's lease to end.
+  void TickAsElected();
   /// False at `deadline`.
   runtime::Task<bool> WaitApplied(LogIndex index, Instant deadline);
 
@@ -323,6 +332,9 @@ class RaftReplica final : public Replica, public AppointedReplica {
   std::uint64_t next_proposal_;
   std::map<raft::ReadId, runtime::Slot<Result<LogIndex>>*> reads_;
   std::uint64_t next_read_ = 1;
+  raft::ReadLease read_lease_;
+  clock::HybridTime lease_horizon_;  // of this leader's lease, or of its predecessor's
+  Term horizon_term_;                // in which the predecessor's was taken
   std::uint64_t malformed_messages_ = 0;
   std::shared_ptr<ReadRound> gathering_;  // read barriers of this turn
   bool round_running_ = false;            // at most one round asks at a time

@@ -31,10 +31,10 @@ struct RaftReplica::ReadRound {
 
 runtime::Task<Status> RaftReplica::ReadBarrierWithin(std::uint64_t entries, Instant deadline) {
   ++work_;
-  // Who leads and votes alone need ask nobody whether all that is acknowledged is here.
+  // A leader that votes alone, or holds a lease, knows that all acknowledged writes are here.
   const LogIndex committed = core_.commit_index();
-  if (IsAlone() && leading() && !IsAppointed() && !frozen_ && !damaged_ &&
-      core_.TermAt(committed) == core_.term() && machine_.applied() >= committed) {
+  if (leading() && !IsAppointed() && !frozen_ && !damaged_ && machine_.applied() >= committed &&
+      ((IsAlone() && core_.TermAt(committed) == core_.term()) || HoldsReadLease())) {
     co_await runtime::Yield(world_.executor());  // who reads page after page lets others in
     co_return Ok();
   }
@@ -128,7 +128,40 @@ runtime::Task<Result<LogIndex>> RaftReplica::AskReadIndex(Instant deadline) {
   co_return LogIndex(parsed.index());
 }
 
+// An unsynchronized clock may run at any rate. In a range shard, a successor must also be able to
+// bound the timestamps of these reads, which no follower has seen.
+bool RaftReplica::HoldsReadLease() {
+  return core_.MayLease() && read_lease_.Covers(core_, world_.BootNow()) &&
+         world_.WallNow().synchronized &&
+         (options_.clock == nullptr || options_.clock->last() <= lease_horizon_ ||
+          COT_NODE_MUTANT(kLeaseWithoutHorizon));
+}
+
+clock::HybridTime RaftReplica::LeaseHorizon() const {
+  if (options_.clock == nullptr) return {};
+  return options_.clock->last() + clock::MakeHybridTime(raft::kLeaseDuration / 1ms, 0).value;
+}
+
+// One of its voters has seen the clock of the round that began the predecessor's lease. The horizon
+// is taken before the wait, so that a correct clock has passed it afterwards and does not move.
+void RaftReplica::TickAsElected() {
+  if (std::exchange(horizon_term_, core_.term()) != core_.term()) lease_horizon_ = LeaseHorizon();
+  core_.Tick(world_.Now());
+  if (leading() && options_.clock != nullptr && !COT_NODE_MUTANT(kLeadBelowHorizon)) {
+    (void)options_.clock->Observe(lease_horizon_, world_.WallNow());
+  }
+}
+
 runtime::Task<Result<LogIndex>> RaftReplica::LocalReadIndex(Instant deadline) {
+  if (HoldsReadLease()) co_return core_.commit_index();
+  auto index = co_await ConfirmReadIndex(deadline);
+  co_return index;
+}
+
+runtime::Task<Result<LogIndex>> RaftReplica::ConfirmReadIndex(Instant deadline) {
+  const Term term = core_.term();
+  const Instant began = world_.BootNow();
+  const clock::HybridTime horizon = LeaseHorizon();
   const raft::ReadId id(next_read_++);
   runtime::Slot<Result<LogIndex>> slot(world_.executor());
   struct Registration {
@@ -142,6 +175,10 @@ runtime::Task<Result<LogIndex>> RaftReplica::LocalReadIndex(Instant deadline) {
   Schedule();
   auto index = co_await slot.WaitUntil(deadline);
   if (!index) co_return Fail(ErrorCode::kTimedOut, "no quorum confirmed the leader");
+  if (*index && core_.term() == term) {
+    read_lease_.Renew(term, began);
+    lease_horizon_ = horizon;
+  }
   co_return std::move(*index);
 }
 
@@ -152,7 +189,9 @@ runtime::Task<Result<std::string>> RaftReplica::OnReadIndex(NodeId from, std::st
   if (!question.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "read index");
   if (question.recovering()) core_.NoteRecovering(from);  // before it could be counted
   const Term term = core_.term();
-  auto index = co_await LocalReadIndex(deadline);
+  // A lease may rest on the recovering replica's own confirmation.
+  auto asked = question.recovering() ? ConfirmReadIndex(deadline) : LocalReadIndex(deadline);
+  auto index = co_await std::move(asked);
   if (!index) co_return std::unexpected(std::move(index.error()));
   peer::ReadIndexAnswer answer;
   answer.set_index(index->value);

@@ -15,6 +15,7 @@
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/recovery.h"
 #include "node/settings/full.h"
+#include "node/settings/leader_leases.h"
 #include "node/settings/range_settings.h"
 #include "node/shards/event_group.h"
 #include "node/shards/lost_state.h"
@@ -412,6 +413,10 @@ std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
     auto& to = replica.phase == placement::Phase::kLeaving ? plan.leaving : plan.voters;
     to.push_back(replica.node);
   }
+  // A successor must get through its wait before the other replicas campaign again.
+  plan.leases = id != kControlShard && map->active_version >= kLeaderLeasesSince &&
+                host_.config.election_timeout >= 5 * raft::kLeaseDuration &&
+                WantsLeaderLeases(*control_state_.policy(), map->KeyspaceOf(id)->promise.name);
   if (!everywhere) return plan;
   for (const auto& [node, info] : map->nodes) {
     const bool votes = std::find(plan.voters.begin(), plan.voters.end(), node) != plan.voters.end();

@@ -21,7 +21,8 @@ class RangeCluster {
  public:
   static constexpr std::uint64_t kNodes = 4;
 
-  explicit RangeCluster(std::uint64_t seed) : nodes_(seed, kNodes) {}
+  explicit RangeCluster(std::uint64_t seed, const NodeCluster::Tweak& tweak = {})
+      : nodes_(seed, kNodes, tweak) {}
 
   /// Clocks may be set before.
   void Start() {

@@ -1,0 +1,39 @@
+#include "sim/keyspace_setup.h"
+
+#include <chrono>
+#include <string>
+
+#include "node/control/control.h"
+#include "node/control/operator_control.h"
+#include "node/settings/leader_leases.h"
+
+namespace coterie::sim {
+
+runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces) {
+  for (const keyspace::Promise& promise : keyspaces) {
+    while (node->control().map()->Find(promise.name) == nullptr) {
+      const Instant deadline = node->world().Now() + 2s;
+      (void)co_await node->control().CreateKeyspace(promise, deadline);
+      co_await runtime::Sleep(node->world().executor(), 200ms);
+    }
+  }
+}
+
+runtime::Task<void> ToggleLeaderLeases(node::Node* node) {
+  runtime::World& world = node->world();
+  while (node->control().map()->active_version < node::kLeaderLeasesSince) {
+    co_await runtime::Sleep(world.executor(), 100ms);
+  }
+  for (const bool enabled : {true, false, true}) {
+    const std::chrono::milliseconds pause(world.random().Below(enabled ? 500 : 5000));
+    co_await runtime::Sleep(world.executor(), pause);
+    const placement::ClusterMapPtr map = node->control().map();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      if (keyspace.promise.replication != keyspace::Replication::kRaft) continue;
+      const node::SettingName setting{name, std::string(node::kLeaderLeasesSetting)};
+      (void)co_await node->operators().Set(setting, enabled ? "yes" : "no", world.Now() + 2s);
+    }
+  }
+}
+
+}  // namespace coterie::sim

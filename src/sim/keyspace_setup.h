@@ -1,0 +1,18 @@
+#pragma once
+
+#include <vector>
+
+#include "keyspace/promise.h"
+#include "node/node.h"
+#include "runtime/task.h"
+
+namespace coterie::sim {
+
+/// Creates the keyspaces through `node`, and retries until its map has them.
+runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Promise> keyspaces);
+
+/// Turns `leader_leases` on for all Raft keyspaces, then off for a moment, and on again. Changes
+/// that fail are not retried.
+runtime::Task<void> ToggleLeaderLeases(node::Node* node);
+
+}  // namespace coterie::sim
