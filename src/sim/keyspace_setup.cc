@@ -29,9 +29,10 @@ runtime::Task<void> ToggleLeaderLeases(node::Node* node) {
     co_await runtime::Sleep(world.executor(), pause);
     const placement::ClusterMapPtr map = node->control().map();
     for (const auto& [name, keyspace] : map->keyspaces) {
-      if (keyspace.promise.replication != keyspace::Replication::kRaft) continue;
+      const auto value = node::CheckedLeaderLeases(*map, keyspace.promise, enabled ? "yes" : "no");
+      if (!value) continue;
       const node::SettingName setting{name, std::string(node::kLeaderLeasesSetting)};
-      (void)co_await node->operators().Set(setting, enabled ? "yes" : "no", world.Now() + 2s);
+      (void)co_await node->operators().Set(setting, *value, world.Now() + 2s);
     }
   }
 }

@@ -60,6 +60,7 @@ TEST_F(Locking, ARowThatMovesDuringAShortWaitIsNotMissed) {
 // Claim: a schema change that commits while a node loads the catalog does not fail LOCK TABLE.
 TEST_F(Locking, LockTableSurvivesAChangeWhileTheCatalogLoads) {
   const auto other = db_.ConnectElsewhere();
+  db_.Ask(*other, "SELECT FROM t");
   db_.Ask(*other, "BEGIN");
   db_.Ask("CREATE TABLE first ()");
   db_.ranges().next_scan_delay = 50ms;

@@ -50,8 +50,7 @@ INSTANTIATE_TEST_SUITE_P(
                     Case{Mutant::R13, "R13", 5000}, Case{Mutant::R14, "R14", 5000},
                     Case{Mutant::R15, "R15", 20000}, Case{Mutant::R16, "R16", 5000},
                     Case{Mutant::R21, "R21", 5000},
-                    Case{Mutant::kLeadAtOnce, "LeadAtOnce", 5000, 1},
-                    Case{Mutant::kLeaseUncommitted, "LeaseUncommitted", 20000, 1}),
+                    Case{Mutant::kLeadAtOnce, "LeadAtOnce", 5000, 1}),
     [](const testing::TestParamInfo<Case>& info) { return info.param.name; });
 
 // Figure 8 needs a rare order of elections; the scenario plays exactly that one.
@@ -93,6 +92,18 @@ TEST(RaftMutant, R23IsKilledByALeaderThatIsGone) {
         scenario.Play(script.str()).find("pass 800\n  3 is pre-candidate") != std::string::npos;
     active_mutant = Mutant::kNone;
     EXPECT_EQ(noticed, mutant == Mutant::kNone);
+  }
+}
+
+// Leaders rarely change within a lease that began while leases were being turned on.
+TEST(RaftMutant, AnUncommittedLeaseIsKilledByItsScenario) {
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kLeaseUncommitted}) {
+    active_mutant = mutant;
+    const bool refused = Scenario()
+                             .Play("group 1 2 3\ntimeout 1\nrun\nchange 1 1 2 3 leases\nlease 1\n")
+                             .contains("1 may not use a lease");
+    active_mutant = Mutant::kNone;
+    EXPECT_EQ(refused, mutant == Mutant::kNone);
   }
 }
 

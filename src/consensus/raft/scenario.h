@@ -33,9 +33,9 @@ namespace coterie::raft {
 ///     hedge N              N has waited long enough for the quorum of its last read round
 ///     pass MS              time moves; only due ticks run
 ///     propose N TEXT [elsewhere]   its client waits at another replica
-///     change N VOTERS [learners L] | transfer N TO | read N ID | compact N INDEX
-///     deliver FROM TO [COUNT]      the oldest messages on a link; `drop` loses them
-///     repeat FROM TO       delivers a copy of the oldest; `last FROM TO` overtakes with the newest
+///     change N VOTERS [learners L] [leases] | lease N | transfer N TO | read N ID | compact N
+///     INDEX deliver FROM TO [COUNT]      the oldest messages on a link; `drop` loses them repeat
+///     FROM TO       delivers a copy of the oldest; `last FROM TO` overtakes with the newest
 ///     persist N [ID]       N's disk finishes its writes, up to ID; not by itself after `hold N`
 ///     free N               N's disk finishes by itself again
 ///     snapshot FROM TO     the wanted state arrives; `snapshot_lost FROM TO`

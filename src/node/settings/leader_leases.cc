@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "keyspace/traits.h"
 #include "node/settings/setting_text.h"
 
 namespace coterie::node {
@@ -13,7 +14,8 @@ bool WantsLeaderLeases(const Policy& policy, const std::string& keyspace) {
 
 Result<std::string> CheckedLeaderLeases(const placement::ClusterMap& map,
                                         const keyspace::Promise& promise, std::string_view value) {
-  if (promise.replication != keyspace::Replication::kRaft) {
+  const keyspace::Traits& traits = keyspace::TraitsOf(promise);
+  if (traits.agreement != keyspace::Agreement::kLog || traits.appointed) {
     return Fail(
         ErrorCode::kUnimplemented,
         fmt::format("Keyspace '{}' does not use Raft, which leader_leases needs.", promise.name));
