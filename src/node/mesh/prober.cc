@@ -23,7 +23,7 @@ Task<Result<Finding>> ProbeTcp(net::ServiceClient* client, const Probe* probe, I
 }
 
 /// Only a redirect within the same server is followed, so that a service cannot make nodes call an
-/// address for which nobody was authorized.
+/// address that its registration does not name.
 std::optional<std::string> RedirectedPath(const net::HttpUrl& from, const net::HttpAnswer& answer) {
   const auto location =
       std::ranges::find(answer.headers, "location", &net::Headers::value_type::first);
