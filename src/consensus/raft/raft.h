@@ -59,7 +59,7 @@ class Raft {
   /// kNotLeader, kProposalDropped (a change or a leadership transfer is under way, or no entry of
   /// this term is committed yet), kInvalidArgument (no voters, a node named twice, too many).
   Result<LogIndex> ProposeConfiguration(std::vector<NodeId> voters, std::vector<NodeId> learners,
-                                        bool leases = false);
+                                        bool leases);
   /// Asks for a read index: answered in Output::reads or reads_failed. Errors: kNotLeader,
   /// kOverloaded.
   Status Read(ReadId id, Instant now);
