@@ -238,7 +238,8 @@ def the_control_plane_restarts_without_a_failure(demo):
         for action in ("kill", "restart"):
             for node in demo.nodes:
                 does(demo, "fault", action, node)
-            claim(sample(100) == {"v1": 100}, "the proxies go on")
+            counts = sample(100)
+            claim(counts == {"v1": 100}, f"the proxies go on after the {action}", counts)
         all_connected(demo)
         apply(demo, "web", retries={"attempts": 1}, split=[{"tag": "v2"}])
     claim(sample(10) == {"v2": 10}, "and get changes again")

@@ -26,7 +26,6 @@ Reactor::Reactor() {
   event.events = EPOLLIN | EPOLLET;
   event.data.ptr = nullptr;
   if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, wake_, &event) != 0) Failed("epoll_ctl", errno);
-  TakeTime();
 }
 
 void Reactor::Failed(const char* call, int error, ErrorCode otherwise) {
@@ -55,6 +54,7 @@ Status Reactor::Watch(int fd, std::uint32_t events, Pollable& target) {
 void Reactor::Unwatch(int fd) { ::epoll_ctl(epoll_, EPOLL_CTL_DEL, fd, nullptr); }
 
 void Reactor::Run(const bool* done) {
+  running_ = true;
   while (!stop_.load(std::memory_order_relaxed) && (done == nullptr || !*done)) {
     TakeTime();
     BeginTurns();
@@ -63,6 +63,7 @@ void Reactor::Run(const bool* done) {
     if (stop_.load(std::memory_order_relaxed) || (done != nullptr && *done)) break;
     Poll();
   }
+  running_ = false;
   stop_.store(false, std::memory_order_relaxed);
 }
 
@@ -81,7 +82,7 @@ Duration Read(clockid_t clock) {
 }
 }  // namespace
 
-void Reactor::TakeTime() { now_ = Instant(Read(CLOCK_MONOTONIC)); }
+Instant Reactor::ReadClock() { return Instant(Read(CLOCK_MONOTONIC)); }
 
 // Asking for the processor's time is a system call, unlike asking for the time: once in a while,
 // and when a turn was long by the clock on the wall.

@@ -38,7 +38,9 @@ class Reactor final : public Executor {
   Reactor(const Reactor&) = delete;
   ~Reactor();
 
-  Instant Now() const override { return now_; }
+  /// Outside Run it reads the clock. A command may block between two runs, and a timeout that
+  /// counted from the last iteration could then be over before it begins.
+  Instant Now() const override { return running_ ? now_ : ReadClock(); }
   void Post(Runnable& item) override { ready_.PushBack(item); }
 
   /// Why it cannot run, if the system refused what it, or what stands on it, needs from the start.
@@ -81,7 +83,8 @@ class Reactor final : public Executor {
  private:
   void DoArm(Timer& timer) override { timers_.Add(timer); }
   void DoDisarm(Timer& timer) override { timers_.Remove(timer); }
-  void TakeTime();
+  static Instant ReadClock();
+  void TakeTime() { now_ = ReadClock(); }
   void FireTimers();
   void RunReady();
   void Poll();
@@ -96,6 +99,7 @@ class Reactor final : public Executor {
   int wake_ = -1;  // an eventfd that Stop writes to
   std::optional<Error> failure_;
   bool precise_wait_ = true;
+  bool running_ = false;
   std::atomic<bool> stop_ = false;
   Instant now_{};
   Instant turn_began_{};

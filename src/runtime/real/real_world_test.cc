@@ -46,6 +46,15 @@ Task<std::string> Ask(Network& network, Address to, std::string text) {
   }
 }
 
+// Time passes while a command blocks between two runs, so its next timeout has its full length.
+TEST(RealWorld, ClockAdvancesBetweenRuns) {
+  const auto world = RealWorld::Create().value();
+  BlockOn(*world, world->Offload([] {}));
+  const Instant before = world->Now();
+  std::this_thread::sleep_for(1ms);
+  EXPECT_GT(world->Now(), before);
+}
+
 // Whole sectors reach the file; anything else is left to others, and a file that does not take
 // direct writes is not asked twice.
 TEST(DirectWriter, WritesWholeSectorsAndRefusesTheRest) {
