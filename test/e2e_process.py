@@ -172,7 +172,7 @@ def too_few_descriptors_are_named_at_the_start():
 
 def too_little_memory_is_named():
     refused = 0
-    for mebibytes in (80, 120,  # with less, libraries end before the program begins
+    for mebibytes in (*range(80, 160),  # in this range the loader, the allocator or a static constructor is the first to fail
                       160, 240, 320, 480, 700, 1000):
         with tempfile.TemporaryDirectory() as home:
             code, text, served = start("--data-dir", f"{home}/d", *LISTEN, limits=["prlimit", f"--as={mebibytes << 20}"])

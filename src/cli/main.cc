@@ -25,12 +25,18 @@
 #include "cli/verify/verify_command.h"
 #include "client/process.h"
 #include "client/version.h"
+#include "runtime/real/process_limits.h"
 
 // jemalloc reads this name. What was freed goes back to the system after a second, not after ten: a
 // busy node frees as much as it holds within seconds, and faulting it in again costs next to
 // nothing.
 extern "C" const char* malloc_conf;
 const char* malloc_conf = "dirty_decay_ms:1000";
+
+// Under a low `ulimit -v`, the static constructors of shared libraries are the first to run out of
+// memory. Only this section runs before them.
+[[gnu::used, gnu::section(".preinit_array")]] static void (*const kBeforeConstructors)() =
+    coterie::runtime::ExitOnAllocationFailure;
 
 namespace coterie::cli {
 namespace {

@@ -1,6 +1,7 @@
 #include "runtime/real/process_limits.h"
 
 #include <execinfo.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -128,9 +129,18 @@ Status CheckThreads(int count) {
   return started;
 }
 
+void ExitOnAllocationFailure() {
+  std::set_new_handler(OnNoMemory);
+  // jemalloc crashes, without calling the handler, if it cannot map its first regions.
+  constexpr std::size_t kAllocatorBytes = 12u << 20;
+  void* const probe =
+      ::mmap(nullptr, kAllocatorBytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (probe == MAP_FAILED) OnNoMemory();
+  ::munmap(probe, kAllocatorBytes);
+}
+
 void EndWithAWord() {
   std::signal(SIGXFSZ, SIG_IGN);
-  std::set_new_handler(OnNoMemory);
   std::set_terminate(OnTerminate);
 }
 

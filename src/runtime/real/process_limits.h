@@ -22,8 +22,12 @@ std::size_t MemoryMax();
 /// of libraries that do not survive it when one cannot be started.
 Status CheckThreads(int count);
 
-/// For a process that serves: what would end it without a word ends it with one. Memory that the
-/// system does not give, and exceptions that no adapter caught, are told on stderr with their code
+/// Makes a failed allocation end the process with its error code and kCrashExitCode. It allocates
+/// nothing, so it may run before the static constructors.
+void ExitOnAllocationFailure();
+
+/// For a process that serves: what would end it without a word ends it with one. Exceptions that
+/// no adapter caught are told on stderr with their code
 /// and hint, and the process ends at once with kCrashExitCode, as after a power cut. A file that
 /// would grow over its limit is an error of its write (EFBIG), not SIGXFSZ.
 void EndWithAWord();
