@@ -21,6 +21,7 @@ namespace coterie::cli {
 namespace {
 
 constexpr Duration kFindPatience = 800ms;
+constexpr Duration kFindTimeoutMax = 8s;
 constexpr Duration kBlockPatience = 20s;
 constexpr Duration kPatience = 30s;  // without a block
 constexpr Duration kPause = 500ms;
@@ -66,9 +67,9 @@ bool Leads(const NodeView& node, const std::string& keyspace) {
 /// Nodes that together have all of the keyspace, as few as will do; those in `avoided` last.
 /// Errors: those of FindNodes, kNotReplica.
 Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace,
-                                    const std::set<std::string>& avoided) {
-  COT_ASSIGN(std::vector<NodeView> nodes, FindNodes(copy.cluster, kFindPatience));
-  COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kFindPatience));
+                                    const std::set<std::string>& avoided, Duration timeout) {
+  COT_ASSIGN(std::vector<NodeView> nodes, FindNodes(copy.cluster, timeout));
+  COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", timeout));
   const std::string& name = keyspace["name"].Text();
   std::erase_if(nodes, [&copy](const NodeView& node) {
     const bool other = !copy.alone.empty() && node.name != copy.alone;
@@ -156,7 +157,7 @@ class CutReader {
 
   void End() {
     const std::string query = fmt::format("cut={}&end=1", cut_["cut"].Text());
-    (void)copy_.session.Ask(Request(place_, keyspace_, "backup", query), kFindPatience);
+    (void)copy_.session.Ask(Request(place_, keyspace_, "backup", query), kFindTimeoutMax);
   }
 
  private:
@@ -237,8 +238,10 @@ template <class Work>
 Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
   std::set<std::string> avoided;
   Instant patience = MonotonicNow() + kPatience;
-  for (;;) {
-    const Result<std::vector<Place>> places = PlacesOf(copy, keyspace, avoided);
+  for (Duration timeout = kFindPatience;;) {
+    const Result<std::vector<Place>> places = PlacesOf(copy, keyspace, avoided, timeout);
+    // The only nodes with a copy may be slow to respond, or far away.
+    if (!places) timeout = std::min(2 * timeout, kFindTimeoutMax);
     Status done = Ok();
     if (!places) done = std::unexpected(places.error());
     if (places) done = work(*places, avoided, patience);

@@ -22,6 +22,7 @@ constexpr Duration kFindPatience = 800ms;
 /// leads.
 constexpr Duration kElectionPatience = 3s;
 constexpr Duration kElectionPause = 200ms;
+constexpr Duration kLookupTimeoutMax = 8s;
 const std::string kEndpointsVariable = "COTERIE_ENDPOINTS";
 
 /// The view of the machine that the map calls `id`, at `admin`.
@@ -122,6 +123,16 @@ Result<Json> AskInTurn(const std::vector<NodeView>& nodes, AdminRequest request,
   return answer;
 }
 
+/// Repeats `attempt` with twice the timeout while it uses all of its time and returns false. A
+/// short timeout keeps one hung node from delaying a command, but on a slow link or a busy machine
+/// no node meets it.
+void RetryOnTimeout(Duration timeout, const auto& attempt) {
+  for (;; timeout *= 2) {
+    const Instant deadline = MonotonicNow() + timeout;
+    if (attempt(timeout) || MonotonicNow() < deadline || 2 * timeout > kLookupTimeoutMax) return;
+  }
+}
+
 /// Once a process: a command may look for its nodes several times.
 Status UseChosenLogin(const ClusterChoice& choice) {
   static std::string known;
@@ -202,6 +213,16 @@ Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration pa
   return nodes;
 }
 
+Result<std::vector<NodeView>> FindNodesWithRetry(const ClusterChoice& choice, Duration timeout) {
+  Result<std::vector<NodeView>> nodes;
+  RetryOnTimeout(timeout, [&](Duration limit) {
+    nodes = FindNodes(choice, limit);
+    return !nodes || std::ranges::any_of(
+                         *nodes, [](const NodeView& node) { return node.report.has_value(); });
+  });
+  return nodes;
+}
+
 Result<Json> AskCluster(const ClusterChoice& choice, AdminRequest request, Duration timeout) {
   COT_ASSIGN(const std::vector<NodeView> found, FindNodes(choice, kFindPatience));
   const std::vector<NodeView> nodes = AskedInOrder(found);
@@ -219,11 +240,14 @@ Result<Json> NewestMapOf(const std::vector<NodeView>& nodes, const std::string& 
   std::vector<AdminRequest> requests;
   for (const NodeView& node : nodes) requests.push_back({node.admin, "GET", path, "", ""});
   Result<Json> newest = Fail(ErrorCode::kConnectFailed, "No node answers.");
-  for (Result<Json>& answer : CallAdmin(std::move(requests), timeout)) {
-    const bool newer =
-        answer && (!newest || (*answer)["version"].Int() > (*newest)["version"].Int());
-    if (newer || (!answer && !newest)) newest = std::move(answer);
-  }
+  RetryOnTimeout(timeout, [&](Duration limit) {
+    for (Result<Json>& answer : CallAdmin(requests, limit)) {
+      const bool newer =
+          answer && (!newest || (*answer)["version"].Int() > (*newest)["version"].Int());
+      if (newer || (!answer && !newest)) newest = std::move(answer);
+    }
+    return newest.has_value();
+  });
   return newest;
 }
 

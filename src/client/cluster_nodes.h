@@ -48,6 +48,9 @@ Result<std::vector<NodeView>> NodesOf(const ClusterChoice& choice);
 /// the map is the newest of those who answer, and whoever it names is asked as well. Errors: as
 /// NodesOf. Blocks, for each round at most `patience`; there are at most three.
 Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration patience);
+/// The same for a command that needs a report. While no node responds in time, it doubles the
+/// timeout, up to 8 s.
+Result<std::vector<NodeView>> FindNodesWithRetry(const ClusterChoice& choice, Duration timeout);
 
 /// For what a cluster has to agree on: more than a node's request_timeout, since its word is
 /// better.
@@ -60,7 +63,8 @@ inline constexpr Duration kChangePatience = std::chrono::seconds(15);
 Result<Json> AskCluster(const ClusterChoice& choice, AdminRequest request, Duration timeout);
 
 /// The newest of the cluster maps that the nodes know: of GET `path`, "/keyspaces" or "/nodes".
-/// Errors: as CallAdmin, of the last node, if none answers. Blocks.
+/// Errors: as CallAdmin, of the last node, if none answers. Blocks, and retries as
+/// FindNodesWithRetry does.
 Result<Json> NewestMap(const ClusterChoice& choice, const std::string& path, Duration timeout);
 /// The same of nodes that were found.
 Result<Json> NewestMapOf(const std::vector<NodeView>& nodes, const std::string& path,

@@ -87,7 +87,7 @@ int Get(const BftOptions& options) {
 
 /// A node that has a replica is known by that one's key.
 std::optional<std::string> KeyOfNode(const BftOptions& options) {
-  const auto nodes = FindNodes(options.cluster, 2s);
+  const auto nodes = FindNodesWithRetry(options.cluster, 2s);
   Result<BftClient> client = BftClient::Open(options.cluster, options.keys);
   if (!nodes || !client) return std::nullopt;
   const auto lineage = client->LineageOf(options.keyspace);

@@ -9,7 +9,7 @@
 namespace coterie::cli {
 
 Result<MeshClient> MeshClient::Connect(const ClusterChoice& choice) {
-  COT_ASSIGN(const std::vector<NodeView> found, FindNodes(choice, 2s));
+  COT_ASSIGN(const std::vector<NodeView> found, FindNodesWithRetry(choice, 2s));
   MeshClient client;
   for (const bool responds : {true, false}) {
     for (const NodeView& node : found) {
