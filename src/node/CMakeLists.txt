@@ -8,6 +8,7 @@ coterie_test(node_test
           host/transport_restart_test.cc host/transport_test.cc kind/kind_test.cc
           shards/lease_service_test.cc ordered/log_bounds_sim_test.cc ordered/membership_test.cc ordered/proposals_test.cc shards/quota_count_test.cc
           ordered/raft_codec_test.cc ordered/raft_replica_sim_test.cc ordered/recovery_test.cc ordered/shared_engine_test.cc
+          shards/scan_pacer_test.cc
   DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
 coterie_test(node_lost_log_test
   SOURCES ordered/lost_log_test.cc

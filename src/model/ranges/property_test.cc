@@ -397,6 +397,7 @@ TEST(RangeStore, IsWhatItsCommandsSay) {
     kv::testing::MapEngine engine;
     auto store = std::make_unique<Store>(20);
     ASSERT_TRUE(store->Load(engine).has_value());
+    if (seed % 2 == 0) store->LimitScanPages(seed / 2);
     Requests make(seed);
     NaiveModel model;
     LogIndex index;

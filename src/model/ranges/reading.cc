@@ -191,10 +191,11 @@ void OverlayOwn(KeyedIntents own, bool reverse, Reply& reply) {
 /// What is found of what a Read asks for, up to as much as one answer has.
 class Page {
  public:
-  explicit Page(const txn::Read& read)
+  Page(const txn::Read& read, std::size_t scan_bytes_max)
       : only_values_(read.limit() == txn::kOnlyValues && !read.reverse()),
         items_max_(std::min<std::size_t>(read.limit() == 0 ? kItemsMax : read.limit(),
                                          only_values_ ? kValuesMax : kItemsMax)),
+        bytes_max_(only_values_ ? std::min(scan_bytes_max, kBytesMax) : kBytesMax),
         fold_(only_values_ && read.has_fold() ? sql::RowFold::Open(read.fold()) : nullptr) {}
 
   /// False: they cannot be folded.
@@ -214,7 +215,7 @@ class Page {
     return true;
   }
   bool IsFull(const Walk& walk) const {
-    return items_ >= items_max_ || bytes_ >= kBytesMax ||
+    return items_ >= items_max_ || bytes_ >= bytes_max_ ||
            walk.work() >= (only_values_ ? kValuesMax : kRecordsMax);
   }
   void Finish(Reply& reply) const {
@@ -228,6 +229,7 @@ class Page {
  private:
   const bool only_values_;
   const std::size_t items_max_;
+  const std::size_t bytes_max_;
   const std::unique_ptr<sql::RowFold> fold_;  // null: rows are wanted as they are
   std::size_t bytes_ = 0, items_ = 0;
 };
@@ -348,7 +350,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     answer.set_seen(read.seen());
     return answer;
   };
-  Page page(read);
+  Page page(read, scan_page_bytes_);
   for (; walk.Valid(); walk.Next()) {
     auto version = layout::ParseVersion(walk.value());
     while (version && walk.time().value > read.at()) {

@@ -74,6 +74,8 @@ class Store final : public model::StateMachine {
   /// beginning; LATER: something newer than `at` is there that was written by `seen`; CHANGED: `at`
   /// is before the history. Requires: `at` and `seen` are set. Errors: kCorruptState, kIo.
   Result<txn::Reply> Read(const txn::Read& read) const;
+  /// Lowers the size of the pages of reads with txn::kOnlyValues.
+  void LimitScanPages(std::size_t bytes) { scan_page_bytes_ = bytes; }
   /// As Read: DONE, BLOCKED, or CHANGED.
   Result<txn::Reply> Refresh(const txn::Refresh& refresh) const;
   /// Errors of both: kCorruptState, kIo.
@@ -203,6 +205,7 @@ class Store final : public model::StateMachine {
   const std::size_t records_max_;
   const std::string first_begin_;
   const std::string first_end_;
+  std::size_t scan_page_bytes_ = SIZE_MAX;
   storage::Engine* engine_ = nullptr;
   mutable Lookups lookups_;  // of it
   std::string purge_from_;   // no garbage is before this record

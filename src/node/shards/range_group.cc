@@ -52,6 +52,12 @@ clock::HybridTime TimeOf(const txn::Request& request) {
                 request.check().at(), request.prove().at(), request.close().at()}));
 }
 
+/// The number of the transaction that reads, locks or writes; 0 for other requests.
+std::uint64_t TransactionOf(const txn::Request& request) {
+  if (request.has_read()) return request.read().id().number();
+  return (request.has_lock() ? request.lock().owner() : request.write().owner()).id().number();
+}
+
 Result<txn::Reply> Parsed(const Result<std::string>& answer) {
   if (!answer) return std::unexpected(answer.error());
   txn::Reply reply;
@@ -252,14 +258,17 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     co_await storage::Prefetch([&] { ranges::PrefetchRequest(store_, request); });
   }
   const bool scans = request.read().limit() == txn::kOnlyValues;
+  const std::uint64_t client = TransactionOf(request);
+  if (!scans && client != 0) among_.scans->OnRequest(client);
   const auto decide = [&]() -> Result<Decision> {
     if (!Leads(term)) return Fail(ErrorCode::kNotLeader);
     return gate_.Decide(request, Tick());
   };
   for (storage::ReadAttempts attempts;;) {
     while (scans && among_.scans->paused()) co_await among_.scans->resumed().Wait();
+    if (scans) store_.LimitScanPages(among_.scans->page_bytes());
     Result<Decision> decided = repeatable ? attempts.Run(decide) : decide();
-    if (scans && (!decided || !decided->reply.next().empty())) among_.scans->Pause();
+    if (scans && (!decided || !decided->reply.next().empty())) among_.scans->Pause(client);
     if (attempts.missed()) {
       co_await attempts.Fetch();
       continue;
