@@ -245,7 +245,7 @@ def main():
     etcd = subprocess.run(["etcd", "--version"], capture_output=True, text=True).stdout.split("\n")[0]
     print(f"{datetime.date.today()}, {machine()}, {etcd}, coterie {commit()}; three nodes each on one machine,\n"
           f"fsync on, {options.keys} keys of 32 bytes, values of 256 bytes, medians of {options.rounds} rounds of "
-          f"{options.seconds} s. Ratio: above 1 is better than etcd.\n")
+          f"{options.seconds} s. Ratio: above 1 is better than etcd.\n", file=sys.stderr)
     print_table(rounds, "etcd")
     return 0
 

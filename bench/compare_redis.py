@@ -261,7 +261,7 @@ def main():
           "Coterie: unless another kind is named, SET and GET leaderless, N=3 W=2 R=1, interval durability, acknowledged from two copies;\n"
           "of primary keyspaces async from one disk, semi-sync from two, as a raft one; Redis with WAIT 1 from two memories;\n"
           "all else raft, acknowledged from the disks of two nodes.\n"
-          "Ratio: above 1 is better than Redis.\n")
+          "Ratio: above 1 is better than Redis.\n", file=sys.stderr)
     print_table(rounds, "redis", decimals=1)
     return 0
 

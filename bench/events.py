@@ -9,6 +9,7 @@ client, if Python finds that (`build/release/kurrent_clients/python/lib`, which 
 
 import json
 import subprocess
+import sys
 import threading
 import time
 from itertools import count
@@ -44,6 +45,7 @@ def measure_one(system, options, name, port, path, bodies):
 
 
 def subscribe(system, options):
+    sys.path.insert(0, str(system.binary.parent / "kurrent_clients/python/lib"))
     try:
         from kurrentdbclient import KurrentDBClient
     except ImportError:

@@ -14,6 +14,7 @@ import os
 import re
 import statistics
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -176,7 +177,7 @@ def main() -> None:
     parser.add_argument("--reactors", type=int, default=2)
     options = parser.parse_args()
     kinds = [type("Kind", (Node,), {"name": f"reactors = {count}", "reactors": count}) for count in (1, options.reactors)]
-    print(f"commit {commit()}; {machine()}\n")
+    print(f"commit {commit()}; {machine()}\n", file=sys.stderr)
     print(
         f"| load | calls/s, 1 reactor | with {options.reactors} | CPU us/call, 1 reactor | with {options.reactors} | ratio "
         "| share of the least busy reactor |\n" + "|---" * 7 + "|"

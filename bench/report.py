@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Runs the benchmarks that docs/performance.md names, and replaces each one's figures on that page with its output.
 
-usage: bench/report.py [WORD]
+usage: bench/report.py [PATTERN]
 
-With WORD, only the benchmarks whose command contains it run. One that fails keeps its old figures."""
+With PATTERN, a regular expression, only the benchmarks whose command matches it run. One that fails keeps its old figures."""
 
 import datetime
 import os
@@ -30,10 +30,10 @@ def as_markdown(output: str) -> str:
 
 
 def main() -> int:
-    word = sys.argv[1] if len(sys.argv) > 1 else ""
-    commands = [section["command"] for section in SECTION.finditer(PAGE.read_text()) if word in section["command"]]
+    pattern = sys.argv[1] if len(sys.argv) > 1 else ""
+    commands = [section["command"] for section in SECTION.finditer(PAGE.read_text()) if re.search(pattern, section["command"])]
     if not commands:
-        sys.exit(f"report: no benchmark in docs/performance.md contains '{word}'")
+        sys.exit(f"report: no benchmark in docs/performance.md matches '{pattern}'")
     failed = []
     for command in commands:
         print(f"--- {command}", flush=True)

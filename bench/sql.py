@@ -17,6 +17,7 @@ import re
 import shutil
 import statistics
 import subprocess
+import sys
 import time
 from pathlib import Path
 
@@ -248,7 +249,7 @@ def main():
     pairs = [pair for pair in ((Postgres, OneNode), (ReplicatedPostgres, ThreeNodes)) if str(pair[0].nodes) in options.nodes.split(",")]
     rounds = in_turns([kind for pair in pairs for kind in pair], measure, options)
     print(f"{datetime.date.today()}, {machine()}, coterie {commit()}; {options.clients} clients, scale {options.scale}, fsync on, "
-          f"medians of {options.rounds} rounds of {options.seconds} s.\n")
+          f"medians of {options.rounds} rounds of {options.seconds} s.\n", file=sys.stderr)
     print_table(rounds, pairs)
 
 
