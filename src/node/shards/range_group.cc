@@ -58,6 +58,10 @@ std::uint64_t TransactionOf(const txn::Request& request) {
   return (request.has_lock() ? request.lock().owner() : request.write().owner()).id().number();
 }
 
+void WakeWaiters(ranges::LockTable& locks, const std::vector<std::string>& keys) {
+  for (const std::string& key : keys) locks.Release(key);
+}
+
 Result<txn::Reply> Parsed(const Result<std::string>& answer) {
   if (!answer) return std::unexpected(answer.error());
   txn::Reply reply;
@@ -274,7 +278,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
       continue;
     }
     COT_CO_ASSIGN(Decision decision, std::move(decided));
-    for (const std::string& key : decision.released) locks_.Release(key);
+    WakeWaiters(locks_, decision.released);
     if (decision.what == Do::kAnswer) co_return std::move(decision.reply);
     if (decision.what == Do::kPropose) {
       const bool writes = request.has_write();
@@ -286,10 +290,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
       if (!again) {
         // What it had locked here is free once it is written.
         const bool over = request.write().final() && reply.result() == txn::Reply::DONE;
-        const txn::Id& id = request.write().owner().id();
-        for (const std::string& key : over ? gate_.Unlock(id) : std::vector<std::string>()) {
-          locks_.Release(key);
-        }
+        if (over) WakeWaiters(locks_, gate_.Unlock(request.write().owner().id()));
         reply.set_wanted(writes && waited_ + kWantedFor > world_.Now());
         co_return reply;
       }
