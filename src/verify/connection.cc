@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "etcd/rpc.pb.h"
 #include "net/http.h"
+#include "runtime/sync.h"
 
 namespace coterie::verify {
 namespace {

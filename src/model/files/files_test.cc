@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "base/coding.h"
 #include "model/files/checksum.h"
 #include "model/files/redundancy.h"
 #include "model/files/rules.h"

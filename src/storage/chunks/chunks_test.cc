@@ -3,6 +3,7 @@
 #include <bit>
 #include <vector>
 
+#include "base/coding.h"
 #include "base/random.h"
 #include "storage/chunks/erasure.h"
 #include "storage/chunks/frame.h"
