@@ -142,7 +142,7 @@ void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& m
 Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
                                     BackupPlaces& places) {
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodesWithRetry(spec.cluster, kReadPatience));
-  COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kReadPatience));
+  COT_ASSIGN(const Json map, NewestMap(spec.cluster, "/keyspaces", kReadPatience));
   COT_ASSIGN(const std::vector<Json> keyspaces, Chosen(spec.keyspaces, map));
   std::string cluster;
   for (const NodeView& node : nodes) {

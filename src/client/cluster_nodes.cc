@@ -240,20 +240,22 @@ Result<Json> NewestMapOf(const std::vector<NodeView>& nodes, const std::string& 
   std::vector<AdminRequest> requests;
   for (const NodeView& node : nodes) requests.push_back({node.admin, "GET", path, "", ""});
   Result<Json> newest = Fail(ErrorCode::kConnectFailed, "No node answers.");
-  RetryOnTimeout(timeout, [&](Duration limit) {
-    for (Result<Json>& answer : CallAdmin(requests, limit)) {
-      const bool newer =
-          answer && (!newest || (*answer)["version"].Int() > (*newest)["version"].Int());
-      if (newer || (!answer && !newest)) newest = std::move(answer);
-    }
-    return newest.has_value();
-  });
+  for (Result<Json>& answer : CallAdmin(std::move(requests), timeout)) {
+    const bool newer =
+        answer && (!newest || (*answer)["version"].Int() > (*newest)["version"].Int());
+    if (newer || (!answer && !newest)) newest = std::move(answer);
+  }
   return newest;
 }
 
 Result<Json> NewestMap(const ClusterChoice& choice, const std::string& path, Duration timeout) {
   COT_ASSIGN(const std::vector<NodeView> found, FindNodes(choice, kFindPatience));
-  return NewestMapOf(AskedInOrder(found), path, timeout);
+  Result<Json> map;
+  RetryOnTimeout(timeout, [&](Duration limit) {
+    map = NewestMapOf(AskedInOrder(found), path, limit);
+    return map.has_value();
+  });
+  return map;
 }
 
 }  // namespace coterie::cli

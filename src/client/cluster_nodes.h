@@ -66,7 +66,7 @@ Result<Json> AskCluster(const ClusterChoice& choice, AdminRequest request, Durat
 /// Errors: as CallAdmin, of the last node, if none answers. Blocks, and retries as
 /// FindNodesWithRetry does.
 Result<Json> NewestMap(const ClusterChoice& choice, const std::string& path, Duration timeout);
-/// The same of nodes that were found.
+/// The same of nodes that were found, without retries.
 Result<Json> NewestMapOf(const std::vector<NodeView>& nodes, const std::string& path,
                          Duration timeout);
 
