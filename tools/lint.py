@@ -2,6 +2,9 @@
 """Runs the usual linters and type checkers on new files, which are those added after the release of format version 9.
 
 C++ gets clang-format and clang-tidy, Python gets ruff, and Go gets go vet. Python and TypeScript that is not a test also gets mypy or tsc.
+
+clang-tidy and go vet are slow. Without --all they check only the files whose inputs changed since the commit in tools/linted-commit.txt,
+at which all files passed.
 """
 
 import argparse
@@ -22,6 +25,11 @@ import batches
 
 ROOT = Path(__file__).resolve().parent.parent
 LAST_UNCHECKED_COMMIT = "bd0cf7d7"
+RECORD = "tools/linted-commit.txt"
+# A change to one of these can alter the findings in any file.
+COMMON_INPUTS = {".clang-tidy", "tools/install-packages.sh"}
+# The inputs of the headers that the build generates.
+GENERATOR_INPUTS = re.compile(r"proto/.*\.proto|src/door/kafka/protocol/(.*\.py|apis\.inc|messages\.txt)")
 # One empty file for each input that clang-tidy has passed. Like the compiler cache, all checkouts of a machine share it.
 PASSED = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "coterie/clang-tidy"
 
@@ -37,14 +45,20 @@ def findings(*command: str | Path, cwd: Path = ROOT) -> str:
     return f"{command[0]} failed:\n{done.stdout}{done.stderr}" if done.returncode != 0 else ""
 
 
+def git(root: Path, *arguments: str) -> list[str]:
+    """The fields of the command's output, which are separated by NUL."""
+    return subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True, check=True).stdout.split("\0")
+
+
+def has_commit(root: Path, commit: str) -> bool:
+    return subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=root, capture_output=True).returncode == 0
+
+
 def new_files(root: Path, base: str) -> list[Path]:
     """Files added since `base`, committed or not. A file that was only renamed is not new."""
-    def listed(*arguments: str) -> list[str]:
-        done = subprocess.run(["git", *arguments], cwd=root, capture_output=True, text=True)
-        if done.returncode != 0:
-            sys.exit(f"lint: cannot compare with commit {base}, which a shallow clone lacks: {done.stderr.strip()}")
-        return done.stdout.split("\0")
-
+    if not has_commit(root, base):
+        sys.exit(f"lint: cannot compare with commit {base}, which a shallow clone lacks.")
+    listed = functools.partial(git, root)
     names = listed("diff", "-z", "--name-only", "--find-renames", "--diff-filter=A", base)
     names += listed("ls-files", "-z", "--others", "--exclude-standard")
     # An older file that was edited and then moved is no longer similar to what it was, so its renames are followed commit by commit.
@@ -54,6 +68,37 @@ def new_files(root: Path, base: str) -> list[Path]:
         if source in older:
             older.add(target)
     return sorted(root / name for name in set(names) - older if (root / name).is_file())
+
+
+@functools.cache
+def includes(path: Path, root: Path) -> list[Path]:
+    """The files that a source includes with quotes. A generated header is among them, and does not exist at that path."""
+    names = re.findall(r'^#include "(.*)"', path.read_text(), re.M) if path.is_file() else []
+    return [path.parent / name if (path.parent / name).is_file() else root / "src" / name for name in names]
+
+
+def with_changed_inputs(files: Sequence[Path], root: Path) -> list[Path]:
+    """The files that differ from the recorded commit, or depend on a file that does. All of them if that commit is unknown."""
+    commit = (root / RECORD).read_text().strip() if (root / RECORD).exists() else ""
+    if not commit or not has_commit(root, commit):
+        return list(files)
+    names = {*git(root, "diff", "-z", "--name-only", "--no-renames", commit), *git(root, "ls-files", "-z", "--others", "--exclude-standard")}
+    if names & COMMON_INPUTS:
+        return list(files)
+    changed = {root / name for name in names if name}
+    generators_changed = any(GENERATOR_INPUTS.fullmatch(name) for name in names)
+
+    def is_due(path: Path) -> bool:
+        if path.suffix == ".go":
+            return any((nearest(path, "go.mod") or path.parent) in other.parents for other in changed)
+        inputs, todo = set(), [path]
+        while todo:
+            if (one := todo.pop()) not in inputs:
+                inputs.add(one)
+                todo += includes(one, root)
+        return bool(inputs & changed) or generators_changed and not all(one.exists() for one in inputs)
+
+    return [path for path in files if path.suffix in (".cc", ".h", ".go") and is_due(path)]
 
 
 def is_python(path: Path) -> bool:
@@ -130,14 +175,17 @@ def clang_tidy(files: Sequence[CppFile]) -> str:
     return found
 
 
-def cpp_checks(files: Sequence[Path], build: Path) -> Iterator[Check]:
+def format_checks(files: Sequence[Path]) -> Iterator[Check]:
+    if sources := [path for path in files if path.suffix in (".cc", ".h")]:
+        yield functools.partial(findings, "clang-format-19", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror", *sources)
+
+
+def cpp_checks(files: Sequence[Path], changed: Sequence[Path], build: Path) -> Iterator[Check]:
     sources, headers = ([path for path in files if path.suffix == suffix] for suffix in (".cc", ".h"))
-    if sources or headers:
-        yield functools.partial(findings, "clang-format-19", f"--style=file:{ROOT}/.clang-format", "--dry-run", "-Werror",
-                                *sources, *headers)
     included = {ROOT / "src" / name for source in sources for name in re.findall(r'#include "(.*)"', source.read_text())}
     lone_headers = [header for header in headers if header not in included]
-    due = {path: file for path in sources + lone_headers if not (file := CppFile(path, headers, build)).passed.exists()}
+    due = {path: file for path in sources + lone_headers
+           if path in changed and not (file := CppFile(path, headers, build)).passed.exists()}
     groups = [[source.path for source in batch] for batch in batches.batches_of(batches.Source(path) for path in sources if path in due)]
     for group in [*groups, [header for header in lone_headers if header in due]]:
         if group:
@@ -173,18 +221,27 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--root", type=Path, default=ROOT, help="the checkout whose new files are checked")
     parser.add_argument("--base", default=LAST_UNCHECKED_COMMIT, help="files added after this commit are new")
+    parser.add_argument("--all", action="store_true", help="also check the new files whose inputs did not change")
+    parser.add_argument("--record", action="store_true", help=f"if all checks pass, write the current commit to {RECORD}")
     parser.add_argument("files", type=Path, nargs="*", help="check these files instead")
     options = parser.parse_args()
     root, build = options.root.resolve(), options.build.resolve()
     os.environ["PATH"] = f"{ROOT}/build/tools/bin:{os.environ['PATH']}"
     files = [path.resolve() for path in options.files] or new_files(root, options.base)
-    checks = [*python_checks(files, root, build), *go_checks(files), *typescript_checks(files, root), *cpp_checks(files, build)]
+    if options.record and (options.files or any(git(root, "status", "-z", "--porcelain"))):
+        sys.exit("lint: --record takes no files, and needs a checkout without uncommitted changes.")
+    head = git(root, "rev-parse", "HEAD")[0]
+    changed = files if options.all or options.files else with_changed_inputs(files, root)
+    checks = [*python_checks(files, root, build), *go_checks(changed), *typescript_checks(files, root), *format_checks(files),
+              *cpp_checks(files, changed, build)]
     failures = 0
     with ThreadPoolExecutor(options.jobs) as pool:
         for found in filter(None, pool.map(lambda check: check(), checks)):
             print(found, flush=True)
             failures += 1
     print(f"lint: {failures} of {len(checks)} checks failed on {len(files)} files")
+    if options.record and not failures:
+        (root / RECORD).write_text(head)
     return 1 if failures else 0
 
 

@@ -48,8 +48,8 @@ class Lint(unittest.TestCase):
             (self.root / name).parent.mkdir(exist_ok=True)
             (self.root / name).write_text(text)
 
-    def lint(self, base):
-        return subprocess.run([LINT, "--build", BUILD, "--root", self.root, "--base", base], capture_output=True, text=True)
+    def lint(self, base, *options):
+        return subprocess.run([LINT, "--build", BUILD, "--root", self.root, "--base", base, *options], capture_output=True, text=True)
 
     def test_every_violation_in_a_new_file_is_found(self):
         self.commit()
@@ -64,6 +64,29 @@ class Lint(unittest.TestCase):
         self.write(UNTYPED_TEST)
         done = self.lint("HEAD")
         self.assertEqual(done.returncode, 0, done)
+
+    def test_slow_linters_check_the_files_whose_inputs_changed_since_the_recorded_commit(self):
+        self.write({"src/naming_test.cc": '#include "outer.h"\n\nclass lower_case {};\n', "src/outer.h": '#include "inner.h"\n', "src/inner.h": ""})
+        self.commit()
+        self.write({"tools/linted-commit.txt": subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=self.root, text=True)})
+
+        def found(*options):
+            output = self.lint("HEAD~1", *options).stdout
+            return [name for name in ("src/naming_test.cc", "src/null.h", "go/main.go") if PLANTED[name][1] in output]
+
+        self.assertEqual(found(), [])
+        self.assertEqual(len(found("--all")), 3)
+        self.write({"src/inner.h": "// Changed.\n", "go/go.mod": "module changed\n\ngo 1.21\n"})
+        self.assertEqual(found(), ["src/naming_test.cc", "go/main.go"])
+        self.write({"tools/linted-commit.txt": "0" * 40})
+        self.assertEqual(len(found()), 3)
+
+    def test_a_commit_with_findings_is_not_recorded(self):
+        self.commit()
+        self.assertEqual(self.lint("HEAD~1", "--record").returncode, 1)
+        self.assertFalse((self.root / "tools/linted-commit.txt").exists())
+        self.assertEqual(self.lint("HEAD", "--record").returncode, 0)
+        self.assertEqual(len((self.root / "tools/linted-commit.txt").read_text().strip()), 40)
 
 
 if __name__ == "__main__":
