@@ -10,11 +10,15 @@ A command may span lines, as a loop or a here-document does. Two comments after 
   # -> text     its output contains text
   # fails N     its exit code is N, not 0
 
+Pages use the default addresses, so each runs in a network namespace of its own. Where the system allows none, they use the
+machine's loopback interface, one page at a time.
+
 Demos and background processes that a page leaves running are stopped. Without a page, all pages are run.
 """
 
 import argparse
 import contextlib
+import fcntl
 import json
 import os
 import re
@@ -120,14 +124,31 @@ def run_page(page: str, binary: Path) -> bool:
     return passed
 
 
+def namespace_command() -> list[str] | None:
+    """The words that run a command in a new network namespace with a loopback interface, if the system allows one."""
+    user = [] if os.geteuid() == 0 else ["--map-current-user", "--keep-caps"]
+    words = ["unshare", "--net", *user, "sh", "-c", 'PATH="$PATH:/usr/sbin" ip link set lo up && exec "$@"', "sh"]
+    return words if subprocess.run([*words, "true"], capture_output=True).returncode == 0 else None
+
+
+def run_isolated(page: str, binary: Path) -> bool:
+    if namespace := namespace_command():
+        return subprocess.run([*namespace, sys.executable, __file__, "--isolated", "--binary", str(binary), page]).returncode == 0
+    with open(__file__) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return run_page(page, binary)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser()
     parser.add_argument("--binary", default=BINARY)
+    parser.add_argument("--isolated", action="store_true", help="this process already has the default addresses to itself")
     parser.add_argument("pages", nargs="*")
     options = parser.parse_args()
     everything = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
     pages = options.pages or [str(page.relative_to(ROOT)) for page in everything if FENCE in page.read_text().split("\n")]
-    results = [run_page(page, Path(options.binary).resolve()) for page in pages]
+    run = run_page if options.isolated else run_isolated
+    results = [run(page, Path(options.binary).resolve()) for page in pages]
     return 0 if all(results) else 1
 
 
