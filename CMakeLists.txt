@@ -24,6 +24,8 @@ if(COTERIE_TESTS)
   add_subdirectory(tools)
   coterie_link_shared_tests()
   coterie_link_sanitized_tests()
+  coterie_link_fuzzers()
+  coterie_add_build_fixtures()
 endif()
 
 if(COTERIE_BATCHES)

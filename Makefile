@@ -9,7 +9,7 @@ SOURCES = git ls-files -z --cached --others --exclude-standard -- 'src/*.cc' 'sr
           'bench/*.cc' 'fuzz/*.cc' 'test/*.cc'
 
 .DEFAULT_GOAL := help
-.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-long sanitize tsan drawn sim judge \
+.PHONY: help packages test-packages configure test-configure build demo deb tarball test test-only test-peers test-long sanitize tsan drawn sim judge \
         redis-peer upgrade bench fuzz lint tidy format docs reference clean
 
 help: ## list the targets
@@ -51,7 +51,11 @@ test: test-configure ## build everything, and run the tests, the linters and the
 test-only: test-configure ## the tests whose names match T=
 	@tools/run_tests.py --jobs $(JOBS) only --pattern '$(T)'
 
-test-long: test-configure ## soak tests and the search for rare mutants (an hour or more)
+test-peers: test-configure ## the tests that start programs from conda-forge; needs micromamba on PATH
+	@command -v micromamba >/dev/null || { echo "make test-peers needs micromamba on PATH, to install Consul and Traefik." >&2; exit 1; }
+	@tools/run_tests.py --jobs $(JOBS) peers
+
+test-long: test-configure ## soak tests, large third-party programs, the search for rare mutants, and the linters on all new files
 	@tools/run_tests.py --jobs $(JOBS) long
 
 sanitize: test-packages ## every C++ test and SEEDS=100 simulations under ASan and UBSan (an hour or more)
@@ -93,10 +97,10 @@ bench: test-configure ## run the benchmarks, or those that match ONLY=, and rewr
 
 fuzz: test-packages ## fuzz every parser for FUZZ_SECONDS= each (default 30), or only TARGET=
 	$(CONFIGURE) fuzz >/dev/null
-	ninja -C build/fuzz -j $(JOBS) $(or $(TARGET),fuzzers)
+	ninja -C build/fuzz -j $(JOBS) fuzzers
 	tools/fuzz.sh build/fuzz/bin $(or $(FUZZ_SECONDS),30) $(TARGET)
 
-lint: test-configure ## the project's own rules on all files, and the linters on new files or on FILES=
+lint: test-configure ## the project's own rules on all files, and the linters on new files that changed, or on FILES=
 	@ninja -C $(BUILD) -j $(JOBS) --quiet coterie_proto_kurrent coterie_proto_files coterie_proto_mesh coterie_console coterie_proto_coterie coterie_door_kafka_protocol
 	tools/tidy
 	tools/lint.py --build $(BUILD) --jobs $(JOBS) $(FILES)

@@ -35,6 +35,12 @@ if(COTERIE_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link)
 endif()
 
+# A package upgrade replaces headers with files that keep the time at which the package was built, which is earlier than any precompiled
+# header. Ninja therefore sees no change, while clang refuses the precompiled header. This file changes whenever such a package does.
+execute_process(COMMAND dpkg-query --show clang-19 libclang-common-19-dev libc6-dev linux-libc-dev "libstdc++-*-dev" libfmt-dev
+                        libprotobuf-dev libgtest-dev OUTPUT_VARIABLE COTERIE_HEADER_PACKAGES ERROR_QUIET)
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled/packages.txt CONTENT "${COTERIE_HEADER_PACKAGES}")
+
 # coterie_precompile(NAME HEADER FLAGS...): cmake/precompiled/HEADER, compiled once with the flags of everything else and FLAGS. Its
 # .sum is what ccache takes for its content: the file itself names the folder that it was made in.
 function(coterie_precompile name header)
@@ -49,10 +55,10 @@ function(coterie_precompile name header)
   list(JOIN compile " " preprocess)
   add_custom_command(
     OUTPUT ${out} ${out}.sum
-    COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_BINARY_DIR}/precompiled
     COMMAND ${COTERIE_COMPILER_ENVIRONMENT} ${compile} -o ${out} -Xclang -fno-pch-timestamp -fpch-instantiate-templates -MD -MT ${out} -MF ${out}.d
     COMMAND sh -c "${preprocess} -E -P | sha256sum >${out}.sum"
-    DEPENDS ${header} ${CMAKE_SOURCE_DIR}/cmake/precompiled/common.h DEPFILE ${out}.d VERBATIM)
+    DEPENDS ${header} ${CMAKE_SOURCE_DIR}/cmake/precompiled/common.h ${CMAKE_BINARY_DIR}/precompiled/packages.txt
+    DEPFILE ${out}.d VERBATIM)
   add_custom_target(coterie_precompiled_${name} DEPENDS ${out} ${out}.sum)
 endfunction()
 coterie_precompile(common common.h -DFMT_SHARED)
@@ -107,33 +113,4 @@ function(coterie_library name)
   coterie_use_precompiled(${name} module)
   coterie_batch(${name})
   coterie_sanitized_library(${name} ${ARG_SOURCES})
-endfunction()
-
-# coterie_planted(OUT HEADER LIBRARIES...): the sources of those libraries in which mistakes are planted, since they include HEADER.
-function(coterie_planted out header)
-  set(planted)
-  foreach(library ${ARGN})
-    get_target_property(sources ${library} SOURCES)
-    get_target_property(dir ${library} SOURCE_DIR)
-    foreach(source ${sources})
-      file(STRINGS ${dir}/${source} includes REGEX "^#include \"${header}\"")
-      if(includes)
-        list(APPEND planted ${dir}/${source})
-      endif()
-    endforeach()
-  endforeach()
-  set(${out} ${planted} PARENT_SCOPE)
-  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${header})  # a new mistake may be in a new place
-endfunction()
-
-# coterie_mutants(NAME HEADER SELECTOR LIBRARIES...): those sources compiled with their mistakes, for tests only, and the source beside
-# HEADER that says which one is made. They are objects, which go before libraries: a test that links NAME has them instead of the sound ones.
-function(coterie_mutants name header selector)
-  coterie_planted(planted ${header} ${ARGN})
-  string(REGEX REPLACE "h$" "cc" choice ${header})
-  add_library(${name} OBJECT EXCLUDE_FROM_ALL ${planted} ${CMAKE_SOURCE_DIR}/src/${choice})
-  target_link_libraries(${name} PUBLIC ${ARGN})
-  target_compile_definitions(${name} PUBLIC ${selector}=1)
-  coterie_use_precompiled(${name} module)
-  coterie_batch(${name})
 endfunction()

@@ -3,8 +3,8 @@
 # Tests of the modules below these folders share one binary, so that their sources are compiled in common batches and linked once.
 # The first entry that matches a folder applies, and all other folders share `core_tests`.
 set(COTERIE_SHARED_TESTS
-    "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node=node_tests" "server|sim=cluster_tests"
-    "runtime|security|storage=system_tests" "cli=cli_tests")
+    "door/redis=redis_tests" "door|sql|net=protocol_tests" "model=model_tests" "node=node_tests" "server=server_tests"
+    "sim=sim_tests" "runtime|security|storage=system_tests" "cli=cli_tests")
 
 # Tests spend their time in the libraries, and compile twice as fast without optimisation.
 set(COTERIE_TEST_FLAGS -O0 -g0)
@@ -15,9 +15,9 @@ if(COTERIE_TESTS)
   find_package(benchmark REQUIRED)
   find_package(gRPC CONFIG REQUIRED)
   coterie_precompile(test test.h -DFMT_SHARED -DGTEST_HAS_PTHREAD=1 ${COTERIE_TEST_FLAGS})
-  add_library(coterie_test_main STATIC ${CMAKE_SOURCE_DIR}/src/base/testing/test_main.cc)
+  add_library(coterie_test_main STATIC src/base/testing/test_main.cc src/base/testing/test_selection.cc)
+  target_include_directories(coterie_test_main PUBLIC ${CMAKE_SOURCE_DIR}/src)
   target_link_libraries(coterie_test_main PUBLIC GTest::gtest)
-  add_custom_target(fuzzers)
 endif()
 
 function(coterie_compile_as_test target)
@@ -25,17 +25,36 @@ function(coterie_compile_as_test target)
   coterie_use_precompiled(${target} test)
 endfunction()
 
+# coterie_test_needs(TEST TARGETS...): ctest builds those targets first, and starts the test as soon as they are linked.
+function(coterie_test_needs test)
+  set_property(GLOBAL APPEND PROPERTY COTERIE_TEST_TARGETS ${ARGN})
+  list(TRANSFORM ARGN PREPEND build_ OUTPUT_VARIABLE fixtures)
+  set_property(TEST ${test} APPEND PROPERTY FIXTURES_REQUIRED ${fixtures})
+endfunction()
+
+# coterie_add_build_fixtures(): a ctest entry that builds each target that a test needs, after all tests are declared. They run one at a
+# time, because two ninja processes cannot share a build directory, and at a low priority, because tests have timeouts.
+function(coterie_add_build_fixtures)
+  get_property(targets GLOBAL PROPERTY COTERIE_TEST_TARGETS)
+  list(REMOVE_DUPLICATES targets)
+  cmake_host_system_information(RESULT jobs QUERY NUMBER_OF_LOGICAL_CORES)
+  foreach(target ${targets})
+    add_test(NAME build_${target}
+             COMMAND sh -c "exec nice ${CMAKE_MAKE_PROGRAM} -k0 -j\${COTERIE_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+    set_tests_properties(build_${target} PROPERTIES FIXTURES_SETUP build_${target} RESOURCE_LOCK ninja LABELS build TIMEOUT 7200)
+  endforeach()
+endfunction()
+
+# coterie_script(NAME COMMAND): `bin/NAME` runs COMMAND, in which $bin is that folder, with its own arguments appended.
+function(coterie_script name command)
+  file(GENERATE OUTPUT ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${name} CONTENT "#!/bin/sh\nbin=$(dirname \"$0\")\nexec ${command} \"$@\"\n"
+       FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+endfunction()
+
 function(coterie_test_binary name)
   cmake_parse_arguments(ARG "OTHER_FLAGS" "" "SOURCES;DEPS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
-  set(main coterie_test_main)
-  foreach(source ${ARG_SOURCES})
-    file(STRINGS ${source} own_main REGEX "^int main\\(")
-    if(own_main)
-      set(main GTest::gtest)
-    endif()
-  endforeach()
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS} ${main})
+  target_link_libraries(${name} PRIVATE ${ARG_DEPS} coterie_test_main)
   if(ARG_OTHER_FLAGS)
     target_compile_options(${name} PRIVATE ${COTERIE_TEST_FLAGS})
   else()
@@ -61,23 +80,21 @@ endfunction()
 
 # coterie_test(NAME SOURCES a_test.cc DEPS coterie_base): one ctest entry, which `bin/NAME` runs too.
 #
-# A test gets a binary of its own if it says ALONE, replaces code of the libraries (mutants, traps), has DEFINITIONS, or links something
-# that changes the compiler's flags (OTHER_FLAGS). For any other test, `bin/NAME` is a script that selects its sources in a shared
-# binary. PROGRAMS are the helper programs that it starts.
+# A test gets a binary of its own if it says ALONE, or links something that changes the compiler's flags (OTHER_FLAGS). For any other
+# test, `bin/NAME` is a script that selects its sources in a shared binary. PROGRAMS are the helper programs that it starts.
 # LONG is a GoogleTest pattern of the cases that only `make test-long` runs.
 function(coterie_test name)
   if(NOT COTERIE_TESTS)
     return()
   endif()
-  cmake_parse_arguments(ARG "ALONE;OTHER_FLAGS" "LONG" "SOURCES;DEPS;DEFINITIONS;LABELS;PROGRAMS" ${ARGN})
+  cmake_parse_arguments(ARG "ALONE;OTHER_FLAGS" "LONG" "SOURCES;DEPS;PROGRAMS" ${ARGN})
   set(program ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}/${name})
   set(binary ${name})
   set(selection)
   if(ARG_OTHER_FLAGS)
     coterie_test_binary(${name} OTHER_FLAGS SOURCES ${ARG_SOURCES} DEPS ${ARG_DEPS})
-  elseif(ARG_ALONE OR ARG_DEFINITIONS OR ARG_DEPS MATCHES "mutants|traps")
+  elseif(ARG_ALONE)
     coterie_test_binary(${name} SOURCES ${ARG_SOURCES} DEPS ${ARG_DEPS})
-    target_compile_definitions(${name} PRIVATE ${ARG_DEFINITIONS})
   else()
     coterie_shared_binary(binary)
     foreach(source ${ARG_SOURCES})
@@ -89,8 +106,7 @@ function(coterie_test name)
     set_property(GLOBAL APPEND PROPERTY ${binary}_DEPS ${ARG_DEPS})
     set_property(GLOBAL APPEND PROPERTY COTERIE_SHARED_BINARIES ${binary})
     list(JOIN selection " " arguments)
-    file(GENERATE OUTPUT ${program} CONTENT "#!/bin/sh\nexec \"$(dirname \"$0\")/${binary}\" ${arguments} \"$@\"\n"
-         FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+    coterie_script(${name} "\"$bin/${binary}\" ${arguments}")
     add_custom_target(${name})
     add_dependencies(${name} ${binary})
   endif()
@@ -102,9 +118,11 @@ function(coterie_test name)
     set(filter --gtest_filter=-${ARG_LONG})
     add_test(NAME ${name}_long COMMAND ${program} --gtest_filter=${ARG_LONG} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(${name}_long PROPERTIES TIMEOUT 14400 LABELS long)
+    coterie_test_needs(${name}_long ${binary} ${ARG_PROGRAMS})
   endif()
   add_test(NAME ${name} COMMAND ${program} ${filter} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 1500 LABELS "${ARG_LABELS}")
+  set_tests_properties(${name} PROPERTIES TIMEOUT 1500)
+  coterie_test_needs(${name} ${binary} ${ARG_PROGRAMS})
   coterie_sanitized_test(${name} ${binary} ${selection} --gtest_filter=-${COTERIE_UNSANITIZED_CASES}:${ARG_LONG})
 endfunction()
 
@@ -128,13 +146,14 @@ function(coterie_link_shared_tests)
   endforeach()
 endfunction()
 
-# coterie_test_program(NAME SOURCES main.cc DEPS ...): a program that tests start.
+# coterie_test_program(NAME SOURCES main.cc DEPS ...): a program that tests start. `make test` builds it even if none does.
 function(coterie_test_program name)
   if(COTERIE_TESTS)
     cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
     add_executable(${name} ${ARG_SOURCES})
     target_link_libraries(${name} PRIVATE ${ARG_DEPS})
     coterie_compile_as_test(${name})
+    set_property(GLOBAL APPEND PROPERTY COTERIE_TEST_TARGETS ${name})
   endif()
 endfunction()
 
@@ -147,18 +166,35 @@ function(coterie_benchmark name)
   endif()
 endfunction()
 
-# coterie_fuzz(NAME SOURCES x_fuzz.cc DEPS ...): a libFuzzer target. Every build compiles and links it, so that it stays in step with
-# the code. Only the fuzz preset instruments the code for it.
+# coterie_fuzz(NAME SOURCES x_fuzz.cc DEPS ...): a fuzzer (src/base/testing/fuzzer.h), which `bin/NAME` selects in `bin/fuzzers`.
 function(coterie_fuzz name)
   if(NOT COTERIE_TESTS)
     return()
   endif()
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS" ${ARGN})
-  add_executable(${name} ${ARG_SOURCES})
-  target_link_libraries(${name} PRIVATE ${ARG_DEPS})
-  target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+  list(TRANSFORM ARG_SOURCES PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+  set_property(GLOBAL APPEND PROPERTY fuzzers_SOURCES ${ARG_SOURCES})
+  set_property(GLOBAL APPEND PROPERTY fuzzers_DEPS ${ARG_DEPS})
+  set_property(GLOBAL APPEND PROPERTY fuzzers_NAMES ${name})
+  coterie_script(${name} "env COTERIE_FUZZER=${name} \"$bin/fuzzers\"")
+endfunction()
+
+# coterie_link_fuzzers(): after all fuzzers are declared. Only the fuzz preset instruments the code for them. In every other build a test
+# gives each one an input, so that they stay in step with the code.
+function(coterie_link_fuzzers)
+  foreach(part SOURCES DEPS NAMES)
+    get_property(${part} GLOBAL PROPERTY fuzzers_${part})
+    list(REMOVE_DUPLICATES ${part})
+  endforeach()
+  add_executable(fuzzers src/base/testing/fuzzer.cc ${SOURCES})
+  target_link_libraries(fuzzers PRIVATE ${DEPS})
+  target_link_options(fuzzers PRIVATE -fsanitize=fuzzer)
   if(NOT COTERIE_FUZZ)
-    coterie_compile_as_test(${name})
+    coterie_compile_as_test(fuzzers)
   endif()
-  add_dependencies(fuzzers ${name})
+  coterie_batch(fuzzers)
+  add_test(NAME fuzzers COMMAND sh -ec "for name do ./$name ${CMAKE_SOURCE_DIR}/NOTICE\ndone" sh ${NAMES}
+           WORKING_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+  set_tests_properties(fuzzers PROPERTIES TIMEOUT 600)
+  coterie_test_needs(fuzzers fuzzers)
 endfunction()

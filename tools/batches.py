@@ -111,11 +111,9 @@ class Source:
         self.namespaces, self.lookups = (set().union(*map(of, files)) for of in (namespaces, lookups))
         defined, undefined = (set(re.findall(rf"^#{word} (\w+)", text, re.M)) for word in ("define", "undef"))
         self.alone = bool(defined - undefined or re.search(r"^using namespace|^#pragma", code, re.M)) or not written
-        # A test replaces those in which the same mistakes are planted, and the linker takes all of a batch or nothing.
-        self.planted = {name for name in INCLUDE.findall(text) if "mutant" in name}
 
     def may_follow(self, other):
-        if self.alone or other.alone or self.planted != other.planted:
+        if self.alone or other.alone:
             return False
         # `testing::Test` would mean something else after another source has brought `coterie::testing`.
         if (other.namespaces - self.namespaces) & self.lookups:

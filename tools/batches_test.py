@@ -55,10 +55,6 @@ class Batches(unittest.TestCase):
             self.assertIsNone(batch(code, ""), code)
         self.assertEqual(batch("#define ROW(x) x\n#undef ROW\n", ""), "ab")
 
-    def test_planted_mistakes_are_replaced_as_a_whole(self):
-        self.assertIsNone(batch('#include "mutants.h"\n', "", mutants=""))
-        self.assertEqual(batch('#include "mutants.h"\n', '#include "mutants.h"\n', mutants=""), "ab")
-
 
 if __name__ == "__main__":
     unittest.main()

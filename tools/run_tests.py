@@ -1,16 +1,19 @@
 #!/usr/bin/env python3
 """Builds and runs the tests for `make test` and its relatives, and ends with what failed and what was skipped.
 
-Tests of whole clusters mostly wait, and need only the binary. They therefore run while the C++ tests are compiled at a lower priority.
+One ctest run schedules everything after the binary: it builds each test program as a fixture (cmake/tests.cmake), starts a test as soon as
+its program is linked, and starts long tests first. Tests of whole clusters mostly wait, so more tests run at once than there are processors.
 """
 
 import argparse
+import json
 import os
 import subprocess
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -31,7 +34,10 @@ THREAD_TESTS = {
     "ranges": ["counter"],
     "sagas": ["orders"],
 }
-CLUSTER_TESTS_PER_JOB = 2
+TESTS_PER_JOB = 3
+COSTS = ROOT / "test/costs.txt"  # the seconds of each test that took at least STORED_SECONDS_MIN
+STORED_SECONDS_MIN = 10
+SLOWEST_TESTS = 20
 TAIL_LINES, TAIL_LINES_MIN, TAIL_COLUMNS = 60, 5, 300  # the failed tests share TAIL_LINES in the summary
 
 
@@ -39,6 +45,47 @@ def tail_of(output: str, count: int) -> list[str]:
     """The last lines of a test's output, without the cases that GoogleTest reports as passed."""
     lines = [line for line in output.splitlines() if line and not line.startswith(("[ RUN ", "[       OK ]", "[-----", "[====="))]
     return [line[:TAIL_COLUMNS] for line in lines[-count:]]
+
+
+def idle_seconds() -> float:
+    """The time that all processors together have spent idle or waiting for I/O."""
+    idle, waiting = Path("/proc/stat").read_text().split()[4:6]
+    return (int(idle) + int(waiting)) / os.sysconf("SC_CLK_TCK")
+
+
+def read_costs(path: Path) -> dict[str, float]:
+    return {name: float(seconds) for name, seconds in map(str.split, path.read_text().splitlines())}
+
+
+def store_costs(path: Path, seconds: dict[str, float]) -> None:
+    costs = {**read_costs(path), **seconds}
+    path.write_text("".join(f"{name} {cost:.0f}\n" for name, cost in sorted(costs.items()) if cost >= STORED_SECONDS_MIN))
+
+
+def seed_costs(directory: Path, costs: dict[str, float]) -> None:
+    """Writes the file from which ctest orders its tests. A fixture costs as much as its longest test, which can then start early."""
+    listed = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1"], capture_output=True, text=True, check=True).stdout
+    tests = {test["name"]: {entry["name"]: entry["value"] for entry in test.get("properties", [])}
+             for test in json.loads(listed[listed.index("{"):])["tests"]}
+    lines = []
+    for name, properties in tests.items():
+        provided = set(properties.get("FIXTURES_SETUP", []))
+        users = [user for user, needs in tests.items() if provided.intersection(needs.get("FIXTURES_REQUIRED", []))]
+        lines.append(f"{name} 1 {max(costs.get(test, 0) for test in users or [name])}\n")
+    path = directory / "Testing/Temporary/CTestCostData.txt"
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("".join(lines) + "---\n")
+
+
+@dataclass
+class Phase:
+    name: str
+    seconds: float
+    idle_seconds: float
+
+    def __str__(self) -> str:
+        idle = self.idle_seconds / max(self.seconds * (os.cpu_count() or 1), 0.001)
+        return f"{self.seconds / 60:5.1f} minutes, {min(idle, 1):4.0%} idle  {self.name}"
 
 
 class Run:
@@ -52,11 +99,15 @@ class Run:
         self.passed: list[str] = []
         self.failed: list[str] = []
         self.outputs: dict[str, str] = {}  # of the failed tests
+        self.seconds: dict[str, float] = {}  # of each test that ran
+        self.phases: list[Phase] = []
         self.skip_log.touch()
 
     def succeeds(self, step: str, *command: str | Path) -> bool:
-        environment = {**os.environ, "TEST_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1"}
+        environment = {**os.environ, "TEST_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1", "COTERIE_JOBS": str(self.jobs)}
+        began, idle = time.monotonic(), idle_seconds()
         code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
+        self.phases.append(Phase(step, time.monotonic() - began, idle_seconds() - idle))
         print(f"--- {step}: {'done' if code == 0 else 'FAILED'} after {(time.monotonic() - self.began) / 60:.1f} minutes", flush=True)
         return code == 0
 
@@ -67,21 +118,27 @@ class Run:
             return False
         return True
 
-    def build(self, directory: Path, target: str, niceness: int = 0) -> bool:
-        return self.require(f"build {target}", "nice", f"-n{niceness}", "ninja", "-k0", "-C", directory, f"-j{self.jobs}", target)
+    def build(self, directory: Path, target: str) -> bool:
+        return self.require(f"build {target}", "ninja", "-k0", "-C", directory, f"-j{self.jobs}", target)
 
     def test(self, step: str, directory: Path, *selection: str, jobs: int = 0) -> None:
         """Runs the selected tests below `directory`. Steps that run at the same time need different directories for ctest's own files."""
         report = self.scratch / f"{step}.xml"
+        seed_costs(directory, read_costs(COSTS))
         passed = self.succeeds(step, "ctest", "--test-dir", directory, "--output-on-failure", "--no-tests=error", "--output-junit", report,
                                "--test-output-truncation", "head", f"-j{jobs or self.jobs}", *selection)
         cases = ElementTree.parse(report).findall("testcase") if report.exists() else []
         failures = {case.attrib["name"]: case.findtext("system-out", "") for case in cases if case.get("status") != "run"}
         self.outputs.update(failures)
-        self.passed += [case.attrib["name"] for case in cases if case.get("status") == "run"]
+        tests = [case for case in cases if not case.attrib["name"].startswith("build_")]
+        self.seconds.update({case.attrib["name"]: float(case.get("time", "0")) for case in tests if case.get("status") in ("run", "fail")})
+        self.passed += [case.attrib["name"] for case in tests if case.get("status") == "run"]
         self.failed += list(failures) or ([] if passed else [step])
 
     def summarize(self) -> int:
+        slowest = sorted(self.seconds.items(), key=lambda test: -test[1])[:SLOWEST_TESTS]
+        print("\nSlowest tests:", *(f"{seconds:5.0f} s  {name}" for name, seconds in slowest), sep="\n  ")
+        print("\nPhases, with the share of processor time that was idle:", *self.phases, sep="\n  ")
         for name, output in sorted(self.outputs.items()):
             print(f"\nLast output of {name}:", *tail_of(output, max(TAIL_LINES_MIN, TAIL_LINES // len(self.outputs))), sep="\n  ")
         skipped = self.skip_log.read_text()
@@ -93,19 +150,12 @@ class Run:
 
 
 def run_all(run: Run) -> None:
-    def cpp_tests() -> None:
-        if run.build(RELEASE, "all", niceness=10):
-            run.test("C++ tests", RELEASE / "src", "--label-exclude", "long")
-
     with ThreadPoolExecutor() as pool:
         fetching = pool.submit(run.test, "client packages", RELEASE / "test", "--label-regex", "packages")
         built = run.build(RELEASE, "coterie")
         fetching.result()
-        if built:
-            compiling = pool.submit(cpp_tests)
-            run.test("cluster tests", RELEASE, "--label-regex", "e2e|tidy", "--fixture-exclude-setup", ".*",
-                     jobs=CLUSTER_TESTS_PER_JOB * run.jobs)
-            compiling.result()
+    if built:
+        run.test("tests", RELEASE, "--label-exclude", "long|peers|packages", "--fixture-exclude-setup", ".*", jobs=TESTS_PER_JOB * run.jobs)
 
 
 def run_sanitized(run: Run, seeds: int) -> None:
@@ -135,10 +185,11 @@ def run_thread_tests(run: Run) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("suite", choices=["all", "only", "long", "sanitize", "tsan"])
+    parser.add_argument("suite", choices=["all", "only", "peers", "long", "sanitize", "tsan"])
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--pattern", default=".", help="for `only`: a regular expression of test names")
     parser.add_argument("--seeds", type=int, default=100, help="for `sanitize`: the number of seeds of each simulation")
+    parser.add_argument("--store-costs", action="store_true", help="update test/costs.txt with the times of this run")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="coterie-tests-") as scratch:
         run = Run(options.jobs, Path(scratch))
@@ -148,9 +199,12 @@ def main() -> int:
             run_sanitized(run, options.seeds)
         elif options.suite == "tsan":
             run_thread_sanitized(run)
-        elif run.build(RELEASE, "all"):
-            selection = ["--label-regex", "long"] if options.suite == "long" else ["-R", options.pattern, "--label-exclude", "long"]
-            run.test("tests", RELEASE, *selection)
+        elif run.build(RELEASE, "coterie"):
+            only = options.suite == "only"
+            selection = ["-R", options.pattern, "--label-exclude", "long|peers"] if only else ["--label-regex", options.suite]
+            run.test("tests", RELEASE, *selection, jobs=TESTS_PER_JOB * run.jobs)
+        if options.store_costs:
+            store_costs(COSTS, run.seconds)
         return run.summarize()
 
 

@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes planted one at a time, to prove that the tests would notice them. The library that ships
-// is compiled without COTERIE_MUTANTS: there COT_ACCESS_MUTANT(x) is the constant false.
+// Mistakes planted one at a time, to prove that the tests would notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::access {
 enum class Mutant {
   kNone,
@@ -12,9 +12,7 @@ enum class Mutant {
   kOneKeyspace,  ///< a grant holds in every keyspace
   kInsideOnly,   ///< grants to every keyspace do not hold where another grant names one
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::access
-#define COT_ACCESS_MUTANT(id) (::coterie::access::active_mutant == ::coterie::access::Mutant::id)
-#else
-#define COT_ACCESS_MUTANT(id) false
-#endif
+#define COT_ACCESS_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::access::active_mutant, ::coterie::access::Mutant::id)

@@ -13,9 +13,6 @@
 #include "base/random.h"
 
 namespace coterie::access {
-
-Mutant active_mutant = Mutant::kNone;
-
 namespace {
 
 constexpr const char* kKeyspaces[] = {"main", "cart", "*"};

@@ -7,9 +7,8 @@ coterie_library(coterie_check
 target_link_libraries(coterie_check PRIVATE simdjson::simdjson)
 
 coterie_library(coterie_check_testing SOURCES simulated_store.cc DEPS coterie_check)
-# With planted mistakes: this object goes before the library's.
-coterie_test(check_witness_mutants_test SOURCES witness_mutant_test.cc witness.cc
-  DEPS coterie_check coterie_check_testing DEFINITIONS COTERIE_WITNESS_MUTANTS=1)
+coterie_test(check_witness_mutants_test SOURCES witness_mutant_test.cc
+  DEPS coterie_check coterie_check_testing)
 coterie_test(check_test SOURCES history_test.cc linearizable_test.cc revision_order_test.cc
              watch_order_test.cc availability_test.cc serializable_test.cc
              sequential_test.cc session_guarantees_test.cc

@@ -1,9 +1,10 @@
 #pragma once
 
 // Mistakes that are planted in the witness, one at a time, to prove that the tests would notice
-// them. The library that ships is compiled without COTERIE_WITNESS_MUTANTS, and has none.
+// them.
 
-#ifdef COTERIE_WITNESS_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::check {
 enum class WitnessMutant {
   kNone,
@@ -15,7 +16,4 @@ enum class WitnessMutant {
 inline WitnessMutant active_witness_mutant = WitnessMutant::kNone;
 }  // namespace coterie::check
 #define COT_WITNESS_MUTANT(id) \
-  (::coterie::check::active_witness_mutant == ::coterie::check::WitnessMutant::id)
-#else
-#define COT_WITNESS_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::check::active_witness_mutant, ::coterie::check::WitnessMutant::id)

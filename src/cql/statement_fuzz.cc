@@ -3,12 +3,13 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "cql/parse/parse.h"
 #include "cql/prepared.h"
 
 // Any bytes as a statement: it is parsed, bound to the system tables, and, if it is a definition,
 // carried out on an empty keyspace whose schema must then survive being stored.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(cql_statement_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   static const cql::Catalog catalog;
   const auto prepared = cql::PrepareStatement(catalog, "system_schema", {data, data + size});

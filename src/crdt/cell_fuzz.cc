@@ -2,6 +2,7 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "crdt/cell.h"
 #include "crdt/single_value.h"
 
@@ -17,7 +18,7 @@ void Require(bool holds) {
 
 // Arbitrary bytes: no crash; what decodes is the decoding of its own encoding; joining and changing
 // it makes nothing that cannot be encoded and decoded.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(crdt_cell_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   if (size == 0) return 0;
   const std::string_view all(reinterpret_cast<const char*>(bytes) + 1, size - 1);
   const std::size_t cut = std::min<std::size_t>(bytes[0], all.size());

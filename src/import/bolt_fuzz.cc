@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "door/etcd/bolt_format.h"
 #include "import/bolt_reader.h"
 
@@ -51,7 +52,7 @@ void ReadAll(std::string_view file) {
 }  // namespace
 }  // namespace coterie::cli
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(import_bolt_fuzz)(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   coterie::cli::ReadAll(input);
   coterie::cli::ReadAll(coterie::cli::AsPages(input));

@@ -2,10 +2,11 @@
 #include <cstdlib>
 #include <string>
 
+#include "base/testing/fuzzer.h"
 #include "import/rdb_file.h"
 
 // Arbitrary bytes as the records of a Redis file: no crash, and every record takes some of them.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(import_rdb_file_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   std::string all(reinterpret_cast<const char*>(bytes), size);
   std::size_t at = 0;
   std::uint64_t database = 0;

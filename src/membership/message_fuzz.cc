@@ -2,11 +2,12 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "membership/swim.h"
 
 // Arbitrary bytes as messages to one member: no crash, and what decodes is the decoding of its own
 // encoding.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(membership_message_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   using namespace coterie;
   using namespace coterie::membership;
   Random random(1);

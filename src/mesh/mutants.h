@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes in the service mesh that the tests must notice. The library that ships is compiled
-// without COTERIE_MESH_MUTANTS, and there COT_MESH_MUTANT(x) is the constant false.
+// Mistakes in the service mesh that the tests must notice.
 
-#ifdef COTERIE_MESH_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::mesh {
 enum class Mutant {
   kNone,
@@ -14,9 +14,7 @@ enum class Mutant {
   kWriteUnchecked,      ///< a write does not compare the index that it was computed from
   kReadWithoutBarrier,  ///< a consistent read trusts the local replica
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::mesh
-#define COT_MESH_MUTANT(id) (::coterie::mesh::active_mutant == ::coterie::mesh::Mutant::id)
-#else
-#define COT_MESH_MUTANT(id) false
-#endif
+#define COT_MESH_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::mesh::active_mutant, ::coterie::mesh::Mutant::id)

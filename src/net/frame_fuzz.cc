@@ -2,10 +2,11 @@
 #include <cstdlib>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "net/frame.h"
 
 // Arbitrary bytes in arbitrary cuts: no crash, and no frame that is not the encoding of itself.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(net_frame_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   using namespace coterie::net;
   if (size == 0) return 0;
   const std::size_t cut = 1 + bytes[0];

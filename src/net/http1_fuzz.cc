@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "net/http1.h"
 
 namespace {
@@ -33,7 +34,7 @@ std::string Read(Http1Parser::Role role, std::string_view all, std::size_t step)
 
 // Requests and answers are understood the same whatever the cut: what depends on packet borders is
 // how requests are smuggled.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(net_http1_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   if (size == 0) return 0;
   const std::size_t cut = 1 + bytes[0] % 64;
   const std::string_view all(reinterpret_cast<const char*>(bytes) + 1, size - 1);

@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "net/grpc_test_service.h"
 #include "net/http2_server.h"
 #include "net/http2_test_frames.h"
@@ -63,7 +64,7 @@ std::string NextFrame(Source& source) {
 
 // The server's codec with real handlers under raw bytes (even first byte) or mutated frames after a
 // valid preface (odd): no crash, bounded answers, and no handler frame left at the end.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(net_http2_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   TestWorld world;
   TestService service(world);
   HttpLimits limits;

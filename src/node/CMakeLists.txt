@@ -14,12 +14,10 @@ coterie_test(node_lost_log_test
   SOURCES ordered/lost_log_test.cc
   DEPS coterie_node coterie_runtime_sim)
 
-coterie_mutants(coterie_node_mutants node/host/mutants.h COTERIE_MUTANTS
-  coterie_node_control coterie_node_host coterie_node_ordered coterie_node_shards coterie_node)
 coterie_test(node_mutants_test SOURCES ordered/catch_up_mutants_test.cc
   shards/lease_mutants_test.cc ordered/lost_log_mutants_test.cc ordered/read_lease_mutants_test.cc
   ordered/slow_follower_mutants_test.cc
-  DEPS coterie_node_mutants coterie_runtime_sim coterie_storage_testing)
-coterie_test(node_follow_mutant_test SOURCES follow_mutant_test.cc control_moves_sim_test.cc
-  DEPS coterie_node_mutants coterie_runtime_sim coterie_storage_testing)
+  DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
+coterie_test(node_follow_mutant_test SOURCES follow_mutant_test.cc
+  DEPS coterie_node coterie_runtime_sim coterie_storage_testing)
 coterie_fuzz(node_peer_fuzz SOURCES peer_fuzz.cc DEPS coterie_node)

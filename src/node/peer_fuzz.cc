@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "consensus/raft/raft.h"
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
@@ -128,7 +129,7 @@ void DecodeOne(std::string_view input) {
 }  // namespace
 }  // namespace coterie::node
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(node_peer_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::node::DecodeOne({reinterpret_cast<const char*>(data), size});
   return 0;
 }

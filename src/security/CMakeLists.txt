@@ -9,6 +9,5 @@ coterie_test(security_test SOURCES audit_log_test.cc authority_test.cc aws_signa
   DEPS coterie_security coterie_runtime_sim)
 coterie_fuzz(security_scram_fuzz SOURCES scram_fuzz.cc DEPS coterie_security)
 
-coterie_mutants(coterie_security_mutants security/mutants.h COTERIE_MUTANTS coterie_security)
-coterie_test(security_mutants_test SOURCES mutants_test.cc credentials_test.cc session_test.cc
-  DEPS coterie_security_mutants coterie_runtime_sim)
+coterie_test(security_mutants_test SOURCES mutants_test.cc
+  DEPS coterie_security coterie_runtime_sim)

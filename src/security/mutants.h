@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes planted one at a time, to prove that the tests would notice them. The library that ships
-// is compiled without COTERIE_MUTANTS: there COT_SECURITY_MUTANT(x) is the constant false.
+// Mistakes planted one at a time, to prove that the tests would notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::security {
 enum class Mutant {
   kNone,
@@ -14,10 +14,7 @@ enum class Mutant {
   kNeverRevoked,  ///< what was revoked is taken
   kNeverAnew,     ///< new certificates wait for a restart
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::security
 #define COT_SECURITY_MUTANT(id) \
-  (::coterie::security::active_mutant == ::coterie::security::Mutant::id)
-#else
-#define COT_SECURITY_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::security::active_mutant, ::coterie::security::Mutant::id)

@@ -1,43 +1,43 @@
-// The tests of this room notice each planted mistake. Linked with them, on the library that has the
-// mistakes.
+// The tests of credentials and TLS sessions must detect each mutant.
 
 #include <gtest/gtest.h>
 
-#include <cstdio>
-
+#include "base/testing/test_selection.h"
 #include "security/mutants.h"
 
-int main(int argc, char** argv) {
-  using coterie::security::Mutant;
-  testing::InitGoogleTest(&argc, argv);
-  testing::GTEST_FLAG(break_on_failure) = false;
-  const auto fails = [](Mutant mutant, const char* tests) {
-    coterie::security::active_mutant = mutant;
-    testing::GTEST_FLAG(filter) = tests;
-    return RUN_ALL_TESTS() != 0;
-  };
-  struct Planted {
-    Mutant mutant;
-    const char* name;
-    const char* tests;
-  };
-  constexpr Planted kPlanted[] = {
-      {Mutant::kAnyRole, "kAnyRole", "*WhoIsRefusedAndWhy"},
-      {Mutant::kAnyDate, "kAnyDate", "*WhoIsRefusedAndWhy"},
-      {Mutant::kCutIsTheEnd, "kCutIsTheEnd", "*CutIsNoEnd"},
-      {Mutant::kPlainIsTaken, "kPlainIsTaken", "*PlainText"},
-      {Mutant::kNeverRevoked, "kNeverRevoked", "*RevokedEndsAtOnce"},
-      {Mutant::kNeverAnew, "kNeverAnew", "*NewFilesAreTakenUp"},
-  };
-  if (fails(Mutant::kNone, "*")) {
-    std::printf("they fail without a mistake\n");
-    return 1;
-  }
-  int survivors = 0;
-  for (const Planted& planted : kPlanted) {
-    const bool noticed = fails(planted.mutant, planted.tests);
-    std::printf("%s %s\n", planted.name, noticed ? "is noticed, as it should be" : "SURVIVES");
-    survivors += noticed ? 0 : 1;
-  }
-  return survivors;
+namespace coterie::security {
+namespace {
+
+TEST(SecurityMutants, Refusals) {
+  const TestSelection tests{{"security/credentials_test.cc", "security/session_test.cc"},
+                            "*WhoIsRefusedAndWhy"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAnyRole));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAnyDate));
 }
+
+TEST(SecurityMutants, Truncation) {
+  const TestSelection tests{{"security/credentials_test.cc", "security/session_test.cc"},
+                            "*CutIsNoEnd"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCutIsTheEnd));
+}
+
+TEST(SecurityMutants, PlainText) {
+  const TestSelection tests{{"security/credentials_test.cc", "security/session_test.cc"},
+                            "*PlainText"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kPlainIsTaken));
+}
+
+TEST(SecurityMutants, Revocation) {
+  const TestSelection tests{{"security/credentials_test.cc", "security/session_test.cc"},
+                            "*RevokedEndsAtOnce"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kNeverRevoked));
+}
+
+TEST(SecurityMutants, Reloading) {
+  const TestSelection tests{{"security/credentials_test.cc", "security/session_test.cc"},
+                            "*NewFilesAreTakenUp"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kNeverAnew));
+}
+
+}  // namespace
+}  // namespace coterie::security

@@ -2,12 +2,13 @@
 #include <cstdint>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "security/scram.h"
 #include "security/token.h"
 
 // Any bytes as each message of an exchange, as a verifier and as a token.
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(security_scram_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   using namespace coterie::security;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -6,18 +6,15 @@ coterie_test(server_sim_test
   SOURCES access_sim_test.cc backup_logs_sim_test.cc backup_sim_test.cc commit_sim_test.cc lane_clients_sim_test.cc lanes_sim_test.cc quota_sim_test.cc saga_sim_test.cc server_sim_test.cc
           tables_sim_test.cc tls_sim_test.cc views_sim_test.cc watched_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
-coterie_test(server_lane_clients_mutants_test SOURCES lane_clients_mutants_test.cc lane_clients_sim_test.cc
-  DEPS coterie_door_redis_migration_mutants coterie_server coterie_runtime_sim)
-coterie_test(server_backup_mutants_test SOURCES backup_logs_sim_test.cc backup_mutants_test.cc backup_sim_test.cc
-  DEPS coterie_node_backup_mutants coterie_server coterie_runtime_sim)
+coterie_test(server_lane_clients_mutants_test SOURCES lane_clients_mutants_test.cc
+  DEPS coterie_server coterie_runtime_sim)
+coterie_test(server_backup_mutants_test SOURCES backup_mutants_test.cc
+  DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_reactors_mutants_test SOURCES reactors_mutants_test.cc reactors_sim_test.cc
-  DEPS coterie_node_mutants coterie_server coterie_runtime_sim)
-coterie_mutants(coterie_node_tables_mutants model/tables/mutants.h COTERIE_TABLES_MUTANTS coterie_node_leaderless coterie_node_tables)
-coterie_test(server_tables_mutants_test SOURCES tables_mutants_test.cc tables_sim_test.cc
-  DEPS coterie_node_tables_mutants coterie_server coterie_runtime_sim)
-coterie_mutants(coterie_node_files_mutants storage/chunks/mutants.h COTERIE_FILES_MUTANTS coterie_node_files coterie_storage_chunks)
+  DEPS coterie_server coterie_runtime_sim)
+coterie_test(server_tables_mutants_test SOURCES tables_mutants_test.cc
+  DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_files_mutants_test SOURCES files_mutants_test.cc files_sim_test.cc
-  DEPS coterie_node_files_mutants coterie_server coterie_runtime_sim)
-coterie_mutants(coterie_mesh_mutants mesh/mutants.h COTERIE_MESH_MUTANTS coterie_mesh coterie_mesh_xds coterie_node_mesh)
+  DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_mesh_mutants_test SOURCES ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
-  DEPS coterie_mesh_mutants coterie_server coterie_runtime_sim)
+  DEPS coterie_server coterie_runtime_sim)

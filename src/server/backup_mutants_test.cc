@@ -1,28 +1,32 @@
-// Claim: the scenarios of backup_sim_test.cc notice each of these mistakes. Linked with them, on
-// backups with planted ones.
+// The simulations of backups must detect each mutant.
 
 #include <gtest/gtest.h>
 
-#include <cstdio>
-#include <string>
-#include <utility>
-
+#include "base/testing/test_selection.h"
 #include "node/backup/mutants.h"
 
-int main(int argc, char** argv) {
-  using coterie::node::BackupMutant;
-  testing::InitGoogleTest(&argc, argv);
-  testing::GTEST_FLAG(break_on_failure) = false;
-  bool all = true;
-  for (const auto& [mutant, scenario] : {std::pair(BackupMutant::kTakeUnheard, "*AMerging*"),
-                                         std::pair(BackupMutant::kShowParts, "*AnOrdered*"),
-                                         std::pair(BackupMutant::kReadNow, "*APartitioned*"),
-                                         std::pair(BackupMutant::kForgetPositions, "*Streams*")}) {
-    coterie::node::active_backup_mutant = mutant;
-    testing::GTEST_FLAG(filter) = scenario;
-    const bool noticed = RUN_ALL_TESTS() != 0;
-    std::printf("%s: %s\n", scenario, noticed ? "noticed, as it should be" : "it survives");
-    all = all && noticed;
-  }
-  return all ? 0 : 1;
+namespace coterie::node {
+namespace {
+
+TEST(BackupMutants, MergingKeyspace) {
+  const TestSelection tests{{"server/backup_sim_test.cc"}, "*AMerging*"};
+  EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kTakeUnheard));
 }
+
+TEST(BackupMutants, OrderedKeyspace) {
+  const TestSelection tests{{"server/backup_sim_test.cc"}, "*AnOrdered*"};
+  EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kShowParts));
+}
+
+TEST(BackupMutants, PartitionedKeyspace) {
+  const TestSelection tests{{"server/backup_sim_test.cc"}, "*APartitioned*"};
+  EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kReadNow));
+}
+
+TEST(BackupMutants, Streams) {
+  const TestSelection tests{{"server/backup_logs_sim_test.cc"}, "*Streams*"};
+  EXPECT_TRUE(Detects(tests, active_backup_mutant, BackupMutant::kForgetPositions));
+}
+
+}  // namespace
+}  // namespace coterie::node

@@ -1,22 +1,26 @@
-// The scenarios of files_sim_test.cc must pass, and must notice each planted mistake.
+// The simulations of file storage must detect each mutant.
+
 #include <gtest/gtest.h>
 
-#include <cstdio>
-
+#include "base/testing/test_selection.h"
 #include "storage/chunks/mutants.h"
 
-int main(int argc, char** argv) {
-  using enum coterie::chunks::Mutant;
-  testing::InitGoogleTest(&argc, argv);
-  if (RUN_ALL_TESTS() != 0) return 1;
-  int survivors = 0;
-  for (const auto mutant : {kSealWithoutSync, kTrustDisk, kNeverRebuild, kKeepGarbageRow,
-                            kListFilesLate, kRenameInTwoSteps}) {
-    coterie::chunks::active_mutant = mutant;
-    testing::GTEST_FLAG(filter) = mutant == kRenameInTwoSteps ? "*Rename*" : "*KeepsObjects*";
-    const bool survives = RUN_ALL_TESTS() == 0;
-    std::printf("mutant %d: %s\n", static_cast<int>(mutant), survives ? "it survives" : "noticed");
-    survivors += survives ? 1 : 0;
-  }
-  return survivors;
+namespace coterie::chunks {
+namespace {
+
+TEST(FilesMutants, Objects) {
+  const TestSelection tests{{"server/files_sim_test.cc"}, "*KeepsObjects*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kSealWithoutSync));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kTrustDisk));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kNeverRebuild));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kKeepGarbageRow));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kListFilesLate));
 }
+
+TEST(FilesMutants, Rename) {
+  const TestSelection tests{{"server/files_sim_test.cc"}, "*Rename*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRenameInTwoSteps));
+}
+
+}  // namespace
+}  // namespace coterie::chunks

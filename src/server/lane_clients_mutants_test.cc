@@ -1,25 +1,22 @@
-// Claim: the scenarios of lane_clients_sim_test.cc notice each of these mistakes. Linked with them,
-// on a door with planted ones.
+// The simulations of connections that move between reactors must detect each mutant.
 
 #include <gtest/gtest.h>
 
-#include <cstdio>
-#include <utility>
-
+#include "base/testing/test_selection.h"
 #include "door/redis/migration_mutants.h"
 
-int main(int argc, char** argv) {
-  using coterie::door::redis::MigrationMutant;
-  testing::InitGoogleTest(&argc, argv);
-  bool all = true;
-  for (const auto& [mutant, scenario] :
-       {std::pair(MigrationMutant::kLeaveInput, "*AnsweredAsOnOneLane"),
-        std::pair(MigrationMutant::kStayAway, "*OperatorsSee*")}) {
-    coterie::door::redis::active_migration_mutant = mutant;
-    testing::GTEST_FLAG(filter) = scenario;
-    const bool noticed = RUN_ALL_TESTS() != 0;
-    std::printf("%s: %s\n", scenario, noticed ? "noticed, as it should be" : "it survives");
-    all = all && noticed;
-  }
-  return all ? 0 : 1;
+namespace coterie::door::redis {
+namespace {
+
+TEST(MigrationMutants, Responses) {
+  const TestSelection tests{{"server/lane_clients_sim_test.cc"}, "*AnsweredAsOnOneLane"};
+  EXPECT_TRUE(Detects(tests, active_migration_mutant, MigrationMutant::kLeaveInput));
 }
+
+TEST(MigrationMutants, ClientCommands) {
+  const TestSelection tests{{"server/lane_clients_sim_test.cc"}, "*OperatorsSee*"};
+  EXPECT_TRUE(Detects(tests, active_migration_mutant, MigrationMutant::kStayAway));
+}
+
+}  // namespace
+}  // namespace coterie::door::redis

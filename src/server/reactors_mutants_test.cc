@@ -1,40 +1,19 @@
-// Runs the tests of reactors_sim_test.cc, and then checks that they notice each planted mistake in
-// a replica's move. A mistake may end the process, so each runs in a child.
+// The simulations of reactors must detect each mutant of a replica's move.
 
 #include <gtest/gtest.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#include <cstdio>
-
+#include "base/testing/test_selection.h"
 #include "node/host/mutants.h"
 
+namespace coterie::node {
 namespace {
 
-using coterie::node::Mutant;
-
-bool IsNoticed(Mutant mutant) {
-  std::fflush(stdout);
-  const pid_t child = fork();
-  if (child == 0) {
-    coterie::node::active_mutant = mutant;
-    testing::GTEST_FLAG(filter) = "*PowerLossDuringAMove*";
-    _exit(RUN_ALL_TESTS());
-  }
-  int status = 0;
-  return waitpid(child, &status, 0) == child && status != 0;
+TEST(ReactorsMutants, PowerLossDuringAMove) {
+  const TestSelection tests{{"server/reactors_sim_test.cc"}, "*PowerLossDuringAMove*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutFlush));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutLog));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMoveWithoutTable));
 }
 
 }  // namespace
-
-int main(int argc, char** argv) {
-  testing::InitGoogleTest(&argc, argv);
-  if (RUN_ALL_TESTS() != 0) return 1;
-  for (const Mutant mutant :
-       {Mutant::kMoveWithoutFlush, Mutant::kMoveWithoutLog, Mutant::kMoveWithoutTable}) {
-    if (IsNoticed(mutant)) continue;
-    std::printf("mutant %d survives\n", static_cast<int>(mutant));
-    return 1;
-  }
-  return 0;
-}
+}  // namespace coterie::node

@@ -1,25 +1,29 @@
-// The scenarios of tables_sim_test.cc must notice each planted mistake.
+// The simulations of tables must detect each mutant.
+
 #include <gtest/gtest.h>
 
-#include <cstdio>
-#include <utility>
-
+#include "base/testing/test_selection.h"
 #include "model/tables/mutants.h"
 
-int main(int argc, char** argv) {
-  using coterie::tables::Mutant;
-  testing::InitGoogleTest(&argc, argv);
-  bool all_noticed = true;
-  for (const auto& [mutant, scenario] : {std::pair(Mutant::kAckAtOne, "*QuorumWrites*"),
-                                         std::pair(Mutant::kAckAnywhere, "*LocalWrites*"),
-                                         std::pair(Mutant::kReadAlone, "*QuorumWrites*"),
-                                         std::pair(Mutant::kSkipUnfinished, "*Linearizable*"),
-                                         std::pair(Mutant::kIgnoreRegister, "*Linearizable*")}) {
-    coterie::tables::active_mutant = mutant;
-    testing::GTEST_FLAG(filter) = scenario;
-    const bool noticed = RUN_ALL_TESTS() != 0;
-    std::printf("mutant %d: %s\n", static_cast<int>(mutant), noticed ? "noticed" : "it survives");
-    all_noticed = all_noticed && noticed;
-  }
-  return all_noticed ? 0 : 1;
+namespace coterie::tables {
+namespace {
+
+TEST(TablesSimMutants, Quorums) {
+  const TestSelection tests{{"server/tables_sim_test.cc"}, "*QuorumWrites*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAckAtOne));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kReadAlone));
 }
+
+TEST(TablesSimMutants, LocalQuorums) {
+  const TestSelection tests{{"server/tables_sim_test.cc"}, "*LocalWrites*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kAckAnywhere));
+}
+
+TEST(TablesSimMutants, Transactions) {
+  const TestSelection tests{{"server/tables_sim_test.cc"}, "*Linearizable*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kSkipUnfinished));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kIgnoreRegister));
+}
+
+}  // namespace
+}  // namespace coterie::tables

@@ -19,13 +19,12 @@ coterie_test(sim_cluster_test
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_guarantees_test SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
-  DEPS coterie_node_route_mutants coterie_sim_etcd)
+  DEPS coterie_sim_etcd)
 coterie_fuzz(sim_json_fuzz SOURCES json_fuzz.cc DEPS coterie_sim)
 
 coterie_test(sim_mutants_test
   SOURCES mutants_test.cc expiry_scenario.cc full_disk_scenario.cc queue_scenario.cc session_scenario.cc
-  DEPS coterie_node_mutants coterie_consensus_raft_mutants coterie_consensus_paxos_mutants coterie_node_paxos_mutants
-       coterie_node_leaderless_mutants coterie_node_redis_mutants coterie_node_route_mutants coterie_sim_etcd
+  DEPS coterie_sim_etcd
   LONG "Rare/*")
 
 # Fixed seeds of each simulation of whole clusters, with the instrumented libraries.

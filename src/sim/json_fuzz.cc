@@ -3,12 +3,13 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "check/history.h"
 #include "sim/plan.h"
 
 // Any text as a plan and as a history: what is read is written and read again the same.
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(sim_json_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   if (const auto plan = sim::PlanFromJson(text)) {

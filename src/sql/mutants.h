@@ -1,10 +1,10 @@
 #pragma once
 
 // Mistakes that SQL over transactions is easily made with, planted one at a time to prove that the
-// tests would notice them. The libraries that ship are compiled without COTERIE_SQL_MUTANTS: there
-// COT_SQL_MUTANT(x) is the constant false.
+// tests would notice them.
 
-#ifdef COTERIE_SQL_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::sql {
 enum class Mutant {
   kNone,
@@ -27,9 +27,6 @@ enum class Mutant {
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
-#define COT_SQL_MUTANT(id) (::coterie::sql::active_mutant == ::coterie::sql::Mutant::id)
-#else
-#define COT_SQL_MUTANT(id) false
-#endif
+#define COT_SQL_MUTANT(id) COT_MUTANT_IS(::coterie::sql::active_mutant, ::coterie::sql::Mutant::id)

@@ -24,10 +24,8 @@ coterie_test(storage_limits_test
   SOURCES limits_test.cc rocks_read_pool_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
 
-# The log once more with its classic mistakes, which the same checks must notice.
-coterie_planted(planted storage/wal_mutant.h coterie_storage)
-coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc ${planted}
-  DEPS coterie_storage_testing DEFINITIONS COTERIE_WAL_MUTANTS=1)
+coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc
+  DEPS coterie_storage_testing)
 
 coterie_fuzz(wal_recovery_fuzz SOURCES wal_recovery_fuzz.cc DEPS coterie_storage_testing)
 coterie_fuzz(storage_backup_fuzz SOURCES backup_fuzz.cc DEPS coterie_storage)

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "storage/backup_block.h"
 
 // Any bytes as the file of a backup: each block is taken whole or refused, and the search behind a
@@ -45,7 +46,7 @@ void ReadFile(std::string_view input) {
 }  // namespace
 }  // namespace coterie::storage
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(storage_backup_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::storage::ReadFile({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "storage/engine.h"
 #include "storage/snapshot_stream.h"
 #include "storage/testing/test_world.h"
@@ -39,7 +40,7 @@ void ApplyChunks(std::string_view input) {
 }  // namespace
 }  // namespace coterie::storage
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(storage_snapshot_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::storage::ApplyChunks({reinterpret_cast<const char*>(data), size});
   return 0;
 }

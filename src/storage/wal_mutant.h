@@ -1,9 +1,9 @@
 #pragma once
 
 // Mistakes that are planted in the log, one at a time, to prove that the tests would notice them.
-// The library that ships is compiled without COTERIE_WAL_MUTANTS, and has none.
 
-#ifdef COTERIE_WAL_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::storage {
 enum class WalMutant {
   kNone,
@@ -17,7 +17,4 @@ enum class WalMutant {
 inline WalMutant active_wal_mutant = WalMutant::kNone;
 }  // namespace coterie::storage
 #define COT_WAL_MUTANT(id) \
-  (::coterie::storage::active_wal_mutant == ::coterie::storage::WalMutant::id)
-#else
-#define COT_WAL_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::storage::active_wal_mutant, ::coterie::storage::WalMutant::id)

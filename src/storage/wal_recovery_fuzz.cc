@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "storage/testing/test_world.h"
 #include "storage/wal.h"
 #include "storage/wal_format.h"
@@ -62,7 +63,7 @@ void OpenOne(std::string_view input) {
 }  // namespace
 }  // namespace coterie::storage
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(wal_recovery_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::storage::OpenOne({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -9,6 +9,4 @@ coterie_test(commit_protocols_test
   SOURCES commit_random_test.cc commit_scenario_test.cc atomic_commit/testing/scenario.cc ${commit_stage}
   DEPS coterie_txn_commit fmt::fmt)
 
-coterie_mutants(coterie_txn_commit_mutants txn/atomic_commit/mutants.h COTERIE_COMMIT_MUTANTS
-  coterie_txn_atomic_commit ${commit_deps} coterie_txn_commit)
-coterie_test(commit_mutants_test SOURCES commit_mutants_test.cc ${commit_stage} DEPS coterie_txn_commit_mutants fmt::fmt)
+coterie_test(commit_mutants_test SOURCES commit_mutants_test.cc ${commit_stage} DEPS coterie_txn_commit fmt::fmt)

@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of transactions over several shards, planted one at a time to prove that the
-// tests would notice them. The libraries that ship are compiled without COTERIE_TXN_MUTANTS: there
-// COT_TXN_MUTANT(x) is the constant false.
+// tests would notice them.
 
-#ifdef COTERIE_TXN_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::txn {
 enum class Mutant {
   kNone,
@@ -38,9 +38,6 @@ enum class Mutant {
   kForgiveLostLocks,   ///< a lock that was lost counts as held if its key is unchanged
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::txn
-#define COT_TXN_MUTANT(id) (::coterie::txn::active_mutant == ::coterie::txn::Mutant::id)
-#else
-#define COT_TXN_MUTANT(id) false
-#endif
+#define COT_TXN_MUTANT(id) COT_MUTANT_IS(::coterie::txn::active_mutant, ::coterie::txn::Mutant::id)

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "cli/config/config.h"
 #include "client/demo_state.h"
 #include "client/json.h"
@@ -10,7 +11,7 @@
 // Any text as a configuration file, and as the JSON that the commands read. A configuration that is
 // taken is taken again from the file that says the same.
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(cli_config_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::cli;
   const std::string text(reinterpret_cast<const char*>(data), size);
   ConfigSources sources;

@@ -4,10 +4,9 @@ coterie_test(paxos_random_test
   SOURCES random_test.cc simulated_register.cc
   DEPS coterie_consensus_paxos)
 
-coterie_mutants(coterie_consensus_paxos_mutants consensus/paxos/mutants.h COTERIE_MUTANTS coterie_consensus_paxos)
 coterie_test(paxos_mutants_test
   SOURCES mutants_test.cc simulated_register.cc
-  DEPS coterie_consensus_paxos_mutants)
+  DEPS coterie_consensus_paxos)
 coterie_test(paxos_scenario_test
   SOURCES scenario_test.cc scenario.cc
   DEPS coterie_consensus_paxos)

@@ -1,10 +1,9 @@
 #pragma once
 
 // Classic mistakes around Paxos, planted one at a time to prove that the tests would notice them.
-// The library that ships is compiled without COTERIE_MUTANTS: there COT_PAXOS_MUTANT(x) is the
-// constant false. Only the test target coterie_consensus_paxos_mutants has the selector.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::paxos {
 enum class Mutant {
   kNone,
@@ -23,9 +22,7 @@ enum class Mutant {
   kLateRivalTry,         ///< an earlier try's value is left behind a change that writes nothing
   kNoSweep,              ///< a move goes on before the registers have followed
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::paxos
-#define COT_PAXOS_MUTANT(id) (::coterie::paxos::active_mutant == ::coterie::paxos::Mutant::id)
-#else
-#define COT_PAXOS_MUTANT(id) false
-#endif
+#define COT_PAXOS_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::paxos::active_mutant, ::coterie::paxos::Mutant::id)

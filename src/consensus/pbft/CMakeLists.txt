@@ -10,10 +10,9 @@ coterie_test(pbft_random_test
   SOURCES judge_test.cc random_test.cc timed_group.cc
   DEPS coterie_consensus_pbft_simulated)
 
-coterie_mutants(coterie_consensus_pbft_mutants consensus/pbft/mutants.h COTERIE_MUTANTS coterie_consensus_pbft)
 coterie_test(pbft_mutants_test
   SOURCES mutants_test.cc scenario.cc simulated_group.cc simulated_lies.cc timed_group.cc
-  DEPS coterie_consensus_pbft_mutants)
+  DEPS coterie_consensus_pbft)
 coterie_test(pbft_scenario_test
   SOURCES scenario_test.cc scenario.cc
   DEPS coterie_consensus_pbft)

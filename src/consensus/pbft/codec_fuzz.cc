@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "consensus/pbft/codec.h"
 #include "consensus/pbft/pbft.h"
 #include "consensus/pbft/testing/toys.h"
@@ -52,7 +53,7 @@ void Talk(std::string_view in, const Keys& keys) {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(pbft_codec_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   const std::string_view in(reinterpret_cast<const char*>(bytes), size);
   if (const auto message = DecodeMessage(in)) Encode(*message);
   if (const auto record = DecodeRecord(in)) Encode(*record);

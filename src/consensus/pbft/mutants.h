@@ -1,10 +1,9 @@
 #pragma once
 
 // Classic mistakes around PBFT, planted one at a time to prove that the tests would notice them.
-// The library that ships is compiled without COTERIE_MUTANTS: there COT_PBFT_MUTANT(x) is the
-// constant false. Only the test target coterie_consensus_pbft_mutants has the selector.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::pbft {
 enum class Mutant {
   kNone,
@@ -20,9 +19,7 @@ enum class Mutant {
   kNeverComplains,        ///< a primary may be as slow, and as unfair, as no timer notices
   kGoesOnAfterTheEnd,     ///< a group that another one has taken over from executes what it ordered
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::pbft
-#define COT_PBFT_MUTANT(id) (::coterie::pbft::active_mutant == ::coterie::pbft::Mutant::id)
-#else
-#define COT_PBFT_MUTANT(id) false
-#endif
+#define COT_PBFT_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::pbft::active_mutant, ::coterie::pbft::Mutant::id)

@@ -10,10 +10,9 @@ coterie_test(raft_random_test
   SOURCES random_test.cc simulated_group.cc simulated_faults.cc
   DEPS coterie_consensus_raft)
 
-coterie_mutants(coterie_consensus_raft_mutants consensus/raft/mutants.h COTERIE_MUTANTS coterie_consensus_raft)
 coterie_test(raft_mutants_test
   SOURCES mutants_test.cc scenario.cc scenario_appointed.cc scenario_text.cc simulated_group.cc simulated_faults.cc
-  DEPS coterie_consensus_raft_mutants)
+  DEPS coterie_consensus_raft)
 
 coterie_test(raft_quorum_test SOURCES quorum_test.cc DEPS coterie_consensus_raft)
 coterie_test(raft_scenario_test

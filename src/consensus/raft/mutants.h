@@ -1,10 +1,9 @@
 #pragma once
 
-// Classic Raft mistakes, planted one at a time to prove that the tests would notice them. The
-// library that ships is compiled without COTERIE_MUTANTS: there COT_MUTANT(x) is the constant
-// false. Only the test target coterie_consensus_raft_mutants has the selector.
+// Classic Raft mistakes, planted one at a time to prove that the tests would notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::raft {
 enum class Mutant {
   kNone,
@@ -37,9 +36,6 @@ enum class Mutant {
   kUnleased,      ///< a leader commits without asking whether it still may
   kAba,           ///< a write of entries since truncated vouches for the ones that replaced them
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::raft
-#define COT_MUTANT(id) (::coterie::raft::active_mutant == ::coterie::raft::Mutant::id)
-#else
-#define COT_MUTANT(id) false
-#endif
+#define COT_MUTANT(id) COT_MUTANT_IS(::coterie::raft::active_mutant, ::coterie::raft::Mutant::id)

@@ -2,13 +2,14 @@
 #include <cstdint>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/declarations.h"
 #include "door/admin/json_text.h"
 
 // Any bytes as the declaration of a keyspace, and as a text that is quoted.
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_admin_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
   const std::string quoted = coterie::Quote(text);

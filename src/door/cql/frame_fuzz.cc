@@ -3,10 +3,11 @@
 #include <string_view>
 #include <tuple>
 
+#include "base/testing/fuzzer.h"
 #include "door/cql/messages.h"
 
 // Any bytes as what a client sends. The first byte chooses the compression.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_cql_frame_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::door::cql;
   if (size == 0) return 0;
   Framing framing;

@@ -2,11 +2,12 @@
 #include <cstdint>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/dns/message.h"
 #include "door/dns/responder.h"
 #include "mesh/testing/commands.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_dns_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   static mesh::Registry registry;
   for (std::uint64_t i = registry.index(); i < 60; ++i) {

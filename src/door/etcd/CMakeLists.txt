@@ -10,12 +10,11 @@ coterie_test(door_etcd_test
   SOURCES errors_test.cc kv_test.cc range_test.cc read_level_test.cc watch_test.cc lease_test.cc maintenance_test.cc
           lock_test.cc gateway_test.cc auth_test.cc
   DEPS coterie_door_etcd coterie_storage)
-coterie_planted(planted door/etcd/mutants.h coterie_door_etcd)
-coterie_test(door_etcd_mutants_test SOURCES mutants_test.cc touched_test.cc ${planted}
-  DEPS coterie_door_etcd coterie_storage DEFINITIONS COTERIE_MUTANTS=1)
+coterie_test(door_etcd_mutants_test SOURCES mutants_test.cc touched_test.cc
+  DEPS coterie_door_etcd coterie_storage)
 
 coterie_test_program(door_etcd_single_node SOURCES single_node.cc
   DEPS coterie_door_etcd coterie_storage coterie_runtime_real)
-coterie_test(door_etcd_etcdctl_test SOURCES etcdctl_test.cc DEPS coterie_base LABELS peers PROGRAMS door_etcd_single_node)
+coterie_test(door_etcd_etcdctl_test SOURCES etcdctl_test.cc DEPS coterie_base PROGRAMS door_etcd_single_node)
 coterie_fuzz(door_etcd_gateway_fuzz SOURCES gateway_fuzz.cc DEPS coterie_door_etcd coterie_storage GTest::gtest)
 coterie_fuzz(door_etcd_requests_fuzz SOURCES requests_fuzz.cc DEPS coterie_door_etcd coterie_storage GTest::gtest)

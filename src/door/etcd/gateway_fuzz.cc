@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "door/etcd/gateway_fixture.h"
 
 // Any text as the body of any of the gateway's paths, on a real kv::Store: it is answered, or
@@ -32,7 +33,7 @@ class Fuzzed final : public GatewayDoor {
 }  // namespace
 }  // namespace coterie::door::etcd
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_etcd_gateway_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::door::etcd::Fuzzed fuzzed;
   fuzzed.Run({reinterpret_cast<const char*>(data), size});
   return 0;

@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of locks and of permissions, planted one at a time to prove that the tests would
-// notice them. The library that ships is compiled without COTERIE_MUTANTS: there COT_LOCK_MUTANT(x)
-// is the constant false.
+// notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::door::etcd {
 enum class Mutant {
   kNone,
@@ -16,10 +16,7 @@ enum class Mutant {
   kTrustCompares,  ///< keys may be compared that may not be read
   kTellPrevious,   ///< who may put a key is told what it was
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::door::etcd
 #define COT_LOCK_MUTANT(id) \
-  (::coterie::door::etcd::active_mutant == ::coterie::door::etcd::Mutant::id)
-#else
-#define COT_LOCK_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::door::etcd::active_mutant, ::coterie::door::etcd::Mutant::id)

@@ -7,9 +7,6 @@
 #include "door/etcd/lock_fixture.h"
 
 namespace coterie::door::etcd {
-
-Mutant active_mutant = Mutant::kNone;
-
 namespace {
 
 class LockMutants : public LockDoor {

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "door/etcd/door_fixture.h"
 
 // Any bytes as requests of every RPC, on a real kv::Store: each is answered, with a message or a
@@ -59,7 +60,7 @@ class Fuzzed final : public DoorTest {
 }  // namespace
 }  // namespace coterie::door::etcd
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_etcd_requests_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::door::etcd::Fuzzed fuzzed;
   fuzzed.Run({reinterpret_cast<const char*>(data), size});
   return 0;

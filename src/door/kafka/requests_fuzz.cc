@@ -3,6 +3,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "door/kafka/protocol/apis.h"
 #include "door/kafka/testing/door_fixture.h"
 
@@ -73,7 +74,7 @@ class Fuzzed final : public DoorTest {
 }  // namespace
 }  // namespace coterie::door::kafka
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_kafka_requests_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::door::kafka::Fuzzed().Run({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -12,5 +12,5 @@ coterie_test(door_postgres_test
   SOURCES copy_test.cc dialogue_test.cc door_test.cc testing/dialogue.cc testing/scripted_session.cc
   DEPS coterie_door_postgres coterie_net coterie_sql_testing)
 # Compared with Debian's PostgreSQL.
-coterie_test(door_postgres_peer_test SOURCES dialogue_peer_test.cc testing/dialogue.cc DEPS coterie_base LABELS peers)
+coterie_test(door_postgres_peer_test SOURCES dialogue_peer_test.cc testing/dialogue.cc DEPS coterie_base)
 coterie_fuzz(door_postgres_message_fuzz SOURCES message_fuzz.cc DEPS coterie_door_postgres)

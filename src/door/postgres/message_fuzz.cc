@@ -3,6 +3,7 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/postgres/copy_fields.h"
 #include "door/postgres/copy_lines.h"
 #include "door/postgres/errors.h"
@@ -10,7 +11,7 @@
 #include "door/postgres/start_up.h"
 
 // Any bytes as a start-up packet, a Bind and lines of a COPY.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_postgres_message_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   using namespace coterie::door::postgres;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);

@@ -2,10 +2,11 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "door/queues/sqs_request.h"
 
 // Any bytes as the body of a request, and as a policy.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_queues_fuzz)(const std::uint8_t* data, std::size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   const auto request = coterie::door::queues::ReadSqsRequest(bytes);
   if (request) (void)coterie::door::queues::SumOf(request->one.attributes);

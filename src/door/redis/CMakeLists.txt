@@ -9,11 +9,10 @@ coterie_library(coterie_door_redis
   DEPS coterie_door_common coterie_door_redis_wire coterie_door_redis_convergent coterie_node_redis coterie_keyspace coterie_session coterie_access
        coterie_node coterie_node_access coterie_node_views coterie_security)
 
-coterie_mutants(coterie_door_redis_migration_mutants door/redis/migration_mutants.h COTERIE_MIGRATION_MUTANTS coterie_door_redis)
 
 coterie_test_program(door_redis_single_node SOURCES testing/single_node.cc
   DEPS coterie_door_redis coterie_storage coterie_runtime_real)
-coterie_test(door_redis_cells_peer_test SOURCES cells_peer_test.cc DEPS coterie_base LABELS peers PROGRAMS door_redis_single_node)
+coterie_test(door_redis_cells_peer_test SOURCES cells_peer_test.cc DEPS coterie_base PROGRAMS door_redis_single_node)
 coterie_test(door_redis_test SOURCES any_words_test.cc cells_test.cc cluster_test.cc connection_test.cc
           door_test.cc permissions_test.cc session_test.cc tools_test.cc tracking_test.cc
   DEPS coterie_door_redis coterie_storage coterie_net)

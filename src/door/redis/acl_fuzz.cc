@@ -2,11 +2,12 @@
 #include <cstdint>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/redis/acl_rules.h"
 
 // Any bytes as a rule of ACL SETUSER, and as rules that are stored.
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_redis_acl_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   using namespace coterie::door::redis;
   const std::string_view text(reinterpret_cast<const char*>(data), size);

@@ -2,6 +2,7 @@
 #include <tuple>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/s3/chunked.h"
 #include "door/s3/documents.h"
 #include "security/aws_signature.h"
@@ -44,7 +45,7 @@ void TryAllParsers(const std::string& input) {
 }  // namespace coterie::door::s3
 
 // Any bytes as a chunked body, as each kind of document, and as a signature.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_s3_request_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::door::s3::TryAllParsers({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -1,10 +1,11 @@
 // Any text is refused as a policy and as a registration, or yields resources without a crash.
 #include <cstdint>
 
+#include "base/testing/fuzzer.h"
 #include "mesh/testing/commands.h"
 #include "mesh/xds/resource.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(mesh_policy_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie;
   const std::string json(reinterpret_cast<const char*>(data), size);
   if (!mesh::Field::Parse(json)) return 0;

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "model/cells/testing/replica.h"
 
 // Any bytes as mutations and as cells from other nodes: they are joined or refused; what is refused
@@ -129,7 +130,7 @@ void Run(std::string_view input) {
 }  // namespace
 }  // namespace coterie::cells::testing
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(model_cells_mutation_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::cells::testing::Run({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -6,6 +6,5 @@ coterie_library(coterie_model_events
 coterie_test(model_events_test SOURCES filter_test.cc property_test.cc testing/random_shard.cc
   DEPS coterie_model_events coterie_model_kv)
 
-coterie_mutants(coterie_events_mutants model/events/mutants.h COTERIE_EVENTS_MUTANTS coterie_model_events)
 coterie_test(model_events_mutants_test SOURCES mutants_test.cc testing/random_shard.cc
-  DEPS coterie_events_mutants coterie_model_kv)
+  DEPS coterie_model_events coterie_model_kv)

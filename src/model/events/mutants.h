@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of event stores, planted one at a time to prove that the tests would notice
-// them. The libraries that ship are compiled without COTERIE_EVENTS_MUTANTS: there
-// COT_EVENTS_MUTANT(x) is the constant false.
+// them.
 
-#ifdef COTERIE_EVENTS_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::events {
 enum class Mutant {
   kNone,
@@ -19,9 +19,7 @@ enum class Mutant {
   kKeepSnapshot,     ///< a stream that begins anew has the snapshot of the one before
   kTakeUnsealed,     ///< a stream that is encrypted takes events as they come
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::events
-#define COT_EVENTS_MUTANT(id) (::coterie::events::active_mutant == ::coterie::events::Mutant::id)
-#else
-#define COT_EVENTS_MUTANT(id) false
-#endif
+#define COT_EVENTS_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::events::active_mutant, ::coterie::events::Mutant::id)

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "coterie/command.pb.h"
 #include "model/kv/minitransaction.h"
 #include "model/kv/test_support.h"
@@ -74,7 +75,7 @@ void ApplyAll(std::string_view input) {
 }  // namespace
 }  // namespace coterie::kv::testing
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(model_kv_command_fuzz)(const std::uint8_t* data, std::size_t size) {
   coterie::kv::testing::ApplyAll({reinterpret_cast<const char*>(data), size});
   return 0;
 }

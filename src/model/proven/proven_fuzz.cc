@@ -5,12 +5,13 @@
 #include <string>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "model/proven/answer.h"
 #include "model/proven/ledger.h"
 
 using namespace coterie::proven;
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(model_proven_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   const std::string_view in(reinterpret_cast<const char*>(bytes), size);
   if (const auto request = DecodeRequest(in)) Encode(*request);
   if (const auto roster = DecodeRoster(in)) Encode(*roster);

@@ -10,6 +10,5 @@ coterie_test(txn_test
   SOURCES bounds_test.cc changes_test.cc lookups_test.cc pending_writes_test.cc property_test.cc read_ahead_test.cc ${CMAKE_SOURCE_DIR}/src/txn/random_test.cc ${CMAKE_SOURCE_DIR}/src/txn/scenario_test.cc
           ${CMAKE_SOURCE_DIR}/src/txn/two_steps_test.cc ${simulation}
   DEPS coterie_model_ranges coterie_check)
-coterie_mutants(coterie_txn_mutants txn/mutants.h COTERIE_TXN_MUTANTS coterie_txn coterie_model_ranges)
 coterie_test(txn_mutants_test SOURCES ${CMAKE_SOURCE_DIR}/src/txn/mutants_test.cc ${simulation}
-  DEPS coterie_txn_mutants coterie_check)
+  DEPS coterie_txn coterie_model_ranges coterie_check)

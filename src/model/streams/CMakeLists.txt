@@ -9,6 +9,5 @@ coterie_fuzz(model_streams_fuzz SOURCES batch_fuzz.cc DEPS coterie_model_streams
 coterie_fuzz(model_streams_commands_fuzz SOURCES command_fuzz.cc DEPS coterie_model_streams)
 coterie_fuzz(model_streams_compression_fuzz SOURCES compression_fuzz.cc DEPS coterie_model_streams)
 
-coterie_mutants(coterie_streams_mutants model/streams/mutants.h COTERIE_STREAMS_MUTANTS coterie_model_streams)
 coterie_test(model_streams_mutants_test SOURCES mutants_test.cc testing/random_shard.cc
-  DEPS coterie_streams_mutants coterie_model_kv)
+  DEPS coterie_model_streams coterie_model_kv)

@@ -5,10 +5,11 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/testing/fuzzer.h"
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(model_streams_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::streams;
   std::string bytes(reinterpret_cast<const char*>(data), size);
   (void)CheckBatch(bytes);

@@ -3,11 +3,12 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "model/streams/command.h"
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(model_streams_commands_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::streams;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   (void)ReadAppend(bytes);

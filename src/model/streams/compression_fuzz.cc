@@ -7,11 +7,12 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "model/streams/batch.h"
 #include "model/streams/compression.h"
 #include "model/streams/records.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(model_streams_compression_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::streams;
   constexpr int kCodecs = 4;
   constexpr std::size_t kBytesMax = 1u << 20;

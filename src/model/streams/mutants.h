@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of logs for many producers and consumers, planted one at a time to prove that
-// the tests would notice them. The libraries that ship are compiled without
-// COTERIE_STREAMS_MUTANTS: there COT_STREAMS_MUTANT(x) is the constant false.
+// the tests would notice them.
 
-#ifdef COTERIE_STREAMS_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::streams {
 enum class Mutant {
   kNone,
@@ -21,9 +21,7 @@ enum class Mutant {
   kLosePositions,     ///< a position is not committed now and then
   kOldGroupsWin,      ///< a group's row is replaced, whatever has replaced it before
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::streams
-#define COT_STREAMS_MUTANT(id) (::coterie::streams::active_mutant == ::coterie::streams::Mutant::id)
-#else
-#define COT_STREAMS_MUTANT(id) false
-#endif
+#define COT_STREAMS_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::streams::active_mutant, ::coterie::streams::Mutant::id)

@@ -3,5 +3,4 @@ coterie_library(coterie_model_tables
   DEPS coterie_crdt coterie_placement coterie_replication_leaderless coterie_storage xxhash)
 coterie_test(model_tables_test SOURCES store_test.cc DEPS coterie_model_tables)
 
-coterie_mutants(coterie_model_tables_mutants model/tables/mutants.h COTERIE_TABLES_MUTANTS coterie_model_tables)
-coterie_test(model_tables_mutants_test SOURCES mutants_test.cc store_test.cc DEPS coterie_model_tables_mutants)
+coterie_test(model_tables_mutants_test SOURCES mutants_test.cc DEPS coterie_model_tables)

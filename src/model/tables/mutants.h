@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes that the tests must notice. The library that ships is compiled without
-// COTERIE_TABLES_MUTANTS, and there COT_TABLES_MUTANT(x) is the constant false.
+// Mistakes that the tests must notice.
 
-#ifdef COTERIE_TABLES_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::tables {
 enum class Mutant {
   kNone,
@@ -16,9 +16,7 @@ enum class Mutant {
   kSkipUnfinished,        ///< a conditional write does not finish the one decided before it
   kIgnoreRegister,        ///< a conditional write does not check that the register is unchanged
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::tables
-#define COT_TABLES_MUTANT(id) (::coterie::tables::active_mutant == ::coterie::tables::Mutant::id)
-#else
-#define COT_TABLES_MUTANT(id) false
-#endif
+#define COT_TABLES_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::tables::active_mutant, ::coterie::tables::Mutant::id)

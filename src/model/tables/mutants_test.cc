@@ -1,20 +1,19 @@
-// The tests of store_test.cc must notice each planted mistake.
-#include "model/tables/mutants.h"
+// The tests of the store must detect each mutant.
 
 #include <gtest/gtest.h>
 
-#include <cstdio>
+#include "base/testing/test_selection.h"
+#include "model/tables/mutants.h"
 
-int main(int argc, char** argv) {
-  using coterie::tables::Mutant;
-  testing::InitGoogleTest(&argc, argv);
-  bool all_noticed = true;
-  for (const Mutant mutant :
-       {Mutant::kIgnoreRangeDeletions, Mutant::kPurgeUnstable, Mutant::kJoinPurged}) {
-    coterie::tables::active_mutant = mutant;
-    const bool noticed = RUN_ALL_TESTS() != 0;
-    std::printf("mutant %d: %s\n", static_cast<int>(mutant), noticed ? "noticed" : "it survives");
-    all_noticed = all_noticed && noticed;
-  }
-  return all_noticed ? 0 : 1;
+namespace coterie::tables {
+namespace {
+
+TEST(TableStoreMutants, Deletions) {
+  const TestSelection tests{{"model/tables/store_test.cc"}};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kIgnoreRangeDeletions));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kPurgeUnstable));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kJoinPurged));
 }
+
+}  // namespace
+}  // namespace coterie::tables

@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes of backups, planted one at a time. The library that ships is compiled without
-// COTERIE_BACKUP_MUTANTS: there COT_BACKUP_MUTANT(x) is the constant false.
+// Mistakes of backups, planted one at a time.
 
-#ifdef COTERIE_BACKUP_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node {
 enum class BackupMutant {
   kNone,
@@ -12,10 +12,7 @@ enum class BackupMutant {
   kForgetPositions,  ///< consumers of streams begin anew
   kReadNow,          ///< what is partitioned by range is read as it is when it is asked for
 };
-extern BackupMutant active_backup_mutant;
+inline BackupMutant active_backup_mutant = BackupMutant::kNone;
 }  // namespace coterie::node
 #define COT_BACKUP_MUTANT(id) \
-  (::coterie::node::active_backup_mutant == ::coterie::node::BackupMutant::id)
-#else
-#define COT_BACKUP_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::node::active_backup_mutant, ::coterie::node::BackupMutant::id)

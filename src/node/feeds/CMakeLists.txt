@@ -3,7 +3,6 @@ coterie_library(coterie_node_feeds SOURCES cell_row.cc cells_feed.cc cells_posit
        coterie_replication_leaderless coterie_keyspace coterie_placement coterie_runtime
        coterie_proto_coterie fmt::fmt)
 
-coterie_mutants(coterie_node_feeds_mutants node/feeds/mutants.h COTERIE_FEED_MUTANTS coterie_node_feeds)
-# Whole nodes, which stand above this room. With the mutants: one binary proves the sound code and finds the mistakes.
+# Whole nodes, which stand above this room.
 coterie_test(node_feeds_test SOURCES cells_feed_sim_test.cc cells_feed_test.cc feeds_sim_test.cc merge_test.cc
-  DEPS coterie_node_feeds_mutants coterie_node coterie_node_leaderless coterie_node_txn coterie_runtime_sim)
+  DEPS coterie_node_feeds coterie_node coterie_node_leaderless coterie_node_txn coterie_runtime_sim)

@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes of feeds, planted one at a time. The library that ships is compiled without
-// COTERIE_FEED_MUTANTS: there COT_FEED_MUTANT(x) is the constant false.
+// Mistakes of feeds, planted one at a time.
 
-#ifdef COTERIE_FEED_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node {
 enum class FeedMutant {
   kNone,
@@ -12,9 +12,7 @@ enum class FeedMutant {
   kRepeat,         ///< who comes again is told once more what it had of the last millisecond
   kTrustPlace,     ///< nobody looks whether what a position names is still there
 };
-extern FeedMutant active_feed_mutant;
+inline FeedMutant active_feed_mutant = FeedMutant::kNone;
 }  // namespace coterie::node
-#define COT_FEED_MUTANT(id) (::coterie::node::active_feed_mutant == ::coterie::node::FeedMutant::id)
-#else
-#define COT_FEED_MUTANT(id) false
-#endif
+#define COT_FEED_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::node::active_feed_mutant, ::coterie::node::FeedMutant::id)

@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of a driver, planted one at a time to prove that the simulation would notice
-// them. The library that ships is compiled without COTERIE_MUTANTS: there COT_NODE_MUTANT(x) is the
-// constant false. Only the test target coterie_node_mutants has the selector.
+// them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node {
 enum class Mutant {
   kNone,
@@ -41,9 +41,7 @@ enum class Mutant {
   kLeaseWithoutHorizon,     ///< a lease allows reads at any timestamp
   kLeadBelowHorizon,        ///< a new leader ignores the timestamps that a lease allowed
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::node
-#define COT_NODE_MUTANT(id) (::coterie::node::active_mutant == ::coterie::node::Mutant::id)
-#else
-#define COT_NODE_MUTANT(id) false
-#endif
+#define COT_NODE_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::node::active_mutant, ::coterie::node::Mutant::id)

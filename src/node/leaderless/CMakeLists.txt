@@ -10,10 +10,9 @@ coterie_test(node_leaderless_test
   SOURCES batch_parts_test.cc chaos_test.cc convergence_sim_test.cc lost_log_test.cc moves_sim_test.cc replicas_sim_test.cc testing/chaos.cc
   DEPS coterie_node_leaderless coterie_runtime_sim)
 
-coterie_mutants(coterie_node_leaderless_mutants node/leaderless/mutants.h COTERIE_LEADERLESS_MUTANTS coterie_node_leaderless)
 coterie_test(node_leaderless_mutants_test
   SOURCES mutants_test.cc testing/chaos.cc
-  DEPS coterie_node_leaderless_mutants coterie_runtime_sim)
+  DEPS coterie_node_leaderless coterie_runtime_sim)
 
 add_executable(leaderless_bench EXCLUDE_FROM_ALL ${CMAKE_SOURCE_DIR}/bench/leaderless_bench.cc)
 target_link_libraries(leaderless_bench PRIVATE coterie_node_leaderless coterie_storage_rocksdb coterie_runtime_real)

@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of a convergent replica, planted one at a time to prove that the simulation
-// would notice them. The library that ships is compiled without COTERIE_LEADERLESS_MUTANTS: there
-// COT_LEADERLESS_MUTANT(x) is the constant false.
+// would notice them.
 
-#ifdef COTERIE_LEADERLESS_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node {
 enum class LeaderlessMutant {
   kNone,
@@ -18,10 +18,7 @@ enum class LeaderlessMutant {
   kForgetCauses,         ///< a mutation is applied before what it rests on
   kShowWhatMayGo,        ///< a site's leader shows what no other copy of the site has
 };
-extern LeaderlessMutant active_leaderless_mutant;
+inline LeaderlessMutant active_leaderless_mutant = LeaderlessMutant::kNone;
 }  // namespace coterie::node
 #define COT_LEADERLESS_MUTANT(id) \
-  (::coterie::node::active_leaderless_mutant == ::coterie::node::LeaderlessMutant::id)
-#else
-#define COT_LEADERLESS_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::node::active_leaderless_mutant, ::coterie::node::LeaderlessMutant::id)

@@ -8,8 +8,7 @@ coterie_test(node_paxos_test
           register_history_test.cc
   DEPS coterie_node_paxos coterie_node_leaderless coterie_runtime_sim coterie_check)
 
-coterie_mutants(coterie_node_paxos_mutants node/paxos/mutants.h COTERIE_MUTANTS coterie_node_paxos)
 coterie_fuzz(node_paxos_register_fuzz SOURCES register_fuzz.cc DEPS coterie_node_paxos)
 coterie_test(node_paxos_mutants_test
   SOURCES mutants_test.cc
-  DEPS coterie_node_paxos_mutants coterie_node_leaderless coterie_runtime_sim coterie_check)
+  DEPS coterie_node_paxos coterie_node_leaderless coterie_runtime_sim coterie_check)

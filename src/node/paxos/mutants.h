@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of the registers' driver, planted one at a time to prove that the simulation
-// would notice them. The library that ships is compiled without COTERIE_MUTANTS: there
-// COT_REGISTERS_MUTANT(x) is the constant false.
+// would notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node::registers {
 enum class Mutant {
   kNone,
@@ -19,10 +19,7 @@ enum class Mutant {
   kReadAsksOnce,        ///< a read does not ask a replica again that had an error for an answer
   kForgetPending,       ///< what was decided and not yet applied is not seen by the next
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::node::registers
 #define COT_REGISTERS_MUTANT(id) \
-  (::coterie::node::registers::active_mutant == ::coterie::node::registers::Mutant::id)
-#else
-#define COT_REGISTERS_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::node::registers::active_mutant, ::coterie::node::registers::Mutant::id)

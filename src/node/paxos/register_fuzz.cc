@@ -4,11 +4,12 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/testing/fuzzer.h"
 #include "node/paxos/codec.h"
 
 using namespace coterie::node::registers;
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(node_paxos_register_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   const std::string_view in(reinterpret_cast<const char*>(bytes), size);
   if (const auto asked = DecodeRequest(in)) EncodeRequest(asked->shard, asked->key, asked->request);
   if (const auto reply = DecodeReply(in)) EncodeReply(*reply);

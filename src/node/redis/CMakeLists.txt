@@ -5,9 +5,8 @@ coterie_library(coterie_node_redis
           other_reactor.cc
   DEPS coterie_model_redis_commands coterie_node_route fmt::fmt)
 
-coterie_mutants(coterie_node_redis_mutants model/redis/commands/mutants.h COTERIE_MUTANTS coterie_node_redis coterie_model_redis_commands)
 coterie_test(node_redis_mutants_test SOURCES mutants_test.cc
-  DEPS coterie_node_redis_mutants coterie_net coterie_placement coterie_storage)
+  DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_storage)
 
 coterie_test(node_redis_test
   SOURCES any_words_test.cc batch_test.cc blocked_clients_test.cc collections_test.cc following_test.cc functions_test.cc
@@ -16,6 +15,6 @@ coterie_test(node_redis_test
   DEPS coterie_node_redis coterie_net coterie_placement coterie_storage)
 set(memory_ranges ${CMAKE_SOURCE_DIR}/src/sql/testing/memory_ranges.cc)
 coterie_test(node_redis_peer_test SOURCES peer_test.cc scripts_peer_test.cc ${memory_ranges}
-  DEPS coterie_node_redis coterie_net coterie_placement coterie_sql_fold coterie_storage LABELS peers)
+  DEPS coterie_node_redis coterie_net coterie_placement coterie_sql_fold coterie_storage)
 coterie_test(node_redis_range_commands_test SOURCES field_expiry_test.cc range_commands_test.cc ${memory_ranges}
-  DEPS coterie_node_redis_mutants coterie_net coterie_placement coterie_sql_fold coterie_storage)
+  DEPS coterie_node_redis coterie_model_redis_commands coterie_net coterie_placement coterie_sql_fold coterie_storage)

@@ -1,9 +1,9 @@
 #pragma once
 
-// Classic mistakes of passing requests on, planted one at a time. The library that ships is
-// compiled without COTERIE_ROUTE_MUTANTS: there COT_ROUTE_MUTANT(x) is the constant false.
+// Classic mistakes of passing requests on, planted one at a time.
 
-#ifdef COTERIE_ROUTE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::node {
 enum class RouteMutant {
   kNone,
@@ -12,10 +12,7 @@ enum class RouteMutant {
   kMakeWhatIsLate,  ///< a write is made whenever it comes
   kBoundedForever,  ///< a log's replica that was up to date once stays so, however far it is behind
 };
-extern RouteMutant active_route_mutant;
+inline RouteMutant active_route_mutant = RouteMutant::kNone;
 }  // namespace coterie::node
 #define COT_ROUTE_MUTANT(id) \
-  (::coterie::node::active_route_mutant == ::coterie::node::RouteMutant::id)
-#else
-#define COT_ROUTE_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::node::active_route_mutant, ::coterie::node::RouteMutant::id)

@@ -6,5 +6,5 @@ coterie_library(coterie_node_streams
 coterie_test(node_streams_test SOURCES leaders_sim_test.cc producers_sim_test.cc streams_sim_test.cc
   LONG "Seeds/ProducersSim.*/1:Seeds/ProducersSim.*/2"
   DEPS coterie_node_streams coterie_node coterie_runtime_sim)
-coterie_test(node_streams_mutants_test SOURCES mutants_test.cc producers_sim_test.cc streams_sim_test.cc
-  DEPS coterie_streams_mutants coterie_node_streams coterie_node coterie_runtime_sim)
+coterie_test(node_streams_mutants_test SOURCES mutants_test.cc
+  DEPS coterie_model_streams coterie_node_streams coterie_node coterie_runtime_sim)

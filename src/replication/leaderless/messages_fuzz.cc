@@ -3,11 +3,12 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "replication/leaderless/messages.h"
 #include "replication/leaderless/mutation.h"
 
 // Claim: no bytes from another node crash a decoder, and what is decoded is encoded as it was.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(replication_leaderless_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::leaderless;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   if (auto batch = ReadBatch(bytes)) {

@@ -3,8 +3,6 @@ coterie_test(replication_multi_leader_test
   SOURCES lease_test.cc causes_test.cc testing/simulated_site.cc
   DEPS coterie_replication_multi_leader fmt::fmt)
 
-coterie_mutants(coterie_replication_multi_leader_mutants replication/multi_leader/mutants.h COTERIE_MULTI_LEADER_MUTANTS
-  coterie_replication_multi_leader)
 coterie_test(replication_multi_leader_mutants_test
   SOURCES mutants_test.cc testing/simulated_site.cc
-  DEPS coterie_replication_multi_leader_mutants fmt::fmt)
+  DEPS coterie_replication_multi_leader fmt::fmt)

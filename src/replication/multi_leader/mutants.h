@@ -1,10 +1,10 @@
 #pragma once
 
 // Mistakes of choosing who leads a site, planted one at a time to prove that the tests would notice
-// them. The library that ships is compiled without COTERIE_MULTI_LEADER_MUTANTS: there
-// COT_MULTI_LEADER_MUTANT(x) is the constant false.
+// them.
 
-#ifdef COTERIE_MULTI_LEADER_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::multi_leader {
 enum class Mutant {
   kNone,
@@ -12,10 +12,7 @@ enum class Mutant {
   kCountFromAnswer,     ///< a lease is counted from when it was granted, not from when it was asked
   kLeadWithoutHistory,  ///< who leads next does not fetch what others of the site have
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::multi_leader
 #define COT_MULTI_LEADER_MUTANT(id) \
-  (::coterie::multi_leader::active_mutant == ::coterie::multi_leader::Mutant::id)
-#else
-#define COT_MULTI_LEADER_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::multi_leader::active_mutant, ::coterie::multi_leader::Mutant::id)

@@ -3,7 +3,6 @@ coterie_test(replication_primary_test
   SOURCES cascade_test.cc leadership_test.cc random_test.cc testing/simulated_shard.cc
   DEPS coterie_replication_primary coterie_consensus_raft fmt::fmt)
 
-coterie_mutants(coterie_replication_primary_mutants replication/primary/mutants.h COTERIE_PRIMARY_MUTANTS coterie_replication_primary)
 coterie_test(replication_primary_mutants_test
   SOURCES mutants_test.cc testing/simulated_shard.cc
-  DEPS coterie_replication_primary_mutants coterie_consensus_raft_mutants fmt::fmt)
+  DEPS coterie_replication_primary coterie_consensus_raft fmt::fmt)

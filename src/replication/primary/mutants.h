@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of single-leader replication, planted one at a time to prove that the tests
-// would notice them. The library that ships is compiled without COTERIE_PRIMARY_MUTANTS: there
-// COT_PRIMARY_MUTANT(x) is the constant false.
+// would notice them.
 
-#ifdef COTERIE_PRIMARY_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::primary {
 enum class Mutant {
   kNone,
@@ -16,9 +16,7 @@ enum class Mutant {
   kChangeUnprepared,  ///< other copies count at once, whatever they have
   kLeaveWithoutCopy,  ///< the in-sync set changes before its members have what was acknowledged
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::primary
-#define COT_PRIMARY_MUTANT(id) (::coterie::primary::active_mutant == ::coterie::primary::Mutant::id)
-#else
-#define COT_PRIMARY_MUTANT(id) false
-#endif
+#define COT_PRIMARY_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::primary::active_mutant, ::coterie::primary::Mutant::id)

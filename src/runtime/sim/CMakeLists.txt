@@ -9,5 +9,5 @@ coterie_test(runtime_sim_test SOURCES simulation_test.cc faults_test.cc disk_fau
 add_library(coterie_runtime_sim_traps OBJECT traps.cc)
 target_include_directories(coterie_runtime_sim_traps PUBLIC ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(coterie_runtime_sim_traps PUBLIC coterie_runtime_sim ${CMAKE_DL_LIBS})
-coterie_test(runtime_sim_traps_test SOURCES traps_test.cc
+coterie_test(runtime_sim_traps_test ALONE SOURCES traps_test.cc
   DEPS coterie_runtime_sim coterie_runtime_sim_traps)

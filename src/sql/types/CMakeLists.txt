@@ -15,5 +15,5 @@ coterie_library(coterie_sql_fold SOURCES row_fold.cc DEPS coterie_sql_types cote
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)
 coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc types_test.cc ${sql_types_testing} DEPS coterie_sql_types)
-coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testing} DEPS coterie_sql_types LABELS peers)
+coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testing} DEPS coterie_sql_types)
 coterie_fuzz(sql_types_forms_fuzz SOURCES forms_fuzz.cc DEPS coterie_sql_types)

@@ -1,6 +1,7 @@
 #include <cstdint>
 #include <cstdlib>
 
+#include "base/testing/fuzzer.h"
 #include "sql/types/type.h"
 
 namespace {
@@ -15,7 +16,7 @@ void Require(bool holds) {
 
 // Arbitrary bytes as a text, a binary form, a key and a stored value of any type: refused, or a
 // value that has all of these forms and comes back from them.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(sql_types_forms_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   if (size < 2) return 0;
   const Type& type = AllTypes()[bytes[0] % AllTypes().size()];
   const std::string_view rest(reinterpret_cast<const char*>(bytes) + 2, size - 2);

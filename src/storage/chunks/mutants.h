@@ -1,9 +1,9 @@
 #pragma once
 
-// Mistakes in file storage that the tests must notice. The library that ships is compiled without
-// COTERIE_FILES_MUTANTS, and there COT_FILES_MUTANT(x) is the constant false.
+// Mistakes in file storage that the tests must notice.
 
-#ifdef COTERIE_FILES_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::chunks {
 enum class Mutant {
   kNone,
@@ -14,9 +14,7 @@ enum class Mutant {
   kListFilesLate,     ///< files are listed after the rows that they are compared with
   kRenameInTwoSteps,  ///< a rename commits the new name before it removes the old one
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::chunks
-#define COT_FILES_MUTANT(id) (::coterie::chunks::active_mutant == ::coterie::chunks::Mutant::id)
-#else
-#define COT_FILES_MUTANT(id) false
-#endif
+#define COT_FILES_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::chunks::active_mutant, ::coterie::chunks::Mutant::id)

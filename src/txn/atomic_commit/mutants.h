@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of atomic commitment, planted one at a time to prove that the tests would notice
-// them. The libraries that ship are compiled without COTERIE_COMMIT_MUTANTS: there
-// COT_COMMIT_MUTANT(x) is the constant false.
+// them.
 
-#ifdef COTERIE_COMMIT_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::atomic_commit {
 enum class Mutant {
   kNone,
@@ -18,10 +18,7 @@ enum class Mutant {
   kOldestAttempt,      ///< three-phase: it follows the first attempt, not the last
   kCountsHeardVotes,   ///< Paxos commit: votes count that are not chosen
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::atomic_commit
 #define COT_COMMIT_MUTANT(id) \
-  (::coterie::atomic_commit::active_mutant == ::coterie::atomic_commit::Mutant::id)
-#else
-#define COT_COMMIT_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::atomic_commit::active_mutant, ::coterie::atomic_commit::Mutant::id)

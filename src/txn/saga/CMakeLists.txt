@@ -4,5 +4,4 @@ coterie_library(coterie_txn_saga SOURCES definition.cc fold.cc orders.cc parse.c
 target_link_libraries(coterie_txn_saga PRIVATE simdjson::simdjson)
 coterie_test(saga_test SOURCES definition_test.cc fold_test.cc testing/simulated_saga.cc DEPS coterie_txn_saga)
 
-coterie_mutants(coterie_txn_saga_mutants txn/saga/mutants.h COTERIE_SAGA_MUTANTS coterie_txn_saga)
-coterie_test(saga_mutants_test SOURCES mutants_test.cc testing/simulated_saga.cc DEPS coterie_txn_saga_mutants)
+coterie_test(saga_mutants_test SOURCES mutants_test.cc testing/simulated_saga.cc DEPS coterie_txn_saga)

@@ -1,10 +1,9 @@
 #pragma once
 
-// Classic mistakes of sagas, planted one at a time to prove that the tests would notice them. The
-// libraries that ship are compiled without COTERIE_SAGA_MUTANTS: there COT_SAGA_MUTANT(x) is the
-// constant false.
+// Classic mistakes of sagas, planted one at a time to prove that the tests would notice them.
 
-#ifdef COTERIE_SAGA_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::saga {
 enum class Mutant {
   kNone,
@@ -14,9 +13,7 @@ enum class Mutant {
   kLosesCalls,     ///< a new coordinator waits for the answers of the dead one's calls
   kUndoesPivots,   ///< a saga is undone after its pivot
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::saga
-#define COT_SAGA_MUTANT(id) (::coterie::saga::active_mutant == ::coterie::saga::Mutant::id)
-#else
-#define COT_SAGA_MUTANT(id) false
-#endif
+#define COT_SAGA_MUTANT(id) \
+  COT_MUTANT_IS(::coterie::saga::active_mutant, ::coterie::saga::Mutant::id)

@@ -1,10 +1,9 @@
 #pragma once
 
-// Mistakes of coordinators, planted one at a time to prove that the tests would notice them. The
-// library that ships is compiled without COTERIE_KAFKA_MUTANTS: there COT_KAFKA_MUTANT(x) is the
-// constant false.
+// Mistakes of coordinators, planted one at a time to prove that the tests would notice them.
 
-#ifdef COTERIE_KAFKA_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::door::kafka {
 enum class Mutant {
   kNone,
@@ -17,10 +16,7 @@ enum class Mutant {
   kAnswerUnsaved,      ///< members are answered before the next coordinator could know
   kGiveWhatIsTaken,    ///< a member is given what another has not given up yet
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::door::kafka
 #define COT_KAFKA_MUTANT(id) \
-  (::coterie::door::kafka::active_mutant == ::coterie::door::kafka::Mutant::id)
-#else
-#define COT_KAFKA_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::door::kafka::active_mutant, ::coterie::door::kafka::Mutant::id)

@@ -4,10 +4,11 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/testing/fuzzer.h"
 #include "door/kafka/groups/consumers.h"
 #include "door/kafka/groups/group.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+COT_FUZZER(door_kafka_groups_fuzz)(const std::uint8_t* data, std::size_t size) {
   using namespace coterie::door::kafka;
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
   if (const auto group = Group::Decode(bytes, {}, {}))

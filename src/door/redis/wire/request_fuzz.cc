@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/testing/fuzzer.h"
 #include "door/common/input_buffer.h"
 #include "door/redis/wire/request_parser.h"
 
@@ -47,7 +48,7 @@ std::vector<std::string> Parse(std::string_view input, std::size_t cut) {
 
 // Arbitrary bytes: no crash, and the same requests however the bytes are cut. Only the error about
 // a line that is too long may come a little earlier or later, by the cut.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(door_redis_request_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   if (size == 0) return 0;
   const std::size_t cut = 1 + bytes[0] % 32;
   const std::string_view all(reinterpret_cast<const char*>(bytes) + 1, size - 1);

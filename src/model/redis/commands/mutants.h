@@ -1,10 +1,10 @@
 #pragma once
 
 // Classic mistakes of ordered commands, planted one at a time to prove that this room's properties
-// would notice them. The library that ships is compiled without
-// COTERIE_MUTANTS: there COT_ORDERED_MUTANT(x) is the constant false.
+// would notice them.
 
-#ifdef COTERIE_MUTANTS
+#include "base/mutant.h"
+
 namespace coterie::redis::ordered {
 enum class Mutant {
   kNone,
@@ -24,10 +24,7 @@ enum class Mutant {
   kKeepDeadline,    ///< a field that is set anew expires when its old value would have
   kAnswerOverdue,   ///< commands are answered though not all fields that have expired are gone
 };
-extern Mutant active_mutant;
+inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::redis::ordered
 #define COT_ORDERED_MUTANT(id) \
-  (::coterie::redis::ordered::active_mutant == ::coterie::redis::ordered::Mutant::id)
-#else
-#define COT_ORDERED_MUTANT(id) false
-#endif
+  COT_MUTANT_IS(::coterie::redis::ordered::active_mutant, ::coterie::redis::ordered::Mutant::id)

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/testing/fuzzer.h"
 #include "model/redis/scripts/interpreter.h"
 
 namespace {
@@ -52,7 +53,7 @@ constexpr std::string_view kTexts[] = {
 }  // namespace
 
 // Arbitrary bytes as JSON, MessagePack, formats, patterns, and scripts: no crash, one reply.
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* bytes, std::size_t size) {
+COT_FUZZER(model_redis_scripts_fuzz)(const std::uint8_t* bytes, std::size_t size) {
   static Interpreter interpreter([] { return Instant{}; });
   if (size < 2) return 0;
   const std::string_view all(reinterpret_cast<const char*>(bytes) + 2, size - 2);

@@ -1,7 +1,0 @@
-#include "consensus/raft/mutants.h"
-
-namespace coterie::raft {
-
-Mutant active_mutant = Mutant::kNone;
-
-}  // namespace coterie::raft

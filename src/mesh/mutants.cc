@@ -1,7 +1,0 @@
-#include "mesh/mutants.h"
-
-namespace coterie::mesh {
-
-Mutant active_mutant = Mutant::kNone;
-
-}  // namespace coterie::mesh

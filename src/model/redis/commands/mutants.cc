@@ -1,7 +1,0 @@
-#include "model/redis/commands/mutants.h"
-
-namespace coterie::redis::ordered {
-
-Mutant active_mutant = Mutant::kNone;
-
-}  // namespace coterie::redis::ordered

@@ -1,7 +1,0 @@
-#include "security/mutants.h"
-
-namespace coterie::security {
-
-Mutant active_mutant = Mutant::kNone;
-
-}  // namespace coterie::security

@@ -1,5 +1,0 @@
-#include "txn/mutants.h"
-
-namespace coterie::txn {
-Mutant active_mutant = Mutant::kNone;
-}  // namespace coterie::txn
