@@ -10,8 +10,6 @@
 
 namespace coterie::keyspace {
 
-/// The cluster's version from which on there are keyspaces of events.
-inline constexpr std::uint32_t kEventsSince = 7;
 /// The one that clients use whose protocol has no word for keyspaces.
 inline constexpr std::string_view kEventKeyspace = "eventstore";
 

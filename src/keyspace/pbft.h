@@ -3,13 +3,11 @@
 #include <cstdint>
 #include <vector>
 
+#include "base/feature.h"
 #include "keyspace/explain.h"
 #include "keyspace/promise.h"
 
 namespace coterie::keyspace {
-
-/// The cluster's version from which on there are pbft keyspaces.
-inline constexpr std::uint32_t kPbftSince = 6;
 
 constexpr bool IsByzantine(const Promise& promise) {
   return promise.replication == Replication::kPbft;
@@ -18,13 +16,9 @@ constexpr bool IsByzantine(const Promise& promise) {
 /// Of 3f + 1 replicas, how many may lie.
 constexpr std::uint32_t LiarsOf(const Promise& promise) { return (promise.replicas - 1) / 3; }
 
-/// From this one on their replicas move, ranges are read, and several keys written together.
-inline constexpr std::uint32_t kPbftMovesSince = 7;
-/// From this one on they may have more replicas than they began with.
-inline constexpr std::uint32_t kPbftGrowsSince = 8;
 /// Whether its replicas stay on the machines where they were placed first.
 constexpr bool StaysPut(const Promise& promise, std::uint32_t active_version) {
-  return IsByzantine(promise) && active_version < kPbftMovesSince;
+  return IsByzantine(promise) && !HasFeature(active_version, Feature::kPbftMoves);
 }
 /// Whether they move only off machines that go: each move is another roster that clients follow.
 constexpr bool MovesSeldom(const Promise& promise) { return IsByzantine(promise); }

@@ -10,8 +10,6 @@ namespace coterie::keyspace {
 
 /// Promise::redis_database of a keyspace that no SELECT leads to.
 inline constexpr std::uint32_t kNoRedisDatabase = std::numeric_limits<std::uint32_t>::max();
-/// From this cluster version on, a keyspace may have no number, and its number may change.
-inline constexpr std::uint32_t kOptionalRedisDatabaseSince = 10;
 /// The keyspace that is Redis database 0 in a new cluster.
 inline constexpr char kRedisKeyspace[] = "redis";
 

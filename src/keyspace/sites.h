@@ -8,9 +8,6 @@
 
 namespace coterie::keyspace {
 
-/// The cluster's version from which on there are multi-leader keyspaces.
-inline constexpr std::uint32_t kMultiLeaderSince = 7;
-
 /// `replicas`, `read` and `write` of such a promise are about the copies in each site.
 constexpr bool HasSites(const Promise& promise) {
   return promise.replication == Replication::kMultiLeader;

@@ -10,8 +10,6 @@
 
 namespace coterie::keyspace {
 
-/// The cluster's version from which on there are keyspaces of streams.
-inline constexpr std::uint32_t kStreamsSince = 7;
 /// The one that streams are in which were made without naming any. It has the list of all streams,
 /// and the groups that consume them.
 inline constexpr std::string_view kStreamKeyspace = "streams";

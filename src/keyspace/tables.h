@@ -8,9 +8,6 @@
 
 namespace coterie::keyspace {
 
-/// The cluster version from which there are wide-column keyspaces.
-inline constexpr std::uint32_t kTablesSince = 10;
-
 constexpr bool HoldsTables(const Promise& promise) {
   return promise.partition == Partition::kByToken;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "runtime/sync.h"
 #include "security/context.h"
 #include "security/credentials.h"
@@ -17,8 +18,6 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::uint32_t kHostNamesSince = 10;
-
 /// The Host header: a name goes without its scheme's default port [RFC 9110 §4.2.3].
 std::string AuthorityOf(const HttpUrl& url) {
   const bool default_port = url.address.port == (url.tls ? 443 : 80);
@@ -28,7 +27,7 @@ std::string AuthorityOf(const HttpUrl& url) {
 }  // namespace
 
 Status CheckCallable(const HttpUrl& url, bool has_certificate, std::uint32_t active_version) {
-  if (active_version >= kHostNamesSince) return Ok();
+  if (HasFeature(active_version, Feature::kServiceHostNames)) return Ok();
   if (IsIpAddress(url.address.host) && (has_certificate || !url.tls)) return Ok();
   return Fail(ErrorCode::kInvalidArgument,
               "Host names in URLs, and https in a cluster without TLS, need all nodes to be "

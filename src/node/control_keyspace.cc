@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
@@ -43,14 +44,14 @@ constexpr const char* kNoPoliciesYet =
 /// The first version that has such keyspaces: nodes of earlier ones stop at a command that they do
 /// not know.
 std::uint32_t SinceOf(const keyspace::Promise& promise) {
-  if (keyspace::HoldsStreams(promise)) return keyspace::kStreamsSince;
-  if (keyspace::HoldsEvents(promise)) return keyspace::kEventsSince;
-  if (keyspace::HoldsTables(promise)) return keyspace::kTablesSince;
-  if (promise.partition != keyspace::Partition::kUsual) return kRangeShards;
-  if (keyspace::IsByzantine(promise)) return keyspace::kPbftSince;
-  if (keyspace::HasSites(promise)) return keyspace::kMultiLeaderSince;
+  if (keyspace::HoldsStreams(promise)) return MinVersionOf(Feature::kStreams);
+  if (keyspace::HoldsEvents(promise)) return MinVersionOf(Feature::kEvents);
+  if (keyspace::HoldsTables(promise)) return MinVersionOf(Feature::kTables);
+  if (promise.partition != keyspace::Partition::kUsual) return MinVersionOf(Feature::kRangeShards);
+  if (keyspace::IsByzantine(promise)) return MinVersionOf(Feature::kPbft);
+  if (keyspace::HasSites(promise)) return MinVersionOf(Feature::kMultiLeader);
   const auto* kind = keyspace::FindTraits(ToText(promise.replication));
-  return kind != nullptr && kind->appointed ? kAppointedLeaders : 0;
+  return kind != nullptr && kind->appointed ? MinVersionOf(Feature::kAppointedLeaders) : 0;
 }
 
 /// The Redis database of `main` for AddMainEntry. nullopt: these keyspaces need no such entry.
@@ -71,7 +72,7 @@ bool HasOlderFounder(const std::vector<placement::NodeInfo>& founders,
     placement::ClusterMap alone;
     alone.nodes.emplace(founder.id, founder);
     const std::uint32_t version = known_by_all(alone);
-    return version != 0 && version < keyspace::kOptionalRedisDatabaseSince;
+    return version != 0 && !HasFeature(version, Feature::kOptionalRedisDatabase);
   });
 }
 }  // namespace
@@ -137,7 +138,7 @@ runtime::Task<Status> ControlKeyspace::AwaitVersion(std::uint32_t since, const c
 runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise, Instant deadline) {
   COT_CO_TRY(co_await AwaitVersion(SinceOf(promise), kOlderNodes, deadline));
   if (promise.redis_database == keyspace::kNoRedisDatabase &&
-      state_.map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
+      !HasFeature(state_.map()->active_version, Feature::kOptionalRedisDatabase)) {
     promise.redis_database = 0;  // older nodes need a number: the lowest free one
   }
   control::Command command;
@@ -156,7 +157,7 @@ runtime::Task<Status> ControlKeyspace::DropKeyspace(std::string name, Instant de
 runtime::Task<Status> ControlKeyspace::ChangeSchema(std::string keyspace, ShardId first_shard,
                                                     placement::TableSchema schema,
                                                     Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(keyspace::kTablesSince, kOlderNodes, deadline));
+  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kTables), kOlderNodes, deadline));
   control::Command command;
   command.mutable_change_schema()->set_keyspace(std::move(keyspace));
   command.mutable_change_schema()->set_first_shard(first_shard.value);
@@ -206,7 +207,7 @@ runtime::Task<Status> ControlKeyspace::ChangeLeadership(ShardId shard, primary::
 }
 
 runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(kUsers, kNoUsersYet, deadline));
+  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kUsers), kNoUsersYet, deadline));
   const access::UsersPtr from = state_.users();
   if (from->revision != next->revision) co_return Fail(ErrorCode::kStaleEpoch, "users");
   control::Command command;
@@ -216,7 +217,7 @@ runtime::Task<Status> ControlKeyspace::ReplaceUsers(access::UsersPtr next, Insta
 }
 
 runtime::Task<Status> ControlKeyspace::ProposePolicy(std::string command, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(kPolicies, kNoPoliciesYet, deadline));
+  COT_CO_TRY(co_await AwaitVersion(MinVersionOf(Feature::kPolicies), kNoPoliciesYet, deadline));
   auto done = co_await Propose(std::move(command), deadline);
   co_return Only(std::move(done));
 }
@@ -291,7 +292,7 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   if (version < state_.map()->active_version) co_return Fail(ErrorCode::kNewerCommand);
   command.mutable_add_node()->clear_version();
   command.mutable_add_node()->mutable_node()->clear_id();
-  if (state_.map()->active_version < kPolicies) {
+  if (!HasFeature(state_.map()->active_version, Feature::kPolicies)) {
     command.mutable_add_node()->clear_join_token();
     command.mutable_add_node()->clear_now_s();
   } else if (!command.add_node().join_token().empty()) {
@@ -302,7 +303,7 @@ runtime::Task<Result<std::string>> ControlKeyspace::Admit(std::string body, Inst
   placement::NodeInfo info = FromProto(command.add_node().node());
   const auto label = info.addresses.extract(kJoinDataCenterEntry);
   info.data_center =
-      label && state_.map()->active_version >= keyspace::kTablesSince ? label.mapped() : "";
+      label && HasFeature(state_.map()->active_version, Feature::kTables) ? label.mapped() : "";
   info.addresses = KnownAt(state_.map()->active_version, std::move(info.addresses));
   command.mutable_add_node()->clear_node();
   ToProto(info, command.mutable_add_node()->mutable_node());
@@ -409,7 +410,7 @@ runtime::Task<void> ControlKeyspace::AnnounceLoop() {
       wanted.addresses = KnownAt(map->active_version, own.addresses);
       if (!own.failure_domain.empty()) wanted.failure_domain = own.failure_domain;
       const bool relabeled = !config_.data_center.empty() &&
-                             map->active_version >= keyspace::kTablesSince &&
+                             HasFeature(map->active_version, Feature::kTables) &&
                              config_.data_center != placement::DataCenterOf(wanted);
       if (relabeled && placement::IsBoundToDataCenter(*map, self_)) {
         world_.log().Warn("control",

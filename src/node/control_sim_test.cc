@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/feature.h"
 #include "node/testing/control_sim.h"
 
 namespace coterie::node {
@@ -218,7 +219,7 @@ TEST_P(ControlSim, OtherDoorsWaitForOlderNodes) {
   };
   NodeCluster cluster(GetParam(), 3, [&](NodeConfig& config) {
     config.members[2].addresses["kafka"] = {"10.0.0.3", 9092};
-    config.version = kAnyDoor - 1;
+    config.version = MinVersionOf(Feature::kAnyDoor) - 1;
     if (config.name == "n3") open(config);
   });
   cluster.StartAll();

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/feature.h"
 #include "node/control/apply.h"
 #include "node/control/operator_control.h"
 #include "node/testing/node_cluster.h"
@@ -41,7 +42,8 @@ TEST_P(UndrainSim, VotesAndServesAgain) {
   const NodeId leader = cluster.AwaitLeader();
   const NodeId asked = cluster.Other(leader);
   const auto map = [&] { return cluster.node(asked)->control().map(); };
-  ASSERT_TRUE(cluster.RunUntil([&] { return map()->active_version >= kPolicies; }));
+  ASSERT_TRUE(
+      cluster.RunUntil([&] { return HasFeature(map()->active_version, Feature::kPolicies); }));
   const auto stays =
       cluster.Run<bool>(asked, [leader](Node& node) { return DrainAndStay(&node, leader); });
   ASSERT_TRUE(stays.has_value()) << Describe(stays.error());

@@ -4,6 +4,7 @@
 
 #include <set>
 
+#include "base/feature.h"
 #include "base/random.h"
 #include "keyspace/tables.h"
 #include "placement/test_map.h"
@@ -66,7 +67,7 @@ TEST(DataCenters, PlansEndAsDeclared) {
   for (std::uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     Random random(seed);
-    ClusterMap map{.active_version = keyspace::kTablesSince};
+    ClusterMap map{.active_version = MinVersionOf(Feature::kTables)};
     for (int i = 0; i < 12; ++i) AddToDataCenter(map, std::string(1, "abc"[i % 3]));
     keyspace::Promise promise = keyspace::TablesPromise("k", 0, {});
     promise.shards = 8;

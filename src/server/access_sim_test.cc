@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "base/feature.h"
 #include "net/http.h"
 #include "node/control/codec.h"
 #include "node/host/transport.h"
@@ -33,7 +34,7 @@ Task<void> Post(World* world, runtime::Address to, std::string path, std::string
 
 class AccessSim : public ::testing::Test {
  protected:
-  explicit AccessSim(std::uint32_t version = node::kUsers)
+  explicit AccessSim(std::uint32_t version = MinVersionOf(Feature::kUsers))
       : cluster(41, 3, [version](node::NodeConfig& config) {
           config.version = version;
           config.security.insecure = true;

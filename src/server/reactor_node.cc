@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/feature.h"
 #include "model/kv/key_cache.h"
 #include "node/access/access_control.h"
 #include "node/control/codec.h"
@@ -34,7 +35,7 @@ struct ReactorNode::Parts {
         detector(first, *seed.detector),
         locator(world.executor()),
         transport(world, seed.config.id, *seed.transport, [this] {
-          return state.map()->active_version >= node::kReactorConnectionsSince;
+          return HasFeature(state.map()->active_version, Feature::kReactorConnections);
         }) {}
 
   bool has_own_world() const { return &world != &first.world(); }

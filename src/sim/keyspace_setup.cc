@@ -3,6 +3,7 @@
 #include <chrono>
 #include <string>
 
+#include "base/feature.h"
 #include "node/control/control.h"
 #include "node/control/operator_control.h"
 #include "node/settings/leader_leases.h"
@@ -21,7 +22,7 @@ runtime::Task<void> CreateKeyspaces(node::Node* node, std::vector<keyspace::Prom
 
 runtime::Task<void> ToggleLeaderLeases(node::Node* node) {
   runtime::World& world = node->world();
-  while (node->control().map()->active_version < node::kLeaderLeasesSince) {
+  while (!HasFeature(node->control().map()->active_version, Feature::kLeaderLeases)) {
     co_await runtime::Sleep(world.executor(), 100ms);
   }
   for (const bool enabled : {true, false, true}) {

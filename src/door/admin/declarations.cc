@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "keyspace/alteration.h"
@@ -46,7 +47,7 @@ Task<Status> SetReadLevel(Call* call, std::string name, std::string level) {
 Task<Status> AwaitOptionalRedisDatabases(Call* call) {
   const Instant give_up =
       std::min(call->deadline, call->node.world().Now() + std::chrono::seconds(3));
-  while (call->parts.control->map()->active_version < keyspace::kOptionalRedisDatabaseSince) {
+  while (!HasFeature(call->parts.control->map()->active_version, Feature::kOptionalRedisDatabase)) {
     const bool notified = co_await call->parts.control->changed().WaitUntil(give_up);
     if (!notified) {
       co_return Fail(ErrorCode::kUnimplemented,

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -101,7 +102,7 @@ AsyncResponse DropKeyspace(Call* call) {
   node::Control& control = *call->parts.control;
   // Before that version every drop keeps the grants.
   if (call->Query("keep_grants") == "1" &&
-      control.map()->active_version >= node::kDropRevokesSince) {
+      HasFeature(control.map()->active_version, Feature::kDropRevokesGrants)) {
     node::SettingName drop{call->name(), node::kDropKeepingGrantsSetting};
     COT_CO_TRY(co_await call->node.operators().Set(std::move(drop), "yes", call->deadline));
   } else {

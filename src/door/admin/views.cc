@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "access/revoke.h"
+#include "base/feature.h"
 #include "door/admin/call.h"
 #include "net/grpc_wire.h"
 #include "node/control/apply_alter.h"
@@ -169,8 +170,8 @@ AsyncResponse BuildView(Call* call, WantedView wanted) {
 /// A live view has no keyspace whose drop would revoke the grants on its name.
 Task<Status> RevokeGrantsOnLive(Call* call) {
   const placement::ClusterMapPtr map = call->parts.directory->map();
-  const bool revokes =
-      map->active_version >= node::kDropRevokesSince && map->Find(call->name()) == nullptr;
+  const bool revokes = HasFeature(map->active_version, Feature::kDropRevokesGrants) &&
+                       map->Find(call->name()) == nullptr;
   if (!revokes || call->parts.access == nullptr) co_return Ok();
   const auto revoke = [call](access::Users& users) {
     access::RemoveGrantsOn(users, call->name());

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "door/etcd/read_level.h"
 #include "door/etcd/services.h"
 #include "model/kv/command_codec.h"
@@ -75,7 +76,7 @@ Task<GrpcReply> Txn(Shared& shared, const GrpcContext& context, std::string byte
     return Ready(Refuse(EtcdError::kRequestTooLarge));
   std::string command = kv::EncodeTxn(bytes);
   const auto& version = shared.options.active_version;
-  if (version && version() >= kv::kCommandOptionsVersion) {
+  if (version && HasFeature(version(), Feature::kCommandOptions)) {
     kv::AppendOptions(command, {.pausable = true, .term = {}});
   }
   return Propose<etcdserverpb::TxnResponse>(&shared, std::move(command),

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "door/common/host.h"
 #include "door/kafka/changes.h"
 #include "door/kafka/connection.h"
@@ -16,9 +17,6 @@
 
 namespace coterie::door::kafka {
 namespace {
-
-constexpr int kSharesOutSince = 8;  // of the cluster's versions
-constexpr int kSharesRecordsSince = 9;
 
 /// Kafka has no word for a client that is not served.
 class Refused final : public net::StreamServer::Connection {
@@ -118,10 +116,10 @@ KafkaDoorOptions OnReactor(KafkaDoorOptions options, const node::Directory& dire
     return BrokersOf(*directory.map(), peers, directory.self());
   };
   options.all_share_out = [&directory] {
-    return directory.map()->active_version >= kSharesOutSince;
+    return HasFeature(directory.map()->active_version, Feature::kKafkaConsumerProtocol);
   };
   options.all_share_records = [&directory] {
-    return directory.map()->active_version >= kSharesRecordsSince;
+    return HasFeature(directory.map()->active_version, Feature::kKafkaShareGroups);
   };
   options.lag = streams.stream_lag();
   options.admin = streams.partition_admin();

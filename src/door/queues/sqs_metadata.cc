@@ -6,6 +6,7 @@
 #include <array>
 #include <charconv>
 
+#include "base/feature.h"
 #include "base/json_quote.h"
 #include "clock/wall_interval.h"
 #include "node/control/control.h"
@@ -16,7 +17,6 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::uint32_t kMetadataSince = 10;  // of the cluster's versions
 constexpr std::string_view kAttributePrefix = "sqs.attribute.";
 /// The value is stored behind a '=', because a tag may be empty and a setting may not.
 constexpr std::string_view kTagPrefix = "sqs.tag.";
@@ -56,7 +56,7 @@ constexpr std::array kStoredAttributes = {
 };
 
 bool CanStoreMetadata(const SqsCall& call) {
-  return call.call.options.control->map()->active_version >= kMetadataSince;
+  return HasFeature(call.call.options.control->map()->active_version, Feature::kSqsMetadata);
 }
 
 /// Before the cluster can store metadata, there is none to remove, and none can be set.

@@ -8,9 +8,6 @@
 
 namespace coterie::kv {
 
-/// A proposer may attach CommandOptions once the cluster's active version is at least this.
-inline constexpr std::uint32_t kCommandOptionsVersion = 10;
-
 /// Options of a txn or a minitransaction. They follow the operation as fields 10 to 12 of Command.
 struct CommandOptions {
   /// Any range deletion of the txn may span several Apply calls, not only its first operation. An

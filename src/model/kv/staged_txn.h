@@ -18,9 +18,6 @@ namespace coterie::kv {
 
 class Store;
 
-/// A proposer may use these commands once the cluster's active version is at least this.
-inline constexpr std::uint32_t kStagedTxnVersion = 10;
-
 /// Stage and commit commands answer a TxnResponse whose `succeeded` says that they were accepted.
 struct StagedCommand {
   enum Kind : std::uint8_t { kStage = 1, kCommit, kStep };

@@ -2,13 +2,13 @@
 #include <algorithm>
 #include <array>
 
+#include "base/feature.h"
 #include "model/streams/settings.h"
 
 namespace coterie::streams {
 
 namespace {
 
-constexpr std::uint32_t kTopicSettingsSince = 10;  // of the cluster's versions
 constexpr std::string_view kLongMax = "9223372036854775807";
 constexpr std::string_view kNoEffect = "Accepted for compatibility with Kafka; it has no effect";
 
@@ -28,7 +28,7 @@ constexpr SettingInfo Flag(std::string_view name, std::string_view value) {
   return Text(name, value, "true,false", kNoEffect, SettingType::kBoolean);
 }
 constexpr SettingInfo Since10(SettingInfo setting) {
-  setting.since = kTopicSettingsSince;
+  setting.since = MinVersionOf(Feature::kTopicSettings);
   return setting;
 }
 constexpr SettingInfo Obsolete(SettingInfo setting) {

@@ -7,6 +7,7 @@
 #include <charconv>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/user_text.h"
 
 namespace coterie::streams {
@@ -22,8 +23,6 @@ constexpr std::string_view kSqsPrefix = "sqs.";
 constexpr std::ptrdiff_t kSqsSettingsMax = 100;
 constexpr std::size_t kSqsNameBytesMax = 600;
 constexpr std::size_t kSqsValueBytesMax = 20'480;
-/// Of the cluster's versions: that prefix, and the wider values that NeedsVersion lists.
-constexpr std::uint32_t kWiderValuesSince = 10;
 
 template <class Number = std::int64_t>
 Number NumberOf(std::string_view text, bool* whole) {
@@ -97,7 +96,7 @@ std::uint32_t NeedsVersion(std::string_view name, std::string_view value) {
   const bool wider = name.starts_with(kSqsPrefix) ||
                      (name == "compression.type" && value != "producer") ||
                      (name == "max.message.bytes" && NumberOf(value, &whole) > kBatchBytesMax);
-  return wider ? kWiderValuesSince : FindSetting(name)->since;
+  return wider ? MinVersionOf(Feature::kWiderStreamSettings) : FindSetting(name)->since;
 }
 
 }  // namespace

@@ -71,8 +71,6 @@ struct Place {
 /// sockets have been looked at, and for as long as the step took, the node is there for others.
 runtime::SleepUntil Rest(runtime::World& world, Instant began);
 
-/// From this version of the cluster on events and streams come back.
-inline constexpr std::uint32_t kRowsSince = 8;
 /// Soon, in a new cluster. Error kUnimplemented.
 runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, Instant deadline);
 

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/events.h"
 #include "model/events/import.h"
 #include "model/events/layout.h"
@@ -92,7 +93,7 @@ Task<Result<CutPtr>> CutEvents(Place place, Instant deadline) {
 }
 
 Task<Status> RestoreEvents(const Place* place, const Returned* returned, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(place, kRowsSince, deadline));
+  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kRowImports), deadline));
   std::string_view rest = returned->block.records;
   do {
     std::string rows;

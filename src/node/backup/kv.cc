@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "etcd/rpc.pb.h"
 #include "model/kv/import.h"
 #include "model/kv/range_reader.h"
@@ -18,8 +19,6 @@ namespace {
 
 /// Commands with more than this take a replica longer than a turn is to be.
 constexpr std::size_t kRecordsOfCommand = 1000;
-/// The cluster's active version from which on commands of this kind may be in the log.
-constexpr std::uint32_t kImports = 6;
 
 class KvCut final : public Cut {
  public:
@@ -77,7 +76,7 @@ Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline)
 }
 
 Task<Status> RestoreKv(const Place* place, const Returned* returned, Instant deadline) {
-  COT_CO_TRY(co_await AwaitVersion(place, kImports, deadline));
+  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kKvImports), deadline));
   const KvClient keyspace(place->world, place->directory, place->keyspace);
   std::string_view rest = returned->block.records;
   do {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
@@ -438,7 +439,7 @@ Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards, Instan
 
 Task<Status> RestoreStreams(const Place* place, const Returned* returned, Instant deadline) {
   if (place->places == nullptr) co_return Fail(ErrorCode::kNotReplica, place->keyspace);
-  COT_CO_TRY(co_await AwaitVersion(place, kRowsSince, deadline));
+  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kRowImports), deadline));
   COT_CO_ASSIGN(const bool lists, HasFirst(*place, returned->shards));
   Restoring restoring(*place, *returned, deadline, lists);
   std::string_view rest = returned->block.records;

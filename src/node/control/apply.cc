@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "access/revoke.h"
+#include "base/feature.h"
 #include "keyspace/events.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
@@ -36,8 +37,6 @@ using placement::ShardReplica;
 
 /// An actor's node number has 16 bits.
 constexpr std::uint64_t kNodeIdMax = 65535;
-/// From this version on old beginnings are merged where that costs no copy anything.
-constexpr std::uint32_t kSparedCopies = 8;
 
 ControlOutcome Refused(ErrorCode code, std::string message) {
   return {.status = Fail(code, std::move(message)), .node = {}, .changed = false};
@@ -85,7 +84,7 @@ void PlaceVoters(ClusterMap& map) {
 /// the lowest that is free.
 Status ChooseDatabase(const ClusterMap& map, keyspace::Promise& promise) {
   if (promise.redis_database == keyspace::kNoRedisDatabase &&
-      map.active_version < keyspace::kOptionalRedisDatabaseSince) {
+      !HasFeature(map.active_version, Feature::kOptionalRedisDatabase)) {
     return Fail(ErrorCode::kUnimplemented,
                 "A keyspace without a Redis database needs cluster version 10.");
   }
@@ -151,7 +150,7 @@ ControlOutcome Apply(ControlData& data, const control::Bootstrap& command) {
   if (const auto entry = std::ranges::find_if(command.keyspaces(), IsMainEntry);
       entry != command.keyspaces().end()) {
     promise.redis_database = entry->redis_database();
-    map.active_version = keyspace::kOptionalRedisDatabaseSince;
+    map.active_version = MinVersionOf(Feature::kOptionalRedisDatabase);
   }
   map.keyspaces.emplace(promise.name, Keyspace{promise, {Shard{kMainShard, Epoch(0), {}}}});
   PlaceVoters(map);
@@ -188,7 +187,8 @@ ControlOutcome DropKeepingGrants(ControlData& data, const std::string& name) {
 /// Grants go by name, so a later keyspace of that name would inherit them.
 ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
   ControlOutcome outcome = DropKeepingGrants(data, name);
-  if (!outcome.changed || data.map.active_version < kDropRevokesSince) return outcome;
+  if (!outcome.changed || !HasFeature(data.map.active_version, Feature::kDropRevokesGrants))
+    return outcome;
   access::Users next = *data.users;
   if (access::RemoveGrantsOn(next, name) > 0) {
     ++next.revision;
@@ -198,8 +198,8 @@ ControlOutcome DropKeyspace(ControlData& data, const std::string& name) {
 }
 
 ControlOutcome ApplySettingOrDrop(ControlData& data, const control::Setting& command) {
-  const bool drops =
-      command.name() == kDropKeepingGrantsSetting && data.map.active_version >= kDropRevokesSince;
+  const bool drops = command.name() == kDropKeepingGrantsSetting &&
+                     HasFeature(data.map.active_version, Feature::kDropRevokesGrants);
   return drops ? DropKeepingGrants(data, command.keyspace()) : Apply(data, command);
 }
 
@@ -405,7 +405,7 @@ ControlOutcome Apply(ControlData& data, const control::SetReplicas& command) {
   }
   if (const auto founders = data.founders.find(change.shard);
       anew && founders != data.founders.end()) {  // every replica is lost: the group begins again
-    const bool told = data.map.active_version >= kBirths;
+    const bool told = HasFeature(data.map.active_version, Feature::kBirths);
     founders->second = {.nodes = {},
                         .birth = told ? data.map.FindShard(change.shard)->epoch : Epoch()};
     for (const ShardReplica& replica : change.replicas)
@@ -433,7 +433,7 @@ ControlOutcome Apply(ControlData& data, const control::ChangeLeadership& command
       data.map.keyspaces.find(data.map.KeyspaceOf(known->id)->promise.name)->second;
   Shard& shard = keyspace.shards[known->id - keyspace.shards.front().id];
   if (auto* const appoint = std::get_if<primary::Appoint>(&*change)) {
-    appoint->merges_oldest = data.map.active_version < kSparedCopies;
+    appoint->merges_oldest = !HasFeature(data.map.active_version, Feature::kSparedCopies);
   }
   if (!primary::Apply(shard.leadership, keyspace.promise, gone, *change)) {
     return Refused(ErrorCode::kStaleEpoch, "who leads the shard was changed meanwhile");
@@ -545,35 +545,35 @@ Status Understands(const control::Command& command, std::uint32_t version) {
                (version < 2 && command.operation_case() == control::Command::kRaiseVersion) ||
                HasUnknownKinds(command.create_keyspace());
   for (const control::Promise& promise : command.bootstrap().keyspaces()) {
-    newer = newer || (IsMainEntry(promise) ? version < keyspace::kOptionalRedisDatabaseSince
+    newer = newer || (IsMainEntry(promise) ? !HasFeature(version, Feature::kOptionalRedisDatabase)
                                            : HasUnknownKinds(promise));
   }
-  if (version < kAppointedLeaders) {
+  if (!HasFeature(version, Feature::kAppointedLeaders)) {
     newer = newer || command.has_change_leadership() || IsAppointed(command.create_keyspace());
     for (const control::Promise& promise : command.bootstrap().keyspaces()) {
       newer = newer || IsAppointed(promise);
     }
   }
-  if (version < keyspace::kPbftSince) {
+  if (!HasFeature(version, Feature::kPbft)) {
     newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kPbft);
   }
-  if (version < keyspace::kMultiLeaderSince) {
+  if (!HasFeature(version, Feature::kMultiLeader)) {
     newer = newer || IsOf(command.create_keyspace(), keyspace::Replication::kMultiLeader);
   }
-  if (version < kUsers) newer = newer || command.has_change_users();
-  if (version < kRangeShards) {
+  if (!HasFeature(version, Feature::kUsers)) newer = newer || command.has_change_users();
+  if (!HasFeature(version, Feature::kRangeShards)) {
     newer = newer || command.create_keyspace().partition() != 0 || command.has_change_border() ||
             command.has_end_border_work() || command.has_limit_ranges();
   }
-  if (version < keyspace::kStreamsSince) {
+  if (!HasFeature(version, Feature::kStreams)) {
     newer = newer || command.create_keyspace().partition() >=
                          static_cast<std::uint32_t>(keyspace::Partition::kByStream);
   }
-  if (version < kPolicies) {
+  if (!HasFeature(version, Feature::kPolicies)) {
     newer = newer || command.operation_case() >= control::Command::kUndrainNode ||
             !command.add_node().join_token().empty();
   }
-  if (version < keyspace::kTablesSince) {
+  if (!HasFeature(version, Feature::kTables)) {
     const auto holds_tables = [](const control::Promise& promise) {
       return promise.partition() == static_cast<std::uint32_t>(keyspace::Partition::kByToken);
     };
@@ -582,8 +582,9 @@ Status Understands(const control::Command& command, std::uint32_t version) {
             holds_tables(command.create_keyspace()) ||
             std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
   }
-  if (version < kExpectedSince) newer = newer || IsExpectation(command.change_setting());
-  if (version < kAnyDoor) {
+  if (!HasFeature(version, Feature::kExpectations))
+    newer = newer || IsExpectation(command.change_setting());
+  if (!HasFeature(version, Feature::kAnyDoor)) {
     newer = newer || !command.add_node().node().doors().empty();
     for (const control::Node& node : command.bootstrap().nodes()) {
       newer = newer || !node.doors().empty();

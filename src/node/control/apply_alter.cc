@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/alteration.h"
 #include "keyspace/pbft.h"
 #include "keyspace/redis_database.h"
@@ -71,7 +72,7 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     const auto* const part = std::ranges::find(kParts, name, &Part::name);
     if (name == kRevision) {
       revision = value;
-    } else if (name == kRedisDatabasePart && version >= keyspace::kOptionalRedisDatabaseSince &&
+    } else if (name == kRedisDatabasePart && HasFeature(version, Feature::kOptionalRedisDatabase) &&
                value <= keyspace::kNoRedisDatabase) {
       promise.redis_database = static_cast<std::uint32_t>(value);
     } else if (name.starts_with(kDataCenterPart) && keyspace::HoldsTables(promise) &&
@@ -185,7 +186,7 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
                     "vote."});
   }
   const bool grows = to->replicas != keyspace.promise.replicas && keyspace::MovesSeldom(*to);
-  if (grows && data.map.active_version < keyspace::kPbftGrowsSince) {
+  if (grows && !HasFeature(data.map.active_version, Feature::kPbftGrowth)) {
     return Refused({ErrorCode::kUnimplemented, Outcome::kNotApplied,
                     "More replicas of a pbft keyspace: not before all nodes run this version."});
   }

@@ -18,10 +18,8 @@ inline constexpr char kPromiseSetting[] = "promise";
 inline constexpr char kWantedAck[] = "wanted_ack";
 /// What it is called from now on: not kept as a setting, but made so. See RenamingText.
 inline constexpr char kNameSetting[] = "name";
-/// From this version on, dropping a keyspace revokes the grants that name it.
-inline constexpr std::uint32_t kDropRevokesSince = 10;
 /// Drops the keyspace and keeps those grants, for a successor of the same name. Its value is
-/// ignored, and it is not stored. Requires kDropRevokesSince.
+/// ignored, and it is not stored. Requires Feature::kDropRevokesGrants.
 inline constexpr char kDropKeepingGrantsSetting[] = "drop_keeping_grants";
 
 /// What differs between two promises, as a value of kPromiseSetting: "replicas=5 write=3". Whom a

@@ -2,6 +2,7 @@
 
 #include "node/control/apply_alter.h"
 #include "access/users.h"
+#include "base/feature.h"
 
 #include <gtest/gtest.h>
 
@@ -137,11 +138,11 @@ TEST_F(ApplyAlter, DroppingAKeyspaceRevokesItsGrants) {
   data_.users = std::make_shared<const access::Users>(users);
   control::Command drop;
   drop.set_drop_keyspace("cart");
-  data_.map.active_version = kDropRevokesSince - 1;
+  data_.map.active_version = MinVersionOf(Feature::kDropRevokesGrants) - 1;
   EXPECT_TRUE(Do(drop).has_value());
   EXPECT_EQ(*data_.users, users);
 
-  data_.map.active_version = kDropRevokesSince;
+  data_.map.active_version = MinVersionOf(Feature::kDropRevokesGrants);
   Create({.name = "cart"});
   EXPECT_TRUE(Set("cart", kDropKeepingGrantsSetting, "yes").has_value());
   EXPECT_EQ(Do(drop).error().code, ErrorCode::kNoKeyspace);

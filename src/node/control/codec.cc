@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/control/apply_policy.h"
 #include "node/control/apply_schema.h"
 #include "node/control/users_codec.h"
@@ -38,7 +39,7 @@ const DoorField* FieldOf(std::string_view door) {
 }  // namespace
 
 placement::DoorAddresses KnownAt(std::uint32_t version, placement::DoorAddresses addresses) {
-  if (version >= kAnyDoor) return addresses;
+  if (HasFeature(version, Feature::kAnyDoor)) return addresses;
   std::erase_if(addresses, [](const auto& one) { return FieldOf(one.first) == nullptr; });
   return addresses;
 }

@@ -21,15 +21,13 @@ namespace coterie::node {
 struct Founders {
   std::vector<NodeId> nodes;  ///< ascending; empty: not of such a keyspace
   /// Every replica was lost, and the group began anew with these in this epoch; 0: it never did, or
-  /// before kBirths.
+  /// before Feature::kBirths.
   Epoch birth;
   /// Of a range shard: where it ended then; "": nowhere.
   std::string end{};
   bool operator==(const Founders&) const = default;
 };
 
-/// From this version on a node may have other doors than the first three.
-inline constexpr std::uint32_t kAnyDoor = 4;
 /// What may be said of `addresses` in a command while `version` is active.
 placement::DoorAddresses KnownAt(std::uint32_t version, placement::DoorAddresses addresses);
 
@@ -43,15 +41,6 @@ struct ControlData {
   access::UsersPtr users = std::make_shared<const access::Users>();  ///< never null
   PolicyPtr policy = std::make_shared<const Policy>();               ///< never null
 };
-
-/// From this version on keyspaces may have leaders that are appointed.
-inline constexpr std::uint32_t kAppointedLeaders = 5;
-/// From this version on a group that begins anew can be told from the one that was lost.
-inline constexpr std::uint32_t kBirths = 6;
-/// From this version on there may be users, roles and grants.
-inline constexpr std::uint32_t kUsers = 6;
-/// From this version on there may be shards that begin at keys.
-inline constexpr std::uint32_t kRangeShards = 6;
 
 // Between values and their messages. The inverse answers nullopt for what this version cannot mean:
 // an unknown phase or kind, an id of 0, or a name twice.

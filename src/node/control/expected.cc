@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "base/feature.h"
+
 namespace coterie::node {
 namespace {
 
@@ -43,7 +45,7 @@ std::vector<std::string> ExpectedIn(const Policy& policy) {
 Task<Status> Expect(Control* control, OperatorControl* operators, std::string peer,
                     Instant deadline) {
   // After a start nodes have yet to say which version they are.
-  while (control->map()->active_version < kExpectedSince) {
+  while (!HasFeature(control->map()->active_version, Feature::kExpectations)) {
     if (co_await control->changed().WaitUntil(deadline)) continue;
     co_return Fail(ErrorCode::kUnimplemented, "a node of an earlier version is in the cluster");
   }

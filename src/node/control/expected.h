@@ -17,9 +17,6 @@
 // In the log each is a setting of the cluster, by its address.
 namespace coterie::node {
 
-/// The cluster's version from which on there are any.
-inline constexpr std::uint32_t kExpectedSince = 8;
-
 /// Their peer addresses: "10.0.0.4:7071".
 std::vector<std::string> ExpectedIn(const Policy& policy);
 

@@ -9,8 +9,6 @@
 
 namespace coterie::node {
 
-/// From this version on operators may tell a cluster more than its map and its users.
-inline constexpr std::uint32_t kPolicies = 7;
 inline constexpr std::size_t kSettingsMax = 2'000;
 inline constexpr std::size_t kSettingBytesMax = 256;  ///< of a name, and of a value
 inline constexpr std::size_t kJoinTokensMax = 1'000;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/events.h"
 #include "model/events/ids.h"
 #include "model/events/prepare.h"
@@ -16,9 +17,6 @@ using events::Reply;
 using events::Request;
 
 namespace {
-/// The cluster's version from which on streams are encrypted, have snapshots, and keep their order
-/// among consumers.
-constexpr std::uint32_t kSealedSince = 9;
 
 bool IsNewer(const Request& request) {
   return request.has_encrypt() || request.has_snapshot() || request.read().from_snapshot() ||
@@ -56,7 +54,8 @@ runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request r
     request.mutable_encrypt()->set_salt(events::NewId(host_.world.random()));
   }
   COT_CO_ASSIGN(const ShardId shard, co_await Find(std::move(keyspace), deadline));
-  if (IsNewer(request) && host_.control.map()->active_version < kSealedSince) {
+  if (IsNewer(request) &&
+      !HasFeature(host_.control.map()->active_version, Feature::kEncryptedEvents)) {
     co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
   }
   auto asked = request.has_shred() ? Shred(shard, request.shred(), deadline)

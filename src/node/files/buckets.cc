@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
@@ -51,7 +52,7 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
   COT_CO_TRY(CheckBucketName(bucket.name()));
   node::Control& control = service->directory().control();
   const Instant deadline = service->world().Now() + kCreateKeyspaceTimeout;
-  while (control.map()->active_version < keyspace::kFilesSince) {
+  while (!HasFeature(control.map()->active_version, Feature::kFiles)) {
     const bool changed = co_await control.changed().WaitUntil(deadline);
     if (!changed)
       co_return Refuse(kUnavailable, "File storage needs cluster version 10; upgrade all nodes.");

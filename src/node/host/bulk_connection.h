@@ -18,9 +18,6 @@ class Credentials;
 
 namespace coterie::node {
 
-/// The cluster version from which nodes accept bulk connections and the methods below.
-inline constexpr std::uint32_t kBulkSince = 10;
-
 /// Whether Transport::Call sends requests of `method` on the bulk connection. Responses return on
 /// the main connection, so the bulk data belongs in the request.
 constexpr bool IsBulkMethod(Method method) {

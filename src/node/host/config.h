@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/feature.h"
 #include "base/ids.h"
 #include "base/log.h"
 #include "base/time.h"
@@ -39,9 +40,7 @@ namespace coterie::node {
 ///      Kafka's share groups
 ///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
 inline constexpr std::uint32_t kNewestVersion = 10;
-inline constexpr std::uint32_t kSharedEngine = 3;
-inline constexpr std::uint32_t kQuiescence = 3;
-inline constexpr std::uint32_t kRecordsOnWire = 4;
+static_assert(HasAllFeatures(kNewestVersion), "A feature needs a version above kNewestVersion.");
 
 inline constexpr std::uint32_t kReactorsMax = 64;
 

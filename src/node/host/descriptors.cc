@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/host/config.h"
 #include "runtime/connections.h"
@@ -31,7 +32,7 @@ DescriptorShares SharesOf(std::size_t max) {
 }
 
 std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self) {
-  if (map.active_version >= kSharedEngine) return 4;
+  if (HasFeature(map.active_version, Feature::kSharedEngine)) return 4;
   std::size_t engines = 3;
   for (const auto& [name, keyspace] : map.keyspaces) {
     if (keyspace::TraitsOf(keyspace.promise).agreement != keyspace::Agreement::kLog) continue;

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/feature.h"
 #include "node/host/config.h"
 
 namespace coterie::node {
@@ -50,7 +51,7 @@ TEST(Descriptors, EnginesAreThoseOfTheMap) {
   map.keyspaces["lock"] = raft;
   EXPECT_EQ(EnginesOf(map, NodeId(1)), 4u);
   EXPECT_EQ(EnginesOf(map, NodeId(2)), 3u);
-  map.active_version = kSharedEngine;
+  map.active_version = MinVersionOf(Feature::kSharedEngine);
   EXPECT_EQ(EnginesOf(map, NodeId(1)), 4u);
 }
 

@@ -12,9 +12,6 @@ namespace coterie::node {
 
 class Transport;
 
-/// The cluster version from which nodes accept a connection from each reactor of a peer.
-inline constexpr std::uint32_t kReactorConnectionsSince = 10;
-
 /// The way to the other nodes from a reactor other than the first. It connects to a peer when it
 /// first has something to send. Until then, and whenever that connection is down, its frames go
 /// through the first reactor's Transport, which alone decides whether a peer is reachable.

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -59,7 +60,7 @@ std::size_t ShardTable::ReactorsNeeded() const {
 }
 
 bool ShardTable::Follow(const ControlData& data, NodeId self, std::size_t reactors) {
-  if (data.map.active_version < kShardTableSince) reactors = 1;
+  if (!HasFeature(data.map.active_version, Feature::kShardTable)) reactors = 1;
   // After a damaged log the map may be older than this table.
   std::map<ShardId, Entry> next(entries_.lower_bound(ShardId(data.map.next_shard)), entries_.end());
   bool added = false;

@@ -15,9 +15,6 @@ namespace coterie::node {
 
 struct ControlData;
 
-/// From this cluster version on, Raft groups may be on other reactors than the first.
-inline constexpr std::uint32_t kShardTableSince = 10;
-
 /// Which reactor of this node has each shard with a log. The control group and `main` are on
 /// the first one. A shard keeps its entry while this node has no replica of it, because the vote
 /// that the node last gave in its group is in that reactor's log.

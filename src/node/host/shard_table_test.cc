@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "node/control/codec.h"
 
@@ -13,7 +14,7 @@ constexpr NodeId kSelf(1);
 /// A map with the key-value shard 1, and the range shards 2 to 5.
 ControlData FourRanges() {
   ControlData data;
-  data.map.active_version = kShardTableSince;
+  data.map.active_version = MinVersionOf(Feature::kShardTable);
   data.map.keyspaces["main"].shards.push_back({.id = ShardId(1)});
   placement::Keyspace& bank = data.map.keyspaces["bank"];
   bank.promise.partition = keyspace::Partition::kRange;
@@ -81,7 +82,7 @@ TEST(ShardTable, SpreadsLastWriterShardsAndKeepsAPaxosKeyspaceTogether) {
 
 TEST(ShardTable, UsesOneReactorWhileAnOlderReleaseMayReturn) {
   ControlData data = FourRanges();
-  data.map.active_version = kShardTableSince - 1;
+  data.map.active_version = MinVersionOf(Feature::kShardTable) - 1;
   ShardTable table;
   table.Follow(data, kSelf, 4);
   EXPECT_EQ(table.ReactorsNeeded(), 1U);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <set>
 #include <utility>
+#include "base/feature.h"
 #include "mesh/names.h"
 #include "runtime/at_once.h"
 
@@ -71,7 +72,8 @@ Task<Result<std::string>> ControlPlane::ServePeer(std::string body, Instant dead
 Task<void> ControlPlane::FetchReport(NodeId node, Result<Report>* report) {
   const node::Directory& directory = parts_.shards.directory();
   if (node == directory.self()) *report = proxies_.MakeReport();
-  if (node == directory.self() || directory.map()->active_version < kMeshSince) co_return;
+  if (node == directory.self() || !HasFeature(directory.map()->active_version, Feature::kMesh))
+    co_return;
   PeerRequest request;
   request.set_report(true);
   const auto bytes = co_await parts_.shards.CallNode(

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/feature.h"
 #include "mesh/mutants.h"
 
 namespace coterie::mesh {
@@ -38,7 +39,7 @@ void Mirror::Start() { scope_.Spawn(Run()); }
 std::optional<ShardId> Mirror::shard() const {
   const placement::ClusterMapPtr map = shards_.directory().map();
   const placement::Keyspace* const found = map->Find(kMeshKeyspace);
-  if (found == nullptr || found->shards.empty() || map->active_version < kMeshSince)
+  if (found == nullptr || found->shards.empty() || !HasFeature(map->active_version, Feature::kMesh))
     return std::nullopt;
   return found->shards.front().id;
 }

@@ -18,7 +18,6 @@ inline constexpr char kIndexKey[] = "~index";
 /// Comes before the key of each record. Without it, a grant such as `kv/app` would also cover a
 /// stored record, which its user could then forge through Redis.
 inline constexpr std::string_view kRecordPrefix = "registry/";
-inline constexpr std::uint32_t kMeshSince = 10;  ///< the cluster version
 inline constexpr Duration kRegistryTimeout = 7s;
 
 /// This node's copy of the registry, which follows the keyspace's change feed. It keeps its last

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "mesh/mutants.h"
 #include "model/kv/command_codec.h"
@@ -59,7 +60,7 @@ bool Writer::leads() const {
 
 Task<Status> Writer::CreateKeyspace(Instant deadline) {
   node::Control& control = mirror_.shards().directory().control();
-  while (control.map()->active_version < kMeshSince) {
+  while (!HasFeature(control.map()->active_version, Feature::kMesh)) {
     if (world_.Now() >= deadline)
       co_return Fail(ErrorCode::kUnimplemented,
                      "The service mesh needs cluster version 10; upgrade all nodes.");

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/feature.h"
 #include "node/host/bulk_connection.h"
 #include "node/host/mutants.h"
 #include "node/ordered/log_replay.h"
@@ -264,7 +265,7 @@ TEST_F(CatchUp, ArchiveGoesWhenSpaceIsShort) {
 
 // Nothing is archived while one node is of an earlier release.
 TEST_F(CatchUp, EarlierVersionTakesSnapshot) {
-  Begin(1, kBulkSince - 1);
+  Begin(1, MinVersionOf(Feature::kBulkConnections) - 1);
   MissWrites();
   for (const NodeId id : kMembers) EXPECT_TRUE(Files(id).empty());
   ExpectSnapshot();

@@ -24,7 +24,8 @@ class SnapshotTransfer::LogReplay {
   void Start();
   /// The replica has left its group: its archived entries go.
   void Stop();
-  /// The cluster's active version is kBulkSince or later. `archive` must outlive this.
+  /// The cluster's active version is Feature::kBulkConnections or later. `archive` must outlive
+  /// this.
   void Enable(LogArchive& archive);
   bool enabled() const { return archive_ != nullptr; }
   std::uint64_t entries_taken() const { return entries_taken_; }

@@ -81,7 +81,7 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// the answer; else it may go some milliseconds later, with those to what follows.
   void OnMessage(NodeId from, std::optional<raft::Message> message, bool awaited = true);
   runtime::Notification& applied_changed() { return applied_changed_; }
-  /// Every node of the cluster knows kRecordsOnWire.
+  /// Every node of the cluster knows Feature::kRecordsOnWire.
   void SendRecords() { sends_records_ = true; }
   /// As raft::Config::quiesce_after: 0 at first.
   void SetQuiesceAfter(Duration quiesce_after);

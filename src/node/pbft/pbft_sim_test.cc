@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/feature.h"
 #include "node/pbft/testing/pbft_cluster.h"
 #include "node/testing/log_damage.h"
 
@@ -152,7 +153,7 @@ void Forget(PbftCluster& cluster) {
 // A log that has lost its end may have lost votes: its replica signs nothing any more, the other
 // three go on, and it still learns what they decide.
 TEST(Pbft, ForgetfulReplicaIsMute) {
-  PbftCluster cluster(5, keyspace::kPbftSince);
+  PbftCluster cluster(5, MinVersionOf(Feature::kPbft));
   ASSERT_EQ(cluster.Ask(kA, proven::Op::kClaim, ""), "nothing");
   Forget(cluster);
   EXPECT_EQ(cluster.Put(kB, "k", "w"), "w");

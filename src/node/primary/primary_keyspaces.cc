@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "coterie/peer.pb.h"
 #include "model/kv/store.h"
 #include "node/kind/kv_keyspace.h"
@@ -15,7 +16,6 @@ namespace {
 constexpr Duration kIdle = 1s;
 constexpr Duration kLostTailsPoll = 50ms;
 constexpr Duration kPatience = 2s;
-constexpr std::uint32_t kLostWritesCallSince = 10;
 
 /// Whether the key is as the lost change would have left it.
 bool IsRestored(kv::Store& store, const LostWrite& write) {
@@ -91,7 +91,9 @@ runtime::Task<void> PrimaryKeyspaces::FollowLoop() {
 void PrimaryKeyspaces::MindDrain(const placement::ClusterMap& map) {
   const auto self = map.nodes.find(host_.self);
   const bool drained = self != map.nodes.end() && self->second.draining;
-  if (!drained || map.active_version < kLostWritesCallSince || lost_->shards().empty()) return;
+  if (!drained || !HasFeature(map.active_version, Feature::kLostWritesCall) ||
+      lost_->shards().empty())
+    return;
   for (const auto& [id, node] : map.nodes) {
     if (node.draining || !host_.transport.connected(id)) continue;
     const auto [handed, fresh] = handed_.try_emplace(id, lost_->kept());

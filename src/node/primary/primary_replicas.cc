@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/feature.h"
 #include "node/control/apply_alter.h"
 #include "placement/sites.h"
 #include "replication/primary/succession.h"
@@ -20,8 +21,6 @@ constexpr int kStepsMax = 4;
 // A copy that is not in sync gets there when it is so close; one that is leaves when it is so far.
 constexpr std::uint64_t kLevelEntries = 256;
 constexpr std::uint64_t kLateEntries = 16384;
-// Older programs do not know what to pass on.
-constexpr std::uint32_t kRelaysSince = 8;
 
 }  // namespace
 
@@ -140,7 +139,7 @@ void PrimaryReplicas::MindRelays(const placement::ClusterMap& map, AppointedRepl
     here.cascade = {};
     return;
   }
-  if (state.idle || map.active_version < kRelaysSince) return;
+  if (state.idle || !HasFeature(map.active_version, Feature::kPrimaryRelays)) return;
   // Less than a lease: whoever is gone around stays in sync.
   const Duration patience = host_.lease * 2 / 5;
   std::vector<primary::Cascade::Copy> copies;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "model/redis/reply/reply_limits.h"
@@ -42,11 +43,6 @@ std::string Encoded(int protocol, const Error& error) {
   Reply(out, protocol).Error(error);
   return out;
 }
-
-constexpr std::uint32_t kMinitransactions = 7;  ///< the version that knows them
-constexpr std::uint32_t kEventsTogether = 8;    ///< and the one that knows records of many events
-/// And the one that can tell which of them were lost with a primary.
-constexpr std::uint32_t kLostMinitransactions = 9;
 
 /// Who follows changes asks anew after so long, of which the last part is for the replica to find
 /// out whether it would have heard of any.
@@ -172,11 +168,13 @@ RaftJobs& OrderedCommands::State::Jobs(const placement::ClusterMap& map,
   // Where a leader is appointed, revisions that went with the one before it come again.
   found.revisions_recur = keyspace::TraitsOf(promise).appointed;
   found.minitransactions =
-      map.active_version >= (found.revisions_recur ? kLostMinitransactions : kMinitransactions);
-  found.events_together = map.active_version >= kEventsTogether;
-  found.command_options = map.active_version >= kv::kCommandOptionsVersion;
-  found.large_jobs = map.active_version >= kv::kStagedTxnVersion;
-  if (!found.call_node && parts.call_at && map.active_version >= ordered::kForwardedJobsSince) {
+      HasFeature(map.active_version, found.revisions_recur ? Feature::kLostMinitransactions
+                                                           : Feature::kMinitransactions);
+  found.events_together = HasFeature(map.active_version, Feature::kEventsTogether);
+  found.command_options = HasFeature(map.active_version, Feature::kCommandOptions);
+  found.large_jobs = HasFeature(map.active_version, Feature::kStagedTxns);
+  if (!found.call_node && parts.call_at &&
+      HasFeature(map.active_version, Feature::kForwardedRedisJobs)) {
     found.call_node = std::bind_front(&State::CallLeader, this, promise.name);
   }
   return found;
@@ -531,7 +529,7 @@ Task<std::vector<std::string>> OrderedCommands::RunTogether(std::vector<Request>
 
 Task<std::optional<ordered::ExpiringKeys>> OrderedCommands::CountExpiring(Context context) {
   const bool here = IsByRange(context) || state_->parts.kv(NameOf(context)) != nullptr;
-  if (!here && context.map->active_version < ordered::ExpiringKeys::kOperationSince)
+  if (!here && !HasFeature(context.map->active_version, Feature::kExpiringKeyCounts))
     co_return std::nullopt;
   context.operation = ordered::ExpiringKeys::kOperation;
   OwnedWords words = {"DBSIZE"};

@@ -14,7 +14,6 @@ namespace coterie::redis::ordered {
 struct ExpiringKeys {
   /// As Context::operation of a DBSIZE, asks for this instead. The reply is "+COUNT MEAN_TTL_MS".
   static constexpr std::string_view kOperation = "expiring";
-  static constexpr std::uint32_t kOperationSince = 10;  ///< the format version
 
   /// Counts a key, unless it has no deadline (0) or has expired.
   void Add(std::uint64_t at_ms, std::int64_t now_ms) {

@@ -13,7 +13,6 @@
 // What a replica sends to its leader to have jobs run there, and what comes back.
 namespace coterie::redis::ordered {
 
-inline constexpr std::uint32_t kForwardedJobsSince = 10;
 /// The request travels as the `operation` of an EXEC with this argument.
 inline constexpr std::string_view kForwardedJobsWord = "JOBS";
 /// Once the replies to a request are larger, the leader leaves its other jobs to the origin.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/feature.h"
 #include "model/redis/reply/text.h"
 #include "node/redis/transaction_state.h"
 
@@ -66,7 +67,7 @@ void Transaction::State::Queue(const Context& context, Words words, Reply& reply
     return reply.Error(
         fmt::format("ERR {} is not served inside MULTI", ToUpper(context.command->name)));
   }
-  const bool large = context.map->active_version >= kv::kStagedTxnVersion &&
+  const bool large = HasFeature(context.map->active_version, Feature::kStagedTxns) &&
                      KindOf(context.keyspace->promise) == kKv;
   const std::size_t bytes_max = large ? kLargeBytesMax : kBytesMax;
   if (queued.size() == kCommandsMax || bytes + size > bytes_max) {

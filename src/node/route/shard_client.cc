@@ -6,6 +6,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
@@ -22,9 +23,6 @@ using runtime::Task;
 
 namespace {
 
-// Active versions of the cluster.
-constexpr std::uint32_t kSessionsSince = 3;
-constexpr std::uint32_t kLogSessionsSince = 6;
 constexpr Duration kSessionPause = 5ms;
 /// So long a write that is on its way waits for whoever nothing is heard of.
 constexpr Duration kSilentPatience = 1s;
@@ -53,8 +51,9 @@ bool NeedsSession(const ForwardedRequest& request, const View& view,
                   const placement::Shard& shard) {
   if (request.session == nullptr) return false;
   const std::uint32_t version = view.map->active_version;
-  if (IsLog(view)) return version >= kLogSessionsSince && ReadsAsSeen(*request.session);
-  if (!Merges(view) || version < kSessionsSince) return false;
+  if (IsLog(view))
+    return HasFeature(version, Feature::kLogSessions) && ReadsAsSeen(*request.session);
+  if (!Merges(view) || !HasFeature(version, Feature::kSessions)) return false;
   if (request.session->read) return ReadsAsSeen(*request.session);
   const keyspace::Promise& promise = view.keyspace->promise;
   return promise.read + promise.write <= shard.replicas.size();

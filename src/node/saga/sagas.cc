@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/control/needed_keyspace.h"
 
@@ -11,8 +12,6 @@ namespace coterie::node {
 using runtime::Task;
 
 namespace {
-/// The cluster's version from which on every node could go on with such a step.
-constexpr std::uint32_t kGrpcSince = 9;
 
 bool IsGrpcOrHedged(const saga::StepDefinition& step) {
   return step.hedge != Duration::zero() || !step.act.protoset.empty() ||
@@ -65,7 +64,7 @@ Task<Result<SagaStore::Defined>> Sagas::Define(std::string keyspace, std::string
                                                Instant deadline) {
   COT_CO_ASSIGN(const saga::Definition definition, saga::ParseDefinition(json));
   COT_CO_TRY(CheckCalls(definition, host_.speaks_tls, host_.directory.map()->active_version));
-  if (host_.directory.map()->active_version < kGrpcSince &&
+  if (!HasFeature(host_.directory.map()->active_version, Feature::kSagaGrpc) &&
       std::ranges::any_of(definition.steps, IsGrpcOrHedged)) {
     co_return Fail(ErrorCode::kUnimplemented,
                    "Steps with 'grpc' or 'hedge' need all nodes to be upgraded.");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "base/feature.h"
 #include "keyspace/traits.h"
 #include "node/settings/setting_text.h"
 
@@ -26,7 +27,7 @@ Result<std::string> CheckedLeaderLeases(const placement::ClusterMap& map,
     return Fail(ErrorCode::kInvalidConfig,
                 fmt::format("leader_leases = '{}': it must be yes or no.", value));
   }
-  if (*enabled && map.active_version < kLeaderLeasesSince) {
+  if (*enabled && !HasFeature(map.active_version, Feature::kLeaderLeases)) {
     return Fail(ErrorCode::kUnimplemented, "Upgrade all nodes before you enable leader_leases.");
   }
   return std::string(*enabled ? "yes" : "no");

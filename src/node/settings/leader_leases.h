@@ -15,7 +15,6 @@ namespace coterie::node {
 inline constexpr std::string_view kLeaderLeasesSetting = "leader_leases";
 inline constexpr std::string_view kLeaderLeasesHelp =
     "serve linearizable reads under a lease, which assumes that no leader's clock stops";
-inline constexpr std::uint32_t kLeaderLeasesSince = 10;
 
 bool WantsLeaderLeases(const Policy& policy, const std::string& keyspace);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "keyspace/events.h"
 #include "keyspace/streams.h"
 #include "keyspace/traits.h"
@@ -130,8 +131,9 @@ runtime::Task<Status> RaftGroups::Open(bool map_may_be_old) {
   for (const bool streams : {false, true}) {
     COT_CO_ASSIGN(const bool exists,
                   co_await host_.world.disk().Exists(SpaceDir(host_.config.data_dir, streams)));
-    const bool wanted =
-        streams || control_ == nullptr ? exists : host_.config.version >= kSharedEngine;
+    const bool wanted = streams || control_ == nullptr
+                            ? exists
+                            : HasFeature(host_.config.version, Feature::kSharedEngine);
     if (wanted) COT_CO_TRY(co_await SpaceFor(streams));
   }
   if (control_ != nullptr) COT_CO_TRY(co_await OpenKv(kMainShard, GroupStart{first_}));
@@ -221,7 +223,7 @@ runtime::Task<Status> RaftGroups::OpenEvents(ShardId shard, GroupStart start) {
 runtime::Task<Result<std::unique_ptr<storage::EngineHome>>> RaftGroups::HomeOf(ShardId shard) {
   const std::string dir = GroupDir(host_.config, shard);
   COT_CO_ASSIGN(const bool apart, co_await host_.world.disk().Exists(dir));
-  const bool may_move = control_state_.map()->active_version >= kSharedEngine;
+  const bool may_move = HasFeature(control_state_.map()->active_version, Feature::kSharedEngine);
   if (space_ == nullptr || (apart && !may_move)) {
     co_return std::make_unique<storage::DirectoryHome>(host_.world, engines_, dir);
   }
@@ -394,7 +396,7 @@ std::optional<GroupPlan> RaftGroups::PlanOf(ShardId id) const {
     to.push_back(replica.node);
   }
   // A successor must get through its wait before the other replicas campaign again.
-  plan.leases = id != kControlShard && map->active_version >= kLeaderLeasesSince &&
+  plan.leases = id != kControlShard && HasFeature(map->active_version, Feature::kLeaderLeases) &&
                 host_.config.election_timeout >= 5 * raft::kLeaseDuration &&
                 WantsLeaderLeases(*control_state_.policy(), map->KeyspaceOf(id)->promise.name);
   if (!everywhere) return plan;
@@ -524,12 +526,13 @@ runtime::Task<Status> RaftGroups::OpenGroup(const placement::Keyspace* keyspace,
 
 void RaftGroups::ApplyMap(const placement::ClusterMap& map) {
   const auto use_version = [&](RaftReplica& replica) {
-    if (map.active_version >= kRecordsOnWire) replica.SendRecords();
-    if (map.active_version >= kBulkSince) replica.snapshots().replay().Enable(archive_);
+    if (HasFeature(map.active_version, Feature::kRecordsOnWire)) replica.SendRecords();
+    if (HasFeature(map.active_version, Feature::kBulkConnections))
+      replica.snapshots().replay().Enable(archive_);
   };
   if (control_ != nullptr) use_version(control_->replica());
   for (const auto& [shard, here] : groups_) use_version(here->group().replica());
-  if (map.active_version >= kQuiescence) {
+  if (HasFeature(map.active_version, Feature::kQuiescence)) {
     for (const auto& [shard, here] : groups_) {
       here->group().replica().SetQuiesceAfter(host_.config.quiesce_after);
     }

@@ -5,14 +5,13 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/shards/range_group.h"
 
 namespace coterie::node {
 
 namespace {
-/// Older releases do not know the log command that hands locks over.
-constexpr std::uint32_t kLockHandoverSince = 10;
 constexpr Duration kTransferWithin = 2s;  // requests wait meanwhile
 constexpr Duration kRetractAgain = 20ms;
 }  // namespace
@@ -27,7 +26,7 @@ Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
 runtime::Task<Result<txn::Reply>> RangeGroup::Govern(txn::Request request, Term term,
                                                      Instant deadline) {
   if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
-  const bool hands_over = among_.active_version() >= kLockHandoverSince;
+  const bool hands_over = HasFeature(among_.active_version(), Feature::kLockHandover);
   if (hands_over && (request.has_lead() || request.has_split()) && caught_up_ != term) {
     COT_CO_TRY(co_await CatchUp(term, deadline));
     if (!Leads(term)) co_return Fail(ErrorCode::kNotLeader);
@@ -149,7 +148,7 @@ txn::ShardLoad RangeGroup::load() const {
   load.set_bytes(store_.bytes());
   load_.Tell(world_.Now(), load);
   // Moving the leader of a busy shard would cost its transactions their locks.
-  if (among_.active_version() < kLockHandoverSince) load.clear_gateway();
+  if (!HasFeature(among_.active_version(), Feature::kLockHandover)) load.clear_gateway();
   return load;
 }
 

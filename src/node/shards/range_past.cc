@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "node/shards/range_group.h"
 #include "storage/nonblocking_read.h"
@@ -17,7 +18,6 @@ constexpr std::uint64_t kClosedAfterMs = 3000;
 constexpr Duration kKeepWithin = 5s;
 constexpr Duration kKeepAgain = 1s;
 constexpr Duration kOldReaderToldFor = 5s;
-constexpr std::uint32_t kOldReadersSince = 10;  // of the cluster's versions
 /// Longer than any backup takes.
 constexpr std::uint64_t kHeldHistoryMs = 30ull * 24 * 60 * 60 * 1000;
 
@@ -104,7 +104,7 @@ void RangeGroup::NoteOldReader(const txn::Request& request) {
   const clock::HybridTime at(request.has_read() ? request.read().at() : request.refresh().after());
   if (request.read().past() || at == clock::HybridTime() || at < store_.history_begin()) return;
   if (clock::PhysicalMs(at) + history_ms_ / 2 < clock::PhysicalMs(clock_.last()) &&
-      among_.active_version() >= kOldReadersSince) {
+      HasFeature(among_.active_version(), Feature::kOldReaders)) {
     old_reader_until_ = world_.Now() + kOldReaderToldFor;
   }
 }

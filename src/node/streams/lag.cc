@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/feature.h"
 #include "keyspace/streams.h"
 #include "node/streams/stream_keyspaces.h"
 
@@ -16,7 +17,6 @@ namespace {
 constexpr Duration kLagReportValid = 1s;
 constexpr Duration kLagCallTimeout = 2s;
 constexpr Duration kLagPoll = 1ms;
-constexpr std::uint32_t kLagCallSince = 10;  // of the cluster's versions
 }  // namespace
 
 runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
@@ -33,9 +33,9 @@ runtime::Task<void> StreamKeyspaces::RefreshLag(Instant until) {
       }
       if (report.asked + kLagReportValid > host_.world.Now()) continue;
       const NodeId leader = PlaceOfShard(shard.id).leader;
-      if (map->active_version < kLagCallSince) report.lagging.clear();
+      if (!HasFeature(map->active_version, Feature::kLagCall)) report.lagging.clear();
       const bool reachable = leader == host_.self || host_.shards.IsConnected(leader);
-      if (map->active_version < kLagCallSince || !reachable) continue;
+      if (!HasFeature(map->active_version, Feature::kLagCall) || !reachable) continue;
       report.asked = host_.world.Now();
       report.pending = true;
       asked.push_back(shard.id);

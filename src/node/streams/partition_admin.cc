@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/feature.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
 #include "node/streams/stream_keyspaces.h"
@@ -10,7 +11,6 @@
 namespace coterie::node {
 
 namespace {
-constexpr std::uint32_t kHandOverCallSince = 10;  // of the cluster's versions
 constexpr Duration kLeaderPoll = 20ms;
 
 Result<std::vector<PartitionAdmin::ProducerState>> ReadProducers(const StreamReplica* here,
@@ -67,7 +67,7 @@ runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition part
   if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
   if (StreamReplica* const here = leader == host_.self ? host_.replica(place.shard) : nullptr) {
     co_await here->HandOver(preferred, deadline);
-  } else if (host_.control.map()->active_version < kHandOverCallSince) {
+  } else if (!HasFeature(host_.control.map()->active_version, Feature::kHandOverCall)) {
     co_return Fail(ErrorCode::kUnimplemented, "Leader election needs cluster version 10.");
   } else {
     std::string to;

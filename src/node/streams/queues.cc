@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/feature.h"
 #include "model/streams/in_order.h"
 #include "model/streams/priorities.h"
 #include "model/streams/store.h"
@@ -29,8 +30,6 @@ constexpr Duration kGiveBackWithin = 5s;
 constexpr std::size_t kAtOnce = 16;
 /// Of so many who receive one is given whatever there is, or some of it would wait for ever.
 constexpr std::uint64_t kAnythingOf = 8;
-constexpr std::uint32_t kMoveSince = 9;  // of the cluster's versions
-constexpr std::uint32_t kDepthSince = 10;
 
 std::uint64_t MsOf(Duration time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(
@@ -307,7 +306,8 @@ runtime::Task<Result<std::vector<Queues::State>>> StreamKeyspaces::All(std::stri
   for (auto& [name, state] : all) {
     state.name = name;
     for (const Reply& reply : replies) AddPartition(reply, state);
-    if (IsDefaultQueue(name) && host_.control.map()->active_version >= kDepthSince) {
+    if (IsDefaultQueue(name) &&
+        HasFeature(host_.control.map()->active_version, Feature::kQueueDepth)) {
       // The stored counts miss the delays and locks that began or ended since the last receive.
       state.waiting = 0;
       state.given = state.postponed = 0;
@@ -369,7 +369,7 @@ runtime::Task<Status> StreamKeyspaces::Move(Queue queue, std::uint32_t partition
                                             Instant deadline) {
   if (streams::IsInOrder(queue.name))
     co_return Fail(ErrorCode::kUnimplemented, "a queue that keeps the order of keys stays");
-  if (host_.control.map()->active_version < kMoveSince)
+  if (!HasFeature(host_.control.map()->active_version, Feature::kQueueMoves))
     co_return Fail(ErrorCode::kUnimplemented, "not before all nodes run this version");
   COT_CO_ASSIGN(Place place, Locate({queue.stream, partition}));
   Request request;

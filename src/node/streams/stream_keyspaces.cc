@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "keyspace/streams.h"
 #include "model/streams/batch.h"
@@ -21,7 +22,6 @@ namespace {
 constexpr std::size_t kNameBytesMax = 249;
 constexpr std::size_t kIdBytes = 16;
 constexpr Duration kLook = 50ms;
-constexpr std::uint32_t kDecisionsSince = 8;  // of the cluster's versions
 
 Status CheckName(std::string_view name) {
   constexpr std::string_view kAllowed =
@@ -366,7 +366,8 @@ runtime::Task<Status> StreamKeyspaces::EndTransaction(StreamPartition partition,
   end.set_producer(producer.id);
   end.set_epoch(producer.epoch);
   end.set_committed(decision.commits);
-  if (host_.control.map()->active_version >= kDecisionsSince) end.set_decision(decision.number);
+  if (HasFeature(host_.control.map()->active_version, Feature::kStreamDecisions))
+    end.set_decision(decision.number);
   COT_CO_TRY(co_await AskFirmly(place.shard, std::move(request), deadline));
   co_return Ok();
 }

@@ -4,14 +4,13 @@
 
 #include <utility>
 
+#include "base/feature.h"
 #include "node/txn/session.h"
 #include "node/txn/transactions.h"
 
 namespace coterie::node {
 
 namespace {
-/// From this version on keys are locked, and transactions may be less than serializable.
-constexpr std::uint32_t kLocks = 7;
 // A coordinator that does not answer for so long is taken for gone. If it is not, its transactions
 // begin anew.
 constexpr Duration kSilentFor = 3s;
@@ -108,7 +107,9 @@ runtime::Task<void> Transactions::ReleaseIfOrphaned(ShardId shard, txn::Owner ho
   checked_holders_.erase(checked);
 }
 
-bool Transactions::AllKnowLocks() const { return host_.control.map()->active_version >= kLocks; }
+bool Transactions::AllKnowLocks() const {
+  return HasFeature(host_.control.map()->active_version, Feature::kLocks);
+}
 
 Status Transactions::HasRoom(std::size_t bytes) const {
   if (buffered_ + bytes <= kBufferedMax) return Ok();

@@ -4,14 +4,13 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/feature.h"
 #include "node/txn/transactions.h"
 #include "txn/range_removal.h"
 
 namespace coterie::node {
 
 namespace {
-/// From this version on nodes know range tombstones.
-constexpr std::uint32_t kRangeTombstones = 8;
 constexpr Duration kAnswerWithin = 1s;
 
 /// Who has left an intent there and is gone is ended by whoever looks.
@@ -23,7 +22,7 @@ runtime::Task<Status> Look(RangeTransaction* transaction, std::string key) {
 
 runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::string begin,
                                                 std::string end, Instant deadline) {
-  if (host_.control.map()->active_version < kRangeTombstones) {
+  if (!HasFeature(host_.control.map()->active_version, Feature::kRangeTombstones)) {
     co_return Fail(ErrorCode::kUnimplemented, "range tombstones, before all nodes are upgraded");
   }
   COT_ASSERT(!end.empty());

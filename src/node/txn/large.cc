@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/txn/session.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr std::uint32_t kStreamingSince = 10;  // of the cluster's versions
 // Streaming rules out PREPARE and open savepoints, so it begins shortly before the buffer is full.
 constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
 constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
@@ -19,7 +19,7 @@ constexpr std::size_t kNodeBufferedBytes = 128u << 20;  // of all transactions: 
 }  // namespace
 
 bool Session::AllStream() const {
-  return owner_.host_.control.map()->active_version >= kStreamingSince;
+  return HasFeature(owner_.host_.control.map()->active_version, Feature::kStreamedTransactions);
 }
 
 bool Session::IsFull(std::size_t bytes_max) const {

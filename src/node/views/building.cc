@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/control/apply_alter.h"
 #include "node/control/needed_keyspace.h"
 #include "node/views/rows.h"
@@ -16,10 +17,6 @@ namespace {
 
 /// A keyspace that has this setting is a view.
 constexpr std::string_view kViewSetting = "view";
-/// From this version on keyspaces can take another name.
-constexpr std::uint32_t kRenaming = 8;
-/// And from this one on whoever works on a view knows what an outbox is.
-constexpr std::uint32_t kOutboxes = 9;
 
 bool IsView(const Policy& policy, const std::string& keyspace) {
   return policy.settings.contains({keyspace, std::string(kViewSetting)});
@@ -111,8 +108,9 @@ std::string BuildingNameOf(std::string_view name) { return std::string(name) + "
 Task<Status> BeginView(ViewControl host, view::Definition definition, Instant deadline) {
   const Directory& directory = *host.views.directory;
   Ranges* const ranges = directory.ranges();
-  const std::uint32_t since = definition.mode() == view::Definition::OUTBOX ? kOutboxes : kRenaming;
-  if (ranges == nullptr || directory.map()->active_version < since) {
+  const Feature needed = definition.mode() == view::Definition::OUTBOX ? Feature::kOutboxes
+                                                                       : Feature::kKeyspaceRenaming;
+  if (ranges == nullptr || !HasFeature(directory.map()->active_version, needed)) {
     co_return Fail(ErrorCode::kUnimplemented, "views, before all nodes are upgraded");
   }
   const std::string building = BuildingNameOf(definition.name());

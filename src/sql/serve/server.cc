@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/control/needed_keyspace.h"
 #include "sql/serve/sql_session.h"
 
@@ -16,11 +17,6 @@ using runtime::Task;
 namespace {
 constexpr std::string_view kDefault = "postgres";
 constexpr Duration kPatience = 10s;
-/// Nodes of older versions would misread what is of users' own types.
-constexpr std::uint32_t kTypesSince = 8;
-constexpr std::uint32_t kInlineViewsSince = 9;
-constexpr std::uint32_t kBindingsSince = 10;
-constexpr std::uint32_t kLargeRowsSince = 10;
 constexpr Duration kSessionsEndWithin = 5s;  ///< as long as PostgreSQL's DROP DATABASE waits
 
 bool IsDatabase(const placement::Keyspace* keyspace) {
@@ -152,16 +148,16 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   if (database != nullptr) return database;
   database = std::make_shared<Database>(world_, ranges, name);
   database->host = {.access = access_, .knows_types = [this] {
-                      return directory_.map()->active_version >= kTypesSince;
+                      return HasFeature(directory_.map()->active_version, Feature::kSqlUserTypes);
                     }};
   database->host.knows_inline_views = [this] {
-    return directory_.map()->active_version >= kInlineViewsSince;
+    return HasFeature(directory_.map()->active_version, Feature::kSqlInlineViews);
   };
   database->host.knows_bindings = [this] {
-    return directory_.map()->active_version >= kBindingsSince;
+    return HasFeature(directory_.map()->active_version, Feature::kSqlBindings);
   };
   database->host.knows_large_rows = [this] {
-    return directory_.map()->active_version >= kLargeRowsSince;
+    return HasFeature(directory_.map()->active_version, Feature::kSqlLargeRows);
   };
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {

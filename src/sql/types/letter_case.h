@@ -8,8 +8,6 @@
 
 namespace coterie::sql {
 
-inline constexpr std::uint32_t kUnicodeCaseSince = 10;  ///< the format version
-
 /// Maps each character by Unicode's simple case mapping, as the C.UTF-8 locale does. Characters
 /// newer than Unicode 15 have no case, so every node gives the same result whatever its ICU.
 std::string UnicodeLower(std::string_view text);

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/feature.h"
 #include "base/prefix_end.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
@@ -140,7 +141,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_name(std::move(name));
   out.set_select(std::move(select));
   out.set_mode(mode);
-  out.set_unicode_case(map->active_version >= kUnicodeCaseSince);
+  out.set_unicode_case(HasFeature(map->active_version, Feature::kUnicodeCase));
   out.set_schema(table->schema);
   out.set_table(table->name);
   for (std::size_t i = 0; i < from.size(); ++i) {

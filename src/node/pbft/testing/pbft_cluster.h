@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "keyspace/pbft.h"
 #include "model/proven/asker.h"
 #include "node/kind/proven.h"
@@ -46,7 +47,8 @@ class PbftCluster {
   static constexpr std::uint32_t kReplicas = 4;
 
   /// `version`: what all nodes are known to run.
-  explicit PbftCluster(std::uint64_t seed, std::uint32_t version = keyspace::kPbftGrowsSince)
+  explicit PbftCluster(std::uint64_t seed,
+                       std::uint32_t version = MinVersionOf(Feature::kPbftGrowth))
       : sim_(OptionsOf(seed)) {
     placement::ClusterMap& map = plan_;
     map.version = 1;

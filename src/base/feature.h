@@ -1,0 +1,180 @@
+#pragma once
+
+// What each format version adds to commands, records and messages. A released version is closed: a
+// new feature gets the next one, and raises kNewestVersion (node/host/config.h) to it.
+
+#include <cstdint>
+
+namespace coterie {
+
+/// Something that nodes of older versions cannot read. The enumerators' values are never stored.
+enum class Feature : std::uint8_t {
+  kSharedEngine,           ///< a node's Raft groups share a storage engine
+  kQuiescence,             ///< idle Raft groups stop their heartbeats
+  kSessions,               ///< forwarded requests carry their session
+  kRecordsOnWire,          ///< Raft entries are sent as their log records
+  kAnyDoor,                ///< nodes announce the address of any listener
+  kAppointedLeaders,       ///< primary-backup keyspaces
+  kBirths,                 ///< a re-created group differs from the lost one
+  kUsers,                  ///< users, roles and grants
+  kRangeShards,            ///< keyspaces partitioned by range
+  kKvImports,              ///< restores of key-value keyspaces
+  kLogSessions,            ///< sessions on keyspaces that have a log
+  kPbft,                   ///< PBFT keyspaces
+  kPbftMoves,              ///< PBFT replica moves, range reads, multi-key writes
+  kEvents,                 ///< event keyspaces
+  kMultiLeader,            ///< multi-leader keyspaces
+  kStreams,                ///< stream keyspaces
+  kPolicies,               ///< operators' settings in the control group
+  kMinitransactions,       ///< Redis commands as minitransactions
+  kLocks,                  ///< key locks, and isolation below serializable
+  kPbftGrowth,             ///< a PBFT keyspace can gain replicas
+  kSqlUserTypes,           ///< user-defined types in SQL
+  kPrimaryRelays,          ///< replicas relay the primary's log
+  kExpectations,           ///< the records of node/control/expected.h
+  kSparedCopies,           ///< old epoch starts merge where no copy needs them
+  kRowImports,             ///< restores of streams and events
+  kStreamDecisions,        ///< transaction markers carry a decision number
+  kKafkaConsumerProtocol,  ///< the broker assigns a group's partitions
+  kEventsTogether,         ///< one record holds many Redis events
+  kRangeTombstones,        ///< deletes of whole key ranges
+  kKeyspaceRenaming,       ///< a range keyspace can be renamed, as views need
+  kOutboxes,               ///< outbox views
+  kSqlInlineViews,         ///< inline views in SQL
+  kSagaGrpc,               ///< saga steps that call gRPC services
+  kEncryptedEvents,        ///< event encryption, snapshots, ordered consumers
+  kQueueMoves,             ///< a queue's position can be moved
+  kKafkaShareGroups,       ///< Kafka's share groups
+  kLostMinitransactions,   ///< minitransactions lost with a primary are detected
+  kTables,                 ///< wide-column keyspaces, and data centers
+  kFiles,                  ///< file storage
+  kOptionalRedisDatabase,  ///< a Redis database number may be absent or change
+  kUnicodeCase,            ///< views convert letter case by Unicode's rules
+  kSqlBindings,            ///< what version 10 adds to the SQL catalog
+  kSqlLargeRows,           ///< SQL rows larger than one value
+  kMesh,                   ///< the service registry
+  kForwardedRedisJobs,     ///< a replica forwards Redis jobs to its leader
+  kExpiringKeyCounts,      ///< a peer counts its Redis keys that expire
+  kStreamedTransactions,   ///< large transactions stream their writes
+  kLostWritesCall,         ///< the RPC about writes lost with a primary
+  kLeaderLeases,           ///< Raft leaders serve reads under a lease
+  kDropRevokesGrants,      ///< dropping a keyspace revokes its grants
+  kBulkConnections,        ///< bulk connections and their methods
+  kShardTable,             ///< Raft groups on reactors other than the first
+  kReactorConnections,     ///< a connection from each reactor of a peer
+  kOldReaders,             ///< historical readers are reported to a shard
+  kLockHandover,           ///< the log command that hands locks over
+  kLagCall,                ///< the RPC that reports lagging stream replicas
+  kHandOverCall,           ///< the RPC that transfers a partition's leadership
+  kQueueDepth,             ///< the request for a queue's depth
+  kSqsMetadata,            ///< stored metadata of SQS queues
+  kTopicSettings,          ///< further Kafka topic settings
+  kWiderStreamSettings,    ///< SQS settings, and wider values of older ones
+  kStagedTxns,             ///< the commands of model/kv/staged_txn.h
+  kCommandOptions,         ///< kv::CommandOptions on a proposal
+  kServiceHostNames,       ///< host names in the URLs of external services
+  kCount,                  ///< not a feature
+};
+
+struct FeatureVersion {
+  Feature feature;
+  std::uint32_t version;
+};
+
+/// In the order of the enum.
+inline constexpr FeatureVersion kFeatureVersions[] = {
+    {Feature::kSharedEngine, 3},
+    {Feature::kQuiescence, 3},
+    {Feature::kSessions, 3},
+    {Feature::kRecordsOnWire, 4},
+    {Feature::kAnyDoor, 4},
+    {Feature::kAppointedLeaders, 5},
+    {Feature::kBirths, 6},
+    {Feature::kUsers, 6},
+    {Feature::kRangeShards, 6},
+    {Feature::kKvImports, 6},
+    {Feature::kLogSessions, 6},
+    {Feature::kPbft, 6},
+    {Feature::kPbftMoves, 7},
+    {Feature::kEvents, 7},
+    {Feature::kMultiLeader, 7},
+    {Feature::kStreams, 7},
+    {Feature::kPolicies, 7},
+    {Feature::kMinitransactions, 7},
+    {Feature::kLocks, 7},
+    {Feature::kPbftGrowth, 8},
+    {Feature::kSqlUserTypes, 8},
+    {Feature::kPrimaryRelays, 8},
+    {Feature::kExpectations, 8},
+    {Feature::kSparedCopies, 8},
+    {Feature::kRowImports, 8},
+    {Feature::kStreamDecisions, 8},
+    {Feature::kKafkaConsumerProtocol, 8},
+    {Feature::kEventsTogether, 8},
+    {Feature::kRangeTombstones, 8},
+    {Feature::kKeyspaceRenaming, 8},
+    {Feature::kOutboxes, 9},
+    {Feature::kSqlInlineViews, 9},
+    {Feature::kSagaGrpc, 9},
+    {Feature::kEncryptedEvents, 9},
+    {Feature::kQueueMoves, 9},
+    {Feature::kKafkaShareGroups, 9},
+    {Feature::kLostMinitransactions, 9},
+    {Feature::kTables, 10},
+    {Feature::kFiles, 10},
+    {Feature::kOptionalRedisDatabase, 10},
+    {Feature::kUnicodeCase, 10},
+    {Feature::kSqlBindings, 10},
+    {Feature::kSqlLargeRows, 10},
+    {Feature::kMesh, 10},
+    {Feature::kForwardedRedisJobs, 10},
+    {Feature::kExpiringKeyCounts, 10},
+    {Feature::kStreamedTransactions, 10},
+    {Feature::kLostWritesCall, 10},
+    {Feature::kLeaderLeases, 10},
+    {Feature::kDropRevokesGrants, 10},
+    {Feature::kBulkConnections, 10},
+    {Feature::kShardTable, 10},
+    {Feature::kReactorConnections, 10},
+    {Feature::kOldReaders, 10},
+    {Feature::kLockHandover, 10},
+    {Feature::kLagCall, 10},
+    {Feature::kHandOverCall, 10},
+    {Feature::kQueueDepth, 10},
+    {Feature::kSqsMetadata, 10},
+    {Feature::kTopicSettings, 10},
+    {Feature::kWiderStreamSettings, 10},
+    {Feature::kStagedTxns, 10},
+    {Feature::kCommandOptions, 10},
+    {Feature::kServiceHostNames, 10},
+};
+
+static_assert(
+    [] {
+      int next = 0;
+      for (const FeatureVersion& row : kFeatureVersions) {
+        if (static_cast<int>(row.feature) != next++) return false;
+      }
+      return next == static_cast<int>(Feature::kCount);
+    }(),
+    "kFeatureVersions needs one row for each feature, in the order of the enum.");
+
+/// The first format version that has `feature`.
+constexpr std::uint32_t MinVersionOf(Feature feature) {
+  return kFeatureVersions[static_cast<int>(feature)].version;
+}
+
+/// Whether format `version` has `feature`. A node may write or send a feature only if the cluster's
+/// active version has it.
+constexpr bool HasFeature(std::uint32_t version, Feature feature) {
+  return version >= MinVersionOf(feature);
+}
+
+constexpr bool HasAllFeatures(std::uint32_t version) {
+  for (const FeatureVersion& row : kFeatureVersions) {
+    if (!HasFeature(version, row.feature)) return false;
+  }
+  return true;
+}
+
+}  // namespace coterie
