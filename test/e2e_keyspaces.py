@@ -67,6 +67,42 @@ def redis_numbers_change_online():
         claim(numbers(demo) == {"main": None, "quiet": None, "redis": 300}, "the numbers survive a restart", numbers(demo))
 
 
+def an_empty_default_keyspace_gives_up_database_0():
+    zero = ("--redis-database", 0)
+    with DemoCluster(options=PRODUCTION) as demo:
+        wait_for("database 0 serves", lambda: redis_cli(demo, "SET", "owner", "redis") == "OK")
+        for name in ("cart", "redis"):
+            refused(demo, "which has keys", "keyspace", "create", name, "--replication", "raft", *zero)
+        claim(redis_cli(demo, "DEL", "owner") == "1", "the key is still in database 0")
+        refused(demo, "COT-0010", "keyspace", "create", "main", "--replication", "raft", *zero)
+        refused(demo, "COT-0010", "keyspace", "create", "control", "--replication", "raft", *zero)
+        refused(demo, "5 replicas", "keyspace", "create", "wide", "--replication", "raft", "--replicas", 5, *zero)
+        refused(demo, "keyspace drop redis", "keyspace", "create", "redis", "--replication", "leaderless", *zero)
+        succeeds(demo, "keyspace", "create", "redis", "--replication", "raft", *zero)
+        claim(numbers(demo) == {"main": None, "redis": 0}, "none of that changes the default keyspace", numbers(demo))
+
+        succeeds(demo, "keyspace", "alter", "main", *zero)
+        wait_for("`alter` takes the number", lambda: numbers(demo) == {"main": 0, "redis": None})
+        succeeds(demo, "keyspace", "alter", "main", "--redis-database", "none")
+        succeeds(demo, "keyspace", "alter", "redis", *zero)
+        succeeds(demo, "keyspace", "create", "cart", "--replication", "leaderless", *zero)
+        wait_for("database 0 serves again", lambda: redis_cli(demo, "SET", "owner", "cart") == "OK")
+        succeeds(demo, "demo", "--stop")
+        succeeds(demo, "demo", "--detach", "--dir", demo.directory)
+        claim(numbers(demo) == {"main": None, "redis": None, "cart": 0}, "`create` takes it for good", numbers(demo))
+        wait_for("database 0 has its key", lambda: redis_cli(demo, "GET", "owner") == "cart")
+
+
+def a_write_during_the_move_stays_in_database_0():
+    with DemoCluster(options=PRODUCTION) as demo, ThreadPoolExecutor(1) as pool:
+        wait_for("database 0 serves", lambda: redis_cli(demo, "DBSIZE") == "0")
+        create = pool.submit(demo.coterie, "keyspace", "create", "cart", "--replication", "raft", "--redis-database", 0)
+        wait_for("a write is acknowledged", lambda: redis_cli(demo, "SET", "owner", "client") == "OK")
+        created = create.result()
+        claim(created.code == 0 or "which has keys" in created.err, "either the move or the write comes first", created)
+        wait_for("database 0 has the write", lambda: redis_cli(demo, "GET", "owner") == "client")
+
+
 def a_restore_brings_the_numbers_back():
     with tempfile.TemporaryDirectory() as home:
         backup = Path(home, "backup")
@@ -131,4 +167,5 @@ def kv_serves_every_keyspace():
 
 
 if __name__ == "__main__":
-    main(redis_numbers_change_online, a_restore_brings_the_numbers_back, kv_serves_every_keyspace)
+    main(redis_numbers_change_online, an_empty_default_keyspace_gives_up_database_0, a_write_during_the_move_stays_in_database_0,
+         a_restore_brings_the_numbers_back, kv_serves_every_keyspace)

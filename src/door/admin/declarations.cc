@@ -10,6 +10,7 @@
 #include "base/feature.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
+#include "door/admin/default_keyspace.h"
 #include "keyspace/alteration.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
@@ -84,7 +85,9 @@ AsyncResponse CreateKeyspace(Call* call) {
   // To the control keyspace 0 is "any": who names it and cannot have it is told so here.
   const ClusterMapPtr before = call->parts.control->map();
   const Keyspace* const owner = before->FindDatabase(declared->promise.redis_database);
-  if (declared->names_database && owner != nullptr) {
+  const bool takes_default =
+      declared->names_database && MayTakeFromDefault(*call, declared->promise.redis_database);
+  if (declared->names_database && owner != nullptr && !takes_default) {
     co_return Fail(ErrorCode::kPromiseContradiction,
                    fmt::format("redis database {} conflicts with keyspace '{}', which has it.",
                                declared->promise.redis_database, owner->promise.name));
@@ -98,7 +101,11 @@ AsyncResponse CreateKeyspace(Call* call) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
   const std::string name = promise->name;
-  COT_CO_TRY(co_await call->parts.control->CreateKeyspace(std::move(*promise), call->deadline));
+  if (takes_default) {
+    COT_CO_TRY(co_await CreateWithDatabaseZero(call, std::move(*promise)));
+  } else {
+    COT_CO_TRY(co_await call->parts.control->CreateKeyspace(std::move(*promise), call->deadline));
+  }
   if (!level->empty()) {
     const Status told = co_await SetReadLevel(call, name, *level);
     if (!told) {
@@ -131,7 +138,9 @@ AsyncResponse AlterKeyspace(Call* call) {
   if (to->redis_database != before.redis_database) {
     COT_CO_TRY(co_await AwaitOptionalRedisDatabases(call));
   }
-  if (*to != before) {
+  if (name != keyspace::kRedisKeyspace && MayTakeFromDefault(*call, to->redis_database)) {
+    COT_CO_TRY(co_await AlterToDatabaseZero(call, *to));
+  } else if (*to != before) {
     COT_CO_TRY(co_await node::AlterKeyspace(call->parts.control, &call->node.operators(), *to,
                                             call->deadline));
   }
