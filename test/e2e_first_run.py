@@ -53,6 +53,16 @@ def without_flags_a_node_serves_every_protocol():
         machines.run(1, "coterie user list --user root --password-file - <password")
 
 
+def status_waits_quietly_for_a_node_to_start():
+    with Machines(1) as machines:
+        machines.install(1, BINARY)
+        in_vain = machines.attempt(1, "coterie status --wait healthy --timeout 1s")
+        claim(in_vain.code == 2 and in_vain.err.count("No running demo") == 1, "a wait that finds no cluster says so once", in_vain)
+        machines.start(1, ["sh", "-c", "sleep 2; exec coterie start"])
+        waited = machines.attempt(1, "coterie status --wait healthy")
+        claim(waited.code == 0 and "COT-" not in waited.err, "a wait that succeeds prints no error", waited)
+
+
 def the_packaged_configuration_skips_ports_in_use():
     with Machines(1) as machines:
         machines.install(1, BINARY)
@@ -83,6 +93,7 @@ def the_packaged_configuration_skips_ports_in_use():
 
 if __name__ == "__main__":
     if Machines.can():
-        main(without_flags_a_node_serves_every_protocol, the_packaged_configuration_skips_ports_in_use)
+        main(without_flags_a_node_serves_every_protocol, status_waits_quietly_for_a_node_to_start,
+             the_packaged_configuration_skips_ports_in_use)
     else:
         skip("the first run on default ports, which needs root, network namespaces and overlay mounts")

@@ -3,6 +3,7 @@
 
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,12 +45,16 @@ struct Seen {
   bool healthy = false;
   bool denied = false;  ///< waiting does not correct a password
   std::string text;
+  std::optional<Error> not_found{};  ///< not printed yet: the cluster may be about to start
 };
 
 Seen Look(const StatusOptions& options) {
   // A node answers from what it knows by itself, so silence means trouble, not a slow majority.
   constexpr Duration kPatience = 800ms;
   Result<std::vector<NodeView>> nodes = FindNodes(options.cluster, kPatience);
+  if (!nodes && ExitCodeFor(nodes.error()) == kExitCannotConnect) {
+    return {.code = kExitCannotConnect, .text = {}, .not_found = nodes.error()};
+  }
   if (!nodes) return {.code = Complain(nodes.error())};
   const Result<Json> map = NewestMapOf(*nodes, "/keyspaces", kPatience);
   const ClusterView view = Judge(std::move(*nodes), map ? (*map)["keyspaces"] : Json());
@@ -77,6 +82,7 @@ int ShowStatus(const StatusOptions& options) {
     const Seen seen = Look(options);
     if (seen.denied) return seen.code;
     const bool waits = !options.wait.empty() && !seen.healthy && MonotonicNow() < deadline;
+    if (seen.not_found && !waits) Complain(*seen.not_found);
     if (options.watch) {
       // From the upper left, over what was there.
       fmt::print("{}{}", IsTerminal(STDOUT_FILENO) ? "\x1b[H\x1b[2J" : "", seen.text);
