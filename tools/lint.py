@@ -82,7 +82,8 @@ def with_changed_inputs(files: Sequence[Path], root: Path) -> list[Path]:
     commit = (root / RECORD).read_text().strip() if (root / RECORD).exists() else ""
     if not commit or not has_commit(root, commit):
         return list(files)
-    names = {*git(root, "diff", "-z", "--name-only", "--no-renames", commit), *git(root, "ls-files", "-z", "--others", "--exclude-standard")}
+    names = {*git(root, "diff", "-z", "--name-only", "--no-renames", commit),
+             *git(root, "ls-files", "-z", "--others", "--exclude-standard")}
     if names & COMMON_INPUTS:
         return list(files)
     changed = {root / name for name in names if name}

@@ -66,7 +66,8 @@ class Lint(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done)
 
     def test_slow_linters_check_the_files_whose_inputs_changed_since_the_recorded_commit(self):
-        self.write({"src/naming_test.cc": '#include "outer.h"\n\nclass lower_case {};\n', "src/outer.h": '#include "inner.h"\n', "src/inner.h": ""})
+        self.write({"src/naming_test.cc": '#include "outer.h"\n\nclass lower_case {};\n',
+                    "src/outer.h": '#include "inner.h"\n', "src/inner.h": ""})
         self.commit()
         self.write({"tools/linted-commit.txt": subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=self.root, text=True)})
 

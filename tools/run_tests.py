@@ -2,7 +2,7 @@
 """Builds and runs the tests for `make test` and its relatives, and ends with what failed and what was skipped.
 
 One ctest run schedules everything after the binary: it builds each test program as a fixture (cmake/tests.cmake), starts a test as soon as
-its program is linked, and starts long tests first. Tests of whole clusters mostly wait, so more tests run at once than there are processors.
+its program is linked, and starts long tests first. Tests of whole clusters mostly wait, so several tests run for each processor.
 """
 
 import argparse

@@ -43,7 +43,8 @@ class Runner(unittest.TestCase):
         self.assertRegex(summary, r"(?s)Slowest tests:.* s  slow\n.*% idle  sample\n.*3 passed, 0 failed")
 
     def test_a_failed_build_fails_the_run_and_its_tests(self):
-        code, summary = self.summary(TESTS + "add_test(build_broken false)\nset_tests_properties(build_broken PROPERTIES FIXTURES_SETUP large)\n")
+        broken = "add_test(build_broken false)\nset_tests_properties(build_broken PROPERTIES FIXTURES_SETUP large)\n"
+        code, summary = self.summary(TESTS + broken)
         self.assertEqual(code, 1)
         self.assertIn("Failed:\n  build_broken\n  slow\n2 passed, 2 failed", summary)
 
