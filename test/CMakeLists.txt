@@ -4,7 +4,7 @@
 # Debian's interpreter has Debian's python3-redis and python3-psycopg2.
 find_program(DEBIAN_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
-# coterie_script_test(NAME SCRIPT ARGS ... ENVIRONMENT ... [LABEL long])
+# coterie_script_test(NAME SCRIPT ARGS ... ENVIRONMENT ... [LABEL long|peers])
 function(coterie_script_test name script)
   cmake_parse_arguments(ARG "" "LABEL" "ARGS;ENVIRONMENT" ${ARGN})
   add_test(NAME ${name} COMMAND ${DEBIAN_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARG_ARGS})
@@ -17,6 +17,7 @@ set(binary $<TARGET_FILE:coterie>)
 
 file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
 list(REMOVE_ITEM scripts e2e_upgrade.py)  # it needs an older binary: `make upgrade`
+list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py)  # they have other labels, below
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
   coterie_script_test(${name} ${script} ARGS ${binary})
@@ -43,8 +44,15 @@ coterie_client_packages(kurrent_clients "^e2e_events")
 coterie_client_packages(cql_clients "^e2e_cql")
 coterie_client_packages(cassandra "^e2e_cql_peer")
 coterie_client_packages(file_clients "^e2e_files")
-coterie_client_packages(mesh_clients "^e2e_(mesh|console)")
-coterie_client_packages(jaeger "^e2e_cql_jaeger")
+coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|tls)|console)")
+
+# `make test-peers`: the tests that start programs from conda-forge. Only these need micromamba.
+coterie_script_test(mesh_peers_packages redis_software/packages.py LABEL peers
+                    ARGS ${CMAKE_BINARY_DIR}/mesh_peers ${CMAKE_CURRENT_SOURCE_DIR}/mesh_peers)
+set_tests_properties(mesh_peers_packages PROPERTIES FIXTURES_SETUP mesh_peers)
+coterie_script_test(mesh_consul_peers e2e_mesh_peer.py LABEL peers ARGS ${binary})
+coterie_script_test(mesh_consumers_peers mesh_consumers.py LABEL peers ARGS ${binary})
+set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_REQUIRED mesh_peers)
 
 # `make test-long`: longer runs of subjects that also have a short run above.
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)

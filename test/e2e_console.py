@@ -14,7 +14,7 @@ from selenium.webdriver import ActionChains, Keys
 
 from browser import chromium
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, run, wait_for
-from mesh_support import Backend, at, proxy, register, send
+from mesh_support import Backend, at, proxy, register, require_clients, send
 
 HTML = "<img src=x id=planted>&amp;"
 ADMIN = at(1, 7070)
@@ -271,6 +271,7 @@ def a_user_sees_only_what_is_granted(page):
     page.shows("Log in to Coterie")
 
 
+require_clients("python")
 main(
     the_overview_has_live_charts,
     keys_of_every_type,

@@ -10,7 +10,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import BINARY, NETWORK, DemoCluster, claim, does, main, run, wait_for
-from mesh_support import Backend, apply, at, mesh, proxy, register, send
+from mesh_support import Backend, apply, at, mesh, proxy, register, require_clients, send
 
 WEB, OTHERS_WEB, PLAIN, GATEWAY = at(20, 9001), at(21, 9001), at(20, 9002), at(21, 8000)
 VERSIONS = {11: "v1", 12: "v2"}
@@ -261,6 +261,7 @@ def the_demo_runs_with_and_without_envoy(demo):
     claim(refused.code == 1 and "Install it" in refused.err, "the command says how to get Envoy", refused)
 
 
+require_clients("python")
 main(
     sidecars_use_mutual_tls,
     a_split_holds_after_a_node_is_killed,

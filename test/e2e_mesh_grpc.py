@@ -8,7 +8,9 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import HERE, DemoCluster, claim, does, main, wait_for
-from mesh_support import PACKAGES, apply, at, consul, mesh, register, start
+from mesh_support import PACKAGES, apply, at, consul, mesh, register, require_clients, start
+
+require_clients("python", "java", "javascript")
 
 # isort: split
 import grpc

@@ -8,7 +8,7 @@ import re
 from urllib.parse import quote
 
 from demo_cluster import NETWORK, DemoCluster, claim, main, wait_for
-from mesh_support import at, send, start
+from mesh_support import at, require_peers, send, start
 
 DRAW = random.Random(int(os.environ.get("SEED", "1")))
 KEYS, SERVICES, STATES = ("a", "a/", "a/b", "a/b/c", "ab", "é y"), ("web", "db"), ("passing", "warning", "critical")
@@ -195,4 +195,5 @@ def responses_are_equal(demo):
         claim(got == expected, f"request {number}: {request}", f"Consul:  {expected}", f"Coterie: {got}")
 
 
+require_peers()
 main(responses_are_equal, cluster=DemoCluster(nodes=1))

@@ -4,7 +4,7 @@
 import shutil
 
 from demo_cluster import DemoCluster, claim, does, main, run, wait_for
-from mesh_support import Backend, at, dig, mesh, proxy, send
+from mesh_support import Backend, at, dig, mesh, proxy, require_clients, send
 
 
 def curl(certs, address, path, *words):
@@ -90,6 +90,7 @@ def dns_has_the_permissions_of_its_user(demo):
     claim("NXDOMAIN" in dig("vault.service.consul"), "vault is not")
 
 
+require_clients("python")
 main(
     no_listener_trusts_a_workload,
     a_sidecar_works_with_few_grants,

@@ -11,14 +11,25 @@ import sys
 import threading
 from types import SimpleNamespace
 
-from demo_cluster import BINARY, NETWORK, claim, does, run, skip
+from demo_cluster import BINARY, NETWORK, claim, does, run
+from software import fetched
 
 PACKAGES = BINARY.parent / "mesh_clients"
-if not all((PACKAGES / language / "complete").exists() for language in ("python", "conda", "java", "javascript")):
-    skip("the packages of test/mesh_clients are not installed")
-    sys.exit(0)
 sys.path.insert(0, str(PACKAGES / "python/lib"))
-os.environ["PATH"] = f"{PACKAGES}/python/lib/envoy/_bin:{PACKAGES}/conda/env/bin:{os.environ['PATH']}"
+os.environ["PATH"] = f"{PACKAGES}/python/lib/envoy/_bin:{os.environ['PATH']}"
+
+
+def require_clients(*languages):
+    """Ends the test, as skipped, unless those packages of test/mesh_clients were fetched. Envoy is among Python's."""
+    if len(fetched(languages, PACKAGES)) < len(languages):
+        sys.exit(0)
+
+
+def require_peers():
+    """Puts conda-forge's Consul, Traefik and Prometheus first in PATH. Ends the test, as skipped, unless they were fetched."""
+    peers = BINARY.parent / "mesh_peers"
+    fetched(["conda"], peers)
+    os.environ["PATH"] = f"{peers}/conda/env/bin:{os.environ['PATH']}"
 
 
 def at(host, port):
@@ -47,6 +58,10 @@ def register(service, host, node=1, **fields):
 
 def dig(*words, node=1):
     return run("dig", f"@{NETWORK}.{node}", "-p", "8600", "+timeout=30", *words).out
+
+
+def hosts(name, *words, node=1):
+    return sorted(int(line.rpartition(".")[2]) for line in dig("+short", name, *words, node=node).split())
 
 
 def mesh(demo, *words, **more):
