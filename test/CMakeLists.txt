@@ -54,7 +54,7 @@ coterie_script_test(mesh_consul_peers e2e_mesh_peer.py LABEL peers ARGS ${binary
 coterie_script_test(mesh_consumers_peers mesh_consumers.py LABEL peers ARGS ${binary})
 set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_REQUIRED mesh_peers)
 
-# `make test-long`: longer runs of subjects that also have a short run above.
+# `make test-long`: longer runs of subjects that also have a short run above, and large third-party programs.
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)
 set_tests_properties(judge_long PROPERTIES TIMEOUT 1800)
 coterie_script_test(tls_rotation_long e2e_tls.py LABEL long ARGS ${binary} ENVIRONMENT ROTATION_SECONDS=180)
@@ -69,6 +69,10 @@ coterie_script_test(cql_peer_long e2e_cql_peer.py LABEL long ARGS ${binary} ENVI
 set_tests_properties(cql_peer_long PROPERTIES FIXTURES_REQUIRED "cql_clients;cassandra" TIMEOUT 7200)
 coterie_script_test(cql_large_long e2e_cql.py LABEL long ARGS ${binary} compression large_partition ENVIRONMENT ROWS=1000000)
 set_tests_properties(cql_large_long PROPERTIES FIXTURES_REQUIRED cql_clients)
+coterie_script_test(jaeger_packages redis_software/packages.py LABEL long ARGS ${CMAKE_BINARY_DIR}/jaeger ${CMAKE_CURRENT_SOURCE_DIR}/jaeger)
+set_tests_properties(jaeger_packages PROPERTIES FIXTURES_SETUP jaeger)
+coterie_script_test(cql_jaeger_long e2e_cql_jaeger.py LABEL long ARGS ${binary})
+set_tests_properties(cql_jaeger_long PROPERTIES FIXTURES_REQUIRED "cql_clients;jaeger")
 coterie_script_test(mesh_rotation_long e2e_mesh_envoy.py LABEL long ARGS ${binary} sidecars certificates ENVIRONMENT ROTATIONS=12)
 set_tests_properties(mesh_rotation_long PROPERTIES FIXTURES_REQUIRED mesh_clients)
 coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)
