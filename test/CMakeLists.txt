@@ -11,7 +11,9 @@ function(coterie_script_test name script)
   if(NOT ARG_LABEL)
     set(ARG_LABEL e2e)
   endif()
-  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1200 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;${ARG_ENVIRONMENT}")
+  # Python compiles each module once for all tests, and writes the bytecode outside the source tree.
+  set(bytecode "PYTHONDONTWRITEBYTECODE=;PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache")
+  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1200 ENVIRONMENT "${bytecode};${ARG_ENVIRONMENT}")
 endfunction()
 set(binary $<TARGET_FILE:coterie>)
 

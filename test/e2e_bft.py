@@ -94,7 +94,7 @@ def build_go(path):
     if not shutil.which("go"):
         skip("the Go client, since Go is not installed")
         return None
-    environment = {"GOFLAGS": "-mod=mod"}
+    environment = {"GOFLAGS": "-mod=mod", "CGO_ENABLED": "0"}  # as packages.py builds, so that Go's cache serves both
     return ThreadPoolExecutor(1).submit(run, "go", "build", "-C", CLIENTS / "go", "-o", path, "./cmd/coterie-bft",
                                         environment=environment, timeout=500)
 

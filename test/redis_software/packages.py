@@ -6,6 +6,7 @@ usage: packages.py DIRECTORY [SOURCES]   SOURCES: what describes it; by default 
 What is there already stays. A language that is not installed, or whose packages cannot be fetched, is skipped, which is a failure with
 CI=true. A test program of ours that does not compile is always a failure. Nothing is installed on the machine."""
 
+import fcntl
 import hashlib
 import os
 import shutil
@@ -21,11 +22,15 @@ HERE = Path(sys.argv[2] if len(sys.argv) > 2 else __file__).resolve()
 HERE = HERE if HERE.is_dir() else HERE.parent
 SECONDS = 540  # ends a hang of an index
 
+# Maven runs too briefly for the optimizing compiler to pay off.
+ENVIRONMENT = {"CGO_ENABLED": "0", "MAVEN_OPTS": f"-XX:TieredStopAtLevel=1 -XX:+UseSerialGC {os.environ.get('MAVEN_OPTS', '')}"}
+
 # language: what it is described by, the commands that fetch it into the working directory
+# The tests import few of the modules that pip installs, so Python compiles them on first use (PYTHONPYCACHEPREFIX in test/CMakeLists.txt).
 FETCHES = {
     "python": (["requirements.txt"],
                [[sys.executable, "-m", "pip", "install", "--quiet", "--retries", "1", "--timeout", "30", "--disable-pip-version-check",
-                 "--root-user-action", "ignore", "--target", "lib", "--requirement", "requirements.txt"]]),
+                 "--root-user-action", "ignore", "--no-compile", "--target", "lib", "--requirement", "requirements.txt"]]),
     "javascript": (["package.json"],
                    [["npm", "install", "--loglevel=error", "--no-audit", "--no-fund", "--ignore-scripts", "--fetch-retries=1", "--fetch-timeout=30000"]]),
     "go": (["go/go.mod", "go/go.sum", "go/main.go"], [["go", "mod", "download"]]),
@@ -36,20 +41,29 @@ FETCHES = {
              [["mvn", "--batch-mode", "--quiet", "dependency:copy-dependencies", "-DincludeScope=runtime", "-DoutputDirectory=lib"]]),
 }
 # language: the command that compiles our program against what was fetched
-BUILDS = {"go": ["go", "build", "-o", "software", "."], "java": ["javac", "-cp", "lib/*", "-d", "classes", "Software.java"]}
+BUILDS = {"go": ["go", "build", "-ldflags=-w", "-o", "software", "."],
+          "java": ["javac", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-cp", "lib/*", "-d", "classes", "Software.java"]}
 
 
 def error_of(command, home):
     """Why the command failed, or None."""
     try:
         done = subprocess.run(command, cwd=home, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS,
-                              env={**os.environ, "CGO_ENABLED": "0"})
+                              env={**os.environ, **ENVIRONMENT})
     except FileNotFoundError:
         return f"{command[0]} is not installed"
     except subprocess.TimeoutExpired:
         return f"{command[0]} did not end in {SECONDS} s"
     output = (done.stderr + done.stdout).strip().splitlines()[-10:]
     return "\n    ".join([f"{command[0]} failed:", *output]) if done.returncode != 0 else None
+
+
+def build_error(language, home):
+    """Why our program does not compile, or None. Builds of one language take turns: two at once would both compile the packages
+    that they share, such as Go's standard library, before either is in the cache."""
+    with open(home.parents[1] / f"{language}-build.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return error_of(BUILDS[language], home)
 
 
 def fetch(language, directory):
@@ -71,7 +85,7 @@ def fetch(language, directory):
         if error := error_of(command, home):
             skip(f"the {language} packages of test/{HERE.name}/{sources[0]}: {error}")
             return False
-    error = error_of(BUILDS[language], home) if language in BUILDS else None
+    error = build_error(language, home) if language in BUILDS else None
     claim(not error, f"test/{HERE.name}/{sources[-1]} compiles", error)
     complete.write_text(digest)
     return True
