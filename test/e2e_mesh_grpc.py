@@ -12,9 +12,8 @@ from mesh_support import PACKAGES, apply, at, consul, mesh, register, require_cl
 
 require_clients("python", "java", "javascript")
 
-# isort: split
-import grpc
-from envoy.service.discovery.v3.discovery_pb2 import DiscoveryRequest, DiscoveryResponse
+import grpc  # noqa: E402
+from envoy.service.discovery.v3.discovery_pb2 import DiscoveryRequest, DiscoveryResponse  # noqa: E402
 
 PROGRAM = HERE / "mesh_clients/program.py"
 PROGRAMS = {
