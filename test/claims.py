@@ -15,6 +15,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 SECONDS = 1100  # of all tests of a file, below ctest's TIMEOUT, which would neither say where they hang nor stop their nodes
 LINES, COLUMNS = 48, 400  # of all failures, in short
+AT_END = contextlib.ExitStack()  # closed after the last test; atexit would not do, because a failed run ends with os._exit
 
 # What says that there is no answer yet, and not that it is wrong: nobody listens, or what came lacks what is looked for.
 NO_ANSWER = (OSError, http.client.HTTPException, subprocess.TimeoutExpired, ValueError, LookupError)
@@ -49,9 +50,10 @@ def skip(what):
 
 def wait_for(what, condition, seconds=300, evidence=lambda: ""):
     """The condition's first true value; who gives no answer is asked again. The limit only ends a hang: no claim is about speed."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
+    deadline = began + seconds
     while True:
-        silence = ""
+        silence, asked = "", time.monotonic()
         try:
             if value := condition():
                 return value
@@ -63,7 +65,9 @@ def wait_for(what, condition, seconds=300, evidence=lambda: ""):
             except NO_ANSWER as error:
                 seen = f"no evidence: {reason(error)}"
             claim(False, f"in {seconds} s: {what}", *filter(None, (silence, seen)))
-        time.sleep(0.05)
+        # A long wait polls a costly condition, such as one that starts a process, less often. A cheap one may be watching for a brief state.
+        now = time.monotonic()
+        time.sleep(max(0.05, min(0.25, (now - began) / 8, (now - asked) * 10)))
 
 
 def reason(error):
@@ -109,7 +113,7 @@ def main(*tests, cluster=None, seconds=None):
         threading.__excepthook__(what)
     threading.excepthook = died
     end_after(seconds or SECONDS)
-    with cluster or contextlib.nullcontext():
+    with AT_END, cluster or contextlib.nullcontext():
         for test in chosen:
             dead.clear()
             began = time.monotonic()
