@@ -14,7 +14,7 @@ import urllib.request
 import zlib
 from pathlib import Path
 
-from claims import Failure, claim, end_after, main, skip, wait_for  # noqa: F401 (tests have them from here)
+from claims import AT_END, Failure, claim, end_after, main, skip, wait_for  # noqa: F401 (tests have them from here)
 
 HERE = Path(__file__).resolve().parent
 BINARY = Path(sys.argv[1]).resolve() if len(sys.argv) > 1 else None
@@ -85,6 +85,7 @@ class DemoCluster:
         self.first_address = first_address
 
     def __enter__(self):
+        stop_shared_cluster()  # it has the same addresses
         # A failing claim inside __enter__ must not leave nodes behind either.
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
         self.home = tempfile.TemporaryDirectory(prefix="coterie-e2e-")
@@ -198,6 +199,27 @@ class DemoCluster:
     def _leader(self):
         status = self.coterie("status", "--output", "json")
         return status.json()["leader"] if status.code == 0 else None
+
+
+_idle = []  # the shared cluster, between two tests that use it
+
+
+@contextlib.contextmanager
+def shared_cluster(nodes=3):
+    """A cluster for tests that inject no fault and use names of their own. It keeps running for the next such test of the file, unless
+    this one fails or another cluster starts in between. List these tests next to each other in `main`."""
+    demo = _idle.pop() if _idle and _idle[0].count == nodes else DemoCluster(nodes).__enter__()
+    with contextlib.ExitStack() as on_failure:
+        on_failure.push(demo)
+        yield demo
+        on_failure.pop_all()
+    _idle.append(demo)
+
+
+@AT_END.callback
+def stop_shared_cluster():
+    if _idle:
+        _idle.pop().__exit__(None, None, None)
 
 
 @contextlib.contextmanager

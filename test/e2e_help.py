@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 
-from demo_cluster import BINARY, DemoCluster, claim, main, run, skip, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, main, run, shared_cluster, skip, wait_for
 
 
 def commands():
@@ -62,7 +62,7 @@ def completion():
 
 
 def manual():
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         pages = demo.path / "man"
         claim(demo.coterie("man", pages).code == 0, "the manual pages are written")
         if not shutil.which("groff"):
@@ -104,7 +104,7 @@ def standard_names():
             claim(shown.code == 0 and f"Usage: {command['path']} " in shown.out, f"{alias} is `{command['path']}`", shown)
         for flags in (option["flags"] for option in command["options"] if "--patience" in option["flags"]):
             claim("--timeout" in flags, f"`{command['path']}` takes --timeout", flags)
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         for flag in ("--timeout", "--patience"):
             done = demo.coterie("status", "--wait", "Healthy", flag, "120s", "--output", "JSON")
             claim(done.code == 0 and done.json()["nodes"], f"{flag} works, and values take any letter case", done)

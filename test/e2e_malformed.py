@@ -13,9 +13,10 @@ import resource
 import socket
 import ssl
 import struct
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from demo_cluster import DemoCluster, claim, main, run, wait_for
+from demo_cluster import DemoCluster, claim, main, run, shared_cluster, wait_for
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, RST, SETTINGS, PING, GOAWAY, WINDOW, CONTINUATION = 0, 1, 3, 4, 6, 7, 8, 9
@@ -63,14 +64,23 @@ def talk(address, port, *chunks, answers=False):
     return answer
 
 
+def talk_at_once(talks, answers=False):
+    """The answers to (address, port, chunk) each. Most of a talk is the wait for silence, so they run side by side."""
+    with ThreadPoolExecutor(10) as pool:
+        return list(pool.map(lambda one: talk(*one, answers=answers), talks))
+
+
 class Watched:
     """A cluster whose nodes must outlive what is done to them."""
+
+    first_size = {}  # by process
 
     def __init__(self, demo):
         self.demo = demo
         self.addresses = [node["address"] for node in demo.nodes.values()]
         self.pids = [node["pid"] for node in demo.coterie_state()["nodes"]]
-        self.size = [self.mib(pid) for pid in self.pids]
+        # On a shared cluster growth counts from the first test, or memory that an earlier one freed would hide it.
+        self.size = [self.first_size.setdefault(pid, self.mib(pid)) for pid in self.pids]
         demo.done("put", "before", "attack")
 
     def mib(self, pid):
@@ -86,7 +96,7 @@ class Watched:
 
 
 def broken_http2_ends_its_connection_only():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         watched = Watched(demo)
         hello = PREFACE + frame(SETTINGS, 0, 0)
         put = b"/etcdserverpb.KV/Put"
@@ -106,13 +116,12 @@ def broken_http2_ends_its_connection_only():
             "HTTP/1 with a bad length": b"POST / HTTP/1.1\r\nContent-Length: -5\r\n\r\n",
         }
         for name, chunk in attacks.items():
-            for address in watched.addresses:
-                talk(address, 2379, chunk)
+            talk_at_once((address, 2379, chunk) for address in watched.addresses)
             watched.check(name)
 
 
 def broken_messages_are_answered_with_an_error():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         watched = Watched(demo)
         hello = PREFACE + frame(SETTINGS, 0, 0) + frame(SETTINGS, 1, 0)
         deep = b""
@@ -128,8 +137,8 @@ def broken_messages_are_answered_with_an_error():
         }
         for path in (b"/etcdserverpb.KV/Put", b"/etcdserverpb.KV/Range", b"/etcdserverpb.KV/Txn", b"/etcdserverpb.Watch/Watch",
                      b"/etcdserverpb.Lease/LeaseKeepAlive", b"/etcdserverpb.Nothing/Nothing", b"nonsense"):
-            for name, body in bodies.items():
-                answer = talk(watched.addresses[0], 2379, hello + call(path, body), answers=True)
+            talks = [(watched.addresses[0], 2379, hello + call(path, body)) for body in bodies.values()]
+            for name, answer in zip(bodies, talk_at_once(talks, answers=True)):
                 claim(answer, f"{path.decode()} answers {name}")
             watched.check(path.decode())
 
@@ -142,19 +151,17 @@ def varint(number):
 
 
 def garbage_on_peer_and_admin_ports_is_dropped():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         watched = Watched(demo)
         random.seed(7)
         for port in (7070, 7071):
-            for number in range(40):
-                size = random.choice([1, 8, 64, 4096, 200000])
-                talk(watched.addresses[number % 3], port, random.randbytes(size))
+            talk_at_once((watched.addresses[number % 3], port, random.randbytes(random.choice([1, 8, 64, 4096, 200000])))
+                         for number in range(40))
             for head in (b"\xff" * 64, struct.pack("<I", 0xFFFFFFF0) + bytes(60), struct.pack(">I", 0x7FFFFFFF) + bytes(60),
                          PREFACE, b"GET /status HTTP/1.1\r\nHost: x\r\n" + b"A: b\r\n" * 50000,
                          b"POST /fault?to=99999999999999999999&cut=x HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n",
                          b"GET /../../etc/passwd HTTP/1.1\r\nHost: x\r\n\r\n"):
-                for address in watched.addresses:
-                    answer = talk(address, port, head)
+                for answer in talk_at_once((address, port, head) for address in watched.addresses):
                     claim(b"root:" not in answer, "files are not served")
             watched.check(f"garbage on port {port}")
         for name in demo.nodes:  # connections between nodes stand: a write needs them
@@ -162,7 +169,7 @@ def garbage_on_peer_and_admin_ports_is_dropped():
 
 
 def idle_connections_do_not_shut_clients_out():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         watched = Watched(demo)
         held = []
         try:
@@ -230,9 +237,9 @@ def broken_handshakes(demo, watched):
         for _ in range(chance.choice((1, 4, 32))):
             copy[chance.randrange(5, len(copy))] = chance.randrange(256)
         broken.append(bytes(copy))
-    for number, chunk in enumerate(broken):
-        for port in (2379, 6379, 7070, 7071) if number < 10 else [(2379, 6379, 7070, 7071)[number % 4]]:
-            talk(watched.addresses[number % 3], port, chunk)
+    ports = (2379, 6379, 7070, 7071)
+    talk_at_once((watched.addresses[number % 3], port, chunk)
+                 for number, chunk in enumerate(broken) for port in (ports if number < 10 else [ports[number % 4]]))
     watched.check("broken handshakes")
 
 

@@ -12,7 +12,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, skip, small_disks, wait_for
+from demo_cluster import BINARY, NETWORK, DemoCluster, claim, main, run, shared_cluster, skip, small_disks, wait_for
 
 HOST = f"{NETWORK}.31"
 LISTEN = [f"--etcd-listen={HOST}:2379", f"--admin-listen={HOST}:7070", f"--peer-listen={HOST}:7071"]
@@ -69,7 +69,7 @@ def a_port_in_use_is_named():
 
 
 def a_demo_on_used_ports_leaves_nothing_running():
-    with DemoCluster() as demo, tempfile.TemporaryDirectory() as home:
+    with shared_cluster() as demo, tempfile.TemporaryDirectory() as home:
         other = {"XDG_RUNTIME_DIR": home}
         second = [BINARY, "demo", "--detach", "--dir", f"{home}/second", "--first-address", f"{NETWORK}.3"]
         refused(run(*second, environment=other), 4, "COT-0004", "n1", f"{NETWORK}.3:2379")
@@ -226,7 +226,7 @@ def the_doctor_knows_a_node_behind_tls():
 
 
 def faults_are_refused_where_they_make_no_sense():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         refused(demo.coterie("fault", "kill", "n7"), 1, "COT-0001", "n1, n2, n3")
         refused(demo.coterie("fault", "cut", "n1", "n1"), 1, "COT-0001", "itself")
         refused(demo.coterie("fault", "delay", "n1", "n2", "soon"), 1, "COT-0001", "1ms to 60s")
@@ -236,7 +236,7 @@ def faults_are_refused_where_they_make_no_sense():
 
 
 def what_a_person_mistypes_is_named_and_what_is_lost_is_asked_for():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         create = lambda database: demo.coterie("keyspace", "create", "x", "--replication", "raft",
                                                "--redis-database", database)
         refused(create(0), 1, "COT-0009", "keyspace 'cart', which has it")
@@ -257,7 +257,7 @@ def what_a_person_mistypes_is_named_and_what_is_lost_is_asked_for():
 
 
 def files_of_a_node_are_its_users_alone_and_a_closed_terminal_does_not_end_it():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         demo.done("put", "k", "v")
         for path in demo.directory.rglob("*"):
             claim(path.stat().st_mode & 0o077 == 0, f"{path} is its user's alone", oct(path.stat().st_mode))
@@ -273,7 +273,7 @@ def files_of_a_node_are_its_users_alone_and_a_closed_terminal_does_not_end_it():
 
 
 def endpoints_may_be_names():
-    with DemoCluster() as demo:
+    with shared_cluster() as demo:
         missing = demo.coterie("status", "--endpoints", "no-such-host.invalid:7070")
         refused(missing, 2, "COT-3007", "no-such-host.invalid")
         elsewhere = demo.coterie("status", "--endpoints", "localhost:7")
@@ -282,8 +282,9 @@ def endpoints_may_be_names():
 
 if __name__ == "__main__":
     main(a_wrong_configuration_is_refused_with_its_place, a_port_in_use_is_named,
-         a_demo_on_used_ports_leaves_nothing_running, data_of_others_is_refused_and_left_alone,
+         data_of_others_is_refused_and_left_alone,
          a_full_disk_refuses_writes_and_nothing_else, a_limit_of_file_sizes_is_named, faults_and_status_need_a_demo,
          the_doctor_of_a_node_looks_at_no_other_cluster, the_doctor_knows_a_node_behind_tls,
-         faults_are_refused_where_they_make_no_sense, what_a_person_mistypes_is_named_and_what_is_lost_is_asked_for,
-         files_of_a_node_are_its_users_alone_and_a_closed_terminal_does_not_end_it, endpoints_may_be_names)
+         a_demo_on_used_ports_leaves_nothing_running, faults_are_refused_where_they_make_no_sense, endpoints_may_be_names,
+         files_of_a_node_are_its_users_alone_and_a_closed_terminal_does_not_end_it,
+         what_a_person_mistypes_is_named_and_what_is_lost_is_asked_for)

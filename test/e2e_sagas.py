@@ -18,7 +18,7 @@ from pathlib import Path
 
 import grpc
 
-from demo_cluster import NETWORK, DemoCluster, claim, main, run, wait_for
+from demo_cluster import NETWORK, DemoCluster, claim, main, run, shared_cluster, wait_for
 
 ORDERS = int(os.environ.get("ORDERS", "200"))
 ENDED = ("completed", "compensated")
@@ -268,7 +268,7 @@ def people_use_it_by_hand():
     odd.daemon_threads = True
     threading.Thread(target=odd.serve_forever, daemon=True).start()
     url = f"http://{NETWORK}.98:8000"
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         saga = lambda *words: demo.coterie("saga", *words)
         hello = {"saga": "hello", "steps": [{"id": "greet", "http": {"url": f"{url}/good"}, "compensate": {"http": {"url": f"{url}/refuses"}}},
                                             {"id": "paid", "signal": "paid"}, {"id": "end", "keys": [{"op": "put", "key": "k", "value": "${paid.by}"}]}]}
@@ -328,7 +328,7 @@ def people_use_it_by_hand():
 
 
 def files_are_read_as_people_save_them():
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         path = demo.path / "order.json"
 
         def run_with(text, *words):

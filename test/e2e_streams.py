@@ -7,7 +7,7 @@ import threading
 import urllib.error
 import urllib.request
 
-from demo_cluster import DemoCluster, claim, main, wait_for
+from demo_cluster import DemoCluster, claim, main, shared_cluster, wait_for
 
 
 def ask(demo, node, path, body=None, method=None):
@@ -78,7 +78,7 @@ def records_survive_a_killed_leader():
 
 
 def workers_share_a_stream():
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         wait_for("a stream is made", lambda: demo.coterie("stream", "create", "jobs").code == 0)
         claim(demo.coterie("stream", "produce", "jobs", "one", "two", "three").code == 0, "there is work")
 
@@ -109,7 +109,7 @@ def workers_share_a_stream():
 
 
 def people_use_them_by_hand():
-    with DemoCluster(nodes=1) as demo:
+    with shared_cluster(nodes=1) as demo:
         wait_for("a stream is made", lambda: demo.coterie("stream", "create", "clicks", "--partitions", "2").code == 0)
         again = demo.coterie("stream", "create", "clicks")
         claim(again.code == 4 and "COT-4060" in again.err, "its name is taken", again)
