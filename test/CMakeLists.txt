@@ -4,24 +4,29 @@
 # Debian's interpreter has Debian's python3-redis and python3-psycopg2.
 find_program(DEBIAN_PYTHON3 python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
 
-# coterie_script_test(NAME SCRIPT ARGS ... ENVIRONMENT ... [LABEL long])
+# coterie_script_test(NAME SCRIPT ARGS ... ENVIRONMENT ... [LABEL long|peers])
 function(coterie_script_test name script)
   cmake_parse_arguments(ARG "" "LABEL" "ARGS;ENVIRONMENT" ${ARGN})
   add_test(NAME ${name} COMMAND ${DEBIAN_PYTHON3} ${CMAKE_CURRENT_SOURCE_DIR}/${script} ${ARG_ARGS})
   if(NOT ARG_LABEL)
     set(ARG_LABEL e2e)
   endif()
-  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1200 ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1;${ARG_ENVIRONMENT}")
+  # Python compiles each module once for all tests, and writes the bytecode outside the source tree.
+  set(bytecode "PYTHONDONTWRITEBYTECODE=;PYTHONPYCACHEPREFIX=${CMAKE_BINARY_DIR}/pycache")
+  set_tests_properties(${name} PROPERTIES LABELS ${ARG_LABEL} TIMEOUT 1200 ENVIRONMENT "${bytecode};${ARG_ENVIRONMENT}")
 endfunction()
 set(binary $<TARGET_FILE:coterie>)
 
 file(GLOB scripts RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS e2e_*.py)
 list(REMOVE_ITEM scripts e2e_upgrade.py)  # it needs an older binary: `make upgrade`
+list(REMOVE_ITEM scripts e2e_mesh_peer.py e2e_cql_jaeger.py)  # they have other labels, below
 foreach(script ${scripts} failover.py package.py tpcc.py)
   cmake_path(GET script STEM name)
   coterie_script_test(${name} ${script} ARGS ${binary})
 endforeach()
 coterie_script_test(judge_short judge/judge.py ARGS ${binary} --seconds 25 --seed 1)
+# A new build folder has no measured times, so ctest would start these long tests last and end the run with idle processors.
+set_tests_properties(e2e_verify e2e_check_perf failover package tpcc judge_short PROPERTIES COST 200)
 coterie_script_test(claims claims_test.py LABEL tidy)
 coterie_script_test(skips skips_test.py LABEL tidy)
 
@@ -43,10 +48,17 @@ coterie_client_packages(kurrent_clients "^e2e_events")
 coterie_client_packages(cql_clients "^e2e_cql")
 coterie_client_packages(cassandra "^e2e_cql_peer")
 coterie_client_packages(file_clients "^e2e_files")
-coterie_client_packages(mesh_clients "^e2e_(mesh|console)")
-coterie_client_packages(jaeger "^e2e_cql_jaeger")
+coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|tls)|console)")
 
-# `make test-long`: longer runs of subjects that also have a short run above.
+# `make test-peers`: the tests that start programs from conda-forge. Only these need micromamba.
+coterie_script_test(mesh_peers_packages redis_software/packages.py LABEL peers
+                    ARGS ${CMAKE_BINARY_DIR}/mesh_peers ${CMAKE_CURRENT_SOURCE_DIR}/mesh_peers)
+set_tests_properties(mesh_peers_packages PROPERTIES FIXTURES_SETUP mesh_peers)
+coterie_script_test(mesh_consul_peers e2e_mesh_peer.py LABEL peers ARGS ${binary})
+coterie_script_test(mesh_consumers_peers mesh_consumers.py LABEL peers ARGS ${binary})
+set_tests_properties(mesh_consul_peers mesh_consumers_peers PROPERTIES FIXTURES_REQUIRED mesh_peers)
+
+# `make test-long`: longer runs of subjects that also have a short run above, and large third-party programs.
 coterie_script_test(judge_long judge/judge.py LABEL long ARGS ${binary} --seconds 600 --seed 2 --churn)
 set_tests_properties(judge_long PROPERTIES TIMEOUT 1800)
 coterie_script_test(tls_rotation_long e2e_tls.py LABEL long ARGS ${binary} ENVIRONMENT ROTATION_SECONDS=180)
@@ -61,6 +73,10 @@ coterie_script_test(cql_peer_long e2e_cql_peer.py LABEL long ARGS ${binary} ENVI
 set_tests_properties(cql_peer_long PROPERTIES FIXTURES_REQUIRED "cql_clients;cassandra" TIMEOUT 7200)
 coterie_script_test(cql_large_long e2e_cql.py LABEL long ARGS ${binary} compression large_partition ENVIRONMENT ROWS=1000000)
 set_tests_properties(cql_large_long PROPERTIES FIXTURES_REQUIRED cql_clients)
+coterie_script_test(jaeger_packages redis_software/packages.py LABEL long ARGS ${CMAKE_BINARY_DIR}/jaeger ${CMAKE_CURRENT_SOURCE_DIR}/jaeger)
+set_tests_properties(jaeger_packages PROPERTIES FIXTURES_SETUP jaeger)
+coterie_script_test(cql_jaeger_long e2e_cql_jaeger.py LABEL long ARGS ${binary})
+set_tests_properties(cql_jaeger_long PROPERTIES FIXTURES_REQUIRED "cql_clients;jaeger")
 coterie_script_test(mesh_rotation_long e2e_mesh_envoy.py LABEL long ARGS ${binary} sidecars certificates ENVIRONMENT ROTATIONS=12)
 set_tests_properties(mesh_rotation_long PROPERTIES FIXTURES_REQUIRED mesh_clients)
 coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)

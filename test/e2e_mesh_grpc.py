@@ -8,11 +8,12 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import HERE, DemoCluster, claim, does, main, wait_for
-from mesh_support import PACKAGES, apply, at, consul, mesh, register, start
+from mesh_support import PACKAGES, apply, at, consul, mesh, register, require_clients, start
 
-# isort: split
-import grpc
-from envoy.service.discovery.v3.discovery_pb2 import DiscoveryRequest, DiscoveryResponse
+require_clients("python", "java", "javascript")
+
+import grpc  # noqa: E402
+from envoy.service.discovery.v3.discovery_pb2 import DiscoveryRequest, DiscoveryResponse  # noqa: E402
 
 PROGRAM = HERE / "mesh_clients/program.py"
 PROGRAMS = {
