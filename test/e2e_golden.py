@@ -10,15 +10,68 @@ import signal
 import subprocess
 import sys
 import tempfile
+from dataclasses import dataclass
 from pathlib import Path
 
 from claims import claim, main, wait_for
-from golden import checks
+from golden import checks, checks_v10
 from golden.loopback import isolate
 
 HERE = Path(__file__).resolve().parent
-ARCHIVES = {int(path.name[1:].partition(".")[0]): path for path in (HERE / "golden").glob("v*.tar.xz")}
 NEWEST = int(re.search(r"kNewestVersion = (\d+);", (HERE.parent / "src/node/host/config.h").read_text())[1])
+
+
+@dataclass
+class Archive:
+    """What add_version.py writes: every kind of object of its time, with authentication and an encrypted backup."""
+
+    path: Path
+    user = "root"
+    demo_options = ()
+
+    @property
+    def name(self):
+        return self.path.name.removesuffix(".tar.xz")
+
+    @property
+    def has_v10_objects(self):
+        return int(self.name[1:]) > 10  # those of version 10 itself are in an archive of their own
+
+    def restore_options(self, home):
+        return "--key-file", str(home / "backup.key")
+
+    def stored_values(self, restored):
+        yield checks.keyspaces(checks.KEYSPACES | (checks_v10.KEYSPACES if self.has_v10_objects else set()))
+        yield from checks.stored_values(restored)
+        if self.has_v10_objects:
+            yield from checks_v10.stored_values(self.user, redis_keyspace="k1-raft")
+
+    def continued_work(self):
+        yield from checks.continued_work()
+        if self.has_v10_objects:
+            yield from checks_v10.continued_work(self.user)
+
+
+class V10Additions(Archive):
+    """Only the objects that version 10 added, beside the keyspaces of `coterie start`, without authentication or encryption."""
+
+    user = ""
+    demo_options = ("--production-defaults",)
+
+    def restore_options(self, home):
+        return ()
+
+    def stored_values(self, restored):
+        yield checks.keyspaces(checks_v10.KEYSPACES | {"main raft", "postgres raft", "redis raft"})
+        yield from checks_v10.stored_values(self.user, redis_keyspace="redis")
+
+    def continued_work(self):
+        return checks_v10.continued_work(self.user)
+
+
+VERSIONS = {int(match[1]): path for path in (HERE / "golden").iterdir() if (match := re.fullmatch(r"v(\d+)\.tar\.xz", path.name))}
+LATER_RELEASES = [*(Archive(VERSIONS[version]) for version in sorted(VERSIONS.keys() - {1})),
+                  V10Additions(HERE / "golden/v10-additions.tar.xz")]
 
 
 def must(answer):
@@ -46,10 +99,10 @@ def wait_for_newest_version():
 
 
 @contextlib.contextmanager
-def unpacked(version):
+def unpacked(path):
     with tempfile.TemporaryDirectory(prefix="coterie-golden-") as name:
         os.environ.update(XDG_RUNTIME_DIR=name, XDG_CONFIG_HOME=name)
-        must(checks.run("tar", "-C", name, "--no-same-owner", "-xJf", str(ARCHIVES[version])))
+        must(checks.run("tar", "-C", name, "--no-same-owner", "-xJf", str(path)))
         try:
             yield Path(name)
         except BaseException:
@@ -72,9 +125,9 @@ def nodes(home, *names):
 
 
 @contextlib.contextmanager
-def demo(directory, user="root"):
+def demo(directory, user, options):
     try:
-        must(checks.run(sys.argv[1], "demo", "--detach", "--nodes", "3", "--dir", str(directory), user=""))
+        must(checks.run(sys.argv[1], "demo", "--detach", "--nodes", "3", "--dir", str(directory), *options, user=""))
         wait_for_newest_version()
         must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=user))
         yield
@@ -83,7 +136,7 @@ def demo(directory, user="root"):
 
 
 def the_first_release_opens():
-    with unpacked(1) as home:
+    with unpacked(VERSIONS[1]) as home:
         with nodes(home, "n1", "n2"):
             compare("at version 1", checks.first_release())
             claim(active_version(1) == 1, "the version stays while a node has not run the new binary")
@@ -96,25 +149,25 @@ def the_first_release_opens():
 
 
 def later_releases_open():
-    for version in sorted(ARCHIVES.keys() - {1}):
-        with unpacked(version) as home:
-            with demo(home / "demo"):
-                compare(f"v{version}", checks.stored_values(restored=False))
-            with demo(home / "demo"):
-                compare(f"v{version} after a restart", [*checks.stored_values(restored=False), *checks.continued_work()])
+    for archive in LATER_RELEASES:
+        with unpacked(archive.path) as home:
+            with demo(home / "demo", archive.user, archive.demo_options):
+                compare(archive.name, archive.stored_values(restored=False))
+            with demo(home / "demo", archive.user, archive.demo_options):
+                compare(f"{archive.name} after a restart", [*archive.stored_values(restored=False), *archive.continued_work()])
 
 
 def their_backups_restore():
-    for version in sorted(ARCHIVES.keys() - {1}):
-        with unpacked(version) as home, demo(home / "restored", user=""):
-            must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", "--key-file", str(home / "backup.key"), user=""))
-            must(checks.coterie("status", "--wait", "healthy", "--patience", "150s"))
-            compare(f"v{version}'s backup", [*checks.stored_values(restored=True), *checks.continued_work()])
+    for archive in LATER_RELEASES:
+        with unpacked(archive.path) as home, demo(home / "restored", "", archive.demo_options):
+            must(checks.coterie("backup", "restore", str(home / "backup"), "--everything", *archive.restore_options(home), user=""))
+            must(checks.coterie("status", "--wait", "healthy", "--patience", "150s", user=archive.user))
+            compare(f"{archive.name}'s backup", [*archive.stored_values(restored=True), *archive.continued_work()])
 
 
 def every_released_version_is_stored():
     """Versions 2 to 8 were never released, and the newest may be unreleased."""
-    missing = {1, 9, *range(9, NEWEST)} - ARCHIVES.keys()
+    missing = {1, 9, 10, *range(9, NEWEST)} - VERSIONS.keys()
     claim(not missing, "test/golden/add_version.py was run with the binary of each released version", missing)
 
 

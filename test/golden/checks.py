@@ -1,4 +1,4 @@
-"""Every value that the stored clusters hold. add_version.py wrote those of version 9 and later."""
+"""The values of the first release, and of the objects that version 9 could store. checks_v10.py has those of newer objects."""
 
 import json
 import os
@@ -44,11 +44,11 @@ REDIS: dict[str, tuple[int, dict[str, str]]] = {
     "k7-siblings": (9, {"GET text": '"plain"'}),
     "k8-sites": (10, {**STRINGS, **LATE, **MERGING, "XLEN stream": "1"}),
 }
-KINDS = (
-    "cart leaderless, event-keys raft, eventstore raft, k1-raft raft, k2-range raft, k3-sync primary, "
-    "k4-semi-sync primary, k5-async primary, k6-lww leaderless, k7-siblings leaderless, k8-sites multi-leader, "
-    "live-views raft, lock paxos, main raft, postgres raft, revenue raft, sagas raft, streams raft"
-)
+KEYSPACES = {
+    "cart leaderless", "event-keys raft", "eventstore raft", "k1-raft raft", "k2-range raft", "k3-sync primary",
+    "k4-semi-sync primary", "k5-async primary", "k6-lww leaderless", "k7-siblings leaderless", "k8-sites multi-leader",
+    "live-views raft", "lock paxos", "main raft", "postgres raft", "revenue raft", "sagas raft", "streams raft",
+}
 SQL = {
     "SELECT * FROM customer ORDER BY mood": "2|Bo|sad|Bonn\n3|Cy|fine|Jena\n1|Ann|happy|Bonn",
     "SELECT id FROM customer WHERE name = 'Bo'": "2",
@@ -77,7 +77,7 @@ class Case:
     repeatable: bool = True  # a replica may be catching up, so a read is retried
 
 
-def run(*words: str, user: str = "root") -> str:
+def run(*words: str, user: str = "root", stdin: str = "") -> str:
     """The command's output, or its error."""
     environment = {k: v for k, v in os.environ.items() if not k.startswith(("COTERIE_", "PG"))}
     environment |= {"ETCDCTL_API": "3", "ETCDCTL_DIAL_TIMEOUT": "60s", "no_proxy": "*", "PGTZ": "UTC", "PGCLIENTENCODING": "UTF8"}
@@ -85,10 +85,6 @@ def run(*words: str, user: str = "root") -> str:
         password = f"{user}-password"
         environment |= {"COTERIE_USER": user, "COTERIE_PASSWORD": password, "ETCDCTL_USER": f"{user}:{password}",
                         "PGUSER": user, "PGPASSWORD": password, "REDISCLI_AUTH": password}
-    return finish(words, environment, "")
-
-
-def finish(words: tuple[str, ...], environment: dict[str, str], stdin: str) -> str:
     try:
         done = subprocess.run(words, input=stdin, env=environment, capture_output=True, encoding="utf-8",
                               errors="backslashreplace", timeout=180)
@@ -97,17 +93,26 @@ def finish(words: tuple[str, ...], environment: dict[str, str], stdin: str) -> s
     return done.stdout.strip() if done.returncode == 0 else f"failed: {done.stdout}{done.stderr}".strip()
 
 
-def coterie(*words: str, user: str = "root") -> str:
-    return run(sys.argv[1], *words, "--endpoints", "127.0.0.1:7070", user=user)
+def coterie(*words: str, user: str = "root", stdin: str = "") -> str:
+    return run(sys.argv[1], *words, "--endpoints", "127.0.0.1:7070", user=user, stdin=stdin)
 
 
-def redis(choice: str, command: str) -> str:
-    words = ("redis-cli", "-h", "127.0.0.2", "--csv", "--no-auth-warning", "--user", "root", "--pass", "root-password")
-    return finish(words, dict(os.environ), f"{choice}\n{command}\n").removeprefix('"OK"\n')
+def redis(choice: str, command: str, user: str = "root") -> str:
+    login = ("--user", user) if user else ()
+    return run("redis-cli", "-h", "127.0.0.2", "--csv", *login, user=user, stdin=f"{choice}\n{command}\n").removeprefix('"OK"\n')
 
 
-def sql(text: str, user: str = "root") -> str:
-    answer = run("psql", "-X", "-h", "127.0.0.3", "-d", "postgres", "-v", "VERBOSITY=sqlstate", "-qAtc", text,
+def wrong_replies(database: int, answers: dict[str, str]) -> str:
+    """Sends all commands on one connection, since a login costs more than they do."""
+    replies = redis(f"SELECT {database}", "\n".join(answers)).splitlines()
+    if len(replies) != len(answers):
+        return "\n".join(["not one reply for each command:", *replies])
+    pairs = zip(answers.items(), replies, strict=True)
+    return "\n".join(f"{command} gives {reply}, not {answer}" for (command, answer), reply in pairs if reply != answer) or "none"
+
+
+def sql(text: str, user: str = "root", database: str = "postgres") -> str:
+    answer = run("psql", "-X", "-h", "127.0.0.3", "-U", user or "postgres", "-d", database, "-v", "VERBOSITY=sqlstate", "-qAtc", text,
                  user=user)
     return answer.removeprefix("failed: ")
 
@@ -132,9 +137,13 @@ def etcd_key(key: str) -> str:
     return " ".join(str(found.get(name, 0)) for name in ("create_revision", "mod_revision", "version", "lease"))
 
 
-def keyspace_kinds() -> str:
-    found = json.loads(http("GET", "http://127.0.0.1:7070/keyspaces"))["keyspaces"]
-    return ", ".join(sorted(f"{one['name']} {one['replication']}" for one in found))
+def keyspaces(expected: set[str]) -> Case:
+    """Each keyspace is given as its name and its replication protocol."""
+    def ask() -> str:
+        found = json.loads(http("GET", "http://127.0.0.1:7070/keyspaces"))["keyspaces"]
+        return ", ".join(sorted(f"{one['name']} {one['replication']}" for one in found))
+
+    return Case("keyspaces", ask, ", ".join(sorted(expected)))
 
 
 def receive_all() -> str:
@@ -156,7 +165,6 @@ def refused(answer: str) -> str:
 
 def stored_values(restored: bool) -> Iterator[Case]:
     """These cases only read. `restored`: the cluster was restored from the archive's backup."""
-    yield Case("keyspaces", keyspace_kinds, KINDS)
     yield Case("setting", lambda: str("slow_operation 2500ms" in columns(coterie("settings"), 0, 1)), "True")
     yield Case("quota", lambda: coterie("settings", "--keyspace", "k1-raft").split()[2], "10GiB")
 
@@ -173,8 +181,7 @@ def stored_values(restored: bool) -> Iterator[Case]:
                    "required revision has been compacted")
 
     for keyspace, (database, answers) in REDIS.items():
-        for command, answer in answers.items():
-            yield Case(f"{keyspace}: {command}", partial(redis, f"SELECT {database}", command), answer)
+        yield Case(f"wrong replies of {keyspace}", partial(wrong_replies, database, answers), "none")
     yield Case("siblings", lambda: ",".join(sorted(redis("COTERIE USE k7-siblings", "COTERIE SIBLINGS race")
                                                    .split(",")[3:])), '"left","right"')
 
