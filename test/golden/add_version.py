@@ -4,14 +4,16 @@
     test/golden/add_version.py BINARY [DIRECTORY]
 
 N is the binary's format version. Run it once with the binary of each release that has a new version, and commit the archive; an archive is
-never replaced. It holds the stopped demo as `demo/`, an encrypted backup of it as `backup/`, and that backup's key. checks.py has the
-expected values.
+never replaced. It holds the stopped demo as `demo/`, an encrypted backup of it as `backup/`, and that backup's key. checks.py and
+checks_v10.py have the expected values.
 
 Most data is flushed to the engines' files. What is written after the restart, and the paxos keyspace, are in the write-ahead log. One
-message is delayed by ten years, and the cluster forgets the finished saga's record after a day; whatever else expires lasts until 2100.
+message is delayed by ten years, one CQL row expires after 19 years, and the cluster forgets the finished saga's record after a day;
+whatever else expires lasts until 2100.
 Needs etcdctl, redis-cli, psql, kcat, curl, tar, xz and fallocate.
 """
 
+import hashlib
 import json
 import os
 import shutil
@@ -20,8 +22,11 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from xml.etree import ElementTree
 
 from loopback import isolate
+
+import cql
 
 ROOT = Path(tempfile.gettempdir(), f"coterie-golden-{os.getpid()}")
 DEMO = ROOT / "demo"
@@ -97,6 +102,43 @@ INSERT INTO archive.sample VALUES (true, -7, 9007199254740993, 0.1, 12345.678, '
     '00000000-0000-4000-8000-000000000001', '{"k": [1, null]}', '{1,NULL,3}', NULL);
 SELECT nextval('tickets');
 """
+STORE = r"""
+CREATE DATABASE store;
+\connect store
+CREATE EXTENSION "uuid-ossp";
+CREATE TABLE doc (id int PRIMARY KEY, title text, body text);
+CREATE UNIQUE INDEX ON doc (lower(title));
+INSERT INTO doc VALUES (1, 'Émile', repeat('abc', 1000000)), (2, 'Bo', 'short');
+CREATE VIEW titles AS SELECT title FROM doc WHERE (id = 1 OR id = 2) IS NOT NULL;
+CREATE MATERIALIZED VIEW sizes AS SELECT id, length(body) AS n FROM doc;
+CREATE TABLE many (n int PRIMARY KEY, rest int);
+INSERT INTO many SELECT n, n % 7 FROM generate_series(1, 3000) n;
+CREATE INDEX ON many (rest);
+DELETE FROM many WHERE n > 2000;
+BEGIN;
+LOCK TABLE many;
+COMMIT;
+"""
+WIDE_COLUMNS = """
+CREATE KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3};
+CREATE TYPE shop.address (city text, zip int);
+CREATE TABLE shop.orders (who text, n int, note text STATIC, items map<text, int>, tags set<text>, steps list<int>,
+    home frozen<address>, price decimal, city text, PRIMARY KEY (who, n)) WITH CLUSTERING ORDER BY (n DESC);
+CREATE INDEX ON shop.orders (city);
+INSERT INTO shop.orders (who, n, note, items, tags, steps, home, price, city)
+    VALUES ('ada', 1, 'grüße', {'tea': 2}, {'b', 'a'}, [3, 1], {city: 'Bonn', zip: 53111}, 12.50, 'Bonn') USING TIMESTAMP 1000;
+INSERT INTO shop.orders (who, n) VALUES ('ada', 2);
+INSERT INTO shop.orders (who, n) VALUES ('ada', 3);
+INSERT INTO shop.orders (who, n, city) VALUES ('ada', 4, 'Jena') USING TTL 600000000;
+DELETE FROM shop.orders WHERE who = 'ada' AND n > 1 AND n < 4;
+CREATE TABLE shop.visits (page text PRIMARY KEY, n counter);
+UPDATE shop.visits SET n = n + 41 WHERE page = '/';
+CREATE TABLE shop.locks (name text PRIMARY KEY, owner text);
+INSERT INTO shop.locks (name, owner) VALUES ('job', 'ada') IF NOT EXISTS;
+"""
+LARGE = "".join(f"{n:07}\n" for n in range(1000)) * 50  # above 64 KiB, an object is stored in chunks
+FIVE_MIB = "0123456789abcdef" * 327_680  # the minimum for each part of a multipart upload but the last
+POLICY = {"service": "web", "timeout": "5s", "split": [{"tag": "v1", "weight": 100}], "allow": ["shop"]}
 SAGA = {
     "saga": "order",
     "steps": [
@@ -148,9 +190,17 @@ def kcat(*words: str, stdin: str = "") -> str:
     return run("kcat", "-b", "127.0.0.1", *words, stdin=stdin)
 
 
+def http(method: str, port: int, path: str, body: str = "", *options: str) -> str:
+    return run("curl", "-sS", "--fail-with-body", "-X", method, "--data-binary", "@-", *options,
+               f"http://127.0.0.1:{port}/{path}", stdin=body)
+
+
 def queue(method: str, path: str, body: str = "") -> str:
-    return run("curl", "-sS", "--fail-with-body", "-X", method, "--data-binary", "@-",
-               f"http://127.0.0.1:7072/v1/queues/{path}", stdin=body)
+    return http(method, 7072, f"v1/queues/{path}", body)
+
+
+def s3(method: str, path: str, body: str = "", *options: str) -> str:
+    return http(method, 9000, path, body, *options)
 
 
 def field(number: int, content: bytes) -> bytes:
@@ -263,6 +313,46 @@ def fill_views_and_sagas() -> None:
     coterie("saga", "start", "order", "--id", "waiting", "--input", '{"who":"bo"}')
 
 
+def fill_wide_columns() -> None:
+    for statement in WIDE_COLUMNS.split(";")[:-1]:
+        cql.execute(statement)
+
+
+def fill_files() -> None:
+    coterie("fs", "mb", "s3://copies")
+    s3("PUT", "copies?versioning", "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+    for version in ("old", "new"):
+        s3("PUT", "copies/gr%C3%BC%C3%9Fe", version, "-H", "x-amz-meta-owner: ada", "-H", "x-amz-tagging: kind=note")
+    s3("PUT", "copies/large", LARGE)
+
+    coterie("fs", "mb", "s3://coded", "--redundancy", "xor-2-1")
+    s3("PUT", "coded/large", LARGE)
+    upload = ElementTree.fromstring(s3("POST", "coded/parts?uploads")).findtext("{*}UploadId")
+    manifest = ElementTree.Element("CompleteMultipartUpload")
+    for number, content in (("1", FIVE_MIB), ("2", "end")):
+        s3("PUT", f"coded/parts?uploadId={upload}&partNumber={number}", content)
+        part = ElementTree.SubElement(manifest, "Part")
+        ElementTree.SubElement(part, "PartNumber").text = number
+        ElementTree.SubElement(part, "ETag").text = hashlib.md5(content.encode()).hexdigest()
+    s3("POST", f"coded/parts?uploadId={upload}", ElementTree.tostring(manifest, encoding="unicode"))
+
+    coterie("fs", "mb", "s3://tree", "--tree")
+    s3("PUT", "tree/a/b/large", LARGE)
+    http("PUT", 9870, "webhdfs/v1/tree/a?op=RENAME&destination=/tree/moved")
+
+
+def fill_mesh() -> None:
+    service = {"ID": "w1", "Service": "web", "Port": 8080, "Tags": ["v1"]}
+    http("PUT", 8500, "v1/catalog/register", json.dumps({"Node": "host1", "Address": "127.0.0.77", "Service": service}))
+    http("PUT", 8500, "v1/kv/config/colour?flags=7", "blue")
+    coterie("mesh", "apply", "-", stdin=json.dumps(POLICY))
+
+
+def fill_large_values() -> None:
+    sql(STORE)
+    redis(3, f"SET large {FIVE_MIB}\nZADD ranking " + " ".join(f"{n} m{n}" for n in range(1, 12001)))
+
+
 def flush() -> None:
     """Has the engines write what they hold in memory."""
     for _ in range(12):  # more entries than snapshot_every_entries
@@ -301,6 +391,10 @@ def main() -> None:
         fill_streams()
         fill_events()
         fill_views_and_sagas()
+        fill_wide_columns()
+        fill_files()
+        fill_mesh()
+        fill_large_values()
         flush()
         coterie("demo", "--stop")
         start()
@@ -310,6 +404,9 @@ def main() -> None:
         sql("INSERT INTO customer (name, city) VALUES ('Cy', 'Jena')")
         kcat("-P", "-t", "clicks", "-p", "0", "-K", ":", stdin="ann:/bye\n")
         coterie("events", "append", "eventstore", "order-17", "Shipped", "{}", "--expected", "1")
+        cql.execute("UPDATE shop.visits SET n = n + 1 WHERE page = '/'")
+        s3("PUT", "copies/late", "in the log")
+        sql("\\connect store\nINSERT INTO doc VALUES (3, 'Cy', 'late')")
         fill_users()
         time.sleep(3)  # asynchronous copies catch up
         (ROOT / "backup.key").write_text("0123456789abcdef" * 4 + "\n")
