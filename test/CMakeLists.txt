@@ -25,8 +25,6 @@ foreach(script ${scripts} failover.py package.py tpcc.py)
   coterie_script_test(${name} ${script} ARGS ${binary})
 endforeach()
 coterie_script_test(judge_short judge/judge.py ARGS ${binary} --seconds 25 --seed 1)
-# A new build folder has no measured times, so ctest would start these long tests last and end the run with idle processors.
-set_tests_properties(e2e_verify e2e_check_perf failover package tpcc judge_short PROPERTIES COST 200)
 coterie_script_test(claims claims_test.py LABEL tidy)
 coterie_script_test(skips skips_test.py LABEL tidy)
 

@@ -228,6 +228,7 @@ def main() -> int:
     options = parser.parse_args()
     root, build = options.root.resolve(), options.build.resolve()
     os.environ["PATH"] = f"{ROOT}/build/tools/bin:{os.environ['PATH']}"
+    os.environ["CGO_ENABLED"] = "0"  # as the tests build their Go programs, so that go vet finds the dependencies in Go's cache
     files = [path.resolve() for path in options.files] or new_files(root, options.base)
     if options.record and (options.files or any(git(root, "status", "-z", "--porcelain"))):
         sys.exit("lint: --record takes no files, and needs a checkout without uncommitted changes.")
