@@ -40,7 +40,7 @@ function(coterie_add_build_fixtures)
   cmake_host_system_information(RESULT jobs QUERY NUMBER_OF_LOGICAL_CORES)
   foreach(target ${targets})
     add_test(NAME build_${target}
-             COMMAND sh -c "exec nice ${CMAKE_MAKE_PROGRAM} -k0 -j\${COTERIE_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
+             COMMAND sh -c "exec nice ${CMAKE_MAKE_PROGRAM} -k0 -j\${TEST_BUILD_JOBS:-${jobs}} ${target}" WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
     set_tests_properties(build_${target} PROPERTIES FIXTURES_SETUP build_${target} RESOURCE_LOCK ninja LABELS build TIMEOUT 7200)
   endforeach()
 endfunction()

@@ -104,7 +104,8 @@ class Run:
         self.skip_log.touch()
 
     def succeeds(self, step: str, *command: str | Path) -> bool:
-        environment = {**os.environ, "TEST_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1", "COTERIE_JOBS": str(self.jobs)}
+        environment = {**os.environ, "TEST_SKIP_LOG": str(self.skip_log), "PYTHONDONTWRITEBYTECODE": "1",
+                       "TEST_BUILD_JOBS": str(self.jobs)}
         began, idle = time.monotonic(), idle_seconds()
         code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
         self.phases.append(Phase(step, time.monotonic() - began, idle_seconds() - idle))
