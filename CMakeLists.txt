@@ -22,6 +22,12 @@ add_subdirectory(src)
 if(COTERIE_TESTS)
   add_subdirectory(test)
   add_subdirectory(tools)
+  # The linker keeps the first copy of an inline function. With the objects of the tests first, the libraries would call copies that are
+  # neither optimized nor instrumented. mold, unlike ld, accepts a library before the objects that need it.
+  if(MOLD)
+    string(REPLACE "<OBJECTS> -o <TARGET> <LINK_LIBRARIES>" "<LINK_LIBRARIES> <OBJECTS> -o <TARGET>"
+           CMAKE_CXX_LINK_EXECUTABLE "${CMAKE_CXX_LINK_EXECUTABLE}")
+  endif()
   coterie_link_shared_tests()
   coterie_link_sanitized_tests()
   coterie_link_fuzzers()

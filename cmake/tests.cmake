@@ -143,6 +143,9 @@ function(coterie_link_shared_tests)
     endforeach()
     coterie_test_binary(${binary} SOURCES ${SOURCES} DEPS ${DEPS})
     target_include_directories(${binary} SYSTEM PRIVATE ${INCLUDES})
+    if(NOT COTERIE_SANITIZE)
+      target_link_libraries(${binary} PRIVATE ${JEMALLOC})  # as in the binary; a simulation takes a third less time with it
+    endif()
   endforeach()
 endfunction()
 
