@@ -17,7 +17,8 @@ coterie_test(sim_cluster_test
           read_levels_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
-coterie_test(sim_guarantees_test SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
+# Without the traps, because its PBFT keyspace creates a signing key from real entropy.
+coterie_test(sim_guarantees_test ALONE SOURCES guarantees_test.cc guarantees.cc guarantees_scenario.cc DEPS coterie_sim_etcd)
 coterie_test(sim_read_levels_mutants_test SOURCES read_levels_mutants_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd)
 coterie_fuzz(sim_json_fuzz SOURCES json_fuzz.cc DEPS coterie_sim)
