@@ -20,7 +20,7 @@ from claims import Failure, claim, skip  # noqa: E402
 
 HERE = Path(sys.argv[2] if len(sys.argv) > 2 else __file__).resolve()
 HERE = HERE if HERE.is_dir() else HERE.parent
-SECONDS = 540  # ends a hang of an index
+SECONDS = 1100  # ends a hang of an index; building Jaeger on a busy machine takes over half of it
 
 # Maven runs too briefly for the optimizing compiler to pay off.
 ENVIRONMENT = {"CGO_ENABLED": "0", "MAVEN_OPTS": f"-XX:TieredStopAtLevel=1 -XX:+UseSerialGC {os.environ.get('MAVEN_OPTS', '')}"}
