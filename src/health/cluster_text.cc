@@ -4,6 +4,7 @@
 
 #include "client/listed.h"
 #include "health/cluster_view.h"
+#include "health/data_judge.h"
 #include "health/node_view.h"
 
 namespace coterie::cli {
@@ -152,6 +153,17 @@ std::string SitesText(const ClusterView& view) {
   return text.empty() ? "" : "\nSites:\n" + text;
 }
 
+/// The disks of the data that is stored outside shards.
+std::string DisksText(const ClusterView& view) {
+  std::string text;
+  for (const DataView& data : JudgeData(view.nodes)) {
+    if (!data.disks.empty()) text += fmt::format("\nDisks of {}:\n", data.keyspace);
+    for (const DataView::Disk& disk : data.disks)
+      text += "  " + Wrapped(DiskText(disk), 6, 98) + "\n";
+  }
+  return text;
+}
+
 Json ConditionsJson(const ClusterView& view) {
   Json list = Json::Array();
   for (const NodeView& node : view.nodes) {
@@ -250,7 +262,8 @@ std::string ClusterText(const ClusterView& view) {
     text += view.AnyAnswered() ? "No member answers, so the state of the keyspaces is unknown.\n"
                                : "No node answers, so the state of the keyspaces is unknown.\n";
   }
-  return text + SitesText(view) + LanesText(view) + ConditionsText(view) + FaultsText(view);
+  return text + DisksText(view) + SitesText(view) + LanesText(view) + ConditionsText(view) +
+         FaultsText(view);
 }
 
 Json ClusterJson(const ClusterView& view) {
@@ -291,11 +304,14 @@ Json ClusterJson(const ClusterView& view) {
         .Set("sentence", keyspace.sentence);
     keyspaces.Push(std::move(item));
   }
+  Json data = Json::Array();
+  for (const DataView& one : JudgeData(view.nodes)) data.Push(DataJson(one));
   Json document = Json::Object();
   document.Set("cluster", view.cluster)
       .Set("leader", view.leader.empty() ? Json() : Json(view.leader))
       .Set("nodes", std::move(nodes))
       .Set("keyspaces", std::move(keyspaces))
+      .Set("data", std::move(data))
       .Set("conditions", ConditionsJson(view))
       .Set("critical", view.AnyCritical());
   return document;

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "client/listed.h"
+#include "health/data_judge.h"
 #include "health/keyspace_judge.h"
 #include "health/primary_judge.h"
 #include "health/raft_judge.h"
@@ -107,7 +108,8 @@ bool ClusterView::IsHealthy() const {
     return keyspace.reachable >= keyspace.replicas && logs.unled == 0 && logs.behind.empty();
   };
   return AllServed() && !AnyCritical() && std::ranges::all_of(nodes, ready) &&
-         std::ranges::all_of(keyspaces, whole);
+         std::ranges::all_of(keyspaces, whole) &&
+         std::ranges::all_of(JudgeData(nodes), &DataView::IsHealthy);
 }
 
 Evidence EvidenceOf(const std::vector<NodeView>& nodes) {
@@ -179,6 +181,12 @@ ClusterView Judge(std::vector<NodeView> nodes, const Json& keyspaces) {
                                                         name, keyspace.replication)});
     }
     JudgeLogs(LogsOf(name, view.nodes), view.keyspaces.back());
+  }
+  for (const DataView& data : JudgeData(view.nodes)) {
+    const auto keyspace = std::ranges::find(view.keyspaces, data.keyspace, &KeyspaceView::name);
+    if (keyspace == view.keyspaces.end() || (data.total == 0 && data.IsHealthy())) continue;
+    keyspace->can_lose = std::min(keyspace->can_lose, data.can_lose.value_or(keyspace->can_lose));
+    keyspace->sentence += "; " + DataText(data);
   }
   return view;
 }

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <map>
+
 #include "placement/data_centers.h"
 
 #include "client/admin_client.h"
@@ -16,15 +18,23 @@ std::string HealthText(const std::string& state, std::int64_t since_ms, const st
 }
 
 std::string DrainText(const Json& node) {
-  std::string steps;
-  std::int64_t left = 0;
+  struct Left {
+    std::int64_t count = 0;
+    std::string steps;
+  };
+  std::map<std::string, Left> by_unit;
   for (const Json& step : node["drain"].items()) {
-    left += step["replicas"].Int();
-    steps += fmt::format("{}{} {} ({}{})", steps.empty() ? "" : ", ", step["keyspace"].Text(),
-                         step["replicas"].Int(), step["waits_for"].Text(),
-                         step["silent"].Bool() ? ", which does not answer" : "");
+    Left& left = by_unit[step["unit"].IsNull() ? "replicas" : step["unit"].Text()];
+    left.count += step["replicas"].Int();
+    left.steps +=
+        fmt::format("{}{} {} ({}{})", left.steps.empty() ? "" : ", ", step["keyspace"].Text(),
+                    step["replicas"].Int(), step["waits_for"].Text(),
+                    step["silent"].Bool() ? ", which does not answer" : "");
   }
-  return steps.empty() ? "" : fmt::format("{} replicas left: {}", left, steps);
+  std::string text;
+  for (const auto& [unit, left] : by_unit)
+    text += fmt::format("{}{} {} left: {}", text.empty() ? "" : "; ", left.count, unit, left.steps);
+  return text;
 }
 
 std::string NodeTable(const Json& nodes) {

@@ -19,6 +19,7 @@
 #include "node/files/file_storage.h"
 #include "node/host/descriptors.h"
 #include "node/host/gossip.h"
+#include "node/host/identity.h"
 #include "node/host/reactor_count.h"
 #include "node/host/transport.h"
 #include "node/mesh/control_plane.h"
@@ -34,6 +35,7 @@
 #include "server/lanes.h"
 #include "sql/follow/row_feed.h"
 #include "sql/views/workers.h"
+#include "storage/chunks/directories.h"
 
 namespace coterie::server {
 
@@ -55,6 +57,8 @@ struct Server::Parts {
 
   Task<Status> LoadCredentials(runtime::World* world, node::NodeConfig* config);
   Task<Status> MakeLanes(runtime::NewGround grounds);
+  Task<Status> OpenNode(runtime::World* world, node::NodeConfig config,
+                        storage::EngineFactory engines);
   void MakeViews();
   void MakeDoors();
   /// What nobody has to ask for.
@@ -81,6 +85,7 @@ struct Server::Parts {
   std::unique_ptr<node::BatchReplayer> batch_replayer;
   std::unique_ptr<node::KeyspaceFeeds> feeds;
   std::unique_ptr<sql::ViewWorkers> views;
+  std::vector<std::string> former_chunk_directories;
   std::unique_ptr<files::FileStorage> files;
   std::unique_ptr<mesh::ControlPlane> mesh;
 
@@ -140,6 +145,22 @@ Task<Status> Server::Parts::MakeLanes(runtime::NewGround grounds) {
   co_return Ok();
 }
 
+Task<Status> Server::Parts::OpenNode(runtime::World* world, node::NodeConfig config,
+                                     storage::EngineFactory engines) {
+  if (config.join.empty() && !config.chunk_dirs.empty()) {
+    COT_CO_ASSIGN(const auto identity,
+                  co_await node::ReadIdentity(world->disk(), config.data_dir, config.cluster,
+                                              config.id, config.name));
+    const auto directories = chunks::ConfiguredDirectories(config.data_dir, config.chunk_dirs);
+    if (!identity) COT_CO_TRY(co_await chunks::CheckNoFragments(&world->disk(), directories));
+  }
+  COT_CO_ASSIGN(node, co_await node::Node::Open(*world, config, std::move(engines)));
+  const chunks::Owner owner{node->cluster_id(), node->config().id};
+  COT_CO_ASSIGN(former_chunk_directories, co_await chunks::ClaimDirectories(
+                                              world, config.data_dir, config.chunk_dirs, owner));
+  co_return Ok();
+}
+
 Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node::NodeConfig config,
                                                     storage::EngineFactory engines,
                                                     runtime::NewGround grounds) {
@@ -150,7 +171,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
   COT_CO_TRY(parts->doors.Listen(world, config));
-  COT_CO_ASSIGN(parts->node, co_await node::Node::Open(world, config, std::move(engines)));
+  COT_CO_TRY(co_await parts->OpenNode(&world, config, std::move(engines)));
   node::Node* const node = parts->node.get();
   parts->gossip = std::make_unique<node::Gossip>(world, node->transport(), node->config().id);
   parts->gossip->Start();
@@ -231,9 +252,9 @@ void Server::Parts::MakeDoors() {
     lanes->first().streams = streams.get();
     lanes->first().access = access.get();
   }
-  files = std::make_unique<files::FileStorage>(
-      files::FileStorage::Host{node->world(), node->config(), kinds->shards(), node->transport(),
-                               node->operators(), lanes ? &lanes->reactors() : nullptr});
+  files = std::make_unique<files::FileStorage>(files::FileStorage::Host{
+      node->world(), node->config(), kinds->shards(), node->transport(), node->operators(),
+      lanes ? &lanes->reactors() : nullptr, node->cluster_id(), former_chunk_directories});
   mesh = std::make_unique<mesh::ControlPlane>(
       mesh::ControlPlane::Parts{node->world(), kinds->shards(), node->transport(), *feeds, *gossip,
                                 node->users(), node->config().name, node->config().failure_domain});

@@ -21,6 +21,7 @@
 #include "client/owner.h"
 #include "client/process.h"
 #include "clock/wall_interval.h"
+#include "health/data_judge.h"
 #include "node/host/memory.h"
 #include "runtime/disk.h"
 #include "runtime/real/process_limits.h"
@@ -148,6 +149,21 @@ void CheckCertificate(const std::string& certs, Findings& findings) {
        "Renew it with `coterie cert issue NAME`; the node reloads it without a restart."});
 }
 
+void CheckData(const std::vector<NodeView>& nodes, Findings& findings) {
+  for (const DataView& data : JudgeData(nodes)) {
+    const Verdict damaged = data.unreadable > 0 ? Verdict::kBad : Verdict::kWarning;
+    findings.push_back(
+        {"redundancy", data.IsHealthy() ? Verdict::kGood : damaged,
+         data.keyspace + ": " + DataText(data),
+         "Stop no node until `coterie status --wait healthy` returns. " + data.hint});
+    for (const DataView::Disk& disk : data.disks) {
+      if (disk.problem.empty()) continue;
+      findings.push_back({"node " + disk.node, Verdict::kWarning, DiskText(disk),
+                          "Check the disk, its free space and the node's settings."});
+    }
+  }
+}
+
 /// What the nodes that answer say. Nothing if there is no cluster to ask.
 void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
   const Result<std::vector<NodeView>> nodes = FindNodes(cluster, kPatience);
@@ -172,6 +188,7 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
                           condition.name + ": " + condition.meaning, condition.hint});
     }
   }
+  CheckData(*nodes, findings);
   if (versions.empty()) return;
   findings.push_back({"versions", mixed ? Verdict::kWarning : Verdict::kGood, versions,
                       "Finish the rolling upgrade: new features stay disabled until every node "

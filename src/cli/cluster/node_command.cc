@@ -24,6 +24,7 @@ struct NodeOptions {
   OutputFormat format = OutputFormat::kText;
   std::string name;
   bool wait = false;
+  bool allow_data_loss = false;
   std::string patience = "2m";
   std::string valid_for = "1h";
 };
@@ -84,7 +85,7 @@ Status WaitForgotten(const NodeOptions& options, Duration patience) {
     if (node == nodes.end()) return Ok();
     const std::string now = DrainText(*node);
     if (!now.empty() && now != left) fmt::print(stderr, "{}: {}\n", options.name, now);
-    if (!now.empty()) left = now;
+    left = now;
     SleepFor(std::min(time, kPause));
   }
   return FailUnknown(
@@ -155,6 +156,7 @@ int TokenCommand(const NodeOptions& options) {
 
 int RemoveCommand(const NodeOptions& options) {
   AdminRequest request{.method = "DELETE", .path = "/nodes/" + options.name};
+  if (options.allow_data_loss) request.query = "allow_data_loss=1";
   const Result<Json> removed = AskCluster(options.cluster, std::move(request), kChangePatience);
   if (!removed) {
     // One that the demo started and the cluster never took in is ended all the same.
@@ -205,37 +207,40 @@ void AddNode(Command& app, Run& run) {
       "To add a node to a cluster that is not a demo, run `coterie start --join` on the new node.");
   AddNodeAction(*command, run, "list", "List the cluster's nodes.", ListCommand,
                 [](Command&, NodeOptions&) {});
-  AddNodeAction(
-      *command, run, "add", "Add a node to the running demo cluster and wait until it is ready.",
-      AddCommand, [](Command& c, NodeOptions& o) {
-        c.AddOption("--timeout,--patience", o.patience, "how long to wait for the node")
-            ->TypeName("DURATION")
-            ->ShowDefault();
-      });
-  AddNodeAction(
-      *command, run, "drain", "Move all replicas off a node, then remove it from the cluster.",
-      DrainCommand, [](Command& c, NodeOptions& o) {
-        TakeName(c, o);
-        c.AddFlag("--wait", o.wait,
-                  "wait until the node is removed; in a demo, also stop its process");
-        c.AddOption("--timeout,--patience", o.patience, "how long --wait waits")
-            ->TypeName("DURATION")
-            ->ShowDefault();
-      });
+  AddNodeAction(*command, run, "add",
+                "Add a node to the running demo cluster and wait until it is ready.", AddCommand,
+                [](Command& c, NodeOptions& o) {
+                  c.AddOption("--timeout,--patience", o.patience, "how long to wait for the node")
+                      ->TypeName("DURATION")
+                      ->ShowDefault();
+                });
+  AddNodeAction(*command, run, "drain",
+                "Move all replicas off a node, then remove it from the cluster.", DrainCommand,
+                [](Command& c, NodeOptions& o) {
+                  TakeName(c, o);
+                  c.AddFlag("--wait", o.wait,
+                            "wait until the node is removed; in a demo, also stop its process");
+                  c.AddOption("--timeout,--patience", o.patience, "how long --wait waits")
+                      ->TypeName("DURATION")
+                      ->ShowDefault();
+                });
   AddNodeAction(*command, run, "undrain", "Cancel a drain.", UndrainCommand, TakeName);
-  AddNodeAction(
-      *command, run, "token", "Create a single-use token that lets one node join.", TokenCommand,
-      [](Command& c, NodeOptions& o) {
-        c.AddOption("--valid-for", o.valid_for, "validity period")
-            ->TypeName("DURATION")
-            ->ShowDefault();
-        c.SetFooter(
-            "After `coterie set join_token required`, a node can join only with a "
-            "token.\nExamples:\n  coterie node token --valid-for 10m");
-      });
+  AddNodeAction(*command, run, "token", "Create a single-use token that lets one node join.",
+                TokenCommand, [](Command& c, NodeOptions& o) {
+                  c.AddOption("--valid-for", o.valid_for, "validity period")
+                      ->TypeName("DURATION")
+                      ->ShowDefault();
+                  c.SetFooter(
+                      "After `coterie set join_token required`, a node can join only with a "
+                      "token.\nExamples:\n  coterie node token --valid-for 10m");
+                });
   AddNodeAction(*command, run, "remove",
                 "Remove a permanently failed node. Its replicas are rebuilt from the other nodes.",
-                RemoveCommand, TakeName);
+                RemoveCommand, [](Command& c, NodeOptions& o) {
+                  TakeName(c, o);
+                  c.AddFlag("--allow-data-loss", o.allow_data_loss,
+                            "remove the node even if it has the last copies of some data");
+                });
 }
 
 }  // namespace coterie::cli

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <optional>
@@ -15,6 +16,7 @@
 #include "client/cluster_nodes.h"
 #include "client/process.h"
 #include "health/cluster_view.h"
+#include "health/data_judge.h"
 
 namespace coterie::cli {
 namespace {
@@ -66,9 +68,11 @@ Seen Look(const StatusOptions& options) {
   seen.text = options.format == OutputFormat::kJson
                   ? ClusterJson(view).ToText(/*indented=*/true) + "\n"
                   : ClusterText(view);
+  const bool unreadable = std::ranges::any_of(
+      JudgeData(view.nodes), [](const DataView& data) { return data.unreadable > 0; });
   if (!view.AnyAnswered()) {
     seen.code = kExitCannotConnect;
-  } else if (!view.AllServed() || view.AnyCritical()) {
+  } else if (!view.AllServed() || view.AnyCritical() || unreadable) {
     seen.code = kExitPromise;
   }
   return seen;
@@ -111,7 +115,8 @@ void AddStatus(Command& app, Run& run) {
   AddClusterChoice(*command, options->cluster);
   AddOutput(*command, options->format);
   command
-      ->AddOption("--wait", options->wait, "wait until all nodes are ready and all replicas are up")
+      ->AddOption("--wait", options->wait,
+                  "wait until all nodes are ready and all data has its full redundancy")
 
       ->OneOf({"healthy"});
   command->AddOption("--timeout,--patience", options->patience, "how long --wait waits")

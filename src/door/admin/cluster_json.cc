@@ -53,7 +53,8 @@ json::Object NodeHealthJson(const ClusterMap& map, const node::NodeHealth& healt
 
 /// What is left on a machine that drains, and what that waits for.
 json::Array DrainJson(const ClusterMap& map, NodeId node,
-                      const std::vector<node::NodeHealth>& health) {
+                      const std::vector<node::NodeHealth>& health,
+                      const std::vector<node::DataStatus>& data) {
   json::Array list;
   for (const placement::DrainStep& step : placement::DrainStepsOf(map, node)) {
     std::string waits_for(ToText(step.wait));
@@ -65,11 +66,22 @@ json::Array DrainJson(const ClusterMap& map, NodeId node,
               {"waits_for", waits_for},
               {"silent", silent}});
   }
+  for (const node::DataStatus& status : data) {
+    for (const node::DataStatus::DrainStep& step : status.drains) {
+      if (step.node != node) continue;
+      list.Add({{"keyspace", status.keyspace},
+                {"replicas", step.copies},
+                {"unit", status.copy_unit},
+                {"waits_for", step.waits_for},
+                {"silent", false}});
+    }
+  }
   return list;
 }
 
 json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
-                      const std::vector<node::NodeHealth>& health, Instant now) {
+                      const std::vector<node::NodeHealth>& health, Instant now,
+                      const std::vector<node::DataStatus>& data) {
   std::size_t replicas = 0;
   for (const auto& [name, keyspace] : map.keyspaces) {
     for (const placement::Shard& shard : keyspace.shards) {
@@ -84,7 +96,7 @@ json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
       {{"failure_domain", node.failure_domain},
        {"data_center", placement::DataCenterOf(node)},
        {"draining", node.draining},
-       {"drain", node.draining ? DrainJson(map, node.id, health) : json::Array()},
+       {"drain", node.draining ? DrainJson(map, node.id, health, data) : json::Array()},
        {"replicas", replicas},
        {"health", believed == health.end() ? json::Value() : NodeHealthJson(map, *believed, now)}});
 }
@@ -159,10 +171,38 @@ json::Object KeyspacesJson(const ClusterMap& map) {
 }
 
 json::Object NodesJson(const ClusterMap& map, const std::vector<node::NodeHealth>& health,
-                       Instant now) {
+                       Instant now, const std::vector<node::DataStatus>& data) {
   json::Array nodes;
-  for (const auto& [id, node] : map.nodes) nodes.Add(NodeJson(map, node, health, now));
+  for (const auto& [id, node] : map.nodes) nodes.Add(NodeJson(map, node, health, now, data));
   return {{"version", map.version}, {"nodes", nodes}};
+}
+
+json::Object DataStatusJson(const node::DataStatus& data) {
+  const auto damage_json = [](const node::DataStatus::Damage& damage) {
+    return json::Object{{"degraded", damage.degraded},
+                        {"unreadable", damage.unreadable},
+                        {"repair_bytes", damage.repair_bytes}};
+  };
+  json::Array disks;
+  for (const node::DataStatus::Disk& disk : data.disks) {
+    disks.Add({{"path", disk.path},
+               {"used_bytes", disk.used_bytes},
+               {"free_bytes", disk.free_bytes},
+               {"total_bytes", disk.total_bytes},
+               {"problem", json::OrNull(disk.problem)}});
+  }
+  return {{"keyspace", data.keyspace},
+          {"unit", data.unit},
+          {"hint", data.hint},
+          {"current", data.current},
+          {"counted_nodes", json::ArrayOf(data.counted_nodes, &NodeId::value)},
+          {"total", data.total},
+          {"can_lose", data.can_lose},
+          {"cluster", damage_json(data.cluster)},
+          {"local", damage_json(data.local)},
+          {"damaged_copies", data.damaged_copies},
+          {"pending", json::ArrayOf(data.pending)},
+          {"disks", disks}};
 }
 
 json::Array HealthJson(const ClusterMap& map, const std::vector<node::NodeHealth>& health,

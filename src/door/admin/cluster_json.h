@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "json/writer.h"
+#include "node/backup/data_status.h"
 #include "node/host/failure_detector.h"
 #include "node/kind/appointed.h"
 #include "node/kind/cells.h"
@@ -30,9 +31,13 @@ json::Object KeyspaceJson(const placement::ClusterMap& map, const placement::Key
 /// {"etcd":"127.0.0.1:2379",...,"doors":{"etcd":"127.0.0.1:2379",...}}. Older clients read the
 /// first listeners outside of "doors"; `closed` is the value of those that are not open.
 json::Object ListenersJson(const placement::DoorAddresses& addresses, const json::Value& closed);
-/// {"version":7,"nodes":[...]}, each with what is believed about its health, if anything is.
+/// {"version":7,"nodes":[...]}, each with what is believed about its health, if anything is. `data`
+/// adds what draining nodes hold outside shards.
 json::Object NodesJson(const placement::ClusterMap& map,
-                       const std::vector<node::NodeHealth>& health, Instant now);
+                       const std::vector<node::NodeHealth>& health, Instant now,
+                       const std::vector<node::DataStatus>& data = {});
+/// An element of "data" in /status.
+json::Object DataStatusJson(const node::DataStatus& data);
 /// [{"node":"n3","id":3,"state":"suspected","since_ms":4200,"by":"n1",...}]
 json::Array HealthJson(const placement::ClusterMap& map,
                        const std::vector<node::NodeHealth>& health, Instant now);

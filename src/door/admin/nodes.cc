@@ -1,10 +1,17 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <algorithm>
+
+#include "client/json.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
+#include "door/admin/other_nodes.h"
+#include "node/backup/backups.h"
 #include "node/control/operator_control.h"
 #include "node/host/join.h"
+#include "runtime/at_once.h"
 #include "security/base64.h"
 
 namespace coterie::door::admin {
@@ -12,6 +19,9 @@ namespace {
 
 constexpr std::size_t kSecretBytes = 24;
 constexpr std::uint64_t kValidForMax = 30 * 86'400;
+constexpr Duration kDamageReportTimeout = 1s;
+/// Long enough for the election that follows the failure of the node that is being removed.
+constexpr Duration kRemovalCheckTimeout = 7s;
 
 Result<NodeId> NodeInPath(const Call& call) {
   const placement::ClusterMapPtr map = call.parts.control->map();
@@ -21,12 +31,62 @@ Result<NodeId> NodeInPath(const Call& call) {
   return Fail(ErrorCode::kNoNode, call.name());
 }
 
+/// Counts a node for each keyspace in which it reports damaged copies. If its admin port cannot be
+/// reached, its copies are taken to be intact.
+runtime::Task<void> CountDamagedNode(Call* call, std::string name,
+                                     std::map<std::string, int>* damaged_nodes) {
+  const net::HttpRequest request{.method = "GET", .path = "/status"};
+  const auto response = co_await CallOtherNode(call, name, request, kDamageReportTimeout);
+  const cli::Json status = cli::Json::Parse(response ? response->body : "").value_or(cli::Json());
+  for (const cli::Json& data : status["data"].items()) {
+    if (data["damaged_copies"].Int() > 0) ++(*damaged_nodes)[data["keyspace"].Text()];
+  }
+}
+
+/// Errors: kTooFewNodes (data may be lost with the node), kTimedOut (that is not known), kNoLeader.
+runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
+  node::Backups& backups = *call->state.backups;
+  const Instant deadline = call->Now() + kRemovalCheckTimeout;
+  COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
+  const placement::ClusterMapPtr map = call->parts.control->map();
+  const std::vector<node::DataStatus> data = co_await backups.Survey(call->Now());
+  std::vector<std::string> others;
+  for (const auto& [other, info] : map->nodes) {
+    if (!data.empty() && other != id && other != call->node.config().id)
+      others.push_back(info.name);
+  }
+  std::map<std::string, int> damaged_nodes;
+  const auto count = [&](std::size_t i) {
+    return CountDamagedNode(call, others[i], &damaged_nodes);
+  };
+  co_await runtime::ForEachAtOnce(&call->node.world().executor(), others.size(), others.size(),
+                                  &count);
+  const auto lost = co_await backups.FindLastCopies(id, std::move(damaged_nodes), deadline);
+  if (!lost) {
+    co_return Fail(
+        lost.error().code,
+        fmt::format("Cannot tell whether {} has the last copies of any data ({}). Retry, "
+                    "drain the node, or pass --allow-data-loss.",
+                    call->name(), lost.error().message));
+  }
+  if (lost->empty()) co_return Ok();
+  co_return Fail(ErrorCode::kTooFewNodes,
+                 fmt::format("{} has the last copies of {}. Start the nodes that are down and wait "
+                             "for repair, drain the node, or pass --allow-data-loss.",
+                             call->name(), fmt::join(*lost, ", ")));
+}
+
 }  // namespace
 
 AsyncResponse ListNodes(Call* call) {
+  std::vector<node::DataStatus> data;
+  const bool draining = std::ranges::any_of(call->parts.control->map()->nodes,
+                                            [](const auto& one) { return one.second.draining; });
+  if (draining && call->state.backups != nullptr)
+    data = co_await call->state.backups->Survey(call->Now());
   const node::FailureDetector* const detector = call->parts.detector;
   const auto health = detector == nullptr ? std::vector<node::NodeHealth>() : detector->view();
-  co_return JsonReply(NodesJson(*call->parts.control->map(), health, call->Now()));
+  co_return JsonReply(NodesJson(*call->parts.control->map(), health, call->Now(), data));
 }
 
 AsyncResponse CreateJoinToken(Call* call) {
@@ -57,6 +117,10 @@ AsyncResponse UndrainNode(Call* call) {
 
 AsyncResponse RemoveNode(Call* call) {
   COT_CO_ASSIGN(const NodeId id, NodeInPath(*call));
+  if (call->state.backups != nullptr && call->Query("allow_data_loss") != "1") {
+    COT_CO_TRY(co_await CheckRemoval(call, id));
+    call->deadline = call->Now() + call->node.config().request_timeout;
+  }
   COT_CO_TRY(co_await call->parts.control->RemoveNode(id, call->deadline));
   co_return JsonReply({{"removed", call->name()}});
 }

@@ -10,6 +10,7 @@
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
+#include "node/backup/backups.h"
 #include "node/control/apply.h"
 #include "node/host/join.h"
 #include "node/host/transport.h"
@@ -179,6 +180,13 @@ runtime::Task<json::Array> SitesJson(Call* call) {
   co_return list;
 }
 
+runtime::Task<json::Array> SurveyJson(Call* call) {
+  constexpr Duration kSurveyTimeout = 200ms;  // after that, the previous counts are reported
+  if (call->state.backups == nullptr) co_return json::Array();
+  const auto data = co_await call->state.backups->Survey(call->Now() + kSurveyTimeout);
+  co_return json::ArrayOf(data, DataStatusJson);
+}
+
 json::Array ConditionsJson(runtime::World& world) {
   json::Array list;
   for (const auto& [key, condition] : world.conditions().all()) {
@@ -252,6 +260,7 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
 AsyncResponse GetStatus(Call* call) {
   if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
   const json::Array sites = co_await SitesJson(call);
+  const json::Array data = co_await SurveyJson(call);
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
   const node::KvStatus status = *node.main_client().status();
@@ -290,6 +299,7 @@ AsyncResponse GetStatus(Call* call) {
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
            {"logs", LogsJson(node, *map)},
+           {"data", data},
            {"state_bytes", details.bytes}});
   if (call->Query("detail") == "1") out.Merge(StatusDetail(*call));
   co_return JsonReply(out);

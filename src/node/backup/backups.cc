@@ -1,19 +1,18 @@
 #include "node/backup/backups.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "clock/wall_interval.h"
-#include "keyspace/events.h"
 #include "keyspace/files.h"
-#include "keyspace/streams.h"
-#include "keyspace/traits.h"
 #include "node/backup/cut.h"
+#include "node/backup/operations.h"
 #include "node/kind/stream_admin.h"
 
 namespace coterie::node {
 
-using keyspace::Model;
 using runtime::Task;
 
 namespace {
@@ -23,12 +22,6 @@ constexpr Duration kRestMax = 10ms;  // however long the process itself stood st
 /// Of what comes back by one command.
 constexpr std::size_t kRecordsAtOnce = 1000;
 constexpr std::size_t kBytesAtOnce = 256u << 10;
-
-std::vector<ShardId> AllShardsOf(const placement::Keyspace& keyspace) {
-  std::vector<ShardId> shards;
-  for (const placement::Shard& shard : keyspace.shards) shards.push_back(shard.id);
-  return shards;
-}
 }  // namespace
 
 struct Backups::Held {
@@ -79,43 +72,18 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   }
   backup::Place place = PlaceOf(std::move(what.keyspace), std::move(what.prefix));
   place.alone = what.alone;
-  Result<backup::CutPtr> cut = Fail(ErrorCode::kUnimplemented, "backups of such keyspaces");
-  const Model model = keyspace::TraitsOf(view.keyspace->promise).model;
-  if (what.since && model == Model::kKv) {
-    const auto since = static_cast<std::int64_t>(*what.since);
-    const auto open = [since, deadline](backup::Place at, const std::vector<ShardId>&) {
-      return backup::CutKvChanges(std::move(at), since, deadline);
-    };
-    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
-  } else if (what.since && model == Model::kRanges && place.files == nullptr) {
-    cut = co_await backup::CutRangeChanges(std::move(place), *what.since);
-  } else if (what.since) {
-    cut = Fail(ErrorCode::kUnimplemented, "what was changed in such keyspaces");
-  } else if (model == keyspace::Model::kStreams) {
-    cut = co_await backup::CutStreams(std::move(place), std::move(what.shards), deadline);
-  } else if (model == keyspace::Model::kEvents) {
-    const auto open = [deadline](backup::Place at, const std::vector<ShardId>&) {
-      return backup::CutEvents(std::move(at), deadline);
-    };
-    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
-  } else if (model == Model::kKv) {
-    const auto open = [revision = what.revision, deadline](backup::Place at,
-                                                           const std::vector<ShardId>&) {
-      return backup::CutKv(std::move(at), revision, deadline);
-    };
-    cut = co_await backup::CutOnReactors(std::move(place), AllShardsOf(*view.keyspace), open);
-  } else if (model == Model::kRanges) {
-    cut = co_await backup::CutRanges(std::move(place), deadline);
-  } else if (model == Model::kTables) {
-    cut = backup::CutTables(place);
-  } else if (model == Model::kRegisters) {
-    cut = backup::CutRegisters(std::move(place));
-  } else if (model == Model::kCells) {
-    if (what.shards.empty()) what.shards = AllShardsOf(*view.keyspace);
-    const auto open = [deadline](backup::Place at, std::vector<ShardId> shards) {
-      return backup::CutCells(std::move(at), std::move(shards), deadline);
-    };
-    cut = co_await backup::CutOnReactors(std::move(place), std::move(what.shards), open);
+  const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
+  backup::Operations::Selection selection{.all_shards = backup::AllShardsOf(*view.keyspace),
+                                          .shards = std::move(what.shards),
+                                          .revision = what.revision};
+  Result<backup::CutPtr> cut;
+  if (what.since) {
+    cut = co_await operations.ExportChanges(std::move(place), std::move(selection), *what.since,
+                                            deadline);
+  } else if (what.alone) {
+    cut = co_await operations.Salvage(std::move(place), std::move(selection), deadline);
+  } else {
+    cut = co_await operations.Export(std::move(place), std::move(selection), deadline);
   }
   if (!cut) co_return std::unexpected(std::move(cut.error()));
   Begun begun{.cut = host_.world.random().Next() | 1,
@@ -187,29 +155,37 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
                             .shards = std::move(part.shards)};
   COT_CO_ASSIGN(returned.block, storage::ReadBackupBlock(bytes));
   const backup::Place place = PlaceOf(std::move(part.keyspace), std::move(part.prefix));
-  Status done = Fail(ErrorCode::kUnimplemented, "backups of such keyspaces");
-  const Model model = keyspace::TraitsOf(view.keyspace->promise).model;
-  if (model == keyspace::Model::kStreams) {
-    done = co_await backup::RestoreStreams(&place, &returned, deadline);
-  } else if (model == keyspace::Model::kEvents) {
-    returned.shards = AllShardsOf(*view.keyspace);
-    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
-                                              backup::RestoreEvents, deadline);
-  } else if (model == Model::kKv) {
-    returned.shards = AllShardsOf(*view.keyspace);
-    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
-                                              backup::RestoreKv, deadline);
-  } else if (model == Model::kRanges) {
-    done = co_await backup::RestoreRanges(&place, &returned, deadline);
-  } else if (model == Model::kTables) {
-    done = co_await backup::RestoreTables(&place, &returned, deadline);
-  } else if (model == Model::kRegisters) {
-    done = co_await backup::RestoreRegisters(&place, &returned, deadline);
-  } else if (model == Model::kCells) {
-    done = co_await backup::RestoreOnReactors(&place, std::move(returned), &bytes,
-                                              backup::RestoreCells, deadline);
+  const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
+  co_return co_await operations.Import(&place, std::move(returned), &bytes, deadline);
+}
+
+Task<std::vector<DataStatus>> Backups::Survey(Instant deadline) {
+  const placement::ClusterMapPtr map = host_.shards.directory().map();
+  std::vector<DataStatus> all;
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    const backup::Place place = PlaceOf(name, "");
+    auto status = co_await backup::OperationsOf(keyspace).Survey(&place, deadline);
+    if (status) all.push_back(std::move(*status));
   }
-  co_return done;
+  co_return all;
+}
+
+Task<Result<std::vector<std::string>>> Backups::FindLastCopies(
+    NodeId node, std::map<std::string, int> damaged_nodes, Instant deadline) {
+  const placement::ClusterMapPtr map = host_.shards.directory().map();
+  std::vector<std::string> all;
+  for (const auto& [name, keyspace] : map->keyspaces) {
+    const backup::Place place = PlaceOf(name, "");
+    const backup::Operations::Removal removal{node, damaged_nodes[name]};
+    const Result<std::string> found =
+        co_await backup::OperationsOf(keyspace).FindLastCopies(&place, removal, deadline);
+    if (!found) {
+      co_return Fail(found.error().code,
+                     fmt::format("keyspace {}: {}", name, found.error().message));
+    }
+    if (!found->empty()) all.push_back(fmt::format("{} of keyspace {}", *found, name));
+  }
+  co_return all;
 }
 
 runtime::SleepUntil backup::Rest(runtime::World& world, Instant began) {

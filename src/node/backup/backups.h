@@ -12,6 +12,7 @@
 #include "base/metrics.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "node/backup/data_status.h"
 #include "node/control/operator_control.h"
 #include "node/route/shard_client.h"
 #include "runtime/scope.h"
@@ -30,7 +31,8 @@ namespace backup {
 struct Place;
 }
 
-/// What backups are made of on one node, and how they come back: see README.md. Single reactor.
+/// What backups are made of on one node, and how they come back: see README.md. It also puts the
+/// other questions of operations.h to every keyspace. Single reactor.
 class Backups {
  public:
   /// All outlive it, and so do the kinds that the directory knows.
@@ -87,6 +89,13 @@ class Backups {
     std::string prefix{};         ///< as of What
   };
   runtime::Task<Status> Restore(Part part, std::string block, Instant deadline);
+
+  /// Of every keyspace with data outside its shards. Waits for newer counts until `deadline`.
+  runtime::Task<std::vector<DataStatus>> Survey(Instant deadline);
+  /// What may be lost with a node, such as "2 shards of keyspace cart"; empty: nothing.
+  /// `damaged_nodes`: by keyspace, how many other nodes report damaged copies. Error kTimedOut.
+  runtime::Task<Result<std::vector<std::string>>> FindLastCopies(
+      NodeId node, std::map<std::string, int> damaged_nodes, Instant deadline);
 
  private:
   struct Held;

@@ -45,15 +45,16 @@ Task<Result<StreamPtr>> ConnectOnFirst(runtime::Lane* here, runtime::Lane* first
 FileStorage::FileStorage(Host host)
     : host_(host),
       first_(
-          host.world, host.shards, host.config,
+          host.world, host.shards, host.config, host.former_directories,
           [this](NodeId node) { return host_.transport.OpenStream(node, node::Method::kChunks); }),
       services_(host.reactors == nullptr ? 1 : CountActive(*host.reactors)),
-      repairer_(first_) {
+      census_(first_, host.operators.changed(), {host.cluster_id, host.config.id}),
+      repairer_(first_, census_) {
+  first_.set_census(&census_);
   services_.front() = &first_;
   host.transport.OnStream(node::Method::kChunks,
                           [this](StreamPtr stream) { Accept(std::move(stream)); });
-  host.operators.RetainNodes(
-      [this](NodeId node) { return first_.generation() != 0 && repairer_.Needs(node); });
+  host.operators.RetainNodes([this](NodeId node) { return census_.Retains(node); });
 }
 
 FileStorage::~FileStorage() { host_.operators.RetainNodes(nullptr); }
@@ -64,8 +65,8 @@ Service& FileStorage::On(std::size_t reactor) {
   const auto open = [this, lane = own.lane](NodeId node) {
     return ConnectOnFirst(lane, host_.reactors->front().lane, &host_.transport, node);
   };
-  const auto service =
-      std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(), open);
+  const auto service = std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(),
+                                                 host_.former_directories, open);
   own.lane->Keep(service);
   return *(services_[reactor] = service.get());
 }
@@ -82,25 +83,31 @@ void FileStorage::Accept(StreamPtr stream) {
 }
 
 void FileStorage::Start() {
+  census_.Start();
   scope_.Spawn(RemoveDropped());
-  scope_.Spawn(Repeat([this] { return repairer_.RunPass(); }));
-  scope_.Spawn(Repeat([this] { return Collect(); }));
+  scope_.Spawn(Repeat([this] { return repairer_.RunPass(); }, /*on_findings=*/true));
+  scope_.Spawn(Repeat([this] { return Collect(); }, /*on_findings=*/false));
 }
 
-Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass) {
+Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_findings) {
   runtime::World& world = host_.world;
   const Duration least = std::min(kPassIntervalMin, first_.config().chunk_repair_delay);
   for (std::string reported;;) {
     while (first_.generation() == 0) co_await host_.operators.changed().Wait();
     const Instant began = world.Now();
+    const std::uint64_t findings = census_.findings();
     const FileStatus passed = co_await pass();
     const std::string error = passed ? "" : passed.error().message;
     if (std::exchange(reported, error) != error && !passed)
       world.log().Warn("files", "background work was interrupted: {}", error);
     const Duration rest = passed ? (world.Now() - began) * kRestPerPass : least;
-    co_await runtime::Sleep(
-        world.executor(),
-        std::clamp(rest, least, std::min(kPassIntervalMax, first_.config().chunk_repair_delay)));
+    const Duration pause =
+        std::clamp(rest, least, std::min(kPassIntervalMax, first_.config().chunk_repair_delay));
+    if (!on_findings) {
+      co_await runtime::Sleep(world.executor(), pause);
+    } else if (census_.findings() == findings) {
+      co_await census_.work_found().WaitUntil(world.Now() + pause);
+    }
   }
 }
 

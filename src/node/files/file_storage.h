@@ -1,9 +1,11 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "node/control/operator_control.h"
+#include "node/files/census.h"
 #include "node/files/repairer.h"
 #include "node/host/reactors.h"
 #include "node/host/transport.h"
@@ -21,6 +23,8 @@ class FileStorage {
     node::Transport& transport;
     node::OperatorControl& operators;
     const node::Reactors* reactors = nullptr;  ///< null: the node has one
+    std::uint64_t cluster_id = 0;
+    std::vector<std::string> former_directories{};  ///< from chunks::ClaimDirectories
   };
   explicit FileStorage(Host host);
   ~FileStorage();
@@ -31,7 +35,8 @@ class FileStorage {
 
  private:
   void Accept(std::unique_ptr<runtime::Stream> stream);
-  Task<void> Repeat(std::function<Task<FileStatus>()> pass);
+  /// `on_findings`: the next pass begins as soon as the census finds work.
+  Task<void> Repeat(std::function<Task<FileStatus>()> pass, bool on_findings);
   Task<FileStatus> Collect();
   Task<void> RemoveDropped();
 
@@ -39,6 +44,7 @@ class FileStorage {
   Service first_;
   std::vector<Service*> services_;  // each is set on its reactor, which keeps it
   std::size_t accepted_ = 0;
+  Census census_;
   Repairer repairer_;
   runtime::Scope scope_;
 };

@@ -93,7 +93,8 @@ Task<FileResult<std::vector<std::string>>> ChunkReader::Next(std::size_t cells) 
     // The fragments may have moved.
     if (reload) {
       COT_CO_ASSIGN(std::optional<Chunk> now, co_await LoadChunk(&service_, id_));
-      if (!now || ToText(now->redundancy()) != ToText(chunk_.redundancy())) co_return Collected();
+      // A conversion may have added replicas.
+      if (!now || now->redundancy().data() != data) co_return Collected();
       chunk_ = std::move(*now);
       OrderSources();
     }

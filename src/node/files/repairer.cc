@@ -27,24 +27,8 @@ const Fragment* FragmentOn(const Chunk& chunk, NodeId node) {
 
 }  // namespace
 
-Repairer::Repairer(Service& service)
-    : service_(service),
-      scrubbed_until_ms_(service.NowMs()),
-      metrics_(service.world().metrics().AddSource(
-          [this](MetricSamples& out) { CollectMetrics(out); })) {}
-
-void Repairer::CollectMetrics(MetricSamples& out) const {
-  for (std::size_t i = 0; i < last_.disks.size(); ++i) {
-    out.Add(Metric::kChunkFiles, static_cast<double>(last_.disks[i].fragments),
-            {service_.store().disks()[i]});
-    out.Add(Metric::kChunkBytes, static_cast<double>(last_.disks[i].bytes),
-            {service_.store().disks()[i]});
-  }
-  out.Add(Metric::kChunksDegraded, static_cast<double>(std::max(last_.degraded, current_.degraded)),
-          {"readable"});
-  out.Add(Metric::kChunksDegraded,
-          static_cast<double>(std::max(last_.unreadable, current_.unreadable)), {"unreadable"});
-}
+Repairer::Repairer(Service& service, Census& census)
+    : service_(service), census_(census), scrubbed_until_ms_(service.NowMs()) {}
 
 void Repairer::WatchNodes() {
   const placement::ClusterMapPtr map = service_.directory().map();
@@ -106,7 +90,7 @@ std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
   const bool overfull =
       load(self) > total / candidates.size() && load(self) > load(target) + margin;
   const auto spread = CountInDomain(*map, others, target) <=> CountInDomain(*map, others, self);
-  if (current_.draining.contains(self) || spread < 0 || (spread == 0 && overfull))
+  if (draining_.contains(self) || spread < 0 || (spread == 0 && overfull))
     return Job{own->index(), target, true};
   return std::nullopt;
 }
@@ -154,14 +138,10 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
       loads_[job->target] += FragmentBytes(chunk);
     }
     changed_ = true;
+    census_.NoteRepair();
     chunk = std::move(*rebuilt);
     metrics.counter(Metric::kChunkEvents, {job->moves ? "moved" : "rebuilt"}).Add();
     co_await Throttle(chunk.size());
-  }
-  const auto usable = count_usable() - (damaged ? 1 : 0);
-  if (usable < WidthOf(chunk.redundancy()) && (damaged || IsInCare(chunk))) {
-    ++(usable >= chunk.redundancy().data() || chunk.restored() ? current_.degraded
-                                                               : current_.unreadable);
   }
   co_return FileStatus();
 }
@@ -175,7 +155,7 @@ Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listi
   bool marked = false;
   for (const Fragment& fragment : chunk.fragments()) {
     const bool complete = fragment.pending_since_ms() == 0;
-    if (complete) current_.bytes[NodeId(fragment.node())] += FragmentBytes(chunk);
+    if (complete) bytes_[NodeId(fragment.node())] += FragmentBytes(chunk);
     if (complete && service_.IsReachable(NodeId(fragment.node()))) ++reachable;
     // Whichever node it is listed for: a disk may have been moved here from that one.
     const auto file =
@@ -185,10 +165,7 @@ Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listi
     const std::uint64_t phase = fragment.id() % interval_ms;
     scrub = !file || file.mapped().corrupt ||
             (scrubbed_until_ms_ + phase) / interval_ms != (pass_began_ms_ + phase) / interval_ms;
-    if (!file) continue;
-    marked = file.mapped().corrupt;
-    ++current_.disks[file.mapped().disk].fragments;
-    current_.disks[file.mapped().disk].bytes += FragmentBytes(chunk);
+    marked = file && file.mapped().corrupt;
   }
   const bool degraded = reachable < WidthOf(chunk.redundancy()) && IsInCare(chunk);
   const bool own = FragmentOn(chunk, service_.self()) != nullptr;
@@ -224,9 +201,10 @@ Task<FileStatus> Repairer::VisitPartition(unsigned partition) {
 
 Task<FileStatus> Repairer::RunPass() {
   const placement::ClusterMapPtr map = service_.directory().map();
-  current_ = {.disks = std::vector<ChunkCensus::Disk>(service_.store().disks().size())};
+  bytes_.clear();
+  draining_.clear();
   for (const auto& [id, node] : map->nodes) {
-    if (node.draining) current_.draining.insert(id);
+    if (node.draining) draining_.insert(id);
   }
   pass_began_ms_ = service_.NowMs();
   for (unsigned partition = 0; partition < chunks::kPartitions; ++partition) {
@@ -234,14 +212,8 @@ Task<FileStatus> Repairer::RunPass() {
     COT_CO_TRY(co_await VisitPartition(partition));
   }
   scrubbed_until_ms_ = pass_began_ms_;
-  if (current_.degraded != last_.degraded || current_.unreadable != last_.unreadable) {
-    service_.world().log().Info(
-        "files", "of the chunks in this node's care, {} lack fragments and {} cannot be read",
-        current_.degraded, current_.unreadable);
-  }
-  last_ = current_;
   // The counts of a pass that has moved fragments are out of date.
-  loads_ = std::exchange(changed_, false) ? decltype(loads_)() : last_.bytes;
+  loads_ = std::exchange(changed_, false) ? decltype(loads_)() : bytes_;
   co_return FileStatus();
 }
 

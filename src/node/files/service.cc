@@ -7,6 +7,7 @@
 #include "keyspace/files.h"
 #include "model/files/redundancy.h"
 #include "node/files/fragments.h"
+#include "storage/chunks/directories.h"
 
 #include "base/coding.h"
 
@@ -21,22 +22,16 @@ constexpr std::size_t kIdleConnectionsMax = 32;
 /// Transfers that begin here get this share of the memory, and those of other nodes as much again.
 constexpr std::size_t kBufferShare = 6;
 
-std::vector<std::string> DisksOf(const node::NodeConfig& config) {
-  std::vector<std::string> disks = config.chunk_dirs;
-  if (disks.empty()) disks.push_back(config.data_dir);
-  for (std::string& disk : disks) disk += "/chunks";
-  return disks;
-}
-
 }  // namespace
 
 Service::Service(runtime::World& world, node::ShardClient& shards, const node::NodeConfig& config,
-                 Connect connect)
+                 const std::vector<std::string>& former_directories, Connect connect)
     : world_(world),
       shards_(shards),
       config_(config),
       connect_(std::move(connect)),
-      store_(world, DisksOf(config), config.disk_reserve),
+      store_(world, chunks::ConfiguredDirectories(config.data_dir, config.chunk_dirs),
+             config.disk_reserve, former_directories),
       buffers_(world.executor(), 1 + config.memory / kBufferShare / std::max(config.reactors, 1u) /
                                          chunks::kFrameBytes) {}
 

@@ -16,18 +16,23 @@ namespace coterie::files {
 
 using runtime::Task;
 
+class Census;
+
 /// File storage on one reactor: what the functions of this module share.
 class Service {
  public:
   /// Opens a connection on which another node calls ServeFragments.
   using Connect = std::function<Task<Result<std::unique_ptr<runtime::Stream>>>(NodeId)>;
-  /// `world` and `shards` outlive it.
+  /// `world` and `shards` outlive it. `former_directories` are read, but get no new fragments.
   Service(runtime::World& world, node::ShardClient& shards, const node::NodeConfig& config,
-          Connect connect);
+          const std::vector<std::string>& former_directories, Connect connect);
 
   runtime::World& world() const { return world_; }
   const node::Directory& directory() const { return shards_.directory(); }
   chunks::Store& store() { return store_; }
+  /// Null on all reactors but the first.
+  Census* census() const { return census_; }
+  void set_census(Census* census) { census_ = census; }
   /// As of the node's start.
   const node::NodeConfig& config() const { return config_; }
   NodeId self() const { return directory().self(); }
@@ -61,6 +66,7 @@ class Service {
   const node::NodeConfig config_;
   const Connect connect_;
   chunks::Store store_;
+  Census* census_ = nullptr;
   runtime::Semaphore buffers_;  // in frames
   std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
   runtime::Scope closing_;

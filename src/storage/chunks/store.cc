@@ -64,13 +64,21 @@ Task<Result<std::string>> FragmentFile::Read(std::uint32_t frame) {
   co_return Fail(ErrorCode::kCorruptState, path);
 }
 
-Store::Store(runtime::World& world, std::vector<std::string> disks, std::uint64_t reserve)
+Store::Store(runtime::World& world, const std::vector<std::string>& disks, std::uint64_t reserve,
+             const std::vector<std::string>& former)
     : world_(world),
-      disks_(std::move(disks)),
+      disks_(disks),
+      writable_(disks.size()),
       reserve_(reserve),
       pool_(world.executor(), kPoolThreadsMax),
       read_bytes_(world.metrics().counter(Metric::kChunkIoBytes, {"read"})),
-      written_bytes_(world.metrics().counter(Metric::kChunkIoBytes, {"write"})) {}
+      written_bytes_(world.metrics().counter(Metric::kChunkIoBytes, {"write"})) {
+  disks_.insert(disks_.end(), former.begin(), former.end());
+}
+
+std::uint64_t Store::ReserveOf(std::uint64_t total) const {
+  return reserve_ + std::min(total / kReserveShare, kReserveBytesMax);
+}
 
 std::string Store::DirectoryOf(std::size_t disk, std::uint64_t generation, char partition) const {
   return fmt::format("{}/{}/{}", disks_[disk], generation, partition);
@@ -91,7 +99,7 @@ Task<Result<std::uint64_t>> Store::Prepare(std::size_t disk, std::string directo
     COT_CO_ASSIGN(space, co_await world_.disk().Space(directory));
     durable_directories_.insert(std::move(directory));
   }
-  const std::uint64_t reserve = reserve_ + std::min(space->total / kReserveShare, kReserveBytesMax);
+  const std::uint64_t reserve = ReserveOf(space->total);
   if (space->free <= reserve) co_return Fail(ErrorCode::kDiskFull, disks_[disk]);
   co_return space->free - reserve;
 }
@@ -102,7 +110,7 @@ Task<Result<std::unique_ptr<FragmentFile>>> Store::Create(FragmentName name) {
   std::vector<std::string> usable;  // the drawn one first
   std::uint64_t free = 0;
   Error error;
-  for (std::size_t disk = 0; disk < disks_.size(); ++disk) {
+  for (std::size_t disk = 0; disk < writable_; ++disk) {
     std::string directory = DirectoryOf(disk, name.generation, file_name.front());
     const Result<std::uint64_t> space = co_await Prepare(disk, directory);
     if (!space) {
@@ -144,7 +152,9 @@ Task<Store::Listing> Store::List(std::uint64_t generation, unsigned partition) {
     for (std::string& name : *names) {
       const bool corrupt = name.ends_with(kCorruptSuffix);  // sorts after its fragment
       name.resize(name.size() - (corrupt ? kCorruptSuffix.size() : 0));
-      listing[std::move(name)] = {disk, corrupt};
+      // Of a file that was copied to another disk, Open reads the first.
+      Listed& listed = listing.try_emplace(std::move(name), Listed{disk}).first->second;
+      if (listed.disk == disk) listed.corrupt = corrupt;
       if (listing.size() % 1024 == 0) co_await runtime::Yield(world_.executor());
     }
   }

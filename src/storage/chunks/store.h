@@ -55,8 +55,10 @@ class FragmentFile {
 /// Store of its own.
 class Store {
  public:
-  /// `reserve`: bytes to leave free on each disk; 0: a share of its size.
-  Store(runtime::World& world, std::vector<std::string> disks, std::uint64_t reserve);
+  /// `reserve`: bytes to leave free on each disk; 0: a share of its size. The `former` disks get no
+  /// new fragments.
+  Store(runtime::World& world, const std::vector<std::string>& disks, std::uint64_t reserve,
+        const std::vector<std::string>& former);
 
   /// On a disk that works, drawn by free space. Errors: kDiskFull, kIo.
   runtime::Task<Result<std::unique_ptr<FragmentFile>>> Create(FragmentName name);
@@ -74,7 +76,11 @@ class Store {
   /// Removes the fragments of all generations below `before`, except `kept`.
   runtime::Task<void> RemoveGenerations(std::uint64_t before, std::uint64_t kept);
 
+  /// The former ones come last.
   const std::vector<std::string>& disks() const { return disks_; }
+  bool IsWritable(std::size_t disk) const { return disk < writable_; }
+  /// The free bytes at which a disk of that size takes no more fragments.
+  std::uint64_t ReserveOf(std::uint64_t total) const;
   /// Limits work on the blocking pool, so that the write-ahead log always finds a free thread.
   runtime::Semaphore& pool() { return pool_; }
 
@@ -84,7 +90,8 @@ class Store {
   runtime::Task<Result<std::uint64_t>> Prepare(std::size_t disk, std::string directory);
 
   runtime::World& world_;
-  const std::vector<std::string> disks_;
+  std::vector<std::string> disks_;
+  const std::size_t writable_;
   const std::uint64_t reserve_;
   std::set<std::string> durable_directories_;
   runtime::Semaphore pool_;

@@ -1,0 +1,132 @@
+#include "health/data_judge.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "base/contains.h"
+#include "health/cluster_view.h"
+
+namespace coterie::cli {
+namespace {
+
+struct DataReport {
+  const NodeReport* node = nullptr;
+  const Json* data = nullptr;
+};
+
+std::string RoundedBytes(std::int64_t bytes) {
+  const double mebibytes = static_cast<double>(bytes) / (1 << 20);
+  return mebibytes < 1024 ? fmt::format("{:.1f} MiB", mebibytes)
+                          : fmt::format("{:.1f} GiB", mebibytes / 1024);
+}
+
+/// Every node counts the damage that the metadata shows, and adds what only it sees on its disks.
+std::int64_t CountDamage(const std::vector<DataReport>& reports, std::string_view field) {
+  // An outdated count may include what has been repaired since.
+  const bool any_current = std::ranges::any_of(
+      reports, [](const DataReport& report) { return (*report.data)["current"].Bool(); });
+  std::int64_t shared = 0;
+  std::int64_t local = 0;
+  for (const auto& [node, data] : reports) {
+    if (any_current && !(*data)["current"].Bool()) continue;
+    shared = std::max(shared, (*data)["cluster"][field].Int());
+    local += (*data)["local"][field].Int();
+  }
+  return shared + local;
+}
+
+DataView CombineReports(const std::vector<DataReport>& reports,
+                        const std::set<std::uint64_t>& responding) {
+  const Json& first = *reports.front().data;
+  DataView view{.keyspace = first["keyspace"].Text(),
+                .unit = first["unit"].Text(),
+                .hint = first["hint"].Text()};
+  // Nodes do not say which of their copies are damaged, so each such node counts as one loss.
+  const auto damaged = std::ranges::count_if(
+      reports, [](const DataReport& report) { return (*report.data)["damaged_copies"].Int() > 0; });
+  for (const auto& [node, data] : reports) {
+    const auto gone = std::ranges::count_if((*data)["counted_nodes"].items(), [&](const Json& id) {
+      return !responding.contains(static_cast<std::uint64_t>(id.Int()));
+    });
+    view.current = view.current && (*data)["current"].Bool() && gone == 0;
+    view.total = std::max(view.total, (*data)["total"].Int());
+    if (const Json& margin = (*data)["can_lose"]; !margin.IsNull()) {
+      const int left = std::max(static_cast<int>(margin.Int() - gone - damaged), 0);
+      view.can_lose = std::min(view.can_lose.value_or(left), left);
+    }
+    for (const Json& work : (*data)["pending"].items()) {
+      if (!RangeContains(view.pending, work.Text())) view.pending.push_back(work.Text());
+    }
+    for (const Json& disk : (*data)["disks"].items()) {
+      view.disks.push_back({node->name, disk["path"].Text(), disk["used_bytes"].Int(),
+                            disk["free_bytes"].Int(), disk["problem"].Text()});
+    }
+  }
+  view.degraded = std::min(CountDamage(reports, "degraded"), view.total);
+  view.unreadable = std::min(CountDamage(reports, "unreadable"), view.total);
+  view.repair_bytes = CountDamage(reports, "repair_bytes");
+  return view;
+}
+
+}  // namespace
+
+std::vector<DataView> JudgeData(const std::vector<NodeView>& nodes) {
+  const Evidence evidence = EvidenceOf(nodes);
+  std::set<std::uint64_t> responding;
+  std::map<std::string, std::vector<DataReport>> by_keyspace;
+  for (const NodeReport* report : evidence.reports) {
+    responding.insert(report->id);
+    for (const Json& data : report->raw["data"].items())
+      by_keyspace[data["keyspace"].Text()].push_back({report, &data});
+  }
+  std::vector<DataView> views;
+  views.reserve(by_keyspace.size());
+  for (const auto& [name, reports] : by_keyspace)
+    views.push_back(CombineReports(reports, responding));
+  return views;
+}
+
+std::string DataText(const DataView& data) {
+  std::string text = fmt::format("{} {}", data.total, data.unit);
+  if (data.can_lose == 0) {
+    text += " can lose no more nodes";
+  } else if (data.can_lose) {
+    text += fmt::format(" can lose {} more node{}", *data.can_lose, data.can_lose == 1 ? "" : "s");
+  }
+  if (data.degraded > 0) {
+    text += fmt::format("; {} lack copies, {} left to repair", data.degraded,
+                        RoundedBytes(data.repair_bytes));
+  }
+  if (data.unreadable > 0) text += fmt::format("; {} cannot be read", data.unreadable);
+  if (!data.current) text += "; a new count is pending";
+  for (const std::string& work : data.pending) text += "; " + work;
+  return text;
+}
+
+std::string DiskText(const DataView::Disk& disk) {
+  return fmt::format("{} {}: {} used, {} free{}", disk.node, disk.path,
+                     RoundedBytes(disk.used_bytes), RoundedBytes(disk.free_bytes),
+                     disk.problem.empty() ? "" : "; takes no new data: " + disk.problem);
+}
+
+Json DataJson(const DataView& data) {
+  Json pending = Json::Array();
+  for (const std::string& work : data.pending) pending.Push(work);
+  Json item = Json::Object();
+  item.Set("keyspace", data.keyspace)
+      .Set("unit", data.unit)
+      .Set("current", data.current)
+      .Set("total", data.total)
+      .Set("degraded", data.degraded)
+      .Set("unreadable", data.unreadable)
+      .Set("repair_bytes", data.repair_bytes)
+      .Set("can_lose", data.can_lose ? Json(*data.can_lose) : Json())
+      .Set("pending", std::move(pending));
+  return item;
+}
+
+}  // namespace coterie::cli
