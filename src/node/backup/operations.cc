@@ -210,8 +210,8 @@ class FileOperations final : public Operations {
 
 template <class Implementation>
 const Operations& InstanceOf() {
-  static const Implementation kInstance{};
-  return kInstance;
+  static const Implementation instance{};
+  return instance;
 }
 
 }  // namespace
@@ -240,6 +240,7 @@ const Operations& OperationsOf(const placement::Keyspace& keyspace) {
 
 std::vector<ShardId> AllShardsOf(const placement::Keyspace& keyspace) {
   std::vector<ShardId> shards;
+  shards.reserve(keyspace.shards.size());
   for (const placement::Shard& shard : keyspace.shards) shards.push_back(shard.id);
   return shards;
 }
