@@ -353,6 +353,31 @@ def fill_large_values() -> None:
     redis(3, f"SET large {FIVE_MIB}\nZADD ranking " + " ".join(f"{n} m{n}" for n in range(1, 12001)))
 
 
+def fill_models() -> None:
+    fill_etcd()
+    fill_redis()
+    sql(SCHEMA)
+    fill_streams()
+    fill_events()
+    fill_views_and_sagas()
+    fill_wide_columns()
+    fill_files()
+    fill_mesh()
+    fill_large_values()
+
+
+def fill_late() -> None:
+    run("etcdctl", "put", "late", "in the log")
+    for database in (0, 2, 3, 4, 5, 10):
+        redis(database, 'SET late "in the log"')
+    sql("INSERT INTO customer (name, city) VALUES ('Cy', 'Jena')")
+    kcat("-P", "-t", "clicks", "-p", "0", "-K", ":", stdin="ann:/bye\n")
+    coterie("events", "append", "eventstore", "order-17", "Shipped", "{}", "--expected", "1")
+    cql.execute("UPDATE shop.visits SET n = n + 1 WHERE page = '/'")
+    s3("PUT", "copies/late", "in the log")
+    sql("\\connect store\nINSERT INTO doc VALUES (3, 'Cy', 'late')")
+
+
 def flush() -> None:
     """Has the engines write what they hold in memory."""
     for _ in range(12):  # more entries than snapshot_every_entries
@@ -385,28 +410,11 @@ def main() -> None:
         archive = directory / f"v{active_version()}.tar.xz"
         if archive.exists():
             sys.exit(f"{archive} exists. Archives of released versions are never replaced.")
-        fill_etcd()
-        fill_redis()
-        sql(SCHEMA)
-        fill_streams()
-        fill_events()
-        fill_views_and_sagas()
-        fill_wide_columns()
-        fill_files()
-        fill_mesh()
-        fill_large_values()
+        fill_models()
         flush()
         coterie("demo", "--stop")
         start()
-        run("etcdctl", "put", "late", "in the log")
-        for database in (0, 2, 3, 4, 5, 10):
-            redis(database, 'SET late "in the log"')
-        sql("INSERT INTO customer (name, city) VALUES ('Cy', 'Jena')")
-        kcat("-P", "-t", "clicks", "-p", "0", "-K", ":", stdin="ann:/bye\n")
-        coterie("events", "append", "eventstore", "order-17", "Shipped", "{}", "--expected", "1")
-        cql.execute("UPDATE shop.visits SET n = n + 1 WHERE page = '/'")
-        s3("PUT", "copies/late", "in the log")
-        sql("\\connect store\nINSERT INTO doc VALUES (3, 'Cy', 'late')")
+        fill_late()
         fill_users()
         time.sleep(3)  # asynchronous copies catch up
         (ROOT / "backup.key").write_text("0123456789abcdef" * 4 + "\n")
