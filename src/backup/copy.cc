@@ -10,9 +10,12 @@
 #include <utility>
 #include <vector>
 
+#include "backup/object_audit.h"
 #include "backup/writer.h"
+#include "base/coding.h"
 #include "client/keyspace_view.h"
 #include "clock/wall_interval.h"
+#include "keyspace/files.h"
 #include "keyspace/traits.h"
 #include "runtime/real/real_world.h"
 
@@ -25,13 +28,9 @@ constexpr Duration kFindTimeoutMax = 8s;
 constexpr Duration kBlockPatience = 20s;
 constexpr Duration kPatience = 30s;  // without a block
 constexpr Duration kPause = 500ms;
+constexpr Duration kUnreadableGrace = 15s;  // the node of a fragment may be restarting
 
-/// A node, and what it is asked for of a keyspace.
-struct Place {
-  std::string name;
-  runtime::Address admin;
-  std::string shards;  ///< "17,18"; "": all there is
-};
+using Place = BackupSource;
 
 /// What may pass, or be another node's to do.
 bool MayPass(const Error& error) {
@@ -68,12 +67,12 @@ bool Leads(const NodeView& node, const std::string& keyspace) {
 /// Errors: those of FindNodes, kNotReplica.
 Result<std::vector<Place>> PlacesOf(const BackupCopy& copy, const Json& keyspace,
                                     const std::set<std::string>& avoided, Duration timeout) {
+  if (!copy.survivors.empty()) return copy.survivors;
   COT_ASSIGN(std::vector<NodeView> nodes, FindNodes(copy.cluster, timeout));
   COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", timeout));
   const std::string& name = keyspace["name"].Text();
-  std::erase_if(nodes, [&copy](const NodeView& node) {
-    const bool other = !copy.alone.empty() && node.name != copy.alone;
-    return !node.report || node.standing == Standing::kOutside || other;
+  std::erase_if(nodes, [](const NodeView& node) {
+    return !node.report || node.standing == Standing::kOutside;
   });
   std::ranges::sort(nodes, {}, [&](const NodeView& node) {
     return std::tuple(avoided.contains(node.name), Leads(node, name), node.id);
@@ -152,6 +151,8 @@ class CutReader {
     };
     Result<std::string> bytes = ask();
     if (!bytes && bytes.error().code != ErrorCode::kNotFound) bytes = ask();  // its answer was lost
+    // The caller opens another cut, and a node holds only a few.
+    if (!bytes && bytes.error().code == ErrorCode::kTooFewReplicas) End();
     return bytes;
   }
 
@@ -177,9 +178,9 @@ class CutReader {
 };
 
 /// All blocks of one cut at one node, from its beginning, into the last part of `keyspace`; `to`
-/// null: they are only read.
+/// null: they are only read. With an `audit`, the node leaves out the chunks that it cannot read.
 Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std::int64_t revision,
-               BackedUpKeyspace& keyspace) {
+               ObjectAudit* audit, BackedUpKeyspace& keyspace) {
   runtime::RealWorld& world = copy.session.world();
   BackupPart& part = keyspace.parts.back();
   part = {.file = part.file};
@@ -187,7 +188,8 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
   std::string query = "shards=" + place.shards;
   if (revision != 0) query += fmt::format("&revision={}", revision);
   if (!copy.prefix.empty()) query += "&prefix=" + copy.prefix;
-  if (!copy.alone.empty()) query += "&alone=1";
+  if (!copy.survivors.empty()) query += "&alone=1";
+  if (audit != nullptr) query += "&skip_unreadable=1";
   COT_ASSIGN(CutReader reader, CutReader::Begin(copy, place, keyspace.name, query));
   part.moment = reader.cut()["moment"].Text();
   part.revision = reader.moment().revision;
@@ -197,7 +199,12 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
     COT_ASSIGN(const std::string bytes, reader.Next());
     COT_ASSIGN(const storage::BackupBlock block, storage::ReadBackupBlock(bytes));
     std::string_view records = block.records;
-    while (const auto record = storage::NextRecord(records)) part.digest.Add(*record);
+    while (const auto record = storage::NextRecord(records)) {
+      part.digest.Add(*record);
+      if (audit == nullptr) continue;
+      std::string_view value = record->bytes;
+      if (const auto key = GetLengthPrefixed(value)) audit->Add(*key, value);
+    }
     part.bytes += bytes.size();
     if (to != nullptr) COT_TRY(to->Write(bytes));
     if (copy.progress) copy.progress(keyspace);
@@ -310,26 +317,39 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
     COT_ASSIGN(OpenBackup* const since, to->Earlier(to->manifest.since.front().id));
     COT_ASSIGN(earlier, EarlierBlocks::Of(*since, keyspace.name));
   }
+  const bool saves_files = to != nullptr && keyspace.name == keyspace::kFilesKeyspace;
+  Instant skip_from = Instant::max();
+  std::optional<ObjectAudit> audit;
+  std::uint64_t furthest = 0;  // attempts that all fail at one place must end
   COT_TRY(Retried(
       copy, declared,
       [&](const std::vector<Place>& places, auto& avoided, Instant& patience) -> Status {
         keyspace.parts.clear();
+        if (MonotonicNow() >= skip_from) audit.emplace();
         for (const Place& place : places) {
           const std::size_t number = keyspace.parts.size() + 1;
           keyspace.parts.push_back({.file = fmt::format("{}.{}.blocks", keyspace.name, number)});
-          const std::uint64_t before = keyspace.bytes();
           std::optional<BackupWriter> writer;
           if (to != nullptr) {
             writer.emplace(*to, earlier ? &*earlier : nullptr, keyspace.parts.back().file);
           }
-          const Status copied =
-              CopyCut(copy, place, writer ? &*writer : nullptr, revision, keyspace);
-          if (keyspace.bytes() > before) patience = std::max(patience, MonotonicNow() + kPatience);
+          const Status copied = CopyCut(copy, place, writer ? &*writer : nullptr, revision,
+                                        audit ? &*audit : nullptr, keyspace);
+          bool advanced = keyspace.bytes() > furthest;
+          furthest = std::max(furthest, keyspace.bytes());
+          if (saves_files && !audit && !copied &&
+              copied.error().code == ErrorCode::kTooFewReplicas) {
+            skip_from = std::min(skip_from, MonotonicNow() + kUnreadableGrace);
+            advanced = true;
+          }
+          if (advanced) patience = std::max(patience, MonotonicNow() + kPatience);
           if (!copied) avoided.insert(place.name);
           COT_TRY(copied);
         }
         return Ok();
       }));
+  if (audit) keyspace.warnings = audit->Warnings();
+  keyspace.partial = !keyspace.warnings.empty();
   return keyspace;
 }
 

@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "backup/files.h"
 #include "base/status.h"
@@ -14,19 +15,28 @@
 // with another one, for half a minute. Everything here blocks.
 namespace coterie::cli {
 
+/// A node, and what it is asked for of a keyspace.
+struct BackupSource {
+  std::string name;
+  runtime::Address admin;
+  std::string shards;  ///< "17,18"; "": all there is
+};
+
 struct BackupCopy {
   AdminSession& session;
   const ClusterChoice& cluster;
   std::uint64_t bytes_per_second = 0;  ///< at most; 0: as fast as it goes
   std::string prefix{};  ///< that streams' names have in the cluster, and not in the backup
-  std::string alone{};   ///< a node whose own word is taken, where the others are lost
+  /// If any, only these are read, and without a quorum.
+  std::vector<BackupSource> survivors{};
   /// Called after each block, with what there is of the keyspace so far.
   std::function<void(const BackedUpKeyspace& keyspace)> progress;
 };
 
 /// Writes what a keyspace holds into files of `to`, durably; null: reads it only, for its digest.
 /// `keyspace`: as the cluster map has it. `revision` of a kv keyspace; 0: now. Errors: those of the
-/// nodes, kIo, kDiskFull; those of the earlier backup that `to` is made since.
+/// nodes, kIo, kDiskFull; those of the earlier backup that `to` is made since. Objects that stay
+/// unreadable for 15 s are written to `to` without their bytes, and the result is then `partial`.
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& keyspace, OpenBackup* to,
                                  std::int64_t revision = 0);
 

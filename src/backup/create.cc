@@ -125,6 +125,7 @@ Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Js
 void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
   const std::int64_t age_s = std::max<std::int64_t>(DateNow() - manifest.begun_s, 0);
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    if (keyspace.partial) continue;
     std::vector<AdminRequest> requests;
     for (const NodeView& node : nodes) {
       if (!node.report) continue;

@@ -73,6 +73,11 @@ Json ToJson(const BackupManifest& manifest) {
         .Set("archived_revision", keyspace.archived.revision)
         .Set("archived_ms", keyspace.archived.at_ms)
         .Set("declared", keyspace.declared);
+    if (!keyspace.warnings.empty()) {
+      Json warnings = Json::Array();
+      for (const std::string& warning : keyspace.warnings) warnings.Push(warning);
+      item.Set("warnings", std::move(warnings)).Set("partial", keyspace.partial);
+    }
     keyspaces.Push(std::move(item));
   }
   Json since = Json::Array();
@@ -117,6 +122,9 @@ BackupManifest ManifestOf(const Json& document) {
     for (const Json& part : item["changes"].items()) keyspace.changes.push_back(PartOf(part));
     keyspace.archived = {item["archived_revision"].Int(),
                          static_cast<std::uint64_t>(item["archived_ms"].Int())};
+    for (const Json& warning : item["warnings"].items())
+      keyspace.warnings.push_back(warning.Text());
+    keyspace.partial = item["partial"].Bool();
     manifest.keyspaces.push_back(std::move(keyspace));
   }
   return manifest;

@@ -44,6 +44,9 @@ struct BackedUpKeyspace {
   std::vector<BackupPart> parts;
   std::vector<BackupPart> changes{};  ///< what was written afterwards (archive.h)
   BackupMoment archived{};            ///< up to when
+  /// What is missing or in doubt, as sentences for the operator.
+  std::vector<std::string> warnings{};
+  bool partial = false;  ///< some of its shards or objects could not be saved
 
   /// When it was as its parts are.
   BackupMoment moment() const;

@@ -11,7 +11,9 @@
 #include "backup/copy.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
+#include "keyspace/files.h"
 #include "keyspace/redis_database.h"
+#include "mesh/keys.h"
 
 namespace coterie::cli {
 namespace {
@@ -58,6 +60,20 @@ Status ReclaimRedisDatabase(const BackupCopy& copy, const std::string& name, std
   return SetRedisDatabase(copy.cluster, name, number);
 }
 
+/// The replica count to use instead of the backup's; 0: none. No operator has chosen that of file
+/// metadata or of the mesh's registry, so these fit a smaller cluster by themselves.
+Result<std::uint32_t> ChooseReplicas(const RestoreSpec& spec, const keyspace::Promise& promise) {
+  if (spec.replicas != 0) return spec.replicas;
+  if (promise.name != keyspace::kFilesKeyspace && promise.name != mesh::kMeshKeyspace) return 0;
+  COT_ASSIGN(const Json map, NewestMap(spec.cluster, "/nodes", kChangePatience));
+  const auto nodes = static_cast<std::uint32_t>(std::ranges::count_if(
+      map["nodes"].items(), [](const Json& node) { return !node["draining"].Bool(); }));
+  if (nodes == 0 || nodes >= promise.replicas) return 0;
+  fmt::print(stderr, "Note: '{}' had {} replicas, and gets {}: this cluster has no more nodes.\n",
+             promise.name, promise.replicas, nodes);
+  return nodes;
+}
+
 /// Makes the keyspace that a backup goes into, or finds it empty. Errors: kNotEmpty, and those of
 /// the cluster.
 Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& backup,
@@ -91,8 +107,9 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
   }
   COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
   promise.name = name;
-  if (spec.replicas != 0) {
-    promise.replicas = spec.replicas;
+  COT_ASSIGN(const std::uint32_t replicas, ChooseReplicas(spec, promise));
+  if (replicas != 0) {
+    promise.replicas = replicas;
     promise.data_centers.clear();
     promise.read = std::min(promise.read, promise.replicas);
     promise.write = std::min(promise.write, promise.replicas);
@@ -160,6 +177,8 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
   const Status copied = CopyIn(copy, backup, from, name, compare);
   EndProgress();
   COT_TRY(copied);
+  for (const std::string& warning : from.warnings)
+    fmt::print(stderr, "Warning: {}: {}\n", from.name, warning);
   const std::uint32_t had = RedisDatabaseOf(from.declared), has = RedisDatabaseOf(declared);
   if (name == from.name && has != had &&
       (keeps_number || !ReclaimRedisDatabase(reading, name, had))) {

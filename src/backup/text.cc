@@ -20,6 +20,8 @@ std::string MiB(std::uint64_t bytes) {
 Json ToJson(const BackupManifest& manifest, const std::string& dir) {
   Json keyspaces = Json::Array();
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
+    Json warnings = Json::Array();
+    for (const std::string& warning : keyspace.warnings) warnings.Push(warning);
     Json item = Json::Object();
     item.Set("name", keyspace.name)
         .Set("replication", keyspace.declared["replication"].Text())
@@ -28,7 +30,9 @@ Json ToJson(const BackupManifest& manifest, const std::string& dir) {
         .Set("bytes", keyspace.bytes())
         .Set("stored_bytes", keyspace.stored())
         .Set("digest", keyspace.digest().ToText())
-        .Set("archived_until_ms", keyspace.archived.at_ms);
+        .Set("archived_until_ms", keyspace.archived.at_ms)
+        .Set("partial", keyspace.partial)
+        .Set("warnings", std::move(warnings));
     keyspaces.Push(std::move(item));
   }
   Json needs = Json::Array();
@@ -59,6 +63,7 @@ std::string ToText(const BackupManifest& manifest, const std::string& dir) {
                         keyspace.name, keyspace.declared["replication"].Text(),
                         keyspace.digest().records, MiB(keyspace.bytes()), MiB(keyspace.stored()),
                         keyspace.parts.empty() ? "" : keyspace.parts.front().moment);
+    for (const std::string& warning : keyspace.warnings) text += fmt::format("    {}\n", warning);
     if (keyspace.archived.at_ms == 0) continue;
     text += fmt::format("  {:<16} archived until {}, revision {}\n", "",
                         TimeText(keyspace.archived.at_ms), keyspace.archived.revision);

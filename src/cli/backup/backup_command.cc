@@ -101,7 +101,9 @@ int Create(const BackupOptions& options) {
     return code;
   }
   Print(options, *made);
-  return kExitOk;
+  if (std::ranges::none_of(made->keyspaces, &BackedUpKeyspace::partial)) return kExitOk;
+  fmt::print(stderr, "The backup lacks the unreadable objects that it lists. The rest is saved.\n");
+  return kExitCheckFailed;
 }
 
 /// `dir`, or the backups directly in it. Errors: as BackupPlace.

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "backup/cluster.h"
-#include "backup/copy.h"
 #include "backup/files.h"
+#include "backup/salvage.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -26,7 +26,6 @@ namespace coterie::cli {
 namespace {
 
 constexpr Duration kPatience = 1s;
-constexpr Duration kBeginPatience = 10s;
 
 struct RecoverOptions {
   ClusterChoice cluster;
@@ -34,43 +33,8 @@ struct RecoverOptions {
   bool yes = false;
 };
 
-/// What is left of one keyspace: on which node, or why nowhere.
-struct Left {
-  Json keyspace;
-  std::string node;
-  std::string moment;
-  std::string why_not;
-};
-
-/// The node whose replica is the furthest.
-Left FindLeft(AdminSession& session, const std::vector<NodeView>& nodes, const Json& keyspace) {
-  Left left{.keyspace = keyspace, .why_not = "no reachable node has a replica"};
-  std::int64_t furthest = -1;
-  for (const NodeView& node : nodes) {
-    if (!node.report) continue;
-    const std::string path = fmt::format("/keyspaces/{}/backup", keyspace["name"].Text());
-    const auto begun = session.Ask(
-        {.node = node.admin, .method = "POST", .path = path, .query = "alone=1"}, kBeginPatience);
-    if (!begun) {
-      if (begun.error().code != ErrorCode::kNotReplica) left.why_not = begun.error().message;
-      continue;
-    }
-    const Json cut = Json::Parse(*begun).value_or(Json());
-    (void)session.Ask({.node = node.admin,
-                       .method = "POST",
-                       .path = path,
-                       .query = fmt::format("cut={}&end=1", cut["cut"].Text())},
-                      kPatience);
-    if (cut["revision"].Int() <= furthest) continue;
-    furthest = cut["revision"].Int();
-    left.node = node.name;
-    left.moment = cut["moment"].Text();
-  }
-  return left;
-}
-
 /// What is there, what may be lost, in words that are also kept with the backup.
-std::string Describe(const std::vector<Left>& all, const std::vector<std::string>& silent,
+std::string Describe(const std::vector<SalvagePlan>& plans, const std::vector<std::string>& silent,
                      const std::vector<std::string>& refusing) {
   std::string text =
       silent.empty() ? "All nodes answered.\n"
@@ -79,13 +43,15 @@ std::string Describe(const std::vector<Left>& all, const std::vector<std::string
     text += fmt::format("Running, but skipped because they require authentication: {}.\n",
                         Listed(refusing));
   }
-  for (const Left& left : all) {
-    const std::string& name = left.keyspace["name"].Text();
-    text += left.node.empty() ? fmt::format("{}: LOST entirely: {}.\n", name, left.why_not)
-                              : fmt::format(
-                                    "{}: recovered from {} ({}); acknowledged writes that had not "
-                                    "reached {} are lost.\n",
-                                    name, left.node, left.moment, left.node);
+  for (const SalvagePlan& plan : plans) {
+    const std::string& name = plan.keyspace["name"].Text();
+    std::vector<std::string> nodes;
+    for (const BackupSource& source : plan.sources) nodes.push_back(source.name);
+    text += nodes.empty() ? fmt::format("{}: LOST entirely: {}.\n", name, plan.why_lost)
+                          : fmt::format(
+                                "{0}: recovered from {1} ({2}); acknowledged writes that had not "
+                                "reached {1} are lost.\n",
+                                name, Listed(nodes), plan.moment);
   }
   return text;
 }
@@ -104,7 +70,36 @@ Status Confirm(const RecoverOptions& options) {
   return Fail(ErrorCode::kCancelled, "The confirmation did not match; nothing was done.");
 }
 
-Status RecoverInto(const RecoverOptions& options) {
+/// Prints the outcome of each keyspace, and adds it to the backup's note. Returns the keyspaces
+/// that are lost in whole or in part, other than those that can never be salvaged.
+std::vector<std::string> SaveKeyspaces(AdminSession& session, const RecoverOptions& options,
+                                       const std::vector<SalvagePlan>& plans, OpenBackup& backup) {
+  std::vector<std::string> incomplete;
+  for (const SalvagePlan& plan : plans) {
+    const std::string& name = plan.keyspace["name"].Text();
+    if (plan.sources.empty()) {
+      if (plan.salvageable) incomplete.push_back(name);
+      continue;
+    }
+    Result<BackedUpKeyspace> saved = Salvage(session, options.cluster, plan, backup);
+    if (!saved || saved->partial) incomplete.push_back(name);
+    std::string outcome;
+    if (saved) {
+      outcome = fmt::format("Saved {}{}: {} records.\n", name, saved->partial ? " IN PART" : "",
+                            saved->digest().records + saved->digest().passing);
+      for (const std::string& warning : saved->warnings) outcome += fmt::format("  {}\n", warning);
+      backup.manifest.keyspaces.push_back(std::move(*saved));
+    } else {
+      outcome = fmt::format("FAILED to save {}: {}\n", name, Describe(saved.error()));
+    }
+    fmt::print("{}", outcome);
+    backup.manifest.note += outcome;
+  }
+  return incomplete;
+}
+
+/// Returns the same as SaveKeyspaces.
+Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
   COT_ASSIGN(const std::vector<NodeView> nodes, FindNodes(options.cluster, kPatience));
   COT_ASSIGN(const Json map, NewestMapOf(nodes, "/keyspaces", kPatience));
   const ClusterView view = Judge(nodes, map["keyspaces"]);
@@ -119,16 +114,21 @@ Status RecoverInto(const RecoverOptions& options) {
   if (!there.empty())
     return Fail(ErrorCode::kNotEmpty, options.dir + " is not empty. Choose another directory.");
   std::vector<std::string> silent, refusing;
+  std::vector<NodeView> survivors;
   for (const NodeView& node : nodes) {
-    if (node.report || node.standing == Standing::kOutside) continue;
+    if (node.standing == Standing::kOutside) continue;
+    if (node.report) {
+      survivors.push_back(node);
+      continue;
+    }
     const bool refuses = node.report.error().code == ErrorCode::kPermissionDenied;
     (refuses ? refusing : silent).push_back(node.name);
   }
-  std::vector<Left> all;
+  std::vector<SalvagePlan> plans;
   for (const Json& keyspace : map["keyspaces"].items()) {
-    all.push_back(FindLeft(*session, nodes, keyspace));
+    plans.push_back(PlanSalvage(*session, survivors, keyspace, map["keyspaces"]));
   }
-  const std::string told = Describe(all, silent, refusing);
+  const std::string told = Describe(plans, silent, refusing);
   fmt::print("{}", told);
   COT_TRY(Confirm(options));
   BackupManifest begun{.id = session->world().random().Next() | 1,
@@ -138,27 +138,26 @@ Status RecoverInto(const RecoverOptions& options) {
                        .note = told,
                        .keyspaces = {}};
   OpenBackup backup(places, options.dir, {}, std::move(begun));
-  for (const Left& left : all) {
-    if (left.node.empty()) continue;
-    const BackupCopy copy{.session = *session, .cluster = options.cluster, .alone = left.node};
-    COT_ASSIGN(BackedUpKeyspace copied, CopyOut(copy, left.keyspace, &backup));
-    backup.manifest.keyspaces.push_back(std::move(copied));
-  }
+  const std::vector<std::string> incomplete = SaveKeyspaces(*session, options, plans, backup);
   // What keyspaces held is saved by now: that must not be lost for the rest.
   const Status rest = CopyCluster(options.cluster, backup.manifest);
   if (!rest) fmt::print(stderr, "Skipped users or settings: {}\n", Describe(rest.error()));
   backup.manifest.complete = true;
-  return WriteManifest(places, options.dir, backup.manifest);
+  COT_TRY(WriteManifest(places, options.dir, backup.manifest));
+  return incomplete;
 }
 
 int Recover(const RecoverOptions& options) {
-  const Status done = RecoverInto(options);
-  if (!done) return Complain(done.error());
+  const Result<std::vector<std::string>> incomplete = RecoverInto(options);
+  if (!incomplete) return Complain(incomplete.error());
   fmt::print(
       "Wrote the backup and this report to {0}. Stop the remaining nodes, start a new cluster with "
       "new data\ndirectories, and run there: coterie backup restore {0}\n",
       options.dir);
-  return kExitOk;
+  if (incomplete->empty()) return kExitOk;
+  fmt::print(stderr, "Data is missing from: {}. Restore it from your last regular backup.\n",
+             Listed(*incomplete));
+  return kExitCheckFailed;
 }
 
 }  // namespace
@@ -169,7 +168,8 @@ void AddRecover(Command& app, Run& run) {
   command->SetFooter(
       "Reports what may be lost, asks for confirmation and writes a backup to restore into a new "
       "cluster.\nThe old cluster is not changed. Start the surviving nodes first; they do not need "
-      "a quorum.");
+      "a quorum.\nExits with 8 if a keyspace could not be saved, or only in part; the rest is "
+      "saved.");
   const auto options = std::make_shared<RecoverOptions>();
   command->AddOption("directory", options->dir, "backup directory to create, or s3://BUCKET/PREFIX")
       ->Required();

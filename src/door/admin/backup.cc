@@ -1,7 +1,9 @@
 #include <fmt/format.h>
 
 #include "door/admin/call.h"
+#include "keyspace/files.h"
 #include "node/backup/backups.h"
+#include "node/backup/salvage.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -25,9 +27,41 @@ std::unexpected<Error> BadQuery() {
   return Fail(ErrorCode::kInvalidArgument, "The query is not one of a backup.");
 }
 
+AsyncResponse ReadForSalvage(Call* call, std::string_view what) {
+  const node::backup::Survivor survivor{*call->parts.shards, call->node.ordered(), call->name(),
+                                        call->Now() + kPatience};
+  if (what == "replicas") {
+    COT_CO_ASSIGN(const auto replicas, co_await node::backup::ListLocalReplicas(survivor));
+    json::Array list;
+    for (const auto& [shard, status] : replicas) {
+      list.Add({{"shard", shard.value},
+                {"logged", status.self != NodeId()},
+                {"applied", status.applied.value},
+                {"commit", status.commit.value},
+                {"last", status.last.value}});
+    }
+    co_return JsonReply({{"replicas", list}});
+  }
+  const auto shard = call->QueryNumber("shard");
+  const auto stripe = call->QueryNumber("stripe");
+  Result<std::string> bytes = BadQuery();
+  if (what == "range" && shard) {
+    bytes = co_await node::backup::ReadLocalRange(survivor, ShardId(*shard),
+                                                  std::move(call->request.body));
+  } else if (what == "chunk" && stripe && call->name() == keyspace::kFilesKeyspace &&
+             call->parts.files != nullptr) {
+    bytes = co_await node::backup::ReadChunkCells(call->parts.files, call->QueryText("chunk"),
+                                                  std::move(call->request.body), *stripe);
+  }
+  if (!bytes) co_return std::unexpected(std::move(bytes.error()));
+  co_return net::HttpResponse{.content_type = "application/octet-stream",
+                              .body = std::move(*bytes)};
+}
+
 }  // namespace
 
 AsyncResponse BackUpKeyspace(Call* call) {
+  if (const auto what = call->Query("salvage")) co_return co_await ReadForSalvage(call, *what);
   node::Backups& backups = *call->state.backups;
   if (const auto cut = call->QueryNumber("cut")) {
     if (call->Query("end")) {
@@ -51,7 +85,8 @@ AsyncResponse BackUpKeyspace(Call* call) {
                            .revision = static_cast<std::int64_t>(revision.value_or(0)),
                            .since = since,
                            .alone = call->Query("alone").has_value(),
-                           .prefix = std::string(call->Query("prefix").value_or(""))};
+                           .prefix = std::string(call->Query("prefix").value_or("")),
+                           .skip_unreadable = call->Query("skip_unreadable").has_value()};
   COT_CO_ASSIGN(const auto begun, co_await backups.Begin(std::move(what), call->Now() + kPatience));
   co_return JsonReply({{"cut", fmt::to_string(begun.cut)},
                        {"moment", begun.moment},

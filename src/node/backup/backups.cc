@@ -79,6 +79,7 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   }
   backup::Place place = PlaceOf(std::move(what.keyspace), std::move(what.prefix));
   place.alone = what.alone;
+  place.skip_unreadable = what.skip_unreadable;
   Result<backup::CutPtr> cut = Fail(ErrorCode::kUnimplemented, "backups of such keyspaces");
   const Model model = keyspace::TraitsOf(view.keyspace->promise).model;
   if (what.since && model == Model::kKv) {

@@ -61,8 +61,9 @@ class Backups {
     std::int64_t revision = 0;      ///< of a kv keyspace; 0: now
     /// Not what is there, but what was written since that revision, or from that millisecond on.
     std::optional<std::uint64_t> since{};
-    bool alone = false;    ///< what this replica has, where the others are lost
-    std::string prefix{};  ///< that the names of its streams have here, and not there
+    bool alone = false;            ///< what this replica has, where the others are lost
+    std::string prefix{};          ///< that the names of its streams have here, and not there
+    bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
   };
   /// Fixes a moment of the keyspace. Errors:
   /// kNoKeyspace, kNotReplica, kOverloaded, kTooFewReplicas, kCompacted, those of a read.

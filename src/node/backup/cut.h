@@ -63,8 +63,9 @@ struct Place {
   Feeds* feeds = nullptr;
   files::Service* files = nullptr;  ///< only for the keyspace of file storage
   std::string keyspace;
-  bool alone = false;    ///< what this node has, without a word of others
-  std::string prefix{};  ///< of the names of its streams, which backups do not have
+  bool alone = false;            ///< what this node has, without a word of others
+  std::string prefix{};          ///< of the names of its streams, which backups do not have
+  bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
 };
 
 /// `co_await Rest(world, began)` after each step of reading that began then, by BootNow: until

@@ -22,6 +22,7 @@ using storage::BackupKind;
 namespace {
 
 constexpr Duration kReadPatience = 10s;
+constexpr Duration kCheckingMax = 5s;
 constexpr std::size_t kShardsAtOnce = 1000;
 /// What is read is kept for some minutes, and again for some more while there is anybody who reads.
 constexpr std::uint64_t kHeldMs = 10 * 60 * 1000;
@@ -55,7 +56,10 @@ class RangesCut final : public Cut {
   std::uint64_t at_ms() const override { return clock::PhysicalMs(at_); }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    const Instant began = place_.world.Now();
     while (!block->full()) {
+      // Checking chunks adds no rows, and the client waits for the block.
+      if (place_.skip_unreadable && place_.world.Now() >= began + kCheckingMax) break;
       if (span_ == kSpans.size() && chunks_.empty()) co_return false;
       co_await Hold();
       const TransactionOptions then{.as_of =
@@ -99,8 +103,18 @@ class RangesCut final : public Cut {
       COT_CO_ASSIGN(const auto unused,
                     co_await past->Get(files::ChunkExport::GarbageRowOf(chunks_.front().key())));
       if (!unused) export_.emplace(*place_.files, chunks_.front());
+      checking_ = !unused && place_.skip_unreadable;
     }
-    if (export_) {
+    if (checking_) {
+      // Rows cannot be taken back, so the whole chunk is read once before any is added.
+      const Result<std::vector<txn::Item>> rows = co_await export_->Next();
+      if (rows && !rows->empty()) co_return Ok();
+      checking_ = false;
+      if (rows) {
+        export_.emplace(*place_.files, chunks_.front());
+        co_return Ok();
+      }
+    } else if (export_) {
       COT_CO_ASSIGN(const std::vector<txn::Item> rows, co_await export_->Next());
       for (const txn::Item& row : rows) Add(row, *block);
       if (!rows.empty()) co_return Ok();
@@ -128,6 +142,7 @@ class RangesCut final : public Cut {
   Instant hold_at_{};
   std::deque<txn::Item> chunks_;  // of files, whose data has yet to be added
   std::optional<files::ChunkExport> export_;
+  bool checking_ = false;  // the rows of `export_` are discarded
 };
 
 /// Some key of each shard: so all of their leaders say what time it is.
@@ -168,7 +183,7 @@ Task<Status> PutAll(RangeTransaction* transaction, const std::vector<Item>* item
 Task<Result<CutPtr>> CutRanges(Place place, Instant deadline) {
   Ranges* const ranges = place.directory.ranges();
   if (ranges == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
-  if (place.alone) {
+  if (place.alone) {  // a client that has no quorum uses salvage.h
     co_return Fail(ErrorCode::kTooFewReplicas,
                    "a majority is needed to tell which of its transactions are committed");
   }

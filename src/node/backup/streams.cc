@@ -11,6 +11,7 @@
 #include "base/coding.h"
 #include "base/feature.h"
 #include "clock/wall_interval.h"
+#include "keyspace/streams.h"
 #include "model/streams/contents.h"
 #include "model/streams/import.h"
 #include "model/streams/layout.h"
@@ -20,6 +21,7 @@
 #include "node/backup/mutants.h"
 #include "node/backup/stream_shard_reader.h"
 #include "node/kind/stream_admin.h"
+#include "node/kind/stream_replica.h"
 #include "node/route/shard_client.h"
 #include "runtime/remote.h"
 
@@ -162,6 +164,7 @@ class StreamsCut final : public Cut {
     if (!place_.alone && !COT_BACKUP_MUTANT(kForgetPositions)) {
       COT_CO_ASSIGN(groups_, co_await place_.places->AllGroups(deadline));
     }
+    if (place_.alone) COT_CO_TRY(co_await ListLocalGroups(deadline));
     for (std::size_t i = 0; i < streams_.size(); ++i) by_name_.emplace(streams_[i].name, i);
     for (std::size_t i = 0; i < streams_.size(); ++i) {
       StreamInfo info = streams_[i];
@@ -174,10 +177,61 @@ class StreamsCut final : public Cut {
     co_return Ok();
   }
 
+  /// Reads the applied state of this node's replica, which needs no leader. Error kNotReplica.
+  Task<Result<streams::Reply>> ReadLocal(ShardId shard, streams::Request request,
+                                         Instant deadline) {
+    auto read = [shard, request = std::move(request)](const Directory& at) {
+      const StreamReplica* const replica = at.Local(&Kind::stream, shard);
+      return runtime::Ready(replica == nullptr
+                                ? Result<streams::Reply>(Fail(ErrorCode::kNotReplica))
+                                : replica->store().Read(request));
+    };
+    return place_.shards.RunAtReplica<streams::Reply>(shard, deadline, std::move(read));
+  }
+
+  Task<Status> ListLocalGroups(Instant deadline) {
+    groups_.clear();
+    group_shards_.clear();
+    const View view = place_.directory.Find(keyspace::kStreamKeyspace);
+    if (view.keyspace == nullptr || !keyspace::HoldsStreams(view.keyspace->promise)) co_return Ok();
+    for (const placement::Shard& shard : view.keyspace->shards) {
+      streams::Request request;
+      request.mutable_list_groups();
+      for (bool more = place_.directory.IsOpen(*view.keyspace, shard); more;) {
+        COT_CO_ASSIGN(const streams::Reply reply, co_await ReadLocal(shard.id, request, deadline));
+        groups_.insert(groups_.end(), reply.groups().begin(), reply.groups().end());
+        group_shards_.resize(groups_.size(), shard.id);
+        more = reply.more();
+        if (more) request.mutable_list_groups()->set_after(groups_.back());
+        co_await runtime::Yield(place_.world.executor());
+      }
+    }
+    co_return Ok();
+  }
+
+  Task<Result<Streams::Positions>> ReadLocalPositions(Instant deadline) {
+    streams::Request request;
+    request.mutable_read_positions()->set_group(groups_[next_group_]);
+    COT_CO_ASSIGN(const streams::Reply reply,
+                  co_await ReadLocal(group_shards_[next_group_], std::move(request), deadline));
+    Streams::Positions positions;
+    for (const streams::Position& one : reply.positions()) {
+      StreamId id{};
+      if (one.partition().stream().size() != id.size()) continue;
+      std::ranges::copy(one.partition().stream(), id.begin());
+      positions[{place_.streams->NameOf(id), one.partition().number()}] = {
+          .offset = one.offset(), .metadata = one.metadata()};
+    }
+    co_await runtime::Yield(place_.world.executor());
+    co_return positions;
+  }
+
   Task<Status> ReadPositions(storage::BackupBlockWriter* block) {
     const std::string& group = groups_[next_group_];
     const Instant deadline = place_.world.Now() + kReadPatience;
-    COT_CO_ASSIGN(const auto positions, co_await place_.streams->PositionsOf(group, deadline));
+    auto reading =
+        place_.alone ? ReadLocalPositions(deadline) : place_.streams->PositionsOf(group, deadline);
+    COT_CO_ASSIGN(const auto positions, co_await std::move(reading));
     for (const auto& [partition, position] : positions) {
       const auto stream = by_name_.find(partition.stream);
       if (stream == by_name_.end()) continue;
@@ -275,6 +329,7 @@ class StreamsCut final : public Cut {
   std::vector<StreamInfo> streams_;
   std::map<std::string, std::size_t, std::less<>> by_name_;
   std::vector<std::string> groups_;
+  std::vector<ShardId> group_shards_;  // of groups_, in a cut without a quorum
   std::size_t next_group_ = 0;
   std::vector<Partition> partitions_;
   Sources here_;
@@ -432,6 +487,9 @@ Task<Result<CutPtr>> CutStreams(Place place, std::vector<ShardId> shards, Instan
   }
   if (!place.alone) COT_CO_TRY(co_await place.streams->CatchUp(deadline));
   COT_CO_ASSIGN(const bool lists, HasFirst(place, shards));
+  // If the first shard is lost, a client names it last, to say which survivor saves the lists.
+  const placement::Shard& first = view.keyspace->shards.front();
+  if (place.alone && shards.size() > 1 && shards.back() == first.id) shards.pop_back();
   auto cut = std::make_unique<StreamsCut>(std::move(place), std::move(shards), lists);
   co_await cut->FindPartitions();
   co_return CutPtr(std::move(cut));

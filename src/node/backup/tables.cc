@@ -1,10 +1,14 @@
 // Backups of wide-column keyspaces: the schema, then the live rows of each table and index.
 #include "keyspace/tables.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <map>
 #include <utility>
 
+#include "keyspace/salvage.h"
 #include "model/tables/row_writer.h"
 #include "node/backup/cut.h"
 #include "node/tables/table_client.h"
@@ -34,12 +38,22 @@ class TablesCut final : public Cut {
   TablesCut(const Place& place, const placement::Keyspace& keyspace)
       : client_(place.world, place.shards),
         keyspace_(keyspace),
-        replicas_(place.alone ? 1 : keyspace.promise.replicas / 2 + 1),
         table_(keyspace_.schema->tables.begin()) {
     request_.now_s = static_cast<std::uint64_t>(client_.NextTimestamp() / 1'000'000);
+    std::string bound;
+    do {
+      // Without a quorum, a write may be on any one of the survivors.
+      replicas_[bound] = place.alone ? client_.CountReachable(keyspace.promise.name, bound)
+                                     : keyspace.promise.replicas / 2 + 1;
+      if (replicas_[bound] == 0) lost_.push_back(keyspace.ShardOf(bound).id.value);
+      bound = NextShardBound(keyspace, bound);
+    } while (!bound.empty());
   }
 
-  std::string moment() const override { return "the time at which each row was read"; }
+  std::string moment() const override {
+    return fmt::format("the time at which each row was read{}{}",
+                       lost_.empty() ? "" : keyspace::kWithoutShards, fmt::join(lost_, ", "));
+  }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
     if (!std::exchange(has_schema_, true) && keyspace_.schema->revision > 0) {
@@ -50,9 +64,12 @@ class TablesCut final : public Cut {
       if (table_ == keyspace_.schema->tables.end()) co_return false;
       const Instant began = world.BootNow();
       request_.table = {table_->first, table_->second.revision};
-      COT_CO_ASSIGN(const tables::ReadReply reply,
-                    co_await client_.ReadShard(keyspace_.promise.name, shard_bound_, &request_,
-                                               AnyReplicas(replicas_), world.Now() + kReadTimeout));
+      tables::ReadReply reply;
+      if (const std::uint32_t replicas = replicas_[shard_bound_]; replicas > 0) {
+        COT_CO_ASSIGN(
+            reply, co_await client_.ReadShard(keyspace_.promise.name, shard_bound_, &request_,
+                                              AnyReplicas(replicas), world.Now() + kReadTimeout));
+      }
       Advance(reply, *block);
       co_await Rest(world, began);
     }
@@ -98,7 +115,8 @@ class TablesCut final : public Cut {
 
   TableClient client_;
   const placement::Keyspace keyspace_;
-  const std::uint32_t replicas_;
+  std::map<std::string, std::uint32_t> replicas_;  // to read from, by the bound of the shard
+  std::vector<std::uint64_t> lost_;                // shards
   std::map<std::uint64_t, placement::TableSchema::Table>::const_iterator table_;
   std::string shard_bound_;
   tables::ReadRequest request_;
