@@ -182,6 +182,17 @@ def unit(root):
     claim(done.code == 0 and "coterie.service" not in done.err, "systemd takes the unit", done)
 
 
+def unit_reads_the_clock():
+    """Without clock_adjtime every clock counts as unsynchronized. Setting the clock with it takes CAP_SYS_TIME."""
+    lines = (BUILD.parent / "coterie.service").read_text().splitlines()
+    values = lambda name: [line.partition("=")[2] for line in lines if line.startswith(name + "=")]
+    calls = " ".join(values("SystemCallFilter")).split()
+    claim({"adjtimex", "clock_adjtime"} <= set(calls) and not values("ProtectClock"), "the node may read the clock's state", calls)
+    claim(not any(call.startswith("~") for call in calls), "no later filter takes that back", calls)
+    claim(values("CapabilityBoundingSet") == [""] and not values("AmbientCapabilities"), "it has no capability to set the clock")
+    claim(not {"@clock", "clock_settime", "settimeofday"} & set(calls), "nor the calls that only set it", calls)
+
+
 def tarball():
     with tempfile.TemporaryDirectory(prefix="coterie-tar-") as home:
         package = build("tarball", home)
@@ -288,4 +299,4 @@ def three_machines():
 
 
 if __name__ == "__main__":
-    main(manual_links, debian_package, tarball, three_machines)
+    main(manual_links, unit_reads_the_clock, debian_package, tarball, three_machines)
