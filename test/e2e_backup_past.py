@@ -15,7 +15,7 @@ from pathlib import Path
 
 import redis
 
-from demo_cluster import BINARY, DemoCluster, claim, main, wait_for
+from demo_cluster import BINARY, DemoCluster, claim, does, main, wait_for
 from e2e_ranges import create
 
 KEYS, SECONDS = 30, 25
@@ -146,4 +146,39 @@ def what_is_damaged(demo, directory, ended):
     file.write_bytes(whole)
 
 
-main(at_any_moment)
+def beside_every_model():
+    with tempfile.TemporaryDirectory(prefix="coterie-past-") as home, DemoCluster(nodes=1) as demo:
+        covered = {"plain": ["--replication", "raft"], "standby": ["--replication", "primary"],
+                   "ranges": ["--replication", "raft", "--partition", "range"]}
+        others = {"orders": ["--model", "events"], "log": ["--model", "stream"], "wide": ["--model", "tables"],
+                  **{name: ["--replication", name] for name in ("paxos", "leaderless", "multi-leader")}}
+        for name, options in {**covered, **others}.items():
+            does(demo, "keyspace", "create", name, *options)
+        does(demo, "events", "append", "orders", "order-1", "Placed", "{}")
+        does(demo, "fs", "mb", "s3://photos")
+        does(demo, "mesh", "register", "web", "127.0.0.9:8080")
+        directory, log = Path(home) / "backup", Path(home) / "archive.log"
+        does(demo, "backup", "create", directory)
+        does(demo, "keyspace", "create", "later", "--replication", "raft")
+        refused = demo.coterie("backup", "archive", directory, "--keyspace", "orders")
+        claim(refused.code != 0 and "'orders' cannot be archived" in refused.err, "naming an event store is refused", refused)
+
+        with log.open("w") as out:
+            process = subprocess.Popen([BINARY, "backup", "archive", directory], env={**os.environ, **demo.environment}, stderr=out)
+        try:
+            wait_for("it follows", lambda: "until interrupted" in log.read_text(), evidence=log.read_text)
+            process.terminate()  # it reads every keyspace once before it ends
+            claim(process.wait(300) == 0, "it ends without an error", log.read_text())
+        finally:
+            process.kill()
+            process.wait()
+
+        def named(pattern):
+            return set(re.search(pattern, log.read_text())[1].split(", "))
+
+        claim({*covered, "main", "coterie-mesh"} <= named(r"writes to (.*) in /"), "it names what it covers", log.read_text())
+        claim({*others, "coterie-files"} <= named(r"change log\): (.*)\."), "and what it cannot cover", log.read_text())
+        claim(named(r"not in the backup: (.*)\.") == {"later"}, "and what the backup lacks", log.read_text())
+
+
+main(at_any_moment, beside_every_model)

@@ -9,6 +9,18 @@
 #include "keyspace/files.h"
 
 namespace coterie::cli {
+namespace {
+
+/// Whether nodes can list its writes since the backup (Backups::Begin). The backup of an event
+/// store has a revision too, so that alone does not decide it.
+bool HasChangeLog(const BackedUpKeyspace& keyspace) {
+  const std::string& partition = keyspace.declared["partition"].Text();
+  if (partition.empty()) return keyspace.moment().revision != 0;
+  return partition == "range" && keyspace.name != keyspace::kFilesKeyspace &&
+         keyspace.moment().at_ms != 0;
+}
+
+}  // namespace
 
 std::string EncodeMoment(const ArchivedMoment& moment) {
   std::string bytes;
@@ -45,15 +57,13 @@ Result<std::unique_ptr<BackupArchive>> BackupArchive::Of(
     const bool named = std::ranges::count(keyspaces, keyspace.name) > 0;
     if (!keyspaces.empty() && !named) continue;
     const BackupMoment moment = keyspace.moment();
-    const bool by_range = keyspace.declared["partition"].Text() == "range" &&
-                          keyspace.name != keyspace::kFilesKeyspace;
-    if (moment.revision == 0 && (!by_range || moment.at_ms == 0)) {
+    if (!HasChangeLog(keyspace)) {
       if (!named) continue;
       return Fail(
           ErrorCode::kUnimplemented,
           fmt::format(
-              "Keyspace '{}' cannot be archived: only raft, primary and "
-              "range-partitioned keyspaces, except that of files, have an ordered change log.",
+              "Keyspace '{}' cannot be archived: only key-value raft and primary keyspaces, and "
+              "range-partitioned keyspaces except that of files, have an ordered change log.",
               keyspace.name));
     }
     if (keyspace.archived.at_ms == 0) keyspace.archived = moment;

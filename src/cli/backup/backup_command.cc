@@ -210,6 +210,28 @@ Status FollowUntilStopped(BackupArchive& archive, SignalWatch& signals) {
   }
 }
 
+/// Names the keyspaces that get no point-in-time recovery from this archive, with the reason.
+Status ReportNotArchived(const BackupOptions& options, const BackupManifest& manifest,
+                         const std::vector<std::string>& archived) {
+  constexpr Duration kMapTimeout = 10s;
+  COT_ASSIGN(const Json map, NewestMap(options.cluster, "/keyspaces", kMapTimeout));
+  std::vector<std::string> left_out;
+  std::vector<std::string> missing;
+  for (const Json& keyspace : map["keyspaces"].items()) {
+    const std::string& name = keyspace["name"].Text();
+    if (std::ranges::count(archived, name) > 0) continue;
+    (manifest.Find(name) == nullptr ? missing : left_out).push_back(name);
+  }
+  if (!left_out.empty()) {
+    fmt::print(stderr, "Not archived, and restorable only as of the backup ({}): {}.\n",
+               options.keyspaces.empty() ? "no ordered change log" : "not named by --keyspace",
+               Listed(left_out));
+  }
+  if (!missing.empty())
+    fmt::print(stderr, "Not archived, and not in the backup: {}.\n", Listed(missing));
+  return Ok();
+}
+
 int Archive(const BackupOptions& options) {
   SignalWatch signals;  // before there are other threads, which would end the process
   const Result<Backups> backups = BeginAt(options);
@@ -219,6 +241,12 @@ int Archive(const BackupOptions& options) {
   const BackupCopy copy{.session = *backups->session, .cluster = options.cluster};
   const auto archive = BackupArchive::Of(copy, **backup, options.keyspaces);
   if (!archive) return Complain(archive.error());
+  const Status reported = ReportNotArchived(options, (*backup)->manifest, (*archive)->keyspaces());
+  if (!reported) return Complain(reported.error());
+  if ((*archive)->keyspaces().empty()) {
+    return Complain(Error{ErrorCode::kUnimplemented, Outcome::kNotApplied,
+                          "No keyspace of the backup has an ordered change log to archive."});
+  }
   fmt::print(stderr, "Archiving writes to {} in {} until interrupted.\n",
              Listed((*archive)->keyspaces()), options.dir);
   const Status done = FollowUntilStopped(**archive, signals);
