@@ -39,13 +39,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires within 14 days."
-      # A node forgets the time of the last backup at a restart, so this looks back over a week.
+      # A node forgets the time of the last backup at a restart, so this looks back over a week. The second part
+      # finds a cluster that ran 26 hours ago and has no backup in that week, or never had one.
       - alert: CoterieBackupTooOld
-        expr: time() - max by (job, keyspace) (max_over_time(coterie_backup_last_success_timestamp_seconds[7d])) > 26 * 3600
+        expr: >
+          time() - max by (job, keyspace) (max_over_time(coterie_backup_last_success_timestamp_seconds[7d])) > 26 * 3600
+          or (
+            count by (job) (coterie_build_info)
+            and on (job) max_over_time(coterie_build_info[7d] offset 26h)
+            unless on (job) max_over_time(coterie_backup_last_success_timestamp_seconds[7d]))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The newest backup of keyspace {{ $labels.keyspace }} is more than 26 hours old."
+          summary: >-
+            {{ if $labels.keyspace }}The newest backup of keyspace {{ $labels.keyspace }} is more than 26 hours old.
+            {{- else }}Cluster {{ $labels.job }} has no backup from the last 7 days.{{ end }}
       - alert: CoterieChunksDegraded
         expr: coterie_chunks_degraded > 0
         for: 30m

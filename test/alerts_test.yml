@@ -33,3 +33,66 @@ tests:
         eval_time: 27h
         exp_samples:
           - {labels: '{alertname="CoterieBackupTooOld",keyspace="main"}', value: 1}
+
+  # Cluster "never" has no backup, "once" had one at the start, "daily" has one every day, and "new" begins after 20 hours.
+  - interval: 5m
+    input_series:
+      - {series: 'coterie_build_info{job="never",instance="n1"}', values: 1x2400}
+      - {series: 'coterie_build_info{job="once",instance="n1"}', values: 1x2400}
+      - {series: 'coterie_build_info{job="daily",instance="n1"}', values: 1x2400}
+      - {series: 'coterie_build_info{job="new",instance="n1"}', values: _x240 1x240}
+      - {series: 'coterie_backup_last_success_timestamp_seconds{job="once",instance="n1",keyspace="main"}', values: 0 0 stale}
+      - {series: 'coterie_backup_last_success_timestamp_seconds{job="daily",instance="n1",keyspace="main"}', values: -3600+300x2400}
+    alert_rule_test:
+      - {alertname: CoterieBackupTooOld, eval_time: 25h, exp_alerts: []}
+      - alertname: CoterieBackupTooOld
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {job: never, severity: warning}
+            exp_annotations: {summary: Cluster never has no backup from the last 7 days.}
+          - exp_labels: {job: once, keyspace: main, severity: warning}
+            exp_annotations: {summary: The newest backup of keyspace main is more than 26 hours old.}
+      - alertname: CoterieBackupTooOld
+        eval_time: 8d
+        exp_alerts:
+          - exp_labels: {job: never, severity: warning}
+            exp_annotations: {summary: Cluster never has no backup from the last 7 days.}
+          - exp_labels: {job: once, severity: warning}
+            exp_annotations: {summary: Cluster once has no backup from the last 7 days.}
+
+  # The other alerts. Node n1 is unwell in each way, and n2 stays just below each threshold.
+  - interval: 1m
+    input_series:
+      - {series: 'coterie_condition{instance="n1",severity="critical",name="disk_full"}', values: 1x60}
+      - {series: 'coterie_condition{instance="n2",severity="warning",name="disk_nearly_full"}', values: 1x60}
+      - {series: 'coterie_raft_groups_without_leader{instance="n1"}', values: 1x60}
+      - {series: 'coterie_raft_groups_without_leader{instance="n2"}', values: 0x60}
+      - {series: 'coterie_chunks_degraded{instance="n1"}', values: 1x60}
+      - {series: 'coterie_chunks_degraded{instance="n2"}', values: 1x20 0x40}
+      - {series: 'coterie_queue_messages{instance="n1",state="dead"}', values: 1x60}
+      - {series: 'coterie_queue_messages{instance="n2",state="waiting"}', values: 1x60}
+      - {series: 'coterie_leaderless_pending_bytes{instance="n1"}', values: 65000000x60}
+      - {series: 'coterie_leaderless_pending_bytes{instance="n2"}', values: 63000000x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n1",door="consul",le="1"}', values: 0+980x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n1",door="consul",le="10"}', values: 0+1000x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n1",door="consul",le="+Inf"}', values: 0+1000x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n2",door="consul",le="1"}', values: 0+995x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n2",door="consul",le="10"}', values: 0+1000x60}
+      - {series: 'coterie_request_duration_seconds_bucket{instance="n2",door="consul",le="+Inf"}', values: 0+1000x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n1",le="0.1"}', values: 0+980x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n1",le="1"}', values: 0+1000x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n1",le="+Inf"}', values: 0+1000x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n2",le="0.1"}', values: 0+995x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n2",le="1"}', values: 0+1000x60}
+      - {series: 'coterie_wal_sync_duration_seconds_bucket{instance="n2",le="+Inf"}', values: 0+1000x60}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="CoterieCondition",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieNoLeader",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieChunksDegraded",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieDeadLetters",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieBehind",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieSlowRequests",instance="n1"}', value: 1}
+          - {labels: '{alertname="CoterieSlowDisk",instance="n1"}', value: 1}

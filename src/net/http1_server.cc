@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "net/request_scheme.h"
 
 namespace coterie::net {
 namespace {
@@ -26,11 +27,12 @@ void Append(std::string& to, std::string bytes) {
 }  // namespace
 
 Http1ServerConnection::Http1ServerConnection(ServerShared& shared, std::function<void()> flush,
-                                             std::string client, std::string certificate)
+                                             std::string client, std::string certificate, bool tls)
     : shared_(shared),
       flush_(std::move(flush)),
       client_(std::move(client)),
       certificate_(std::move(certificate)),
+      tls_(tls),
       parser_(Http1Parser::Role::kServer, shared.limits.header_bytes_max,
               shared.limits.body_bytes_max),
       room_(shared.world.executor()) {}
@@ -114,6 +116,7 @@ void Http1ServerConnection::Start(Http1Message message) {
   request.path = message.target.substr(0, question);
   if (question != std::string::npos) request.query = message.target.substr(question + 1);
   request.headers = std::move(message.headers);
+  if (tls_) request.headers.emplace_back(kTlsHeader, "");
   request.body = std::move(message.body);
   request.events = this;
   request.client = client_;

@@ -17,9 +17,9 @@ namespace coterie::net {
 /// that were sent ahead wait in the parser. No I/O.
 class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
  public:
-  /// `client`: its address; `certificate`: whose it showed.
+  /// `client`: its address; `certificate`: whose it showed; `tls`: the connection is encrypted.
   Http1ServerConnection(ServerShared& shared, std::function<void()> flush, std::string client = {},
-                        std::string certificate = {});
+                        std::string certificate = {}, bool tls = false);
   ~Http1ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;
@@ -53,6 +53,7 @@ class Http1ServerConnection final : public ByteProtocol, private HttpEvents {
   std::function<void()> flush_;
   const std::string client_;
   const std::string certificate_;
+  const bool tls_;
   RequestRecord record_;  // of the request under way
   std::string_view method_;
   Headers trace_;  // its traceparent

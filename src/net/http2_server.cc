@@ -30,12 +30,13 @@ ServerCall& CallOf(Http2Stream& stream) { return static_cast<ServerCall&>(stream
 
 Http2ServerConnection::Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                                              std::function<std::size_t()> in_flight,
-                                             std::string client, std::string certificate)
+                                             std::string client, std::string certificate, bool tls)
     : shared_(shared),
       flush_(std::move(flush)),
       in_flight_(std::move(in_flight)),
       client_(std::move(client)),
       certificate_(std::move(certificate)),
+      tls_(tls),
       session_(OptionsOf(shared.limits), *this) {}
 
 Http2ServerConnection::~Http2ServerConnection() {

@@ -41,10 +41,10 @@ struct ServerShared {
 class Http2ServerConnection final : public ByteProtocol, private Http2Events {
  public:
   /// `flush` is called when there may be something to send. `client`: its address; `certificate`:
-  /// whose it showed.
+  /// whose it showed; `tls`: the connection is encrypted.
   Http2ServerConnection(ServerShared& shared, std::function<void()> flush,
                         std::function<std::size_t()> in_flight, std::string client = {},
-                        std::string certificate = {});
+                        std::string certificate = {}, bool tls = false);
   ~Http2ServerConnection() override;
 
   bool OnInput(std::string_view bytes) override;
@@ -95,6 +95,7 @@ class Http2ServerConnection final : public ByteProtocol, private Http2Events {
   std::function<std::size_t()> in_flight_;
   const std::string client_;
   const std::string certificate_;
+  const bool tls_;
   std::size_t open_count_ = 0;
   std::size_t running_ = 0;
   std::size_t queued_bytes_ = 0;

@@ -43,6 +43,8 @@ std::string_view StatusText(GrpcCode code) {
 void StorePseudoHeader(MessageHead& head, std::string_view name, std::string_view value) {
   if (name == ":path") {
     head.path = value;
+  } else if (name == ":authority") {
+    head.authority = value;
   } else if (name == ":method") {
     head.method = value;
   } else if (name == ":status") {
@@ -91,6 +93,7 @@ Http2Stream* StreamOf(nghttp2_session* session, std::int32_t id) {
 void MessageHead::Clear() {
   method.clear();
   path.clear();
+  authority.clear();
   status = 0;
   content_type.clear();
   encoding.clear();

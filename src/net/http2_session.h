@@ -30,6 +30,7 @@ enum class Http2Error : std::uint32_t {
 struct MessageHead {
   std::string method;
   std::string path;
+  std::string authority;
   int status = 0;  ///< answers only
   std::string content_type;
   std::string encoding;  ///< grpc-encoding

@@ -6,6 +6,7 @@
 #include "net/http2_server.h"
 #include "net/transport.h"
 #include "security/tls_stream.h"
+#include "security/uses_tls.h"
 
 namespace coterie::net {
 namespace {
@@ -19,6 +20,7 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
   HttpConnection(ServerShared& shared, std::unique_ptr<runtime::Stream> stream)
       : shared_(shared),
         certificate_(security::PeerNameOf(*stream)),
+        tls_(security::UsesTls(*stream)),
         keepalive_(*this),
         arrival_(*this),
         idle_(*this),
@@ -108,11 +110,11 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
     const auto flush = [this] { transport_.ScheduleFlush(); };
     if (std::string_view(head_).substr(0, compared) != kPreface.substr(0, compared)) {
       http1_ = std::make_unique<Http1ServerConnection>(shared_, flush, ToText(transport_.peer()),
-                                                       certificate_);
+                                                       certificate_, tls_);
     } else if (compared == kPreface.size()) {
       http2_ = std::make_unique<Http2ServerConnection>(
           shared_, flush, [this] { return transport_.in_flight(); }, ToText(transport_.peer()),
-          certificate_);
+          certificate_, tls_);
     } else {
       return true;
     }
@@ -151,6 +153,7 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
 
   ServerShared& shared_;
   const std::string certificate_;  // whose the client showed
+  const bool tls_;
   KeepaliveTimer keepalive_;
   ArrivalTimer arrival_;  // of a request that has not come whole
   IdleTimer idle_;

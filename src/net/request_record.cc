@@ -21,7 +21,7 @@ void RequestRecord::Note(runtime::World& world, const About& about, std::string_
   runtime::SlowOperation slow;
   slow.door = about.door;
   slow.words.emplace_back(about.method);
-  slow.took = world.Now() - arrived_;
+  slow.took = runtime::LatencyOf(waits_, arrived_, world.Now());
   slow.waits = waits_;
   slow.outcome = outcome;
   slow.client = about.client;

@@ -6,6 +6,7 @@
 #include "base/metrics.h"
 #include "base/time.h"
 #include "net/grpc.h"
+#include "runtime/long_poll.h"
 #include "runtime/waits.h"
 #include "runtime/world.h"
 
@@ -33,7 +34,7 @@ class RequestRecord {
   };
   /// Counts it in `duration`. Once. True: it was slow, and is to be noted.
   bool Ended(runtime::World& world, Histogram& duration) {
-    const Duration took = world.Now() - arrived_;
+    const Duration took = runtime::LatencyOf(waits_, arrived_, world.Now());
     duration.Observe(took);
     return world.slow().IsSlow(took);
   }

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "net/grpc_trailers.h"
+#include "net/request_scheme.h"
 
 namespace coterie::net {
 namespace {
@@ -225,6 +226,9 @@ void ServerCall::Start() {
     if (question != std::string::npos) request.query = head.path.substr(question + 1);
     request.headers = head.headers;
     if (!head.content_type.empty()) request.headers.emplace_back("content-type", head.content_type);
+    // Handlers know the authority by its name in HTTP/1.1.
+    if (!head.authority.empty()) request.headers.emplace_back("host", head.authority);
+    if (connection_.tls_) request.headers.emplace_back(kTlsHeader, "");
     request.body = std::move(request_);
     request.events = this;
     request.client = connection_.client_;
@@ -244,6 +248,9 @@ void ServerCall::Stop(GrpcCode why) {
   ready_node.Unlink();
   connection_.shared_.world.executor().Disarm(deadline_);
   if (!frame_) return;
+  // A client that gives up on a lock has waited by choice, but the handler can no longer note that.
+  if (head.path == "/v3lockpb.Lock/Lock" || head.path == "/v3electionpb.Election/Campaign")
+    record_.Arrived(connection_.shared_.world.Now());
   if (kind_ == Kind::kUnary) Record(why);
   std::exchange(frame_, {}).destroy();
   --connection_.running_;

@@ -11,6 +11,7 @@
 #include "security/context.h"
 #include "security/mutants.h"
 #include "security/tls_stream.h"
+#include "security/uses_tls.h"
 
 namespace coterie::security {
 
@@ -262,6 +263,11 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
   world_.executor().Arm(limit, std::min(deadline, world_.Now() + kLastWords));
   co_await LetRead(stream->get());
   co_return std::unexpected(agreed.error());
+}
+
+bool UsesTls(const Stream& stream) {
+  return dynamic_cast<const TlsStream*>(&stream) != nullptr ||
+         dynamic_cast<const AnonymousStream*>(&stream) != nullptr;
 }
 
 Result<bool> Credentials::AdmitAnonymous(std::unique_ptr<Stream>* stream,

@@ -11,6 +11,7 @@
 #include "node/backup/backups.h"
 #include "node/files/file_storage.h"
 #include "node/route/shard_client.h"
+#include "runtime/long_poll.h"
 #include "sql/views/live.h"
 #include "storage/backup_block.h"
 
@@ -133,7 +134,12 @@ runtime::Task<net::HttpResponse> AdminDoor::Dispatch(const Route* route, Call* c
   const bool elsewhere =
       parts_.control != nullptr && !target.empty() && target != node_.config().name;
   Handler& handler = elsewhere ? ForwardToNode : route->handler;
+  const Instant began = call->Now();
   Result<net::HttpResponse> response = co_await handler(call);
+  // Every route that polls takes its time from this parameter.
+  const Duration asked = call->QueryMs("wait_ms", 0, UINT32_MAX);
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteLongPoll(waits, std::min<Duration>(call->Now() - began, asked));
   co_return response ? std::move(*response) : Refuse(response.error());
 }
 

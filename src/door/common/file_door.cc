@@ -1,10 +1,13 @@
 #include "door/common/file_door.h"
 
+#include <fmt/format.h>
+
 #include "door/common/host.h"
 #include "node/files/file_storage.h"
 #include "node/files/reader.h"
 #include "node/kind/lanes.h"
 #include "runtime/lane.h"
+#include "security/uses_tls.h"
 
 namespace coterie::door {
 namespace {
@@ -59,6 +62,11 @@ runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpEx
     // Neither a cached file nor a fast client suspends this.
     co_await runtime::Yield(service->world().executor());
   }
+}
+
+std::string RequestUrl(net::HttpExchange& exchange) {
+  return fmt::format("{}://{}{}", security::UsesTls(exchange.stream()) ? "https" : "http",
+                     exchange.Header("host").value_or(""), exchange.path());
 }
 
 runtime::Task<files::FileResult<std::size_t>> ReadUpload(net::HttpExchange* exchange,

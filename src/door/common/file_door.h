@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 
 #include "door/common/door.h"
@@ -24,6 +25,9 @@ struct ByteRange {
 runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpExchange* exchange,
                                             const files::Entry* entry, ByteRange range, int status,
                                             std::function<void()> describe);
+
+/// The request's own URL without its query, such as "https://store.example:9000/bucket/key".
+std::string RequestUrl(net::HttpExchange& exchange);
 
 /// Reads some of a request's body. Errors: IncompleteBody, RequestTimeout.
 runtime::Task<files::FileResult<std::size_t>> ReadUpload(net::HttpExchange* exchange,

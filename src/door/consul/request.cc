@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 #include "node/settings/setting_text.h"
+#include "runtime/long_poll.h"
 
 namespace coterie::door::consul {
 namespace {
@@ -89,6 +90,7 @@ Task<Status> Request::Read(std::string topic, bool one_key) {
     return record == nullptr ? registry().ChangedSince(since, topic)
                              : index > seen || seen > checked;
   };
+  const Instant began = host.world.Now();
   while (!has_changed()) {
     if (host.world.Now() >= until) {
       index = seen;
@@ -96,6 +98,8 @@ Task<Status> Request::Read(std::string topic, bool one_key) {
     }
     co_await mirror.changed().WaitUntil(until);
   }
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteLongPoll(waits, std::min(host.world.Now(), until) - began);
   if (!mirror.ready())
     co_return Fail(ErrorCode::kNoLeader, "The service registry is being loaded.");
   co_return Ok();

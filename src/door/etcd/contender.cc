@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "door/etcd/mutants.h"
+#include "runtime/long_poll.h"
 
 namespace coterie::door::etcd {
 namespace {
@@ -198,6 +199,7 @@ Task<void> Contender::AwaitDeletion(std::string other, kv::Revision after) {
   const auto theirs = shared_.keyspace.Watch(spec, wake);
   spec.key = place_->key;
   const auto ours = shared_.keyspace.Watch(spec, wake);
+  const Instant began = shared_.keyspace.world().Now();
   while (!HasNews(*theirs) && !HasNews(*ours)) {
     if (theirs->pending() || ours->pending()) {
       co_await runtime::Yield(executor);  // a long history, in turns
@@ -205,6 +207,8 @@ Task<void> Contender::AwaitDeletion(std::string other, kv::Revision after) {
       co_await wake.Wait();
     }
   }
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteLongPoll(waits, shared_.keyspace.world().Now() - began);
 }
 
 }  // namespace coterie::door::etcd

@@ -220,10 +220,10 @@ void Connection::Record(Request& request) {
   const ApiInfo* const api = FindApi(request.key);
   if (api == nullptr || request.bare) return;
   runtime::World& world = door_.world;
-  const Duration took = world.Now() - request.arrived;
-  door_.DurationOf(*api).Observe(took);
   // What waits for others is no work.
-  if (request.call.waited || !world.slow().IsSlow(took)) return;
+  const Duration took = request.call.waited ? Duration::zero() : world.Now() - request.arrived;
+  door_.DurationOf(*api).Observe(took);
+  if (!world.slow().IsSlow(took)) return;
   request.waits.Begin(runtime::Waits::For::kNothing, world.Now());
   runtime::SlowOperation slow;
   slow.door = "kafka";

@@ -55,6 +55,7 @@ Task<bool> Connection::RunStatement(std::string statement, std::string_view text
                                     bool alone) {
   if (held_tag_) AppendTag(*std::exchange(held_tag_, std::nullopt));
   record_ = {text.substr(at, statement.size()), peer_, door_.world.Now()};
+  waits_ = {};
   style_->BeginStatement();
   if (Deallocated(statement)) {
     held_tag_ = "DEALLOCATE";

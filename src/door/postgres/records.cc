@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/utf8.h"
+#include "runtime/long_poll.h"
 #include "sql/types/texts.h"
 
 namespace coterie::door::postgres {
@@ -32,7 +33,7 @@ void Records::Done(const Statement& statement, std::string_view tag, const runti
   if (durations_[i] == nullptr) {
     durations_[i] = &world_.metrics().histogram(Metric::kRequestDuration, {kDoor, kWords[i]});
   }
-  durations_[i]->Observe(world_.Now() - statement.begun);
+  durations_[i]->Observe(runtime::LatencyOf(waits, statement.begun, world_.Now()));
   NoteSlow(statement, "OK", waits);
 }
 
@@ -44,7 +45,7 @@ void Records::Failed(const Statement& statement, std::string_view state,
 
 void Records::NoteSlow(const Statement& statement, std::string_view outcome,
                        const runtime::Waits& waits) {
-  const Duration took = world_.Now() - statement.begun;
+  const Duration took = runtime::LatencyOf(waits, statement.begun, world_.Now());
   if (!world_.slow().IsSlow(took) || statement.text.empty()) return;
   runtime::SlowOperation slow{.door = std::string(kDoor)};
   slow.words = {std::string(Shown(statement.text))};

@@ -14,6 +14,7 @@
 #include "model/streams/priorities.h"
 #include "model/streams/settings.h"
 #include "node/route/stream_append.h"
+#include "runtime/long_poll.h"
 
 namespace coterie::door::queues {
 
@@ -184,7 +185,10 @@ Task<Result<std::vector<Message>>> Messages::Receive(std::string queue, Wish wis
   const Instant until = world_.Now() + wait;
   const Queues::Queue own = OwnQueue(std::move(queue));
   deadline = std::max(deadline, until + 1s);
-  COT_CO_ASSIGN(auto given, co_await queues_.Receive(own, all, until, deadline));
+  auto received = co_await queues_.Receive(own, all, until, deadline);
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteLongPoll(waits, std::min(world_.Now(), until) - (until - wait));
+  COT_CO_ASSIGN(auto given, std::move(received));
   std::vector<Queues::Settlement> rejected;
   std::erase_if(given, [&rejected](const Queues::Message& one) {
     if (FitsReply(one)) return false;

@@ -145,8 +145,7 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
                                     .queues = host.queues,
                                     .control = &host.control,
                                     .access = &host.access,
-                                    .request_timeout = host.config.request_timeout,
-                                    .tls = host.config.credentials != nullptr});
+                                    .request_timeout = host.config.request_timeout});
   SpreadHttp(host, door->acceptor(), door->server());
   return door;
 }

@@ -25,7 +25,6 @@ struct QueuesDoorOptions {
   node::Control* control = nullptr;       ///< never null
   node::AccessControl* access = nullptr;  ///< who a client is; null: there are no users
   Duration request_timeout = 5s;
-  bool tls = false;  ///< its clients speak that
 };
 
 /// Work queues and streams over plain HTTP, and Amazon SQS's protocol for the same queues.

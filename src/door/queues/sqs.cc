@@ -8,6 +8,7 @@
 
 #include "base/json_quote.h"
 #include "door/queues/http_reply.h"
+#include "net/request_scheme.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::queues {
@@ -150,8 +151,8 @@ std::string UuidOf(std::string_view seed) {
 }
 
 std::string SqsCall::UrlOf(std::string_view name) const {
-  return fmt::format("http{}://{}/{}/{}", call.options.tls ? "s" : "",
-                     HeaderOf(call.request, "host"), kSqsAccount, name);
+  return fmt::format("{}://{}/{}/{}", net::SchemeOf(call.request), HeaderOf(call.request, "host"),
+                     kSqsAccount, name);
 }
 
 Task<net::HttpResponse> ServeSqs(Call* call) {

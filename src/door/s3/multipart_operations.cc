@@ -103,7 +103,7 @@ AsyncReply OnCompleteMultipartUpload(Request* request) {
                 co_await Transact(request->service, CompleteUpload, &completion));
   AddVersion(request->http, object);
   co_return Reply{Document("CompleteMultipartUploadResult",
-                           Element("Location", request->http.path()) + NameXml(request->path) +
+                           Element("Location", RequestUrl(request->http)) + NameXml(request->path) +
                                Element("ETag", QuotedEtag(object)) + ChecksumXml(object))};
 }
 

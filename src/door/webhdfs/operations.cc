@@ -8,7 +8,6 @@
 #include "node/files/buckets.h"
 #include "node/files/listing.h"
 #include "node/files/objects.h"
-#include "security/tls_stream.h"
 
 namespace coterie::door::webhdfs {
 namespace {
@@ -79,10 +78,7 @@ json::Object StatusOf(std::string_view name, const Object& object, const Bucket&
 /// Clients send or expect data only after a redirect, which here leads to the same node.
 Reply Redirect(Request& request) {
   net::HttpExchange& http = request.http;
-  const std::string location =
-      fmt::format("{}://{}{}?data=true&{}",
-                  dynamic_cast<security::TlsStream*>(&http.stream()) ? "https" : "http",
-                  http.Header("host").value_or(""), http.path(), http.query());
+  const std::string location = fmt::format("{}?data=true&{}", RequestUrl(http), http.query());
   if (IsSet(request, "noredirect")) return Field("Location", location);
   http.Add("Location", location);
   return {.status = 307};

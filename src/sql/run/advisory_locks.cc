@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "runtime/long_poll.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/session_state.h"
 
@@ -140,7 +141,9 @@ Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
   runtime::World& world = database_.world();
   const std::int64_t patience_ms = Milliseconds(session->settings.Get("lock_timeout")).value_or(0);
   const Instant until = world.Now() + std::chrono::milliseconds(patience_ms);
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
   for (Duration pause = kFirstPause;; pause = std::min(pause * 2, kLongestPause)) {
+    const Instant began = world.Now();
     Note(session, wish.lock);
     const Mode wanted =
         std::max(ModeOf(*session, wish.lock), wish.shared ? Mode::kShared : Mode::kExclusive);
@@ -158,6 +161,7 @@ Task<SqlResult<bool>> AdvisoryLocks::Take(SessionState* session, Wish wish) {
     if (patience_ms > 0 && world.Now() >= until)
       co_return Refuse("55P03", "canceling statement due to lock timeout");
     (void)co_await given_.WaitUntil(world.Now() + pause);
+    runtime::NoteLongPoll(waits, world.Now() - began);
   }
 }
 

@@ -6,6 +6,7 @@
 #include <ranges>
 #include <utility>
 
+#include "runtime/long_poll.h"
 #include "sql/catalog/names.h"
 #include "sql/run/execution.h"
 #include "sql/run/privilege_functions.h"
@@ -102,8 +103,11 @@ Task<SqlResult<Datum>> Sleep(Row arguments, Execution* x) {
   const Instant until =
       x->world.Now() + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(
                            std::clamp(arguments[0].real(), 0.0, 1e6)));
+  runtime::Waits* const waits = co_await runtime::CurrentWaits();
   while (x->world.Now() < until) {
-    co_await runtime::SleepUntil(x->world.executor(), std::min(until, x->world.Now() + kStep));
+    const Instant began = x->world.Now();
+    co_await runtime::SleepUntil(x->world.executor(), std::min(until, began + kStep));
+    runtime::NoteLongPoll(waits, x->world.Now() - began);
     COT_CO_TRY(x->session.CheckRunning());
   }
   co_return Datum::Text("");
