@@ -8,7 +8,6 @@
 #include "model/kv/import.h"
 #include "model/kv/key_ranges.h"
 #include "model/kv/minitransaction.h"
-#include "model/kv/reclaiming_command.h"
 #include "model/kv/staged_txn.h"
 #include "model/kv/store.h"
 
@@ -189,10 +188,6 @@ bool Puts(const Minitransaction& transaction) {
   }
   return false;
 }
-bool IsReclaiming(const Command& command) {
-  const auto& fields = Command::GetReflection()->GetUnknownFields(command);
-  return fields.field_count() == 1 && fields.field(0).number() == kReclaimsField;
-}
 }  // namespace
 
 bool Store::Adds(std::string_view command) const {
@@ -207,7 +202,7 @@ bool Store::Adds(std::string_view command) const {
   }
   kv::Command parsed;
   if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) return false;
-  if (parsed.has_txn()) return Puts(parsed.txn()) && !IsReclaiming(parsed);
+  if (parsed.has_txn()) return Puts(parsed.txn());
   return parsed.has_put() || parsed.has_lease_grant();
 }
 

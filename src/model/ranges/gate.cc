@@ -10,7 +10,6 @@
 #include "txn/mutants.h"
 #include "txn/parts.h"
 #include "txn/range_removal.h"
-#include "txn/reclaiming_write.h"
 #include "txn/two_steps.h"
 
 namespace coterie::ranges {
@@ -53,7 +52,6 @@ txn::Write ForTheLog(const txn::Write& write, std::uint64_t at) {
   logged.set_may_move(write.may_move());
   logged.set_final(write.final());
   logged.set_sequence(write.sequence());
-  if (txn::IsReclaiming(write)) txn::MarkReclaiming(logged);
   if (at <= write.staged_at()) {  // else its record would promise what is not so
     logged.set_staged_at(write.staged_at());
     *logged.mutable_promised() = write.promised();

@@ -10,7 +10,6 @@
 #include "model/ranges/layout.h"
 #include "storage/nonblocking_read.h"
 #include "txn/range_removal.h"
-#include "txn/reclaiming_write.h"
 #include "txn/routes.h"
 
 namespace coterie::ranges {
@@ -43,7 +42,6 @@ bool Store::Adds(std::string_view command) const {
   txn::Request request;
   if (!request.ParseFromArray(command.data(), static_cast<int>(command.size()))) return true;
   if (!request.has_write()) return false;  // what ends a transaction makes room
-  if (txn::IsReclaiming(request.write())) return false;
   for (const txn::Mutation& mutation : request.write().mutations()) {
     if (!mutation.removed()) return true;
   }

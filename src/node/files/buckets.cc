@@ -13,7 +13,6 @@
 #include "node/control/needed_keyspace.h"
 #include "node/files/listing.h"
 #include "node/files/uploads.h"
-#include "node/kind/reclaiming.h"
 #include "placement/data_centers.h"
 
 namespace coterie::files {
@@ -71,7 +70,6 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
 }
 
 Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
-  node::AllowWhenFull(metadata->rows);
   const ListRequest versions{.path = *path, .table = Table::kVersions, .limit = 1};
   COT_CO_ASSIGN(Listing listing, co_await List(metadata, &versions));
   if (!listing.entries.empty())

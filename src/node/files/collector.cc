@@ -9,7 +9,6 @@
 #include "node/files/buckets.h"
 #include "node/files/listing.h"
 #include "node/files/uploads.h"
-#include "node/kind/reclaiming.h"
 #include "runtime/at_once.h"
 
 namespace coterie::files {
@@ -20,7 +19,6 @@ constexpr std::size_t kCollectionsAtOnce = 16;
 
 /// Returns whether the directory is gone.
 Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
-  node::AllowWhenFull(metadata->rows);
   const std::string prefix = DirectoryPrefix(trash->value(), RestOf(trash->key()));
   txn::ScanPart part{prefix, PrefixEnd(prefix), kRemovedAtOnce};
   txn::ScanPage page;
@@ -39,7 +37,6 @@ Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
 
 /// Returns whether nothing is left to do. From its first step on, the blob cannot be committed.
 Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) {
-  node::AllowWhenFull(metadata->rows);
   COT_CO_ASSIGN(auto garbage, co_await metadata->Get<Garbage>(listed->key()));
   if (!garbage || garbage->due_ms() > metadata->now_ms) co_return true;
   const std::string_view blob = RestOf(listed->key());

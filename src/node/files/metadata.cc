@@ -6,7 +6,6 @@
 #include "base/prefix_end.h"
 #include "keyspace/files.h"
 #include "model/files/redundancy.h"
-#include "node/kind/reclaiming.h"
 
 namespace coterie::files {
 namespace {
@@ -26,8 +25,6 @@ Task<Status> RunAttempt(Metadata metadata, const TransactionBody* body, FileStat
 }  // namespace
 
 Status Metadata::ScheduleCollection(std::string_view blob, Duration delay) {
-  // Also for an upload that has just filled the disk, whose chunks must go again.
-  node::AllowWhenFull(rows, RowKey(Table::kGarbage));
   Garbage garbage;
   garbage.set_due_ms(now_ms + delay / 1ms);
   return Put(RowKey(Table::kGarbage, blob), garbage);

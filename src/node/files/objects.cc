@@ -8,7 +8,6 @@
 #include "model/files/checksum.h"
 
 #include "base/coding.h"
-#include "node/kind/reclaiming.h"
 
 namespace coterie::files {
 namespace {
@@ -152,7 +151,6 @@ Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* b
 
 Task<FileResult<std::optional<Object>>> DeleteObject(Metadata* metadata, const Path* path,
                                                      std::string version, Precondition condition) {
-  node::AllowWhenFull(metadata->rows);
   if (path->key.empty()) co_return Refuse(kInvalidArgument, "The key is empty.");
   Task<FileResult<Entry>> finding =
       version.empty() ? Locate(metadata, path, false) : LocateVersion(metadata, path, version);

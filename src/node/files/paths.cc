@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "base/text.h"
-#include "node/kind/reclaiming.h"
 #include "storage/chunks/mutants.h"
 
 namespace coterie::files {
@@ -111,7 +110,6 @@ Status DiscardEntry(Metadata& metadata, std::string_view bucket, std::string row
 }
 
 Task<FileStatus> Unlink(Metadata* metadata, const Path* path, bool recursive) {
-  node::AllowWhenFull(metadata->rows);
   COT_CO_ASSIGN(const Entry entry, co_await Stat(metadata, path));
   if (path->key.empty())
     co_return Refuse(kInvalidArgument, "The root of a bucket cannot be removed.");

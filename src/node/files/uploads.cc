@@ -10,7 +10,6 @@
 #include "model/files/checksum.h"
 
 #include "base/coding.h"
-#include "node/kind/reclaiming.h"
 
 namespace coterie::files {
 namespace {
@@ -138,7 +137,6 @@ Task<FileResult<Object>> CompleteUpload(Metadata* metadata, const Completion* co
 }
 
 Task<FileStatus> AbortUpload(Metadata* metadata, const Path* path, std::string upload) {
-  node::AllowWhenFull(metadata->rows);
   COT_CO_ASSIGN(const Parts open, co_await ListParts(metadata, path, upload, 0, kPartsMax));
   for (const Object& part : open.parts)
     COT_CO_TRY(metadata->Discard(PartKey(upload, part.blobs(0).part()), part));

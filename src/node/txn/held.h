@@ -11,7 +11,7 @@
 namespace coterie::node {
 
 /// A session in somebody's hands: what it leaves behind is ended once those let go of it.
-class Held final : public OpenTransaction, public LargeTransaction, public ReclaimingTransaction {
+class Held final : public OpenTransaction, public LargeTransaction {
  public:
   Held(Transactions& owner, std::shared_ptr<Session> session)
       : owner_(owner), session_(std::move(session)) {}
@@ -74,9 +74,6 @@ class Held final : public OpenTransaction, public LargeTransaction, public Recla
   runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
     return session_->LockSpan(std::move(span), ignores_writers);
   }
-
-  // ReclaimingTransaction
-  void AllowWhenFull(std::string prefix) override { session_->AllowWhenFull(std::move(prefix)); }
 
   Session& session() { return *session_; }
 

@@ -4,19 +4,17 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "node/kind/ranges.h"
-#include "node/kind/reclaiming.h"
 #include "node/txn/transactions.h"
 #include "runtime/sync.h"
 
 namespace coterie::node {
 
 /// One try of a transaction: its core, and the calls that it has under way.
-class Session final : public RangeTransaction, public ReclaimingTransaction {
+class Session final : public RangeTransaction {
  public:
   Session(Transactions& owner, std::string keyspace, const txn::Id& id,
           std::shared_ptr<const txn::Routes> routes, txn::Options options, Instant deadline);
@@ -47,9 +45,6 @@ class Session final : public RangeTransaction, public ReclaimingTransaction {
   }
   runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
                                         clock::HybridTime since) override;
-
-  // ReclaimingTransaction
-  void AllowWhenFull(std::string prefix) override { reclaiming_.insert(std::move(prefix)); }
 
   /// Keys that it has written, 100 at most: who begins anew may lock them first.
   std::vector<std::string> TakeWritten() { return std::move(written_); }
@@ -108,8 +103,6 @@ class Session final : public RangeTransaction, public ReclaimingTransaction {
   /// The same, of a commit: whether it took place.
   runtime::Task<Status> Decided();
   void Dispatch();
-  /// Marks a write whose puts are all allowed by AllowWhenFull.
-  void MarkIfReclaiming(txn::Request& request) const;
   runtime::Task<void> Deliver(txn::Transaction::Call call);
   /// Reads of one shard, in one request.
   runtime::Task<void> DeliverTogether(std::vector<txn::Transaction::Call> calls);
@@ -130,7 +123,6 @@ class Session final : public RangeTransaction, public ReclaimingTransaction {
   bool awaited_ = false;      // somebody waits for it, perhaps since before it was committed
   std::size_t buffered_ = 0;  // of what it writes, as its owner knows
   std::vector<std::string> written_;
-  std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;
   runtime::Notification changed_;
   Backoff backoff_;

@@ -7,7 +7,6 @@
 
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
-#include "node/kind/reclaiming.h"
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/advisory_locks.h"
@@ -45,7 +44,6 @@ Task<SqlResult<std::vector<txn::Item>>> ReadEntries(Work* work) {
 
 Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
   const std::string key = StoragesKey();
-  node::AllowWhenFull(*transaction, key);  // TRUNCATE needs a new storage
   COT_CO_ASSIGN(const auto items, co_await transaction->Scan(key, key + '\0', 1));
   catalog::Storages storages;
   if (!items.empty() && !storages.ParseFromString(items.front().value())) {
