@@ -23,6 +23,7 @@ sys.argv[1:] = [options.binary, *options.parts]
 from demo_cluster import BINARY, DemoCluster, claim, main, run  # noqa: E402 (it reads the command line)
 
 MODULE = BINARY.parent / "kafka_clients/go"
+PACKAGE = "github.com/twmb/franz-go/pkg/kgo"
 OTHER_PARTS = "^(TestGroupETL|TestTxnEtl|TestShareGroup.*)$"
 # They wait for __consumer_offsets, the topic in which Kafka keeps its groups.
 OF_KAFKA_ONLY = "^(Test848RegexBrokerResolves|TestConsumeRegexShareSkipsInternal)$"
@@ -31,11 +32,13 @@ OF_KAFKA_ONLY = "^(Test848RegexBrokerResolves|TestConsumeRegexShareSkipsInternal
 def all_pass(demo, *which):
     with tempfile.TemporaryDirectory() as directory:
         program = Path(directory) / "kgo.test"
-        built = run("go", "test", "-C", MODULE, "-c", "-o", program, "github.com/twmb/franz-go/pkg/kgo", timeout=600)
+        built = run("go", "test", "-C", MODULE, "-c", "-o", program, PACKAGE, timeout=600)
         claim(built.code == 0, "franz-go's tests are compiled", built.err[-2000:])
         addresses = ",".join(f"{node['address']}:9092" for node in demo.nodes.values())
         environment = {"KGO_SEEDS": addresses, "KGO_TEST_RF": "3", "KGO_TEST_RECORDS": str(options.records), "KGO_LOG_LEVEL": "none"}
-        done = run(program, "-test.v", f"-test.timeout={options.minutes}m", *which, environment=environment, timeout=60 * options.minutes + 60)
+        sources = run("go", "list", "-C", MODULE, "-f", "{{.Dir}}", PACKAGE).out.strip()  # one of the tests reads them
+        done = run("env", "-C", sources, program, "-test.v", f"-test.timeout={options.minutes}m", *which, environment=environment,
+                   timeout=60 * options.minutes + 60)
     lines = [line.strip() for line in done.out.splitlines()]
     passed, skipped = (sum(line.startswith(f"--- {what}") for line in lines) for what in ("PASS", "SKIP"))
     print(f"        {passed} passed, {skipped} skipped", flush=True)
