@@ -58,6 +58,7 @@ struct FakeRangeReplica {
 
 SurvivingRanges RangesOf(const std::vector<FakeRangeReplica>& fakes) {
   std::vector<SurvivingRanges::Replica> replicas;
+  replicas.reserve(fakes.size());
   for (const FakeRangeReplica& fake : fakes) replicas.push_back({.node = "n", .call = fake});
   return SurvivingRanges(std::move(replicas));
 }
