@@ -225,7 +225,7 @@ void Census::Observe() {
 }
 
 // Objects that are written while a node is away lack fragments, so its absence must be noticed even
-// if nobody asks for the census until it is back.
+// if no client requests the census until it is back.
 Task<void> Census::Watch() {
   for (;;) {
     Observe();
