@@ -3,7 +3,7 @@ coterie_library(coterie_server SOURCES doors.cc kinds.cc lanes.cc probes.cc reac
        coterie_node coterie_node_access coterie_node_commit coterie_node_events coterie_node_feeds coterie_node_leaderless coterie_node_multi_leader coterie_node_paxos coterie_node_pbft coterie_node_primary coterie_node_quota coterie_node_saga coterie_node_streams
        coterie_node_txn)
 coterie_test(server_sim_test
-  SOURCES access_sim_test.cc backup_logs_sim_test.cc backup_sim_test.cc commit_sim_test.cc lane_clients_sim_test.cc lanes_sim_test.cc quota_sim_test.cc saga_sim_test.cc server_sim_test.cc
+  SOURCES access_sim_test.cc backup_logs_sim_test.cc backup_sim_test.cc commit_sim_test.cc lane_clients_sim_test.cc lanes_sim_test.cc primary_sim_test.cc quota_sim_test.cc saga_sim_test.cc server_sim_test.cc
           tables_sim_test.cc tls_sim_test.cc views_sim_test.cc watched_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_lane_clients_mutants_test SOURCES lane_clients_mutants_test.cc

@@ -112,12 +112,15 @@ void PrimaryReplicas::MindInSync(const placement::Keyspace& keyspace, const plac
   const primary::InSync::Log log{host_.self, state.commit, state.begun};
   here.in_sync.Follow(shard.leadership);
   std::optional<primary::SetInSync> wanted;
-  if (!state.idle && state.leader == host_.self) {
+  if (state.leader == host_.self) {
     std::vector<primary::InSync::Copy> copies;
     for (const AppointedReplica::Copy& copy : replica.copies()) {
       const std::uint64_t behind = state.last - std::min(copy.match, state.last);
+      // A group goes idle only when all copies have answered and have everything. That can be
+      // before the map counts one that has just returned.
+      const bool answers = state.idle || copy.silent_for < host_.lease;
       copies.push_back({.node = copy.node,
-                        .answers = copy.silent_for < host_.lease && behind < kLateEntries,
+                        .answers = answers && behind < kLateEntries,
                         .level = copy.replicating && behind < kLevelEntries});
     }
     wanted = here.in_sync.Next(keyspace.promise, log, copies, agreed);
