@@ -1,4 +1,5 @@
-// The simulations of moves must detect a node that follows a map which is not yet durable.
+// The simulations of the control group must detect a node that follows a map which is not yet
+// durable, and one that activates a version which others lack.
 
 #include <gtest/gtest.h>
 
@@ -12,6 +13,11 @@ TEST(FollowMutant, PowerLossDuringAMove) {
   const TestSelection tests{{"node/control_moves_sim_test.cc"},
                             "*ReceiverLosesPowerAtEveryStepOfSeveralMoves*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kFollowBeforeDurable));
+}
+
+TEST(FollowMutant, VersionRaisedAlone) {
+  const TestSelection tests{{"node/control_sim_test.cc"}, "*UpgradesNodeByNodeUnderLoad*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRaiseVersionAlone));
 }
 
 }  // namespace

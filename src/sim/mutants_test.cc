@@ -54,7 +54,6 @@ bool HasLedgers(const Plan& plan) { return plan.redis_clients > 0 && plan.ledger
 bool HasCart(const Plan& plan) { return plan.redis_clients > 0 && plan.cart; }
 bool Moves(const Plan& plan) { return plan.spares > 0; }
 bool MovesRegisters(const Plan& plan) { return Moves(plan) && HasRegisters(plan); }
-bool MixesVersions(const Plan& plan) { return Moves(plan) && !plan.older.empty(); }
 bool Rots(const Plan& plan) {
   return std::ranges::any_of(plan.faults, [](const auto& f) { return RotsDisk(f.kind); });
 }
@@ -222,7 +221,6 @@ TEST_P(RareClusterMutant, IsKilled) { CheckKilled(GetParam()); }
 INSTANTIATE_TEST_SUITE_P(
     Rare, RareClusterMutant,
     testing::Values(
-        Case{"RaiseVersionAlone", {.driver = Mutant::kRaiseVersionAlone}, 5000, MixesVersions},
         // node/paxos/mutants_test.cc kills it each time.
         Case{"AnswerAfterLogCut", {.registers = Registers::kAnswerAfterLogCut}, 10000, LosesLog},
         Case{"RevokeAsDeposedLeader", {.driver = Mutant::kRevokeAsDeposedLeader}, 5000},
