@@ -45,6 +45,7 @@ struct HttpRequest {
   HttpEvents* events = nullptr;  ///< of a request that is served; valid while its handler runs
   std::string client = {};       ///< of a request that is served: its address
   std::string certificate = {};  ///< and whose it showed; "": none
+  bool tls = false;              ///< of a request that is served: it arrived over TLS
 };
 struct HttpResponse {
   int status = 200;

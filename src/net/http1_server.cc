@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "net/request_scheme.h"
 
 namespace coterie::net {
 namespace {
@@ -116,7 +115,7 @@ void Http1ServerConnection::Start(Http1Message message) {
   request.path = message.target.substr(0, question);
   if (question != std::string::npos) request.query = message.target.substr(question + 1);
   request.headers = std::move(message.headers);
-  if (tls_) request.headers.emplace_back(kTlsHeader, "");
+  request.tls = tls_;
   request.body = std::move(message.body);
   request.events = this;
   request.client = client_;

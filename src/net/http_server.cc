@@ -6,7 +6,6 @@
 #include "net/http2_server.h"
 #include "net/transport.h"
 #include "security/tls_stream.h"
-#include "security/uses_tls.h"
 
 namespace coterie::net {
 namespace {
@@ -20,7 +19,7 @@ class HttpConnection final : public StreamServer::Connection, private ByteProtoc
   HttpConnection(ServerShared& shared, std::unique_ptr<runtime::Stream> stream)
       : shared_(shared),
         certificate_(security::PeerNameOf(*stream)),
-        tls_(security::UsesTls(*stream)),
+        tls_(stream->encrypted()),
         keepalive_(*this),
         arrival_(*this),
         idle_(*this),

@@ -6,7 +6,6 @@
 #include "base/metrics.h"
 #include "base/time.h"
 #include "net/grpc.h"
-#include "runtime/long_poll.h"
 #include "runtime/waits.h"
 #include "runtime/world.h"
 

@@ -8,7 +8,6 @@
 
 #include "base/assert.h"
 #include "net/grpc_trailers.h"
-#include "net/request_scheme.h"
 
 namespace coterie::net {
 namespace {
@@ -228,7 +227,7 @@ void ServerCall::Start() {
     if (!head.content_type.empty()) request.headers.emplace_back("content-type", head.content_type);
     // Handlers know the authority by its name in HTTP/1.1.
     if (!head.authority.empty()) request.headers.emplace_back("host", head.authority);
-    if (connection_.tls_) request.headers.emplace_back(kTlsHeader, "");
+    request.tls = connection_.tls_;
     request.body = std::move(request_);
     request.events = this;
     request.client = connection_.client_;

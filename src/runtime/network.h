@@ -43,6 +43,8 @@ class Stream {
   /// Ends both sides at once; a Read or Write under way answers kConnectionClosed.
   virtual void Close() = 0;
   virtual Address peer() const = 0;
+  /// Whether it is a TLS connection.
+  virtual bool encrypted() const { return false; }
 };
 
 class Listener {

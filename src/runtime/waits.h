@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -36,10 +37,15 @@ class Waits {
   /// What another waited for was waited for by this one, too: they were answered together.
   void Add(const Waits& other) {
     for (std::size_t i = 0; i < kKinds; ++i) spent_[i] += other.spent_[i];
+    polled_ += other.polled_;
   }
+  /// It has waited for `waited` because its client asked it to, which is not latency.
+  void AddLongPoll(Duration waited) { polled_ += std::max(waited, Duration::zero()); }
+  Duration polled() const { return polled_; }
 
  private:
   std::array<Duration, kKinds> spent_{};
+  Duration polled_{};
   For now_for_ = For::kNothing;
   Instant since_{};
 };
@@ -47,6 +53,16 @@ class Waits {
 /// Waits::Begin for who does not know whether it works for a request.
 inline void NoteWait(Waits* waits, Waits::For what, Instant now) {
   if (waits != nullptr) waits->Begin(what, now);
+}
+
+/// Waits::AddLongPoll. `waits` may be null.
+inline void NoteLongPoll(Waits* waits, Duration waited) {
+  if (waits != nullptr) waits->AddLongPoll(waited);
+}
+
+/// The time from `arrived` to `now`, less that of long polls.
+inline Duration LatencyOf(const Waits& waits, Instant arrived, Instant now) {
+  return std::max(now - arrived - waits.polled(), Duration::zero());
 }
 
 /// "queue", "leader", "log", "quorum", "apply" or "node"; "" for kNothing.

@@ -11,7 +11,6 @@
 #include "security/context.h"
 #include "security/mutants.h"
 #include "security/tls_stream.h"
-#include "security/uses_tls.h"
 
 namespace coterie::security {
 
@@ -81,6 +80,7 @@ class AnonymousStream final : public runtime::MovableStream {
   void ShutdownWrite() override { inner_->ShutdownWrite(); }
   void Close() override { inner_->Close(); }
   runtime::Address peer() const override { return inner_->peer(); }
+  bool encrypted() const override { return inner_->encrypted(); }
   std::unique_ptr<runtime::MovingStream> Depart() override {
     return runtime::WrapOnArrival(
         runtime::DepartInner(*inner_),
@@ -263,11 +263,6 @@ Task<Result<bool>> Credentials::Accept(std::unique_ptr<Stream>* stream, Entrance
   world_.executor().Arm(limit, std::min(deadline, world_.Now() + kLastWords));
   co_await LetRead(stream->get());
   co_return std::unexpected(agreed.error());
-}
-
-bool UsesTls(const Stream& stream) {
-  return dynamic_cast<const TlsStream*>(&stream) != nullptr ||
-         dynamic_cast<const AnonymousStream*>(&stream) != nullptr;
 }
 
 Result<bool> Credentials::AdmitAnonymous(std::unique_ptr<Stream>* stream,

@@ -32,6 +32,7 @@ class TlsStream final : public runtime::MovableStream {
   void ShutdownWrite() override;
   void Close() override;
   runtime::Address peer() const override;
+  bool encrypted() const override { return true; }
   std::unique_ptr<runtime::MovingStream> Depart() override;
   const std::string& peer_name() const { return peer_name_; }  ///< as Session::peer_name
 

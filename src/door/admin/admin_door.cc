@@ -11,7 +11,7 @@
 #include "node/backup/backups.h"
 #include "node/files/file_storage.h"
 #include "node/route/shard_client.h"
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 #include "sql/views/live.h"
 #include "storage/backup_block.h"
 

@@ -7,7 +7,6 @@
 #include "node/files/reader.h"
 #include "node/kind/lanes.h"
 #include "runtime/lane.h"
-#include "security/uses_tls.h"
 
 namespace coterie::door {
 namespace {
@@ -65,7 +64,7 @@ runtime::Task<files::FileStatus> SendObject(files::Service* service, net::HttpEx
 }
 
 std::string RequestUrl(net::HttpExchange& exchange) {
-  return fmt::format("{}://{}{}", security::UsesTls(exchange.stream()) ? "https" : "http",
+  return fmt::format("{}://{}{}", exchange.stream().encrypted() ? "https" : "http",
                      exchange.Header("host").value_or(""), exchange.path());
 }
 

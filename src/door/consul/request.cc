@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 #include "node/settings/setting_text.h"
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 
 namespace coterie::door::consul {
 namespace {

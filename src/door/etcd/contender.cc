@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "door/etcd/mutants.h"
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 
 namespace coterie::door::etcd {
 namespace {

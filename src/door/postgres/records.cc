@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/utf8.h"
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 #include "sql/types/texts.h"
 
 namespace coterie::door::postgres {

@@ -14,7 +14,7 @@
 #include "model/streams/priorities.h"
 #include "model/streams/settings.h"
 #include "node/route/stream_append.h"
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 
 namespace coterie::door::queues {
 

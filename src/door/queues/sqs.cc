@@ -8,7 +8,6 @@
 
 #include "base/json_quote.h"
 #include "door/queues/http_reply.h"
-#include "net/request_scheme.h"
 #include "security/aws_signature.h"
 
 namespace coterie::door::queues {
@@ -151,8 +150,8 @@ std::string UuidOf(std::string_view seed) {
 }
 
 std::string SqsCall::UrlOf(std::string_view name) const {
-  return fmt::format("{}://{}/{}/{}", net::SchemeOf(call.request), HeaderOf(call.request, "host"),
-                     kSqsAccount, name);
+  return fmt::format("{}://{}/{}/{}", call.request.tls ? "https" : "http",
+                     HeaderOf(call.request, "host"), kSqsAccount, name);
 }
 
 Task<net::HttpResponse> ServeSqs(Call* call) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/session_state.h"
 

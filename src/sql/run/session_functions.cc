@@ -6,7 +6,7 @@
 #include <ranges>
 #include <utility>
 
-#include "runtime/long_poll.h"
+#include "runtime/waits.h"
 #include "sql/catalog/names.h"
 #include "sql/run/execution.h"
 #include "sql/run/privilege_functions.h"
