@@ -73,6 +73,7 @@ enum class Feature : std::uint8_t {
   kStagedTxns,             ///< the commands of model/kv/staged_txn.h
   kCommandOptions,         ///< kv::CommandOptions on a proposal
   kServiceHostNames,       ///< host names in the URLs of external services
+  kReclaimingWrites,       ///< the mark of a deletion's puts, which a full disk admits
   kCount,                  ///< not a feature
 };
 
@@ -147,6 +148,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kStagedTxns, 10},
     {Feature::kCommandOptions, 10},
     {Feature::kServiceHostNames, 10},
+    {Feature::kReclaimingWrites, 11},
 };
 
 static_assert(

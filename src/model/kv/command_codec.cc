@@ -59,6 +59,12 @@ bool ReadField(std::string_view& in, std::uint64_t tag, PutView& put) {
 std::string EncodePut(std::string_view request) { return Embed(kPut, request); }
 std::string EncodeDeleteRange(std::string_view request) { return Embed(kDeleteRange, request); }
 std::string EncodeTxn(std::string_view request) { return Embed(kTxn, request); }
+std::string EncodeReclaimingTxn(std::string_view request) {
+  constexpr unsigned kReclaims = 15;
+  std::string out = EncodeTxn(request);
+  PutField(out, kReclaims, 1);
+  return out;
+}
 std::string EncodeCompaction(std::string_view request) { return Embed(kCompaction, request); }
 std::string EncodeLeaseGrant(std::string_view request) { return Embed(kLeaseGrant, request); }
 std::string EncodeLeaseRevoke(std::string_view request) { return Embed(kLeaseRevoke, request); }

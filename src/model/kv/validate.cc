@@ -202,7 +202,7 @@ bool Store::Adds(std::string_view command) const {
   }
   kv::Command parsed;
   if (!parsed.ParseFromArray(command.data(), static_cast<int>(command.size()))) return false;
-  if (parsed.has_txn()) return Puts(parsed.txn());
+  if (parsed.has_txn()) return Puts(parsed.txn()) && !parsed.reclaims();
   return parsed.has_put() || parsed.has_lease_grant();
 }
 

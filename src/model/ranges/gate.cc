@@ -52,6 +52,7 @@ txn::Write ForTheLog(const txn::Write& write, std::uint64_t at) {
   logged.set_may_move(write.may_move());
   logged.set_final(write.final());
   logged.set_sequence(write.sequence());
+  logged.set_reclaims(write.reclaims());
   if (at <= write.staged_at()) {  // else its record would promise what is not so
     logged.set_staged_at(write.staged_at());
     *logged.mutable_promised() = write.promised();

@@ -42,6 +42,7 @@ bool Store::Adds(std::string_view command) const {
   txn::Request request;
   if (!request.ParseFromArray(command.data(), static_cast<int>(command.size()))) return true;
   if (!request.has_write()) return false;  // what ends a transaction makes room
+  if (request.write().reclaims()) return false;
   for (const txn::Mutation& mutation : request.write().mutations()) {
     if (!mutation.removed()) return true;
   }

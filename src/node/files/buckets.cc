@@ -70,6 +70,7 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
 }
 
 Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
+  metadata->rows.AllowWhenFull("");
   const ListRequest versions{.path = *path, .table = Table::kVersions, .limit = 1};
   COT_CO_ASSIGN(Listing listing, co_await List(metadata, &versions));
   if (!listing.entries.empty())

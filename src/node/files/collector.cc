@@ -19,6 +19,7 @@ constexpr std::size_t kCollectionsAtOnce = 16;
 
 /// Returns whether the directory is gone.
 Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
+  metadata->rows.AllowWhenFull("");
   const std::string prefix = DirectoryPrefix(trash->value(), RestOf(trash->key()));
   txn::ScanPart part{prefix, PrefixEnd(prefix), kRemovedAtOnce};
   txn::ScanPage page;
@@ -37,6 +38,7 @@ Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
 
 /// Returns whether nothing is left to do. From its first step on, the blob cannot be committed.
 Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) {
+  metadata->rows.AllowWhenFull("");
   COT_CO_ASSIGN(auto garbage, co_await metadata->Get<Garbage>(listed->key()));
   if (!garbage || garbage->due_ms() > metadata->now_ms) co_return true;
   const std::string_view blob = RestOf(listed->key());

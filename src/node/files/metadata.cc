@@ -25,6 +25,8 @@ Task<Status> RunAttempt(Metadata metadata, const TransactionBody* body, FileStat
 }  // namespace
 
 Status Metadata::ScheduleCollection(std::string_view blob, Duration delay) {
+  // Also for an upload that has just filled the disk, whose chunks must go again.
+  rows.AllowWhenFull(RowKey(Table::kGarbage));
   Garbage garbage;
   garbage.set_due_ms(now_ms + delay / 1ms);
   return Put(RowKey(Table::kGarbage, blob), garbage);

@@ -151,6 +151,7 @@ Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* b
 
 Task<FileResult<std::optional<Object>>> DeleteObject(Metadata* metadata, const Path* path,
                                                      std::string version, Precondition condition) {
+  metadata->rows.AllowWhenFull("");
   if (path->key.empty()) co_return Refuse(kInvalidArgument, "The key is empty.");
   Task<FileResult<Entry>> finding =
       version.empty() ? Locate(metadata, path, false) : LocateVersion(metadata, path, version);

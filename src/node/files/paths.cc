@@ -110,6 +110,7 @@ Status DiscardEntry(Metadata& metadata, std::string_view bucket, std::string row
 }
 
 Task<FileStatus> Unlink(Metadata* metadata, const Path* path, bool recursive) {
+  metadata->rows.AllowWhenFull("");
   COT_CO_ASSIGN(const Entry entry, co_await Stat(metadata, path));
   if (path->key.empty())
     co_return Refuse(kInvalidArgument, "The root of a bucket cannot be removed.");

@@ -137,6 +137,7 @@ Task<FileResult<Object>> CompleteUpload(Metadata* metadata, const Completion* co
 }
 
 Task<FileStatus> AbortUpload(Metadata* metadata, const Path* path, std::string upload) {
+  metadata->rows.AllowWhenFull("");
   COT_CO_ASSIGN(const Parts open, co_await ListParts(metadata, path, upload, 0, kPartsMax));
   for (const Object& part : open.parts)
     COT_CO_TRY(metadata->Discard(PartKey(upload, part.blobs(0).part()), part));

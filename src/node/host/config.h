@@ -39,7 +39,7 @@ namespace coterie::node {
 ///   9  minitransactions in keyspaces whose leaders are appointed; queues that begin anew, and
 ///      Kafka's share groups
 ///  10  records and commands that fix wrong results of version 9 (see CHANGELOG.md)
-inline constexpr std::uint32_t kNewestVersion = 10;
+inline constexpr std::uint32_t kNewestVersion = 11;
 static_assert(HasAllFeatures(kNewestVersion), "A feature needs a version above kNewestVersion.");
 
 inline constexpr std::uint32_t kReactorsMax = 64;
@@ -100,7 +100,8 @@ struct NodeConfig {
   std::vector<keyspace::Promise> default_keyspaces;
   /// What this node knows; below kNewestVersion it stands for an earlier program, in tests.
   std::uint32_t version = kNewestVersion;
-  bool demo = false;  ///< faults may be injected through the admin door
+  std::uint64_t knob_seed = 0;  ///< see base/knob.h
+  bool demo = false;            ///< faults may be injected through the admin door
   security::Config security;
   /// Read from `security.certs` when the process starts; nullptr: all is plain text.
   std::shared_ptr<security::Credentials> credentials;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -108,6 +109,10 @@ class RangeTransaction {
 
   /// From version 10 on, raises the limit on a key with its value from 1 MiB to 3 MiB.
   virtual void AllowLargeValues() {}
+  /// Its puts of keys with this prefix ("": all keys) are part of a deletion, so from version 11 on
+  /// neither a full disk nor a quota refuses them. Its other puts are refused as usual, and the
+  /// transaction with them. For small records only, since they use up the disk's reserve.
+  virtual void AllowWhenFull(std::string_view /*prefix*/) {}
   /// Whether nobody has written in these spans since `since`, not even the same value. Also false
   /// if the history does not reach back that far. Requires: it has read all of the spans. Error
   /// kUnimplemented: it is not a transaction of Ranges::Run.

@@ -7,6 +7,7 @@
 #include "mesh/mutants.h"
 #include "model/kv/command_codec.h"
 #include "node/control/needed_keyspace.h"
+#include "node/host/disk_watch.h"
 
 namespace coterie::mesh {
 namespace {
@@ -17,7 +18,7 @@ constexpr std::size_t kBatchBytes = 256u << 10;
 constexpr Duration kExpiryInterval = 500ms;
 constexpr Duration kHistoryKept = std::chrono::minutes(30);
 
-std::string EncodeChanges(const Changes& changes, std::uint64_t from, std::uint64_t to) {
+std::string SerializeChanges(const Changes& changes, std::uint64_t from, std::uint64_t to) {
   etcdserverpb::TxnRequest txn;
   etcdserverpb::Compare& unchanged = *txn.add_compare();
   unchanged.set_key(kIndexKey);
@@ -42,7 +43,29 @@ std::string EncodeChanges(const Changes& changes, std::uint64_t from, std::uint6
     }
   }
   put(kIndexKey, std::to_string(to));
-  return kv::EncodeTxn(txn.SerializeAsString());
+  return txn.SerializeAsString();
+}
+
+/// A full disk refuses only these. Heartbeats and checks go on, or healthy instances would expire
+/// and dead ones would keep their traffic.
+bool MayAddData(const Command& command) {
+  const auto stores = [](const KeyOperation& operation) {
+    return operation.verb() == KeyOperation::SET || operation.verb() == KeyOperation::CAS ||
+           operation.verb() == KeyOperation::LOCK ||
+           (operation.verb() == KeyOperation::UNLOCK && !operation.entry().value().empty());
+  };
+  switch (command.action_case()) {
+    case Command::kDeregistration:
+    case Command::kUpdateCheck:
+    case Command::kRenewSession:
+    case Command::kDestroySession:
+    case Command::kEndLockDelay:
+      return false;
+    case Command::kKeys:
+      return std::ranges::any_of(command.keys().operations(), stores);
+    default:
+      return true;
+  }
 }
 
 }  // namespace
@@ -151,10 +174,15 @@ Writer::Batch Writer::Prepare() {
   const bool takes_over = written_ != batch.from;
   if (takes_over) expiry_ = {};
   Draft draft(registry);
+  const bool full = !node::CheckDiskSpace(world_);
   for (; !queue_.empty() && draft.bytes() < kBatchBytes && batch.replies.size() < kBatchCommandsMax;
        queue_.pop_front()) {
     const auto request = queue_.front().lock();
     if (request == nullptr) continue;
+    // A batch is refused as a whole, so deletions must not share one with what adds data.
+    if (full && !batch.replies.empty() &&
+        MayAddData(request->command) != MayAddData(batch.replies.front().first->command))
+      break;
     if (batch.replies.emplace_back(request, draft.Apply(request->command)).second)
       expiry_.Renew(request->command);
   }
@@ -177,7 +205,12 @@ Task<Status> Writer::Commit(const Batch* batch, Instant deadline) {
     COT_CO_ASSIGN(const std::uint64_t index, co_await mirror_.ReadIndex(deadline));
     if (index == batch->from) co_return Ok();
   } else {
-    std::string command = EncodeChanges(batch->changes, batch->from, batch->to);
+    const auto adds = [](const auto& reply) { return MayAddData(reply.first->command); };
+    const std::uint32_t version = mirror_.shards().directory().map()->active_version;
+    const bool reclaims = std::ranges::none_of(batch->replies, adds) &&
+                          HasFeature(version, Feature::kReclaimingWrites);
+    const std::string changes = SerializeChanges(batch->changes, batch->from, batch->to);
+    std::string command = reclaims ? kv::EncodeReclaimingTxn(changes) : kv::EncodeTxn(changes);
     COT_CO_ASSIGN(const auto response,
                   co_await mirror_.keyspace().Propose(std::move(command), {.deadline = deadline}));
     const auto* const txn = std::get_if<etcdserverpb::TxnResponse>(&response);

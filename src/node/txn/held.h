@@ -53,6 +53,7 @@ class Held final : public OpenTransaction, public LargeTransaction {
     return session_->RollBackTo(savepoint);
   }
   void Release(Savepoint savepoint) override { session_->Release(savepoint); }
+  void AllowWhenFull(std::string_view prefix) override { session_->AllowWhenFull(prefix); }
   void AllowLargeValues() override { session_->AllowLargeValues(); }
 
   // OpenTransaction

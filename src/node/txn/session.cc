@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -36,6 +37,13 @@ bool IsFinal(ErrorCode code) {
   return code == ErrorCode::kDiskFull || code == ErrorCode::kQuota ||
          code == ErrorCode::kTooLarge || code == ErrorCode::kClockTooFarAhead ||
          code == ErrorCode::kMalformed;
+}
+
+/// The shard has turned a write away for lack of room, before it entered the log.
+bool IsRefusedForSpace(const Error& error) {
+  return storage::IsWriteStalled(error) ||
+         (error.outcome == Outcome::kNotApplied &&
+          (error.code == ErrorCode::kDiskFull || error.code == ErrorCode::kQuota));
 }
 }  // namespace
 
@@ -265,12 +273,12 @@ runtime::Task<Status> Session::Drive() {
       co_return fail(outcome);
     }
     ending = true;
-    until = owner_.host_.world.Now() + kLastWord;
+    until = std::max(deadline_, owner_.host_.world.Now() + kLastWord);
     core_.Abandon();
     Dispatch();
   }
   if (core_.fate() != txn::Fate::kRestart) co_return Ok();
-  const bool stalled = last_error_ && storage::IsWriteStalled(*last_error_) &&
+  const bool stalled = last_error_ && IsRefusedForSpace(*last_error_) &&
                        owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
   if (ending || stalled) co_return fail(Outcome::kNotApplied);
   if (reads_the_past_) co_return Fail(ErrorCode::kBeforeHistory);
@@ -292,6 +300,18 @@ void Session::Dispatch() {
     scope_.Spawn(calls.size() == 1 ? Deliver(std::move(calls.front()))
                                    : DeliverTogether(std::move(calls)));
   }
+}
+
+void Session::MarkIfReclaiming(txn::Request& request) const {
+  if (reclaiming_.empty() || !request.has_write()) return;
+  if (!HasFeature(owner_.host_.control.map()->active_version, Feature::kReclaimingWrites)) return;
+  const auto allowed = [this](const txn::Mutation& mutation) {
+    return mutation.removed() || std::ranges::any_of(reclaiming_, [&](const std::string& prefix) {
+             return mutation.key().starts_with(prefix);
+           });
+  };
+  if (std::ranges::all_of(request.write().mutations(), allowed))
+    request.mutable_write()->set_reclaims(true);
 }
 
 runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call> calls) {
@@ -336,6 +356,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   const bool once = call.request.has_write() && call.request.write().final();
   const bool reads = call.request.has_read() || call.request.has_refresh();
   const Instant until = once ? deadline_ : world.Now() + kAnswerWithin;
+  MarkIfReclaiming(call.request);
   const bool routed = call.coordinator == 0 && !call.request.has_unlock();
   auto asked = call.coordinator != 0
                    ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
@@ -347,15 +368,19 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
   // Only a request whose keys have moved needs the copy that Ask keeps.
   if (routed && owner_.HasMoved(call.shard, reply)) {
     const txn::Request* const wanted = core_.RequestOf(number);
-    if (wanted != nullptr) reply = co_await owner_.Ask(&keyspace_, call.shard, *wanted, until);
+    if (wanted != nullptr) {
+      txn::Request copy = *wanted;
+      MarkIfReclaiming(copy);
+      reply = co_await owner_.Ask(&keyspace_, call.shard, std::move(copy), until);
+    }
   }
   if (reply) {
     backoff_.Reset();
     if (reads && IsEmptyPage(*reply))
       deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
     core_.Step(number, *reply);
-  } else if (once && storage::IsWriteStalled(reply.error())) {
-    // It has waited long enough. A retry cut off by the deadline would have no known outcome.
+  } else if (once && IsRefusedForSpace(reply.error())) {
+    // Waiting would not help. A retry cut off by the deadline would have no known outcome.
     last_error_ = reply.error();
     failed_at_ = world.Now();
     txn::Reply refused;

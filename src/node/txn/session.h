@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,7 @@ class Session final : public RangeTransaction {
   }
   runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
                                         clock::HybridTime since) override;
+  void AllowWhenFull(std::string_view prefix) override { reclaiming_.emplace(prefix); }
 
   /// Keys that it has written, 100 at most: who begins anew may lock them first.
   std::vector<std::string> TakeWritten() { return std::move(written_); }
@@ -103,6 +105,8 @@ class Session final : public RangeTransaction {
   /// The same, of a commit: whether it took place.
   runtime::Task<Status> Decided();
   void Dispatch();
+  /// Marks a write whose puts are all allowed by AllowWhenFull.
+  void MarkIfReclaiming(txn::Request& request) const;
   runtime::Task<void> Deliver(txn::Transaction::Call call);
   /// Reads of one shard, in one request.
   runtime::Task<void> DeliverTogether(std::vector<txn::Transaction::Call> calls);
@@ -123,6 +127,7 @@ class Session final : public RangeTransaction {
   bool awaited_ = false;      // somebody waits for it, perhaps since before it was committed
   std::size_t buffered_ = 0;  // of what it writes, as its owner knows
   std::vector<std::string> written_;
+  std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;
   runtime::Notification changed_;
   Backoff backoff_;

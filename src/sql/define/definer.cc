@@ -12,6 +12,19 @@
 #include "sql/run/rights.h"
 
 namespace coterie::sql {
+namespace {
+
+/// DROP and TRUNCATE free space by writing the catalog. Rows that the same transaction writes are
+/// still refused on a full disk.
+runtime::Task<SqlStatus> AllowCatalogWhenFull(Work* work) {
+  constexpr std::size_t kKindBytes = 2;  // the layout's version, and the kind of record
+  COT_CO_ASSIGN(node::RangeTransaction* const transaction, co_await work->Lend());
+  for (const std::string& key : {VersionKey(), EntryKey(0), SequenceKey(0), GarbageKey(0)})
+    transaction->AllowWhenFull(key.substr(0, kKindBytes));
+  co_return SqlStatus();
+}
+
+}  // namespace
 
 using runtime::Task;
 
@@ -94,6 +107,9 @@ Task<SqlResult<std::string>> Definer::Run(const Node* statement) {
   if (touched_) COT_CO_TRY(CheckInlineViews());
   if (touched_) COT_CO_TRY(co_await SparePrepared());
   COT_CO_TRY(NoteVersion());
+  const bool deletes = statement->node_case == COT_NODE(DROP_STMT) ||
+                       statement->node_case == COT_NODE(TRUNCATE_STMT);
+  if (deletes && work_.has_written()) COT_CO_TRY(co_await AllowCatalogWhenFull(&work_));
   co_return std::move(tag_);
 }
 

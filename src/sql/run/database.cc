@@ -44,6 +44,7 @@ Task<SqlResult<std::vector<txn::Item>>> ReadEntries(Work* work) {
 
 Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
   const std::string key = StoragesKey();
+  transaction->AllowWhenFull(key);  // TRUNCATE needs a new storage
   COT_CO_ASSIGN(const auto items, co_await transaction->Scan(key, key + '\0', 1));
   catalog::Storages storages;
   if (!items.empty() && !storages.ParseFromString(items.front().value())) {
