@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "base/knob.h"
 #include "base/user_text.h"
 #include "cli/common/command.h"
 #include "cli/common/exit_code.h"
@@ -102,6 +103,7 @@ int Start(const StartOptions& options) {
     if (!kept) return Complain(kept.error());
   }
   AddProductionKeyspaces(configuration->node);
+  knob_seed = configuration->node.knob_seed;
   return RunNode(std::move(configuration->node), configuration->engine);
 }
 
