@@ -45,7 +45,7 @@ coterie_client_packages(s3_server "^e2e_backup_s3")
 coterie_client_packages(kurrent_clients "^e2e_events")
 coterie_client_packages(cql_clients "^e2e_(cql|full_disk)")
 coterie_client_packages(cassandra "^e2e_cql_peer")
-coterie_client_packages(file_clients "^e2e_files")
+coterie_client_packages(file_clients "^e2e_(files|s3)")
 coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|tls)|console)")
 
 # `make test-peers`: the tests that start programs from conda-forge. Only these need micromamba.

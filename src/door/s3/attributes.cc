@@ -60,11 +60,17 @@ std::string ChecksumText(const Object& object, const Blob* part) {
 FileResult<Write> ReadWrite(const Request& request) {
   Write write{request.path};
   COT_ASSIGN(write.attributes, ReadAttributes(request));
-  if (write.attributes.acl() != PRIVATE) {
-    write.path.guard = [&request](const Bucket& bucket, const Object* object) -> FileStatus {
+  std::vector<Action> further;
+  if (write.attributes.acl() != PRIVATE) further.push_back({"PutObjectAcl", access::kAdmin});
+  if (!write.attributes.tags().empty())
+    further.push_back({kPutObject.name, access::kWrite, false, "PutObjectTagging"});
+  if (!further.empty()) {
+    write.path.guard = [&request, further](const Bucket& bucket,
+                                           const Object* object) -> FileStatus {
       COT_TRY(request.path.guard(bucket, object));
-      return request.caller.Check({"PutObjectAcl", access::kAdmin}, bucket, request.path.key,
-                                  object);
+      for (const Action& action : further)
+        COT_TRY(request.caller.Check(action, bucket, request.path.key, object));
+      return {};
     };
   }
   const auto offset = request.http.Header("x-amz-write-offset-bytes");

@@ -1,10 +1,29 @@
 #include "door/s3/body.h"
 #include "base/coding.h"
 #include "base/user_text.h"
+#include "model/files/checksum.h"
 #include "model/files/redundancy.h"
 #include "security/base64.h"
 
 namespace coterie::door::s3 {
+namespace {
+
+/// The algorithm and value of each checksum header. The value of one in the trailer is "".
+std::vector<std::pair<std::string, std::string>> StatedChecksums(const Request& request) {
+  std::vector<std::pair<std::string, std::string>> stated;
+  const auto add = [&stated](std::string_view name, std::string_view value) {
+    if (!name.starts_with(kChecksumHeader)) return;
+    name.remove_prefix(kChecksumHeader.size());
+    if (name != "algorithm" && name != "mode" && name != "type") stated.emplace_back(name, value);
+  };
+  for (const auto& [name, value] : request.http.headers()) add(name, value);
+  const std::string trailer = user_text::Lowercase(request.Header("x-amz-trailer"));
+  for (std::string_view rest = trailer; !rest.empty();)
+    add(user_text::Trimmed(text::Cut(rest, ',')), "");
+  return stated;
+}
+
+}  // namespace
 
 FileResult<RequestBody> RequestBody::Open(Request& request, bool with_checksum) {
   RequestBody body(request.http);
@@ -22,13 +41,16 @@ FileResult<RequestBody> RequestBody::Open(Request& request, bool with_checksum) 
       return Refuse({"InvalidDigest"}, "The Content-MD5 header is not valid.");
     body.stated_["md5"] = *md5;
   }
-  const std::string trailer = user_text::Lowercase(request.Header("x-amz-trailer"));
-  for (const std::string_view algorithm : kChecksumAlgorithms) {
-    const std::string name = std::string(kChecksumHeader).append(algorithm);
-    if (!with_checksum || (trailer != name && !request.http.Header(name))) continue;
-    body.checksum_algorithm = algorithm;
-    body.stated_[body.checksum_algorithm] = request.Header(name);
-    body.digests[body.checksum_algorithm];
+  for (const auto& [algorithm, value] : StatedChecksums(request)) {
+    const bool stored = std::ranges::count(kChecksumAlgorithms, algorithm) > 0;
+    if (!stored && (!with_checksum || std::ranges::count(kVerifiedAlgorithms, algorithm) == 0))
+      return Refuse(kNotImplemented, "The checksum " + algorithm + " is not supported here.");
+    if (!with_checksum) continue;
+    if (stored) body.checksum_algorithm = algorithm;
+    const auto [known, is_new] = body.stated_.emplace(algorithm, value);
+    if (!is_new && !value.empty() && value != known->second)
+      return Refuse({"BadDigest"}, "The request states two different " + algorithm + " checksums.");
+    body.digests[algorithm];
   }
   return body;
 }

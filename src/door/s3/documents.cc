@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "base/user_text.h"
+#include "door/s3/denials.h"
 #include "door/s3/documents.h"
 
 namespace coterie::door::s3 {
@@ -20,12 +21,66 @@ FileResult<std::uint32_t> PositiveNumber(pugi::xml_node node) {
   return Refuse(kInvalidArgument, fmt::format("{} must be a positive integer.", node.name()));
 }
 
+/// Whether each child of `node` has one of these names, and only tags are repeated.
+bool HasOnly(pugi::xml_node node, std::initializer_list<std::string_view> names) {
+  std::set<std::string_view> seen;
+  return std::all_of(node.begin(), node.end(), [&](pugi::xml_node child) {
+    const std::string_view name = child.name();
+    if (name.empty()) return user_text::Trimmed(child.value()).empty();
+    return std::ranges::count(names, name) > 0 && (name == "Tag" || seen.insert(name).second);
+  });
+}
+
 // An element that was ignored would make the rule delete more than was meant.
+FileStatus CheckElements(pugi::xml_node rule) {
+  const pugi::xml_node filter = rule.child("Filter");
+  const pugi::xml_node all = filter.child("And");
+  const bool known =
+      HasOnly(rule, {"ID", "Status", "Prefix", "Filter", "Expiration",
+                     "NoncurrentVersionExpiration", "AbortIncompleteMultipartUpload"}) &&
+      HasOnly(filter, {"And", "Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"}) &&
+      HasOnly(all, {"Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"}) &&
+      HasOnly(rule.child("Expiration"), {"Days", "Date", "ExpiredObjectDeleteMarker"}) &&
+      HasOnly(rule.child("NoncurrentVersionExpiration"),
+              {"NoncurrentDays", "NewerNoncurrentVersions"}) &&
+      HasOnly(rule.child("AbortIncompleteMultipartUpload"), {"DaysAfterInitiation"});
+  if (!known || (!rule.child("Prefix") && !filter)) return MalformedXml();
+  for (const char* name : {"Prefix", "ObjectSizeGreaterThan", "ObjectSizeLessThan"}) {
+    std::set<std::string_view> values;
+    for (const pugi::xml_node parent : {rule, filter, all}) {
+      if (parent.child(name)) values.insert(parent.child_value(name));
+    }
+    if (values.size() > 1)
+      return Refuse({"MalformedXML"}, fmt::format("A rule has several values of {}.", name));
+  }
+  return {};
+}
+
+/// What S3 refuses, because the rule could not be carried out as it is written.
+FileStatus CheckActions(const LifecycleRule& rule) {
+  if (rule.days() > 0 && rule.date_ms() > 0)
+    return Refuse({"MalformedXML"}, "An Expiration has Days or a Date, but not both.");
+  if (rule.noncurrent_kept() > 0 && rule.noncurrent_days() == 0)
+    return Refuse({"MalformedXML"}, "NewerNoncurrentVersions needs NoncurrentDays.");
+  if (rule.has_size_below() && rule.size_below() < rule.size_min())
+    return Refuse(kInvalidRequest, "ObjectSizeLessThan must be above ObjectSizeGreaterThan.");
+  const bool by_contents = !rule.tags().empty() || rule.size_min() > 0 || rule.has_size_below();
+  if (by_contents && rule.upload_days() > 0)
+    return Refuse(
+        kInvalidRequest,
+        "AbortIncompleteMultipartUpload cannot be combined with a filter by tag or size.");
+  if (!rule.tags().empty() && rule.lone_markers())
+    return Refuse(kInvalidRequest,
+                  "ExpiredObjectDeleteMarker cannot be combined with a filter by tag.");
+  return {};
+}
+
+/// Requires: CheckElements has accepted the rule.
 FileStatus ReadFilter(pugi::xml_node filter, LifecycleRule& rule) {
   for (const pugi::xml_node part : filter) {
     const std::string_view name = part.name();
     const auto size = text::ParseUnsigned(part.child_value());
-    if (name == "And" && name != filter.name()) {
+    if (name == "And") {
       COT_TRY(ReadFilter(part, rule));
     } else if (name == "Prefix") {
       rule.set_prefix(part.child_value());
@@ -36,7 +91,7 @@ FileStatus ReadFilter(pugi::xml_node filter, LifecycleRule& rule) {
       rule.set_size_min(*size + 1);
     } else if (name == "ObjectSizeLessThan" && size) {
       rule.set_size_below(*size);
-    } else if (!name.empty() || !user_text::Trimmed(part.value()).empty()) {
+    } else if (!name.empty()) {
       return MalformedXml();
     }
   }
@@ -46,7 +101,7 @@ FileStatus ReadFilter(pugi::xml_node filter, LifecycleRule& rule) {
 FileResult<LifecycleRule> ReadLifecycleRule(pugi::xml_node node) {
   if (node.child("Transition") || node.child("NoncurrentVersionTransition"))
     return Refuse(kNotImplemented, "Lifecycle transitions are not supported.");
-  if (!node.child("Prefix") && !node.child("Filter")) return MalformedXml();
+  COT_TRY(CheckElements(node));
   LifecycleRule rule;
   rule.set_prefix(node.child_value("Prefix"));
   COT_TRY(ReadFilter(node.child("Filter"), rule));
@@ -64,6 +119,7 @@ FileResult<LifecycleRule> ReadLifecycleRule(pugi::xml_node node) {
   rule.set_date_ms(ParseTime(expiration.child_value("Date")).value_or(0));
   if (expiration.child("Date") && (rule.date_ms() == 0 || rule.date_ms() % 86'400'000 != 0))
     return Refuse(kInvalidArgument, "Date must be at midnight in UTC.");
+  COT_TRY(CheckActions(rule));
   return rule;
 }
 
@@ -89,7 +145,8 @@ FileStatus ReadPolicyField(std::string_view name, std::string_view value,
   if (name == "Effect" && (value == "Allow" || value == "Deny")) {
     statement.set_deny(value == "Deny");
   } else if (name == "Principal" && (!value.starts_with("arn:") || value.contains(":user/"))) {
-    if (value.starts_with("arn:")) text::Cut(value, '/');
+    if (value.starts_with("arn:"))
+      value.remove_prefix(value.rfind('/') + 1);  // with the user's path
     statement.add_users(std::string(value));
   } else if (name == "Action") {
     statement.add_actions(user_text::Lowercase(value));
@@ -228,8 +285,11 @@ FileStatus SetPolicy(Bucket& bucket, const std::string& text) {
       parser.parse(text)["Statement"].get(statements) != simdjson::SUCCESS)
     return MalformedPolicy();
   bucket.clear_policy();
-  for (const auto statement : OneOrMany(statements))
-    COT_TRY(ReadStatement(statement, *bucket.add_policy()));
+  for (const auto json : OneOrMany(statements)) {
+    PolicyStatement& statement = *bucket.add_policy();
+    COT_TRY(ReadStatement(json, statement));
+    if (statement.deny()) COT_TRY(CheckDenial(statement, bucket.name()));
+  }
   bucket.set_policy_document(text);
   return {};
 }

@@ -58,6 +58,10 @@ FileResult<Completion> ReadCompletion(const Request& request, std::string_view t
     }
   }
   if (completion.parts.empty()) return MalformedXml();
+  if (const auto size = request.http.Header("x-amz-mp-object-size")) {
+    completion.size = text::ParseUnsigned(*size);
+    if (!completion.size) return Refuse(kInvalidRequest, "x-amz-mp-object-size must be a number.");
+  }
   for (const std::string_view algorithm : kChecksumAlgorithms)
     completion.checksum +=
         DecodeChecksum(request.Header(std::string(kChecksumHeader).append(algorithm)));

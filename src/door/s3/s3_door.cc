@@ -19,6 +19,25 @@ Path ReadPath(const net::HttpExchange& http, const std::string& domain) {
   return {text::PercentDecode(bucket, false), text::PercentDecode(rest, false)};
 }
 
+/// Policies have other names for the operations on one version of an object.
+Action ActionOf(const Operation& operation, bool of_version) {
+  constexpr std::pair<std::string_view, std::string_view> kImpliedByVersion[] = {
+      {"GetObjectAcl", "GetObjectVersionAcl"},
+      {"PutObjectAcl", "PutObjectVersionAcl"},
+      {"GetObjectAttributes", "GetObjectVersionAttributes"},
+      {"GetObjectTagging", "GetObjectVersionTagging"},
+      {"PutObjectTagging", "PutObjectVersionTagging"},
+      {"DeleteObjectTagging", "DeleteObjectVersionTagging"}};
+  Action action = operation.action;
+  if (!of_version) return action;
+  if (action.name == kGetObject.name) action.name = "GetObjectVersion";
+  if (operation.name == "DeleteObject") action.name = "DeleteObjectVersion";
+  for (const auto& [name, implied] : kImpliedByVersion) {
+    if (operation.name == name) action.implied = implied;
+  }
+  return action;
+}
+
 AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* name) {
   if (refusal != nullptr)
     co_return Refuse(refusal->code == ErrorCode::kTooManyClients ? kSlowDown : kAccessDenied,
@@ -39,11 +58,7 @@ AsyncReply Dispatch(Request* request, const Error* refusal, std::string_view* na
     }
     COT_CO_TRY(Authenticate(*request));
   }
-  Action action = operation->action;
-  if (!request->Parameter("versionId").empty()) {
-    if (action.name == kGetObject.name) action.name = "GetObjectVersion";
-    if (operation->name == "DeleteObject") action.name = "DeleteObjectVersion";
-  }
+  const Action action = ActionOf(*operation, !request->Parameter("versionId").empty());
   path = request->caller.PathFor(
       action, path.bucket,
       action.name.starts_with(kListBucket.name) ? request->Parameter("prefix") : path.key);

@@ -75,9 +75,10 @@ Checksum::Checksum(std::string_view algorithm) : algorithm_(algorithm) {
   if (algorithm.starts_with("crc")) return;
   digest_.reset(EVP_MD_CTX_new(), EVP_MD_CTX_free);
   EVP_DigestInit_ex(digest_.get(),
-                    algorithm == "md5"    ? EVP_md5()
-                    : algorithm == "sha1" ? EVP_sha1()
-                                          : EVP_sha256(),
+                    algorithm == "md5"      ? EVP_md5()
+                    : algorithm == "sha1"   ? EVP_sha1()
+                    : algorithm == "sha512" ? EVP_sha512()
+                                            : EVP_sha256(),
                     nullptr);
 }
 

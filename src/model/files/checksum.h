@@ -13,10 +13,13 @@ namespace coterie::files {
 inline constexpr std::string_view kChecksumAlgorithms[] = {"crc32", "crc32c", "crc64nvme", "sha1",
                                                            "sha256"};
 
+/// Those that are verified if a request states them, and not stored.
+inline constexpr std::string_view kVerifiedAlgorithms[] = {"md5", "sha512"};
+
 /// A running checksum.
 class Checksum {
  public:
-  /// Requires: `algorithm` is "md5" or one of kChecksumAlgorithms.
+  /// Requires: `algorithm` is one of kChecksumAlgorithms or kVerifiedAlgorithms.
   explicit Checksum(std::string_view algorithm);
   void Update(std::string_view bytes);
   /// Its bytes, a CRC in big-endian order. Once.

@@ -7,6 +7,22 @@
 #include "model/files/rules.h"
 
 namespace coterie::files {
+namespace {
+
+/// Without versioning, the null version is the object itself. So a Deny of GetObject or
+/// DeleteObject covers it, which it does not in a versioned bucket.
+bool IsDeniedByOtherName(Action action, const Bucket& bucket, const std::string& user,
+                         const std::string& key) {
+  const auto denies = [&](std::string_view name) {
+    return !PolicyAllows(bucket, user, name, key).value_or(true);
+  };
+  if (!action.implied.empty() && denies(action.implied)) return true;
+  constexpr std::string_view kVersion = "Version";
+  return bucket.versioning() == Bucket::UNVERSIONED && action.name.ends_with(kVersion) &&
+         denies(action.name.substr(0, action.name.size() - kVersion.size()));
+}
+
+}  // namespace
 
 bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
                  const Object* object) const {
@@ -25,6 +41,7 @@ bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
     const std::string below = key.empty() || key.ends_with('/') ? key : key + '/';
     if (!granted_below(below) || PolicyMayDenyBelow(bucket, user(), below)) return false;
   }
+  if (IsDeniedByOtherName(action, bucket, user(), key)) return false;
   const bool lists = action.name.starts_with(kListBucket.name);
   if (const auto allows = PolicyAllows(bucket, user(), action.name, lists ? "" : key))
     return *allows;

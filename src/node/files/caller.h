@@ -13,7 +13,8 @@ namespace coterie::files {
 struct Action {
   std::string_view name;  ///< as a bucket policy has it
   access::Access access = access::kRead;
-  bool subtree = false;  ///< it also affects everything below the key
+  bool subtree = false;        ///< it also affects everything below the key
+  std::string_view implied{};  ///< a further action whose Deny in a policy refuses the request
 };
 inline constexpr Action kGetObject{"GetObject"};
 inline constexpr Action kListBucket{"ListBucket"};

@@ -75,6 +75,8 @@ FileStatus Assemble(const Completion& completion, std::map<std::uint32_t, Object
     if (!object.composite())
       checksum = CombineCrcs(algorithm, checksum, part.checksum(), blob.size());
   }
+  if (completion.size && *completion.size != object.size())
+    return Refuse(kInvalidRequest, "The parts do not add up to the stated size of the object.");
   object.set_etag(fmt::format("{}-{}", Hex(ChecksumOf("md5", digests)), object.blobs_size()));
   object.set_checksum(object.composite() ? ChecksumOf(algorithm, checksum) : checksum);
   if (completion.checksum.empty() || completion.checksum == object.checksum()) return {};

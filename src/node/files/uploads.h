@@ -33,7 +33,8 @@ struct Completion {
   Write write;
   std::string upload;
   std::vector<Part> parts{};
-  std::string checksum{};  ///< of the whole object; "": the client gave none
+  std::string checksum{};               ///< of the whole object; "": the client gave none
+  std::optional<std::uint64_t> size{};  ///< of the whole object, if the client stated it
 };
 /// Copies no data, and can be repeated. Also InvalidPart, InvalidPartOrder, EntityTooSmall,
 /// BadDigest.
