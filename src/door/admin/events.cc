@@ -294,6 +294,7 @@ AsyncResponse ReadEvents(Call* call) {
     call->deadline += wait;
   }
   COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
+  COT_CO_TRY(call->PermitOnEvents(access::kRead, read.stream()));  // again, after the wait
   if (reply.state().tombstone()) co_return Fail(ErrorCode::kStreamGone, read.stream());
   json::Object out;
   if (reply.has_snapshot()) {

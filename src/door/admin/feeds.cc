@@ -71,9 +71,9 @@ AsyncResponse FollowFeed(Call* call) {
       co_await runtime::Sleep(call->node.world().executor(), kAgain);
       if (auto anew = call->parts.feeds->Open(keyspace, position)) feed = std::move(anew);
     }
+    page = co_await (*feed)->Next(kPageBytes, call->Now() + kKeepaliveInterval);
     // Who may read may be another by now: clients come again by themselves, and are asked.
     if (call->UsersRevision() != permitted_by) co_return net::HttpResponse{};
-    page = co_await (*feed)->Next(kPageBytes, call->Now() + kKeepaliveInterval);
   }
 }
 

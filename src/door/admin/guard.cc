@@ -173,9 +173,17 @@ runtime::Task<net::HttpResponse> AdminDoor::DispatchAuthenticated(const Route* r
   auto response = co_await Authorize(route, call, &user);
   bool refused = response.has_value();
   if (!refused) {
+    const std::uint64_t permitted_by = call->UsersRevision();
     response = co_await Dispatch(route, call);
     const Permission::Scope scope = route->permission.scope;
     refused = response->status == 403 && (scope == kPerObject || scope == kStream);
+    // A long poll must not return what was written after its permission ended.
+    const bool polled = IsRead(call->request) && call->Query("wait_ms") && call->user;
+    if (polled && call->UsersRevision() != permitted_by) {
+      const Status allowed = CheckPermission(route->permission, *call);
+      if (!allowed) response = Refuse(allowed.error());
+      refused = refused || !allowed;
+    }
   }
   const net::HttpRequest& request = call->request;
   const bool routine = IsRead(request) || (route->flags & Route::kRoutine) != 0;

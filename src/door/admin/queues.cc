@@ -143,6 +143,8 @@ AsyncResponse ReceiveMessages(Call* call) {
   const Instant until = call->Now() + call->QueryMs("wait_ms", 0, kQueueWaitMaxMs);
   COT_CO_ASSIGN(const auto messages,
                 co_await call->parts.queues->Receive(queue, wish, until, call->deadline));
+  // The permission may have ended during the wait. The messages come again when their lock expires.
+  COT_CO_TRY(PermittedQueue(*call));
   co_return MessagesReply(messages);
 }
 

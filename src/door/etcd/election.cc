@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "door/etcd/contender.h"
+#include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "etcd/election.pb.h"
 #include "runtime/scope.h"
@@ -100,6 +101,38 @@ Task<GrpcReply> Leader(Shared& shared, const GrpcContext&, std::string bytes) {
 
 // ---- Observe
 
+/// The client of an Observe call. Its permission is checked before each response.
+struct Observer {
+  Shared& shared;
+  net::GrpcStream& stream;
+  etcdserverpb::RangeRequest oldest;  ///< finds the leader
+  runtime::Slot<GrpcStatus> done;
+  std::optional<node::Identity> identity{};  ///< kept, since the call outlives its token
+};
+
+/// Why the observer may not read the election's keys now; nullopt: it may.
+std::optional<GrpcStatus> RefusalOfObserver(Observer& observer) {
+  if (!IsGuarded(observer.shared)) return std::nullopt;
+  if (!observer.identity) {
+    auto known = Identify(observer.shared, observer.stream.context());
+    if (!known) return std::move(known.error());
+    observer.identity = std::move(*known);
+  }
+  Touched touched;
+  touched.Read(observer.oldest.key(), observer.oldest.range_end());
+  return RefusalOf(observer.shared, *observer.identity, touched);
+}
+
+/// Sends a response, or ends the call.
+Task<void> Tell(Observer* observer, std::string response) {
+  if (observer->done.set()) co_return;
+  if (auto refusal = RefusalOfObserver(*observer)) {
+    observer->done.Set(std::move(*refusal));
+    co_return;
+  }
+  co_await observer->stream.Send(std::move(response));
+}
+
 /// The next events, once there are some; nullopt: they are compacted.
 Task<std::optional<kv::Watcher::Events>> NextEvents(runtime::Executor* executor,
                                                     kv::Watcher* watcher,
@@ -117,7 +150,8 @@ Task<std::optional<kv::Watcher::Events>> NextEvents(runtime::Executor* executor,
 }
 
 /// Sends what the holder of a key proclaims, until the key is deleted.
-Task<void> FollowKey(Shared* shared, net::GrpcStream* stream, std::string key, kv::Revision after) {
+Task<void> FollowKey(Observer* observer, std::string key, kv::Revision after) {
+  Shared* const shared = &observer->shared;
   runtime::Executor& executor = shared->keyspace.world().executor();
   runtime::Notification wake(executor);
   const auto watcher = shared->keyspace.Watch({.key = std::move(key), .start = after + 1}, wake);
@@ -129,7 +163,7 @@ Task<void> FollowKey(Shared* shared, net::GrpcStream* stream, std::string key, k
       v3electionpb::LeaderResponse response;
       response.mutable_header()->set_revision(next->revision);
       *response.mutable_kv() = std::move(*event.mutable_kv());
-      co_await stream->Send(Encode(*shared, response));
+      co_await Tell(observer, Encode(*shared, response));
     }
   }
 }
@@ -146,13 +180,13 @@ Task<void> AwaitCandidate(Shared* shared, std::string prefix, std::string end, k
 }
 
 /// Each leader's proclamations in their order, one leader after the other.
-Task<void> ObserveLoop(Shared* shared, net::GrpcStream* stream, std::string name,
-                       runtime::Slot<GrpcStatus>* done) {
-  etcdserverpb::RangeRequest oldest = ContenderOf(name, /*oldest=*/true);
+Task<void> ObserveLoop(Observer* observer) {
+  Shared* const shared = &observer->shared;
+  etcdserverpb::RangeRequest& oldest = observer->oldest;
   for (;;) {
     auto found = co_await CallOwn<RangeResponse>(shared, kRange, oldest);
     if (!found) {
-      done->Set(std::move(found.error()));
+      observer->done.Set(std::move(found.error()));
       co_return;
     }
     oldest.set_serializable(true);  // from here on this replica's own order will do
@@ -162,8 +196,8 @@ Task<void> ObserveLoop(Shared* shared, net::GrpcStream* stream, std::string name
       continue;
     }
     std::string key = found->kvs(0).key();
-    co_await stream->Send(LeaderIn(*found).SerializeAsString());
-    co_await FollowKey(shared, stream, std::move(key), at);
+    co_await Tell(observer, LeaderIn(*found).SerializeAsString());
+    co_await FollowKey(observer, std::move(key), at);
   }
 }
 
@@ -173,11 +207,13 @@ Task<GrpcStatus> Observe(Shared& shared, net::GrpcStream& stream) {
   const auto message = co_await stream.Receive();
   v3electionpb::LeaderRequest request;
   if (!message || !Decode(*message, request)) co_return MalformedRequest("LeaderRequest");
-  runtime::Slot<GrpcStatus> done(shared.keyspace.world().executor());
+  Observer observer{shared, stream, ContenderOf(request.name(), /*oldest=*/true),
+                    runtime::Slot<GrpcStatus>(shared.keyspace.world().executor())};
+  if (auto denied = RefusalOfObserver(observer)) co_return std::move(*denied);
   runtime::Scope scope;
-  if (AsksForLeader(stream.context())) scope.Spawn(EndWithoutLeader(&shared, &done));
-  scope.Spawn(ObserveLoop(&shared, &stream, request.name(), &done));
-  GrpcStatus status = co_await done.Wait();
+  if (AsksForLeader(stream.context())) scope.Spawn(EndWithoutLeader(&shared, &observer.done));
+  scope.Spawn(ObserveLoop(&observer));
+  GrpcStatus status = co_await observer.done.Wait();
   co_return status;
 }
 

@@ -109,7 +109,9 @@ Task<void> Receive(Call* call, ShareSession* session, const Source* source, std:
   auto given =
       co_await door.options.queues->Receive({source->stream, session->group()}, std::move(wish),
                                             until, std::max(call->Until(), until + 1s));
-  if (given) {
+  // The permission may have ended during the wait. The records come again when their lock expires.
+  const bool allowed = call->May(access::kRead, source->stream);
+  if (given && allowed) {
     session->Take(source->stream, *given, door.world.Now() + source->wish.lock);
     std::ranges::sort(*given, {},
                       [](const auto& one) { return std::pair(one.partition, one.offset); });
@@ -122,7 +124,7 @@ Task<void> Receive(Call* call, ShareSession* session, const Source* source, std:
     look->failed = true;
     for (const std::uint32_t number : source->wish.partitions) {
       look->At(source->topic, static_cast<std::int32_t>(number)).error_code =
-          call->Tell(ReadErrorOf(given.error()));
+          call->Tell(allowed ? ReadErrorOf(given.error()) : KafkaError::kTopicAuthorizationFailed);
     }
   }
 }

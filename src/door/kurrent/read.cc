@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/knob.h"
 #include "door/kurrent/service.h"
 #include "model/events/ids.h"
 
@@ -16,7 +17,7 @@ using net::GrpcStatus;
 using runtime::Task;
 
 constexpr std::uint64_t kEnd = std::numeric_limits<std::uint64_t>::max();
-constexpr std::uint32_t kPage = 500;
+constexpr Knob kPage("kurrent_page", 500);
 constexpr std::uint32_t kWaitMs = 5000;
 constexpr Duration kWaitWithin = 10s;
 
@@ -78,18 +79,22 @@ bool IsMissing(const events::Reply& page) {
   return !page.has_state() || page.state().next() == 0 || page.state().deleted();
 }
 
-Task<GrpcStatus> ReadSome(Shared* shared, net::GrpcStream* stream, Wanted wanted) {
+Task<GrpcStatus> ReadSome(Shared* shared, net::GrpcStream* stream, Wanted wanted,
+                          node::Identity user) {
   events::Read& read = wanted.read;
   if (wanted.from_end) read.set_from(kEnd);
   const bool named = !read.stream().empty();
   for (std::uint64_t left = wanted.count; left > 0;) {
     events::Request request;
-    read.set_count(static_cast<std::uint32_t>(std::min<std::uint64_t>(left, kPage)));
+    read.set_count(static_cast<std::uint32_t>(std::min<std::uint64_t>(left, kPage.value())));
     *request.mutable_read() = read;
     const Instant deadline = DeadlineOf(*shared, stream->context());
     const auto page = co_await Ask(shared, std::move(request), deadline);
     if (!page) co_return StatusOf(page.error());
     if (page->state().tombstone()) co_return Deleted(read.stream());
+    // A client that reads slowly could otherwise follow a stream for as long as it grows.
+    auto refusal = RefusalOf(*shared, stream->context(), user, access::kRead, read.stream());
+    if (refusal) co_return std::move(*refusal);
     if (named && IsMissing(*page)) {
       ReadResp answer;
       answer.mutable_stream_not_found()->mutable_stream_identifier()->set_stream_name(
@@ -142,7 +147,7 @@ Task<GrpcStatus> Subscribe(Shared* shared, net::GrpcStream* stream, Wanted wante
   }
   co_await stream->Send(confirmation.SerializeAsString());
   read.set_known(true);
-  read.set_count(kPage);
+  read.set_count(static_cast<std::uint32_t>(kPage.value()));
   bool live = false;
   std::uint64_t told = read.from();
   for (;;) {
@@ -187,7 +192,7 @@ Task<GrpcStatus> Read(Shared* shared, net::GrpcStream* stream) {
   if (!user) co_return user.error();
   auto answering = wanted.subscribes
                        ? Subscribe(shared, stream, std::move(wanted), std::move(*user))
-                       : ReadSome(shared, stream, std::move(wanted));
+                       : ReadSome(shared, stream, std::move(wanted), std::move(*user));
   GrpcStatus status = co_await std::move(answering);
   co_return status;
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/common/record_json.h"
 #include "door/queues/http_reply.h"
 #include "door/queues/queues_door.h"
@@ -20,7 +21,7 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::size_t kReadBytes = 256u << 10;
+constexpr Knob kReadBytes("followed_stream_bytes", 256u << 10, 256);
 constexpr std::size_t kPlainBytesMax = 64u << 20;
 constexpr std::size_t kSentAtOnce = 64u << 10;
 /// A client that is told nothing for so long might take the connection for dead.
@@ -99,8 +100,9 @@ Task<void> Follow(Following* all, std::uint32_t partition) {
     // Who begins at the end is to know where that is, before anything comes behind it.
     const bool begun = all->next[partition] != INT64_MAX;
     const Instant until = world.Now() + (begun ? kSilenceMax : Duration::zero());
-    const auto read = co_await all->call.options.queues->Follow(
-        which, all->next[partition], kReadBytes, until, until + all->call.options.request_timeout);
+    const auto read =
+        co_await all->call.options.queues->Follow(which, all->next[partition], kReadBytes.value(),
+                                                  until, until + all->call.options.request_timeout);
     if (!all->call.CheckMay(access::kRead, all->stream)) break;  // not any more
     if (read) {
       co_await SendEvents(&*read, partition, all);

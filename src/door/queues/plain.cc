@@ -110,7 +110,9 @@ Task<net::HttpResponse> Receive(Call* call, std::string queue) {
       .max = static_cast<std::uint32_t>(std::min<std::uint64_t>(max, kReceivedMax)),
       .lock = *lock,
       .wait = *wait};
-  const auto messages = co_await call->messages.Receive(std::move(queue), wish, call->Deadline());
+  const auto messages = co_await call->messages.Receive(queue, wish, call->Deadline());
+  // The permission may have ended during the wait. The messages come again when their lock expires.
+  if (const Status may = call->CheckMay(access::kRead, queue); !may) co_return Refuse(may.error());
   co_return messages ? JsonReply(MessagesJson(*messages)) : Refuse(messages.error());
 }
 

@@ -417,6 +417,9 @@ Task<SqsAnswer> ReceiveMessage(SqsCall* call) {
   const auto messages =
       co_await call->call.messages.Receive(call->in.queue, wish, call->call.Deadline());
   if (!messages) co_return std::unexpected(RefusalOf(messages.error()));
+  // The permission may have ended during the wait. The messages come again when their lock expires.
+  const Status may = call->call.CheckMay(access::kRead, call->in.queue);
+  if (!may) co_return std::unexpected(RefusalOf(may.error()));
   std::vector<std::string> list;
   for (const Message& message : *messages) list.push_back(MessageJson(message, *call));
   co_return list.empty() ? "{}" : fmt::format(R"({{"Messages":[{}]}})", List(list));
