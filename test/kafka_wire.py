@@ -76,6 +76,8 @@ class Codec:
             if field.array:
                 count = self.read_length(data, 4)
                 values[field.name] = None if count < 0 else [self.read_one(field, data) for _ in range(count)]
+            elif field.struct() and table.within(field.nullable, self.version) and data.read(1) == b"\xff":
+                values[field.name] = None
             else:
                 values[field.name] = self.read_one(field, data)
         for _ in range(read_varint(data) if self.flexible else 0):
