@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Sends the same drawn requests to Coterie and to a real Kafka broker, and compares the responses: produce, fetch, list-offsets,
-delete-records, transactions, and the administration of topics and their settings. Records use every codec and request version.
+delete-records, transactions, consumer groups with their offsets, and the administration of topics and their settings. Records use every codec and request version.
 
 usage: [PEER_SEED=1] [PEER_TOPICS=40] kafka_peer.py BINARY"""
 
@@ -11,6 +11,7 @@ import time
 
 from apache_kafka import real_broker, require
 from demo_cluster import DemoCluster, Failure, claim, main, wait_for
+from kafka_peer_groups import groups_are_the_same
 from kafka_wire import CODECS, TOPIC, Broker, batch, batches
 
 SEED, TOPICS, STEPS = int(os.environ.get("PEER_SEED", "1")), int(os.environ.get("PEER_TOPICS", "40")), 80
@@ -306,11 +307,22 @@ def topics_are_the_same(peers):
     peers.verdict()
 
 
+def fetch_sessions_are_the_same(peers):
+    claim(create(peers, "sessions", {}), "the topic is created", peers.differences)
+    topics = [{"topic": "sessions", "partitions": [{"partition": 0, "fetch_offset": 0, "partition_max_bytes": 1000}]}]
+    for session in (0, -1, 77):
+        for epoch in (-1, 0, 1, -2):
+            wanted = {"session_id": session, "session_epoch": epoch, "topics": topics}
+            peers.same("Fetch", wanted, lambda broker, wanted=wanted: [broker.ask("Fetch", 12, **wanted)["error_code"]])
+    peers.verdict()
+
+
 def responses_equal_a_real_brokers():
     failures = []
     with DemoCluster(nodes=1) as demo, real_broker() as kafka:
         peers = Peers(Broker(demo.nodes["n1"]["address"]), kafka)
-        for part in (records_are_the_same, transactions_are_the_same, settings_are_the_same, topics_are_the_same):
+        for part in (records_are_the_same, transactions_are_the_same, settings_are_the_same, topics_are_the_same,
+                     fetch_sessions_are_the_same, groups_are_the_same):
             try:
                 part(peers)
             except Failure as failure:

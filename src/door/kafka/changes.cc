@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "door/common/change_json.h"
 #include "keyspace/traits.h"
@@ -21,7 +22,7 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::size_t kPageBytes = 256u << 10;
+constexpr Knob kPageBytes("kafka_change_bytes", 256u << 10, 64);
 constexpr std::int64_t kNoTime = -1;
 /// What can be read for sure of a keyspace that keeps its history as long as usual.
 constexpr std::uint64_t kHistoryMs = 9 * 60 * 1000;
@@ -188,8 +189,9 @@ Task<Result<ChangeTopics::Read>> ChangeTopics::Fetch(StreamPartition partition, 
   const std::string& keyspace = view.keyspace->promise.name;
   std::string position = fmt::format("{}-{}", view.keyspace->shards.front().id.value, from);
   if (ModelOf(view) == keyspace::Model::kRanges) position += node::kWithoutFilling;
-  const auto page = co_await feeds_->Read(
-      keyspace, std::move(position), std::clamp<std::size_t>(bytes, 1, kPageBytes), world_.Now());
+  const auto page =
+      co_await feeds_->Read(keyspace, std::move(position),
+                            std::clamp<std::size_t>(bytes, 1, kPageBytes.value()), world_.Now());
   if (!page && node::IsOver(page.error())) co_return Fail(ErrorCode::kOffsetOutOfRange);
   if (!page) co_return std::unexpected(page.error());
   Batches batches;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/kafka/call.h"
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
@@ -18,9 +19,9 @@ using Answered = FetchResponse::PartitionData;
 
 constexpr std::int8_t kReadCommitted = 1;
 /// Looked at before others have their turn.
-constexpr std::size_t kPartitionsOfTurn = 64;
+constexpr Knob kPartitionsOfTurn("kafka_partitions_of_turn", 64);
 /// Partitions whose ends one request asks for at a time: each asks whether its leader still leads.
-constexpr std::size_t kAtOnce = 64;
+constexpr Knob kAtOnce("kafka_offsets_at_once", 64);
 
 /// Who wants more than one batch at a time gets what comes within a moment by one look.
 constexpr Duration kGather = 5ms;
@@ -115,7 +116,8 @@ Task<Look> LookAtAll(Call* call, const FetchRequest* request, FetchResponse* res
         answer.current_leader = {leader.id, leader.epoch};
         look.moved = look.moved || leader.id >= 0;
       }
-      if (++looked % kPartitionsOfTurn == 0) co_await runtime::Yield(call->door.world.executor());
+      if (++looked % kPartitionsOfTurn.value() == 0)
+        co_await runtime::Yield(call->door.world.executor());
     }
   }
   co_return look;
@@ -126,7 +128,8 @@ Task<Look> LookAtAll(Call* call, const FetchRequest* request, FetchResponse* res
 Task<FetchResponse> Handle(Call* call, FetchRequest request) {
   FetchResponse response;
   // A broker may always say that it has no room for a session; then clients name all they want.
-  if (request.session_id != 0) {
+  // The epochs 0 and -1 mean a full fetch, whatever the session's ID is [KIP-227].
+  if (request.session_epoch != 0 && request.session_epoch != -1) {
     response.error_code = call->Tell(KafkaError::kFetchSessionIdNotFound);
     co_return response;
   }
@@ -267,7 +270,7 @@ Task<ListOffsetsResponse> Handle(Call* call, ListOffsetsRequest request) {
       error = co_await FindOffset(call, &request, one.partition(number), one.wanted, one.answer);
     if (error != KafkaError::kNone) one.answer->error_code = call->Tell(error);
   };
-  co_await runtime::ForEachAtOnce(&call->door.world.executor(), all.size(), kAtOnce, &find);
+  co_await runtime::ForEachAtOnce(&call->door.world.executor(), all.size(), kAtOnce.value(), &find);
   co_return response;
 }
 
@@ -296,7 +299,7 @@ Task<OffsetForLeaderEpochResponse> Handle(Call* call, OffsetForLeaderEpochReques
       error = co_await FindEnd(call, one.partition(number), one.wanted, one.answer);
     if (error != KafkaError::kNone) one.answer->error_code = call->Tell(error);
   };
-  co_await runtime::ForEachAtOnce(&call->door.world.executor(), all.size(), kAtOnce, &find);
+  co_await runtime::ForEachAtOnce(&call->door.world.executor(), all.size(), kAtOnce.value(), &find);
   co_return response;
 }
 

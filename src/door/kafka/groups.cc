@@ -138,8 +138,14 @@ Task<DescribeGroupsResponse> Handle(Call* call, DescribeGroupsRequest request) {
       if (view) {
         group.group_state = view->state;
         group.protocol_type = std::move(view->protocol_type);
-        group.protocol_data = std::move(view->protocol);
+        // During a rebalance, the protocol and the assignments may be those of the last generation.
+        const bool rebalances = !view->members.empty() && view->state != "Stable";
+        if (!rebalances) group.protocol_data = std::move(view->protocol);
         for (auto& [member, metadata] : view->members) {
+          if (rebalances) {
+            metadata.clear();
+            member.assignment.clear();
+          }
           group.members.push_back({member.name.id, member.name.instance, member.client_id,
                                    member.client_host, std::move(metadata), member.assignment});
         }

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/kafka/call.h"
 #include "door/kafka/epochs.h"
 #include "door/kafka/leaders.h"
@@ -16,7 +17,7 @@ using runtime::Task;
 namespace {
 
 /// Described before others have their turn.
-constexpr std::size_t kTopicsOfTurn = 128;
+constexpr Knob kTopicsOfTurn("kafka_topics_of_turn", 128);
 /// A node that has just started learns where its doors are for others.
 constexpr Duration kLearnsWithin = 5s;
 constexpr Duration kLook = 50ms;
@@ -113,7 +114,8 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   if (!request.topics || (call->version == 0 && request.topics->empty())) {
     const std::vector<node::StreamInfo> streams = door.streams.All();
     for (std::size_t i = 0; i < streams.size(); ++i) {
-      if (i % kTopicsOfTurn == kTopicsOfTurn - 1) co_await runtime::Yield(door.world.executor());
+      if (i % kTopicsOfTurn.value() == kTopicsOfTurn.value() - 1)
+        co_await runtime::Yield(door.world.executor());
       if (!call->May(access::kRead, streams[i].name) && !call->May(access::kWrite, streams[i].name))
         continue;
       if (!call->Reserve(streams[i].partitions * kPartitionBytes)) break;
@@ -124,7 +126,8 @@ Task<MetadataResponse> Handle(Call* call, MetadataRequest request) {
   std::size_t made = 0;
   std::set<std::string> described;  // each once, as Kafka does
   for (std::size_t i = 0; i < request.topics->size(); ++i) {
-    if (i % kTopicsOfTurn == kTopicsOfTurn - 1) co_await runtime::Yield(door.world.executor());
+    if (i % kTopicsOfTurn.value() == kTopicsOfTurn.value() - 1)
+      co_await runtime::Yield(door.world.executor());
     const auto& wanted = (*request.topics)[i];
     // The Java client sends an empty name with a topic ID.
     const bool by_id = !wanted.name || (wanted.name->empty() && wanted.topic_id != Uuid());

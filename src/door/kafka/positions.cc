@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "door/kafka/call.h"
-#include "door/kafka/topics.h"
 
 namespace coterie::door::kafka {
 
@@ -34,9 +33,7 @@ node::StreamPartition PartitionOf(std::string_view topic, std::int32_t number) {
 
 Task<OffsetCommitResponse> Handle(Call* call, OffsetCommitRequest request) {
   OffsetCommitResponse response;
-  KafkaError all = KafkaError::kNone;
-  if (request.group_id.empty()) all = KafkaError::kInvalidGroupId;
-  if (!call->May(access::kRead, request.group_id)) all = KafkaError::kGroupAuthorizationFailed;
+  KafkaError all = call->CheckGroup(request.group_id);
   Coordinator::Positions positions;
   const std::int64_t now_ms = NowMs(call->door.world);
   for (const auto& topic : request.topics) {
@@ -46,10 +43,11 @@ Task<OffsetCommitResponse> Handle(Call* call, OffsetCommitRequest request) {
       const KafkaError error =
           CheckPosition(*call, topic.name, partition.partition_index, metadata);
       answered.partitions.push_back({partition.partition_index, Code(error)});
-      if (error != KafkaError::kNone || partition.committed_offset < 0) continue;
+      if (error != KafkaError::kNone) continue;
+      // Clients take a negative offset for none, and -1 removes the stored one.
       positions[PartitionOf(topic.name, partition.partition_index)] = {
-          partition.committed_offset, partition.committed_leader_epoch, std::string(metadata),
-          now_ms};
+          std::max<std::int64_t>(partition.committed_offset, -1), partition.committed_leader_epoch,
+          std::string(metadata), now_ms};
     }
   }
   if (all == KafkaError::kNone) {
@@ -62,7 +60,9 @@ Task<OffsetCommitResponse> Handle(Call* call, OffsetCommitRequest request) {
   for (auto& topic : response.topics) {
     for (auto& partition : topic.partitions) {
       const KafkaError own = KafkaError(partition.error_code);
-      partition.error_code = call->Tell(own == KafkaError::kNone ? all : own);
+      const bool yields = own == KafkaError::kNone ||
+                          (own == KafkaError::kOffsetMetadataTooLarge && all != KafkaError::kNone);
+      partition.error_code = call->Tell(yields ? all : own);
     }
   }
   co_return response;
@@ -136,9 +136,8 @@ struct Known {
 
 /// What is undecided is asked first: the positions of whatever ends meanwhile are read behind it.
 Task<Coordinator::Answer<Known>> PositionsOf(Call* call, std::string_view group, bool stable) {
-  if (group.empty()) co_return std::unexpected(KafkaError::kInvalidGroupId);
-  if (!call->May(access::kRead, group))
-    co_return std::unexpected(KafkaError::kGroupAuthorizationFailed);
+  const KafkaError refused = call->CheckGroup(group);
+  if (refused != KafkaError::kNone) co_return std::unexpected(refused);
   Known known;
   if (stable)
     known.undecided = co_await call->door.transactions.Undecided(std::string(group), call->Until());
@@ -239,9 +238,7 @@ Task<OffsetFetchResponse> Handle(Call* call, OffsetFetchRequest request) {
 /// Topics that a live group's members have subscribed to keep their positions.
 Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
   OffsetDeleteResponse response;
-  KafkaError all = KafkaError::kNone;
-  if (request.group_id.empty()) all = KafkaError::kInvalidGroupId;
-  if (!call->May(access::kRead, request.group_id)) all = KafkaError::kGroupAuthorizationFailed;
+  KafkaError all = call->CheckGroup(request.group_id);
   std::set<std::string, std::less<>> subscribed;
   if (all == KafkaError::kNone) {
     const auto view =
@@ -273,13 +270,15 @@ Task<OffsetDeleteResponse> Handle(Call* call, OffsetDeleteRequest request) {
   for (const auto& topic : request.topics) {
     auto& answered = response.topics.emplace_back(std::string(topic.name));
     for (const auto& partition : topic.partitions) {
-      const KafkaError error =
-          subscribed.contains(topic.name) ? KafkaError::kGroupSubscribedToTopic : KafkaError::kNone;
+      KafkaError error = CheckPosition(*call, topic.name, partition.partition_index, "");
+      if (error == KafkaError::kNone && subscribed.contains(topic.name))
+        error = KafkaError::kGroupSubscribedToTopic;
       answered.partitions.push_back({partition.partition_index, call->Tell(error)});
-      if (error == KafkaError::kNone && IsTopicName(topic.name))
+      if (error == KafkaError::kNone)
         removed[PartitionOf(topic.name, partition.partition_index)] = {};
     }
   }
+  if (removed.empty()) co_return response;
   const Status done = co_await call->door.streams.CommitPositions(
       std::string(request.group_id), std::move(removed), call->Until());
   if (!done) response.error_code = call->Tell(CoordinatorErrorOf(done.error()));

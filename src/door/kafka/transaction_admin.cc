@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/kafka/call.h"
 #include "node/kind/stream_admin.h"
 #include "runtime/at_once.h"
@@ -21,8 +22,8 @@ namespace {
 constexpr std::array<std::string_view, 8> kTransactionStateNames = {
     "Empty",          "Ongoing",       "PrepareCommit",     "PrepareAbort",
     "CompleteCommit", "CompleteAbort", "PrepareEpochFence", "Dead"};
-constexpr std::size_t kTransactionsAtOnce = 64;
-constexpr std::size_t kProducersInPage = 1000;
+constexpr Knob kTransactionsAtOnce("kafka_transactions_at_once", 64);
+constexpr Knob kProducersInPage("kafka_producers_in_page", 1000);
 constexpr std::size_t kIdPatternBytesMax = 1024;
 
 std::string_view StateNameOf(const Transaction& transaction) {
@@ -39,7 +40,8 @@ Task<KafkaError> ListProducers(Call* call, node::StreamPartition partition,
   node::PartitionAdmin* const admin = call->door.options.admin;
   if (admin == nullptr) co_return KafkaError::kUnsupportedVersion;
   for (std::int64_t from = 0;;) {
-    const auto page = co_await admin->ProducersOf(partition, from, kProducersInPage, call->Until());
+    const auto page =
+        co_await admin->ProducersOf(partition, from, kProducersInPage.value(), call->Until());
     co_await runtime::Yield(call->door.world.executor());
     if (!page) co_return ReadErrorOf(page.error());
     if (!call->Reserve(page->size() * sizeof(DescribeProducersResponse::Producer)))
@@ -48,7 +50,7 @@ Task<KafkaError> ListProducers(Call* call, node::StreamPartition partition,
       result->active_producers.push_back({one.id, one.epoch, one.last_sequence, one.last_ms,
                                           /*coordinator_epoch=*/-1, one.transaction_start});
     }
-    if (page->size() < kProducersInPage) co_return KafkaError::kNone;
+    if (page->size() < kProducersInPage.value()) co_return KafkaError::kNone;
     from = page->back().id + 1;
   }
 }
@@ -112,7 +114,7 @@ Task<ListTransactionsResponse> Handle(Call* call, ListTransactionsRequest reques
         {*id, found->producer.id, std::string(StateNameOf(*found))});
   };
   co_await runtime::ForEachAtOnce(&call->door.world.executor(), rows ? rows->size() : 0,
-                                  kTransactionsAtOnce, &list);
+                                  kTransactionsAtOnce.value(), &list);
   if (failed) {  // the only error at which the Java client retries
     response.error_code = call->Tell(KafkaError::kCoordinatorLoadInProgress);
     response.transaction_states.clear();
@@ -155,7 +157,7 @@ Task<DescribeTransactionsResponse> Handle(Call* call, DescribeTransactionsReques
     }
   };
   co_await runtime::ForEachAtOnce(&call->door.world.executor(), request.transactional_ids.size(),
-                                  kTransactionsAtOnce, &describe);
+                                  kTransactionsAtOnce.value(), &describe);
   co_return response;
 }
 

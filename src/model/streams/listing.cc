@@ -2,14 +2,15 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/knob.h"
 #include "model/streams/layout.h"
 #include "model/streams/store.h"
 
 namespace coterie::streams {
 
 namespace {
-constexpr std::size_t kGroupsInPage = 500;
-constexpr std::size_t kStreamsInPage = 1000;
+constexpr Knob kGroupsInPage("groups_in_page", 500);
+constexpr Knob kStreamsInPage("streams_in_page", 1000);
 }  // namespace
 
 Result<Reply> Store::ReadPositionsOf(const std::string& group) const {
@@ -38,7 +39,7 @@ Result<Reply> Store::PageOfGroups(const std::string& after) const {
     found.back()->Seek(after.empty() ? std::string(1, space)
                                      : layout::AfterGroup(layout::GroupKey(space, after)));
   }
-  while (reply.groups_size() < static_cast<int>(kGroupsInPage)) {
+  while (reply.groups_size() < static_cast<int>(kGroupsInPage.value())) {
     std::string next;  // without its space
     for (const auto& at : found) {
       COT_TRY(at->status());
@@ -69,7 +70,7 @@ Reply Store::PageOfStreams(const ListStreams& list) const {
   }
   std::uint64_t upto = state_.shard.streams();
   for (auto at = state_.changes.upper_bound(after); at != state_.changes.end(); ++at) {
-    if (reply.streams_size() == static_cast<int>(kStreamsInPage)) {
+    if (reply.streams_size() == static_cast<int>(kStreamsInPage.value())) {
       upto = reply.streams(reply.streams_size() - 1).version();
       reply.set_more(true);
       break;

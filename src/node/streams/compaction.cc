@@ -5,6 +5,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/streams/aborted.h"
 #include "model/streams/batch.h"
 #include "model/streams/cleaner.h"
@@ -21,7 +22,7 @@ using streams::Request;
 
 namespace {
 constexpr Duration kWithin = 5s;
-constexpr std::size_t kBytesInTurn = 256u << 10;
+constexpr Knob kBytesInTurn("stream_compaction_bytes", 256u << 10, 256);
 }  // namespace
 
 runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard, std::string name,
@@ -38,7 +39,7 @@ runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard,
     Request request;
     *request.mutable_partition() = streams::layout::ParsePartitionName(name);
     request.mutable_fetch()->set_offset(next);
-    request.mutable_fetch()->set_bytes(kBytesInTurn);
+    request.mutable_fetch()->set_bytes(static_cast<std::uint32_t>(kBytesInTurn.value()));
     request.mutable_fetch()->set_committed_only(true);
     Result<Reply> read = attempts.Run([&] { return here->store().Read(request); });
     if (attempts.missed()) {

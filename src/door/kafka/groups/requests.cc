@@ -193,9 +193,10 @@ KafkaError Group::Leave(Instant now, const MemberName& member) {
 }
 
 KafkaError Group::MayCommit(Instant now, const MemberName& member, std::int32_t generation) {
-  if (generation < 0 && member.id.empty() && members_.empty()) return KafkaError::kNone;
+  if (generation < 0 && members_.empty()) return KafkaError::kNone;
   const KafkaError error = Check(member);
-  if (error != KafkaError::kNone) return members_.empty() ? KafkaError::kIllegalGeneration : error;
+  const bool unused = members_.empty() && generation_ == 0;
+  if (error != KafkaError::kNone) return unused ? KafkaError::kIllegalGeneration : error;
   if (generation != generation_ && !COT_KAFKA_MUTANT(kAnyGeneration))
     return KafkaError::kIllegalGeneration;
   Prolong(now, members_.find(member.id)->second);
