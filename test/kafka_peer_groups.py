@@ -122,7 +122,9 @@ class Group:
         topics, version = self.draw.choice([None, [{"name": topic, "partition_indexes": [number]}]]), self.draw.randint(2, 9)
 
         def fetched(broker):
-            response = broker.ask("OffsetFetch", version, group_id=self.name, topics=topics, groups=[{"group_id": self.name, "topics": topics}])
+            response = broker.ask(
+                "OffsetFetch", version, group_id=self.name, topics=topics, groups=[{"group_id": self.name, "topics": topics}]
+            )
             response = response["groups"][0] if version >= 8 else response
             fields = ("partition_index", "committed_offset", "metadata", "error_code")
             found = [(each["name"], *(one[field] for field in fields)) for each in response["topics"] for one in each["partitions"]]
@@ -163,7 +165,9 @@ class Group:
         return self.same("ListGroups", states, listed)
 
     def delete(self):
-        return self.same("DeleteGroups", "", lambda broker: [broker.ask("DeleteGroups", groups_names=[self.name])["results"][0]["error_code"]])
+        return self.same(
+            "DeleteGroups", "", lambda broker: [broker.ask("DeleteGroups", groups_names=[self.name])["results"][0]["error_code"]]
+        )
 
 
 def groups_are_the_same(peers):
