@@ -79,6 +79,8 @@ runtime::Task<Status> AwaitVersion(const Place* place, std::uint32_t version, In
 runtime::Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline);
 runtime::Task<Result<CutPtr>> CutCells(Place place, std::vector<ShardId> shards, Instant deadline);
 Result<CutPtr> CutRegisters(Place place);
+/// Without a quorum, as Registers::Salvage reads them.
+CutPtr CutSurvivingRegisters(Place place, std::vector<ShardId> shards);
 Result<CutPtr> CutTables(const Place& place);
 runtime::Task<Result<CutPtr>> CutRanges(Place place, Instant deadline);
 runtime::Task<Result<CutPtr>> CutEvents(Place place, Instant deadline);

@@ -108,13 +108,46 @@ class RegistersCut final : public Cut {
   std::string after_;
 };
 
+class SurvivingRegistersCut final : public Cut {
+ public:
+  SurvivingRegistersCut(Place place, std::vector<ShardId> shards)
+      : place_(std::move(place)), shards_(std::move(shards)) {}
+  std::string moment() const override { return "the newest value that a survivor accepted"; }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    while (!block->full()) {
+      if (next_ == shards_.size()) co_return false;
+      Registers* const registers = place_.directory.registers(place_.keyspace);
+      if (registers == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place_.keyspace);
+      const Instant deadline = place_.world.Now() + kReadPatience;
+      COT_CO_ASSIGN(Registers::SalvagedPage page,
+                    co_await registers->Salvage(shards_[next_], after_, deadline));
+      for (auto& [key, value] : page.values) {
+        const bool expires = value.expires_at_ms != 0;
+        const std::string bytes = Encode(Known{key, std::move(value)});
+        block->Add(key, {.kind = BackupKind::kRegister, .passing = expires, .bytes = bytes});
+      }
+      after_ = std::move(page.resume_after);
+      if (!after_) ++next_;
+      co_await runtime::Yield(place_.world.executor());
+    }
+    co_return true;
+  }
+
+ private:
+  const Place place_;
+  const std::vector<ShardId> shards_;
+  std::size_t next_ = 0;
+  std::optional<std::string> after_;
+};
+
 }  // namespace
 
+CutPtr CutSurvivingRegisters(Place place, std::vector<ShardId> shards) {
+  return std::make_unique<SurvivingRegistersCut>(std::move(place), std::move(shards));
+}
+
 Result<CutPtr> CutRegisters(Place place) {
-  if (place.alone) {
-    return Fail(ErrorCode::kTooFewReplicas,
-                "a majority is needed to read a paxos keyspace");
-  }
   if (place.directory.registers(place.keyspace) == nullptr) {
     return Fail(ErrorCode::kNoKeyspace, place.keyspace);
   }

@@ -4,8 +4,10 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "runtime/task.h"
@@ -46,6 +48,17 @@ class Registers {
   /// something throughout the scan is found.
   virtual runtime::Task<Result<std::vector<std::string>>> Keys(std::string after, std::size_t max,
                                                                Instant deadline) = 0;
+  struct SalvagedPage {
+    std::vector<std::pair<std::string, Value>> values{};
+    std::optional<std::string> resume_after{};  ///< nullopt: the shard has no more
+  };
+  /// The next registers of a shard without a majority: of each, the value with the highest ballot
+  /// on the replicas that respond. Errors: kUnimplemented, kNoKeyspace, kTooFewReplicas.
+  virtual runtime::Task<Result<SalvagedPage>> Salvage(ShardId /*shard*/,
+                                                      std::optional<std::string> /*after*/,
+                                                      Instant /*deadline*/) {
+    co_return Fail(ErrorCode::kUnimplemented, "a quorum is needed to read this keyspace");
+  }
   /// The same registers, with proofs; null: they have none.
   virtual ProvenRegisters* proven() { return nullptr; }
 };

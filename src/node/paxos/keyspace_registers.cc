@@ -109,6 +109,23 @@ Task<Result<std::optional<Registers::Value>>> KeyspaceRegisters::Update(std::str
   co_return Decode(changed->bytes);
 }
 
+Task<Result<Registers::SalvagedPage>> KeyspaceRegisters::Salvage(ShardId shard,
+                                                                 std::optional<std::string> after,
+                                                                 Instant deadline) {
+  const placement::ClusterMapPtr map = control_.map();
+  const placement::Keyspace* const home = map->KeyspaceOf(shard);
+  if (home == nullptr || home->promise.name != keyspace_)
+    co_return Fail(ErrorCode::kNoKeyspace, keyspace_);
+  COT_CO_ASSIGN(Rounds::Surviving found,
+                co_await rounds_.ReadSurviving(shard, std::move(after), deadline));
+  SalvagedPage page{.resume_after = std::move(found.resume_after)};
+  for (const auto& [key, bytes] : found.values) {
+    std::optional<Value> value = Decode(bytes);
+    if (value && !IsPast(*value)) page.values.emplace_back(key, std::move(*value));
+  }
+  co_return page;
+}
+
 /// How far one shard has been listed.
 struct KeyspaceRegisters::Cursor {
   ShardId shard;

@@ -98,6 +98,14 @@ class Rounds {
   runtime::Task<Result<Listing>> List(ShardId shard, std::string after, bool from_start,
                                       std::size_t max, Instant deadline);
 
+  /// As Registers::Salvage. It takes no ballot, and changes no register.
+  struct Surviving {
+    std::vector<std::pair<std::string, Bytes>> values;
+    std::optional<std::string> resume_after;
+  };
+  runtime::Task<Result<Surviving>> ReadSurviving(ShardId shard, std::optional<std::string> after,
+                                                 Instant deadline);
+
   /// The map has changed.
   void FollowMap();
   const RoundsStats& stats() const { return stats_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "node/paxos/mutants.h"
 #include "node/paxos/rounds.h"
 #include "node/paxos/voters.h"
@@ -13,6 +14,8 @@ using runtime::Task;
 
 namespace {
 constexpr Duration kAskAgain = 50ms;
+constexpr Knob kSalvagedKeys("paxos_salvaged_keys", 1024);
+constexpr Knob kSalvagedPageBytes("paxos_salvaged_bytes", 1u << 20);
 
 /// Whether the acceptor did not know the epoch that it was asked in.
 bool IsBehind(const paxos::Reply& reply) {
@@ -180,6 +183,50 @@ Task<Result<Rounds::Listing>> Rounds::List(ShardId shard, std::string after, boo
     co_return listing;
   }
   co_return Fail(ErrorCode::kTooFewReplicas, "no majority of the shard's replicas answered");
+}
+
+Task<Result<Rounds::Surviving>> Rounds::ReadSurviving(ShardId shard,
+                                                      std::optional<std::string> after,
+                                                      Instant deadline) {
+  const std::optional<paxos::Replicas> replicas = Replicas(shard, "");
+  if (!replicas) co_return Fail(ErrorCode::kNoKeyspace, "the keyspace was dropped");
+  const auto reports = std::make_shared<std::map<NodeId, KeysReport>>();
+  const auto wake = std::make_shared<runtime::Notification>(world_.executor());
+  const KeysAsked asked{.shard = shard,
+                        .epoch = replicas->epoch,
+                        .after = after.value_or(""),
+                        .from_start = !after.has_value(),
+                        .max = static_cast<std::uint32_t>(kSalvagedKeys.value())};
+  for (const NodeId voter : replicas->voters) {
+    if (voter != self_ && !transport_.connected(voter)) continue;
+    co_await AskKeys(voter, asked, std::min(deadline, world_.Now() + options_.reach_patience),
+                     reports, wake);
+  }
+  if (reports->empty()) co_return Fail(ErrorCode::kTooFewReplicas, "no replica can be read");
+  const Listing listing = Join(*reports, replicas->majority());
+  Surviving page;
+  std::size_t bytes = 0;
+  for (const Listed& listed : listing.keys) {
+    if (bytes >= kSalvagedPageBytes.value()) co_return page;
+    page.resume_after = listed.key;
+    if (!listed.holds) continue;
+    NodeId holder;
+    for (const auto& [node, report] : *reports) {
+      const auto key = std::ranges::lower_bound(report.keys, listed.key, {}, &KeyReport::key);
+      const bool newest =
+          key != report.keys.end() && key->key == listed.key && key->accepted == listed.accepted;
+      if (newest && holder != self_) holder = node;
+    }
+    const RegisterName name(shard, listed.key);
+    const paxos::Request query = paxos::Query{replicas->epoch, ++questions_};
+    COT_CO_ASSIGN(paxos::Reply reply, co_await Send(holder, name, query, deadline));
+    auto* const answer = std::get_if<paxos::Report>(&reply);
+    if (answer == nullptr) co_return Fail(ErrorCode::kTooFewReplicas, "the shard has moved");
+    if (answer->value.bytes) bytes += answer->value.bytes->size();
+    page.values.emplace_back(listed.key, std::move(answer->value.bytes));
+  }
+  if (!listing.more) page.resume_after.reset();
+  co_return page;
 }
 
 }  // namespace coterie::node::registers

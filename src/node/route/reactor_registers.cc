@@ -78,4 +78,12 @@ Task<Result<std::vector<std::string>>> ReactorRegisters::Keys(std::string after,
       });
 }
 
+Task<Result<Registers::SalvagedPage>> ReactorRegisters::Salvage(ShardId shard,
+                                                                std::optional<std::string> after,
+                                                                Instant deadline) {
+  return RunAtOwner<SalvagedPage>([shard, after = std::move(after), deadline](Registers& there) {
+    return there.Salvage(shard, after, deadline);
+  });
+}
+
 }  // namespace coterie::node

@@ -24,6 +24,8 @@ class ReactorRegisters final : public Registers {
                                                      Instant deadline) override;
   runtime::Task<Result<std::vector<std::string>>> Keys(std::string after, std::size_t max,
                                                        Instant deadline) override;
+  runtime::Task<Result<SalvagedPage>> Salvage(ShardId shard, std::optional<std::string> after,
+                                              Instant deadline) override;
 
  private:
   template <class T, class Work>
