@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 
@@ -20,5 +21,8 @@ struct LoggedShard {
 
 /// nullopt: there is none here. `ordered`: of the node (Node::ordered).
 std::optional<LoggedShard> LoggedShardOf(Kind& ordered, ShardId shard);
+
+/// The commands in its log that it has not applied, committed or not.
+std::uint64_t CountUnappliedCommands(const LoggedShard& here);
 
 }  // namespace coterie::node

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "node/control/apply.h"
+#include "node/kind/logged_shard.h"
 #include "node/shards/raft_groups.h"
 
 namespace coterie::node {
@@ -62,6 +63,17 @@ std::vector<LogHealth> RaftGroups::log_health() const {
     all.insert(all.end(), report.health.begin(), report.health.end());
   }
   return all;
+}
+
+std::uint64_t CountUnappliedCommands(const LoggedShard& here) {
+  const raft::Raft& core = static_cast<const RaftReplica*>(here.replica)->core();
+  const ReplicaStatus status = here.replica->status();
+  std::uint64_t count = 0;
+  for (std::uint64_t index = status.last.value; index > status.applied.value; --index) {
+    const raft::EntryPtr entry = core.EntryAt(LogIndex(index));
+    if (entry == nullptr || entry->kind == raft::EntryKind::kCommand) ++count;
+  }
+  return count;
 }
 
 std::vector<LogHealth> LogHealthOf(Kind& ordered) {
