@@ -6,16 +6,11 @@
 
 #include "backup/cluster.h"
 #include "backup/past.h"
+#include "client/byte_size.h"
 #include "client/listed.h"
 #include "security/authority.h"
 
 namespace coterie::cli {
-
-namespace {
-std::string MiB(std::uint64_t bytes) {
-  return fmt::format("{:.1f} MiB", static_cast<double>(bytes) / (1 << 20));
-}
-}  // namespace
 
 Json ToJson(const BackupManifest& manifest, const std::string& dir) {
   Json keyspaces = Json::Array();
@@ -59,10 +54,11 @@ std::string ToText(const BackupManifest& manifest, const std::string& dir) {
   for (const auto& earlier : manifest.since) needed.push_back(earlier.dir);
   if (!needed.empty()) text += fmt::format("  needs {}\n", Listed(needed));
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
-    text += fmt::format("  {:<16} {:<10} {:>10} records {:>12}, {:>10} on disk  {}\n",
-                        keyspace.name, keyspace.declared["replication"].Text(),
-                        keyspace.digest().records, MiB(keyspace.bytes()), MiB(keyspace.stored()),
-                        keyspace.parts.empty() ? "" : keyspace.parts.front().moment);
+    text +=
+        fmt::format("  {:<16} {:<10} {:>10} records {:>12}, {:>10} on disk  {}\n", keyspace.name,
+                    keyspace.declared["replication"].Text(), keyspace.digest().records,
+                    ByteSizeText(keyspace.bytes()), ByteSizeText(keyspace.stored()),
+                    keyspace.parts.empty() ? "" : keyspace.parts.front().moment);
     for (const std::string& warning : keyspace.warnings) text += fmt::format("    {}\n", warning);
     if (keyspace.archived.at_ms == 0) continue;
     text += fmt::format("  {:<16} archived until {}, revision {}\n", "",

@@ -303,6 +303,8 @@ Error RefusalOf(const net::HttpResponse& response) {
       const bool unknown = (*body)["outcome"].Text() == "unknown";
       return Error{info->code, unknown ? Outcome::kUnknown : Outcome::kNotApplied, text};
     }
+    if (const std::string& state = (*body)["sqlstate"].Text(); !state.empty())
+      return Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, state + ": " + text};
   }
   if (text.starts_with(CodeText(ErrorCode::kNeedsTls))) {
     return Error{ErrorCode::kNeedsTls, Outcome::kNotApplied, {}};

@@ -63,10 +63,11 @@ bool TakeMap(const Json& map, std::vector<NodeView>& nodes) {
 }
 
 /// Asks nodes [from, end) for their reports, and everybody's map; the newest stays in `map`.
-void AskRound(std::vector<NodeView>& nodes, std::size_t from, Duration patience, Json& map) {
+void AskRound(std::vector<NodeView>& nodes, std::size_t from, Duration patience, bool fresh,
+              Json& map) {
   std::vector<AdminRequest> requests;
   for (std::size_t i = from; i < nodes.size(); ++i) {
-    requests.push_back({nodes[i].admin, "GET", "/status", "", ""});
+    requests.push_back({nodes[i].admin, "GET", "/status", fresh ? "fresh=1" : "", ""});
     requests.push_back({nodes[i].admin, "GET", "/nodes", "", ""});
   }
   std::vector<Result<Json>> answers = CallAdmin(std::move(requests), patience);
@@ -199,14 +200,15 @@ Result<std::vector<NodeView>> NodesOf(const ClusterChoice& said) {
   return nodes;
 }
 
-Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration patience) {
+Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration patience,
+                                        bool fresh) {
   constexpr int kRoundsMax = 3;
   COT_ASSIGN(std::vector<NodeView> nodes, NodesOf(choice));
   Json map;
   std::size_t asked = 0;
   for (int round = 0; round < kRoundsMax && asked < nodes.size(); ++round) {
     const std::size_t from = std::exchange(asked, nodes.size());
-    AskRound(nodes, from, patience, map);
+    AskRound(nodes, from, patience, fresh, map);
     if (map.IsNull() || !TakeMap(map, nodes)) break;
   }
   std::ranges::sort(nodes, {}, &NodeView::id);

@@ -46,8 +46,10 @@ Result<std::vector<NodeView>> NodesOf(const ClusterChoice& choice);
 
 /// Those nodes and every other machine of the cluster map, each with its standing and its report:
 /// the map is the newest of those who answer, and whoever it names is asked as well. Errors: as
-/// NodesOf. Blocks, for each round at most `patience`; there are at most three.
-Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration patience);
+/// NodesOf. Blocks, for each round at most `patience`; there are at most three. With `fresh`, the
+/// nodes count their chunks again, which takes up to 200 ms.
+Result<std::vector<NodeView>> FindNodes(const ClusterChoice& choice, Duration patience,
+                                        bool fresh = false);
 /// The same for a command that needs a report. While no node responds in time, it doubles the
 /// timeout, up to 8 s.
 Result<std::vector<NodeView>> FindNodesWithRetry(const ClusterChoice& choice, Duration timeout);

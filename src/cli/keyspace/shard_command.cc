@@ -12,6 +12,7 @@
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/keyspace/keyspace_request.h"
+#include "client/byte_size.h"
 
 namespace coterie::cli {
 namespace {
@@ -25,16 +26,10 @@ struct ShardOptions : KeyspaceRequest {
   std::string merge;
 };
 
-std::string Size(std::int64_t bytes) {
-  const auto size = static_cast<double>(bytes);
-  return bytes < 1 << 20 ? fmt::format("{:.1f} KiB", size / (1 << 10))
-                         : fmt::format("{:.1f} MiB", size / (1 << 20));
-}
-
 std::string Reasons(const Json& limits) {
   std::string reasons;
   if (limits["split_bytes"].Int() > 0) {
-    reasons = fmt::format("above {}", Size(limits["split_bytes"].Int()));
+    reasons = fmt::format("above {}", ByteSizeText(limits["split_bytes"].Int()));
   }
   if (limits["split_requests"].Int() > 0) {
     reasons += fmt::format("{}above {} requests per second", reasons.empty() ? "" : " or ",
@@ -71,7 +66,8 @@ std::string HeatText(const Json& heat) {
     const auto bar = static_cast<std::size_t>(kBarWidth * requests / most);
     text += fmt::format("{:<{}.40}  {:<8} {:>11} {:>11.1f}  {}\n", BeginText(shard), width,
                         known ? shard["leader"].Text() : "none",
-                        known ? Size(shard["bytes"].Int()) : "-", requests, std::string(bar, '#'));
+                        known ? ByteSizeText(shard["bytes"].Int()) : "-", requests,
+                        std::string(bar, '#'));
     if (!shard["tail"].Bool()) continue;
     tail = fmt::format(
         "Most writes from '{}' on use increasing keys (a counter or a timestamp), so one shard "
