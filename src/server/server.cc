@@ -282,6 +282,10 @@ void Server::Parts::MakeDoors() {
                  .mesh = mesh.get(),
                  .outgoing = outgoing.get(),
                  .metrics = [this] { return door::admin::MetricsText(*offered); },
+                 .check_removal =
+                     [this](NodeId id, Instant deadline) {
+                       return door::admin::CheckRemovalOnHost(offered.get(), id, deadline);
+                     },
                  .doors = doors.all()});
   doors.Make(*offered);
 }

@@ -65,6 +65,9 @@ struct Host {
   net::Outgoing* outgoing = nullptr;  ///< the way to services outside of the cluster
   /// The whole process's figures, as Prometheus reads them.
   std::function<std::string()> metrics;
+  /// Whether a node can be removed without the last copies of any data. Errors: kTooFewNodes (it
+  /// cannot), kTimedOut (that is not known), kNoLeader.
+  std::function<runtime::Task<Status>(NodeId node, Instant deadline)> check_removal;
   /// All of them, once they are made.
   const std::vector<std::unique_ptr<Door>>& doors;
 };
