@@ -15,6 +15,7 @@
 #include "backup/files.h"
 #include "backup/past.h"
 #include "backup/restore.h"
+#include "backup/sql_repair.h"
 #include "backup/text.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
@@ -343,6 +344,7 @@ int Restore(const BackupOptions& options) {
       .cluster = options.cluster, .replace = options.replace, .replicas = options.replicas};
   Json restored = Json::Array();
   std::vector<std::string> by_range;
+  bool sound = true;
   for (const std::string& name : names) {
     const BackedUpKeyspace* const from = manifest.Find(name);
     if (from == nullptr) {
@@ -357,6 +359,7 @@ int Restore(const BackupOptions& options) {
     if (!done) return Complain(done.error());
     if (options.format == OutputFormat::kText) fmt::print("{}", *done);
     restored.Push(to);
+    sound = RepairSalvagedSql(options.cluster, *from, to) && sound;
     if (from->declared["partition"].Text() == "range") by_range.push_back(to);
   }
   ResumeViews(options, by_range);
@@ -367,7 +370,7 @@ int Restore(const BackupOptions& options) {
     document.Set("restored", std::move(restored));
     fmt::print("{}\n", document.ToText());
   }
-  return kExitOk;
+  return sound ? kExitOk : kExitCheckFailed;
 }
 
 using Perform = int (*)(const BackupOptions& options);

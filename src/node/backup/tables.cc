@@ -8,7 +8,6 @@
 #include <map>
 #include <utility>
 
-#include "keyspace/salvage.h"
 #include "model/tables/row_writer.h"
 #include "node/backup/cut.h"
 #include "node/tables/table_client.h"
@@ -52,7 +51,7 @@ class TablesCut final : public Cut {
 
   std::string moment() const override {
     return fmt::format("the time at which each row was read{}{}",
-                       lost_.empty() ? "" : keyspace::kWithoutShards, fmt::join(lost_, ", "));
+                       lost_.empty() ? "" : ", without shards ", fmt::join(lost_, ", "));
   }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
