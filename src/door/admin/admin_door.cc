@@ -54,6 +54,12 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
   return Ok();
 }
 
+std::shared_ptr<node::Backups> NewBackups(node::Node& node, const AdminParts& parts) {
+  return std::make_shared<node::Backups>(
+      node::Backups::Host{node.world(), *parts.shards, node.operators(), node.ordered(),
+                          parts.streams, parts.feeds, parts.files});
+}
+
 AdminParts PartsOf(const Host& host) {
   return {.control = &host.control,
           .directory = &host.shards.directory(),
@@ -88,11 +94,7 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
               Http()),
       acceptor_(node.world(), kName, server_, Acceptor::From::kOperator) {
   state_->live_reads = std::make_shared<sql::LiveReads>(node.world().executor());
-  if (parts.shards != nullptr) {
-    state_->backups = std::make_shared<node::Backups>(
-        node::Backups::Host{node.world(), *parts.shards, node.operators(), node.ordered(),
-                            parts.streams, parts.feeds, parts.files});
-  }
+  if (parts.shards != nullptr) state_->backups = NewBackups(node, parts);
   if (parts_.access != nullptr) scope_.Spawn(KeepOwner());
 }
 
@@ -104,6 +106,15 @@ std::unique_ptr<Door> NewDoor(const Host& host) {
 
 std::string MetricsText(const Host& host) {
   return MetricsText(host.node, host.version, PartsOf(host));
+}
+
+runtime::Task<Status> CheckRemovalOnHost(const Host* host, NodeId id, Instant deadline) {
+  const AdminParts parts = PartsOf(*host);
+  AdminState state{.backups = NewBackups(host->node, parts)};
+  Call call{.node = host->node, .parts = parts, .state = state, .deadline = deadline};
+  // The caller has the role root, and the other nodes show their status only to a user.
+  if (host->access.on()) call.user = host->access.ByCertificate("root");
+  co_return co_await CheckRemoval(&call, id);
 }
 
 net::HttpHandler AdminDoor::Http() {

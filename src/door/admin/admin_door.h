@@ -110,5 +110,7 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts);
 std::string MetricsText(node::Node& node, std::string_view version, const AdminParts& parts);
 /// /metrics of the node that `host` is of.
 std::string MetricsText(const Host& host);
+/// The check of `coterie node remove`, as Host::check_removal. It needs no admin listener.
+runtime::Task<Status> CheckRemovalOnHost(const Host* host, NodeId id, Instant deadline);
 
 }  // namespace coterie::door::admin

@@ -1,7 +1,6 @@
 #include <fmt/format.h>
 
 #include "door/admin/call.h"
-#include "keyspace/files.h"
 #include "node/backup/backups.h"
 #include "node/backup/salvage.h"
 
@@ -27,32 +26,46 @@ std::unexpected<Error> BadQuery() {
   return Fail(ErrorCode::kInvalidArgument, "The query is not one of a backup.");
 }
 
+json::Object SalvageMethodJson(const node::SalvageMethod& method) {
+  constexpr std::string_view kSources[] = {"none", "one_node", "each_shard", "pages"};
+  return {{"source", kSources[static_cast<std::size_t>(method.source)]},
+          {"contents", method.contents},
+          {"caveat", method.caveat},
+          {"has_catalog", method.has_catalog},
+          {"catalog_losses", json::ArrayOf(method.catalog_losses)}};
+}
+
 AsyncResponse ReadForSalvage(Call* call, std::string_view what) {
   const node::backup::Survivor survivor{*call->parts.shards, call->node.ordered(), call->name(),
                                         call->Now() + kPatience};
   if (what == "replicas") {
     COT_CO_ASSIGN(const auto replicas, co_await node::backup::ListLocalReplicas(survivor));
     json::Array list;
-    for (const auto& [shard, status] : replicas) {
+    for (const auto& [shard, status, unapplied_commands] : replicas) {
       list.Add({{"shard", shard.value},
                 {"logged", status.self != NodeId()},
                 {"applied", status.applied.value},
                 {"commit", status.commit.value},
-                {"last", status.last.value}});
+                {"last", status.last.value},
+                {"unapplied_commands", unapplied_commands}});
     }
-    co_return JsonReply({{"replicas", list}});
+    COT_CO_ASSIGN(const node::SalvageMethod method,
+                  call->state.backups->DescribeSalvage(call->name()));
+    co_return JsonReply({{"replicas", list}, {"method", SalvageMethodJson(method)}});
   }
   const auto shard = call->QueryNumber("shard");
   const auto stripe = call->QueryNumber("stripe");
-  Result<std::string> bytes = BadQuery();
+  node::backup::SalvagePageRequest request{.body = std::move(call->request.body)};
   if (what == "range" && shard) {
-    bytes = co_await node::backup::ReadLocalRange(survivor, ShardId(*shard),
-                                                  std::move(call->request.body));
-  } else if (what == "chunk" && stripe && call->name() == keyspace::kFilesKeyspace &&
-             call->parts.files != nullptr) {
-    bytes = co_await node::backup::ReadChunkCells(call->parts.files, call->QueryText("chunk"),
-                                                  std::move(call->request.body), *stripe);
+    request.shard = ShardId(*shard);
+  } else if (what == "chunk" && stripe) {
+    request.chunk = call->QueryText("chunk");
+    request.stripe = stripe;
+  } else {
+    co_return BadQuery();
   }
+  Result<std::string> bytes = co_await call->state.backups->ReadSalvagePage(
+      call->name(), std::move(request), survivor.deadline);
   if (!bytes) co_return std::unexpected(std::move(bytes.error()));
   co_return net::HttpResponse{.content_type = "application/octet-stream",
                               .body = std::move(*bytes)};

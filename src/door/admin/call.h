@@ -94,6 +94,10 @@ using Handler = AsyncResponse(Call* call);
 /// What `?detail=1` adds to /status.
 json::Object StatusDetail(const Call& call);
 
+/// Whether a node can go without the last copies of any data. Requires: `call->state.backups`.
+/// Errors: kTooFewNodes (data may be lost with it), kTimedOut (that is not known), kNoLeader.
+runtime::Task<Status> CheckRemoval(Call* call, NodeId id);
+
 // The handlers. routes.cc has their paths, and docs/reference/http-api.md their parameters.
 Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, GetLog, InjectFault;
 Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;

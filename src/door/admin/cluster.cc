@@ -16,8 +16,7 @@ namespace {
 constexpr Duration kNodeStatusTimeout = 800ms;
 
 runtime::Task<void> FetchNodeStatus(Call* call, cli::NodeView* node) {
-  const net::HttpRequest request{
-      .method = "GET", .path = "/status", .query = call->Query("detail") == "1" ? "detail=1" : ""};
+  const net::HttpRequest request{.method = "GET", .path = "/status", .query = call->request.query};
   auto fetch = node->name == call->node.config().name
                    ? GetStatus(call)
                    : CallOtherNode(call, node->name, request, kNodeStatusTimeout);
@@ -71,6 +70,7 @@ json::Object StatusDetail(const Call& call) {
 }
 
 AsyncResponse GetCluster(Call* call) {
+  call->request.query = call->Query("detail") == "1" ? "fresh=1&detail=1" : "fresh=1";
   const placement::ClusterMapPtr map = call->parts.control->map();
   std::vector<cli::NodeView> nodes;
   json::Object sites;

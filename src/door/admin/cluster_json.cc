@@ -11,7 +11,6 @@
 #include "keyspace/explain.h"
 #include "keyspace/redis_database.h"
 #include "placement/data_centers.h"
-#include "placement/drain.h"
 
 namespace coterie::door::admin {
 namespace {
@@ -52,28 +51,19 @@ json::Object NodeHealthJson(const ClusterMap& map, const node::NodeHealth& healt
 }
 
 /// What is left on a machine that drains, and what that waits for.
-json::Array DrainJson(const ClusterMap& map, NodeId node,
-                      const std::vector<node::NodeHealth>& health,
-                      const std::vector<node::DataStatus>& data) {
+json::Array DrainJson(NodeId node, const std::vector<node::NodeHealth>& health,
+                      const std::vector<node::KeyspaceStatus>& data) {
   json::Array list;
-  for (const placement::DrainStep& step : placement::DrainStepsOf(map, node)) {
-    std::string waits_for(ToText(step.wait));
-    if (step.copier != NodeId()) waits_for.append(" ").append(map.NameOf(step.copier));
-    const auto believed = std::ranges::find(health, step.copier, &node::NodeHealth::node);
-    const bool silent = believed != health.end() && believed->health != node::Health::kAlive;
-    list.Add({{"keyspace", step.keyspace},
-              {"replicas", step.replicas},
-              {"waits_for", waits_for},
-              {"silent", silent}});
-  }
-  for (const node::DataStatus& status : data) {
-    for (const node::DataStatus::DrainStep& step : status.drains) {
+  for (const node::KeyspaceStatus& status : data) {
+    for (const node::DrainStep& step : status.drains) {
       if (step.node != node) continue;
+      const auto believed = std::ranges::find(health, step.copier, &node::NodeHealth::node);
+      const bool silent = believed != health.end() && believed->health != node::Health::kAlive;
       list.Add({{"keyspace", status.keyspace},
                 {"replicas", step.copies},
-                {"unit", status.copy_unit},
+                {"unit", step.unit},
                 {"waits_for", step.waits_for},
-                {"silent", false}});
+                {"silent", silent}});
     }
   }
   return list;
@@ -81,7 +71,7 @@ json::Array DrainJson(const ClusterMap& map, NodeId node,
 
 json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
                       const std::vector<node::NodeHealth>& health, Instant now,
-                      const std::vector<node::DataStatus>& data) {
+                      const std::vector<node::KeyspaceStatus>& data) {
   std::size_t replicas = 0;
   for (const auto& [name, keyspace] : map.keyspaces) {
     for (const placement::Shard& shard : keyspace.shards) {
@@ -96,7 +86,7 @@ json::Object NodeJson(const ClusterMap& map, const NodeInfo& node,
       {{"failure_domain", node.failure_domain},
        {"data_center", placement::DataCenterOf(node)},
        {"draining", node.draining},
-       {"drain", node.draining ? DrainJson(map, node.id, health, data) : json::Array()},
+       {"drain", node.draining ? DrainJson(node.id, health, data) : json::Array()},
        {"replicas", replicas},
        {"health", believed == health.end() ? json::Value() : NodeHealthJson(map, *believed, now)}});
 }
@@ -171,7 +161,7 @@ json::Object KeyspacesJson(const ClusterMap& map) {
 }
 
 json::Object NodesJson(const ClusterMap& map, const std::vector<node::NodeHealth>& health,
-                       Instant now, const std::vector<node::DataStatus>& data) {
+                       Instant now, const std::vector<node::KeyspaceStatus>& data) {
   json::Array nodes;
   for (const auto& [id, node] : map.nodes) nodes.Add(NodeJson(map, node, health, now, data));
   return {{"version", map.version}, {"nodes", nodes}};

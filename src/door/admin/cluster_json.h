@@ -32,10 +32,10 @@ json::Object KeyspaceJson(const placement::ClusterMap& map, const placement::Key
 /// first listeners outside of "doors"; `closed` is the value of those that are not open.
 json::Object ListenersJson(const placement::DoorAddresses& addresses, const json::Value& closed);
 /// {"version":7,"nodes":[...]}, each with what is believed about its health, if anything is. `data`
-/// adds what draining nodes hold outside shards.
+/// says what draining nodes hold.
 json::Object NodesJson(const placement::ClusterMap& map,
                        const std::vector<node::NodeHealth>& health, Instant now,
-                       const std::vector<node::DataStatus>& data = {});
+                       const std::vector<node::KeyspaceStatus>& data = {});
 /// An element of "data" in /status.
 json::Object DataStatusJson(const node::DataStatus& data);
 /// [{"node":"n3","id":3,"state":"suspected","since_ms":4200,"by":"n1",...}]

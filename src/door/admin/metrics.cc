@@ -1,7 +1,14 @@
 #include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <utility>
 
 #include "door/admin/call.h"
+#include "door/admin/cluster_json.h"
+#include "health/cluster_view.h"
 #include "node/kind/lanes.h"
+#include "runtime/sync.h"
 #include "runtime/turns.h"
 
 namespace coterie::door::admin {
@@ -33,20 +40,69 @@ void AddProcess(runtime::World& world, MetricSamples& out) {
   }
 }
 
-}  // namespace
+void AddVerdict(const cli::KeyspaceView& view, MetricSamples& out) {
+  out.Add(Metric::kKeyspaceInfo, 1, {view.name, view.replication});
+  if (!view.unknown) {
+    out.Add(Metric::kKeyspaceFailuresTolerated, view.can_lose, {view.name});
+    out.Add(Metric::kKeyspaceHealthy, view.healthy ? 1 : 0, {view.name});
+  }
+  if (!view.data) return;
+  out.Add(Metric::kKeyspaceDegraded, static_cast<double>(view.data->degraded), {view.name});
+  out.Add(Metric::kKeyspaceUnreadable, static_cast<double>(view.data->unreadable), {view.name});
+  out.Add(Metric::kKeyspaceRepairBytes, static_cast<double>(view.data->repair_bytes), {view.name});
+  for (const cli::DataView::Disk& disk : view.data->disks) {
+    out.Add(Metric::kChunkDiskFreeBytes, static_cast<double>(disk.free_bytes), {disk.path});
+    out.Add(Metric::kChunkDiskSizeBytes, static_cast<double>(disk.total_bytes), {disk.path});
+  }
+}
 
-std::string MetricsText(node::Node& node, std::string_view version, const AdminParts& parts) {
+/// The verdict of `coterie status` on this node's report alone, so a scrape waits for no other
+/// node.
+runtime::Task<std::vector<cli::KeyspaceView>> JudgeOwnStatus(Call* call) {
+  call->request.query.clear();
+  const Result<net::HttpResponse> response = co_await GetStatus(call);
+  const auto views = std::make_shared<std::vector<cli::KeyspaceView>>();
+  if (!response) co_return *views;
+  // With many shards this takes too long for a reactor.
+  std::function<void()> judge = [views, status = response->body, map = call->parts.control->map()] {
+    const cli::NodeReport report =
+        cli::ParseNodeReport(cli::Json::Parse(status).value_or(cli::Json()));
+    const cli::Json declared = cli::Json::Parse(KeyspacesJson(*map).text()).value_or(cli::Json());
+    std::map<std::string, std::string> domains;
+    for (const auto& [id, info] : map->nodes) domains[info.name] = info.failure_domain;
+    *views = cli::JudgeAlone(report, declared["keyspaces"], std::move(domains));
+  };
+  co_await call->node.world().Offload(std::move(judge));
+  co_return std::move(*views);
+}
+
+MetricSamples ReadSamples(node::Node& node, std::string_view version, const AdminParts& parts) {
   MetricSamples samples = node.world().metrics().Read();
   samples.Add(Metric::kBuildInfo, 1, {version});
   samples.Add(Metric::kReady, node.ready() && CheckKeyspaces(node, parts) ? 1 : 0);
   AddProcess(node.world(), samples);
-  return samples.Text();
+  return samples;
+}
+
+}  // namespace
+
+std::string MetricsText(node::Node& node, std::string_view version, const AdminParts& parts) {
+  return ReadSamples(node, version, parts).Text();
 }
 
 AsyncResponse GetMetrics(Call* call) {
+  constexpr Duration kVerdictTimeout = 3s;  // a stuck disk may occupy the offload threads
   if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
-  co_return net::HttpResponse{.content_type = "text/plain; version=0.0.4",
-                              .body = MetricsText(call->node, call->state.version, call->parts)};
+  std::optional<std::vector<cli::KeyspaceView>> views;
+  if (call->state.backups != nullptr && call->parts.control != nullptr) {
+    views = co_await runtime::WithDeadline(call->node.world().executor(), JudgeOwnStatus(call),
+                                           call->Now() + kVerdictTimeout);
+  }
+  MetricSamples samples = ReadSamples(call->node, call->state.version, call->parts);
+  if (views) {
+    for (const cli::KeyspaceView& view : *views) AddVerdict(view, samples);
+  }
+  co_return net::HttpResponse{.content_type = "text/plain; version=0.0.4", .body = samples.Text()};
 }
 
 }  // namespace coterie::door::admin

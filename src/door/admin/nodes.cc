@@ -35,7 +35,7 @@ Result<NodeId> NodeInPath(const Call& call) {
 /// reached, its copies are taken to be intact.
 runtime::Task<void> CountDamagedNode(Call* call, std::string name,
                                      std::map<std::string, int>* damaged_nodes) {
-  const net::HttpRequest request{.method = "GET", .path = "/status"};
+  const net::HttpRequest request{.method = "GET", .path = "/status", .query = "fresh=1"};
   const auto response = co_await CallOtherNode(call, name, request, kDamageReportTimeout);
   const cli::Json status = cli::Json::Parse(response ? response->body : "").value_or(cli::Json());
   for (const cli::Json& data : status["data"].items()) {
@@ -43,17 +43,19 @@ runtime::Task<void> CountDamagedNode(Call* call, std::string name,
   }
 }
 
-/// Errors: kTooFewNodes (data may be lost with the node), kTimedOut (that is not known), kNoLeader.
+}  // namespace
+
 runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
   node::Backups& backups = *call->state.backups;
   const Instant deadline = call->Now() + kRemovalCheckTimeout;
   COT_CO_TRY(co_await call->parts.control->Newest(call->deadline));
   const placement::ClusterMapPtr map = call->parts.control->map();
-  const std::vector<node::DataStatus> data = co_await backups.Survey(call->Now());
+  const auto keyspaces = co_await backups.Survey(std::nullopt);
+  const bool has_data = std::ranges::any_of(
+      keyspaces, [](const node::KeyspaceStatus& one) { return one.data.has_value(); });
   std::vector<std::string> others;
   for (const auto& [other, info] : map->nodes) {
-    if (!data.empty() && other != id && other != call->node.config().id)
-      others.push_back(info.name);
+    if (has_data && other != id && other != call->node.config().id) others.push_back(info.name);
   }
   std::map<std::string, int> damaged_nodes;
   const auto count = [&](std::size_t i) {
@@ -66,24 +68,23 @@ runtime::Task<Status> CheckRemoval(Call* call, NodeId id) {
     co_return Fail(
         lost.error().code,
         fmt::format("Cannot tell whether {} has the last copies of any data ({}). Retry, "
-                    "drain the node, or pass --allow-data-loss.",
-                    call->name(), lost.error().message));
+                    "drain the node, or run `coterie node remove --allow-data-loss`.",
+                    map->NameOf(id), lost.error().message));
   }
   if (lost->empty()) co_return Ok();
-  co_return Fail(ErrorCode::kTooFewNodes,
-                 fmt::format("{} has the last copies of {}. Start the nodes that are down and wait "
-                             "for repair, drain the node, or pass --allow-data-loss.",
-                             call->name(), fmt::join(*lost, ", ")));
+  co_return Fail(
+      ErrorCode::kTooFewNodes,
+      fmt::format("{} has the last copies of {}. Start the nodes that are down and wait "
+                  "for repair, drain the node, or run `coterie node remove --allow-data-loss`.",
+                  map->NameOf(id), fmt::join(*lost, ", ")));
 }
 
-}  // namespace
-
 AsyncResponse ListNodes(Call* call) {
-  std::vector<node::DataStatus> data;
+  std::vector<node::KeyspaceStatus> data;
   const bool draining = std::ranges::any_of(call->parts.control->map()->nodes,
                                             [](const auto& one) { return one.second.draining; });
   if (draining && call->state.backups != nullptr)
-    data = co_await call->state.backups->Survey(call->Now());
+    data = co_await call->state.backups->Survey(std::nullopt);
   const node::FailureDetector* const detector = call->parts.detector;
   const auto health = detector == nullptr ? std::vector<node::NodeHealth>() : detector->view();
   co_return JsonReply(NodesJson(*call->parts.control->map(), health, call->Now(), data));

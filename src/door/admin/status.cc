@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
-#include <set>
 
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
@@ -27,6 +26,8 @@ namespace {
 
 /// A reactor's load is averaged over at least this long.
 constexpr Duration kLoadTime = 1s;
+/// A disk is short of space with less than this part of it free.
+constexpr std::uint64_t kShortOfSpaceDivisor = 10;
 
 std::int64_t Millis(Duration d) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(d).count();
@@ -113,29 +114,15 @@ json::Array GroupsJson(node::Node& node, const AdminParts& parts,
 
 /// Per keyspace with Raft groups on this node: how many of its shards this node leads, how many it
 /// has long known no leader of, and which replicas lag in those that it leads.
-json::Array LogsJson(node::Node& node, const placement::ClusterMap& map) {
-  std::map<ShardId, node::LogHealth> here;
-  for (node::LogHealth& log : node::LogHealthOf(node.ordered())) here[log.shard] = std::move(log);
+json::Array LogsJson(const std::vector<node::KeyspaceStatus>& keyspaces) {
   json::Array list;
-  for (const auto& [name, keyspace] : map.keyspaces) {
-    int replicas = 0, led = 0, leaderless = 0;
-    std::set<NodeId> behind;
-    // The control group is no keyspace. It is on the same nodes as main.
-    if (name == "main") behind.insert(here[ShardId()].behind.begin(), here[ShardId()].behind.end());
-    for (const placement::Shard& shard : keyspace.shards) {
-      const auto log = here.find(shard.id);
-      if (log == here.end()) continue;
-      ++replicas;
-      led += log->second.leads ? 1 : 0;
-      leaderless += log->second.leaderless ? 1 : 0;
-      behind.insert(log->second.behind.begin(), log->second.behind.end());
-    }
-    if (replicas == 0) continue;
-    list.Add({{"keyspace", name},
-              {"shards", keyspace.shards.size()},
-              {"led", led},
-              {"leaderless", leaderless},
-              {"behind", IdsJson({behind.begin(), behind.end()})}});
+  for (const node::KeyspaceStatus& status : keyspaces) {
+    if (!status.logs) continue;
+    list.Add({{"keyspace", status.keyspace},
+              {"shards", status.logs->shards},
+              {"led", status.logs->led},
+              {"leaderless", status.logs->leaderless},
+              {"behind", json::ArrayOf(status.logs->behind, &NodeId::value)}});
   }
   return list;
 }
@@ -180,11 +167,38 @@ runtime::Task<json::Array> SitesJson(Call* call) {
   co_return list;
 }
 
-runtime::Task<json::Array> SurveyJson(Call* call) {
+/// Empty unless a disk of this node is short of space.
+json::Array ReclamationJson(const Call& call, const std::vector<node::KeyspaceStatus>& keyspaces) {
+  const Conditions& conditions = call.node.world().conditions();
+  bool needed = conditions.Holds(ConditionKind::kDiskFull) ||
+                conditions.Holds(ConditionKind::kDiskNearlyFull);
+  for (const node::KeyspaceStatus& status : keyspaces) {
+    if (!status.data) continue;
+    for (const node::DataStatus::Disk& disk : status.data->disks)
+      needed = needed || disk.free_bytes < disk.total_bytes / kShortOfSpaceDivisor;
+  }
+  json::Array list;
+  if (!needed) return list;
+  for (const auto& [name, one] : call.state.backups->DescribeReclamation())
+    list.Add({{"keyspace", name}, {"how", one.how}, {"pending", json::OrNull(one.pending)}});
+  return list;
+}
+
+/// The answers of the data models.
+runtime::Task<json::Object> SurveyJson(Call* call) {
   constexpr Duration kSurveyTimeout = 200ms;  // after that, the previous counts are reported
-  if (call->state.backups == nullptr) co_return json::Array();
-  const auto data = co_await call->state.backups->Survey(call->Now() + kSurveyTimeout);
-  co_return json::ArrayOf(data, DataStatusJson);
+  json::Array logs, data, reclamation;
+  if (call->state.backups != nullptr) {
+    std::optional<Instant> recount_until;
+    if (call->Query("fresh") == "1") recount_until = call->Now() + kSurveyTimeout;
+    const auto keyspaces = co_await call->state.backups->Survey(recount_until);
+    logs = LogsJson(keyspaces);
+    reclamation = ReclamationJson(*call, keyspaces);
+    for (const node::KeyspaceStatus& status : keyspaces) {
+      if (status.data) data.Add(DataStatusJson(*status.data));
+    }
+  }
+  co_return json::Object{{"logs", logs}, {"data", data}, {"reclamation", reclamation}};
 }
 
 json::Array ConditionsJson(runtime::World& world) {
@@ -260,7 +274,7 @@ Status CheckKeyspaces(node::Node& node, const AdminParts& parts) {
 AsyncResponse GetStatus(Call* call) {
   if (call->parts.lanes != nullptr) co_await call->parts.lanes->Refresh();
   const json::Array sites = co_await SitesJson(call);
-  const json::Array data = co_await SurveyJson(call);
+  const json::Object survey = co_await SurveyJson(call);
   node::Node& node = call->node;
   const AdminParts& parts = call->parts;
   const node::KvStatus status = *node.main_client().status();
@@ -298,9 +312,8 @@ AsyncResponse GetStatus(Call* call) {
            {"sites", sites},
            {"lanes", ReactorsJson(*call)},
            {"conditions", ConditionsJson(node.world())},
-           {"logs", LogsJson(node, *map)},
-           {"data", data},
            {"state_bytes", details.bytes}});
+  out.Merge(survey);
   if (call->Query("detail") == "1") out.Merge(StatusDetail(*call));
   co_return JsonReply(out);
 }

@@ -105,6 +105,10 @@ Task<GrpcReply> MemberRemove(Shared& shared, const GrpcContext& context, std::st
   auto removing =
       has_come ? all->remove(member->id, deadline) : all->forget(member->peer, deadline);
   const Status removed = co_await std::move(removing);
+  if (!removed && removed.error().code == ErrorCode::kPromiseContradiction) {
+    co_return std::unexpected(net::GrpcStatus{net::GrpcCode::kFailedPrecondition,
+                                              "etcdserver: " + removed.error().message});
+  }
   if (!removed) co_return std::unexpected(StatusOf(removed.error()));
   etcdserverpb::MemberRemoveResponse response;
   AddMembers(shared, response, member->id);

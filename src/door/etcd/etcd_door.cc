@@ -83,6 +83,13 @@ runtime::Task<Status> RemoveMember(const Host* host, NodeId node, Instant deadli
   const bool dead = std::ranges::any_of(view, [&](const node::NodeHealth& one) {
     return one.node == node && one.health == node::Health::kDead;
   });
+  if (dead) {
+    Status spared = co_await host->check_removal(node, deadline);
+    // As kTooFewNodes it would become etcd's text about a quorum, without the reason.
+    if (!spared && spared.error().code == ErrorCode::kTooFewNodes)
+      spared.error().code = ErrorCode::kPromiseContradiction;
+    if (!spared) co_return spared;
+  }
   auto change =
       dead ? host->control.RemoveNode(node, deadline) : host->control.DrainNode(node, deadline);
   Status changed = co_await std::move(change);

@@ -160,15 +160,47 @@ Task<Status> Backups::Restore(Part part, std::string bytes, Instant deadline) {
   co_return co_await operations.Import(&place, std::move(returned), &bytes, deadline);
 }
 
-Task<std::vector<DataStatus>> Backups::Survey(Instant deadline) {
-  const placement::ClusterMapPtr map = host_.shards.directory().map();
-  std::vector<DataStatus> all;
-  for (const auto& [name, keyspace] : map->keyspaces) {
+Task<std::vector<KeyspaceStatus>> Backups::Survey(std::optional<Instant> recount_until) {
+  backup::Operations::SurveyInput input{.map = host_.shards.directory().map(),
+                                        .recount_until = recount_until};
+  for (LogHealth& log : LogHealthOf(host_.ordered)) {
+    const ShardId shard = log.shard;
+    input.logs[shard] = std::move(log);
+  }
+  for (const auto& [id, info] : input.map->nodes) {
+    if (info.draining) input.drains[id] = placement::DrainStepsOf(*input.map, id);
+  }
+  std::vector<KeyspaceStatus> all;
+  for (const auto& [name, keyspace] : input.map->keyspaces) {
     const backup::Place place = PlaceOf(name, "");
-    auto status = co_await backup::OperationsOf(keyspace).Survey(&place, deadline);
-    if (status) all.push_back(std::move(*status));
+    KeyspaceStatus status = co_await backup::OperationsOf(keyspace).Survey(&place, &input);
+    all.push_back(std::move(status));
   }
   co_return all;
+}
+
+std::map<std::string, Reclamation> Backups::DescribeReclamation() const {
+  const placement::ClusterMapPtr map = host_.shards.directory().map();
+  std::map<std::string, Reclamation> all;
+  for (const auto& [name, keyspace] : map->keyspaces)
+    all[name] = backup::OperationsOf(keyspace).DescribeReclamation(PlaceOf(name, ""));
+  return all;
+}
+
+Result<SalvageMethod> Backups::DescribeSalvage(const std::string& keyspace) const {
+  const View view = host_.shards.directory().Find(keyspace);
+  if (view.keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, keyspace);
+  return backup::OperationsOf(*view.keyspace).DescribeSalvage(PlaceOf(keyspace, ""));
+}
+
+Task<Result<std::string>> Backups::ReadSalvagePage(std::string keyspace,
+                                                   backup::SalvagePageRequest request,
+                                                   Instant deadline) {
+  const View view = host_.shards.directory().Find(keyspace);
+  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, std::move(keyspace));
+  const backup::Place place = PlaceOf(std::move(keyspace), "");
+  co_return co_await backup::OperationsOf(*view.keyspace)
+      .ReadSalvagePage(&place, std::move(request), deadline);
 }
 
 Task<Result<std::vector<std::string>>> Backups::FindLastCopies(

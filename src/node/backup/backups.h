@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "node/backup/data_status.h"
+#include "node/backup/salvage.h"
 #include "node/control/operator_control.h"
 #include "node/route/shard_client.h"
 #include "runtime/scope.h"
@@ -91,8 +92,16 @@ class Backups {
   };
   runtime::Task<Status> Restore(Part part, std::string block, Instant deadline);
 
-  /// Of every keyspace with data outside its shards. Waits for newer counts until `deadline`.
-  runtime::Task<std::vector<DataStatus>> Survey(Instant deadline);
+  /// Of every keyspace. With `recount_until`, it asks for new counts and waits for them until then.
+  runtime::Task<std::vector<KeyspaceStatus>> Survey(std::optional<Instant> recount_until);
+  /// By keyspace.
+  std::map<std::string, Reclamation> DescribeReclamation() const;
+  /// Error kNoKeyspace.
+  Result<SalvageMethod> DescribeSalvage(const std::string& keyspace) const;
+  /// Errors: kNoKeyspace, and those of salvage.h.
+  runtime::Task<Result<std::string>> ReadSalvagePage(std::string keyspace,
+                                                     backup::SalvagePageRequest request,
+                                                     Instant deadline);
   /// What may be lost with a node, such as "2 shards of keyspace cart"; empty: nothing.
   /// `damaged_nodes`: by keyspace, how many other nodes report damaged copies. Error kTimedOut.
   runtime::Task<Result<std::vector<std::string>>> FindLastCopies(

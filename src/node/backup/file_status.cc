@@ -64,9 +64,18 @@ void AddDrain(const ChunkCensus* census, NodeId node, DataStatus& status) {
 
 }  // namespace
 
-runtime::Task<std::optional<DataStatus>> SurveyChunks(const Place* place, Instant deadline) {
+std::string DescribeUnusedFragments(const Place& place) {
+  const ChunkCensus* const census = place.files->census()->last();
+  if (census == nullptr) return "";
+  const auto holder = census->holders.find(place.directory.self());
+  if (holder == census->holders.end() || holder->second.uncommitted == 0) return "";
+  return fmt::format("{} fragments belong to deleted objects or unfinished uploads",
+                     holder->second.uncommitted);
+}
+
+runtime::Task<DataStatus> SurveyChunks(const Place* place, std::optional<Instant> recount_until) {
   files::Census& census = *place->files->census();
-  co_await census.Refresh(deadline);
+  if (recount_until) co_await census.Refresh(*recount_until);
   DataStatus status{.keyspace = place->keyspace,
                     .unit = "chunks",
                     .copy_unit = "fragments",

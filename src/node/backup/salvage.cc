@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "keyspace/traits.h"
 #include "model/files/redundancy.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/tombstones.h"
@@ -167,16 +166,19 @@ Task<Result<std::vector<LocalReplica>>> ListLocalReplicas(Survivor survivor) {
   const Directory& directory = survivor.shards.directory();
   const View view = directory.Find(survivor.keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, survivor.keyspace);
-  const auto status_of = [](const std::optional<LoggedShard>& here) {
-    if (here) here->replica->CatchUp();
-    return here ? here->replica->status() : ReplicaStatus();
+  const auto describe = [](const std::optional<LoggedShard>& here) {
+    if (!here) return LocalReplica();
+    here->replica->CatchUp();
+    return LocalReplica{.status = here->replica->status(),
+                        .unapplied_commands = CountUnappliedCommands(*here)};
   };
   std::vector<LocalReplica> replicas;
   for (const placement::Shard& shard : view.keyspace->shards) {
-    COT_CO_ASSIGN(const ReplicaStatus status,
-                  co_await WithLoggedShard<ReplicaStatus>(survivor, shard.id, status_of));
-    if (status.self != NodeId() || directory.IsOpen(*view.keyspace, shard))
-      replicas.push_back({shard.id, status});
+    COT_CO_ASSIGN(LocalReplica replica,
+                  co_await WithLoggedShard<LocalReplica>(survivor, shard.id, describe));
+    replica.shard = shard.id;
+    if (replica.status.self != NodeId() || directory.IsOpen(*view.keyspace, shard))
+      replicas.push_back(replica);
   }
   co_return replicas;
 }
@@ -185,8 +187,7 @@ Task<Result<std::string>> ReadLocalRange(Survivor survivor, ShardId shard, std::
   // The client's permission covers only this keyspace.
   const placement::ClusterMapPtr map = survivor.shards.directory().map();
   const placement::Keyspace* const home = map->KeyspaceOf(shard);
-  if (home == nullptr || home->promise.name != survivor.keyspace ||
-      keyspace::TraitsOf(home->promise).model != keyspace::Model::kRanges) {
+  if (home == nullptr || home->promise.name != survivor.keyspace) {
     co_return Fail(ErrorCode::kNotReplica, survivor.keyspace);
   }
   txn::Request parsed;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,15 @@ struct Survivor {
 struct LocalReplica {
   ShardId shard;
   ReplicaStatus status;  ///< all zero if the shard has no log
+  std::uint64_t unapplied_commands = 0;
+};
+
+/// Asks for ReadLocalRange, or, with a `stripe`, for ReadChunkCells.
+struct SalvagePageRequest {
+  ShardId shard{};
+  std::string chunk{};
+  std::optional<std::uint64_t> stripe{};
+  std::string body{};
 };
 /// The keyspace's replicas on all reactors. Error kNoKeyspace.
 runtime::Task<Result<std::vector<LocalReplica>>> ListLocalReplicas(Survivor survivor);
