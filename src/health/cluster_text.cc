@@ -153,14 +153,19 @@ std::string SitesText(const ClusterView& view) {
   return text.empty() ? "" : "\nSites:\n" + text;
 }
 
-/// The disks of the data that is stored outside shards.
+/// The disks of the data that is stored outside shards, and how to free space.
 std::string DisksText(const ClusterView& view) {
   std::string text;
-  for (const DataView& data : JudgeData(view.nodes)) {
+  for (const KeyspaceView& keyspace : view.keyspaces) {
+    if (!keyspace.data) continue;
+    const DataView& data = *keyspace.data;
     if (!data.disks.empty()) text += fmt::format("\nDisks of {}:\n", data.keyspace);
     for (const DataView::Disk& disk : data.disks)
       text += "  " + Wrapped(DiskText(disk), 6, 98) + "\n";
   }
+  if (!view.reclamation.empty()) text += "\nTo free disk space:\n";
+  for (const ReclamationView& one : view.reclamation)
+    text += "  " + Wrapped(ReclamationText(one), 6, 98) + "\n";
   return text;
 }
 
@@ -301,17 +306,30 @@ Json ClusterJson(const ClusterView& view) {
         .Set("cut_off", TextArray(keyspace.cut_off))
         .Set("reads_at", TextArray(keyspace.reads_at))
         .Set("writes_at", TextArray(keyspace.writes_at))
-        .Set("sentence", keyspace.sentence);
+        .Set("sentence", keyspace.sentence)
+        .Set("healthy", keyspace.healthy)
+        .Set("pending", TextArray(keyspace.pending));
     keyspaces.Push(std::move(item));
   }
   Json data = Json::Array();
-  for (const DataView& one : JudgeData(view.nodes)) data.Push(DataJson(one));
+  for (const KeyspaceView& keyspace : view.keyspaces) {
+    if (keyspace.data) data.Push(DataJson(*keyspace.data));
+  }
+  Json reclamation = Json::Array();
+  for (const ReclamationView& one : view.reclamation) {
+    Json item = Json::Object();
+    item.Set("keyspaces", TextArray(one.keyspaces))
+        .Set("how", one.how)
+        .Set("pending", TextArray(one.pending));
+    reclamation.Push(std::move(item));
+  }
   Json document = Json::Object();
   document.Set("cluster", view.cluster)
       .Set("leader", view.leader.empty() ? Json() : Json(view.leader))
       .Set("nodes", std::move(nodes))
       .Set("keyspaces", std::move(keyspaces))
       .Set("data", std::move(data))
+      .Set("reclamation", std::move(reclamation))
       .Set("conditions", ConditionsJson(view))
       .Set("critical", view.AnyCritical());
   return document;

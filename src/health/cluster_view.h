@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -9,6 +10,7 @@
 #include "base/status.h"
 #include "client/admin_client.h"
 #include "client/cluster_nodes.h"
+#include "health/data_judge.h"
 
 namespace coterie::cli {
 
@@ -16,6 +18,10 @@ namespace coterie::cli {
 struct Evidence {
   std::vector<const NodeReport*> reports;  ///< of members, or of all where no map is known
   std::set<std::uint64_t> down;            ///< ids
+  /// Every member that may run has reported on its logs, so a shard that none leads has no leader.
+  bool complete = false;
+  std::set<std::uint64_t> vouched{};             ///< were not asked, and count as responding
+  std::map<std::string, std::string> domains{};  ///< the failure domains of those, by name
 };
 Evidence EvidenceOf(const std::vector<NodeView>& nodes);
 
@@ -35,6 +41,13 @@ struct KeyspaceView {
   std::vector<std::string> reads_at;   ///< nodes that answer reads as promised
   std::vector<std::string> writes_at;  ///< and writes
   std::string sentence;
+  bool unknown = false;  ///< the reports come from no node that could tell whether it is served
+  bool healthy = false;  ///< it is served, and has all its copies
+  std::vector<std::string> pending{};  ///< work that is under way, for people
+  std::optional<DataView> data{};      ///< what it stores outside its shards
+
+  /// Whether all of its data can be read and written.
+  bool IsAvailable() const { return served && (!data || data->unreadable == 0); }
 };
 
 struct ClusterView {
@@ -43,6 +56,7 @@ struct ClusterView {
   std::string cluster;
   std::string
       leader;  ///< main's, by name; "" if no node that answered leads or hears one that does
+  std::vector<ReclamationView> reclamation{};
   bool AllServed() const;
   bool AnyAnswered() const;
   /// Whether a member says that it cannot keep a promise.
@@ -69,6 +83,11 @@ bool Joined(const NodeReport& center, std::uint64_t id, const Evidence& evidence
 /// not in the map count for nothing. `keyspaces`: the newest map's, as the admin door tells them,
 /// or null.
 ClusterView Judge(std::vector<NodeView> nodes, const Json& keyspaces = {});
+
+/// The same verdict by one node's report, which speaks for the nodes that it hears. `domains`: each
+/// node's failure domain, by name.
+std::vector<KeyspaceView> JudgeAlone(const NodeReport& report, const Json& keyspaces,
+                                     std::map<std::string, std::string> domains);
 
 /// One screen for people, without colour, in lines of at most 100 characters where words allow it.
 std::string ClusterText(const ClusterView& view);

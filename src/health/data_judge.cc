@@ -8,6 +8,8 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "client/byte_size.h"
+#include "client/listed.h"
 #include "health/cluster_view.h"
 
 namespace coterie::cli {
@@ -17,12 +19,6 @@ struct DataReport {
   const NodeReport* node = nullptr;
   const Json* data = nullptr;
 };
-
-std::string RoundedBytes(std::int64_t bytes) {
-  const double mebibytes = static_cast<double>(bytes) / (1 << 20);
-  return mebibytes < 1024 ? fmt::format("{:.1f} MiB", mebibytes)
-                          : fmt::format("{:.1f} GiB", mebibytes / 1024);
-}
 
 /// Every node counts the damage that the metadata shows, and adds what only it sees on its disks.
 std::int64_t CountDamage(const std::vector<DataReport>& reports, std::string_view field) {
@@ -63,7 +59,8 @@ DataView CombineReports(const std::vector<DataReport>& reports,
     }
     for (const Json& disk : (*data)["disks"].items()) {
       view.disks.push_back({node->name, disk["path"].Text(), disk["used_bytes"].Int(),
-                            disk["free_bytes"].Int(), disk["problem"].Text()});
+                            disk["free_bytes"].Int(), disk["total_bytes"].Int(),
+                            disk["problem"].Text()});
     }
   }
   view.degraded = std::min(CountDamage(reports, "degraded"), view.total);
@@ -74,9 +71,30 @@ DataView CombineReports(const std::vector<DataReport>& reports,
 
 }  // namespace
 
-std::vector<DataView> JudgeData(const std::vector<NodeView>& nodes) {
-  const Evidence evidence = EvidenceOf(nodes);
-  std::set<std::uint64_t> responding;
+std::vector<ReclamationView> CollectReclamation(const Evidence& evidence) {
+  std::vector<ReclamationView> views;
+  for (const NodeReport* report : evidence.reports) {
+    for (const Json& one : report->raw["reclamation"].items()) {
+      auto view = std::ranges::find(views, one["how"].Text(), &ReclamationView::how);
+      if (view == views.end()) view = views.insert(view, ReclamationView{.how = one["how"].Text()});
+      const std::string& name = one["keyspace"].Text();
+      if (!RangeContains(view->keyspaces, name)) view->keyspaces.push_back(name);
+      if (one["pending"].IsNull()) continue;
+      view->pending.push_back(
+          fmt::format("{} on {}: {}", name, report->name, one["pending"].Text()));
+    }
+  }
+  return views;
+}
+
+std::string ReclamationText(const ReclamationView& reclamation) {
+  const std::string text = Listed(reclamation.keyspaces) + ": " + reclamation.how;
+  return reclamation.pending.empty() ? text
+                                     : text + " Pending: " + Listed(reclamation.pending) + ".";
+}
+
+std::vector<DataView> JudgeData(const Evidence& evidence) {
+  std::set<std::uint64_t> responding = evidence.vouched;
   std::map<std::string, std::vector<DataReport>> by_keyspace;
   for (const NodeReport* report : evidence.reports) {
     responding.insert(report->id);
@@ -99,7 +117,7 @@ std::string DataText(const DataView& data) {
   }
   if (data.degraded > 0) {
     text += fmt::format("; {} lack copies, {} left to repair", data.degraded,
-                        RoundedBytes(data.repair_bytes));
+                        ByteSizeText(data.repair_bytes));
   }
   if (data.unreadable > 0) text += fmt::format("; {} cannot be read", data.unreadable);
   if (!data.current) text += "; a new count is pending";
@@ -109,13 +127,23 @@ std::string DataText(const DataView& data) {
 
 std::string DiskText(const DataView::Disk& disk) {
   return fmt::format("{} {}: {} used, {} free{}", disk.node, disk.path,
-                     RoundedBytes(disk.used_bytes), RoundedBytes(disk.free_bytes),
+                     ByteSizeText(disk.used_bytes), ByteSizeText(disk.free_bytes),
                      disk.problem.empty() ? "" : "; takes no new data: " + disk.problem);
 }
 
 Json DataJson(const DataView& data) {
   Json pending = Json::Array();
   for (const std::string& work : data.pending) pending.Push(work);
+  Json disks = Json::Array();
+  for (const DataView::Disk& disk : data.disks) {
+    Json one = Json::Object();
+    one.Set("node", disk.node)
+        .Set("path", disk.path)
+        .Set("used_bytes", disk.used_bytes)
+        .Set("free_bytes", disk.free_bytes)
+        .Set("problem", disk.problem.empty() ? Json() : Json(disk.problem));
+    disks.Push(std::move(one));
+  }
   Json item = Json::Object();
   item.Set("keyspace", data.keyspace)
       .Set("unit", data.unit)
@@ -125,7 +153,8 @@ Json DataJson(const DataView& data) {
       .Set("unreadable", data.unreadable)
       .Set("repair_bytes", data.repair_bytes)
       .Set("can_lose", data.can_lose ? Json(*data.can_lose) : Json())
-      .Set("pending", std::move(pending));
+      .Set("pending", std::move(pending))
+      .Set("disks", std::move(disks));
   return item;
 }
 

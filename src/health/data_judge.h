@@ -10,6 +10,8 @@
 
 namespace coterie::cli {
 
+struct Evidence;
+
 /// The verdict on the data that a keyspace stores outside its shards, from the "data" of the nodes'
 /// reports. It is the same for every data model.
 struct DataView {
@@ -18,6 +20,7 @@ struct DataView {
     std::string path;
     std::int64_t used_bytes = 0;
     std::int64_t free_bytes = 0;
+    std::int64_t total_bytes = 0;
     std::string problem;  ///< why it takes no data; "": it does
   };
   std::string keyspace;
@@ -36,7 +39,17 @@ struct DataView {
 };
 
 /// One view for each keyspace that a member reports on. Nodes of older releases report on none.
-std::vector<DataView> JudgeData(const std::vector<NodeView>& nodes);
+std::vector<DataView> JudgeData(const Evidence& evidence);
+
+/// How some keyspaces free disk space, for each way that a node short of space reports.
+struct ReclamationView {
+  std::string how;
+  std::vector<std::string> keyspaces{};
+  std::vector<std::string> pending{};  ///< "main on n1: 12 revisions are not compacted"
+};
+std::vector<ReclamationView> CollectReclamation(const Evidence& evidence);
+/// "cart, lock: Delete keys. Pending: ...".
+std::string ReclamationText(const ReclamationView& reclamation);
 
 /// "80 chunks can lose no more nodes; 40 lack copies, 57.2 MiB left to repair".
 std::string DataText(const DataView& data);

@@ -46,6 +46,9 @@ class Judgement {
   }
 
   std::string DomainOf(const std::string& name) const {
+    const auto known = evidence_.domains.find(name);
+    if (known != evidence_.domains.end() && !known->second.empty())
+      return "domain " + known->second;
     const auto report = reports_by_name_.find(name);
     if (report == reports_by_name_.end() || report->second->failure_domain.empty()) {
       return "node " + name;

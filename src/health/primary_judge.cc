@@ -60,6 +60,7 @@ KeyspaceView JudgePrimary(const Json& keyspace, const Evidence& evidence) {
   const std::string primary = leadership["primary"].Text();
   const auto report = std::ranges::find(evidence.reports, primary, &NodeReport::name);
   if (primary.empty() || report == evidence.reports.end() || !LeadsAt(**report, view.name)) {
+    view.unknown = !primary.empty() && report == evidence.reports.end();
     view.sentence = head + "no writes and no reads: " +
                     (primary.empty() ? "its primary is being replaced"
                                      : fmt::format("{}, its primary, does not lead now", primary));

@@ -114,6 +114,7 @@ KeyspaceView JudgeRaft(const KeyspaceReport& keyspace, const Evidence& evidence)
                     .majority = keyspace.replicas / 2 + 1};
   const Witness witness = BestWitness(keyspace.name, evidence);
   if (witness.report == nullptr) {
+    view.unknown = true;
     view.sentence = UnservedSentence(view, false, false);
     return view;
   }

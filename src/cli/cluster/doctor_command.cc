@@ -21,7 +21,7 @@
 #include "client/owner.h"
 #include "client/process.h"
 #include "clock/wall_interval.h"
-#include "health/data_judge.h"
+#include "health/cluster_view.h"
 #include "node/host/memory.h"
 #include "runtime/disk.h"
 #include "runtime/real/process_limits.h"
@@ -149,14 +149,22 @@ void CheckCertificate(const std::string& certs, Findings& findings) {
        "Renew it with `coterie cert issue NAME`; the node reloads it without a restart."});
 }
 
-void CheckData(const std::vector<NodeView>& nodes, Findings& findings) {
-  for (const DataView& data : JudgeData(nodes)) {
-    const Verdict damaged = data.unreadable > 0 ? Verdict::kBad : Verdict::kWarning;
-    findings.push_back(
-        {"redundancy", data.IsHealthy() ? Verdict::kGood : damaged,
-         data.keyspace + ": " + DataText(data),
-         "Stop no node until `coterie status --wait healthy` returns. " + data.hint});
-    for (const DataView::Disk& disk : data.disks) {
+void CheckKeyspaces(const std::vector<NodeView>& nodes, Findings& findings) {
+  const Result<Json> map = NewestMapOf(nodes, "/keyspaces", kPatience);
+  const ClusterView view = Judge(nodes, map ? (*map)["keyspaces"] : Json());
+  for (const ReclamationView& one : view.reclamation)
+    findings.push_back({"freeing space", Verdict::kWarning, ReclamationText(one),
+                        "These deletes work on a full disk."});
+  for (const KeyspaceView& keyspace : view.keyspaces) {
+    // An election may make a keyspace unavailable for a moment; nodes that are down fail the check.
+    const bool lost = keyspace.data && keyspace.data->unreadable > 0;
+    const Verdict damaged = lost ? Verdict::kBad : Verdict::kWarning;
+    findings.push_back({"redundancy", keyspace.healthy ? Verdict::kGood : damaged,
+                        keyspace.sentence,
+                        "Stop no node until `coterie status --wait healthy` returns." +
+                            (keyspace.data ? " " + keyspace.data->hint : std::string())});
+    if (!keyspace.data) continue;
+    for (const DataView::Disk& disk : keyspace.data->disks) {
       if (disk.problem.empty()) continue;
       findings.push_back({"node " + disk.node, Verdict::kWarning, DiskText(disk),
                           "Check the disk, its free space and the node's settings."});
@@ -166,7 +174,7 @@ void CheckData(const std::vector<NodeView>& nodes, Findings& findings) {
 
 /// What the nodes that answer say. Nothing if there is no cluster to ask.
 void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
-  const Result<std::vector<NodeView>> nodes = FindNodes(cluster, kPatience);
+  const Result<std::vector<NodeView>> nodes = FindNodes(cluster, kPatience, /*fresh=*/true);
   if (!nodes) return;
   std::string versions, first;
   bool mixed = false;
@@ -188,8 +196,8 @@ void CheckCluster(const ClusterChoice& cluster, Findings& findings) {
                           condition.name + ": " + condition.meaning, condition.hint});
     }
   }
-  CheckData(*nodes, findings);
   if (versions.empty()) return;
+  CheckKeyspaces(*nodes, findings);
   findings.push_back({"versions", mixed ? Verdict::kWarning : Verdict::kGood, versions,
                       "Finish the rolling upgrade: new features stay disabled until every node "
                       "runs the new version."});

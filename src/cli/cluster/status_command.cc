@@ -16,7 +16,6 @@
 #include "client/cluster_nodes.h"
 #include "client/process.h"
 #include "health/cluster_view.h"
-#include "health/data_judge.h"
 
 namespace coterie::cli {
 namespace {
@@ -53,7 +52,7 @@ struct Seen {
 Seen Look(const StatusOptions& options) {
   // A node answers from what it knows by itself, so silence means trouble, not a slow majority.
   constexpr Duration kPatience = 800ms;
-  Result<std::vector<NodeView>> nodes = FindNodes(options.cluster, kPatience);
+  Result<std::vector<NodeView>> nodes = FindNodes(options.cluster, kPatience, /*fresh=*/true);
   if (!nodes && ExitCodeFor(nodes.error()) == kExitCannotConnect) {
     return {.code = kExitCannotConnect, .text = {}, .not_found = nodes.error()};
   }
@@ -68,11 +67,10 @@ Seen Look(const StatusOptions& options) {
   seen.text = options.format == OutputFormat::kJson
                   ? ClusterJson(view).ToText(/*indented=*/true) + "\n"
                   : ClusterText(view);
-  const bool unreadable = std::ranges::any_of(
-      JudgeData(view.nodes), [](const DataView& data) { return data.unreadable > 0; });
+  const bool available = std::ranges::all_of(view.keyspaces, &KeyspaceView::IsAvailable);
   if (!view.AnyAnswered()) {
     seen.code = kExitCannotConnect;
-  } else if (!view.AllServed() || view.AnyCritical() || unreadable) {
+  } else if (!view.AllServed() || view.AnyCritical() || !available) {
     seen.code = kExitPromise;
   }
   return seen;

@@ -1,0 +1,108 @@
+#include "health/shard_judge.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+
+#include "client/listed.h"
+#include "health/keyspace_judge.h"
+#include "health/primary_judge.h"
+#include "health/raft_judge.h"
+#include "keyspace/traits.h"
+
+namespace coterie::cli {
+namespace {
+
+/// What the nodes say about the Raft groups of one keyspace.
+struct Logs {
+  std::int64_t unled = 0;   ///< shards that no node leads; 0 unless every member has said
+  bool leaderless = false;  ///< some replica has known no leader for longer than an election takes
+  std::set<std::string> behind{};  ///< nodes that are up and still catching up
+};
+
+Logs LogsOf(const std::string& keyspace, const Evidence& evidence) {
+  Logs logs;
+  std::int64_t shards = 0, led = 0;
+  for (const NodeReport* report : evidence.reports) {
+    for (const Json& log : report->raw["logs"].items()) {
+      if (log["keyspace"].Text() != keyspace) continue;
+      shards = std::max(shards, log["shards"].Int());
+      led += log["led"].Int();
+      logs.leaderless = logs.leaderless || log["leaderless"].Int() > 0;
+      for (const Json& id : log["behind"].items()) {
+        const auto peer =
+            std::ranges::find(report->peers, static_cast<std::uint64_t>(id.Int()), &PeerReport::id);
+        if (peer != report->peers.end() && Joined(*report, *peer, evidence)) {
+          logs.behind.insert(peer->name);
+        }
+      }
+    }
+  }
+  if (evidence.complete) logs.unled = std::max<std::int64_t>(shards - led, 0);
+  return logs;
+}
+
+/// Replicas that reach each other are not enough: a shard needs a leader, and a replica that is
+/// behind cannot acknowledge a write in the place of another.
+void JudgeLogs(const Logs& logs, KeyspaceView& view) {
+  view.healthy =
+      view.served && view.reachable >= view.replicas && logs.unled == 0 && logs.behind.empty();
+  if (!logs.behind.empty())
+    view.pending.push_back("catching up: " + Listed({logs.behind.begin(), logs.behind.end()}));
+  if (!view.served) return;
+  if (logs.unled > 0 && logs.leaderless) {
+    view.served = false;
+    view.can_lose = 0;
+    view.reads_at.clear();
+    view.writes_at.clear();
+    view.sentence =
+        fmt::format("{} ({}): no writes and no reads in {} {} without a leader", view.name,
+                    view.replication, logs.unled, logs.unled == 1 ? "shard" : "shards");
+  } else if (!logs.behind.empty()) {
+    view.sentence += fmt::format("; stop no other node until {} {} caught up",
+                                 Listed({logs.behind.begin(), logs.behind.end()}),
+                                 logs.behind.size() == 1 ? "has" : "have");
+  }
+}
+
+}  // namespace
+
+KeyspaceView JudgeShards(const Json& declared, const Evidence& evidence) {
+  const PlacedKeyspace placed = ParsePlacedKeyspace(declared);
+  const keyspace::Traits* const kind = keyspace::FindTraits(placed.replication);
+  KeyspaceView view;
+  if (kind != nullptr && kind->appointed) {
+    view = JudgePrimary(declared, evidence);
+  } else if (kind != nullptr && kind->agreement == keyspace::Agreement::kLog && !placed.by_range) {
+    view = JudgeRaft({placed.name, placed.replication, placed.replicas}, evidence);
+  } else {
+    view = JudgePlaced(placed, evidence);
+  }
+  JudgeLogs(LogsOf(view.name, evidence), view);
+  // A Raft group is judged by its own voters, which follow a raised replica count only later.
+  if (view.served && view.replicas < placed.replicas) {
+    view.healthy = false;
+    view.sentence += fmt::format("; it is growing to {} replicas", placed.replicas);
+  }
+  if (placed.joining > 0)
+    view.pending.push_back(fmt::format("replicas being copied: {}", placed.joining));
+  return view;
+}
+
+KeyspaceView JudgeShardsWithoutMap(const KeyspaceReport& keyspace, const Evidence& evidence) {
+  const keyspace::Traits* const kind = keyspace::FindTraits(keyspace.replication);
+  if (kind == nullptr || kind->agreement != keyspace::Agreement::kLog) {
+    return {.name = keyspace.name,
+            .replication = keyspace.replication,
+            .replicas = keyspace.replicas,
+            .sentence = fmt::format("{} ({}): replica placement is unknown", keyspace.name,
+                                    keyspace.replication),
+            .unknown = true};
+  }
+  KeyspaceView view = JudgeRaft(keyspace, evidence);
+  JudgeLogs(LogsOf(view.name, evidence), view);
+  return view;
+}
+
+}  // namespace coterie::cli
