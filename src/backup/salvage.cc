@@ -8,9 +8,7 @@
 #include <utility>
 
 #include "client/process.h"
-#include "keyspace/salvage.h"
-#include "keyspace/streams.h"
-#include "keyspace/traits.h"
+#include "keyspace/promise.h"
 
 namespace coterie::cli {
 namespace {
@@ -18,10 +16,6 @@ namespace {
 constexpr Duration kSurvivorTimeout = 20s;
 constexpr Duration kSurvivorPause = 500ms;
 constexpr int kSurvivorAttempts = 3;
-
-bool HasStreams(const Json& keyspace) {
-  return keyspace["partition"].Text() == ToText(keyspace::Partition::kByStream);
-}
 
 bool IsActiveReplica(const Json& keyspace, std::int64_t shard, const NodeView& node) {
   for (const Json& each : keyspace["shards"].items()) {
@@ -35,14 +29,15 @@ bool IsActiveReplica(const Json& keyspace, std::int64_t shard, const NodeView& n
 }
 
 /// Waits while the node applies committed entries, as after a restart. If it runs an older version,
-/// the result is the cluster map's.
+/// the result is the cluster map's, and `method` stays as it is.
 std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& node,
-                                         const Json& keyspace) {
+                                         const Json& keyspace, Json& method) {
   std::vector<SurvivingReplica> replicas;
   for (std::int64_t backlog_before = INT64_MAX;; SleepFor(kSurvivorPause)) {
     const auto listed = AskSurvivor(session, node, keyspace["name"].Text(), "salvage=replicas");
     if (!listed) break;
     const Json document = Json::Parse(*listed).value_or(Json());
+    method = document["method"];
     replicas.clear();
     std::int64_t backlog = 0;
     for (const Json& each : document["replicas"].items()) {
@@ -52,7 +47,8 @@ std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& 
                                 : !IsActiveReplica(keyspace, each["shard"].Int(), node)) {
         continue;
       }
-      replicas.push_back({&node, each["shard"].Int(), each["applied"].Int(), each["last"].Int()});
+      replicas.push_back(
+          {&node, each["shard"].Int(), each["applied"].Int(), each["unapplied_commands"].Int()});
     }
     if (backlog == 0 || backlog >= backlog_before) return replicas;
     backlog_before = backlog;
@@ -67,7 +63,8 @@ std::vector<SurvivingReplica> ReplicasOn(AdminSession& session, const NodeView& 
 
 /// For a keyspace that one node reads whole: chooses the node with the highest revision.
 void ChooseOneSurvivor(AdminSession& session, const std::vector<NodeView>& survivors,
-                       SalvagePlan& plan) {
+                       const std::string& shards, SalvagePlan& plan) {
+  plan.sources.clear();
   const std::string path = fmt::format("/keyspaces/{}/backup", plan.keyspace["name"].Text());
   std::int64_t furthest = -1;
   for (const NodeView& node : survivors) {
@@ -76,7 +73,7 @@ void ChooseOneSurvivor(AdminSession& session, const std::vector<NodeView>& survi
           {.node = node.admin, .method = "POST", .path = path, .query = std::move(query)},
           kSurvivorTimeout);
     };
-    const auto begun = ask("alone=1");
+    const auto begun = ask("alone=1&shards=" + shards);
     if (!begun) {
       if (begun.error().code != ErrorCode::kNotReplica) plan.why_lost = begun.error().message;
       continue;
@@ -85,7 +82,7 @@ void ChooseOneSurvivor(AdminSession& session, const std::vector<NodeView>& survi
     std::ignore = ask(fmt::format("cut={}&end=1", cut["cut"].Text()));
     if (cut["revision"].Int() <= furthest) continue;
     furthest = cut["revision"].Int();
-    plan.sources = {{node.name, node.admin, ""}};
+    plan.sources = {{node.name, node.admin, shards}};
     plan.moment = cut["moment"].Text();
   }
   std::erase_if(plan.replicas, [&plan](const SurvivingReplica& replica) {
@@ -119,37 +116,33 @@ std::vector<std::int64_t> ChooseShardSources(SalvagePlan& plan,
   return lost;
 }
 
-/// The first source also saves the list of streams and the consumer groups' offsets, which are in
-/// the default stream keyspace.
-void PlanStreamLists(AdminSession& session, const std::vector<NodeView>& survivors,
-                     const Json& keyspaces, SalvagePlan& plan) {
+/// The first source also saves the catalog, which the cut of the first shard has. `method`: what
+/// that node has said; null if it runs an older version.
+void PlanCatalog(const Json& method, SalvagePlan& plan) {
   const std::int64_t first = plan.keyspace["shards"].items().front()["id"].Int();
   if (plan.replicas.front().shard != first)
     plan.sources.front().shards += fmt::format(",{}", first);
-  if (plan.replicas.front().applied == 0) {
+  if (method.IsNull()) {
     plan.losses.push_back(
         fmt::format("The offsets of consumer groups are missing: {} runs an older version.",
                     plan.sources.front().name));
   }
-  for (const Json& groups : keyspaces.items()) {
-    if (groups["name"].Text() != keyspace::kStreamKeyspace) continue;
-    const std::vector<Json>& shards = groups["shards"].items();
-    bool has_list = false;
-    for (const NodeView& node : survivors) {
-      const std::vector<SurvivingReplica> replicas = ReplicasOn(session, node, groups);
-      has_list =
-          has_list || (!replicas.empty() && replicas.front().shard == shards.front()["id"].Int());
-      if (node.name != plan.sources.front().name || replicas.size() >= shards.size()) continue;
-      plan.losses.push_back(fmt::format(
-          "The offsets of some consumer groups may be missing: {} has {} of the {} shards that "
-          "store them.",
-          node.name, replicas.size(), shards.size()));
-    }
-    if (!has_list) {
-      plan.losses.emplace_back(
-          "The list of streams is lost. Only the streams that a survivor remembers are saved.");
-    }
-  }
+  for (const Json& loss : method["catalog_losses"].items()) plan.losses.push_back(loss.Text());
+}
+
+/// Nodes of format version 10 do not say how a keyspace is salvaged. Those that they cannot read
+/// fail when they are saved.
+Json MethodOfOlderNodes(const Json& keyspace) {
+  const std::string& partition = keyspace["partition"].Text();
+  const bool streams = partition == ToText(keyspace::Partition::kByStream);
+  const bool whole = partition == "token" || (!streams && keyspace["shards"].items().size() == 1);
+  Json method = Json::Object();
+  method.Set("source", partition == "range" ? "pages"
+                       : whole              ? "one_node"
+                                            : "each_shard")
+      .Set("contents", "records")
+      .Set("has_catalog", streams);
+  return method;
 }
 
 }  // namespace
@@ -176,9 +169,9 @@ Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
 void WarnOfUnappliedEntries(const std::vector<SurvivingReplica>& replicas,
                             BackedUpKeyspace& saved) {
   std::int64_t entries = 0;
-  for (const SurvivingReplica& replica : replicas)
-    entries += std::max<std::int64_t>(replica.last - replica.applied, 0);
+  for (const SurvivingReplica& replica : replicas) entries += replica.unapplied_commands;
   if (entries == 0) return;
+  saved.partial = true;
   saved.warnings.push_back(fmt::format(
       "Log entries that are not known to be committed were left out: {}. They may include the last "
       "acknowledged writes.",
@@ -186,64 +179,53 @@ void WarnOfUnappliedEntries(const std::vector<SurvivingReplica>& replicas,
 }
 
 SalvagePlan PlanSalvage(AdminSession& session, const std::vector<NodeView>& survivors,
-                        const Json& keyspace, const Json& keyspaces) {
-  SalvagePlan plan{.keyspace = keyspace, .why_lost = "no reachable node has a replica"};
-  for (const NodeView& node : survivors) plan.survivors.push_back(&node);
-  const std::string& replication = keyspace["replication"].Text();
-  const keyspace::Traits* const traits = keyspace::FindTraits(replication);
-  if (traits == nullptr) {
-    plan.why_lost = "this version does not know its replication protocol";
+                        const Json& keyspace) {
+  SalvagePlan plan{.keyspace = keyspace,
+                   .why_lost = "no reachable node has a replica",
+                   .method = MethodOfOlderNodes(keyspace)};
+  std::map<std::string, Json> methods;  // by node
+  for (const NodeView& node : survivors) {
+    plan.survivors.push_back(&node);
+    Json& method = methods[node.name];
+    std::ranges::copy(ReplicasOn(session, node, keyspace, method),
+                      std::back_inserter(plan.replicas));
+    if (!method.IsNull()) plan.method = method;
+  }
+  const std::string source = plan.method["source"].Text();
+  if (source != "pages" && source != "one_node" && source != "each_shard") {
+    plan.why_lost = source == "none" ? plan.method["caveat"].Text() : "this version cannot read it";
     return plan;
   }
-  if (traits->model == keyspace::Model::kRegisters || replication == "pbft") {
-    plan.why_lost = fmt::format("a majority is needed to read a {} keyspace", replication);
-    plan.salvageable = false;
-    return plan;
-  }
-  for (const NodeView& node : survivors)
-    std::ranges::copy(ReplicasOn(session, node, keyspace), std::back_inserter(plan.replicas));
-  const std::string& partition = keyspace["partition"].Text();
   std::vector<SurvivingReplica> chosen;
-  if (partition == "range") {
-    // SalvageRanges goes by the bounds that the replicas have, which the map may not show.
-    ChooseShardSources(plan, chosen);
-    return plan;
-  }
-  const bool streams = HasStreams(keyspace);
-  if (partition == "token" || (!streams && traits->model != keyspace::Model::kCells)) {
-    ChooseOneSurvivor(session, survivors, plan);
-    return plan;
-  }
   const std::vector<std::int64_t> lost = ChooseShardSources(plan, chosen);
-  plan.replicas = std::move(chosen);
+  // SalvageRanges goes by the bounds that the replicas have, which the map may not show.
+  if (source == "pages" || chosen.empty()) return plan;
   if (!lost.empty()) {
     plan.losses.push_back(fmt::format("The {} of these shards are missing: {}.",
-                                      streams ? "records in the partitions" : "keys",
-                                      fmt::join(lost, ", ")));
+                                      plan.method["contents"].Text(), fmt::join(lost, ", ")));
   }
-  if (streams && !plan.sources.empty()) PlanStreamLists(session, survivors, keyspaces, plan);
+  if (source == "one_node") {
+    std::string shards;
+    for (const SurvivingReplica& replica : chosen)
+      shards += fmt::format("{}{}", shards.empty() ? "" : ",", replica.shard);
+    ChooseOneSurvivor(session, survivors, shards, plan);
+    return plan;
+  }
+  plan.replicas = std::move(chosen);
+  if (plan.method["has_catalog"].Bool()) PlanCatalog(methods[plan.sources.front().name], plan);
   return plan;
 }
 
 Result<BackedUpKeyspace> Salvage(AdminSession& session, const ClusterChoice& cluster,
                                  const SalvagePlan& plan, OpenBackup& backup) {
-  if (plan.keyspace["partition"].Text() == "range") return SalvageRanges(session, plan, backup);
+  if (plan.method["source"].Text() == "pages") return SalvageRanges(session, plan, backup);
   const BackupCopy copy{.session = session, .cluster = cluster, .survivors = plan.sources};
   COT_ASSIGN(BackedUpKeyspace saved, CopyOut(copy, plan.keyspace, &backup));
   saved.warnings = plan.losses;
-  // A cut of tables reads from all nodes that it can reach, and names the other shards.
-  const std::string& moment = saved.parts.front().moment;
-  if (const std::size_t at = moment.find(keyspace::kWithoutShards); at != moment.npos) {
-    saved.warnings.push_back(fmt::format("The rows of these shards are missing: {}.",
-                                         moment.substr(at + keyspace::kWithoutShards.size())));
-  }
   saved.partial = !saved.warnings.empty();
   WarnOfUnappliedEntries(plan.replicas, saved);
-  if (HasStreams(plan.keyspace) && plan.replicas.size() > 1) {
-    saved.warnings.emplace_back(
-        "Kafka transactions that were open are aborted. One that was committing may be saved in "
-        "only some of its partitions.");
-  }
+  const std::string& caveat = plan.method["caveat"].Text();
+  if (!caveat.empty() && plan.replicas.size() > 1) saved.warnings.push_back(caveat);
   return saved;
 }
 

@@ -12,9 +12,9 @@ namespace coterie::cli {
 struct SurvivingReplica {
   const NodeView* node = nullptr;
   std::int64_t shard = 0;
-  // Log indexes; 0 if the shard has no log, or the node runs an older version.
+  // 0 if the shard has no log, or the node runs an older version.
   std::int64_t applied = 0;
-  std::int64_t last = 0;
+  std::int64_t unapplied_commands = 0;
 };
 
 /// Where a keyspace will be read from.
@@ -25,14 +25,13 @@ struct SalvagePlan {
   std::vector<BackupSource> sources{};       ///< none: the keyspace is lost
   std::string moment{};
   std::string why_lost{};
-  /// False: only a majority knows the values of such a keyspace, so its loss is no failure.
-  bool salvageable = true;
+  Json method{};  ///< how its data model wants to be read: a node::SalvageMethod
   std::vector<std::string> losses{};  ///< as sentences; empty: every shard has a source
 };
 
-/// `survivors` have reports, and outlive the plan. `keyspaces`: all of the cluster map.
+/// `survivors` have reports, and outlive the plan.
 SalvagePlan PlanSalvage(AdminSession& session, const std::vector<NodeView>& survivors,
-                        const Json& keyspace, const Json& keyspaces);
+                        const Json& keyspace);
 
 /// Writes the keyspace into `backup`; the result's warnings say what is missing or in doubt.
 /// Requires: the plan has sources. Errors: as CopyOut.
@@ -45,7 +44,7 @@ Result<BackedUpKeyspace> Salvage(AdminSession& session, const ClusterChoice& clu
 Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
                                 const std::string& keyspace, const std::string& query,
                                 const std::string& body = {});
-/// Adds a warning if the logs of these replicas have entries that were not applied.
+/// Marks `saved` as partial if the logs of these replicas have commands that were not applied.
 void WarnOfUnappliedEntries(const std::vector<SurvivingReplica>& replicas, BackedUpKeyspace& saved);
 /// Salvage for a range keyspace.
 Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan& plan,

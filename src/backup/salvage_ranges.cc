@@ -11,6 +11,7 @@
 
 #include "backup/object_audit.h"
 #include "backup/salvage.h"
+#include "backup/sql_repair.h"
 #include "backup/surviving_ranges.h"
 #include "backup/writer.h"
 #include "base/coding.h"
@@ -292,11 +293,11 @@ void WarnOfSkew(const SurvivingRanges& ranges, bool is_database, BackedUpKeyspac
                                              : "Its shards may be at different points in time"));
   }
   if (is_database && (changed || several || saved.partial)) {
-    saved.warnings.push_back(fmt::format(
-        "Indexes may be wrong and constraints violated. After the restore, run `createdb "
-        "{0}_checked && pg_dump {0} | psql -q {0}_checked`, which rebuilds the indexes and prints "
-        "each violated constraint, and use only the copy.",
-        saved.name));
+    MarkForSqlRepair(saved);
+    saved.warnings.emplace_back(
+        "Indexes may be wrong and constraints violated. The restore rebuilds the indexes and lists "
+        "each violated constraint. Sequences may be behind their tables, and materialized views "
+        "may differ from theirs.");
   }
 }
 
@@ -336,8 +337,8 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
   for (std::size_t i = 0; i < replicas.size(); ++i) {
     if (replicas[i].used) used.push_back(plan.replicas[i]);
   }
-  WarnOfUnappliedEntries(used, saved);
   WarnOfSkew(ranges, found.is_database(), saved);
+  WarnOfUnappliedEntries(used, saved);
   return saved;
 }
 

@@ -71,14 +71,14 @@ Status Confirm(const RecoverOptions& options) {
 }
 
 /// Prints the outcome of each keyspace, and adds it to the backup's note. Returns the keyspaces
-/// that are lost in whole or in part, other than those that can never be salvaged.
+/// that are lost in whole or in part.
 std::vector<std::string> SaveKeyspaces(AdminSession& session, const RecoverOptions& options,
                                        const std::vector<SalvagePlan>& plans, OpenBackup& backup) {
   std::vector<std::string> incomplete;
   for (const SalvagePlan& plan : plans) {
     const std::string& name = plan.keyspace["name"].Text();
     if (plan.sources.empty()) {
-      if (plan.salvageable) incomplete.push_back(name);
+      incomplete.push_back(name);
       continue;
     }
     Result<BackedUpKeyspace> saved = Salvage(session, options.cluster, plan, backup);
@@ -126,7 +126,7 @@ Result<std::vector<std::string>> RecoverInto(const RecoverOptions& options) {
   }
   std::vector<SalvagePlan> plans;
   for (const Json& keyspace : map["keyspaces"].items()) {
-    plans.push_back(PlanSalvage(*session, survivors, keyspace, map["keyspaces"]));
+    plans.push_back(PlanSalvage(*session, survivors, keyspace));
   }
   const std::string told = Describe(plans, silent, refusing);
   fmt::print("{}", told);
@@ -155,7 +155,8 @@ int Recover(const RecoverOptions& options) {
       "new data\ndirectories, and run there: coterie backup restore {0}\n",
       options.dir);
   if (incomplete->empty()) return kExitOk;
-  fmt::print(stderr, "Data is missing from: {}. Restore it from your last regular backup.\n",
+  fmt::print(stderr,
+             "Data is or may be missing from: {}. Compare it with your last regular backup.\n",
              Listed(*incomplete));
   return kExitCheckFailed;
 }
