@@ -74,6 +74,8 @@ enum class Feature : std::uint8_t {
   kCommandOptions,         ///< kv::CommandOptions on a proposal
   kServiceHostNames,       ///< host names in the URLs of external services
   kReclaimingWrites,       ///< the mark of a deletion's puts, which a full disk admits
+  kRestoreSteps,           ///< the mark of a keyspace's restore; restores of one table
+  kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kCount,                  ///< not a feature
 };
 
@@ -149,6 +151,8 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kCommandOptions, 10},
     {Feature::kServiceHostNames, 10},
     {Feature::kReclaimingWrites, 11},
+    {Feature::kRestoreSteps, 11},
+    {Feature::kRestoredAccessKeys, 11},
 };
 
 static_assert(
