@@ -42,6 +42,9 @@ struct User {
   /// What of Redis's commands and channels it may use, as ACL SETUSER says it; "": all. Who has
   /// such a rule is served by that door alone: the others could not heed it.
   std::string redis_rules;
+  /// XORed with its derived access key, so that it keeps the key that it had in a backup
+  /// (node/access/access_key.h); "": none. In a backup, which has no secret, it is the key itself.
+  std::string access_key_mask{};
   friend bool operator==(const User&, const User&) = default;
 };
 

@@ -47,6 +47,7 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_any_password(user.any_password);
   out->set_since(user.since);
   out->set_redis_rules(user.redis_rules);
+  out->set_access_key_mask(user.access_key_mask);
 }
 
 User FromProto(const control::User& from) {
@@ -63,6 +64,7 @@ User FromProto(const control::User& from) {
   user.any_password = from.any_password();
   user.since = from.since();
   user.redis_rules = from.redis_rules();
+  user.access_key_mask = from.access_key_mask();
   return user;
 }
 
