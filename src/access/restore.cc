@@ -31,6 +31,7 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
     (added ? done.users : done.kept).push_back(name);
     if (!added) continue;
     place->second.since = users.revision + 1;
+    place->second.access_key_mask.clear();
     for (const std::string& role : user.roles) {
       if (IsSame(role, users, copy)) continue;
       place->second.roles.erase(role);
@@ -49,8 +50,10 @@ Restored Restore(Users& users, const Users& copy, std::string secret) {
 Users CopyFor(const Users& users, bool passwords) {
   Users copy = users;
   copy.secret.clear();
-  if (passwords) return copy;
-  for (auto& [name, user] : copy.users) user.password = {};
+  for (auto& [name, user] : copy.users) {
+    user.access_key_mask.clear();
+    if (!passwords) user.password = {};
+  }
   return copy;
 }
 

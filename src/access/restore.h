@@ -26,7 +26,7 @@ struct Restored {
 Restored Restore(Users& users, const Users& copy, std::string secret);
 
 /// What of `users` a backup may have that anybody reads: without passwords, if `passwords` is
-/// false; never with the secret that signs tokens.
+/// false; never with the secret that signs tokens, or with masks of access keys.
 Users CopyFor(const Users& users, bool passwords);
 
 }  // namespace coterie::access

@@ -40,6 +40,16 @@ TEST(Restore, WithoutPasswords) {
   EXPECT_TRUE(users.Find("ann")->roles.contains("ops"));
 }
 
+// A mask fits only the secret of its own cluster, so it neither leaves that nor enters another.
+TEST(Restore, MasksOfAccessKeysStayBehind) {
+  Users source = Backup();
+  source.users.at("ann").access_key_mask = "mask";
+  EXPECT_EQ(CopyFor(source, /*passwords=*/false).Find("ann")->access_key_mask, "");
+  Users users;
+  EXPECT_TRUE(Restore(users, source, "secret").enabled);
+  EXPECT_EQ(users.Find("ann")->access_key_mask, "");
+}
+
 // A role of the same name that allows something else is not what the user had.
 TEST(Restore, NobodyGetsMore) {
   Users users;

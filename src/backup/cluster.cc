@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "client/listed.h"
@@ -80,7 +81,10 @@ std::string ClusterText(const BackupManifest& manifest) {
   if (users["users"].Int() + users["roles"].Int() > 0) {
     text = fmt::format(
         "{} and {}{}", Counted(users["users"].Int(), "user"), Counted(users["roles"].Int(), "role"),
-        users["passwords"].Bool() ? "" : ", without passwords (the backup is not encrypted)");
+        users["passwords"].Bool()
+            ? ""
+            : ", without passwords (the backup is not encrypted), so a restore also changes "
+              "their S3 and SQS access keys");
   }
   const auto settings = static_cast<std::int64_t>(manifest.settings["told"].items().size());
   return fmt::format("{}; {}", text, Counted(settings, "setting"));
@@ -105,6 +109,15 @@ Result<std::string> RestoreUsers(const ClusterChoice& cluster, const BackupManif
     text +=
         "The backup is not encrypted, so it has no passwords. Set them with `coterie user password "
         "NAME`; client certificates still work.\n";
+  }
+  const std::vector<std::string> with_keys = Texts(done["access_keys"]);
+  std::vector<std::string> changed = Texts(done["users"]);
+  std::erase_if(changed,
+                [&](const std::string& name) { return std::ranges::count(with_keys, name) > 0; });
+  if (!changed.empty()) {
+    text += fmt::format(
+        "These users have new S3 and SQS access keys, which `coterie fs access-key` shows: {}.\n",
+        Listed(changed));
   }
   text += done["enabled"].Bool()
               ? "Authentication is enabled: pass --user NAME or set COTERIE_USER.\n"

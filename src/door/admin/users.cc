@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "access/restore.h"
+#include "base/feature.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "node/access/access_key.h"
@@ -20,6 +21,8 @@ using Edit = node::AccessControl::Edit;
 using Texts = std::map<std::string, std::string, std::less<>>;
 
 constexpr Duration kExchangePatience = 10s;
+/// A new cluster reaches its newest format version within this time.
+constexpr Duration kNewClusterTimeout = 5s;
 constexpr std::size_t kExchangesMax = 256;
 constexpr std::size_t kLinesMax = 10'000;
 constexpr std::int64_t kTokenMax = 366 * 86'400;
@@ -131,8 +134,10 @@ runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
 
 /// All users and roles, for a backup.
 net::HttpResponse CopyUsers(const Users& users, bool passwords) {
+  Users saved = access::CopyFor(users, passwords);
+  if (passwords) node::ExportAccessKeys(users, saved);
   control::Users copy;
-  node::ToProto(access::CopyFor(users, passwords), &copy);
+  node::ToProto(saved, &copy);
   return JsonReply({{"users", users.users.size()},
                     {"roles", users.roles.size()},
                     {"passwords", passwords},
@@ -148,9 +153,22 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
   }
   const Users from = node::FromProto(message);
   const std::string secret = security::RandomBytes(kSecretBytes);
+  node::Control* const cluster = call->parts.control;
+  const auto may_keep_keys = [cluster] {
+    return cluster != nullptr &&
+           HasFeature(cluster->map()->active_version, Feature::kRestoredAccessKeys);
+  };
+  const bool has_keys = std::ranges::any_of(
+      from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
+  const Instant until = call->Now() + kNewClusterTimeout;
+  while (has_keys && cluster != nullptr && !may_keep_keys() && call->Now() < until)
+    co_await cluster->changed().WaitUntil(until);
+  call->deadline = call->Now() + call->node.config().request_timeout;
   access::Restored done;
+  std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) {
     done = access::Restore(users, from, secret);
+    if (may_keep_keys()) with_keys = node::ImportAccessKeys(from, done.users, users);
     return access::Refusal::kNone;
   };
   COT_CO_TRY(co_await ApplyEdit(call, restore));
@@ -158,6 +176,7 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
                        {"roles", json::ArrayOf(done.roles)},
                        {"kept", json::ArrayOf(done.kept)},
                        {"withheld", json::ArrayOf(done.withheld)},
+                       {"access_keys", json::ArrayOf(with_keys)},
                        {"enabled", done.enabled}});
 }
 

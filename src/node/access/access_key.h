@@ -1,13 +1,10 @@
 #pragma once
 
-#include <fmt/format.h>
-
 #include <optional>
 #include <string>
+#include <vector>
 
-#include "base/coding.h"
 #include "node/access/access_control.h"
-#include "security/scram.h"
 
 namespace coterie::node {
 
@@ -19,13 +16,14 @@ struct AccessKey {
 
 /// The secret is derived and not stored, so it changes with the user's password, and when all
 /// tokens are revoked. nullopt: there is no such user, or it is disabled.
-inline std::optional<AccessKey> AccessKeyOf(const access::Users& users, const std::string& name) {
-  const access::User* const user = users.Find(name);
-  if (user == nullptr || user->disabled || users.secret.empty()) return std::nullopt;
-  // With a key of its own, since SCRAM shows part of the cluster's signature of any unknown name.
-  const std::string secret =
-      security::Sign(users.secret + "access key", fmt::format("{} {}", user->since, name));
-  return AccessKey{{name, user->since}, Hex(secret).substr(0, 40)};
-}
+std::optional<AccessKey> AccessKeyOf(const access::Users& users, const std::string& name);
+
+/// Adds the users' access keys to `copy`, which is from access::CopyFor, for an encrypted backup.
+void ExportAccessKeys(const access::Users& users, access::Users& copy);
+/// Gives the `restored` users the access keys that `copy` has of them, and returns the names of
+/// those. Requires: Feature::kRestoredAccessKeys.
+std::vector<std::string> ImportAccessKeys(const access::Users& copy,
+                                          const std::vector<std::string>& restored,
+                                          access::Users& users);
 
 }  // namespace coterie::node
