@@ -32,6 +32,9 @@ class ControlKeyspace final : public Control, public UserStore, public OperatorC
   // Control
   placement::ClusterMapPtr map() const override { return state_.map(); }
   runtime::Notification& changed() override { return state_.changed(); }
+  bool IsBeingRestored(const std::string& keyspace) const override {
+    return HasRestoreMark(*state_.policy(), keyspace);
+  }
   runtime::Task<Status> CreateKeyspace(keyspace::Promise promise, Instant deadline) override;
   runtime::Task<Status> DropKeyspace(std::string name, Instant deadline) override;
   runtime::Task<Status> ChangeSchema(std::string keyspace, ShardId first_shard,

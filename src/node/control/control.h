@@ -21,6 +21,8 @@ class Control {
   virtual placement::ClusterMapPtr map() const = 0;
   /// Notified after every new map.
   virtual runtime::Notification& changed() = 0;
+  /// As of map(). While this holds, background work must not change the keyspace's data.
+  virtual bool IsBeingRestored(const std::string& /*keyspace*/) const { return false; }
 
   /// Who leads the control keyspace, as far as this node knows; 0: nobody.
   struct Leader {

@@ -27,6 +27,9 @@ class LaneControl final : public Control, public UserStore {
 
   placement::ClusterMapPtr map() const override { return state_.map(); }
   runtime::Notification& changed() override { return state_.changed(); }
+  bool IsBeingRestored(const std::string& keyspace) const override {
+    return HasRestoreMark(*state_.policy(), keyspace);
+  }
   runtime::Task<Status> Newest(Instant deadline) override;
   access::UsersPtr users() const override { return state_.users(); }
   runtime::Task<Status> ReplaceUsers(access::UsersPtr next, Instant deadline) override;
