@@ -61,7 +61,8 @@ using Step = Task<FileResult<bool>> (*)(Metadata*, const txn::Item*);
 
 Task<void> RepeatStep(Service* service, Step step, const txn::Item* row, FileStatus* failure) {
   FileResult<bool> ended = false;
-  while (*failure && ended && !*ended) ended = co_await Transact(service, step, row);
+  while (*failure && ended && !*ended && !service->IsBeingRestored())
+    ended = co_await Transact(service, step, row);
   if (!ended) *failure = std::unexpected(ended.error());
 }
 
@@ -180,6 +181,7 @@ Task<FileStatus> CollectBlobs(Service* service) {
 
 Task<FileStatus> EnforceBucketRules(Service* service) {
   COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(service));
+  if (service->IsBeingRestored()) co_return FileStatus();
   for (const Bucket& bucket : buckets) {
     if (bucket.lifecycle().empty() && bucket.bytes_max() == 0) continue;
     RulePass pass(*service, bucket);

@@ -93,7 +93,8 @@ Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_f
   runtime::World& world = host_.world;
   const Duration least = std::min(kPassIntervalMin, first_.config().chunk_repair_delay);
   for (std::string reported;;) {
-    while (first_.generation() == 0) co_await host_.operators.changed().Wait();
+    while (first_.generation() == 0 || first_.IsBeingRestored())
+      co_await host_.operators.changed().Wait();
     const Instant began = world.Now();
     const std::uint64_t findings = census_.findings();
     const FileStatus passed = co_await pass();

@@ -106,7 +106,7 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
   const std::vector keys{RowKey(Table::kChunks, id),
                          RowKey(Table::kGarbage, id.substr(0, kIdBytes))};
   COT_CO_ASSIGN(const auto rows, co_await Transact<kReadOnly>(&service_, ReadRows, keys));
-  if (!rows[0] || rows[1]) co_return FileStatus();
+  if (!rows[0] || rows[1] || service_.IsBeingRestored()) co_return FileStatus();
   COT_CO_ASSIGN(Chunk chunk, ParseChunk(*rows[0]));
   Metrics& metrics = service_.world().metrics();
   bool damaged = false;

@@ -40,6 +40,10 @@ std::uint64_t Service::generation() const {
   return view.keyspace == nullptr ? 0 : view.keyspace->shards.front().id.value;
 }
 
+bool Service::IsBeingRestored() const {
+  return directory().control().IsBeingRestored(keyspace::kFilesKeyspace);
+}
+
 std::uint64_t Service::NowMs() const { return clock::MiddleMs(world_.DateNow()); }
 
 std::string Service::NewId() const {

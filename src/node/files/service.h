@@ -38,6 +38,8 @@ class Service {
   NodeId self() const { return directory().self(); }
   /// The ID of the metadata keyspace's first shard; 0: there is no such keyspace.
   std::uint64_t generation() const;
+  /// Background work changes nothing while this holds.
+  bool IsBeingRestored() const;
   std::uint64_t NowMs() const;
   std::string NewId() const;
 
