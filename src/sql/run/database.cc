@@ -24,6 +24,7 @@ constexpr Duration kPatience = 30s;
 constexpr std::uint32_t kStoragesAtOnce = 32;
 constexpr std::uint32_t kLostAtOnce = 400;
 constexpr Duration kUpgradeLook = std::chrono::minutes(1);  ///< whether all nodes know how
+constexpr Duration kRestorePoll = 1s;
 constexpr std::uint32_t kCatalogPage = 500;
 /// Longer than any transaction lives: see Work::Commit.
 constexpr std::int64_t kLostAfterNs = std::chrono::nanoseconds(std::chrono::hours(24)).count();
@@ -203,7 +204,12 @@ void Database::Sweep(std::vector<std::uint32_t> storages) {
   if (!storages.empty()) scope_.Spawn(SweepAll(std::move(storages)));
 }
 
+Task<void> Database::AwaitRestore() {
+  while (host.being_restored()) co_await runtime::Sleep(world_.executor(), kRestorePoll);
+}
+
 Task<void> Database::SweepLost() {
+  co_await AwaitRestore();
   std::vector<std::uint32_t> lost;
   const std::int64_t now_ns = world_.WallNow().earliest_ns;
   const auto done = co_await ranges_.Run(
@@ -214,6 +220,7 @@ Task<void> Database::SweepLost() {
 
 Task<void> Database::SweepAll(std::vector<std::uint32_t> storages) {
   for (const std::uint32_t storage : storages) {
+    co_await AwaitRestore();
     // What cannot be done now is found again when a node starts.
     const Status done = co_await SweepOne(storage);
     if (!done) world_.log().Warn("sql", "storage {} is left: {}", storage, Describe(done.error()));

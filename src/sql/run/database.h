@@ -58,6 +58,8 @@ class Database {
     std::function<bool()> knows_large_rows = [] { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
+    /// Whether its keyspace is being restored from a backup.
+    std::function<bool()> being_restored = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does
     /// The names of the cluster's databases.
     std::function<std::vector<std::string>()> databases = [] { return std::vector<std::string>(); };
@@ -102,6 +104,7 @@ class Database {
  private:
   /// What others left behind: see GarbageKey.
   runtime::Task<void> SweepLost();
+  runtime::Task<void> AwaitRestore();
   runtime::Task<void> SweepAll(std::vector<std::uint32_t> storages);
   runtime::Task<Status> SweepOne(std::uint32_t storage);
   runtime::Task<Status> SweepPrefix(std::string begin);

@@ -165,6 +165,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     const placement::Keyspace* const now = map->Find(name);
     return now == nullptr || now->shards.front().id != identity;
   };
+  database->host.being_restored = [this, name] { return control_.IsBeingRestored(name); };
   database->host.databases = [this] { return DatabaseNames(); };
   database->host.create_database = [this](std::string other) { return Create(std::move(other)); };
   database->host.drop_database = [this](std::string other, bool force) {

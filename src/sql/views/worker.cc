@@ -229,6 +229,13 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
     const bool waits = batch.changes.empty() && progress.built();
     const Instant now = world_.Now();
     COT_CO_ASSIGN(RowPage page, co_await rows->Next(waits ? now + kWait : now));
+    // A half-restored source would make the view, or an outbox's stream, show a state that never
+    // existed.
+    const auto restoring = [this](const std::string& name) {
+      return host_.views.directory->control().IsBeingRestored(name);
+    };
+    if (restoring(keyspace_) || std::ranges::any_of(definition.from(), restoring))
+      co_return Fail(ErrorCode::kBeingRestored);
     batch.quiet = batch.quiet && page.quiet;
     if (!page.changes.empty() && !behind_since_[source]) behind_since_[source] = world_.Now();
     std::ranges::move(page.changes, std::back_inserter(batch.changes));
