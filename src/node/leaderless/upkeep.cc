@@ -74,6 +74,7 @@ Task<void> LeaderlessReplicas::State::ExpiryLoop() {
     Turn();
     if (!world.date().settled()) continue;
     for (auto& [id, slot] : slots) {
+      if (host.control.IsBeingRestored(slot->keyspace)) continue;
       if (slot->active() && !slot->tables && !stopping) Expire(*slot);
     }
   }

@@ -25,6 +25,7 @@
 #include "node/redis/user_registers.h"
 #include "node/redis/waiting.h"
 #include "node/route/client_session.h"
+#include "node/route/directory.h"
 #include "runtime/scope.h"
 
 namespace coterie::redis {
@@ -186,6 +187,9 @@ RangeJobs& OrderedCommands::State::RangesOf(const Context& context) {
     slot = std::make_unique<RangeJobs>(
         world, cursors, scripting, [this] { return parts.ranges ? parts.ranges() : nullptr; },
         NameOf(context));
+    slot->being_restored = [this, name = NameOf(context)] {
+      return parts.directory != nullptr && parts.directory->control().IsBeingRestored(name);
+    };
   }
   slot->database = keyspace::SignedRedisDatabase(context.keyspace->promise.redis_database);
   return *slot;
@@ -441,6 +445,8 @@ Task<void> OrderedCommands::State::Sweep(std::string keyspace) {
   bool garbage = false;
   for (;;) {
     co_await runtime::Sleep(world.executor(), after.empty() && !garbage ? kRound : kPause);
+    if (parts.directory != nullptr && parts.directory->control().IsBeingRestored(keyspace))
+      continue;
     // No client of this node may have used the keyspace yet.
     const placement::ClusterMapPtr map = parts.map ? parts.map() : nullptr;
     if (const auto* found = map ? map->Find(keyspace) : nullptr) Jobs(*map, *found);

@@ -178,6 +178,7 @@ Task<Status> RangeJobs::SweepSome(KeyReader* reader, Instant deadline) {
     return ReadSome(&transaction, *reader, &moved, &records);
   };
   COT_CO_TRY(co_await Transact(body, deadline));
+  if (being_restored()) co_return Fail(ErrorCode::kBeingRestored);
   std::vector<std::string> past;
   const std::int64_t now_ms = DateMilliseconds(world_);
   for (KeyReader::Record& one : records) {
