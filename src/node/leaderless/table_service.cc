@@ -248,6 +248,7 @@ Result<bool> TableService::Sweep(ShardId shard) {
   const bool whole = slot != nullptr && slot->placed && !slot->recovering &&
                      slot->phase != placement::Phase::kJoining;
   if (!whole || !state_.world.date().settled()) return false;
+  if (state_.host.control.IsBeingRestored(slot->keyspace)) return false;
   if (storage::StallOf(state_.world) == storage::WriteStall::kStop) return false;
   const placement::ClusterMapPtr map = state_.host.control.map();
   return state_.tables.Sweep(shard, {.stable = slot->stable,
