@@ -132,6 +132,11 @@ Task<void> Writer::Run() {
       co_await mirror_.shards().directory().changed().Wait();
     }
     if (queue_.empty()) co_await queued_.WaitUntil(next_expiry_);
+    if (mirror_.shards().directory().control().IsBeingRestored(kMeshKeyspace)) {
+      // Afterwards it takes over as a new writer does, so all TTLs count from then.
+      FailQueued(Fail(ErrorCode::kBeingRestored, kMeshKeyspace).error());
+      continue;
+    }
     // An empty keyspace is left alone, since a backup may be about to be restored into it.
     if (leads() && (!queue_.empty() || mirror_.registry().index() != Registry::kEmptyIndex)) {
       co_await WriteBatch();
