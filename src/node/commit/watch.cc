@@ -35,6 +35,7 @@ std::vector<std::string> Commits::KeyspacesToWatch(bool all) const {
   for (const auto& [name, keyspace] : host_.directory.map()->keyspaces) {
     const keyspace::Model model = keyspace::TraitsOf(keyspace.promise).model;
     if (model != keyspace::Model::kRanges && model != keyspace::Model::kRegisters) continue;
+    if (host_.directory.control().IsBeingRestored(name)) continue;
     if (all || host_.directory.IsOpen(keyspace, keyspace.shards.front())) names.push_back(name);
   }
   return names;

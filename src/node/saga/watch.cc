@@ -49,6 +49,11 @@ Task<void> SagaCoordinator::Watch() {
   Instant find_at{};
   Instant forget_at = world.Now() + kForgetAgain;
   for (;;) {
+    if (host_.directory.control().IsBeingRestored(store_.keyspace())) {
+      find_at = look_at_ = Instant{};
+      co_await runtime::Sleep(world.executor(), kTurn);
+      continue;
+    }
     const std::set<NodeId> away = Away();
     if (away != known || world.Now() >= find_at) {
       const Status found = co_await FindLeftBehind(away);

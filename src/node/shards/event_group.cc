@@ -152,6 +152,7 @@ runtime::Task<void> EventGroup::UpkeepLoop() {
       continue;
     }
     std::erase_if(ordered_, [&](const auto& one) { return one.second->IsUnused(world_.Now()); });
+    if (being_restored_) continue;
     const std::uint64_t now_ms = clock::MiddleMs(world_.WallNow());
     const auto trims = Checked(store_.ToTrim(now_ms, after));
     if (!trims) co_return;

@@ -27,6 +27,7 @@ class EventGroup final : public EventReplica, public ModelGroup {
   void Stop() override;
   RaftGroup& group() override { return *group_; }
   EventReplica* events() override { return this; }
+  void SetBeingRestored(bool being_restored) override { being_restored_ = being_restored; }
 
   // EventReplica
   runtime::Task<Result<events::Reply>> Ask(events::Request request, Instant deadline) override;
@@ -107,6 +108,7 @@ class EventGroup final : public EventReplica, public ModelGroup {
   runtime::Notification changed_;
   std::size_t waiting_ = 0;
   bool stopped_ = false;
+  bool being_restored_ = false;
   std::uint64_t deliveries_ = 0;                // replies with events, to any consumer
   std::map<std::string, Consumers> consumers_;  // by subscription; of the term that it leads in
   std::map<std::string, std::shared_ptr<Ordered>> ordered_;  // the same

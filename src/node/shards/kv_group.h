@@ -26,6 +26,7 @@ class KvGroup final : public KvKeyspace, public ModelGroup {
   void Stop() override;
   RaftGroup& group() override { return *group_; }
   KvGroup* kv() override { return this; }
+  void SetBeingRestored(bool being_restored) override { leases_->PauseExpiry(being_restored); }
 
   /// What the keyspace may hold and take, from now on.
   void SetQuota(const std::string& keyspace, const Quota& quota);

@@ -73,12 +73,18 @@ runtime::Task<void> LeaseService::ExpiryLoop() {
   }
 }
 
+void LeaseService::PauseExpiry(bool paused) {
+  if (paused_ && !paused) keeper_.CountAnew(world_.Now());
+  paused_ = paused;
+}
+
 runtime::Task<void> LeaseService::ExpireOnce() {
   if (heard_term_ != leading_term_) {
     const Instant deadline = world_.Now() + kCountsPatience;
     const Status confirmed = co_await Confirm(deadline);
     if (!confirmed) co_return;
   }
+  if (paused_) co_return;
   const Instant now = world_.Now();
   keeper_.Refresh(now);
   for (const std::int64_t id : keeper_.TakeExpired(now, kRevocationsAtOnce, kRevocationRetry)) {

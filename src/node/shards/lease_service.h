@@ -22,6 +22,8 @@ class LeaseService {
   runtime::Task<Result<std::int64_t>> Remaining(std::int64_t id, Instant deadline);
   /// All leases, by this replica's count of when they end, the soonest first.
   std::vector<std::int64_t> ByEnd();
+  /// No lease expires during a pause, and each has its whole TTL again at the end of it.
+  void PauseExpiry(bool paused);
 
  private:
   runtime::Task<void> LeadershipLoop();
@@ -51,6 +53,7 @@ class LeaseService {
   Term heard_term_;                  // leading in it, and everything of earlier terms was heard
   Term learned_term_;                // following in it, and its leader's counts were taken over,
   std::uint64_t learned_loads_ = 0;  // after so many loads of the state
+  bool paused_ = false;
   runtime::Scope scope_;
 };
 

@@ -26,6 +26,8 @@ class ModelGroup {
   virtual runtime::Task<Status> Suspend(Instant /*deadline*/) { co_return Ok(); }
   /// The move was given up.
   virtual void Resume() {}
+  /// While its keyspace is being restored, it lets nothing expire.
+  virtual void SetBeingRestored(bool /*being_restored*/) {}
   /// Itself, by what it holds; else null.
   virtual KvGroup* kv() { return nullptr; }
   virtual RangeGroup* range() { return nullptr; }

@@ -544,8 +544,10 @@ void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
   ForgetQuotasOfDropped(host_.world, map);
   const PolicyPtr policy = control_state_.policy();
   for (const auto& [name, keyspace] : map.keyspaces) {
+    const bool being_restored = HasRestoreMark(*policy, name);
     if (keyspace::TraitsOf(keyspace.promise).model == keyspace::Model::kKv) {
       KvGroup* const here = kv(keyspace.shards.front().id);
+      if (here != nullptr) here->SetBeingRestored(being_restored);
       if (here != nullptr) here->SetQuota(name, QuotaOf(*policy, name));
       continue;
     }
@@ -555,6 +557,7 @@ void RaftGroups::ObeySettings(const placement::ClusterMap& map) {
       ModelGroup* const here = Find(shard.id);
       if (here == nullptr) continue;
       SetFull(*here, name, full);
+      here->SetBeingRestored(being_restored);
       if (RangeGroup* const range = here->range()) {
         range->SetHistory(told.history_ms, told.held_until_ms);
       }

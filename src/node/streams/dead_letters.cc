@@ -90,6 +90,9 @@ runtime::Task<Status> StreamKeyspaces::MoveDead(ShardId shard, std::string name)
   const std::string to = streams::QueueLimitsOf(stream->info.settings).dead_letters;
   const Catalog::Entry* const target = to.empty() ? nullptr : catalog_.Find(to);
   if (target == nullptr) co_return Ok();
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Keyspace* const home = map->KeyspaceOf(target->home);
+  if (home != nullptr && host_.control.IsBeingRestored(home->promise.name)) co_return Ok();
   const std::size_t bytes_max = target->limits.batch_bytes_max;
   const StreamPartition into{to, partition.number() % target->info.partitions};
   const std::string from = fmt::format("{}/{}", stream->info.name, partition.number());

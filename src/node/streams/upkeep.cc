@@ -111,9 +111,12 @@ runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t lo
   if (StreamReplica* const here = host_.replica(shard)) {
     for (const auto& [name, partition] : here->store().state().partitions) names.push_back(name);
   }
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
   int seen = 0;
   for (const std::string& name : names) {
     if (++seen % kPartitionsInTurn == 0) co_await runtime::Yield(host_.world.executor());
+    if (keyspace != nullptr && host_.control.IsBeingRestored(keyspace->promise.name)) co_return all;
     const streams::Partition which = streams::layout::ParsePartitionName(name);
     const Catalog::Entry* const stream = catalog_.FindId(which.stream());
     if (stream == nullptr) {
