@@ -26,7 +26,6 @@ namespace {
 constexpr Duration kFindPatience = 800ms;
 constexpr Duration kFindTimeoutMax = 8s;
 constexpr Duration kBlockPatience = 20s;
-constexpr Duration kPatience = 30s;  // without a block
 constexpr Duration kPause = 500ms;
 constexpr Duration kUnreadableGrace = 15s;  // the node of a fragment may be restarting
 
@@ -152,7 +151,7 @@ class CutReader {
     Result<std::string> bytes = ask();
     if (!bytes && bytes.error().code != ErrorCode::kNotFound) bytes = ask();  // its answer was lost
     // The caller opens another cut, and a node holds only a few.
-    if (!bytes && bytes.error().code == ErrorCode::kTooFewReplicas) End();
+    if (!bytes && bytes.error().code != ErrorCode::kConnectFailed) End();
     return bytes;
   }
 
@@ -244,7 +243,7 @@ Result<BackupMoment> CopyChanges(const BackupCopy& copy, const Place& place,
 template <class Work>
 Status Retried(const BackupCopy& copy, const Json& keyspace, Work work) {
   std::set<std::string> avoided;
-  Instant patience = MonotonicNow() + kPatience;
+  Instant patience = MonotonicNow() + copy.retry_for;
   for (Duration timeout = kFindPatience;;) {
     const Result<std::vector<Place>> places = PlacesOf(copy, keyspace, avoided, timeout);
     // The only nodes with a copy may be slow to respond, or far away.
@@ -310,7 +309,8 @@ class BlockSender {
 }  // namespace
 
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, OpenBackup* to,
-                                 std::int64_t revision) {
+                                 std::int64_t revision, bool* unreadable) {
+  if (unreadable != nullptr) *unreadable = false;
   BackedUpKeyspace keyspace{.name = declared["name"].Text(), .declared = declared, .parts = {}};
   std::optional<EarlierBlocks> earlier;
   if (to != nullptr && !to->manifest.since.empty()) {
@@ -321,7 +321,8 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
   Instant skip_from = Instant::max();
   std::optional<ObjectAudit> audit;
   std::uint64_t furthest = 0;  // attempts that all fail at one place must end
-  COT_TRY(Retried(
+  bool write_failed = false;
+  const Status done = Retried(
       copy, declared,
       [&](const std::vector<Place>& places, auto& avoided, Instant& patience) -> Status {
         keyspace.parts.clear();
@@ -335,6 +336,7 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
           }
           const Status copied = CopyCut(copy, place, writer ? &*writer : nullptr, revision,
                                         audit ? &*audit : nullptr, keyspace);
+          write_failed = writer && writer->failed();
           bool advanced = keyspace.bytes() > furthest;
           furthest = std::max(furthest, keyspace.bytes());
           if (saves_files && !audit && !copied &&
@@ -342,12 +344,15 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
             skip_from = std::min(skip_from, MonotonicNow() + kUnreadableGrace);
             advanced = true;
           }
-          if (advanced) patience = std::max(patience, MonotonicNow() + kPatience);
+          if (advanced) patience = std::max(patience, MonotonicNow() + copy.retry_for);
           if (!copied) avoided.insert(place.name);
           COT_TRY(copied);
         }
         return Ok();
-      }));
+      });
+  if (!done && unreadable != nullptr)
+    *unreadable = !write_failed && done.error().code != ErrorCode::kPermissionDenied;
+  COT_TRY(done);
   if (audit) keyspace.warnings = audit->Warnings();
   keyspace.partial = !keyspace.warnings.empty();
   return keyspace;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -31,14 +32,17 @@ struct BackupCopy {
   std::vector<BackupSource> survivors{};
   /// Called after each block, with what there is of the keyspace so far.
   std::function<void(const BackedUpKeyspace& keyspace)> progress;
+  Duration retry_for = std::chrono::seconds(30);  ///< without a block
 };
 
 /// Writes what a keyspace holds into files of `to`, durably; null: reads it only, for its digest.
 /// `keyspace`: as the cluster map has it. `revision` of a kv keyspace; 0: now. Errors: those of the
 /// nodes, kIo, kDiskFull; those of the earlier backup that `to` is made since. Objects that stay
 /// unreadable for 15 s are written to `to` without their bytes, and the result is then `partial`.
+/// After an error, `*unreadable` says whether the keyspace is at fault, and not the backup's files
+/// or the user's rights.
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& keyspace, OpenBackup* to,
-                                 std::int64_t revision = 0);
+                                 std::int64_t revision = 0, bool* unreadable = nullptr);
 
 /// Reads what is written to a kv keyspace, or to one that is partitioned by range, as it goes on.
 class ChangesReader {

@@ -21,6 +21,8 @@ namespace coterie::cli {
 namespace {
 
 constexpr Duration kReadPatience = 2s;
+/// After one keyspace has used up its retries, the fault is known not to be a brief one.
+constexpr Duration kRetryAfterUnreadable = 10s;
 
 /// What a backup since that one needs. Errors: kInvalidArgument, those of ReadManifest.
 Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, BackupPlaces& places,
@@ -29,11 +31,12 @@ Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, Back
   std::vector<BackupManifest::Earlier> needed;
   if (since.empty()) return needed;
   COT_ASSIGN(const BackupManifest earlier, ReadManifest(places, since, spec.key));
-  if (!earlier.complete || earlier.cluster != cluster) {
+  const bool interrupted = !earlier.complete && earlier.unreadable.empty();
+  if (interrupted || earlier.cluster != cluster) {
     return Fail(
         ErrorCode::kInvalidArgument,
         fmt::format("The base backup {} is {}. Pass another backup to --since, or omit it.", since,
-                    earlier.complete ? "from cluster " + earlier.cluster : "not complete"));
+                    interrupted ? "not complete" : "from cluster " + earlier.cluster));
   }
   if (earlier.salt.empty() != spec.key.secret.empty()) {
     return Fail(
@@ -41,6 +44,9 @@ Result<std::vector<BackupManifest::Earlier>> Needed(const BackupSpec& spec, Back
         fmt::format("The base backup {} is {}encrypted, and an incremental backup must match it.",
                     since, earlier.salt.empty() ? "not " : ""));
   }
+  for (const BackupManifest::Unreadable& keyspace : earlier.unreadable)
+    fmt::print(stderr, "Note: {} lacks keyspace '{}', so it is copied in full.\n", since,
+               keyspace.name);
   needed.push_back({earlier.id, FullPath(since), earlier.begun_s});
   needed.insert(needed.end(), earlier.since.begin(), earlier.since.end());
   return needed;
@@ -120,6 +126,46 @@ Result<std::vector<Json>> Chosen(const std::vector<std::string>& names, const Js
   return chosen;
 }
 
+/// Copies those of `keyspaces` that the backup lacks, and returns the unreadable ones. If no
+/// keyspace at all is saved, the error is that of the first.
+Result<std::vector<BackupManifest::Unreadable>> CopyKeyspaces(const BackupSpec& spec,
+                                                              BackupCopy copy,
+                                                              const std::vector<Json>& keyspaces,
+                                                              std::int64_t map_version,
+                                                              OpenBackup& backup) {
+  BackupManifest& manifest = backup.manifest;
+  std::vector<BackupManifest::Unreadable> left_out;
+  Status first = Ok();
+  for (const Json& keyspace : keyspaces) {
+    const std::string& name = keyspace["name"].Text();
+    if (manifest.Find(name) != nullptr) continue;
+    bool unreadable = false;
+    Result<BackedUpKeyspace> copied = CopyOut(copy, keyspace, &backup, 0, &unreadable);
+    if (!copied && !unreadable) return std::unexpected(std::move(copied.error()));
+    std::erase_if(manifest.unreadable, [&](const auto& one) { return copied && one.name == name; });
+    if (copied) {
+      manifest.keyspaces.push_back(std::move(*copied));
+      COT_TRY(WriteManifest(backup.places(), spec.dir, manifest, spec.key));
+      continue;
+    }
+    const Result<Json> map = NewestMap(spec.cluster, "/keyspaces", kReadPatience);
+    if (!map) return std::unexpected(std::move(copied.error()));  // no node is left
+    const bool dropped = (*map)["version"].Int() > map_version &&
+                         std::ranges::none_of((*map)["keyspaces"].items(), [&](const Json& one) {
+                           return one["name"].Text() == name;
+                         });
+    if (dropped && spec.keyspaces.empty()) {
+      fmt::print(stderr, "Skipped {}: it was dropped during the backup.\n", name);
+      continue;
+    }
+    left_out.push_back({name, Describe(copied.error())});
+    if (first) first = std::unexpected(std::move(copied.error()));
+    copy.retry_for = kRetryAfterUnreadable;
+  }
+  if (manifest.keyspaces.empty()) COT_TRY(first);
+  return left_out;
+}
+
 /// Tells every node that responds, for its metric of backup age. The backup is complete whether or
 /// not this succeeds. The request ends a cut that does not exist, so an older node ignores it.
 void ReportCompleted(const std::vector<NodeView>& nodes, const BackupManifest& manifest) {
@@ -155,14 +201,14 @@ Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& sessio
                         .cluster = spec.cluster,
                         .bytes_per_second = spec.bytes_per_second,
                         .progress = TellProgress("Copying")};
-  for (const Json& keyspace : keyspaces) {
-    if (manifest.Find(keyspace["name"].Text()) != nullptr) continue;
-    COT_ASSIGN(BackedUpKeyspace copied, CopyOut(copy, keyspace, &*backup));
-    manifest.keyspaces.push_back(std::move(copied));
-    COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
-  }
+  COT_ASSIGN(const auto unreadable,
+             CopyKeyspaces(spec, copy, keyspaces, map["version"].Int(), *backup));
   if (spec.keyspaces.empty()) COT_TRY(CopyCluster(spec.cluster, manifest));
-  manifest.complete = true;
+  for (const BackupManifest::Unreadable& keyspace : unreadable) {
+    std::erase_if(manifest.unreadable, [&](const auto& one) { return one.name == keyspace.name; });
+    manifest.unreadable.push_back(keyspace);
+  }
+  manifest.complete = manifest.unreadable.empty();
   COT_TRY(WriteManifest(places, spec.dir, manifest, spec.key));
   ReportCompleted(nodes, manifest);
   return std::move(manifest);

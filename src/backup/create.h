@@ -22,7 +22,8 @@ struct BackupSpec {
 };
 
 /// Makes a backup, or goes on with one that was cut short there. Errors: kNotEmpty: something else
-/// is there; kInvalidArgument; those of nodes and places. What was copied is kept.
+/// is there; kInvalidArgument; those of nodes and places. What was copied is kept. Keyspaces that
+/// stay unreadable are listed in the manifest, and the next call retries them.
 Result<BackupManifest> CreateBackup(const BackupSpec& spec, AdminSession& session,
                                     BackupPlaces& places);
 

@@ -18,6 +18,9 @@ namespace {
 
 constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
 constexpr int kFormat = 2;       // frames (frame.h)
+/// The same with unreadable keyspaces. Older releases would restore the rest without a word, so
+/// they must refuse it.
+constexpr int kFormatWithUnreadable = 3;
 constexpr std::string_view kManifest = "/manifest.json";
 // The last member: CRC32C of all before it.
 constexpr std::string_view kChecksum = R"(,"checksum":")";
@@ -60,6 +63,10 @@ BackupPart PartOf(const Json& item) {
           .digest = {number("records"), Number(item["sum"].Text()), number("passing")}};
 }
 
+int FormatOf(const BackupManifest& manifest) {
+  return manifest.unreadable.empty() ? kFormat : kFormatWithUnreadable;
+}
+
 Json ToJson(const BackupManifest& manifest) {
   Json keyspaces = Json::Array();
   for (const BackedUpKeyspace& keyspace : manifest.keyspaces) {
@@ -89,7 +96,7 @@ Json ToJson(const BackupManifest& manifest) {
     since.Push(std::move(item));
   }
   Json document = Json::Object();
-  document.Set("format", kFormat)
+  document.Set("format", FormatOf(manifest))
       .Set("id", fmt::format("{:016x}", manifest.id))
       .Set("cluster", manifest.cluster)
       .Set("version", manifest.version)
@@ -100,6 +107,7 @@ Json ToJson(const BackupManifest& manifest) {
       .Set("users", manifest.users)
       .Set("settings", manifest.settings)
       .Set("keyspaces", std::move(keyspaces));
+  if (!manifest.unreadable.empty()) document.Set("unreadable", UnreadableJson(manifest));
   return document;
 }
 
@@ -116,6 +124,8 @@ BackupManifest ManifestOf(const Json& document) {
     manifest.since.push_back(
         {Number(item["id"].Text()), item["dir"].Text(), item["begun_s"].Int()});
   }
+  for (const Json& item : document["unreadable"].items())
+    manifest.unreadable.push_back({item["name"].Text(), item["reason"].Text()});
   for (const Json& item : document["keyspaces"].items()) {
     BackedUpKeyspace keyspace{.name = item["name"].Text(), .declared = item["declared"]};
     for (const Json& part : item["parts"].items()) keyspace.parts.push_back(PartOf(part));
@@ -147,7 +157,7 @@ Result<Json> ReadDocument(BackupPlaces& places, const std::string& dir) {
   Result<Json> document = Json::Parse(*text);
   if (!document) return damaged();
   const std::int64_t format = (*document)["format"].Int();
-  if (format != kFormat && format != kFirstFormat) {
+  if (format < kFirstFormat || format > kFormatWithUnreadable) {
     return Fail(ErrorCode::kNewerData, fmt::format("{} was created by a newer version.", dir));
   }
   return document;
@@ -187,6 +197,30 @@ const BackedUpKeyspace* BackupManifest::Find(std::string_view keyspace) const {
   return nullptr;
 }
 
+Json UnreadableJson(const BackupManifest& manifest) {
+  Json list = Json::Array();
+  for (const BackupManifest::Unreadable& keyspace : manifest.unreadable) {
+    Json item = Json::Object();
+    item.Set("name", keyspace.name).Set("reason", keyspace.reason);
+    list.Push(std::move(item));
+  }
+  return list;
+}
+
+std::vector<std::string> OmissionsOf(const BackupManifest& manifest) {
+  std::vector<std::string> omissions;
+  omissions.reserve(manifest.unreadable.size());
+  for (const BackupManifest::Unreadable& keyspace : manifest.unreadable) {
+    omissions.push_back(fmt::format("The backup is incomplete: keyspace '{}' was unreadable. {}",
+                                    keyspace.name, keyspace.reason));
+  }
+  if (!manifest.complete && omissions.empty()) {
+    omissions.emplace_back(
+        "The backup is incomplete: it was interrupted before all keyspaces were copied.");
+  }
+  return omissions;
+}
+
 std::string BackupKey::name() const {
   if (secret.empty()) return "";
   const std::string told = security::Sign(secret, "name of a backup's key");
@@ -221,7 +255,7 @@ Status WriteManifest(BackupPlaces& places, const std::string& dir, const BackupM
   if (const auto seal = key.SealOf(manifest.salt)) {
     const std::string sealed = seal->Close(document.ToText(), About(manifest.id));
     document = Json::Object();
-    document.Set("format", kFormat)
+    document.Set("format", FormatOf(manifest))
         .Set("id", fmt::format("{:016x}", manifest.id))
         .Set("key", key.name())
         .Set("salt", manifest.salt)

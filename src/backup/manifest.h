@@ -63,6 +63,12 @@ struct BackupManifest {
     std::int64_t begun_s = 0;
   };
 
+  /// A keyspace that the nodes could not read, and that the backup therefore lacks.
+  struct Unreadable {
+    std::string name;
+    std::string reason;
+  };
+
   std::uint64_t id = 0;  ///< never 0
   std::string cluster;
   std::string version;  ///< of the program that made it
@@ -75,9 +81,15 @@ struct BackupManifest {
   // Of the whole cluster (cluster.h); null: not in it.
   Json users{};
   Json settings{};
+  /// Of a backup that ran to its end. With any, it is not `complete`.
+  std::vector<Unreadable> unreadable{};
 
   const BackedUpKeyspace* Find(std::string_view keyspace) const;
 };
+
+Json UnreadableJson(const BackupManifest& manifest);
+/// Why it is not complete, as sentences; empty: it is.
+std::vector<std::string> OmissionsOf(const BackupManifest& manifest);
 
 /// What `--key-file` names.
 struct BackupKey {

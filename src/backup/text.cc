@@ -42,6 +42,7 @@ Json ToJson(const BackupManifest& manifest, const std::string& dir) {
       .Set("cluster", manifest.cluster)
       .Set("begun_s", manifest.begun_s)
       .Set("complete", manifest.complete)
+      .Set("unreadable", UnreadableJson(manifest))
       .Set("sealed", !manifest.salt.empty())
       .Set("needs", std::move(needs))
       .Set("users", manifest.users["users"])
@@ -68,6 +69,8 @@ std::string ToText(const BackupManifest& manifest, const std::string& dir) {
     text += fmt::format("  {:<16} archived until {}, revision {}\n", "",
                         TimeText(keyspace.archived.at_ms), keyspace.archived.revision);
   }
+  for (const BackupManifest::Unreadable& keyspace : manifest.unreadable)
+    text += fmt::format("  {:<16} UNREADABLE, not saved: {}\n", keyspace.name, keyspace.reason);
   const std::string cluster = ClusterText(manifest);
   if (!cluster.empty()) text += fmt::format("  and {}\n", cluster);
   return text;

@@ -67,13 +67,22 @@ BackupWriter::BackupWriter(OpenBackup& backup, const EarlierBlocks* earlier, std
     : backup_(backup), earlier_(earlier), file_(std::move(file)), about_(backup.About(file_)) {}
 BackupWriter::~BackupWriter() = default;
 
+Status BackupWriter::NoteFailure(Status status) {
+  failed_ = failed_ || !status;
+  return status;
+}
+
 Status BackupWriter::Begin() {
-  COT_ASSIGN(open_, backup_.places().Create(backup_.dir() + "/" + file_));
+  auto created = backup_.places().Create(backup_.dir() + "/" + file_);
+  if (!created) return NoteFailure(std::unexpected(std::move(created.error())));
+  open_ = std::move(*created);
   offset_ = 0;
   return Ok();
 }
 
-Status BackupWriter::Write(std::string_view block) {
+Status BackupWriter::Write(std::string_view block) { return NoteFailure(Append(block)); }
+
+Status BackupWriter::Append(std::string_view block) {
   StoredBlock like;
   const BlockPlace place = earlier_ == nullptr ? BlockPlace() : earlier_->LikeOf(block);
   if (place.backup != 0) {
@@ -88,7 +97,7 @@ Status BackupWriter::Write(std::string_view block) {
   return open_->Append(std::move(frame));
 }
 
-Status BackupWriter::End() { return open_->End(); }
+Status BackupWriter::End() { return NoteFailure(open_->End()); }
 
 PartWriter::PartWriter(OpenBackup& backup, const std::string& file)
     : writer_(backup, nullptr, file), part_{.file = file, .moment = {}} {}

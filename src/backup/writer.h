@@ -57,14 +57,20 @@ class BackupWriter {
   /// It is durable.
   Status End();
   std::uint64_t stored() const { return offset_; }
+  /// Whether one of those has returned an error.
+  bool failed() const { return failed_; }
 
  private:
+  Status NoteFailure(Status status);
+  Status Append(std::string_view block);
+
   OpenBackup& backup_;
   const EarlierBlocks* const earlier_;
   const std::string file_;
   const std::string about_;
   std::unique_ptr<NewFile> open_;
   std::uint64_t offset_ = 0;
+  bool failed_ = false;
 };
 
 /// The same file of records, which this cuts into blocks as nodes do.

@@ -101,6 +101,16 @@ int Create(const BackupOptions& options) {
     return code;
   }
   Print(options, *made);
+  if (!made->unreadable.empty()) {
+    std::vector<std::string> names;
+    names.reserve(made->unreadable.size());
+    for (const BackupManifest::Unreadable& each : made->unreadable) names.push_back(each.name);
+    fmt::print(stderr,
+               "The backup lacks these unreadable keyspaces: {}. The rest is saved. Run the same "
+               "command to add them when they are available.\n",
+               Listed(names));
+    return kExitCheckFailed;
+  }
   if (std::ranges::none_of(made->keyspaces, &BackedUpKeyspace::partial)) return kExitOk;
   fmt::print(stderr, "The backup lacks the unreadable objects that it lists. The rest is saved.\n");
   return kExitCheckFailed;
@@ -144,10 +154,7 @@ int ListBackups(const BackupOptions& options) {
 
 /// All that is wrong with a backup, and with those that it needs as far as it does.
 Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
-  std::vector<std::string> damage;
-  if (!backup.manifest.complete)
-    damage.emplace_back(
-        "The backup is incomplete: it was interrupted before all keyspaces were copied.");
+  std::vector<std::string> damage = OmissionsOf(backup.manifest);
   for (const auto& earlier : backup.manifest.since) {
     const auto found = backup.Earlier(earlier.id);
     if (found) continue;
