@@ -9,6 +9,7 @@
 #include "door/common/host.h"
 #include "node/access/logins.h"
 #include "node/backup/backups.h"
+#include "node/backup/restore_marks.h"
 #include "node/files/file_storage.h"
 #include "node/route/shard_client.h"
 #include "runtime/waits.h"
@@ -92,6 +93,8 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
     state_->backups = std::make_shared<node::Backups>(
         node::Backups::Host{node.world(), *parts.shards, node.operators(), node.ordered(),
                             parts.streams, parts.feeds, parts.files});
+    state_->restore_marks = std::make_shared<node::RestoreMarks>(
+        node.world(), parts.shards->directory().control(), node.operators());
   }
   if (parts_.access != nullptr) scope_.Spawn(KeepOwner());
 }

@@ -27,6 +27,7 @@ class Events;
 class Feeds;
 class Logins;
 class Queues;
+class RestoreMarks;
 class Sagas;
 class Streams;
 }  // namespace coterie::node

@@ -30,7 +30,8 @@ struct AdminState {
   };
   std::string version;
   Instant started;
-  std::shared_ptr<node::Backups> backups{};  ///< null without a directory
+  std::shared_ptr<node::Backups> backups{};             ///< null without a directory
+  std::shared_ptr<node::RestoreMarks> restore_marks{};  ///< the same
   std::shared_ptr<sql::LiveReads> live_reads{};
   std::shared_ptr<net::Resolver> resolver{};
   std::map<std::string, PendingLogin> logins{};   ///< by nonce

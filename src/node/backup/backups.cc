@@ -73,6 +73,7 @@ Task<Result<Backups::Begun>> Backups::Begin(What what, Instant deadline) {
   backup::Place place = PlaceOf(std::move(what.keyspace), std::move(what.prefix));
   place.alone = what.alone;
   place.skip_unreadable = what.skip_unreadable;
+  place.filter = std::move(what.filter);
   const backup::Operations& operations = backup::OperationsOf(*view.keyspace);
   backup::Operations::Selection selection{.all_shards = backup::AllShardsOf(*view.keyspace),
                                           .shards = std::move(what.shards),

@@ -13,6 +13,7 @@
 #include "base/status.h"
 #include "base/time.h"
 #include "node/backup/data_status.h"
+#include "node/backup/restore_protocol.h"
 #include "node/control/operator_control.h"
 #include "node/route/shard_client.h"
 #include "runtime/scope.h"
@@ -66,6 +67,7 @@ class Backups {
     bool alone = false;            ///< what this replica has, where the others are lost
     std::string prefix{};          ///< that the names of its streams have here, and not there
     bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
+    backup::ExportFilter filter{};
   };
   /// Fixes a moment of the keyspace. Errors:
   /// kNoKeyspace, kNotReplica, kOverloaded, kTooFewReplicas, kCompacted, those of a read.

@@ -10,6 +10,7 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/time.h"
+#include "node/backup/restore_protocol.h"
 #include "node/control/operator_control.h"
 #include "node/kind/logged_shard.h"
 #include "node/route/directory.h"
@@ -66,6 +67,7 @@ struct Place {
   bool alone = false;            ///< what this node has, without a word of others
   std::string prefix{};          ///< of the names of its streams, which backups do not have
   bool skip_unreadable = false;  ///< leave out the chunks of files that cannot be read
+  ExportFilter filter{};
 };
 
 /// `co_await Rest(world, began)` after each step of reading that began then, by BootNow: until
