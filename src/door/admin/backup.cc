@@ -3,6 +3,8 @@
 #include "door/admin/call.h"
 #include "keyspace/files.h"
 #include "node/backup/backups.h"
+#include "node/backup/conditional_write.h"
+#include "node/backup/restore_marks.h"
 #include "node/backup/salvage.h"
 
 namespace coterie::door::admin {
@@ -58,6 +60,24 @@ AsyncResponse ReadForSalvage(Call* call, std::string_view what) {
                               .body = std::move(*bytes)};
 }
 
+/// What a restore sends besides its blocks.
+AsyncResponse RunRestoreStep(Call* call, std::string step) {
+  const Instant deadline = call->Now() + kPatience;
+  node::RestoreMarks& marks = *call->state.restore_marks;
+  if (step == "begin" || step == "end") {
+    auto change =
+        step == "begin" ? marks.Set(call->name(), deadline) : marks.Remove(call->name(), deadline);
+    COT_CO_TRY(co_await std::move(change));
+    co_return JsonReply({{"paused", step == "begin"}});
+  }
+  auto write = node::backup::DecodeConditionalWrite(call->request.body);
+  if (step != "write" || !write) co_return BadQuery();
+  COT_CO_ASSIGN(const bool applied,
+                co_await node::backup::ApplyConditionalWrite(call->parts.directory, call->name(),
+                                                             std::move(*write), deadline));
+  co_return JsonReply({{"applied", applied}});
+}
+
 }  // namespace
 
 AsyncResponse BackUpKeyspace(Call* call) {
@@ -80,13 +100,17 @@ AsyncResponse BackUpKeyspace(Call* call) {
   const auto revision = call->QueryNumber("revision");
   const auto since = call->QueryNumber("since");
   if (!shards || call->Query("since").has_value() != since.has_value()) co_return BadQuery();
+  auto filter = node::backup::DecodeFilter(
+      call->Query("filter") ? std::string_view(call->request.body) : std::string_view());
+  if (!filter) co_return BadQuery();
   node::Backups::What what{.keyspace = call->name(),
                            .shards = std::move(*shards),
                            .revision = static_cast<std::int64_t>(revision.value_or(0)),
                            .since = since,
                            .alone = call->Query("alone").has_value(),
                            .prefix = std::string(call->Query("prefix").value_or("")),
-                           .skip_unreadable = call->Query("skip_unreadable").has_value()};
+                           .skip_unreadable = call->Query("skip_unreadable").has_value(),
+                           .filter = std::move(*filter)};
   COT_CO_ASSIGN(const auto begun, co_await backups.Begin(std::move(what), call->Now() + kPatience));
   co_return JsonReply({{"cut", fmt::to_string(begun.cut)},
                        {"moment", begun.moment},
@@ -96,6 +120,8 @@ AsyncResponse BackUpKeyspace(Call* call) {
 }
 
 AsyncResponse RestoreKeyspace(Call* call) {
+  if (const auto step = call->Query("step"))
+    co_return co_await RunRestoreStep(call, std::string(*step));
   const auto backup = call->QueryNumber("backup");
   const auto revision = call->QueryNumber("revision");
   auto shards = Shards(call->Query("shards"));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/prefix_end.h"
 #include "clock/wall_interval.h"
 #include "node/backup/cut.h"
 #include "node/backup/mutants.h"
@@ -44,7 +45,12 @@ constexpr std::array kSpans = {Span{kUsers, ""}, Span{"", kDue}, Span{kAfterDue,
 class RangesCut final : public Cut {
  public:
   RangesCut(Place place, clock::HybridTime at) : place_(std::move(place)), at_(at) {
-    next_ = kSpans.front().begin;
+    for (const std::string& prefix : place_.filter.key_prefixes)
+      spans_.emplace_back(prefix, PrefixEnd(prefix));
+    if (spans_.empty()) {
+      for (const Span& span : kSpans) spans_.emplace_back(span.begin, span.end);
+    }
+    next_ = spans_.front().first;
   }
 
   std::string moment() const override {
@@ -60,7 +66,7 @@ class RangesCut final : public Cut {
     while (!block->full()) {
       // Checking chunks adds no rows, and the client waits for the block.
       if (place_.skip_unreadable && place_.world.Now() >= began + kCheckingMax) break;
-      if (span_ == kSpans.size() && chunks_.empty()) co_return false;
+      if (span_ == spans_.size() && chunks_.empty()) co_return false;
       co_await Hold();
       const TransactionOptions then{.as_of =
                                         COT_BACKUP_MUTANT(kReadNow) ? clock::HybridTime() : at_};
@@ -71,7 +77,7 @@ class RangesCut final : public Cut {
         COT_CO_TRY(co_await ReadChunk(past.get(), block));
         continue;
       }
-      ScanPart part{.begin = next_, .end = std::string(kSpans[span_].end)};
+      ScanPart part{.begin = next_, .end = spans_[span_].second};
       COT_CO_ASSIGN(ScanPage page, co_await past->ScanSome(std::move(part)));
       for (txn::Item& item : page.items) {
         if (place_.files != nullptr && files::ChunkExport::IsChunkRow(item.key())) {
@@ -82,7 +88,7 @@ class RangesCut final : public Cut {
       }
       next_ = std::move(page.next);
       if (!next_.empty()) continue;
-      if (++span_ < kSpans.size()) next_ = kSpans[span_].begin;
+      if (++span_ < spans_.size()) next_ = spans_[span_].first;
     }
     co_return true;
   }
@@ -137,6 +143,7 @@ class RangesCut final : public Cut {
 
   const Place place_;
   const clock::HybridTime at_;
+  std::vector<std::pair<std::string, std::string>> spans_;
   std::size_t span_ = 0;
   std::string next_;
   Instant hold_at_{};

@@ -20,26 +20,15 @@ using runtime::Task;
 
 constexpr Duration kReadTimeout = 30s;
 
-/// Revisions are left out, so that a restored keyspace has the same record.
-std::string EncodeSchema(const placement::TableSchema& schema) {
-  std::string bytes;
-  PutVarint(bytes, schema.next_table);
-  PutLengthPrefixed(bytes, schema.definition);
-  PutList(bytes, schema.tables, [&](const auto& table) {
-    PutVarint(bytes, table.first);
-    PutVarint(bytes, table.second.grace_s);
-    PutList(bytes, table.second.dropped_columns, [&](auto column) { PutVarint(bytes, column); });
-  });
-  return bytes;
-}
-
 class TablesCut final : public Cut {
  public:
   TablesCut(const Place& place, const placement::Keyspace& keyspace)
       : client_(place.world, place.shards),
         keyspace_(keyspace),
+        key_prefixes_(place.filter.key_prefixes),
         table_(keyspace_.schema->tables.begin()) {
-    request_.now_s = static_cast<std::uint64_t>(client_.NextTimestamp() / 1'000'000);
+    if (!place.filter.with_expired)
+      request_.now_s = static_cast<std::uint64_t>(client_.NextTimestamp() / 1'000'000);
     std::string bound;
     do {
       // Without a quorum, a write may be on any one of the survivors.
@@ -56,12 +45,18 @@ class TablesCut final : public Cut {
   }
 
   Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
-    if (!std::exchange(has_schema_, true) && keyspace_.schema->revision > 0) {
-      block->Add("", {storage::BackupKind::kTableSchema, false, EncodeSchema(*keyspace_.schema)});
+    if (!std::exchange(has_schema_, true) && keyspace_.schema->revision > 0 &&
+        IsWanted(kSchemaKey)) {
+      block->Add("",
+                 {storage::BackupKind::kTableSchema, false, EncodeSchemaRecord(*keyspace_.schema)});
     }
     runtime::World& world = client_.world();
     while (!block->full()) {
       if (table_ == keyspace_.schema->tables.end()) co_return false;
+      if (!IsWanted(tables::TablePrefix(table_->first))) {
+        ++table_;
+        continue;
+      }
       const Instant began = world.BootNow();
       request_.table = {table_->first, table_->second.revision};
       tables::ReadReply reply;
@@ -77,6 +72,10 @@ class TablesCut final : public Cut {
   }
 
  private:
+  bool IsWanted(std::string_view prefix) const {
+    return key_prefixes_.empty() || std::ranges::count(key_prefixes_, prefix) > 0;
+  }
+
   void Advance(const tables::ReadReply& reply, storage::BackupBlockWriter& block) {
     for (const tables::Partition& partition : reply.partitions) {
       const bool resumed = request_.resume && partition.id == request_.from;
@@ -115,6 +114,7 @@ class TablesCut final : public Cut {
 
   TableClient client_;
   const placement::Keyspace keyspace_;
+  const std::vector<std::string> key_prefixes_;
   std::map<std::string, std::uint32_t> replicas_;  // to read from, by the bound of the shard
   std::vector<std::uint64_t> lost_;                // shards
   std::map<std::uint64_t, placement::TableSchema::Table>::const_iterator table_;
@@ -125,18 +125,13 @@ class TablesCut final : public Cut {
 
 Task<Status> RestoreSchema(Control* control, View view, std::string_view record, Instant deadline) {
   if (view.keyspace->schema->revision > 0) {
-    if (EncodeSchema(*view.keyspace->schema) == record) co_return Ok();
+    if (EncodeSchemaRecord(*view.keyspace->schema) == record) co_return Ok();
     co_return Fail(ErrorCode::kNotEmpty, "The keyspace has a schema already.");
   }
-  VarintReader in(record);
-  placement::TableSchema schema{.revision = 1, .next_table = in.Varint(), .definition = in.Bytes()};
-  for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
-    const std::uint64_t id = in.Varint();
-    schema.tables[id] = {1, in.Varint32(), in.List([&] { return in.Varint32(); })};
-  }
-  if (!in.Finished()) co_return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
+  std::optional<placement::TableSchema> schema = DecodeSchemaRecord(record);
+  if (!schema) co_return Fail(ErrorCode::kDamagedBackup, "the schema of tables");
   co_return co_await control->ChangeSchema(
-      view.keyspace->promise.name, view.keyspace->shards.front().id, std::move(schema), deadline);
+      view.keyspace->promise.name, view.keyspace->shards.front().id, std::move(*schema), deadline);
 }
 
 }  // namespace
@@ -150,6 +145,9 @@ Result<CutPtr> CutTables(const Place& place) {
 Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant deadline) {
   const View view = place->directory.Find(place->keyspace);
   if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place->keyspace);
+  // A read at QUORUM must find every row as soon as the restore has ended.
+  const std::uint32_t replicas = std::max<std::uint32_t>(view.keyspace->promise.write,
+                                                         view.keyspace->promise.replicas / 2 + 1);
   std::vector<TableWrite> writes;
   std::string_view rest = returned->block.records;
   while (const auto record = storage::NextRecord(rest)) {
@@ -170,8 +168,7 @@ Task<Status> RestoreTables(const Place* place, const Returned* returned, Instant
                      "A wide-column keyspace must be restored with the same number of shards.");
     }
     if (writes.empty() || writes.back().partition != bound) {
-      writes.push_back(
-          {place->keyspace, std::string(bound), {}, AnyReplicas(view.keyspace->promise.write)});
+      writes.push_back({place->keyspace, std::string(bound), {}, AnyReplicas(replicas)});
     }
     std::ranges::move(row.records, std::back_inserter(writes.back().request.records));
   }

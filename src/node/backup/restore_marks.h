@@ -1,0 +1,44 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include "base/status.h"
+#include "base/time.h"
+#include "node/control/control.h"
+#include "node/control/operator_control.h"
+#include "runtime/scope.h"
+#include "runtime/task.h"
+#include "runtime/world.h"
+
+namespace coterie::node {
+
+/// Sets and removes the marks behind Control::IsBeingRestored. A mark is a lease, so that a killed
+/// restore does not stop expiry and repair for ever. First reactor.
+class RestoreMarks {
+ public:
+  static constexpr Duration kLease = std::chrono::hours(1);
+
+  /// All outlive it.
+  RestoreMarks(runtime::World& world, Control& control, OperatorControl& operators);
+
+  /// Marks the keyspace, or renews its mark. This node knows the mark when it returns. Errors:
+  /// those of AwaitRestoreSteps and OperatorControl::Set.
+  runtime::Task<Status> Set(std::string keyspace, Instant deadline);
+  runtime::Task<Status> Remove(std::string keyspace, Instant deadline);
+
+ private:
+  runtime::Task<void> ExpiryLoop();
+  std::uint64_t NowMs() const;
+
+  runtime::World& world_;
+  Control& control_;
+  OperatorControl& operators_;
+  runtime::Scope scope_;
+};
+
+/// Waits for Feature::kRestoreSteps, which a new cluster has soon. Error kUnimplemented.
+runtime::Task<Status> AwaitRestoreSteps(Control* control, Instant deadline);
+
+}  // namespace coterie::node
