@@ -131,8 +131,10 @@ class CutReader {
  public:
   static Result<CutReader> Begin(const BackupCopy& copy, const Place& place,
                                  const std::string& keyspace, const std::string& query) {
-    COT_ASSIGN(const std::string begun,
-               copy.session.Ask(Request(place, keyspace, "backup", query), kBlockPatience));
+    const std::string filter = node::backup::EncodeFilter(copy.filter);
+    const AdminRequest request =
+        Request(place, keyspace, "backup", filter.empty() ? query : query + "&filter=1", filter);
+    COT_ASSIGN(const std::string begun, copy.session.Ask(request, kBlockPatience));
     COT_ASSIGN(Json cut, Json::Parse(begun));
     return CutReader(copy, place, keyspace, std::move(cut));
   }
@@ -200,6 +202,7 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
     std::string_view records = block.records;
     while (const auto record = storage::NextRecord(records)) {
       part.digest.Add(*record);
+      if (copy.records != nullptr) copy.records->emplace_back(record->bytes);
       if (audit == nullptr) continue;
       std::string_view value = record->bytes;
       if (const auto key = GetLengthPrefixed(value)) audit->Add(*key, value);
@@ -261,52 +264,53 @@ bool IsInternal(const storage::BackupRecord& record) {
   return record.kind == storage::BackupKind::kItem && record.passing;
 }
 
-/// Sends blocks to the nodes of a keyspace that is being restored.
-class BlockSender {
- public:
-  BlockSender(const BackupCopy& copy, const BackedUpKeyspace& from, const std::string& name)
-      : copy_(copy), target_(Json::Object()) {
-    target_.Set("name", name)
-        .Set("replication", from.declared["replication"].Text())
-        .Set("partition", from.declared["partition"]);
-  }
-
-  Status Send(const std::string& query, const std::string& bytes) {
-    const std::string name = target_["name"].Text();
-    const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
-      for (const Place& place : places) {
-        const auto taken = copy_.session.Ask(
-            Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
-            kBlockPatience);
-        if (!taken) avoided.insert(place.name);
-        if (!taken) return std::unexpected(taken.error());
-      }
-      known_ = places;
-      return Ok();
-    };
-    std::set<std::string> nobody;
-    Instant unused{};
-    return known_ && give(*known_, nobody, unused) ? Ok() : Retried(copy_, target_, give);
-  }
-
-  /// Leaves out the internal records. The whole block may follow: a repeated write changes nothing.
-  Status SendUsersRecords(const std::string& query, const storage::BackupBlock& block) {
-    storage::BackupBlockWriter writer;
-    std::string_view records = block.records;
-    while (const auto record = storage::NextRecord(records)) {
-      if (!IsInternal(*record)) writer.Add("", *record);
-    }
-    while (!writer.empty()) COT_TRY(Send(query, writer.Finish(block.number, /*ended=*/false)));
-    return Ok();
-  }
-
- private:
-  const BackupCopy& copy_;
-  Json target_;
-  std::optional<std::vector<Place>> known_;  // the nodes that took the last block
-};
-
 }  // namespace
+
+BlockSender::BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name)
+    : copy_(copy), target_(Json::Object()), began_(MonotonicNow()) {
+  target_.Set("name", name)
+      .Set("replication", declared["replication"].Text())
+      .Set("partition", declared["partition"]);
+}
+
+Result<std::string> BlockSender::Send(const std::string& query, const std::string& bytes) {
+  const std::string name = target_["name"].Text();
+  std::string response;
+  const auto give = [&](const std::vector<Place>& places, auto& avoided, Instant&) -> Status {
+    for (const Place& place : places) {
+      auto taken = copy_.session.Ask(
+          Request(place, name, "restore", query + "&shards=" + place.shards, bytes),
+          kBlockPatience);
+      if (!taken) avoided.insert(place.name);
+      if (!taken) return std::unexpected(taken.error());
+      response = std::move(*taken);
+    }
+    known_ = places;
+    return Ok();
+  };
+  std::set<std::string> nobody;
+  Instant unused{};
+  if (!known_ || !give(*known_, nobody, unused)) COT_TRY(Retried(copy_, target_, give));
+  sent_ += bytes.size();
+  return response;
+}
+
+Status BlockSender::SendUsersRecords(const std::string& query, const storage::BackupBlock& block) {
+  storage::BackupBlockWriter writer;
+  std::string_view records = block.records;
+  while (const auto record = storage::NextRecord(records)) {
+    if (!IsInternal(*record)) writer.Add("", *record);
+  }
+  while (!writer.empty()) COT_TRY(Send(query, writer.Finish(block.number, /*ended=*/false)));
+  return Ok();
+}
+
+void BlockSender::Throttle() const {
+  if (copy_.bytes_per_second == 0) return;
+  const auto due = std::chrono::milliseconds(sent_ * 1000 / copy_.bytes_per_second);
+  const Duration early = began_ + due - MonotonicNow();
+  if (early > Duration::zero()) SleepFor(early);
+}
 
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, OpenBackup* to,
                                  std::int64_t revision, bool* unreadable) {
@@ -326,6 +330,7 @@ Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& declared, O
       copy, declared,
       [&](const std::vector<Place>& places, auto& avoided, Instant& patience) -> Status {
         keyspace.parts.clear();
+        if (copy.records != nullptr) copy.records->clear();
         if (MonotonicNow() >= skip_from) audit.emplace();
         for (const Place& place : places) {
           const std::size_t number = keyspace.parts.size() + 1;
@@ -385,7 +390,7 @@ Result<BackupMoment> ChangesReader::Read(std::uint64_t since, const Take& take) 
 
 Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace& from,
               const std::string& name, const std::function<Status()>& compare) {
-  BlockSender sender(copy, from, name);
+  BlockSender sender(copy, from.declared, name);
   BackedUpKeyspace done{.name = name, .parts = {}};
   bool compared = false;
   for (const BackupPart& part : from.parts) {
@@ -419,6 +424,7 @@ Status CopyIn(const BackupCopy& copy, OpenBackup& backup, const BackedUpKeyspace
       COT_TRY(sender.Send(query, bytes));
       done.parts.back().bytes += bytes.size();
       if (copy.progress) copy.progress(done);
+      sender.Throttle();
     }
   }
   return compared ? Ok() : compare();

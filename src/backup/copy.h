@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "base/status.h"
 #include "client/admin_session.h"
 #include "client/cluster_nodes.h"
+#include "node/backup/restore_protocol.h"
 
 // Between a cluster and a backup's files. Whatever a node's end or a move cuts short is begun anew
 // with another one, for half a minute. Everything here blocks.
@@ -33,6 +35,9 @@ struct BackupCopy {
   /// Called after each block, with what there is of the keyspace so far.
   std::function<void(const BackedUpKeyspace& keyspace)> progress;
   Duration retry_for = std::chrono::seconds(30);  ///< without a block
+  node::backup::ExportFilter filter{};
+  /// If not null, CopyOut leaves the bytes of all records here.
+  std::vector<std::string>* records = nullptr;
 };
 
 /// Writes what a keyspace holds into files of `to`, durably; null: reads it only, for its digest.
@@ -62,6 +67,27 @@ class ChangesReader {
   const BackupCopy& copy_;
   const Json& declared_;
   std::unique_ptr<Known> known_;  // who was asked last
+};
+
+/// Sends requests to the nodes of a keyspace that is being restored.
+class BlockSender {
+ public:
+  /// `copy` outlives it. `declared`: any keyspace of the same model.
+  BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name);
+
+  /// Returns the last response.
+  Result<std::string> Send(const std::string& query, const std::string& bytes);
+  /// Leaves out the internal records. The whole block may follow: a repeated write changes nothing.
+  Status SendUsersRecords(const std::string& query, const storage::BackupBlock& block);
+  /// Sleeps until what was sent is within the rate.
+  void Throttle() const;
+
+ private:
+  const BackupCopy& copy_;
+  Json target_;
+  std::optional<std::vector<BackupSource>> known_;  // the nodes that took the last block
+  const Instant began_;
+  std::uint64_t sent_ = 0;
 };
 
 /// Writes a keyspace of a backup into the keyspace `name`, which is there and empty. Calls

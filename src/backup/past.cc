@@ -269,7 +269,7 @@ Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, 
   Result<std::string> done = std::string();
   const auto past = CopyPast(backup, from, until, copy, &at);
   if (past) {
-    done = RestoreKeyspace(spec, session, copy, *past, name);
+    done = RestoreSelected(spec, session, copy, *past, name);
   } else {
     done = std::unexpected(past.error());
   }

@@ -52,7 +52,7 @@ class WritesUntil {
   std::map<std::int64_t, std::int64_t> leases_;
 };
 
-/// As RestoreKeyspace, as it was `until` then. `scratch`: a directory in which a copy lies
+/// As RestoreSelected, as it was `until` then. `scratch`: a directory in which a copy lies
 /// meanwhile. Errors: and kInvalidArgument: the archive is not of that moment.
 Result<std::string> RestorePast(const RestoreSpec& spec, AdminSession& session, OpenBackup& backup,
                                 const BackedUpKeyspace& from, const std::string& name,

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "backup/copy.h"
+#include "backup/selective_restore.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
 #include "keyspace/files.h"
@@ -74,10 +75,36 @@ Result<std::uint32_t> ChooseReplicas(const RestoreSpec& spec, const keyspace::Pr
   return nodes;
 }
 
-/// Makes the keyspace that a backup goes into, or finds it empty. Errors: kNotEmpty, and those of
-/// the cluster.
-Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& backup,
-               const BackedUpKeyspace& from, const std::string& name) {
+/// `there`: the keyspace that it replaces; null: none.
+Status CreateLike(const RestoreSpec& spec, const BackupManifest& manifest,
+                  const BackedUpKeyspace& from, const std::string& name, const Json* there) {
+  COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
+  promise.name = name;
+  COT_ASSIGN(const std::uint32_t replicas, ChooseReplicas(spec, promise));
+  if (replicas != 0) {
+    promise.replicas = replicas;
+    promise.data_centers.clear();
+    promise.read = std::min(promise.read, promise.replicas);
+    promise.write = std::min(promise.write, promise.replicas);
+    promise.copies = std::min(promise.copies, promise.replicas - 1);
+  }
+  if (there != nullptr) {  // clients of this cluster go on selecting the same number
+    promise.redis_database = RedisDatabaseOf(*there);
+  } else if (name == from.name) {
+    COT_ASSIGN(promise.redis_database, ChooseRedisDatabase(spec.cluster, manifest, from));
+  }
+  const bool name_database = there != nullptr || name == from.name;
+  COT_TRY(AskCluster(
+      spec.cluster,
+      {.method = "POST", .path = "/keyspaces", .body = DeclarationOf(promise, name_database)},
+      kChangePatience));
+  return Ok();
+}
+
+/// Makes the keyspace that a backup goes into, or finds it empty. False: it is there, and only its
+/// replicas can tell whether it may be restored. Errors: kNotEmpty, and those of the cluster.
+Result<bool> Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& backup,
+                     const BackedUpKeyspace& from, const std::string& name) {
   const Result<Json> there = DeclaredKeyspace(spec.cluster, name);
   if (!there && there.error().code != ErrorCode::kNoKeyspace) {
     return std::unexpected(there.error());
@@ -88,10 +115,10 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
                       (*there)["partition"].Text() == from.declared["partition"].Text();
     const bool kv = same && from.parts.front().revision != 0;
     if (!spec.replace || name == "main") {
-      if (kv) return Ok();
+      if (kv) return false;
       COT_ASSIGN(const BackedUpKeyspace held, CopyOut(copy, *there, nullptr));
       const storage::BackupDigest digest = held.digest();
-      if (digest.records + digest.passing == 0) return Ok();
+      if (digest.records + digest.passing == 0) return true;
       return Fail(
           ErrorCode::kNotEmpty,
           fmt::format("Keyspace '{}' is not empty: it holds {} records.", name, digest.records));
@@ -105,30 +132,46 @@ Status Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup& back
                        {.method = "DELETE", .path = "/keyspaces/" + name, .query = "keep_grants=1"},
                        kChangePatience));
   }
-  COT_ASSIGN(keyspace::Promise promise, PromiseFromJson(from.declared));
-  promise.name = name;
-  COT_ASSIGN(const std::uint32_t replicas, ChooseReplicas(spec, promise));
-  if (replicas != 0) {
-    promise.replicas = replicas;
-    promise.data_centers.clear();
-    promise.read = std::min(promise.read, promise.replicas);
-    promise.write = std::min(promise.write, promise.replicas);
-    promise.copies = std::min(promise.copies, promise.replicas - 1);
-  }
-  if (there) {  // clients of this cluster go on selecting the same number
-    promise.redis_database = RedisDatabaseOf(*there);
-  } else if (name == from.name) {
-    COT_ASSIGN(promise.redis_database, ChooseRedisDatabase(spec.cluster, backup.manifest, from));
-  }
-  const bool name_database = there.has_value() || name == from.name;
-  COT_TRY(AskCluster(
-      spec.cluster,
-      {.method = "POST", .path = "/keyspaces", .body = DeclarationOf(promise, name_database)},
-      kChangePatience));
-  return Ok();
+  COT_TRY(CreateLike(spec, backup.manifest, from, name, there ? &*there : nullptr));
+  return true;
+}
+
+std::function<void(const BackedUpKeyspace&)> KeepPaused(BackgroundPause& pause,
+                                                        const std::string& name,
+                                                        std::string_view doing) {
+  return [&pause, name, tell = TellProgress(doing)](const BackedUpKeyspace& keyspace) {
+    (void)pause.Add(name);  // the comparison notices what background work has changed
+    pause.Renew();
+    if (tell) tell(keyspace);
+  };
 }
 
 }  // namespace
+
+Result<Json> FindOrCreateKeyspace(const RestoreSpec& spec, const OpenBackup& backup,
+                                  const BackedUpKeyspace& from) {
+  Result<Json> there = DeclaredKeyspace(spec.cluster, from.name);
+  if (!there && there.error().code == ErrorCode::kNoKeyspace) {
+    COT_TRY(CreateLike(spec, backup.manifest, from, from.name, nullptr));
+    there = DeclaredKeyspace(spec.cluster, from.name);
+  }
+  if (!there || (*there)["partition"].Text() == from.declared["partition"].Text()) return there;
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("Keyspace '{}' has another data model in this cluster.", from.name));
+}
+
+Result<std::string> RestoreSelected(const RestoreSpec& spec, AdminSession& session,
+                                    OpenBackup& backup, const BackedUpKeyspace& from,
+                                    const std::string& name) {
+  if (!spec.bucket.empty()) return RestoreBucket(spec, session, backup, from, name);
+  if (spec.table.empty()) return RestoreKeyspace(spec, session, backup, from, name);
+  const std::string& partition = from.declared["partition"].Text();
+  if (partition == "token") return RestoreCqlTable(spec, session, backup, from, name);
+  if (partition == "range" && from.name != keyspace::kFilesKeyspace)
+    return RestoreSqlTable(spec, session, backup, from, name);
+  return Fail(ErrorCode::kInvalidArgument,
+              fmt::format("Keyspace '{}' has no SQL or CQL tables.", from.name));
+}
 
 std::function<void(const BackedUpKeyspace&)> TellProgress(std::string_view doing) {
   if (!IsTerminal(STDERR_FILENO)) return nullptr;
@@ -149,21 +192,23 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
                                     const std::string& name) {
   // Streams have their names in the whole cluster.
   const std::string prefix = name == from.name ? "" : name + ".";
-  const BackupCopy copy{.session = session,
-                        .cluster = spec.cluster,
-                        .prefix = prefix,
-                        .progress = TellProgress("Restoring")};
+  BackupCopy copy{.session = session, .cluster = spec.cluster, .prefix = prefix};
   // A number that this cluster's clients may be using stays, unless it is only the default's.
   const Result<Json> before = DeclaredKeyspace(spec.cluster, name);
   const bool keeps_number =
       before && (spec.replace || (RedisDatabaseOf(*before) != keyspace::kNoRedisDatabase &&
                                   name != keyspace::kRedisKeyspace));
-  COT_TRY(Prepare(spec, copy, backup, from, name));
+  COT_ASSIGN(const bool empty, Prepare(spec, copy, backup, from, name));
+  // A keyspace that may be in use is paused only once it has accepted a block.
+  if (empty) COT_TRY(spec.pause.Add(name));
+  copy.bytes_per_second = spec.bytes_per_second;
+  copy.progress = KeepPaused(spec.pause, name, "Restoring");
   COT_ASSIGN(const Json declared, DeclaredKeyspace(spec.cluster, name));
   const BackupCopy reading{.session = session,
                            .cluster = spec.cluster,
                            .prefix = prefix,
-                           .progress = TellProgress("Comparing")};
+                           .progress = KeepPaused(spec.pause, name, "Comparing"),
+                           .filter = {.with_expired = true}};
   const storage::BackupDigest want = from.digest();
   const auto compare = [&]() -> Status {
     COT_ASSIGN(const BackedUpKeyspace now,

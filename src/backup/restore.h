@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "backup/background_pause.h"
 #include "backup/files.h"
 #include "base/status.h"
 #include "client/admin_session.h"
@@ -14,8 +15,14 @@ namespace coterie::cli {
 
 struct RestoreSpec {
   const ClusterChoice& cluster;
-  bool replace = false;        ///< drop what is there under that name first
-  std::uint32_t replicas = 0;  ///< of a keyspace that is made; 0: as many as it had
+  BackgroundPause& pause;              ///< gets each keyspace that is restored
+  bool replace = false;                ///< drop what is there under that name first
+  std::uint32_t replicas = 0;          ///< of a keyspace that is made; 0: as many as it had
+  std::uint64_t bytes_per_second = 0;  ///< at most; 0: no limit
+  // Of RestoreSelected: at most one of the two, which is restored instead of its whole keyspace.
+  std::string bucket{};
+  std::string table{};
+  bool skip_foreign_keys = false;  ///< leave out the table's foreign keys to other tables
 };
 
 /// Makes the keyspace `name` if it is not there, writes into it what `from` held, and compares.
@@ -24,6 +31,17 @@ struct RestoreSpec {
 Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& session,
                                     OpenBackup& backup, const BackedUpKeyspace& from,
                                     const std::string& name);
+
+/// RestoreKeyspace, or only the bucket or table that `spec` names. `name` is then the new name of
+/// that; "": the one that it had.
+Result<std::string> RestoreSelected(const RestoreSpec& spec, AdminSession& session,
+                                    OpenBackup& backup, const BackedUpKeyspace& from,
+                                    const std::string& name);
+
+/// The cluster's keyspace with the name of `from`. It is created like `from` if there is none.
+/// Error kInvalidArgument: it has another data model.
+Result<Json> FindOrCreateKeyspace(const RestoreSpec& spec, const OpenBackup& backup,
+                                  const BackedUpKeyspace& from);
 
 /// Tells a person who watches how far a keyspace is; once a second. Null: nobody does.
 std::function<void(const BackedUpKeyspace&)> TellProgress(std::string_view doing);

@@ -24,6 +24,7 @@
 #include "cli/config/settings.h"
 #include "client/listed.h"
 #include "client/process.h"
+#include "keyspace/files.h"
 #include "keyspace/streams.h"
 
 namespace coterie::cli {
@@ -39,7 +40,11 @@ struct BackupOptions {
   std::string key_file;
   std::string endpoint_url;
   std::string as;
-  std::string at;  ///< "": as the backup has it
+  std::string bucket;
+  std::string table;
+  bool skip_foreign_keys = false;
+  std::string restore_rate;  ///< "": no limit
+  std::string at;            ///< "": as the backup has it
   std::string scratch = ".";
   bool replace = false;
   std::uint32_t replicas = 0;  ///< of keyspaces that are made; 0: as many as they had
@@ -320,22 +325,33 @@ void ResumeViews(const BackupOptions& options, const std::vector<std::string>& k
   }
 }
 
-int Restore(const BackupOptions& options) {
-  if (!options.at.empty() && options.keyspaces.empty()) {
-    return Complain(
-        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "--at requires --keyspace."});
-  }
-  if (!options.as.empty() && options.keyspaces.size() != 1) {
-    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "--as requires exactly one --keyspace."});
-  }
-  const Result<Backups> backups = BeginAt(options);
-  if (!backups) return Complain(backups.error());
-  const auto backup = Opened(*backups, options);
-  if (!backup) return Complain(backup.error());
-  const BackupManifest& manifest = (*backup)->manifest;
+Status CheckRestoreOptions(const BackupOptions& options) {
+  const auto refuse = [](const char* why) { return Fail(ErrorCode::kInvalidArgument, why); };
+  const bool bucket = !options.bucket.empty(), table = !options.table.empty();
+  if (bucket && (table || !options.keyspaces.empty() || !options.at.empty()))
+    return refuse("--bucket cannot be combined with --table, --keyspace or --at.");
+  if (table && options.keyspaces.size() != 1)
+    return refuse("--table requires exactly one --keyspace.");
+  if ((bucket || table) && (options.replace || options.everything))
+    return refuse("--bucket and --table cannot be combined with --replace or --everything.");
+  if (options.skip_foreign_keys && !table) return refuse("--skip-foreign-keys requires --table.");
+  if (!options.at.empty() && options.keyspaces.empty()) return refuse("--at requires --keyspace.");
+  if (!options.as.empty() && !bucket && options.keyspaces.size() != 1)
+    return refuse("--as requires exactly one --keyspace.");
+  return Ok();
+}
+
+bool RestoresAllKeyspaces(const BackupOptions& options) {
+  return options.keyspaces.empty() && options.bucket.empty() &&
+         (options.everything || !(options.users || options.settings));
+}
+
+/// The keyspaces to read, in order. Error kNoKeyspace.
+Result<std::vector<const BackedUpKeyspace*>> KeyspacesToRestore(const BackupOptions& options,
+                                                                const BackupManifest& manifest) {
   std::vector<std::string> names = options.keyspaces;
-  if (names.empty() && (options.everything || !(options.users || options.settings))) {
+  if (!options.bucket.empty()) names.emplace_back(keyspace::kFilesKeyspace);
+  if (RestoresAllKeyspaces(options)) {
     for (const BackedUpKeyspace& each : manifest.keyspaces) names.push_back(each.name);
   }
   // `streams` lists the topics of all keyspaces. It comes first, or restoring another stream
@@ -344,37 +360,85 @@ int Restore(const BackupOptions& options) {
       first != names.end()) {
     std::rotate(names.begin(), first, first + 1);
   }
-  const auto at = options.at.empty() ? BackupMoment() : ParseMoment(options.at);
-  if (!at) return Complain(at.error());
-  const RestoreSpec spec{
-      .cluster = options.cluster, .replace = options.replace, .replicas = options.replicas};
+  std::vector<const BackedUpKeyspace*> found;
+  found.reserve(names.size());
+  for (const std::string& name : names) {
+    found.push_back(manifest.Find(name));
+    if (found.back() != nullptr) continue;
+    const bool unreadable =
+        std::ranges::count(manifest.unreadable, name, &BackupManifest::Unreadable::name) > 0;
+    return Fail(ErrorCode::kNoKeyspace, fmt::format("The backup has no keyspace '{}'{}.", name,
+                                                    unreadable ? ": it was unreadable" : ""));
+  }
+  return found;
+}
+
+/// Returns the names of what it has restored.
+Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, OpenBackup& backup) {
+  COT_ASSIGN(const auto keyspaces, KeyspacesToRestore(options, backup.manifest));
+  COT_ASSIGN(const BackupMoment at,
+             options.at.empty() ? Result<BackupMoment>() : ParseMoment(options.at));
+  COT_ASSIGN(const std::uint64_t rate, options.restore_rate.empty()
+                                           ? Result<std::uint64_t>(0)
+                                           : ParseBytes(options.restore_rate));
+  // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
+  BackgroundPause background(options.cluster);
+  const RestoreSpec spec{.cluster = options.cluster,
+                         .pause = background,
+                         .replace = options.replace,
+                         .replicas = options.replicas,
+                         .bytes_per_second = rate,
+                         .bucket = options.bucket,
+                         .table = options.table,
+                         .skip_foreign_keys = options.skip_foreign_keys};
+  const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
-  for (const std::string& name : names) {
-    const BackedUpKeyspace* const from = manifest.Find(name);
-    if (from == nullptr) {
-      return Complain(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
-                            fmt::format("The backup has no keyspace '{}'.", name)});
+  for (const BackedUpKeyspace* const from : keyspaces) {
+    const std::string& to = options.as.empty() && selected.empty() ? from->name : options.as;
+    COT_ASSIGN(const std::string done,
+               options.at.empty()
+                   ? RestoreSelected(spec, session, backup, *from, to)
+                   : RestorePast(spec, session, backup, *from, to, at, options.scratch));
+    if (options.format == OutputFormat::kText) {
+      fmt::print("{}", done);
+    } else if (!selected.empty()) {
+      fmt::print(stderr, "{}", done);  // it may say what was left out
     }
-    const std::string& to = options.as.empty() ? name : options.as;
-    const Result<std::string> done =
-        options.at.empty()
-            ? RestoreKeyspace(spec, *backups->session, **backup, *from, to)
-            : RestorePast(spec, *backups->session, **backup, *from, to, *at, options.scratch);
-    if (!done) return Complain(done.error());
-    if (options.format == OutputFormat::kText) fmt::print("{}", *done);
-    restored.Push(to);
-    if (from->declared["partition"].Text() == "range") by_range.push_back(to);
+    restored.Push(to.empty() ? selected : to);
+    if (selected.empty() && from->declared["partition"].Text() == "range") by_range.push_back(to);
+    if (selected.empty()) continue;
+    for (const std::string& warning : from->warnings)
+      fmt::print(stderr, "Warning: {}: {}\n", from->name, warning);
   }
+  background.End();
   ResumeViews(options, by_range);
+  return restored;
+}
+
+int Restore(const BackupOptions& options) {
+  const Status valid = CheckRestoreOptions(options);
+  if (!valid) return Complain(valid.error());
+  const Result<Backups> backups = BeginAt(options);
+  if (!backups) return Complain(backups.error());
+  const auto backup = Opened(*backups, options);
+  if (!backup) return Complain(backup.error());
+  const BackupManifest& manifest = (*backup)->manifest;
+  Result<Json> restored = RestoreData(options, *backups->session, **backup);
+  if (!restored) return Complain(restored.error());
+  const bool incomplete = RestoresAllKeyspaces(options) && !manifest.complete;
+  if (incomplete) {
+    for (const std::string& omission : OmissionsOf(manifest)) fmt::print(stderr, "{}\n", omission);
+  }
   const Status cluster = RestoreCluster(options, manifest);
   if (!cluster) return Complain(cluster.error());
   if (options.format == OutputFormat::kJson) {
     Json document = Json::Object();
-    document.Set("restored", std::move(restored));
+    document.Set("restored", std::move(*restored));
+    if (incomplete) document.Set("unreadable", UnreadableJson(manifest));
     fmt::print("{}\n", document.ToText());
   }
-  return kExitOk;
+  return incomplete ? kExitCheckFailed : kExitOk;
 }
 
 using Perform = int (*)(const BackupOptions& options);
@@ -408,6 +472,37 @@ void TakeCluster(Command& command, BackupOptions& options) {
   AddClusterChoice(command, options.cluster);
 }
 
+void TakeRestoreOptions(Command& c, BackupOptions& o) {
+  TakeCluster(c, o);
+  c.AddOption("--bucket", o.bucket, "restore only this bucket")->TypeName("NAME");
+  c.AddOption("--table", o.table,
+              "restore only this SQL or CQL table; requires exactly one --keyspace")
+      ->TypeName("NAME");
+  c.AddFlag("--skip-foreign-keys", o.skip_foreign_keys,
+            "restore an SQL table without its foreign keys to other tables");
+  c.AddOption("--rate", o.restore_rate, "maximum bytes written per second (default: no limit)")
+      ->TypeName("BYTES");
+  c.AddOption("--as", o.as, "restore one keyspace, bucket or table under this name")
+      ->TypeName("NAME");
+  c.AddOption("--at", o.at,
+              "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
+              "and data from `backup archive`")
+      ->TypeName("TIME|REVISION");
+  c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
+      ->TypeName("DIRECTORY")
+      ->ShowDefault();
+  c.AddOption("--replicas", o.replicas,
+              "replica count of the restored keyspaces, for a smaller cluster (default: as "
+              "in the backup)")
+      ->InRange(1, 7);
+  c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
+  c.AddFlag("--users", o.users,
+            "restore the users, roles and grants that do not exist in the cluster");
+  c.AddFlag("--settings", o.settings,
+            "restore run-time settings, quotas and certificate revocations");
+  c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
+}
+
 }  // namespace
 
 void AddBackup(Command& app, Run& run) {
@@ -423,6 +518,8 @@ Examples:
   coterie backup archive /backups/tuesday
   coterie backup verify /backups/tuesday
   coterie backup restore /backups/monday --keyspace main --as main-of-monday
+  coterie backup restore /backups/monday --keyspace postgres --table orders --as orders_of_monday
+  coterie backup restore /backups/monday --bucket photos
   coterie backup restore /backups/monday --users --settings)");
   AddBackupAction(
       *command, run, "create",
@@ -448,31 +545,9 @@ Examples:
       "Read a whole backup and report damaged files, keyspaces and keys. Exits with 8 if any are "
       "damaged.",
       Verify, [](Command&, BackupOptions&) {});
-  AddBackupAction(
-      *command, run, "restore",
-      "Restore keyspaces into this or another cluster, and compare the result with the backup.",
-      Restore, [](Command& c, BackupOptions& o) {
-        TakeCluster(c, o);
-        c.AddOption("--as", o.as, "restore under this name; requires exactly one --keyspace")
-            ->TypeName("NAME");
-        c.AddOption("--at", o.at,
-                    "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
-                    "and data from `backup archive`")
-            ->TypeName("TIME|REVISION");
-        c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
-            ->TypeName("DIRECTORY")
-            ->ShowDefault();
-        c.AddOption("--replicas", o.replicas,
-                    "replica count of the restored keyspaces, for a smaller cluster (default: as "
-                    "in the backup)")
-            ->InRange(1, 7);
-        c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
-        c.AddFlag("--users", o.users,
-                  "restore the users, roles and grants that do not exist in the cluster");
-        c.AddFlag("--settings", o.settings,
-                  "restore run-time settings, quotas and certificate revocations");
-        c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
-      });
+  AddBackupAction(*command, run, "restore",
+                  "Restore keyspaces, or one bucket or table, into this or another cluster.",
+                  Restore, TakeRestoreOptions);
 }
 
 }  // namespace coterie::cli

@@ -115,7 +115,9 @@ Result<std::string> ImportInto(const EtcdImport& options, AdminSession& session,
   OpenBackup backup(places, dir, {}, std::move(manifest));
   COT_ASSIGN(const EtcdSnapshot all, Convert(source, backup, keyspace));
   if (all.revision < 2) return Fail(ErrorCode::kMalformed, "The snapshot is empty.");
-  const RestoreSpec spec{.cluster = options.cluster, .replicas = options.replicas};
+  BackgroundPause background(options.cluster);
+  const RestoreSpec spec{
+      .cluster = options.cluster, .pause = background, .replicas = options.replicas};
   COT_ASSIGN(std::string text, RestoreKeyspace(spec, session, backup, keyspace, options.keyspace));
   text += fmt::format("{} keys and {} leases, as of revision {}.\n", all.keys, all.leases,
                       all.revision);

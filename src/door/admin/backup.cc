@@ -70,6 +70,11 @@ AsyncResponse RunRestoreStep(Call* call, std::string step) {
     COT_CO_TRY(co_await std::move(change));
     co_return JsonReply({{"paused", step == "begin"}});
   }
+  if (step == "check") {
+    COT_CO_TRY(co_await call->parts.directory->control().Newest(deadline));
+    COT_CO_TRY(co_await node::AwaitRestoreSteps(&call->parts.directory->control(), deadline));
+    co_return net::HttpResponse{.body = "ok\n"};
+  }
   auto write = node::backup::DecodeConditionalWrite(call->request.body);
   if (step != "write" || !write) co_return BadQuery();
   COT_CO_ASSIGN(const bool applied,

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "base/status.h"
+#include "base/time.h"
+#include "client/cluster_nodes.h"
+
+namespace coterie::cli {
+
+/// Keeps background work away from the keyspaces of one restore (node/backup/restore_marks.h),
+/// until End or its destruction. Blocks.
+class BackgroundPause {
+ public:
+  /// `cluster` outlives it.
+  explicit BackgroundPause(const ClusterChoice& cluster) : cluster_(cluster) {}
+  BackgroundPause(const BackgroundPause&) = delete;
+  ~BackgroundPause() { End(); }
+
+  /// Every reachable node knows of the pause when this returns. A cluster that is too old for it
+  /// gets a warning. Errors: as AskCluster.
+  Status Add(const std::string& keyspace);
+  /// To be called after each block. It renews the marks when that is due.
+  void Renew();
+  void End();
+
+ private:
+  const ClusterChoice& cluster_;
+  std::set<std::string> keyspaces_;
+  Instant renew_at_{};
+  bool supported_ = true;
+};
+
+}  // namespace coterie::cli

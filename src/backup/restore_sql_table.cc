@@ -1,0 +1,243 @@
+// The rows go into new storages, which no client sees until one transaction adds the table to the
+// catalog. CREATE TABLE AS works in the same way (sql/run/work.h).
+#include <fmt/format.h>
+
+#include <chrono>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "backup/selective_restore.h"
+#include "backup/sql_table_plan.h"
+#include "base/coding.h"
+#include "runtime/real/real_world.h"
+#include "sql/catalog/large_row.h"
+#include "sql/catalog/layout.h"
+#include "sql/catalog/names.h"
+
+namespace coterie::cli {
+namespace {
+
+/// Nodes sweep a storage a day after its note's time, so this gives a restore a week.
+constexpr std::chrono::nanoseconds kStorageNoteAhead = std::chrono::days(6);
+
+std::string CatalogPrefix() { return sql::EntryKey(0).substr(0, 2); }
+
+/// The rows that make a catalog.
+struct CatalogRows {
+  std::optional<std::string> version;
+  std::optional<std::string> storages;
+  std::vector<txn::Item> entries;
+
+  void Add(const BackupRow& row) {
+    if (row.key == sql::VersionKey()) version.emplace(row.value);
+    if (row.key == sql::StoragesKey()) storages.emplace(row.value);
+    if (!row.key.starts_with(CatalogPrefix())) return;
+    entries.emplace_back().set_key(std::string(row.key));
+    entries.back().set_value(std::string(row.value));
+  }
+
+  Result<sql::CatalogPtr> Parse() const {
+    auto parsed = sql::Catalog::Read(version.value_or(""), entries);
+    if (!parsed) return Fail(ErrorCode::kInvalidArgument, "The keyspace is not an SQL database.");
+    return std::move(*parsed);
+  }
+};
+
+Result<CatalogRows> ReadTargetCatalog(const RestoreTarget& target) {
+  COT_ASSIGN(const std::vector<std::string> records,
+             target.Read({CatalogPrefix(), sql::StoragesKey(), sql::VersionKey()}));
+  CatalogRows rows;
+  for (const std::string& record : records) {
+    COT_ASSIGN(const BackupRow row, ParseBackupRow(record));
+    rows.Add(row);
+  }
+  return rows;
+}
+
+/// "t" or "s.t" as a schema and a name.
+Result<std::pair<std::string, std::string>> SplitTableName(const std::string& text,
+                                                           const std::string& schema) {
+  const auto words = sql::SplitName(text);
+  if (!words || words->size() > 2) {
+    return Fail(ErrorCode::kInvalidArgument,
+                fmt::format("'{}' is not a table's name: expected TABLE or SCHEMA.TABLE.", text));
+  }
+  return std::pair(words->size() == 2 ? words->front() : schema, words->back());
+}
+
+Result<SqlTableRequest> FindSqlTable(const RestoreSpec& spec, OpenBackup& backup,
+                                     const BackedUpKeyspace& from, const std::string& name) {
+  COT_ASSIGN(const auto wanted, SplitTableName(spec.table, "public"));
+  CatalogRows rows;
+  const auto take = [&rows](const storage::BackupRecord& record,
+                            const BlockPlace&) -> Result<bool> {
+    COT_ASSIGN(const BackupRow row, ParseBackupRow(record.bytes));
+    rows.Add(row);
+    return rows.entries.empty() || row.key.starts_with(CatalogPrefix());
+  };
+  COT_TRY(VisitRecords(backup, from, take));
+  SqlTableRequest request{
+      .schema = wanted.first, .name = wanted.second, .skip_foreign_keys = spec.skip_foreign_keys};
+  COT_ASSIGN(request.source, rows.Parse());
+  request.table = request.source->Find(request.source->SchemaOf(wanted.first), wanted.second);
+  if (request.table == nullptr || request.table->is_system()) {
+    return Fail(ErrorCode::kNotFound,
+                fmt::format("The backup of '{}' has no table {}.{}.", from.name,
+                            sql::Quoted(wanted.first), sql::Quoted(wanted.second)));
+  }
+  if (request.table->kind() != 'r') {
+    return Fail(
+        ErrorCode::kInvalidArgument,
+        fmt::format("{} is a view or a sequence. Only a table can be restored alone.", spec.table));
+  }
+  if (name.empty()) return request;
+  COT_ASSIGN(auto renamed, SplitTableName(name, wanted.first));
+  request.schema = std::move(renamed.first);
+  request.name = std::move(renamed.second);
+  return request;
+}
+
+class SqlTableRestore {
+ public:
+  SqlTableRestore(RestoreTarget& target, const SqlTableRequest& request, std::int64_t now_ns)
+      : target_(target),
+        request_(request),
+        prefixes_(StoragePrefixesOf(request)),
+        note_(
+            sql::EncodeGarbage({.ended = false, .noted_ns = now_ns + kStorageNoteAhead.count()})) {}
+
+  /// Takes the numbers of the storages, and notes them as begun. It refuses what Publish would.
+  Status Reserve() {
+    for (int attempt = 0; attempt < kSchemaChangeAttemptsMax; ++attempt) {
+      COT_ASSIGN(const CatalogRows rows, ReadTargetCatalog(target_));
+      COT_ASSIGN(const sql::CatalogPtr now, rows.Parse());
+      catalog::Storages storages;
+      if (!storages.ParseFromString(rows.storages.value_or("")))
+        return Fail(ErrorCode::kInvalidArgument, "The keyspace is not an SQL database.");
+      first_ = storages.given() + 1;
+      COT_TRY(PlanSqlTable(request_, *now, first_));
+      storages.set_given(storages.given() + static_cast<std::uint32_t>(prefixes_.size()));
+      ConditionalWrite write{.writes = Notes(note_)};
+      write.expected.push_back({sql::StoragesKey(), rows.storages});
+      write.writes.push_back({sql::StoragesKey(), storages.SerializeAsString()});
+      COT_ASSIGN(const bool applied, target_.WriteIf(write));
+      if (applied) return Ok();
+    }
+    return Fail(ErrorCode::kContended, "Clients keep changing the catalog.");
+  }
+
+  /// Writes the rows, index entries and sequences, and compares them. Returns the number of rows.
+  Result<std::uint64_t> Fill(OpenBackup& backup, const BackedUpKeyspace& from) {
+    std::map<std::string, std::string, std::less<>> moves;  // from old to new key prefixes
+    for (std::size_t i = 0; i < prefixes_.size(); ++i)
+      moves[prefixes_[i]] = sql::StorageKey(first_ + static_cast<std::uint32_t>(i));
+    moves[sql::ChunksKey(request_.table->stored.storage())] = sql::ChunksKey(first_);
+    // The condition keeps a delayed request from overwriting a table that is in use by then.
+    WriteBatcher batcher([this](ConditionalWrite batch) -> Status {
+      batch.expected.push_back({sql::GarbageKey(first_), note_});
+      COT_ASSIGN(const bool applied, target_.WriteIf(batch));
+      if (!applied)
+        return Fail(ErrorCode::kContended, "The database was replaced during the restore.");
+      return Ok();
+    });
+    const std::string& table = prefixes_.front();
+    storage::BackupDigest digest;
+    std::uint64_t count = 0;
+    const auto copy = [&](const storage::BackupRecord& record, const BlockPlace&) -> Result<bool> {
+      COT_ASSIGN(const BackupRow row, ParseBackupRow(record.bytes));
+      const auto moved = moves.find(row.key.substr(0, table.size()));
+      if (moved == moves.end()) return true;
+      std::string key = moved->second + std::string(row.key.substr(table.size()));
+      std::string value(row.value);
+      if (moved->first == table) ++count;
+      if (moved->first == table && sql::IsLargeRow(value)) {
+        std::optional<sql::LargeRow> large = sql::LargeRow::Decode(value);
+        if (!large) return Fail(ErrorCode::kDamagedBackup, "a large row");
+        large->key = key;
+        value = large->Encode();
+      }
+      std::string bytes;
+      PutLengthPrefixed(bytes, key);
+      bytes += value;
+      digest.Add(storage::BackupRecord{.kind = storage::BackupKind::kItem, .bytes = bytes});
+      COT_TRY(batcher.Put(std::move(key), std::move(value)));
+      return true;
+    };
+    COT_TRY(VisitRecords(backup, from, copy));
+    COT_TRY(batcher.Flush());
+    std::vector<std::string> written;
+    written.reserve(moves.size());
+    for (const auto& [before, after] : moves) written.push_back(after);
+    COT_TRY(target_.Compare(std::move(written), digest));
+    return count;
+  }
+
+  /// Adds the table to the catalog. Returns the notes of the plan.
+  Result<std::string> Publish() {
+    std::string notes;
+    for (int attempt = 0; attempt < kSchemaChangeAttemptsMax; ++attempt) {
+      COT_ASSIGN(const CatalogRows rows, ReadTargetCatalog(target_));
+      COT_ASSIGN(const sql::CatalogPtr now, rows.Parse());
+      // The response to an earlier attempt may have been lost.
+      const sql::TablePtr there = now->Find(now->SchemaOf(request_.schema), request_.name);
+      if (there != nullptr && there->stored.storage() == first_) return notes;
+      COT_ASSIGN(SqlTablePlan plan, PlanSqlTable(request_, *now, first_));
+      notes = std::move(plan.notes);
+      ConditionalWrite write{.expected = Notes(note_), .writes = Notes(std::nullopt)};
+      write.expected.push_back({sql::VersionKey(), rows.version});
+      for (auto& [key, value] : plan.rows)
+        write.writes.push_back({std::move(key), std::move(value)});
+      COT_ASSIGN(const bool applied, target_.WriteIf(write));
+      if (applied) return notes;
+    }
+    return Fail(ErrorCode::kContended, "Clients keep changing the catalog.");
+  }
+
+  /// Leaves the storages to be swept, unless the table was published after all.
+  void Abandon() {
+    (void)target_.WriteIf(
+        {.expected = Notes(note_), .writes = Notes(sql::EncodeGarbage({.ended = true}))});
+  }
+
+ private:
+  std::vector<ConditionalWrite::Row> Notes(const std::optional<std::string>& value) const {
+    std::vector<ConditionalWrite::Row> rows;
+    rows.reserve(prefixes_.size());
+    for (std::size_t i = 0; i < prefixes_.size(); ++i)
+      rows.push_back({sql::GarbageKey(first_ + static_cast<std::uint32_t>(i)), value});
+    return rows;
+  }
+
+  RestoreTarget& target_;
+  const SqlTableRequest& request_;
+  const std::vector<std::string> prefixes_;
+  const std::string note_;
+  std::uint32_t first_ = 0;  // of the new storages
+};
+
+}  // namespace
+
+Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& session,
+                                    OpenBackup& backup, const BackedUpKeyspace& from,
+                                    const std::string& name) {
+  COT_ASSIGN(SqlTableRequest request, FindSqlTable(spec, backup, from, name));
+  request.identity = session.world().random().Next();
+  COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));
+  RestoreTarget target(spec, session, std::move(declared));
+  COT_TRY(target.CheckVersion());
+  SqlTableRestore restore(target, request, session.world().WallNow().earliest_ns);
+  COT_TRY(restore.Reserve());
+  const auto finish = [&]() -> Result<std::string> {
+    COT_ASSIGN(const std::uint64_t rows, restore.Fill(backup, from));
+    COT_ASSIGN(const std::string notes, restore.Publish());
+    return fmt::format("Restored table {}.{} in {}: {} rows, equal to the backup.\n{}",
+                       sql::Quoted(request.schema), sql::Quoted(request.name), from.name, rows,
+                       notes);
+  };
+  Result<std::string> done = finish();
+  if (!done) restore.Abandon();
+  return done;
+}
+
+}  // namespace coterie::cli
