@@ -1,8 +1,10 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +12,7 @@
 #include "base/status.h"
 #include "client/admin_session.h"
 #include "client/cluster_nodes.h"
+#include "node/backup/restore_protocol.h"
 
 // Between a cluster and a backup's files. Whatever a node's end or a move cuts short is begun anew
 // with another one, for half a minute. Everything here blocks.
@@ -31,14 +34,20 @@ struct BackupCopy {
   std::vector<BackupSource> survivors{};
   /// Called after each block, with what there is of the keyspace so far.
   std::function<void(const BackedUpKeyspace& keyspace)> progress;
+  Duration retry_for = std::chrono::seconds(30);  ///< without a block
+  node::backup::ExportFilter filter{};
+  /// If not null, CopyOut leaves the bytes of all records here.
+  std::vector<std::string>* records = nullptr;
 };
 
 /// Writes what a keyspace holds into files of `to`, durably; null: reads it only, for its digest.
 /// `keyspace`: as the cluster map has it. `revision` of a kv keyspace; 0: now. Errors: those of the
 /// nodes, kIo, kDiskFull; those of the earlier backup that `to` is made since. Objects that stay
 /// unreadable for 15 s are written to `to` without their bytes, and the result is then `partial`.
+/// After an error, `*unreadable` says whether the keyspace is at fault, and not the backup's files
+/// or the user's rights.
 Result<BackedUpKeyspace> CopyOut(const BackupCopy& copy, const Json& keyspace, OpenBackup* to,
-                                 std::int64_t revision = 0);
+                                 std::int64_t revision = 0, bool* unreadable = nullptr);
 
 /// Reads what is written to a kv keyspace, or to one that is partitioned by range, as it goes on.
 class ChangesReader {
@@ -58,6 +67,27 @@ class ChangesReader {
   const BackupCopy& copy_;
   const Json& declared_;
   std::unique_ptr<Known> known_;  // who was asked last
+};
+
+/// Sends requests to the nodes of a keyspace that is being restored.
+class BlockSender {
+ public:
+  /// `copy` outlives it. `declared`: any keyspace of the same model.
+  BlockSender(const BackupCopy& copy, const Json& declared, const std::string& name);
+
+  /// Returns the last response.
+  Result<std::string> Send(const std::string& query, const std::string& bytes);
+  /// Leaves out the internal records. The whole block may follow: a repeated write changes nothing.
+  Status SendUsersRecords(const std::string& query, const storage::BackupBlock& block);
+  /// Sleeps until what was sent is within the rate.
+  void Throttle() const;
+
+ private:
+  const BackupCopy& copy_;
+  Json target_;
+  std::optional<std::vector<BackupSource>> known_;  // the nodes that took the last block
+  const Instant began_;
+  std::uint64_t sent_ = 0;
 };
 
 /// Writes a keyspace of a backup into the keyspace `name`, which is there and empty. Calls

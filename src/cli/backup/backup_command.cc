@@ -25,6 +25,7 @@
 #include "cli/config/settings.h"
 #include "client/listed.h"
 #include "client/process.h"
+#include "keyspace/files.h"
 #include "keyspace/streams.h"
 
 namespace coterie::cli {
@@ -40,7 +41,11 @@ struct BackupOptions {
   std::string key_file;
   std::string endpoint_url;
   std::string as;
-  std::string at;  ///< "": as the backup has it
+  std::string bucket;
+  std::string table;
+  bool skip_foreign_keys = false;
+  std::string restore_rate;  ///< "": no limit
+  std::string at;            ///< "": as the backup has it
   std::string scratch = ".";
   bool replace = false;
   std::uint32_t replicas = 0;  ///< of keyspaces that are made; 0: as many as they had
@@ -102,6 +107,16 @@ int Create(const BackupOptions& options) {
     return code;
   }
   Print(options, *made);
+  if (!made->unreadable.empty()) {
+    std::vector<std::string> names;
+    names.reserve(made->unreadable.size());
+    for (const BackupManifest::Unreadable& each : made->unreadable) names.push_back(each.name);
+    fmt::print(stderr,
+               "The backup lacks these unreadable keyspaces: {}. The rest is saved. Run the same "
+               "command to add them when they are available.\n",
+               Listed(names));
+    return kExitCheckFailed;
+  }
   if (std::ranges::none_of(made->keyspaces, &BackedUpKeyspace::partial)) return kExitOk;
   fmt::print(stderr, "The backup lacks the unreadable objects that it lists. The rest is saved.\n");
   return kExitCheckFailed;
@@ -145,10 +160,7 @@ int ListBackups(const BackupOptions& options) {
 
 /// All that is wrong with a backup, and with those that it needs as far as it does.
 Result<std::vector<std::string>> DamageOf(OpenBackup& backup) {
-  std::vector<std::string> damage;
-  if (!backup.manifest.complete)
-    damage.emplace_back(
-        "The backup is incomplete: it was interrupted before all keyspaces were copied.");
+  std::vector<std::string> damage = OmissionsOf(backup.manifest);
   for (const auto& earlier : backup.manifest.since) {
     const auto found = backup.Earlier(earlier.id);
     if (found) continue;
@@ -314,22 +326,33 @@ void ResumeViews(const BackupOptions& options, const std::vector<std::string>& k
   }
 }
 
-int Restore(const BackupOptions& options) {
-  if (!options.at.empty() && options.keyspaces.empty()) {
-    return Complain(
-        Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied, "--at requires --keyspace."});
-  }
-  if (!options.as.empty() && options.keyspaces.size() != 1) {
-    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
-                          "--as requires exactly one --keyspace."});
-  }
-  const Result<Backups> backups = BeginAt(options);
-  if (!backups) return Complain(backups.error());
-  const auto backup = Opened(*backups, options);
-  if (!backup) return Complain(backup.error());
-  const BackupManifest& manifest = (*backup)->manifest;
+Status CheckRestoreOptions(const BackupOptions& options) {
+  const auto refuse = [](const char* why) { return Fail(ErrorCode::kInvalidArgument, why); };
+  const bool bucket = !options.bucket.empty(), table = !options.table.empty();
+  if (bucket && (table || !options.keyspaces.empty() || !options.at.empty()))
+    return refuse("--bucket cannot be combined with --table, --keyspace or --at.");
+  if (table && options.keyspaces.size() != 1)
+    return refuse("--table requires exactly one --keyspace.");
+  if ((bucket || table) && (options.replace || options.everything))
+    return refuse("--bucket and --table cannot be combined with --replace or --everything.");
+  if (options.skip_foreign_keys && !table) return refuse("--skip-foreign-keys requires --table.");
+  if (!options.at.empty() && options.keyspaces.empty()) return refuse("--at requires --keyspace.");
+  if (!options.as.empty() && !bucket && options.keyspaces.size() != 1)
+    return refuse("--as requires exactly one --keyspace.");
+  return Ok();
+}
+
+bool RestoresAllKeyspaces(const BackupOptions& options) {
+  return options.keyspaces.empty() && options.bucket.empty() &&
+         (options.everything || !(options.users || options.settings));
+}
+
+/// The keyspaces to read, in order. Error kNoKeyspace.
+Result<std::vector<const BackedUpKeyspace*>> KeyspacesToRestore(const BackupOptions& options,
+                                                                const BackupManifest& manifest) {
   std::vector<std::string> names = options.keyspaces;
-  if (names.empty() && (options.everything || !(options.users || options.settings))) {
+  if (!options.bucket.empty()) names.emplace_back(keyspace::kFilesKeyspace);
+  if (RestoresAllKeyspaces(options)) {
     for (const BackedUpKeyspace& each : manifest.keyspaces) names.push_back(each.name);
   }
   // `streams` lists the topics of all keyspaces. It comes first, or restoring another stream
@@ -338,39 +361,88 @@ int Restore(const BackupOptions& options) {
       first != names.end()) {
     std::rotate(names.begin(), first, first + 1);
   }
-  const auto at = options.at.empty() ? BackupMoment() : ParseMoment(options.at);
-  if (!at) return Complain(at.error());
-  const RestoreSpec spec{
-      .cluster = options.cluster, .replace = options.replace, .replicas = options.replicas};
+  std::vector<const BackedUpKeyspace*> found;
+  found.reserve(names.size());
+  for (const std::string& name : names) {
+    found.push_back(manifest.Find(name));
+    if (found.back() != nullptr) continue;
+    const bool unreadable =
+        std::ranges::count(manifest.unreadable, name, &BackupManifest::Unreadable::name) > 0;
+    return Fail(ErrorCode::kNoKeyspace, fmt::format("The backup has no keyspace '{}'{}.", name,
+                                                    unreadable ? ": it was unreadable" : ""));
+  }
+  return found;
+}
+
+/// Returns the names of what it has restored. Clears `sound` if a salvaged database has a fault.
+Result<Json> RestoreData(const BackupOptions& options, AdminSession& session, OpenBackup& backup,
+                         bool& sound) {
+  COT_ASSIGN(const auto keyspaces, KeyspacesToRestore(options, backup.manifest));
+  COT_ASSIGN(const BackupMoment at,
+             options.at.empty() ? Result<BackupMoment>() : ParseMoment(options.at));
+  COT_ASSIGN(const std::uint64_t rate, options.restore_rate.empty()
+                                           ? Result<std::uint64_t>(0)
+                                           : ParseBytes(options.restore_rate));
+  // It lasts until all keyspaces are back, since a saga or a view in one writes to others.
+  BackgroundPause background(options.cluster);
+  const RestoreSpec spec{.cluster = options.cluster,
+                         .pause = background,
+                         .replace = options.replace,
+                         .replicas = options.replicas,
+                         .bytes_per_second = rate,
+                         .bucket = options.bucket,
+                         .table = options.table,
+                         .skip_foreign_keys = options.skip_foreign_keys};
+  const std::string selected = options.bucket + options.table;
   Json restored = Json::Array();
   std::vector<std::string> by_range;
-  bool sound = true;
-  for (const std::string& name : names) {
-    const BackedUpKeyspace* const from = manifest.Find(name);
-    if (from == nullptr) {
-      return Complain(Error{ErrorCode::kNoKeyspace, Outcome::kNotApplied,
-                            fmt::format("The backup has no keyspace '{}'.", name)});
+  for (const BackedUpKeyspace* const from : keyspaces) {
+    const std::string& to = options.as.empty() && selected.empty() ? from->name : options.as;
+    COT_ASSIGN(const std::string done,
+               options.at.empty()
+                   ? RestoreSelected(spec, session, backup, *from, to)
+                   : RestorePast(spec, session, backup, *from, to, at, options.scratch));
+    if (options.format == OutputFormat::kText) {
+      fmt::print("{}", done);
+    } else if (!selected.empty()) {
+      fmt::print(stderr, "{}", done);  // it may say what was left out
     }
-    const std::string& to = options.as.empty() ? name : options.as;
-    const Result<std::string> done =
-        options.at.empty()
-            ? RestoreKeyspace(spec, *backups->session, **backup, *from, to)
-            : RestorePast(spec, *backups->session, **backup, *from, to, *at, options.scratch);
-    if (!done) return Complain(done.error());
-    if (options.format == OutputFormat::kText) fmt::print("{}", *done);
-    restored.Push(to);
-    sound = RepairSalvagedSql(options.cluster, *from, to) && sound;
-    if (from->declared["partition"].Text() == "range") by_range.push_back(to);
+    restored.Push(to.empty() ? selected : to);
+    if (selected.empty() && !RepairSalvagedSql(options.cluster, *from, to)) sound = false;
+    if (selected.empty() && from->declared["partition"].Text() == "range") by_range.push_back(to);
+    if (selected.empty()) continue;
+    for (const std::string& warning : from->warnings)
+      fmt::print(stderr, "Warning: {}: {}\n", from->name, warning);
   }
+  background.End();
   ResumeViews(options, by_range);
+  return restored;
+}
+
+int Restore(const BackupOptions& options) {
+  const Status valid = CheckRestoreOptions(options);
+  if (!valid) return Complain(valid.error());
+  const Result<Backups> backups = BeginAt(options);
+  if (!backups) return Complain(backups.error());
+  const auto backup = Opened(*backups, options);
+  if (!backup) return Complain(backup.error());
+  const BackupManifest& manifest = (*backup)->manifest;
+  bool sound = true;
+  Result<Json> restored = RestoreData(options, *backups->session, **backup, sound);
+  if (!restored) return Complain(restored.error());
+  const bool incomplete = RestoresAllKeyspaces(options) && !manifest.complete;
+  if (incomplete) {
+    for (const std::string& omission : OmissionsOf(manifest)) fmt::print(stderr, "{}\n", omission);
+  }
   const Status cluster = RestoreCluster(options, manifest);
   if (!cluster) return Complain(cluster.error());
   if (options.format == OutputFormat::kJson) {
     Json document = Json::Object();
-    document.Set("restored", std::move(restored));
+    document.Set("restored", std::move(*restored));
+    if (incomplete) document.Set("unreadable", UnreadableJson(manifest));
     fmt::print("{}\n", document.ToText());
   }
-  return sound ? kExitOk : kExitCheckFailed;
+  return incomplete || !sound ? kExitCheckFailed : kExitOk;
 }
 
 using Perform = int (*)(const BackupOptions& options);
@@ -404,6 +476,37 @@ void TakeCluster(Command& command, BackupOptions& options) {
   AddClusterChoice(command, options.cluster);
 }
 
+void TakeRestoreOptions(Command& c, BackupOptions& o) {
+  TakeCluster(c, o);
+  c.AddOption("--bucket", o.bucket, "restore only this bucket")->TypeName("NAME");
+  c.AddOption("--table", o.table,
+              "restore only this SQL or CQL table; requires exactly one --keyspace")
+      ->TypeName("NAME");
+  c.AddFlag("--skip-foreign-keys", o.skip_foreign_keys,
+            "restore an SQL table without its foreign keys to other tables");
+  c.AddOption("--rate", o.restore_rate, "maximum bytes written per second (default: no limit)")
+      ->TypeName("BYTES");
+  c.AddOption("--as", o.as, "restore one keyspace, bucket or table under this name")
+      ->TypeName("NAME");
+  c.AddOption("--at", o.at,
+              "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
+              "and data from `backup archive`")
+      ->TypeName("TIME|REVISION");
+  c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
+      ->TypeName("DIRECTORY")
+      ->ShowDefault();
+  c.AddOption("--replicas", o.replicas,
+              "replica count of the restored keyspaces, for a smaller cluster (default: as "
+              "in the backup)")
+      ->InRange(1, 7);
+  c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
+  c.AddFlag("--users", o.users,
+            "restore the users, roles and grants that do not exist in the cluster");
+  c.AddFlag("--settings", o.settings,
+            "restore run-time settings, quotas and certificate revocations");
+  c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
+}
+
 }  // namespace
 
 void AddBackup(Command& app, Run& run) {
@@ -419,6 +522,8 @@ Examples:
   coterie backup archive /backups/tuesday
   coterie backup verify /backups/tuesday
   coterie backup restore /backups/monday --keyspace main --as main-of-monday
+  coterie backup restore /backups/monday --keyspace postgres --table orders --as orders_of_monday
+  coterie backup restore /backups/monday --bucket photos
   coterie backup restore /backups/monday --users --settings)");
   AddBackupAction(
       *command, run, "create",
@@ -444,31 +549,9 @@ Examples:
       "Read a whole backup and report damaged files, keyspaces and keys. Exits with 8 if any are "
       "damaged.",
       Verify, [](Command&, BackupOptions&) {});
-  AddBackupAction(
-      *command, run, "restore",
-      "Restore keyspaces into this or another cluster, and compare the result with the backup.",
-      Restore, [](Command& c, BackupOptions& o) {
-        TakeCluster(c, o);
-        c.AddOption("--as", o.as, "restore under this name; requires exactly one --keyspace")
-            ->TypeName("NAME");
-        c.AddOption("--at", o.at,
-                    "point-in-time recovery to this time (UTC) or revision; requires --keyspace "
-                    "and data from `backup archive`")
-            ->TypeName("TIME|REVISION");
-        c.AddOption("--scratch", o.scratch, "directory for temporary files of --at")
-            ->TypeName("DIRECTORY")
-            ->ShowDefault();
-        c.AddOption("--replicas", o.replicas,
-                    "replica count of the restored keyspaces, for a smaller cluster (default: as "
-                    "in the backup)")
-            ->InRange(1, 7);
-        c.AddFlag("--replace", o.replace, "drop an existing keyspace of the same name first");
-        c.AddFlag("--users", o.users,
-                  "restore the users, roles and grants that do not exist in the cluster");
-        c.AddFlag("--settings", o.settings,
-                  "restore run-time settings, quotas and certificate revocations");
-        c.AddFlag("--everything", o.everything, "restore all keyspaces, settings and users");
-      });
+  AddBackupAction(*command, run, "restore",
+                  "Restore keyspaces, or one bucket or table, into this or another cluster.",
+                  Restore, TakeRestoreOptions);
 }
 
 }  // namespace coterie::cli

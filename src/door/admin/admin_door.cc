@@ -9,6 +9,7 @@
 #include "door/common/host.h"
 #include "node/access/logins.h"
 #include "node/backup/backups.h"
+#include "node/backup/restore_marks.h"
 #include "node/files/file_storage.h"
 #include "node/route/shard_client.h"
 #include "runtime/waits.h"
@@ -94,7 +95,11 @@ AdminDoor::AdminDoor(node::Node& node, std::string version, AdminParts parts)
               Http()),
       acceptor_(node.world(), kName, server_, Acceptor::From::kOperator) {
   state_->live_reads = std::make_shared<sql::LiveReads>(node.world().executor());
-  if (parts.shards != nullptr) state_->backups = NewBackups(node, parts);
+  if (parts.shards != nullptr) {
+    state_->backups = NewBackups(node, parts);
+    state_->restore_marks = std::make_shared<node::RestoreMarks>(
+        node.world(), parts.shards->directory().control(), node.operators());
+  }
   if (parts_.access != nullptr) scope_.Spawn(KeepOwner());
 }
 
