@@ -239,3 +239,15 @@ def small_disks(demo_dir, nodes, mebibytes):
     finally:
         for path in mounted.values():
             run("umount", "-l", path)
+
+
+def fill_disks(demo, disks, left_mebibytes):
+    """Fills each of those directories' disks with the file `filler`, until every node says that its disk is full."""
+    def full():
+        for disk in disks:
+            space = os.statvfs(disk)
+            with (disk / "filler").open("ab") as filler:
+                filler.write(bytes(max(0, space.f_bavail * space.f_frsize - (left_mebibytes << 20))))
+        return all("disk_full" in demo.conditions(name) for name in demo.nodes)
+
+    wait_for("every node says that its disk is full", full)

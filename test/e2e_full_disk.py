@@ -3,9 +3,7 @@
 
 A case is a generator: it stores its data, yields, and goes on once the disks are full."""
 
-import http.client
 import json
-import os
 import sys
 import tempfile
 import time
@@ -14,7 +12,9 @@ from pathlib import Path
 import psycopg2
 import redis
 
-from demo_cluster import BINARY, DemoCluster, claim, does, main, skip, small_disks, wait_for
+import data_models
+from data_models import CONSUL, QUEUES, S3, WEBHDFS
+from demo_cluster import BINARY, DemoCluster, claim, does, fill_disks, main, skip, small_disks, wait_for
 from kafka_wire import Broker, batch
 from software import fetched
 
@@ -26,18 +26,15 @@ from cassandra.cluster import Cluster  # noqa: E402
 
 MIB = 1 << 20
 DISK_MIB, RESERVE_MIB, LEFT_MIB, OBJECTS_MIB = 192, 48, 40, 48
-S3, WEBHDFS, CONSUL, QUEUES = 9000, 9870, 8500, 7072
 
 
 def host(demo):
     return demo.nodes["n1"]["address"]
 
 
-def send(demo, port, method, target, body=None, headers=None):
-    connection = http.client.HTTPConnection(host(demo), port, timeout=120)
-    connection.request(method, target, body, headers or {})
-    response = connection.getresponse()
-    return response.status, response.read().decode(errors="replace")
+def send(demo, *request):
+    status, body = data_models.send(host(demo), *request)
+    return status, body.decode(errors="replace")
 
 
 def succeeds(demo, *request):
@@ -229,16 +226,6 @@ CASES = [
 ]
 
 
-def fill(demo, disks):
-    def full():
-        for disk in disks:
-            with (disk / "filler").open("ab") as filler:
-                filler.write(bytes(max(0, os.statvfs(disk).f_bavail * os.statvfs(disk).f_frsize - LEFT_MIB * MIB)))
-        return all("disk_full" in demo.conditions(name) for name in demo.nodes)
-
-    wait_for("every node says that its disk is full", full)
-
-
 def every_protocol_frees_a_full_disk():
     settings = {"WAL_SEGMENT_BYTES": "1MiB", "DISK_RESERVE": f"{RESERVE_MIB}MiB", "CHUNK_DELETE_DELAY": "1s"}
     environment = {f"COTERIE_{name}": value for name, value in settings.items()}
@@ -250,12 +237,12 @@ def every_protocol_frees_a_full_disk():
             begun = [(case.__name__, case(demo)) for case in CASES]
             for _, steps in begun:
                 next(steps)
-            fill(demo, disks.values())
+            fill_disks(demo, disks.values(), LEFT_MIB)
             client = redis.Redis(host(demo), db=10, socket_timeout=120)
             wait_for("the other reactors know", lambda: "COT-2002" in error_of(client.set, "z", "x"))
             failures = []
             for name, steps in begun:
-                fill(demo, disks.values())
+                fill_disks(demo, disks.values(), LEFT_MIB)
                 if (error := error_of(next, steps, None)) != "no error: None":
                     failures.append(f"{name}: {error}")
             claim(not failures, "every protocol deletes", *failures)

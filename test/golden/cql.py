@@ -56,9 +56,9 @@ def rows_of(result: BinaryIO) -> str:
     return "\n".join("|".join(map(cell, types)) for _ in range(number(result, 4)))
 
 
-def execute(statement: str, user: str = "", consistency: int = QUORUM) -> str:
+def execute(statement: str, user: str = "", consistency: int = QUORUM, host: str = "127.0.0.2") -> str:
     """The statement's rows, one a line, with `|` between columns. Raises OSError if it fails."""
-    with socket.create_connection(("127.0.0.2", 9042), timeout=180) as connection, connection.makefile("rwb") as stream:
+    with socket.create_connection((host, 9042), timeout=180) as connection, connection.makefile("rwb") as stream:
         opcode, _ = exchange(stream, STARTUP, struct.pack(">H", 1) + sized(">H", b"CQL_VERSION") + sized(">H", b"3.0.0"))
         if opcode == AUTHENTICATE:
             exchange(stream, AUTH_RESPONSE, sized(">i", f"\0{user}\0{user}-password".encode()))

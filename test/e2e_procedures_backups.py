@@ -1,0 +1,199 @@
+#!/usr/bin/env python3
+"""The procedures of docs/operate/backup-and-restore.md and disaster-recovery.md against every data model; see procedures.py."""
+
+import contextlib
+import os
+import re
+import subprocess
+import tempfile
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+
+from data_models import Bucket, Pbft, retried
+from demo_cluster import BINARY, Running, claim, does, main, wait_for
+from procedures import Cluster, Outcome, Table, Write
+
+NODES, INCOMPLETE = 4, 8
+LOST, SURVIVORS = ("n1", "n2"), ("n3", "n4")
+
+
+def pbft_row(table):
+    return next(row for row in table.rows if isinstance(row.client, Pbft))
+
+
+def back_up(table, home):
+    """A full backup and an incremental one. Returns the histories that a restore of the second must agree with."""
+    cluster, key, pbft = table.cluster, ("--key-file", home / "key"), pbft_row(table).client
+    (home / "key").write_text(os.urandom(32).hex())
+    table.step()
+    full = cluster.coterie("backup", "create", home / "monday", *key, timeout=600)
+    claim(full.code == 0 and f"bft save {pbft.keyspace}" in full.out + full.err, "the backup names what it leaves out", full)
+    table.wait_for_writes()
+    table.compare("after the first backup")
+    start = table.now()
+    table.step()
+    does(cluster, "backup", "create", home / "tuesday", "--since", home / "monday", *key, timeout=600)
+    saved = pbft.bft(cluster, "save", home / "pbft")
+    claim(saved.code == 0, "the pbft keyspace is saved by its own command", saved)
+    histories = table.since(start)
+    does(cluster, "backup", "verify", home / "tuesday", *key)
+    table.wait_for_writes()
+    table.fill("backup")
+    return histories
+
+
+@contextlib.contextmanager
+def archiving(cluster, *words):
+    with tempfile.TemporaryFile() as out:
+        environment = {**os.environ, **cluster.environment}
+        with subprocess.Popen([BINARY, "backup", "archive", *words], stdout=out, stderr=out, env=environment) as process:
+            try:
+                yield Running(process, out)
+            finally:
+                process.kill()
+
+
+def archive(table, backup):
+    """Archives writes before and after a moment at which none is in flight. Returns that moment and the histories until then."""
+    cluster = table.cluster
+    covered = {row.client.keyspace for row in table.rows if row.client.archived}
+
+    def reach():
+        listed = cluster.coterie("backup", "list", *backup, "--output", "json").json()
+        return min(one["archived_until_ms"] for one in listed[0]["keyspaces"] if one["name"] in covered) / 1000
+
+    def wait_until_archived():
+        now = time.time() + 1  # the cluster's time can be a little ahead
+        wait_for("the archive reaches the present", lambda: reach() > now, evidence=archiver.output)
+
+    with archiving(cluster, *backup) as archiver:
+        archiver.waits_for("Archiving writes", "the archiver starts")
+        left_out = " ".join(re.findall(r"Not archived.*: (.*)\.", archiver.output())).replace(",", " ").split()
+        for row in table.rows:
+            claim((row.client.keyspace in left_out) != row.client.archived, f"it says whether it covers {row.client.name}", archiver.output())
+        with table.writing():
+            table.wait_for_writes()
+        histories = table.since(table.now())
+        wait_until_archived()
+        moment = time.time()
+        wait_for("the moment has passed on every clock", lambda: time.time() > moment + 1)
+        with table.writing():
+            table.wait_for_writes()
+        wait_until_archived()
+    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3], histories
+
+
+def restore_to_a_point_in_time(table, home):
+    cluster, backup = table.cluster, (home / "tuesday", "--key-file", home / "key")
+    moment, histories = archive(table, backup)
+    for row in table.rows:
+        keyspace = row.client.keyspace
+        restore = ("backup", "restore", *backup, "--keyspace", keyspace, "--at", moment, "--scratch", home)
+        if not row.client.archived:  # the comparison below shows that the refusal has dropped nothing
+            refused = cluster.coterie(*restore, "--replace")
+            said = re.search(rf"'{keyspace}' has no archive|no keyspace '{keyspace}'", refused.err)
+            claim(refused.code != 0 and said, f"{row.client.name} cannot be restored to a point in time", refused)
+            row.cells["point in time"] = "refused"
+        elif keyspace == "main":  # it cannot be replaced
+            does(cluster, *restore, "--as", "before", timeout=600)
+            pairs = [line.removeprefix("key/").split() for line in does(cluster, "kv", "scan", "before").splitlines()]
+            wrong = row.differences([(int(number), value) for number, value in pairs], histories[row])
+            claim(not wrong, "the copy of main is as it was at that moment", *wrong)
+            does(cluster, "keyspace", "drop", "before", "--yes")
+        else:
+            does(cluster, *restore, "--replace", timeout=600)
+            undone = [Write(write.number, write.stores, write.host, Outcome.NOT_APPLIED) for write in row.history[len(histories[row]) :]]
+            table.rewind({row: histories[row] + undone})
+    table.fill("point in time")
+
+
+def wait_until_survivors_have_everything(table):
+    """`recover` promises only the writes that a survivor has applied."""
+    cluster = table.cluster
+
+    def applied(keyspace, node):
+        replicas = retried("replicas are listed", lambda: cluster.admin("POST", f"/keyspaces/{keyspace}/backup?salvage=replicas", {}, node))
+        return {one["shard"]: one["applied"] for one in replicas["replicas"]}
+
+    cluster.wait_until_healthy()
+    for name, keyspace in cluster.keyspaces().items():
+        if keyspace["replication"] in ("leaderless", "multi-leader"):
+            wait_for(f"the replicas of {name} are equal", lambda name=name: cluster.coterie("keyspace", "digest", name).code == 0)
+        elif keyspace["replication"] in ("raft", "primary"):
+            wanted = [item for node in cluster.running for item in applied(name, node).items()]
+
+            def caught_up(name=name, wanted=wanted):
+                found = [applied(name, node) for node in SURVIVORS]
+                return all(any(one.get(shard, -1) >= index for one in found) for shard, index in wanted)
+
+            wait_for(f"a survivor has applied all of {name}", caught_up)
+
+
+def lose_the_majority(table, home):
+    """Returns the report of `recover`, and the histories that a restore of its backup must agree with."""
+    cluster = table.cluster
+    wait_until_survivors_have_everything(table)
+    start = table.now()
+    with table.writing():
+        table.step()
+        for node in LOST:
+            cluster.kill(node)
+    wait_for("the loss is noticed", lambda: cluster.coterie("status").code == 6)
+    return cluster.coterie("recover", home / "rescued", "--yes", timeout=600), table.since(start)
+
+
+def go_on_with(table, column):
+    """The restored cluster has the copy's data and its redundancy, and takes new writes."""
+    table.compare(f"right after: {column}")
+    with table.writing():
+        table.cluster.wait_until_healthy()
+        table.check_redundancy()
+    table.fill(column)
+
+
+def restore(table, home, histories):
+    with Cluster(NODES) as table.cluster:
+        does(table.cluster, "backup", "restore", home / "tuesday", "--everything", "--key-file", home / "key", timeout=600)
+        pbft = pbft_row(table).client
+        pbft.create(table.cluster)
+        loaded = pbft.bft(table.cluster, "load", home / "pbft")
+        claim(loaded.code == 0, "the pbft keyspace is loaded by its own command", loaded)
+        table.rewind(histories)
+        go_on_with(table, "restore")
+
+
+def restore_what_was_rescued(table, home, report, histories):
+    unreadable = re.findall(r"Unreadable.*: s3://(\w+)/(\d+)", report.out)
+    claim(report.code == (INCOMPLETE if unreadable else 0), "nothing but objects is incomplete", report)
+    table.rewind(histories)
+    for row in [row for row in table.rows if row.client.model == "kRegisters"]:
+        claim(f"{row.client.keyspace}: LOST" in report.out, f"the report says that {row.client.name} is lost", report)
+        row.cells["recover"] = "reported lost"
+        table.rows.remove(row)
+    with Cluster(NODES) as table.cluster:
+        does(table.cluster, "backup", "restore", home / "rescued", "--everything", timeout=600)
+        # Two of four nodes have a replica of every chunk, but not two fragments of every erasure-coded one.
+        buckets = {row.client.bucket: row.client for row in table.rows if isinstance(row.client, Bucket)}
+        for bucket, key in unreadable:
+            claim(bucket == "coded", "only erasure-coded objects are unreadable", report)
+            retried("a lost object is uploaded again", lambda bucket=bucket, key=key: buckets[bucket].put(table.cluster.host(), int(key)))
+        go_on_with(table, "recover")
+
+
+def backups_and_disasters():
+    table = Table()
+    with tempfile.TemporaryDirectory(prefix="coterie-backups-") as directory:
+        home = Path(directory)
+        with Cluster(NODES) as cluster:
+            table.create_rows(cluster)
+            with table.writing():
+                backed_up = back_up(table, home)
+            restore_to_a_point_in_time(table, home)
+            report, rescued = lose_the_majority(table, home)
+        restore(table, home, backed_up)
+        restore_what_was_rescued(table, home, report, rescued)
+    table.finish()
+
+
+main(backups_and_disasters)
