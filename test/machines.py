@@ -5,6 +5,7 @@ address beyond loopback, and a `systemctl` that runs coterie's unit. For root on
         machines.run(1, "apt install -y ./coterie.deb")"""
 
 import contextlib
+import ctypes
 import os
 import shlex
 import shutil
@@ -206,3 +207,10 @@ class Machines:
     def client(self, *words, environment=None):
         """What a program does on a machine beside them."""
         return run("ip", "netns", "exec", f"{self.name}-0", *words, environment=environment)
+
+    def become_client(self):
+        """Moves the calling thread to the network of that machine until the block ends. Its new threads and processes follow."""
+        def enter(namespace):
+            claim(ctypes.CDLL(None).setns(namespace.fileno(), 0) == 0, f"the test enters the network {namespace.name}")
+        self.undo.callback(enter, self.undo.enter_context(open("/proc/thread-self/ns/net")))
+        enter(self.undo.enter_context(open(f"/run/netns/{self.name}-0")))
