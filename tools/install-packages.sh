@@ -19,7 +19,7 @@ test=(
     postgresql postgresql-contrib python3-psycopg2 kcat librdkafka-dev prometheus python3-yaml rclone restic s3cmd haproxy bind9-dnsutils dnsperf wrk
     chromium chromium-driver python3-selenium fonts-liberation
     clang-format-19 clang-tidy-19 python3-pip python3-venv
-    ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd
+    ca-certificates curl openssl procps iproute2 xz-utils zsh fish groff-base systemd systemd-container
 )
 # These may come from elsewhere than Debian, so the command counts and not the package.
 declare -A commands=([mvn]=maven [javac]=default-jdk-headless)
