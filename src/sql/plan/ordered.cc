@@ -30,7 +30,7 @@ std::vector<Part> PartsOf(const Table& table, const catalog::Index& index) {
 }
 
 /// Whether rows that are the same in the first `equal` parts lie in that order, and whether from
-/// their end on. nullopt: they do not.
+/// their end on. nullopt: they do not. Requires: the index has at least `equal` parts.
 std::optional<bool> IsTurned(const TableScan& scan, const catalog::Index& index, std::size_t equal,
                              std::span<const OrderKey> keys) {
   const std::vector<Part> parts = PartsOf(*scan.table, index);
@@ -96,8 +96,9 @@ std::shared_ptr<const TableScan> InOrder(const TableScan& scan, const Source& so
   for (const catalog::Index& index : scan.table->stored.indexes()) {
     if (&index == scan.index || !index.predicate().empty()) continue;
     std::optional<std::vector<ExprPtr>> equal = EqualIn(index, scan);
-    const auto turned = IsTurned(scan, index, bounds.equal.size(), keys);
-    if (!equal || !turned) continue;
+    if (!equal) continue;
+    const auto turned = IsTurned(scan, index, equal->size(), keys);
+    if (!turned) continue;
     auto out = std::make_shared<TableScan>(scan);
     out->index = &index;
     out->bounds.equal = std::move(*equal);
