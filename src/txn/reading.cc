@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
 #include "txn/spans.h"
@@ -15,11 +16,11 @@ namespace coterie::txn {
 
 namespace {
 
-constexpr std::size_t kPageItemsMax = 1000;
-constexpr std::size_t kPageBytesMax = 256u << 10;
-constexpr std::size_t kSpansUnmergedMax = 32;
-constexpr std::size_t kPageStepsMax = 5000;
-constexpr std::uint32_t kLongScan = 100;  // items
+constexpr Knob kPageItemsMax("txn.page_items", 1000, 2);
+constexpr Knob kPageBytesMax("txn.page_bytes", 256u << 10, 128);
+constexpr Knob kSpansUnmergedMax("txn.unmerged_spans", 32);
+constexpr Knob kPageStepsMax("txn.page_steps", 5000, 2);
+constexpr Knob kLongScan("txn.long_scan_items", 100, 2);  // items
 
 bool IsOneKey(const Span& span) {
   return span.end().size() == span.begin().size() + 1 && span.end().back() == '\0' &&
@@ -88,7 +89,8 @@ bool Transaction::Meet() {
   if (options_.as_of.value != 0) return false;
   std::map<ShardId, std::string> begins;  // of what is in each shard
   for (const auto& [part, page, open] : asked_) {
-    const bool is_short = part.limit != 0 && part.limit < kLongScan;
+    const bool is_short =
+        part.limit != 0 && part.limit < static_cast<std::uint32_t>(kLongScan.value());
     if (is_short || !open || FirstEnd(routes_.EndOf(part.begin), part.end) == part.end) continue;
     for (std::string from = part.begin;;) {
       begins.emplace(routes_.ShardOf(from), from);
@@ -199,8 +201,9 @@ void Transaction::TakeIn(Asked& asked, Span covered, const Reply& reply) {
 void Transaction::Overlay(Asked& asked, Span& covered,
                           const google::protobuf::RepeatedPtrField<Item>& found) {
   const auto& [part, page, open] = asked;
-  const std::size_t items_max =
-      part.limit == 0 ? kPageItemsMax : std::min<std::size_t>(part.limit, kPageItemsMax);
+  const std::size_t items_max = part.limit == 0
+                                    ? kPageItemsMax.value()
+                                    : std::min<std::size_t>(part.limit, kPageItemsMax.value());
   std::size_t bytes = 0, steps = 0;
   OwnWalk own(writes_.all(), covered, part.reverse);
   auto next = found.begin();
@@ -210,7 +213,8 @@ void Transaction::Overlay(Asked& asked, Span& covered,
     const bool takes_own = write != nullptr && (next == found.end() || both ||
                                                 (write->first < next->key()) != part.reverse);
     const std::string& key = takes_own ? write->first : next->key();
-    if (page.items.size() >= items_max || bytes >= kPageBytesMax || ++steps > kPageStepsMax) {
+    if (page.items.size() >= items_max || bytes >= kPageBytesMax.value() ||
+        ++steps > kPageStepsMax.value()) {
       if (part.reverse) {
         covered.set_begin(key + '\0');
       } else {
@@ -256,7 +260,7 @@ void Transaction::MoveTo(std::uint64_t at, Stage next) {
   stage_ = Stage::kRefreshing;
   // A scan that reads several shards in turns leaves a span for each page. Asking for all of them
   // at once would overload the leaders.
-  if (read_.size() > kSpansUnmergedMax) Coalesce(read_, read_.size());
+  if (read_.size() > kSpansUnmergedMax.value()) Coalesce(read_, read_.size());
   for (const Span& span : read_) LookAgain(span, at_, at);
   // A commit looks at its locks by itself.
   const bool sees_more = next == Stage::kReading || next == Stage::kLocking;

@@ -5,13 +5,14 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "txn/spans.h"
 #include "txn/transaction.h"
 
 namespace coterie::txn {
 
 namespace {
-constexpr std::size_t kFlushedSpansMax = 256;
+constexpr Knob kFlushedSpansMax("txn.flushed_spans", 256, 4);
 constexpr auto kNotLocked = static_cast<std::uint32_t>(LockMode::kExclusive) + 1;
 }  // namespace
 
@@ -70,7 +71,7 @@ void Transaction::FlushSome() {
     at = writes_.Drop(first, at);
     Need(std::move(job));
   }
-  if (flushed_.size() > kFlushedSpansMax) Coalesce(flushed_, kFlushedSpansMax / 2);
+  if (flushed_.size() > kFlushedSpansMax.value()) Coalesce(flushed_, kFlushedSpansMax.value() / 2);
   if (needed_ > 0) return;
   if (next_ == Stage::kSealing) return Seal();
   stage_ = Stage::kOpen;

@@ -3,13 +3,14 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "txn/mutants.h"
 #include "txn/two_steps.h"
 
 namespace coterie::txn {
 
 namespace {
-constexpr std::size_t kDropAtOnce = 5000;
+constexpr Knob kDropAtOnce("txn.dropped_writes", 5000);
 }  // namespace
 
 Transaction::Transaction(Id id, std::shared_ptr<const Routes> routes, Options options)
@@ -155,7 +156,7 @@ void Transaction::End(Fate fate) {
 
 bool Transaction::DropSome() {
   if (stage_ != Stage::kOver || (placed_ && !streams() && fate_ != Fate::kPrepared)) return false;
-  writes_.DropFirst(kDropAtOnce);
+  writes_.DropFirst(kDropAtOnce.value());
   return !writes_.empty();
 }
 

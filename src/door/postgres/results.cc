@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/postgres/connection.h"
 #include "door/postgres/copy_reader.h"
 #include "door/postgres/copy_writer.h"
@@ -17,8 +18,8 @@ using runtime::Task;
 namespace {
 
 /// Rows of a COPY are given to the session together: so many, or those of so many bytes.
-constexpr std::size_t kCopyRows = 1000;
-constexpr std::size_t kCopyBytes = 1u << 20;
+constexpr Knob kCopyRows("postgres.copy_rows", 1000);
+constexpr Knob kCopyBytes("postgres.copy_bytes", 1u << 20, 16);
 
 constexpr std::string_view kViolation = "08P01";
 
@@ -142,7 +143,8 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
       }
       whole = row->has_value();
       if (whole) rows.push_back(std::move(**row));
-      const bool due = rows.size() >= kCopyRows || (!whole && (!more || bytes >= kCopyBytes));
+      const bool due =
+          rows.size() >= kCopyRows.value() || (!whole && (!more || bytes >= kCopyBytes.value()));
       if (!due || rows.empty()) continue;
       const sql::SqlStatus taken = co_await open->portal->Take(std::exchange(rows, {}));
       if (!taken) {

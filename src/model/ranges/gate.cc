@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/knob.h"
 #include "model/ranges/applier.h"
 #include "txn/mutants.h"
 #include "txn/parts.h"
@@ -370,8 +371,8 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
 // Many keys get one mark. That only moves writers of the keys in between to a later time.
 void Gate::MarkLocked(const std::vector<const std::string*>& keys, HybridTime at,
                       const txn::Id& id) {
-  constexpr std::size_t kSingleMarksMax = 128;
-  if (keys.size() <= kSingleMarksMax) {
+  static constexpr Knob kSingleMarksMax("ranges.single_marks", 128);
+  if (keys.size() <= kSingleMarksMax.value()) {
     for (const std::string* key : keys) read_.Add(SpanOf(*key), at, id);
     return;
   }

@@ -1,11 +1,12 @@
 #include "model/ranges/intent_summary.h"
+#include "base/knob.h"
 
 #include <algorithm>
 
 namespace coterie::ranges {
 namespace {
 
-constexpr std::size_t kGapsMax = 1024;
+constexpr Knob kGapsMax("ranges.gaps", 1024);
 constexpr std::size_t kFilterBits = 1U << 23;  // 5 % false positives with a million intents
 constexpr std::size_t kCacheLineBits = 512;
 
@@ -45,7 +46,7 @@ void IntentSummary::AddGap(std::string begin, const std::string& end) {
   for (; next != gaps_.end() && next->first <= last; next = gaps_.erase(next)) {
     last = std::max(last, next->second);
   }
-  if (gaps_.size() == kGapsMax) gaps_.erase(std::prev(gaps_.end()));
+  if (gaps_.size() == kGapsMax.value()) gaps_.erase(std::prev(gaps_.end()));
   gaps_.emplace(std::move(begin), std::move(last));
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "storage/skip_limit.h"
 
@@ -113,7 +114,7 @@ void Lookups::ForgetIntents() {
 
 // The gaps between the keys of a large write to one table are too small to be worth keeping.
 void Lookups::RemoveGaps(const Batch& batch) {
-  constexpr std::ptrdiff_t kRunMin = 32;
+  static constexpr Knob kRunMin("ranges.gap_run", 32, 2);
   constexpr std::size_t kCommonBytes = 7;  // the tag of the record and the prefix of a table
   std::vector<const std::string*> records;
   for (const Batch::Change& change : batch.changes()) {
@@ -127,7 +128,8 @@ void Lookups::RemoveGaps(const Batch& batch) {
   for (auto first = records.begin(); first != records.end();) {
     const auto last =
         std::min(std::adjacent_find(first, records.end(), ends_run), records.end() - 1);
-    if (last - first >= kRunMin) summary_.RemoveGaps(**std::exchange(first, last + 1), **last);
+    if (last - first >= static_cast<std::ptrdiff_t>(kRunMin.value()))
+      summary_.RemoveGaps(**std::exchange(first, last + 1), **last);
     for (; first <= last; ++first) summary_.RemoveGaps(**first, **first);
   }
 }

@@ -2,15 +2,16 @@
 
 #include <algorithm>
 
+#include "base/knob.h"
 #include "txn/range_removal.h"
 
 namespace coterie::ranges {
 
 void PendingWrites::Add(std::uint64_t number, const txn::Write& write) {
-  constexpr int kLargeKeys = 64;
+  static constexpr Knob kLargeKeys("ranges.large_write_keys", 64, 2);
   if (auto span = txn::RemovedBy(write)) {
     removals_[number] = {write.at(), std::move(*span)};
-  } else if (write.mutations_size() < kLargeKeys) {
+  } else if (write.mutations_size() < static_cast<int>(kLargeKeys.value())) {
     std::vector<Index::iterator>& entries = small_[number];
     for (const txn::Mutation& mutation : write.mutations()) {
       entries.push_back(index_.emplace(mutation.key(), write.at()));

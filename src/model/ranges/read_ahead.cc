@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <functional>
 
+#include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "storage/skip_limit.h"
 
@@ -11,7 +12,7 @@ namespace coterie::ranges {
 
 namespace {
 
-constexpr int kReadAheadKeysMin = 32;
+constexpr Knob kReadAheadKeysMin("ranges.read_ahead_keys", 32, 2);
 constexpr std::size_t kReadAheadBytesMax = 1U << 20;
 // A scan passes so many other records for each key, and some more, before it gives up.
 constexpr std::size_t kStepsForKey = 8;
@@ -54,7 +55,7 @@ std::vector<ReadAhead::Record> MergeJoin(storage::Iterator& at,
 ReadAhead::ReadAhead(const txn::Request& request) {
   const auto& mutations = request.write().mutations();
   const auto& keys = request.has_lock() ? request.lock().keys() : request.resolve().keys();
-  if (mutations.size() + keys.size() < kReadAheadKeysMin) return;
+  if (mutations.size() + keys.size() < static_cast<int>(kReadAheadKeysMin.value())) return;
   keys_.assign(keys.begin(), keys.end());
   for (const txn::Mutation& mutation : mutations) keys_.emplace_back(mutation.key());
   if (std::ranges::adjacent_find(keys_, std::greater_equal()) != keys_.end()) keys_.clear();

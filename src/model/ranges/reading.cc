@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coding.h"
+#include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/store.h"
 #include "sql/types/row_fold.h"
@@ -18,12 +19,14 @@ using txn::Reply;
 
 namespace {
 
-constexpr std::size_t kItemsMax = 1000;
-constexpr std::size_t kBytesMax = 256u << 10;
+constexpr Knob kItemsMax("ranges.page_items", 1000, 2);
+constexpr Knob kBytesMax("ranges.page_bytes", 256u << 10, 128);
 constexpr std::size_t kRecordsMax = 5000;
-constexpr std::size_t kValuesMax = 10'000;  // where only those are wanted
-constexpr int kStepsBeforeSeek = 8;         // over older versions: a seek looks into every file
-constexpr int kBlockedKeysMax = 100;
+constexpr Knob kPageRecordsMax("ranges.page_records", 5000, 4);
+constexpr Knob kValuesMax("ranges.page_values", 10'000, 4);  // where only those are wanted
+constexpr Knob kStepsBeforeSeek("ranges.steps_before_seek",
+                                8);  // over older versions: a seek looks into every file
+constexpr Knob kBlockedKeysMax("ranges.blocked_keys", 100, 2);
 constexpr int kListedKeysMax = 1000;  // of a transaction that streams, to be resolved at once
 constexpr std::size_t kListedBytesMax = 256u << 10;
 
@@ -63,7 +66,9 @@ class Walk {
     if (std::exchange(passed_, false)) return Settle();
     at_->Next();
     for (int steps = 0; at_->Valid() && at_->key().starts_with(prefix_); ++steps) {
-      steps < kStepsBeforeSeek ? at_->Next() : at_->Seek(kv::layout::AfterVersions(prefix_));
+      steps < static_cast<int>(kStepsBeforeSeek.value())
+          ? at_->Next()
+          : at_->Seek(kv::layout::AfterVersions(prefix_));
     }
     Settle();
   }
@@ -141,7 +146,8 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
     if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
     const bool counts = intent.at() <= reader.upto && !reader.Ignores(intent.owner().id());
     if (!way.blocked.keys().empty()) {  // the rest of the same transaction's, to end them at once
-      const int most = way.blocked.blocker().streams() ? kListedKeysMax : kBlockedKeysMax;
+      const int most = way.blocked.blocker().streams() ? kListedKeysMax
+                                                       : static_cast<int>(kBlockedKeysMax.value());
       if (++work > kRecordsMax || way.blocked.keys_size() == most) return way;
       bytes += key.size();
       if (most == kListedKeysMax && bytes > kListedBytesMax) return way;
@@ -151,7 +157,7 @@ Result<Way> WayThrough(const storage::Engine& engine, const Lookups& lookups, co
       continue;
     }
     const bool own = reader.own != nullptr && txn::IsSame(intent.owner().id(), reader.id);
-    if (own && reader.own->size() < reader.own_max && bytes < kBytesMax) {
+    if (own && reader.own->size() < reader.own_max && bytes < kBytesMax.value()) {
       bytes += key.size() + intent.value().size();
       reader.own->emplace_back(key, std::move(intent));
       continue;
@@ -193,9 +199,9 @@ class Page {
  public:
   Page(const txn::Read& read, std::size_t scan_bytes_max)
       : only_values_(read.limit() == txn::kOnlyValues && !read.reverse()),
-        items_max_(std::min<std::size_t>(read.limit() == 0 ? kItemsMax : read.limit(),
-                                         only_values_ ? kValuesMax : kItemsMax)),
-        bytes_max_(only_values_ ? std::min(scan_bytes_max, kBytesMax) : kBytesMax),
+        items_max_(std::min<std::size_t>(read.limit() == 0 ? kItemsMax.value() : read.limit(),
+                                         only_values_ ? kValuesMax.value() : kItemsMax.value())),
+        bytes_max_(only_values_ ? std::min(scan_bytes_max, kBytesMax.value()) : kBytesMax.value()),
         fold_(only_values_ && read.has_fold() ? sql::RowFold::Open(read.fold()) : nullptr) {}
 
   /// False: they cannot be folded.
@@ -216,7 +222,7 @@ class Page {
   }
   bool IsFull(const Walk& walk) const {
     return items_ >= items_max_ || bytes_ >= bytes_max_ ||
-           walk.work() >= (only_values_ ? kValuesMax : kRecordsMax);
+           walk.work() >= (only_values_ ? kValuesMax.value() : kPageRecordsMax.value());
   }
   void Finish(Reply& reply) const {
     std::string folded = fold_ == nullptr ? std::string() : fold_->Take();
@@ -337,7 +343,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
   const std::uint64_t seen = read.past() ? 0 : read.seen();
   const std::uint64_t upto = std::max(read.at(), seen);
   const bool reverse = read.reverse();
-  const std::size_t own_max = read.limit() == 0 ? kItemsMax : read.limit();
+  const std::size_t own_max = read.limit() == 0 ? kItemsMax.value() : read.limit();
   const Reader reader{read.id(), read.passed(), upto, reverse, own, own_max};
   COT_ASSIGN(const Way way, WayThrough(*engine_, lookups_, read.span(), reader));
   if (!way.blocked.keys().empty()) return way.blocked;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "base/knob.h"
 #include "node/txn/session.h"
 
 namespace coterie::node {
@@ -13,8 +14,8 @@ namespace {
 constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
 constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
 constexpr std::size_t kFirstFlushLocks = 100'000;
-constexpr std::size_t kFlushKeys = 4096;
-constexpr std::size_t kFlushBytes = 2u << 20;
+constexpr Knob kFlushKeys("txn.flush_keys", 4096, 8);
+constexpr Knob kFlushBytes("txn.flush_bytes", 2u << 20, 1024);
 constexpr std::size_t kNodeBufferedBytes = 128u << 20;  // of all transactions: large ones flush
 }  // namespace
 
@@ -27,7 +28,8 @@ bool Session::IsFull(std::size_t bytes_max) const {
   if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
   if (writes.has_savepoint()) return false;
   if (writes.bytes() >= bytes_max) return true;
-  if (writes.all().size() < kFlushKeys && writes.bytes() < kFlushBytes) return false;
+  if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
+    return false;
   return core_.streams() || core_.locked_keys() >= kFirstFlushLocks ||
          owner_.buffered_ >= kNodeBufferedBytes;
 }

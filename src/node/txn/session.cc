@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/feature.h"
+#include "base/knob.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -13,7 +14,7 @@ constexpr Duration kBeatInterval = 1s;
 constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
 constexpr std::size_t kScanBytesMax = 64u << 20;
 constexpr std::size_t kPartsMax = 1000;
-constexpr std::size_t kUndoneAtOnce = 5000;
+constexpr Knob kUndoneAtOnce("txn.undone_writes", 5000);
 constexpr std::size_t kAheadMax = 100;             // keys that are locked ahead,
 constexpr std::size_t kKnownBytesMax = 16u << 10;  // and the longest value of one that is kept
 // What transactions leave to be done when their clients have been answered is done together.
@@ -221,7 +222,7 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
   if (!core_.writes().CanGoBack(savepoint)) {
     co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
   }
-  while (!core_.GoBackSome(savepoint, kUndoneAtOnce)) {
+  while (!core_.GoBackSome(savepoint, kUndoneAtOnce.value())) {
     co_await runtime::Yield(owner_.host_.world.executor());
   }
   for (bool done = false; !done;) {

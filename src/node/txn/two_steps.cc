@@ -8,13 +8,14 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "node/txn/held.h"
 #include "node/txn/session.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kKeptAtOnce = 1000;
+constexpr Knob kKeptAtOnce("txn.kept_keys", 1000);
 constexpr Duration kPause = 5ms;
 
 std::string WithId(std::string name, const txn::Id& id) {
@@ -42,10 +43,11 @@ runtime::Task<Status> Session::KeepLocked() {
   std::vector<std::string> keys = core_.LockedAlone();
   if (keys.empty()) co_return Ok();
   BeginStatement();
-  for (std::size_t from = 0; from < keys.size(); from += kKeptAtOnce) {
+  for (std::size_t from = 0; from < keys.size(); from += kKeptAtOnce.value()) {
     const auto begin = keys.begin() + static_cast<std::ptrdiff_t>(from);
     const std::vector<std::string> some(
-        begin, begin + static_cast<std::ptrdiff_t>(std::min(kKeptAtOnce, keys.size() - from)));
+        begin,
+        begin + static_cast<std::ptrdiff_t>(std::min(kKeptAtOnce.value(), keys.size() - from)));
     COT_CO_ASSIGN(auto values, co_await GetMany(some));
     for (std::size_t n = 0; n < some.size(); ++n) {
       if (values[n]) COT_CO_TRY(Put(some[n], std::move(*values[n])));

@@ -26,7 +26,7 @@ SqlStatus Binder::Step() {
 }
 
 SqlResult<Datum> Binder::ReadLiteral(const Datum& text, Oid type, std::int32_t modifier) {
-  if (session_.fiber == nullptr || text.text().size() < kCostlyValueBytes)
+  if (session_.fiber == nullptr || text.text().size() < kCostlyValueBytes.value())
     return FromText(type, modifier, text.text(), context_->call.style);
   const auto value = std::make_shared<Datum>(text);
   const auto read = [value, type, modifier, context = context_]() -> SqlStatus {

@@ -193,7 +193,7 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
   Inserter inserter(*plan, x, frame);
   const std::unique_ptr<Cursor> cursor = rows->Open(x, frame);
   for (Batch unused;;) {
-    COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows.value()));
     if (batch.empty()) break;
     COT_CO_TRY(co_await inserter.Add(std::move(batch), &unused));
   }

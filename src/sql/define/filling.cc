@@ -123,7 +123,7 @@ Task<SqlStatus> Definer::Refill(TablePtr from, TablePtr to,
   std::vector<ExprPtr> sources;
   for (const auto& [column, value] : values) sources.push_back(value);
   for (;;) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return co_await writer.KeepViews();
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {
@@ -153,7 +153,7 @@ Task<SqlStatus> Definer::FillIndexes(TablePtr table, const std::set<Oid>* indexe
   TableWriter writer(rules, x);
   Sorter entries(x, {{.column = 0, .type = type_oid::kBytea}});
   for (;;) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return co_await writer.WriteSorted(&entries);
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     COT_CO_TRY(co_await writer.Index(&rows, &entries));

@@ -80,7 +80,7 @@ Task<SqlStatus> Definer::FillInlineView(Oid oid) {
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   InlineViews filled(only, x, /*anew=*/true);
   for (;;) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return co_await filled.Write();
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {

@@ -121,13 +121,13 @@ bool IsCostly(const Expr& e, std::span<const Datum> arguments) {
     second = std::max(second, std::min(bytes, largest));
     largest = std::max(largest, bytes);
   }
-  if (e.kind == Expr::Kind::kCast) return total >= kCostlyValueBytes;
+  if (e.kind == Expr::Kind::kCast) return total >= kCostlyValueBytes.value();
   const Function& function = *e.call.function;
   if (function.volatility == 'v') return false;
-  if (total >= kCostlyValueBytes || largest * second >= kCostlyBytesProduct)
+  if (total >= kCostlyValueBytes.value() || largest * second >= kCostlyBytesProduct)
     return std::ranges::count(kCheapFunctions, function.name) == 0;
   if (e.type == type_oid::kNumeric) return IsCostlyArithmetic(e.call, arguments);
-  return RequestedBytes(function.name, arguments) >= kCostlyValueBytes;
+  return RequestedBytes(function.name, arguments) >= kCostlyValueBytes.value();
 }
 
 Task<SqlResult<Datum>> ApplyOffReactor(const Expr* e, Row arguments, Execution* x) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
@@ -21,10 +22,10 @@ using runtime::Task;
 namespace {
 
 constexpr Duration kPatience = 30s;
-constexpr std::uint32_t kStoragesAtOnce = 32;
+constexpr Knob kStoragesAtOnce("sql.storages", 32);
 constexpr std::uint32_t kLostAtOnce = 400;
 constexpr Duration kUpgradeLook = std::chrono::minutes(1);  ///< whether all nodes know how
-constexpr std::uint32_t kCatalogPage = 500;
+constexpr Knob kCatalogPage("sql.catalog_page", 500);
 /// Longer than any transaction lives: see Work::Commit.
 constexpr std::int64_t kLostAfterNs = std::chrono::nanoseconds(std::chrono::hours(24)).count();
 constexpr Duration kNoteKeptEvery = std::chrono::hours(6);
@@ -34,8 +35,9 @@ Task<SqlResult<std::vector<txn::Item>>> ReadEntries(Work* work) {
   std::string from = EntryKey(0);
   const std::string end = PrefixEnd(from.substr(0, 2));
   for (bool more = true; more;) {
-    COT_CO_ASSIGN(auto page, co_await work->Scan(from, end, kCatalogPage));
-    more = page.size() == kCatalogPage;
+    COT_CO_ASSIGN(auto page,
+                  co_await work->Scan(from, end, static_cast<std::uint32_t>(kCatalogPage.value())));
+    more = page.size() == static_cast<std::uint32_t>(kCatalogPage.value());
     if (more) from = page.back().key() + '\0';
     std::ranges::move(page, std::back_inserter(entries));
   }
@@ -51,7 +53,7 @@ Task<Status> Reserve(RangeTransaction* transaction, std::uint32_t* first) {
     co_return Fail(ErrorCode::kMalformed, "how many storages the database has");
   }
   *first = storages.given() + 1;
-  storages.set_given(storages.given() + kStoragesAtOnce);
+  storages.set_given(storages.given() + static_cast<std::uint32_t>(kStoragesAtOnce.value()));
   co_return transaction->Put(key, storages.SerializeAsString());
 }
 
@@ -173,7 +175,8 @@ Task<SqlResult<std::uint32_t>> Database::NewStorage() {
         keyspace(), [&first](RangeTransaction& t) { return Reserve(&t, &first); },
         world_.Now() + kPatience);
     if (!done) co_return std::unexpected(ErrorOf(done.error()));
-    for (std::uint32_t i = kStoragesAtOnce; i-- > 0;) storages_.push_back(first + i);
+    for (std::uint32_t i = static_cast<std::uint32_t>(kStoragesAtOnce.value()); i-- > 0;)
+      storages_.push_back(first + i);
   }
   const std::uint32_t storage = storages_.back();
   storages_.pop_back();

@@ -2,6 +2,7 @@
 #include <array>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/guard.h"
 #include "sql/plan/expression.h"
 #include "sql/run/costly_calls.h"
@@ -294,7 +295,7 @@ void PauseQuantified(const Expr& e, const Datum& left, std::span<const Datum> re
 
 /// x = ANY (array), x <> ALL (array) [PG15 §9.24].
 Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
-  constexpr std::size_t kFew = 16;  // are looked at one by one
+  static constexpr Knob kFew("sql.few_elements", 16);  // are looked at one by one
   const Datum left = Evaluate(*e.arguments[0], frame, x);
   if (x.stopped()) return {};
   if (const auto known = x.lists.find(&e); known != x.lists.end())
@@ -304,7 +305,7 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   const Datum& right = rest != nullptr ? *rest : Look(*e.arguments[1], frame, x, scratch);
   if (x.stopped() || right.is_null()) return {};
   if (!right.is_array()) return LookUpSpilled(e, left, frame, x);
-  if (right.array().elements.size() > kFew && IsLookup(e))
+  if (right.array().elements.size() > kFew.value() && IsLookup(e))
     return LookUp(e, left, KeepValues(e, right.array(), x));
   const bool calls = e.call.function != nullptr;
   const std::size_t work = Execution::kStepWork + (calls ? BytesOf(left) : 0);

@@ -248,7 +248,7 @@ Task<SqlResult<Datum>> Execution::Collect(const Expr* e, Cursor* cursor) {
   const bool may_spill = e->lookup_type != 0 && e->constant;
   // An array is searched fastest and can bound an index scan, so it gets twice the usual memory.
   while (!may_spill || !file.IsDueOrPressed(memory.bytes() / 2)) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) {
       if (!all.elements.empty())
         all.dimensions.push_back({.length = static_cast<std::int32_t>(all.elements.size())});
@@ -271,7 +271,7 @@ Task<SqlResult<Datum>> Execution::Collect(const Expr* e, Cursor* cursor) {
   }
   all = {};
   for (;;) {
-    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) break;
     for (const Row& row : rows) COT_CO_TRY(set->Add(row[0]));
     COT_CO_TRY(co_await set->Write());

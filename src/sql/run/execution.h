@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <set>
+#include "base/knob.h"
 #include "runtime/world.h"
 #include "sql/plan/plan.h"
 #include "sql/run/context.h"
@@ -23,9 +24,9 @@ struct SessionState;
 /// What a statement may keep in memory at once: rows that it sorts, groups and joins, and the
 /// values that it is computing. 53200 beyond.
 inline constexpr std::size_t kStatementMemoryMax = 256u << 20;
-inline constexpr std::size_t kBatchRows = 256;
+inline constexpr Knob kBatchRows{"sql.batch_rows", 256};
 /// A batch of computed rows ends early once it has this many bytes.
-inline constexpr std::size_t kBatchBytes = 4u << 20;
+inline constexpr Knob kBatchBytes{"sql.batch_bytes", 4u << 20, 64};
 
 /// The memory that a value takes beside the Datum itself, shared or not. Stops counting above
 /// kStatementMemoryMax.
@@ -109,7 +110,7 @@ class Execution {
   void Account(const Expr& expression, const Datum& value, std::size_t input_bytes);
   /// Whether the evaluation may stop and resume although it needs no answer.
   bool may_pause() const { return may_pause_; }
-  bool should_pause() const { return may_pause_ && spent_ >= kPauseWork; }
+  bool should_pause() const { return may_pause_ && spent_ >= kPauseWork.value(); }
   /// Stops the evaluation so that Compute can yield. It resumes with these as the values of the
   /// expression's arguments. Requires: should_pause().
   void Pause(const Expr& expression, Row operands);
@@ -137,10 +138,10 @@ class Execution {
  private:
   friend class Memory;
   /// Work between two yields: some milliseconds.
-  static constexpr std::size_t kTurnWork = 4u << 20;
+  static constexpr Knob kTurnWork{"sql.turn_work", 4u << 20, 8192};
   /// Work within one row before it yields. Less is left to the yields between rows.
-  static constexpr std::size_t kPauseWork = 16 * kTurnWork;
-  bool is_tired() const { return yields && spent_ >= kTurnWork; }
+  static constexpr Knob kPauseWork{"sql.pause_work", 64U << 20, 64};
+  bool is_tired() const { return yields && spent_ >= kTurnWork.value(); }
   /// Evaluates the expressions from `*next` on into `out`, until one stops. `*bytes`: of those
   /// before it.
   void EvaluateFrom(const std::vector<ExprPtr>& expressions, const Frame& frame, Row* out,

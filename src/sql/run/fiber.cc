@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/knob.h"
 #include "runtime/stack.h"
 #include "sql/guard.h"
 
@@ -9,7 +10,7 @@ namespace coterie::sql {
 
 namespace {
 
-constexpr std::size_t kFiberStepsOfTurn = 2000;
+constexpr Knob kFiberStepsOfTurn("sql.binder_steps", 2000, 8);
 constexpr std::size_t kFiberStackBytesMax = 64U << 20;
 
 }  // namespace
@@ -35,7 +36,7 @@ runtime::Task<SqlStatus> Fiber::Run() {
 }
 
 SqlStatus Fiber::Step() {
-  if (!abandoned_ && ++steps_ % kFiberStepsOfTurn != 0) return {};
+  if (!abandoned_ && ++steps_ % kFiberStepsOfTurn.value() != 0) return {};
   return Await(nullptr);
 }
 

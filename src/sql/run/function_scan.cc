@@ -91,7 +91,7 @@ class FunctionCursor final : public Cursor {
     }
     for (bool more = true; more;) {
       Batch out;
-      while (more && out.size() < kBatchRows) {
+      while (more && out.size() < kBatchRows.value()) {
         Row& row = out.emplace_back(*frame_.row);
         COT_CO_ASSIGN(more, Fill(&row));
         if (!more) out.pop_back();

@@ -6,6 +6,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/pushed_fold.h"
@@ -118,17 +119,18 @@ class Running {
 
   /// Runs are sorted and merged between yields.
   Task<SqlStatus> SortKept(Execution* x) {
-    constexpr std::size_t kRunRows = 1000;
+    static constexpr Knob kRunRows("sql.aggregate_run_rows", 1000, 2);
     const auto before = [this](const Row& a, const Row& b) {
       return CompareRows(call_->order, a, b) < 0;
     };
     const auto at = [this](std::size_t i) {
       return rows_.begin() + static_cast<std::ptrdiff_t>(std::min(i, rows_.size()));
     };
-    for (std::size_t run = kRunRows; run == kRunRows || run / 2 < rows_.size(); run *= 2) {
+    for (std::size_t run = kRunRows.value(); run == kRunRows.value() || run / 2 < rows_.size();
+         run *= 2) {
       for (std::size_t i = 0; i < rows_.size(); i += run) {
         Batch merged;
-        if (run == kRunRows) {
+        if (run == kRunRows.value()) {
           merged.assign(std::make_move_iterator(at(i)), std::make_move_iterator(at(i + run)));
           SortRows(call_->order, &merged);
         }
@@ -137,7 +139,7 @@ class Running {
           merged.push_back(std::move(right ? *b++ : *a++));
           if (x->Count(1)) COT_CO_TRY(co_await x->Rest());
         }
-        if (run == kRunRows && x->Count(merged.size())) COT_CO_TRY(co_await x->Rest());
+        if (run == kRunRows.value() && x->Count(merged.size())) COT_CO_TRY(co_await x->Rest());
         std::ranges::move(merged, at(i));
       }
     }
@@ -280,7 +282,7 @@ class GroupCursor final : public Cursor {
 
   Task<SqlStatus> GatherRows() {
     for (;;) {
-      COT_CO_ASSIGN(const Batch rows, co_await inner_->Next(kBatchRows));
+      COT_CO_ASSIGN(const Batch rows, co_await inner_->Next(kBatchRows.value()));
       if (rows.empty()) break;
       if (x_.Count(rows.size() * 2)) COT_CO_TRY(co_await x_.Rest());
       for (const Row& row : rows) {

@@ -39,7 +39,7 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &nothing});
   bool any = false;
   for (;;) {
-    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return any;
     any = true;
   }
@@ -57,7 +57,7 @@ Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::st
   const std::unique_ptr<Cursor> cursor = finds.Open(x, Frame{.row = &nothing});
   std::vector<std::string> keys;
   for (;;) {
-    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return keys;
     for (const Row& row : rows)
       keys.emplace_back(row[static_cast<std::size_t>(removes.key_place)].text());

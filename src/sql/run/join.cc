@@ -28,7 +28,7 @@ class LoopCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     Batch out;
     // The right side stops charging for its rows when it ends, so few are gathered across ends.
-    for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes;) {
+    for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes.value();) {
       if (right_ == nullptr) {
         if (at_ == rows_.size()) {
           at_ = 0;
@@ -194,7 +194,7 @@ class HashCursor final : public Cursor {
     while (out.size() < want) {
       if (at_ == rows_.size()) {
         at_ = 0;
-        auto next = partitions_.empty() ? left_->Next(std::max(want, kBatchRows))
+        auto next = partitions_.empty() ? left_->Next(std::max(want, kBatchRows.value()))
                                         : file_.Read(&partitions_.back().left);
         COT_CO_ASSIGN(rows_, co_await std::move(next));
         if (rows_.empty()) break;
@@ -228,7 +228,7 @@ class HashCursor final : public Cursor {
     const std::unique_ptr<Cursor> right = plan_.right->Open(x_, frame_);
     Row values;
     for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await right->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await right->Next(kBatchRows.value()));
       if (rows.empty()) break;
       if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
       for (Row& row : rows) {
@@ -296,7 +296,7 @@ class HashCursor final : public Cursor {
 
   Task<SqlStatus> SpillLeft() {
     for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await left_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await left_->Next(kBatchRows.value()));
       if (rows.empty()) co_return SqlStatus();
       if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
       for (Row& row : rows) {
@@ -348,7 +348,7 @@ class HashCursor final : public Cursor {
       matched_ = false;
     }
     Row holds;
-    for (std::size_t n = 0; candidate_ != JoinTable::kNone && n < kBatchRows; ++n) {
+    for (std::size_t n = 0; candidate_ != JoinTable::kNone && n < kBatchRows.value(); ++n) {
       const std::uint32_t kept = std::exchange(candidate_, kept_.Next(candidate_));
       const bool last_use = candidate_ == JoinTable::kNone &&
                             (plan_.condition.empty() || plan_.kind == HashJoin::Kind::kInner);
@@ -363,7 +363,7 @@ class HashCursor final : public Cursor {
       kept_matched_[kept] = matched_ = true;
       out->push_back(std::move(joined));
     }
-    if (x_.Count(kBatchRows / 8)) COT_CO_TRY(co_await x_.Rest());
+    if (x_.Count(kBatchRows.value() / 8)) COT_CO_TRY(co_await x_.Rest());
     if (candidate_ != JoinTable::kNone) co_return SqlStatus();
     if (!matched_ && plan_.kind != HashJoin::Kind::kInner) out->push_back(std::move(row));
     ++at_;

@@ -1,4 +1,5 @@
 #include "sql/run/join_table.h"
+#include "base/knob.h"
 
 #include <algorithm>
 #include <functional>
@@ -8,7 +9,7 @@
 namespace coterie::sql {
 namespace {
 
-constexpr std::uint32_t kJoinBlockRows = 256;
+constexpr Knob kJoinBlockRows("sql.join_block_rows", 256);
 constexpr std::size_t kJoinSlotsMin = 16;
 
 std::uint32_t JoinKeyHash(std::string_view key) {
@@ -19,8 +20,9 @@ std::uint32_t JoinKeyHash(std::string_view key) {
 
 void JoinTable::Add(std::span<Datum> values, std::optional<std::string_view> key) {
   const std::uint32_t row = size();
-  if (row % kJoinBlockRows == 0)
-    blocks_.emplace_back().reserve(row == 0 ? 0 : kJoinBlockRows * width_);
+  if (row % static_cast<std::uint32_t>(kJoinBlockRows.value()) == 0)
+    blocks_.emplace_back().reserve(
+        row == 0 ? 0 : static_cast<std::uint32_t>(kJoinBlockRows.value()) * width_);
   std::ranges::move(values, std::back_inserter(blocks_.back()));
   Entry& entry = rows_.emplace_back();
   if (!key) return;
@@ -48,7 +50,8 @@ std::uint32_t JoinTable::First(std::string_view key) const {
 }
 
 std::span<const Datum> JoinTable::ValuesOf(std::uint32_t row) const {
-  return std::span(blocks_[row / kJoinBlockRows]).subspan(row % kJoinBlockRows * width_, width_);
+  return std::span(blocks_[row / static_cast<std::uint32_t>(kJoinBlockRows.value())])
+      .subspan(row % static_cast<std::uint32_t>(kJoinBlockRows.value()) * width_, width_);
 }
 
 std::optional<std::string_view> JoinTable::KeyOf(std::uint32_t row) const {

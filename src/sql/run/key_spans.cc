@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/locking.h"
@@ -153,7 +154,8 @@ Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* 
 
 std::size_t RowsAtOnce(const Execution& x) {
   constexpr std::size_t kBytes = 8u << 20;
-  return std::clamp<std::size_t>(kBytes / std::max<std::size_t>(x.row_bytes, 1), 1, 500);
+  static constexpr Knob kRows("sql.lookup_rows", 500);
+  return std::clamp<std::size_t>(kBytes / std::max<std::size_t>(x.row_bytes, 1), 1, kRows.value());
 }
 
 std::optional<std::string> KeyFoundBy(const TableScan& scan, Execution& x, const Frame& frame) {

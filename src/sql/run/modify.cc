@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/inserter.h"
 #include "sql/run/key_spans.h"
@@ -60,7 +61,7 @@ class InsertCursor final : public Cursor {
     const bool gathers =
         plan_.gather || (plan_.conflict == Insert::Conflict::kUpdate && x_.work.locks_writes());
     for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await source_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await source_->Next(kBatchRows.value()));
       if (rows.empty()) break;
       if (gathers && file.IsDue(memory.bytes())) {
         for (const Row& row : rows) file.Add(row, &spilled);
@@ -78,7 +79,8 @@ class InsertCursor final : public Cursor {
     while (!spilled.empty()) {
       COT_CO_ASSIGN(Batch rows, co_await file.Read(&spilled));
       for (auto at = rows.begin(); at != rows.end();) {
-        const auto end = std::ranges::next(at, kBatchRows, rows.end());
+        const auto end =
+            std::ranges::next(at, static_cast<std::ptrdiff_t>(kBatchRows.value()), rows.end());
         Batch some(std::make_move_iterator(at), std::make_move_iterator(end));
         at = end;
         COT_CO_TRY(co_await inserter_.Add(std::move(some), &returned_.rows()));
@@ -126,7 +128,7 @@ class ModifyCursor final : public Cursor {
  private:
   /// Above so many rows a statement that stands alone begins anew, with locks: any write to one of
   /// them would undo all its work.
-  static constexpr std::size_t kOptimisticRowsMax = 50'000;
+  static constexpr Knob kOptimisticRowsMax{"sql.optimistic_rows", 50'000, 4};
   static constexpr std::size_t kSetEntryBytes = 80;
 
   Task<SqlStatus> Run() {
@@ -154,8 +156,8 @@ class ModifyCursor final : public Cursor {
 
   /// A large DELETE removes index entries last and in order, if nothing reads them meanwhile.
   bool SortsEntries() const {
-    constexpr std::size_t kRowsMin = 4096;
-    return plan_.remove && count_ >= kRowsMin && !plan_.rules->entries.empty() &&
+    static constexpr Knob kRowsMin("sql.sorted_delete_rows", 4096);
+    return plan_.remove && count_ >= kRowsMin.value() && !plan_.rules->entries.empty() &&
            plan_.rules->views.empty() && plan_.returning.empty() && !plan_.calls_writers &&
            !ReadsMore();
   }
@@ -166,7 +168,7 @@ class ModifyCursor final : public Cursor {
     std::set<std::string> keys;
     for (;;) {
       const bool locks = x_.work.locks_writes();
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows.value()));
       if (rows.empty()) co_return SqlStatus();
       for (Row& row : rows) {
         // A row that is joined to several is changed for the first of them.
@@ -177,7 +179,7 @@ class ModifyCursor final : public Cursor {
         ++count_;
       }
       if (locks) locked_ = count_;
-      if (count_ > kOptimisticRowsMax && plan_.counts && x_.work.stands_alone() &&
+      if (count_ > kOptimisticRowsMax.value() && plan_.counts && x_.work.stands_alone() &&
           x_.work.recycles_locks() && !ReadsMore()) {
         co_return Refuse("40001", "the statement changes too many rows to run without locks");
       }
@@ -217,7 +219,7 @@ class ModifyCursor final : public Cursor {
       if (x_.Count(4)) COT_CO_TRY(co_await x_.Rest());
       const bool late = !sees_conflicts && changing_++ >= locked_;
       if (late && i >= looked_upto) {
-        looked_upto = std::min(rows->size(), i + std::min(kBatchRows, RowsAtOnce(x_)));
+        looked_upto = std::min(rows->size(), i + std::min(kBatchRows.value(), RowsAtOnce(x_)));
         COT_CO_ASSIGN(now, co_await LookAgain(std::span(*rows).subspan(i, looked_upto - i)));
       }
       Row& row = (*rows)[i];

@@ -7,15 +7,16 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/knob.h"
 #include "runtime/world.h"
 #include "sql/guard.h"
 
 namespace coterie::sql {
 
 /// A statement with this much text is parsed off the reactor, and bound in turns.
-inline constexpr std::size_t kLargeStatementBytes = 32U << 10;
+inline constexpr Knob kLargeStatementBytes{"sql.large_statement_bytes", 32U << 10, 64};
 /// Reading a value of this size, or computing with it, may take milliseconds.
-inline constexpr std::size_t kCostlyValueBytes = 512U << 10;
+inline constexpr Knob kCostlyValueBytes{"sql.costly_value_bytes", 512U << 10, 64};
 
 /// Runs long computations of statements off the reactor. They run one at a time, because the log's
 /// writes need the other thread of the same pool.

@@ -1,4 +1,5 @@
 #include "sql/run/row_store.h"
+#include "base/knob.h"
 
 #include <algorithm>
 #include <iterator>
@@ -10,9 +11,9 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::size_t kStorePageBytes = 64U << 10;
-constexpr std::size_t kStoreCachePages = 32;
-constexpr std::size_t kStoreCacheBytes = 16U << 20;
+constexpr Knob kStorePageBytes("sql.store_page_bytes", 64U << 10, 128);
+constexpr Knob kStoreCachePages("sql.store_cache_pages", 32);
+constexpr Knob kStoreCacheBytes("sql.store_cache_bytes", 16U << 20, 256);
 
 }  // namespace
 
@@ -21,7 +22,7 @@ SqlStatus RowStore::Add(Row row) {
     COT_TRY(memory_.Take(row));
     first_.push_back(std::move(row));
   } else {
-    if (tail_bytes_ >= kStorePageBytes) {
+    if (tail_bytes_ >= kStorePageBytes.value()) {
       COT_TRY(memory_.Take(sizeof(Page)));
       pages_.push_back({.first = size_ - tail_.size(), .block = file_.PutRows(tail_)});
       tail_.clear();
@@ -60,8 +61,8 @@ const Row* RowStore::Find(std::size_t at) {
 Task<SqlResult<const Row*>> RowStore::Load(std::size_t at) {
   if (const Row* const row = Find(at)) co_return row;
   const Page page = *std::prev(std::ranges::upper_bound(pages_, at, {}, &Page::first));
-  while (!cache_.empty() && (cache_.size() >= kStoreCachePages ||
-                             cached_bytes_ + page.block.size > kStoreCacheBytes)) {
+  while (!cache_.empty() && (cache_.size() >= kStoreCachePages.value() ||
+                             cached_bytes_ + page.block.size > kStoreCacheBytes.value())) {
     cached_bytes_ -= cache_.back().bytes;
     cache_.pop_back();
   }

@@ -93,7 +93,7 @@ class LazyFilterCursor final : public Cursor {
       if (at_ == rows_.size()) {
         at_ = 0;
         rows_.clear();
-        COT_CO_ASSIGN(rows_, co_await inner_->Next(kBatchRows));
+        COT_CO_ASSIGN(rows_, co_await inner_->Next(kBatchRows.value()));
         if (rows_.empty()) break;
         if (x_.Count(rows_.size())) COT_CO_TRY(co_await x_.Rest());
       }
@@ -145,7 +145,7 @@ class ProjectCursor final : public Cursor {
     const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
     Batch out;
     out.reserve(count);
-    while (out.size() < count && memory_.bytes() < kBatchBytes) {
+    while (out.size() < count && (out.empty() || memory_.bytes() < kBatchBytes.value())) {
       const Row row = std::move(rows_[at_++]);
       const Frame frame{.row = &row, .outer = outer_};
       Row& values = out.emplace_back();
@@ -175,7 +175,9 @@ class ValuesCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t) override {
     Batch out;
     std::size_t bytes = 0;
-    for (; at_ < plan_.rows.size() && out.size() < kBatchRows && bytes < kBatchBytes; ++at_) {
+    for (;
+         at_ < plan_.rows.size() && out.size() < kBatchRows.value() && bytes < kBatchBytes.value();
+         ++at_) {
       const std::vector<ExprPtr>& row = plan_.rows[at_];
       if (!x_.TryInTurn(row, frame_, &out.emplace_back())) {
         COT_CO_TRY(co_await x_.Compute(&row, frame_, &out.back()));
@@ -202,7 +204,7 @@ class LimitCursor final : public Cursor {
     if (!begun_) COT_CO_TRY(co_await Begin());
     while (left_ > 0) {
       const std::size_t enough = std::min(left_, std::size_t{1} << 40) + skip_;
-      const std::size_t some = std::min({want + skip_, enough, want + 4 * kBatchRows});
+      const std::size_t some = std::min({want + skip_, enough, want + 4 * kBatchRows.value()});
       COT_CO_ASSIGN(Batch rows, co_await inner_->Next(some));
       if (rows.empty()) co_return rows;
       const std::size_t skipped = std::min(skip_, rows.size());

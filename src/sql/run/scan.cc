@@ -2,6 +2,7 @@
 #include <deque>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
@@ -23,10 +24,12 @@ namespace {
 class Pages {
  public:
   explicit Pages(const TableScan& plan) : all_count_(plan.condition.empty()) {}
-  static constexpr std::uint32_t kMost = 1000;
+  static constexpr Knob kFirst{"sql.first_page_rows", 64};
+  static constexpr Knob kMost{"sql.page_rows", 1000, 2};
   std::uint32_t Next(std::size_t want) {
-    if (want < kBatchRows && all_count_) return static_cast<std::uint32_t>(want);
-    rows_ = std::clamp<std::uint32_t>(rows_ * 2, 64, kMost);
+    if (want < kBatchRows.value() && all_count_) return static_cast<std::uint32_t>(want);
+    rows_ = std::min(std::max(rows_ * 2, static_cast<std::uint32_t>(kFirst.value())),
+                     static_cast<std::uint32_t>(kMost.value()));
     return rows_;
   }
 
@@ -49,7 +52,7 @@ class StreamCursor final : public Cursor {
     Batch rows;
     while (rows.empty()) {
       const std::uint32_t page = pages_.Next(want);
-      const bool many = page == Pages::kMost;
+      const bool many = page == Pages::kMost.value();
       COT_CO_ASSIGN(const bool more, co_await stream_.Fill(many ? txn::kOnlyValues : page));
       if (!more) break;
       std::size_t seen = 0;
@@ -155,7 +158,8 @@ class TableCursor final : public Cursor {
   }
 
   Task<SqlStatus> AddWaiting(Batch* rows) {
-    for (std::size_t bytes = 0; !waiting_.empty() && bytes < kBatchBytes; waiting_.pop_front()) {
+    for (std::size_t bytes = 0; !waiting_.empty() && bytes < kBatchBytes.value();
+         waiting_.pop_front()) {
       auto& [key, value] = waiting_.front();
       const auto columns = static_cast<std::size_t>(plan_.columns);
       COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &value, columns));

@@ -132,7 +132,7 @@ class RowMatcher {
     staying_.emplace(x_, std::vector<SortKey>{{.column = 1, .type = type_oid::kInt8}});
     Datum key;
     for (Tally tally;;) {
-      COT_CO_ASSIGN(Batch rows, co_await deferred_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await deferred_->Next(kBatchRows.value()));
       if (rows.empty()) break;
       for (Row& row : rows) {
         if (key.is_null() || key.text() != row[0].text()) tally = {};
@@ -185,7 +185,7 @@ class SetCursor final : public Cursor {
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     while (!appends_ && second_ != nullptr) {
-      COT_CO_ASSIGN(Batch rows, co_await second_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await second_->Next(kBatchRows.value()));
       if (rows.empty()) second_ = nullptr;
       COT_CO_TRY(co_await matcher_->AddRight(std::move(rows)));
     }

@@ -29,7 +29,8 @@ class SharedRows {
   /// Until there are `count` rows or no more come.
   Task<SqlStatus> Fill(std::size_t count) {
     while (rows_.size() < count && cursor_ != nullptr) {
-      COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(std::min(count - rows_.size(), kBatchRows)));
+      COT_CO_ASSIGN(Batch rows,
+                    co_await cursor_->Next(std::min(count - rows_.size(), kBatchRows.value())));
       if (x_.Count(rows.size() + 1)) COT_CO_TRY(co_await x_.Rest());
       if (rows.empty()) {
         NextStep();
@@ -123,12 +124,12 @@ class SharedCursor final : public Cursor {
   }
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (!step_) COT_CO_TRY(co_await rows_.Fill(at_ + std::min(want, kBatchRows)));
+    if (!step_) COT_CO_TRY(co_await rows_.Fill(at_ + std::min(want, kBatchRows.value())));
     const std::size_t all = step_ ? rows_.step_end() : rows_.rows().size();
-    const std::size_t end = std::min(all, at_ + std::min(want, kBatchRows));
+    const std::size_t end = std::min(all, at_ + std::min(want, kBatchRows.value()));
     Batch out;
     out.reserve(end - at_);
-    for (std::size_t bytes = 0; at_ < end && bytes < kBatchBytes; ++at_) {
+    for (std::size_t bytes = 0; at_ < end && bytes < kBatchBytes.value(); ++at_) {
       const Row* row = rows_.rows().Find(at_);
       if (row == nullptr) {
         COT_CO_ASSIGN(row, co_await rows_.rows().Load(at_));

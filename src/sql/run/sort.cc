@@ -63,7 +63,7 @@ class SortCursor final : public Cursor {
   Task<SqlStatus> Gather() {
     COT_CO_TRY(co_await FindMost());
     for (;;) {
-      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows));
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(kBatchRows.value()));
       if (rows.empty()) co_return SqlStatus();
       for (Row& row : rows) COT_CO_TRY(sorter_.Add(std::move(row)));
       COT_CO_TRY(co_await sorter_.Write());

@@ -11,8 +11,8 @@ SqlStatus Sorter::Add(Row row) {
   COT_TRY(memory_.Take(row));
   open_.push_back(std::move(row));
   const bool trims = most_ > 0 && open_.size() > 2 * most_ && file_.IsDue(memory_.bytes());
-  if (open_.size() < kRunRows + most_ && !trims) return {};
-  x_.Count(kRunRows);
+  if (open_.size() < kRunRows.value() + most_ && !trims) return {};
+  x_.Count(kRunRows.value());
   if (most_ == 0) {
     CloseRun();
     return {};
@@ -31,7 +31,7 @@ Task<SqlStatus> Sorter::Write() {
   BeginMerge();
   SpillFile::Run& spilled = spilled_.emplace_back();
   while (!heads_.empty()) {
-    COT_CO_ASSIGN(const Batch rows, co_await Merge(kBatchRows));
+    COT_CO_ASSIGN(const Batch rows, co_await Merge(kBatchRows.value()));
     for (const Row& row : rows) {
       file_.Add(row, &spilled);
       COT_CO_TRY(co_await file_.Write());
@@ -53,7 +53,7 @@ Task<SqlResult<Batch>> Sorter::Next(std::size_t want) {
 
 Task<SqlResult<Row*>> Sorter::Peek() {
   if (peeked_at_ == peeked_.size()) {
-    COT_CO_ASSIGN(peeked_, co_await Next(kBatchRows));
+    COT_CO_ASSIGN(peeked_, co_await Next(kBatchRows.value()));
     peeked_at_ = 0;
   }
   co_return peeked_.empty() ? nullptr : &peeked_[peeked_at_];
@@ -86,7 +86,8 @@ Task<SqlResult<Batch>> Sorter::Merge(std::size_t want) {
   const auto later = [this](const Head& a, const Head& b) { return IsLater(a, b); };
   Batch out;
   if (x_.Count(want)) COT_CO_TRY(co_await x_.Rest());
-  for (std::size_t bytes = 0; out.size() < want && bytes < kBatchBytes && !heads_.empty();) {
+  for (std::size_t bytes = 0;
+       out.size() < want && bytes < kBatchBytes.value() && !heads_.empty();) {
     Run& from = runs_[heads_.front().run];
     std::ranges::pop_heap(heads_, later);
     out.push_back(std::move(from.rows[from.at++]));

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/sort_prefix.h"
@@ -33,7 +34,7 @@ class Sorter {
   void Pop() { ++peeked_at_; }
 
  private:
-  static constexpr std::size_t kRunRows = 1000;
+  static constexpr Knob kRunRows{"sql.sort_run_rows", 1000, 2};
   struct Run {
     Batch rows;
     std::size_t at = 0;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "sql/run/database.h"
 #include "sql/run/session_state.h"
 
@@ -18,8 +19,9 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::size_t kStepBytesMax = 64u << 20;
-constexpr std::size_t kSpillWriteBytes = 256u << 10;
+constexpr Knob kStepBytesMax("sql.spill_bytes", 64u << 20, 2048);
+constexpr Knob kSpillWriteBytes("sql.spill_write_bytes", 256u << 10, 1024);
+constexpr Knob kSpillBlockBytesMin("sql.spill_block_bytes", 4096, 128);
 constexpr std::uint64_t kSpillGrowthBytes = 32u << 20;  // between two looks at the disk's space
 constexpr std::uint64_t kSpillSpareBytes = 512u << 20;  // that are left to the log and the tables
 
@@ -151,7 +153,7 @@ std::size_t WorkMemory(const SessionState& session) {
 std::size_t SpillFile::Budget() {
   if (budget_ != 0) return budget_;
   const bool spills = !x_.session.database.host.temp_dir.empty();
-  return budget_ = spills ? std::min(WorkMemory(x_.session), kStepBytesMax) : SIZE_MAX;
+  return budget_ = spills ? std::min(WorkMemory(x_.session), kStepBytesMax.value()) : SIZE_MAX;
 }
 
 std::size_t SpillFile::PartitionOf(std::string_view key, int level) {
@@ -166,7 +168,7 @@ void SpillFile::Add(const Row& row, Run* run) {
   x_.Spend(run->open.size() - before);
   run->open_bytes += run->open.size() - before + sizeof(Row) + row.size() * sizeof(Datum);
   // A block of each of 256 runs fits in the budget.
-  if (run->open_bytes < std::max<std::size_t>(Budget() / 256, 4096)) return;
+  if (run->open_bytes < std::max(Budget() / 256, kSpillBlockBytesMin.value())) return;
   run->blocks.push_back(Put(std::exchange(run->open, {})));
   run->open_bytes = 0;
   ++unread_;
@@ -187,7 +189,7 @@ SpillFile::Run::Block SpillFile::PutRows(const Batch& rows) {
 }
 
 Task<SqlStatus> SpillFile::Write() {
-  if (buffer_.size() < kSpillWriteBytes) co_return SqlStatus();
+  if (buffer_.size() < kSpillWriteBytes.value()) co_return SqlStatus();
   co_return co_await WriteAll();
 }
 

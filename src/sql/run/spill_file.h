@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/knob.h"
 #include "runtime/disk.h"
 #include "sql/run/execution.h"
 
@@ -24,7 +25,7 @@ class SpillFile {
   explicit SpillFile(Execution& execution) : x_(execution) {}
 
   /// Whether a step that holds so many bytes of rows is to spill them.
-  bool IsDue(std::size_t bytes) { return bytes >= kBudgetMin && bytes >= Budget(); }
+  bool IsDue(std::size_t bytes) { return bytes >= kBudgetMin.value() && bytes >= Budget(); }
   /// The same, or earlier if other steps hold much of the statement's memory. So it may be false
   /// again later.
   bool IsDueOrPressed(std::size_t bytes) {
@@ -64,7 +65,7 @@ class SpillFile {
   static constexpr std::size_t kPartitions = 64;
 
  private:
-  static constexpr std::size_t kBudgetMin = 64u << 10;
+  static constexpr Knob kBudgetMin{"sql.spill_bytes_min", 64u << 10, 256};
   static constexpr std::size_t kPressedBytesMin = 8u << 20;
   std::size_t Budget();
   runtime::Task<SqlStatus> WriteAll();

@@ -29,7 +29,7 @@ class SystemCursor final : public Cursor {
     while (at_ < rows_->size()) {
       Batch out;
       const std::size_t begin = at_;
-      for (; at_ < rows_->size() && out.size() < kBatchRows; ++at_) {
+      for (; at_ < rows_->size() && out.size() < kBatchRows.value(); ++at_) {
         const Row& own = (*rows_)[at_];
         if (!MayMatch(own)) continue;
         std::ranges::copy(own, out.emplace_back(*frame_.row).begin() + plan_.places.first);

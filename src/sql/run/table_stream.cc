@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/session_state.h"
@@ -19,7 +20,8 @@ using runtime::Task;
 namespace {
 
 constexpr std::string_view kNull("\0", 1);
-constexpr std::size_t kSpansAtOnce = 16;  // that are folded: each answers 256 KiB at most
+constexpr Knob kSpansAtOnce("sql.folded_spans",
+                            16);  // that are folded: each answers 256 KiB at most
 
 std::unexpected<SqlError> Unreadable() {
   return Refuse("XX001", "a page of a table cannot be read");
@@ -70,7 +72,7 @@ Task<SqlResult<bool>> TableStream::Fill(std::uint32_t limit) {
   items_.clear();
   item_ = 0;
   while (at_ < spans_.size()) {
-    const std::size_t most = fold_ == nullptr ? 1 : kSpansAtOnce;
+    const std::size_t most = fold_ == nullptr ? 1 : kSpansAtOnce.value();
     std::vector<txn::ScanPart> parts;
     std::vector<std::size_t> places;
     for (std::size_t i = at_; i < spans_.size() && parts.size() < most; ++i) {

@@ -208,7 +208,7 @@ Task<SqlStatus> TableWriter::Index(const Batch* rows, Sorter* later) {
 
 Task<SqlStatus> TableWriter::WriteSorted(Sorter* entries) {
   for (;;) {
-    COT_CO_ASSIGN(const Batch pairs, co_await entries->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch pairs, co_await entries->Next(kBatchRows.value()));
     if (pairs.empty()) co_return SqlStatus();
     for (const Row& pair : pairs) {
       COT_CO_TRY(pair[1].is_null() ? x_.work.Remove(pair[0].text())

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -13,7 +14,7 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::size_t kKeyBlockBytes = 1024;
+constexpr Knob kKeyBlockBytes("sql.value_block_bytes", 1024, 8);
 
 /// Each key is the length of what it shares with the one before, and the rest.
 bool BlockHasKey(std::string_view block, std::string_view key) {
@@ -50,13 +51,13 @@ Task<SqlStatus> ValueSet::Finish() {
   blocks_.emplace_back();
   std::string last;  // no key is empty
   for (;;) {
-    COT_CO_ASSIGN(const Batch rows, co_await sorter_->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch rows, co_await sorter_->Next(kBatchRows.value()));
     if (rows.empty()) break;
     for (const Row& row : rows) {
       const std::string& key = row[0].text();
       if (key == last) continue;
       auto shared = static_cast<std::size_t>(std::ranges::mismatch(key, last).in1 - key.begin());
-      if (blocks_.back().keys.size() >= kKeyBlockBytes) {
+      if (blocks_.back().keys.size() >= kKeyBlockBytes.value()) {
         COT_CO_TRY(CloseBlock());
         blocks_.push_back({.least = key.substr(0, shared + 1), .keys = {}});
         shared = 0;

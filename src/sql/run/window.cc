@@ -89,7 +89,8 @@ class WindowCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (at_ == rows_.size()) COT_CO_TRY(co_await Gather());
     Batch out;
-    for (std::size_t bytes = 0; at_ < rows_.size() && out.size() < want && bytes < kBatchBytes;) {
+    for (std::size_t bytes = 0;
+         at_ < rows_.size() && out.size() < want && bytes < kBatchBytes.value();) {
       if (x_.Count(states_.size())) COT_CO_TRY(co_await x_.Rest());
       COT_CO_ASSIGN(const Row* const stored, co_await rows_.Load(at_));
       current_ = *stored;
@@ -131,7 +132,7 @@ class WindowCursor final : public Cursor {
       }
       COT_CO_TRY(co_await rows_.Write());
       ahead_at_ = 0;
-      COT_CO_ASSIGN(ahead_, co_await inner_->Next(kBatchRows));
+      COT_CO_ASSIGN(ahead_, co_await inner_->Next(kBatchRows.value()));
       if (ahead_.empty()) co_return SqlStatus();
     }
   }

@@ -9,6 +9,7 @@
 #include "node/kind/ranges.h"
 #include "node/kind/two_steps.h"
 
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 
@@ -21,7 +22,7 @@ namespace {
 
 /// For each thing that is asked of the keyspace.
 constexpr Duration kPatience = 30s;
-constexpr std::size_t kLocksAtOnce = 1000;
+constexpr Knob kLocksAtOnce("sql.lock_keys", 1000);
 
 using Portion = std::map<std::string, std::optional<std::string>>;
 
@@ -193,7 +194,7 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
     const bool judges = assumed_ != nullptr;
     if (judges) ask.push_back(VersionKey());
     const std::size_t first = next;
-    for (; next < places.size() && ask.size() < kKeysAtOnce; ++next)
+    for (; next < places.size() && ask.size() < kKeysAtOnce.value(); ++next)
       ask.push_back(std::move(keys[places[next]]));
     COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(ask.back()));
     ++rounds_;
@@ -242,9 +243,10 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
   if (!ask.empty() && assumed_ != nullptr) COT_CO_TRY(co_await LookUpCatalog());
   // Who wants the same waits for it, and not for each other.
   if (!std::ranges::is_sorted(ask)) std::ranges::sort(ask);
-  for (std::size_t from = 0; from < ask.size(); from += kLocksAtOnce) {
+  for (std::size_t from = 0; from < ask.size(); from += kLocksAtOnce.value()) {
     const auto begin = ask.begin() + static_cast<std::ptrdiff_t>(from);
-    const auto end = begin + static_cast<std::ptrdiff_t>(std::min(kLocksAtOnce, ask.size() - from));
+    const auto end =
+        begin + static_cast<std::ptrdiff_t>(std::min(kLocksAtOnce.value(), ask.size() - from));
     COT_CO_ASSIGN(node::OpenTransaction* const transaction, Open());
     transaction->SetDeadline(deadline);
     ++rounds_;
@@ -287,7 +289,7 @@ Task<SqlResult<bool>> Work::LockStorage(std::uint32_t storage, bool ignores_writ
 void Work::Know(const std::string& key, const std::optional<std::string>& value,
                 txn::LockMode mode) {
   known_bytes_ += key.size() + (value ? value->size() : 0);
-  if (known_bytes_ > kKnownBytes) {
+  if (known_bytes_ > kKnownBytes.value()) {
     known_.clear();
     known_bytes_ = 0;
     return;
@@ -364,7 +366,7 @@ SqlStatus Work::Write(std::string key, std::optional<std::string> value) {
 }
 
 bool Work::IsFull() const {
-  return pending_bytes_ >= kPortionBytes || pending_.size() >= kPortionKeys ||
+  return pending_bytes_ >= kPortionBytes.value() || pending_.size() >= kPortionKeys.value() ||
          (large() != nullptr && large()->IsFull(buffer_bytes_max_));
 }
 
@@ -386,8 +388,8 @@ Task<SqlStatus> Work::Flush() {
 Task<SqlStatus> Work::FlushPortions() {
   while (!pending_.empty()) {
     auto portion = std::make_shared<Portion>();
-    for (std::size_t bytes = 0;
-         !pending_.empty() && bytes < kPortionBytes && portion->size() < kPortionKeys;) {
+    for (std::size_t bytes = 0; !pending_.empty() && bytes < kPortionBytes.value() &&
+                                portion->size() < kPortionKeys.value();) {
       auto next = pending_.extract(pending_.begin());
       bytes += next.key().size() + (next.mapped() ? next.mapped()->size() : 0);
       const std::uint32_t storage = StorageOf(next.key());

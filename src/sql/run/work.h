@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/finger_map.h"
+#include "base/knob.h"
 #include "clock/hybrid.h"
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
@@ -164,11 +165,11 @@ class Work {
   bool shares_rows() const { return shares_rows_; }
 
  private:
-  static constexpr std::size_t kKeysAtOnce = 1000;
-  static constexpr std::size_t kPortionKeys = 500;
-  static constexpr std::size_t kPortionBytes = 512u << 10;
+  static constexpr Knob kKeysAtOnce{"sql.read_keys", 1000};
+  static constexpr Knob kPortionKeys{"sql.portion_keys", 500, 4};
+  static constexpr Knob kPortionBytes{"sql.portion_bytes", 512u << 10, 256};
   static constexpr std::size_t kLocksMax = 100'000;
-  static constexpr std::size_t kKnownBytes = 1u << 20;
+  static constexpr Knob kKnownBytes{"sql.known_bytes", 1u << 20, 64};
 
   SqlStatus Write(std::string key, std::optional<std::string> value);
   SqlResult<node::OpenTransaction*> Open();

@@ -174,7 +174,7 @@ Answer RunExplain(SqlSession* session, StatementPtr statement, Row parameters) {
   const std::unique_ptr<Cursor> cursor = query.plan->Open(x, Frame{.row = &nothing});
   std::size_t rows = 0;
   for (;;) {
-    COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows.value()));
     if (some.empty()) break;
     rows += some.size();
   }

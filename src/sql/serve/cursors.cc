@@ -59,7 +59,7 @@ class StreamedRows final : public DeclaredRows {
     // Rows are locked no sooner than they are fetched.
     if (query().locks || error_ || std::exchange(has_read_ahead_, true)) co_return SqlStatus();
     for (std::size_t bytes = 0; bytes < kReadAheadBytesMax;) {
-      SqlResult<Rows> some = co_await source_->Fetch(kBatchRows);
+      SqlResult<Rows> some = co_await source_->Fetch(kBatchRows.value());
       if (!some) {
         error_ = some.error();
         // A bad value fails the FETCH that gets that far, not the statement that writes.
@@ -95,7 +95,7 @@ class HeldRows final : public DeclaredRows {
   Task<SqlResult<Rows>> Fetch(std::size_t limit) override {
     Rows out;
     out.rows = Go(PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD,
-                  static_cast<std::int64_t>(limit == 0 ? kBatchRows : limit));
+                  static_cast<std::int64_t>(limit == 0 ? kBatchRows.value() : limit));
     out.done = at_ >= Count();
     co_return out;
   }
@@ -150,7 +150,7 @@ SqlStatus CheckCursorOptions(int options, const Statement& query) {
 Task<SqlResult<std::size_t>> SkipRows(Portal* portal, std::size_t most) {
   for (std::size_t count = 0;;) {
     COT_CO_ASSIGN(const Portal::Rows some,
-                  co_await portal->Fetch(std::min(most - count, kBatchRows)));
+                  co_await portal->Fetch(std::min(most - count, kBatchRows.value())));
     count += some.rows.size();
     if (some.done || count >= most) co_return count;
   }
@@ -162,7 +162,7 @@ Answer RunWhole(Portal* portal, std::size_t most) {
   CommandAnswer out;
   for (std::size_t bytes = 0;;) {
     COT_CO_ASSIGN(Portal::Rows some,
-                  co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows)));
+                  co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows.value())));
     for (Row& row : some.rows) bytes += BytesOfRow(out.rows.emplace_back(std::move(row)));
     if (bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     if (some.done) out.tag = std::move(some.tag);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 
 namespace coterie::sql {
 
@@ -13,7 +14,7 @@ namespace {
 
 constexpr Duration kPatience = 2s;
 constexpr Duration kAgain = 100ms;
-constexpr std::size_t kCallBytes = 1u << 20;
+constexpr Knob kCallBytes("sql.notify_call_bytes", 1u << 20, 32);
 
 /// Clients know their own notifications by their process. Those of other nodes must not look so:
 /// here processes are counted from 1.
@@ -66,7 +67,7 @@ Task<void> Notifier::Move(NodeId to) {
     PutVarint(body, start_);
     std::uint64_t last = 0;
     for (const Part& part : line.parts) {
-      if (last != 0 && body.size() + part.bytes.size() > kCallBytes) break;
+      if (last != 0 && body.size() + part.bytes.size() > kCallBytes.value()) break;
       body += part.bytes;
       last = part.number;
     }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/bind/binder.h"
 #include "sql/catalog/building.h"
@@ -17,7 +18,7 @@ using runtime::Task;
 
 namespace {
 
-constexpr std::uint32_t kRowsAtOnce = 500;
+constexpr Knob kRowsAtOnce("sql.index_build_rows", 500, 2);
 constexpr Duration kPause = 5ms;  ///< after others were faster
 constexpr Duration kPatience = 30s;
 
@@ -47,9 +48,9 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
   const Catalog::Index found = catalog->FindIndex(build->index);
   if (found.index == nullptr) co_return Refuse("42704", "the index was dropped meanwhile");
   const Table& table = *found.table;
-  COT_CO_ASSIGN(
-      const std::vector<txn::Item> items,
-      co_await work.Scan(table.prefix + build->next, PrefixEnd(table.prefix), kRowsAtOnce));
+  COT_CO_ASSIGN(const std::vector<txn::Item> items,
+                co_await work.Scan(table.prefix + build->next, PrefixEnd(table.prefix),
+                                   static_cast<std::uint32_t>(kRowsAtOnce.value())));
   std::vector<std::string> keys;
   for (const txn::Item& item : items) keys.push_back(item.key());
   if (!keys.empty()) {
@@ -85,7 +86,7 @@ Task<SqlStatus> FillSome(SessionState* session, Build* build) {
     co_return Refuse("40001", "the catalog has changed");
   }
   COT_CO_TRY(co_await work.Commit());
-  build->done = items.size() < kRowsAtOnce;
+  build->done = items.size() < static_cast<std::uint32_t>(kRowsAtOnce.value());
   if (!keys.empty()) build->next = keys.back().substr(table.prefix.size()) + '\0';
   co_return SqlStatus();
 }

@@ -5,6 +5,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/serve/statement.h"
 
 namespace coterie::sql {
@@ -27,12 +28,12 @@ class PlanCache {
   }
   /// What nobody has wanted since the last 50 others came is forgotten.
   void Keep(std::string key, StatementPtr statement) {
-    if (young_.size() >= kGeneration) old_ = std::exchange(young_, {});
+    if (young_.size() >= kGeneration.value()) old_ = std::exchange(young_, {});
     young_[std::move(key)] = std::move(statement);
   }
 
  private:
-  static constexpr std::size_t kGeneration = 50;
+  static constexpr Knob kGeneration{"sql.cached_plans", 50};
   std::unordered_map<std::string, StatementPtr> young_, old_;
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/define/materialized_views.h"
 #include "sql/run/rights.h"
 #include "sql/run/sequences.h"
@@ -126,11 +127,11 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
 }
 
 Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
-  constexpr std::size_t kRowsAtOnce = 10'000;
+  static constexpr Knob kRowsAtOnce("sql.portal_rows", 10'000);
   std::size_t bytes = 0;
   while (!ended_ && ready_.size() - ready_at_ < count) {
-    if (count != kAllRows && bytes >= kBatchBytes) break;
-    const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce);
+    if (count != kAllRows && bytes >= kBatchBytes.value()) break;
+    const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
     for (const Row& row : rows) bytes += BytesOfRow(row);
     if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
@@ -205,11 +206,11 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
     ended_ = true;
   }
-  const std::size_t want = limit == 0 ? kBatchRows : limit;
+  const std::size_t want = limit == 0 ? kBatchRows.value() : limit;
   // The caller encodes all that it gets, shared values each time, so it gets a bounded amount.
   std::size_t end = ready_at_;
   std::size_t bytes = 0;
-  for (bool gathered = cursor_ == nullptr; end - ready_at_ < want && bytes < kBatchBytes;) {
+  for (bool gathered = cursor_ == nullptr; end - ready_at_ < want && bytes < kBatchBytes.value();) {
     if (end < ready_.size()) {
       bytes += BytesOfRow(ready_[end++]);
       continue;
@@ -219,7 +220,7 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     COT_CO_TRY(co_await Gather(want));
     end = ready_at_ + counted;
   }
-  if (bytes > kStatementMemoryMax + kBatchBytes) co_return std::unexpected(OverBudget());
+  if (bytes > kStatementMemoryMax + kBatchBytes.value()) co_return std::unexpected(OverBudget());
   out.rows.assign(std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(ready_at_)),
                   std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(end)));
   ready_at_ = end;

@@ -33,7 +33,7 @@ SqlSession::~SqlSession() {
 }
 
 Task<SqlResult<std::vector<std::string>>> SqlSession::Split(std::string_view text) {
-  if (text.size() < kLargeStatementBytes) co_return SplitStatements(text);
+  if (text.size() < kLargeStatementBytes.value()) co_return SplitStatements(text);
   auto split = [whole = std::string(text)] { return SplitStatements(whole); };
   co_return co_await state_.database.offloader->Run(std::move(split));
 }
@@ -177,7 +177,7 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
 }
 
 Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> parameters) {
-  if (statement->text.size() < kLargeStatementBytes)
+  if (statement->text.size() < kLargeStatementBytes.value())
     co_return Plan(statement, std::move(parameters));
   // The fiber is destroyed first: an unfinished binder must still find it.
   const ScopedAssign<Fiber*> current(state_.fiber, nullptr);
@@ -199,7 +199,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   auto statement = std::make_shared<Statement>();
   if (found != nullptr) {
     statement->parsed = found->parsed;
-  } else if (text.size() < kLargeStatementBytes) {
+  } else if (text.size() < kLargeStatementBytes.value()) {
     COT_CO_ASSIGN(statement->parsed, Parse(text));
   } else {
     auto parse = [text] { return Parse(text); };

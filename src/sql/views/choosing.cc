@@ -6,6 +6,7 @@
 #include <iterator>
 #include <numeric>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "node/views/rows.h"
 #include "sql/catalog/layout.h"
@@ -18,7 +19,7 @@ using Kind = KeptAggregate::Kind;
 
 namespace {
 
-constexpr std::size_t kAskedAtOnce = 1000;
+constexpr Knob kAskedAtOnce("views.chosen_keys", 1000);
 
 /// All of each part, or as much as its limit says.
 Task<Result<std::vector<std::vector<txn::Item>>>> ScanAll(GroupStore* store,
@@ -27,7 +28,7 @@ Task<Result<std::vector<std::vector<txn::Item>>>> ScanAll(GroupStore* store,
   std::deque<std::size_t> unread(parts.size());
   std::iota(unread.begin(), unread.end(), 0);
   while (!unread.empty()) {
-    const std::size_t count = std::min(unread.size(), kAskedAtOnce);
+    const std::size_t count = std::min(unread.size(), kAskedAtOnce.value());
     std::vector<txn::ScanPart> asked;
     for (std::size_t n = 0; n < count; ++n) asked.push_back(parts[unread[n]]);
     COT_CO_ASSIGN(std::vector<txn::ScanPage> pages, co_await store->ScanMany(std::move(asked)));
@@ -74,7 +75,7 @@ Task<Status> Folding::WriteEntries(GroupStore* store, const std::vector<Listed>*
     values[0] = Datum(count);
     values[1] = entry->value;
     COT_CO_TRY(count == 0 ? store->Remove(key) : store->Put(key, EncodeValues(types, values)));
-    if (i % kAskedAtOnce == kAskedAtOnce - 1) co_await query_.Rest();
+    if (i % kAskedAtOnce.value() == kAskedAtOnce.value() - 1) co_await query_.Rest();
   }
   co_return Ok();
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/knob.h"
 #include "node/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/json.h"
@@ -18,8 +19,8 @@ using Kind = KeptAggregate::Kind;
 
 namespace {
 
-constexpr std::size_t kGroupsAtOnce = 500;
-constexpr std::size_t kAskedAtOnce = 1000;
+constexpr Knob kGroupsAtOnce("views.groups", 500);
+constexpr Knob kAskedAtOnce("views.folded_keys", 1000);
 /// Of what a group, or the order of values, is known by.
 constexpr std::size_t kKeyBytesMax = 4096;
 
@@ -46,9 +47,9 @@ Numeric Trimmed(const Numeric& value, const CallContext& context) {
 using Stored = GroupStore::Values;
 Task<Result<Stored>> GetAll(GroupStore* store, const std::vector<std::string>* keys) {
   Stored out;
-  for (std::size_t from = 0; from < keys->size(); from += kAskedAtOnce) {
+  for (std::size_t from = 0; from < keys->size(); from += kAskedAtOnce.value()) {
     const auto begin = keys->begin() + static_cast<std::ptrdiff_t>(from);
-    const std::size_t count = std::min(keys->size() - from, kAskedAtOnce);
+    const std::size_t count = std::min(keys->size() - from, kAskedAtOnce.value());
     std::vector<std::string> asked(begin, begin + static_cast<std::ptrdiff_t>(count));
     COT_CO_ASSIGN(Stored found, co_await store->GetMany(std::move(asked)));
     std::ranges::move(found, std::back_inserter(out));
@@ -210,7 +211,7 @@ Task<Result<std::optional<std::string>>> Folding::Write(GroupStore* store, std::
   auto at = groups_.begin();
   do {
     Some some;
-    for (; at != groups_.end() && some.size() < kGroupsAtOnce; ++at) some.push_back(&*at);
+    for (; at != groups_.end() && some.size() < kGroupsAtOnce.value(); ++at) some.push_back(&*at);
     COT_CO_ASSIGN(held, co_await WriteSome(store, std::move(some), &also));
   } while (at != groups_.end());
   co_return held;

@@ -6,6 +6,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
@@ -21,7 +22,7 @@ using runtime::Task;
 namespace {
 
 /// A view that nobody else sees yet is written whenever it has come to so many: it may be large.
-constexpr std::size_t kKeysAtOnce = 10'000;
+constexpr Knob kKeysAtOnce("views.inline_keys", 10'000);
 
 /// A view's groups in a storage of their own.
 class StoredGroups final : public GroupStore {
@@ -109,7 +110,7 @@ Task<SqlStatus> InlineViews::Take(RowChange change) {
       SqlError error = co_await folding->Explain(&change);
       co_return std::unexpected(std::move(error));
     }
-    if (folding->keys() >= kKeysAtOnce && x_.work.IsOwn(views_[i].rules->table->prefix)) {
+    if (folding->keys() >= kKeysAtOnce.value() && x_.work.IsOwn(views_[i].rules->table->prefix)) {
       COT_CO_TRY(co_await WriteOne(i));
     }
   }

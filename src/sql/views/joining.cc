@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/knob.h"
 #include "node/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
@@ -14,7 +15,7 @@ using runtime::Task;
 
 namespace {
 /// Most rows are referred to by few: who has more is asked for them alone.
-constexpr std::uint32_t kReferringAtFirst = 16;
+constexpr Knob kReferringAtFirst("views.first_referring", 16);
 constexpr std::size_t kPairedInTurn = 500;
 
 std::vector<Oid> TypesOfColumns(const view::Definition& table) {
@@ -83,7 +84,8 @@ Task<Status> Joining::Prepare(std::span<const RowChange> next, Instant deadline)
   if (changing.empty()) co_return Ok();
   std::vector<txn::ScanPart> parts;
   for (const std::string& place : changing) {
-    parts.emplace_back(ReferringTo(place)).limit = kReferringAtFirst;
+    parts.emplace_back(ReferringTo(place)).limit =
+        static_cast<std::uint32_t>(kReferringAtFirst.value());
   }
   COT_CO_ASSIGN(auto pages, co_await kept_->ScanMany(std::move(parts)));
   auto page = pages.begin();

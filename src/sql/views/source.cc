@@ -7,6 +7,7 @@
 #include <chrono>
 #include <utility>
 
+#include "base/knob.h"
 #include "keyspace/traits.h"
 #include "node/feeds/position.h"
 #include "sql/types/json.h"
@@ -22,7 +23,7 @@ namespace {
 
 constexpr std::size_t kPageBytes = 256u << 10;
 constexpr std::size_t kLargePageBytes = 2u << 20;  // it has a large row
-constexpr std::uint32_t kEventsAtOnce = 1000;
+constexpr Knob kEventsAtOnce("views.events", 1000);
 constexpr Duration kAnswerWithin = 5s;
 /// From 1970 to 2000, in milliseconds.
 constexpr std::int64_t kTimestampEpochMs = 946'684'800'000;
@@ -191,7 +192,7 @@ class EventRows final : public RowSource {
     runtime::World& world = *host_.world;
     events::Request request;
     events::Read& read = *request.mutable_read() = read_;
-    read.set_count(kEventsAtOnce);
+    read.set_count(static_cast<std::uint32_t>(kEventsAtOnce.value()));
     const Duration wait = std::max(until - world.Now(), Duration::zero());
     read.set_wait_ms(static_cast<std::uint32_t>(wait / std::chrono::milliseconds(1)));
     COT_CO_ASSIGN(const events::Reply reply,

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "node/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
@@ -25,12 +26,12 @@ constexpr Duration kWriteWithin = 10s;
 constexpr Duration kLookAgain = 50ms;  // whether it can take its place
 /// Where nothing changes it is noted this often how far that is true: history is kept for longer.
 constexpr Duration kNoteAgain = 20s;
-constexpr std::size_t kChangesAtOnce = 5000;
+constexpr Knob kChangesAtOnce("views.batch_changes", 5000, 4);
 /// Rows may be as large as what they are made from, and are written in one transaction.
-constexpr std::size_t kBytesAtOnce = 4u << 20;
+constexpr Knob kBytesAtOnce("views.batch_bytes", 4u << 20, 1024);
 /// A transaction of up to 1,000 keys is one write; each key of a larger one is written twice.
-constexpr std::size_t kKeysAtOnce = 900;
-constexpr std::size_t kChangesOfTurn = 200;
+constexpr Knob kKeysAtOnce("views.batch_keys", 900, 4);
+constexpr Knob kChangesOfTurn("views.turn_changes", 200);
 constexpr std::size_t kExtentsMax = 10'000;
 /// Of one moment: what is more is not taken change by change, but with all that there is.
 constexpr std::size_t kMomentMax = 100'000;
@@ -238,7 +239,8 @@ Task<Status> ViewWorker::FollowOnce(std::size_t source) {
     }
     batch.bytes += page.bytes;
     co_await runtime::Yield(world_.executor());
-    const bool full = batch.changes.size() >= kChangesAtOnce || batch.bytes >= kBytesAtOnce;
+    const bool full =
+        batch.changes.size() >= kChangesAtOnce.value() || batch.bytes >= kBytesAtOnce.value();
     if (page.more && !full) continue;
     Cut cut = CutOf(batch, page);
     if (cut.count == 0 && !batch.changes.empty()) {
@@ -286,8 +288,8 @@ Task<Status> ViewWorker::FoldIn(const Batch* batch, Cut* cut, Joining* joining, 
   std::vector<RowChange> paired;
   for (std::size_t i = 0; i < cut->count; ++i) {
     const RowChange& change = batch->changes[i];
-    if (joining != nullptr && i % kChangesOfTurn == 0) {
-      const std::span next(&change, std::min(kChangesOfTurn, cut->count - i));
+    if (joining != nullptr && i % kChangesOfTurn.value() == 0) {
+      const std::span next(&change, std::min(kChangesOfTurn.value(), cut->count - i));
       COT_CO_TRY(co_await joining->Prepare(next, world_.Now() + kWriteWithin));
     }
     if (joining != nullptr) {
@@ -302,10 +304,10 @@ Task<Status> ViewWorker::FoldIn(const Batch* batch, Cut* cut, Joining* joining, 
           after->set_failure(fmt::format("{}: {} {}", row.key, why.state, why.message));
         }
       }
-      if (++folded % kChangesOfTurn == 0) co_await runtime::Yield(world_.executor());
+      if (++folded % kChangesOfTurn.value() == 0) co_await runtime::Yield(world_.executor());
     }
     const std::size_t keys = folding->keys() + (joining != nullptr ? joining->keys() : 0);
-    if (keys >= kKeysAtOnce && i < batch->apart && i + 1 < cut->count) {
+    if (keys >= kKeysAtOnce.value() && i < batch->apart && i + 1 < cut->count) {
       *cut = {.count = i + 1, .next = change.position, .at = batch->apart_at};
     }
   }
