@@ -41,6 +41,9 @@ class Binder {
 
   // For statements about the catalog.
 
+  /// False: IN and USING resolve mixed types as before format version 11. The stored keys and rows
+  /// of an older definition depend on that.
+  void SetCommonTypes(bool on) { common_types_ = on; }
   /// An expression without columns, as a value to be stored in a column of the type.
   SqlResult<ExprPtr> BindDefault(const Node* expression, const catalog::Column& column);
   /// The same, from the catalog. Null: the column has none.
@@ -66,9 +69,10 @@ class Binder {
                                   Privileges needed = privilege::kInsert);
   /// Columns by their names; none: all. Errors: 42703, 42701.
   SqlResult<std::vector<int>> ColumnsOf(Nodes names, const Table& table);
-  /// An expression over a row of the table; `type` 0: whatever it is of.
+  /// An expression over a row of the table; `type` 0: whatever it is of. `common_types`: see
+  /// SetCommonTypes.
   SqlResult<ExprPtr> BindOver(const TablePtr& table, const std::string& text, Oid type,
-                              std::int32_t modifier = -1);
+                              std::int32_t modifier = -1, bool common_types = true);
   /// Whether a function's body gives what it promises. Errors: 42P13, and of the body.
   SqlStatus CheckFunction(const catalog::Function& function);
   /// One that rests on nothing; `type` 0: whatever it is of.
@@ -111,8 +115,13 @@ class Binder {
   // operators.cc
   SqlResult<ExprPtr> BindOperator(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindIn(const PgQuery__AExpr& expression);
-  /// IN as a chain of comparisons, for rows and for values without a common array type.
-  SqlResult<ExprPtr> CompareWithEach(const PgQuery__AExpr& expression, ExprPtr left, Exprs list);
+  /// Moves the items of IN that are compared as one array to `*together`, and returns their type.
+  Oid SplitInList(const ExprPtr& left, Exprs* list, Exprs* together);
+  SqlResult<ExprPtr> CompareWithArray(const PgQuery__AExpr& expression, ExprPtr left, Exprs list,
+                                      Oid type);
+  /// IN as a chain of comparisons, for rows and for the other items. `together`: see SplitInList.
+  SqlResult<ExprPtr> CompareWithEach(const PgQuery__AExpr& expression, ExprPtr left, Exprs list,
+                                     Exprs together, Oid type);
   SqlResult<ExprPtr> BindDistinct(ExprPtr left, ExprPtr right, bool distinct, int location);
   SqlResult<ExprPtr> BindBetween(const PgQuery__AExpr& expression);
   SqlResult<ExprPtr> BindQuantified(std::string_view sign, ExprPtr left, ExprPtr array, bool any,
@@ -182,6 +191,8 @@ class Binder {
   /// What is of no type yet becomes text.
   SqlResult<ExprPtr> Settle(ExprPtr value);
   SqlResult<Oid> Common(std::span<const ExprPtr> values, std::string_view construct);
+  /// The modifier that all values have, or -1. Requires: they have one type.
+  static std::int32_t CommonModifier(std::span<const ExprPtr> values);
   SqlResult<Query> CoerceQuery(Query query, std::span<const Oid> types, CastContext context);
 
   // names.cc
@@ -366,6 +377,7 @@ class Binder {
   std::size_t queries_ = 0;    // bound so far, with those of views and functions
   std::size_t volatiles_ = 0;  // volatile calls and writes that were bound so far
   int call_depth_ = 0;         // see Expr::call_depth
+  bool common_types_ = true;
   bool writes_ = false;
   bool calls_redis_ = false;
   bool locks_ = false;

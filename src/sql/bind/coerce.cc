@@ -140,6 +140,13 @@ SqlResult<Oid> Binder::Common(std::span<const ExprPtr> values, std::string_view 
   return *type == type_oid::kUnknown ? Oid{type_oid::kText} : *type;
 }
 
+std::int32_t Binder::CommonModifier(std::span<const ExprPtr> values) {
+  const auto is_like_first = [&](const ExprPtr& one) {
+    return one->modifier == values[0]->modifier;
+  };
+  return !values.empty() && std::ranges::all_of(values, is_like_first) ? values[0]->modifier : -1;
+}
+
 SqlResult<Query> Binder::CoerceQuery(Query query, std::span<const Oid> types, CastContext context) {
   const auto same = [](const Column& column, Oid type) { return column.type == type; };
   if (std::ranges::equal(query.columns, types, same)) return query;

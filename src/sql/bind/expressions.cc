@@ -286,10 +286,11 @@ SqlResult<ExprPtr> Binder::BindCase(const PgQuery__CaseExpr& expression) {
   Exprs arguments;
   for (std::size_t i = 0; i < values.size(); ++i) {
     if (i < conditions.size()) arguments.push_back(std::move(conditions[i]));
-    COT_ASSIGN(ExprPtr value, Coerce(std::move(values[i]), type, -1, CastContext::kImplicit));
-    arguments.push_back(std::move(value));
+    COT_ASSIGN(values[i], Coerce(std::move(values[i]), type, -1, CastContext::kImplicit));
+    arguments.push_back(values[i]);
   }
   ExprPtr out = std::move(let).In(Expr::Make(Kind::kCase, type, std::move(arguments)));
+  out->modifier = CommonModifier(values);
   COT_TRY(CheckNoSets(out->arguments, "CASE"));
   return out;
 }
@@ -302,7 +303,9 @@ SqlResult<ExprPtr> Binder::BindChoice(Kind kind, Nodes arguments, std::string_vi
   for (ExprPtr& value : values) {
     COT_ASSIGN(value, Coerce(std::move(value), type, -1, CastContext::kImplicit));
   }
-  return Expr::Make(kind, type, std::move(values));
+  ExprPtr out = Expr::Make(kind, type, std::move(values));
+  out->modifier = CommonModifier(out->arguments);
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindCast(const PgQuery__TypeCast& cast) {
@@ -357,6 +360,7 @@ SqlResult<ExprPtr> Binder::BindArray(const PgQuery__AArrayExpr& array, Oid eleme
   }
   ExprPtr out = Expr::Make(Kind::kArray, whole, std::move(elements));
   out->joined = nests;
+  if (element == 0 && type != type_oid::kRecord) out->modifier = CommonModifier(out->arguments);
   return out;
 }
 

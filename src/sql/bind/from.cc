@@ -370,17 +370,24 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
     COT_ASSIGN(const ExprPtr b, find(right, visible.size(), name));
     Use(*level_, *a);
     Use(*level_, *b);
+    COT_ASSIGN(const Oid type, Common(std::vector<ExprPtr>{a, b}, "JOIN/USING"));
     COT_ASSIGN(ExprPtr equal,
                Operate("=", std::make_shared<Expr>(*a), std::make_shared<Expr>(*b), -1));
     item->conditions.push_back(std::move(equal));
     ExprPtr value = right_join ? b : a;
-    if (item->join == HashJoin::Kind::kFull || a->type != b->type) {
-      COT_ASSIGN(const Oid type, Common(std::vector<ExprPtr>{a, b}, "JOIN/USING"));
+    if (item->join == HashJoin::Kind::kFull || a->type != b->type || a->modifier != b->modifier) {
       COT_ASSIGN(ExprPtr x, Coerce(std::make_shared<Expr>(*a), type, -1, CastContext::kImplicit));
       COT_ASSIGN(ExprPtr y, Coerce(std::make_shared<Expr>(*b), type, -1, CastContext::kImplicit));
-      value = right_join ? y : x;
+      const std::int32_t modifier = CommonModifier(std::vector<ExprPtr>{x, y});
+      // An inner join takes the side that needs no cast.
+      const auto fits = [&](const Expr& side) {
+        return side.type == type && side.modifier == modifier;
+      };
+      const bool inner = common_types_ && item->join == HashJoin::Kind::kInner;
+      value = right_join || (inner && !fits(*a) && fits(*b)) ? y : x;
       if (item->join == HashJoin::Kind::kFull)
         value = Expr::Make(Expr::Kind::kCoalesce, type, {std::move(x), std::move(y)});
+      value->modifier = modifier;
     }
     merged.push_back({.name = name, .value = std::move(value)});
   }

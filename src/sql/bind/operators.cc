@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
 #include "sql/bind/binder.h"
@@ -47,6 +48,28 @@ void SetOperator(std::string_view sign, const FunctionCall& call, Expr* out) {
 /// table is a value, and in values NULL fields are equal [PG15 §9.24.6].
 bool AreRowConstructors(const Expr& a, const Expr& b) {
   return a.kind == Kind::kRecord && b.kind == Kind::kRecord && !a.names && !b.names;
+}
+
+/// One type for all those whose values compare alike in any of them.
+Oid FamilyOf(Oid type) {
+  if (IsInteger(type)) return type_oid::kInt8;
+  return type == type_oid::kVarchar ? Oid{type_oid::kText} : type;
+}
+
+/// Whether `left = item` means the same after the item is cast to `common`.
+bool ComparesAlike(Oid left, Oid item, Oid common) {
+  if (!CanCast(item, common, CastContext::kImplicit)) return false;
+  if (FamilyOf(item) == FamilyOf(common)) return true;
+  const auto direct = ResolveOperator("=", left, item);
+  const auto cast = ResolveOperator("=", left, common);
+  return direct && cast && FamilyOf(cast->arguments[1]) == FamilyOf(common) &&
+         std::ranges::equal(direct->arguments, cast->arguments, {}, FamilyOf, FamilyOf);
+}
+
+bool UsesOwnRow(const Expr& expression) {
+  bool uses = false;
+  ForEachPlace(expression, [&](Place place) { uses = uses || place.depth == 0; });
+  return uses;
 }
 
 Nodes ItemsOf(const Node* node) {
@@ -107,8 +130,10 @@ SqlResult<ExprPtr> Binder::BindOperator(const PgQuery__AExpr& e) {
                  Operate("=", let.Share(std::move(left)), std::move(right), e.location));
       left = equal->arguments[0];  // as the operator takes it: NULLIF(1, 2.5) is numeric
       const Oid type = left->type;
-      return std::move(let).In(Expr::Make(
-          Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), std::move(left)}));
+      ExprPtr out = std::move(let).In(
+          Expr::Make(Kind::kCase, type, {std::move(equal), Expr::Constant(type, Datum()), left}));
+      out->modifier = left->modifier;
+      return out;
     }
     default:
       break;
@@ -188,14 +213,39 @@ SqlResult<ExprPtr> Binder::BindQuantified(std::string_view sign, ExprPtr left, E
 }
 
 SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
-  const bool in = LastWord(COT_NODES(&e, name)) == "=";
   COT_ASSIGN(ExprPtr left, Bind(e.lexpr));
   COT_ASSIGN(Exprs list, BindAll(ItemsOf(e.rexpr)));
-  Exprs all = list;
-  all.push_back(left);
-  const Oid type = left->kind == Kind::kRecord ? 0 : Common(all, "IN").value_or(0);
-  const Oid whole = type == 0 || type == type_oid::kRecord ? 0 : ArrayTypeOf(type);
-  if (whole == 0) return CompareWithEach(e, std::move(left), std::move(list));
+  Exprs together;
+  const Oid type = left->kind == Kind::kRecord ? 0 : SplitInList(left, &list, &together);
+  if (list.empty()) return CompareWithArray(e, std::move(left), std::move(together), type);
+  return CompareWithEach(e, std::move(left), std::move(list), std::move(together), type);
+}
+
+// PostgreSQL casts the items that use no column to a common type, if there are several, and finds
+// an operator for each other item. Those join the array where that changes nothing, so that an
+// index can serve the whole list.
+Oid Binder::SplitInList(const ExprPtr& left, Exprs* list, Exprs* together) {
+  Exprs typed;
+  std::ranges::copy_if(*list, std::back_inserter(typed),
+                       [](const ExprPtr& one) { return !UsesOwnRow(*one); });
+  const bool several = common_types_ && typed.size() > 1;
+  if (!several) typed = *list;
+  typed.insert(common_types_ ? typed.begin() : typed.end(), left);
+  const Oid type = Common(typed, "IN").value_or(0);
+  if (type == 0 || type == type_oid::kRecord || ArrayTypeOf(type) == 0) return 0;
+  for (ExprPtr& one : std::exchange(*list, {})) {
+    const bool joins = !common_types_ || (several && !UsesOwnRow(*one)) ||
+                       (TypeOf(*one) == type_oid::kUnknown && TypeOf(*left) == type) ||
+                       ComparesAlike(TypeOf(*left), TypeOf(*one), type);
+    (joins ? together : list)->push_back(std::move(one));
+  }
+  return type;
+}
+
+SqlResult<ExprPtr> Binder::CompareWithArray(const PgQuery__AExpr& e, ExprPtr left, Exprs list,
+                                            Oid type) {
+  const bool in = LastWord(COT_NODES(&e, name)) == "=";
+  const Oid whole = ArrayTypeOf(type);
   for (ExprPtr& one : list) {
     COT_ASSIGN(one, Coerce(std::move(one), type, -1, CastContext::kImplicit));
   }
@@ -211,7 +261,8 @@ SqlResult<ExprPtr> Binder::BindIn(const PgQuery__AExpr& e) {
   return BindQuantified(in ? "=" : "<>", std::move(left), std::move(array), in, e.location);
 }
 
-SqlResult<ExprPtr> Binder::CompareWithEach(const PgQuery__AExpr& e, ExprPtr left, Exprs list) {
+SqlResult<ExprPtr> Binder::CompareWithEach(const PgQuery__AExpr& e, ExprPtr left, Exprs list,
+                                           Exprs together, Oid type) {
   const std::string_view sign = LastWord(COT_NODES(&e, name));
   Let let;
   if (left->kind == Kind::kRecord) {
@@ -224,6 +275,10 @@ SqlResult<ExprPtr> Binder::CompareWithEach(const PgQuery__AExpr& e, ExprPtr left
     const bool rows = AreRowConstructors(*left, *one);
     COT_ASSIGN(one, rows ? CompareRows(sign, left->arguments, one->arguments, e.location)
                          : Operate(sign, left, one, e.location));
+  }
+  if (!together.empty()) {
+    COT_ASSIGN(ExprPtr any, CompareWithArray(e, left, std::move(together), type));
+    list.push_back(std::move(any));
   }
   const Kind joined = sign == "=" ? Kind::kOr : Kind::kAnd;
   return std::move(let).In(Expr::Make(joined, type_oid::kBool, std::move(list)));

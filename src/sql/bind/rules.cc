@@ -103,9 +103,10 @@ SqlResult<ExprPtr> Binder::DefaultOf(const Table& table, int column) {
 }
 
 SqlResult<ExprPtr> Binder::BindOver(const TablePtr& table, const std::string& text, Oid type,
-                                    std::int32_t modifier) {
+                                    std::int32_t modifier, bool common_types) {
   COT_ASSIGN(const Parsed parsed, ParseExpression(text));
   Binder inner(session_, text, {});
+  inner.SetCommonTypes(common_types);
   QueryLevel level{.clause = "this expression"};
   inner.level_ = &level;
   inner.AddTable(table, table->name());
@@ -127,12 +128,14 @@ SqlResult<TableRules::Entry> EntryOf(Binder& binder, const TablePtr& table,
       const int column = static_cast<int>(part.column()) - 1;
       entry.parts.push_back(Expr::Slot(column, table->types[static_cast<std::size_t>(column)]));
     } else {
-      COT_ASSIGN(ExprPtr value, binder.BindOver(table, part.expression(), 0));
+      COT_ASSIGN(ExprPtr value,
+                 binder.BindOver(table, part.expression(), 0, -1, index.common_types()));
       entry.parts.push_back(std::move(value));
     }
   }
   if (!index.predicate().empty()) {
-    COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool));
+    COT_ASSIGN(ExprPtr predicate, binder.BindOver(table, index.predicate(), type_oid::kBool, -1,
+                                                  index.common_types()));
     entry.predicate.push_back(std::move(predicate));
   }
   if (!index.unicode_case()) {
@@ -149,14 +152,15 @@ SqlResult<TableRulesPtr> Binder::RulesOf(const TablePtr& table) {
     const catalog::Column& column = table->stored.columns(i);
     if (!column.generated() || column.dropped()) continue;
     const BindingScope scope(session_, BindingsOf(column));
-    COT_ASSIGN(ExprPtr value,
-               BindOver(table, column.default_text(), column.type(), column.modifier()));
+    COT_ASSIGN(ExprPtr value, BindOver(table, column.default_text(), column.type(),
+                                       column.modifier(), column.common_types()));
     if (!column.unicode_case()) value = WithAsciiCase(value);
     out->generated.emplace_back(i, std::move(value));
   }
   for (const catalog::Check& check : table->stored.checks()) {
     const BindingScope scope(session_, BindingsOf(check));
-    COT_ASSIGN(ExprPtr holds, BindOver(table, check.expression(), type_oid::kBool));
+    COT_ASSIGN(ExprPtr holds,
+               BindOver(table, check.expression(), type_oid::kBool, -1, check.common_types()));
     if (!check.unicode_case()) holds = WithAsciiCase(holds);
     out->checks.push_back({.name = check.name(), .holds = {std::move(holds)}});
   }

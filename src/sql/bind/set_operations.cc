@@ -54,10 +54,12 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
     const bool free = std::ranges::all_of(
         column, [&](const ExprPtr& e) { return TypeOf(*e) == type_oid::kUnknown; });
     if (free && i < wanted.size()) type = wanted[i];
-    for (std::vector<ExprPtr>& row : values->rows) {
-      COT_ASSIGN(row[i], Coerce(std::move(row[i]), type, -1, CastContext::kImplicit));
+    for (std::size_t n = 0; n < column.size(); ++n) {
+      COT_ASSIGN(column[n], Coerce(std::move(column[n]), type, -1, CastContext::kImplicit));
+      values->rows[n][i] = column[n];
     }
-    out.columns.push_back({.name = fmt::format("column{}", i + 1), .type = type});
+    out.columns.push_back(
+        {.name = fmt::format("column{}", i + 1), .type = type, .modifier = CommonModifier(column)});
   }
   auto whole = std::make_shared<Level>();
   whole->inner = std::move(values);

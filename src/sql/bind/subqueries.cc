@@ -40,6 +40,11 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     out->subquery = Expr::Subquery::kExists;
     return out;
   }
+  // There are no arrays of arrays, so an array is compared as a row of one field.
+  if (left != nullptr && left->kind != Kind::kRecord && query.columns.size() == 1 &&
+      CategoryOf(query.columns[0].type) == 'A') {
+    left = Expr::Make(Kind::kRecord, type_oid::kRecord, {left});
+  }
   if (left != nullptr && left->kind == Kind::kRecord)
     return CompareWithRows(link, std::move(left), std::move(out), std::move(query));
   if (query.columns.size() != 1)
@@ -98,10 +103,12 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
   std::vector<Oid> types;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     ExprPtr& field = row->arguments[i];
-    const ExprPtr column = Expr::Slot(0, query.columns[i].type);
-    COT_TRY(Operate("=", field, std::make_shared<Expr>(*column), link.location));
-    COT_ASSIGN(const Oid type, Common(std::vector<ExprPtr>{field, column}, "IN"));
-    COT_ASSIGN(field, Coerce(std::move(field), type, -1, CastContext::kImplicit));
+    // The operator decides in which types a pair is compared: int4 = float4 in float8.
+    COT_ASSIGN(const ExprPtr equal,
+               Operate("=", field, Expr::Slot(0, query.columns[i].type), link.location));
+    COT_ASSIGN(Oid type, Common(equal->arguments, "IN"));
+    if (type == type_oid::kName) type = type_oid::kText;  // a name would cut a long text
+    COT_ASSIGN(field, Coerce(equal->arguments[0], type, -1, CastContext::kImplicit));
     types.push_back(type);
   }
   COT_ASSIGN(query, CoerceQuery(std::move(query), types, CastContext::kImplicit));

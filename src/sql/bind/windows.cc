@@ -123,7 +123,14 @@ SqlResult<Oid> Binder::TypeWindowFunction(const PgQuery__FuncCall& call, Exprs* 
   if (takes) {
     Exprs values = {arguments->front()};
     if (arguments->size() == 3) values.push_back(arguments->back());
-    COT_ASSIGN(type, Common(values, name));
+    const SqlResult<Oid> common = Common(values, name);
+    if (!common) {
+      return Refuse(
+          "42883",
+          fmt::format("function {} does not exist for a value and a default of these types", name),
+          call.location);
+    }
+    type = *common;
   }
   for (std::size_t i = 0; i < arguments->size(); ++i) {
     ExprPtr& argument = (*arguments)[i];

@@ -8,6 +8,7 @@
 #include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
 #include "sql/parse/fields.h"
+#include "sql/types/names.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -38,6 +39,22 @@ SqlStatus AddAfterItsInputs(std::string_view name, QueriesByName* left,
       COT_TRY(AddAfterItsInputs(input, left, out));
   }
   out->push_back(found.mapped());
+  return {};
+}
+
+/// The recursive term must fit the types that the first term has given the columns.
+SqlStatus CheckRecursiveTypes(std::string_view name, const std::vector<Oid>& types,
+                              const std::vector<Column>& step) {
+  for (std::size_t i = 0; i < types.size(); ++i) {
+    if (CanCast(step[i].type, types[i], CastContext::kImplicit)) continue;
+    COT_ASSIGN(const Oid overall, CommonType(std::vector<Oid>{types[i], step[i].type}, "UNION"));
+    SqlError error{.state = "42804"};
+    error.message = fmt::format(
+        "recursive query \"{}\" column {} has type {} in non-recursive term but type {} overall",
+        name, i + 1, FormatType(types[i], -1), FormatType(overall, -1));
+    error.hint = "Cast the non-recursive term to that type.";
+    return std::unexpected(std::move(error));
+  }
   return {};
 }
 
@@ -220,6 +237,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   for (const Oid type : out.query->types) {
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
+  COT_TRY(CheckRecursiveTypes(out.name, out.query->types, next.columns));
   COT_ASSIGN(next, CoerceQuery(std::move(next), out.query->types, CastContext::kImplicit));
   for (std::size_t i = 0; i < out.columns.size(); ++i) {
     if (out.columns[i].modifier != next.columns[i].modifier) out.columns[i].modifier = -1;

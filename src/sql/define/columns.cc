@@ -207,6 +207,7 @@ SqlStatus Definer::ConstrainColumn(const PgQuery__Constraint& c, int at, Relatio
       column.set_default_text(std::move(text));
       column.set_generated(true);
       column.set_unicode_case(session_.database.host.knows_bindings());
+      column.set_common_types(session_.database.host.knows_common_types());
       return {};
     }
     default:

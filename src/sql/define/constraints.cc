@@ -270,6 +270,7 @@ SqlStatus Definer::AddCheck(const PgQuery__Constraint& c, Relation* table, Todo*
                               : name);
   check.set_not_valid(table->storage() != 0 && c.skip_validation);
   check.set_unicode_case(session_.database.host.knows_bindings());
+  check.set_common_types(session_.database.host.knows_common_types());
   check.set_oid(catalog_->NewOid());
   check.set_expression(std::move(text));
   if (table->storage() != 0 && !c.skip_validation) {

@@ -254,7 +254,9 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
-      return is.name() == was.name() && is.type() == was.type() && is.modifier() == was.modifier();
+      // Before format version 11, CASE, COALESCE and their like had no modifier.
+      return is.name() == was.name() && is.type() == was.type() &&
+             (is.modifier() == was.modifier() || was.modifier() == -1);
     };
     if (view.columns_size() < old->stored.columns_size() ||
         !std::equal(old->stored.columns().begin(), old->stored.columns().end(),

@@ -94,6 +94,7 @@ runtime::Task<SqlStatus> Definer::CreateIndex(const PgQuery__IndexStmt* s) {
   index.set_oid(catalog_->NewOid());
   index.set_unique(s->unique);
   index.set_unicode_case(session_.database.host.knows_bindings());
+  index.set_common_types(session_.database.host.knows_common_types());
   Todo todo;
   if (online_ && !old->is_temporary()) {
     building_ = index.oid();

@@ -56,6 +56,8 @@ class Database {
     std::function<bool()> knows_bindings = [] { return true; };
     /// The same of rows in chunks, from version 10 on.
     std::function<bool()> knows_large_rows = [] { return true; };
+    /// The same of definitions with `common_types`, from version 11 on.
+    std::function<bool()> knows_common_types = [] { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     node::KeyCommands* key_commands = nullptr;  ///< what redis() does

@@ -159,6 +159,9 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.knows_large_rows = [this] {
     return HasFeature(directory_.map()->active_version, Feature::kSqlLargeRows);
   };
+  database->host.knows_common_types = [this] {
+    return HasFeature(directory_.map()->active_version, Feature::kSqlCommonTypes);
+  };
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {
     const placement::ClusterMapPtr map = directory_.map();

@@ -142,6 +142,7 @@ Task<Result<Definition>> DefineView(node::ViewHost host, std::string name,
   out.set_select(std::move(select));
   out.set_mode(mode);
   out.set_unicode_case(HasFeature(map->active_version, Feature::kUnicodeCase));
+  out.set_common_types(HasFeature(map->active_version, Feature::kSqlCommonTypes));
   out.set_schema(table->schema);
   out.set_table(table->name);
   for (std::size_t i = 0; i < from.size(); ++i) {

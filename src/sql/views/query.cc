@@ -71,7 +71,8 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(runtime::World& world, nod
                                                       const view::Definition& definition) {
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(world, ranges, definition.name(), CatalogWith(definition)));
-  COT_ASSIGN(out->select_, TakeApart(out->session_, definition.select()));
+  COT_ASSIGN(out->select_,
+             TakeApart(out->session_, definition.select(), definition.common_types()));
   if (!definition.unicode_case()) KeepAsciiCase(out->select_);
   if (!out->select_.join) return out;
   const std::vector<std::size_t>& compared = out->select_.join->key;
@@ -96,7 +97,7 @@ SqlResult<std::unique_ptr<ViewQuery>> ViewQuery::Open(const Database& database,
   std::unique_ptr<ViewQuery> out(
       new ViewQuery(database.world(), database.ranges(), database.keyspace(), seen));
   COT_TRY(out->session_.settings.Set("search_path", path));
-  COT_ASSIGN(out->select_, TakeApart(out->session_, view.query()));
+  COT_ASSIGN(out->select_, TakeApart(out->session_, view.query(), view.common_types()));
   if (!view.unicode_case()) KeepAsciiCase(out->select_);
   return out;
 }

@@ -223,10 +223,11 @@ SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& text) {
   return TablesIn(*select);
 }
 
-SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text) {
+SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text, bool common_types) {
   COT_ASSIGN(const Parsed parsed, Parse(text));
   COT_TRY(SelectIn(parsed));
   Binder binder(session, text, {});
+  binder.SetCommonTypes(common_types);
   COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
   COT_ASSIGN(const std::vector<Oid> parameters, binder.Parameters());
   if (!parameters.empty()) return Cannot("parameters");

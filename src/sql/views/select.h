@@ -63,7 +63,8 @@ struct ViewTable {
 SqlResult<std::vector<ViewTable>> TablesOfView(const std::string& select);
 
 /// Requires: `session` sees tables of those names, without indexes. Errors: of the text; 0A000
-/// names what a view cannot do.
-SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select);
+/// names what a view cannot do. `common_types`: see Binder::SetCommonTypes.
+SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& select,
+                                bool common_types);
 
 }  // namespace coterie::sql
