@@ -72,6 +72,10 @@ class Portal {
   virtual const std::vector<Column>& columns() const = 0;
   /// Null: it is no COPY from or to the client. COPY TO: rows come by Fetch.
   virtual const CopyOrder* copy() const { return nullptr; }
+  /// Whether the transaction or savepoint in which it was bound has ended.
+  virtual bool is_gone() const { return false; }
+  /// What would stop it before its first row. Errors: 42501, 25006.
+  virtual SqlStatus CheckAllowed() const { return {}; }
   /// COPY FROM: takes rows in; then Fetch gives the tag. Bounded by the caller: some 1,000 rows or
   /// 1 MiB each.
   virtual runtime::Task<SqlStatus> Take(std::vector<Row> rows) = 0;
@@ -103,6 +107,8 @@ class Session {
   virtual runtime::Task<SqlStatus> EndImplicit() = 0;
   /// What follows an error until ROLLBACK is refused with 25P02, where a transaction is open.
   virtual void Fail() = 0;
+  /// Error: 25P02, the transaction has failed and the statement does not end it.
+  virtual SqlStatus CheckRunnable(const Prepared& /*statement*/) { return {}; }
 
   enum class Transaction : char { kIdle = 'I', kOpen = 'T', kFailed = 'E' };
   virtual Transaction transaction() const = 0;
@@ -133,6 +139,8 @@ class Session {
     std::optional<SqlError> end{};
   };
   virtual Told TakeTold() = 0;
+  /// Whether TakeTold would give an `end`.
+  virtual bool has_ended() const { return false; }
   /// `told` is called whenever there is something to take though nobody has asked for anything.
   virtual void OnTold(std::function<void()> /*told*/) {}
 };

@@ -56,6 +56,11 @@ const sql::SqlError& Shutdown() {
   return error;
 }
 
+sql::SqlError Unwelcome() {
+  return {.state = "28000",
+          .message = "terminating connection: its user may not go on, or is asked for now"};
+}
+
 constexpr std::string_view kDefaultDatabase = "postgres";
 
 /// psql asks for a database named after the user unless it is given one. Other clients get no
@@ -85,6 +90,15 @@ void Connection::Cancel(std::int32_t key) {
   if (key == key_ && running_) session_->Cancel();
 }
 
+// A statement gets one more period, since it may be the one that changes its user's password.
+void Connection::CheckAccess() {
+  if (session_ == nullptr || ended_) return;
+  const bool before = std::exchange(unwelcome_, !IsWelcome());
+  if (!unwelcome_ || (running_ && !before)) return;
+  if (running_) session_->Cancel();
+  SayGoodbye(Unwelcome());
+}
+
 void Connection::Close() {
   ended_ = true;
   if (running_) session_->Cancel();
@@ -104,7 +118,9 @@ void Connection::SayGoodbye(const sql::SqlError& why) {
 
 /// While something is under way it is told with its answer.
 void Connection::OnTold() {
-  if (!idle_) return;
+  // A client within a transaction must learn at once that it has lost its advisory locks.
+  if (ended_ || session_ == nullptr || (!idle_ && (running_ || !session_->has_ended()))) return;
+  if (!IsWelcome()) return SayGoodbye(Unwelcome());
   Tell();
   if (ended_) {
     idle_ = false;
@@ -152,7 +168,8 @@ Task<bool> Connection::Begin() {
   }
   (void)session_->TakeTold();  // all of it is told here
   for (const std::string_view name : kReported) {
-    AppendSetting(wire_.out().bytes(), name, session_->Setting(name));
+    const std::string& value = reported_settings_[std::string(name)] = session_->Setting(name);
+    AppendSetting(wire_.out().bytes(), name, value);
   }
   MessageWriter(wire_.out().bytes(), 'K').Int32(process_).Int32(key_);
   Ready();
@@ -265,11 +282,7 @@ Task<void> Connection::Serve() {
     }
     if (message->type == 'X') co_return;
     if (passes_over_ && message->type != 'S') continue;
-    if (!IsWelcome()) {
-      co_return End(
-          {.state = "28000",
-           .message = "terminating connection: its user may not go on, or is asked for now"});
-    }
+    if (!IsWelcome()) co_return End(Unwelcome());
     Task<void> obeying = Obey(*message);
     waits_ = {};
     obeying.WorkFor(&waits_);
@@ -336,6 +349,8 @@ void Connection::Report(const sql::SqlError& error, std::string_view where) {
   Tell();
   if (ended_) return;
   AppendError(wire_.out().bytes(), kError, error, where);
+  // A Flush that follows is skipped like any other message, so the error must not wait for one.
+  wire_.out().Release();
   door_.records.Failed(record_, error.state, waits_);
 }
 
@@ -361,14 +376,25 @@ void Connection::TellNotifications() {
   }
 }
 
+void Connection::TellSettings() {
+  const auto changes = std::exchange(changed_settings_, {});
+  std::map<std::string_view, std::string_view> last;
+  for (const auto& [name, value] : changes) last[name] = value;
+  for (const auto& [name, value] : changes) {
+    std::string& reported = reported_settings_[name];
+    if (reported == last[name]) continue;
+    reported = last[name];
+    AppendSetting(wire_.out().bytes(), name, reported);
+  }
+}
+
 void Connection::Ready() {
   if (!ended_) Tell();
   if (ended_) return;
   std::string& out = wire_.out().bytes();
-  for (const auto& [name, value] : std::exchange(changed_settings_, {})) {
-    AppendSetting(out, name, value);
-  }
   const sql::Session::Transaction transaction = session_->transaction();
+  // What a failed transaction has set is about to be taken back.
+  if (transaction != sql::Session::Transaction::kFailed) TellSettings();
   if (transaction == sql::Session::Transaction::kIdle) TellNotifications();
   MessageWriter(out, 'Z').Byte(static_cast<char>(transaction));
   wire_.out().Release();

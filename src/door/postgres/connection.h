@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -35,6 +36,8 @@ class Connection final : public net::StreamServer::Connection {
   void Close() override;
   /// Ends the statement that runs, if one does and `key` is this connection's.
   void Cancel(std::int32_t key);
+  /// Ends the connection if its user has lost access, whatever it is doing. Called periodically.
+  void CheckAccess();
 
  private:
   enum class Ran : std::uint8_t { kFailed, kSuspended, kDone };
@@ -69,6 +72,7 @@ class Connection final : public net::StreamServer::Connection {
   /// Tells what the session has to tell: notices at once, the rest before it is ready.
   void Tell();
   void TellNotifications();
+  void TellSettings();
   void Ready();
 
   // query.cc: simple queries.
@@ -122,6 +126,7 @@ class Connection final : public net::StreamServer::Connection {
   /// Of a simple query's last statement: it is told once that is committed.
   std::optional<std::string> held_tag_;
   std::vector<std::pair<std::string, std::string>> changed_settings_;
+  std::map<std::string, std::string, std::less<>> reported_settings_;  // as the client knows them
   std::vector<sql::Session::Told::Notification> notifications_;
   runtime::Waits waits_;
   Records::Statement record_;
@@ -130,7 +135,8 @@ class Connection final : public net::StreamServer::Connection {
   bool extended_ = false;                   // the message is part of an extended query
   bool passes_over_ = false;                // until Sync
   bool running_ = false;
-  bool idle_ = false;  // it waits for the client, and nothing is under way
+  bool idle_ = false;       // it waits for the client, and nothing is under way
+  bool unwelcome_ = false;  // at the last CheckAccess
   bool draining_ = false;
   bool ended_ = false;
   runtime::Scope tasks_;  // last: they use everything above

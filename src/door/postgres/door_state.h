@@ -9,6 +9,7 @@
 #include "door/postgres/postgres_door.h"
 #include "door/postgres/records.h"
 #include "net/stream_server.h"
+#include "runtime/scope.h"
 #include "runtime/world.h"
 
 namespace coterie::door::postgres {
@@ -31,6 +32,9 @@ struct DoorState final : net::StreamServer {
   /// Obeys a CancelRequest behind its code; whoever has not the key changes nothing.
   void Cancel(std::string_view request);
 
+  /// Calls Connection::CheckAccess, for as long as there are connections.
+  runtime::Task<void> WatchAccess();
+
   runtime::World& world;
   const sql::NewSession new_session;
   const ClientStyle::Of style_of;
@@ -43,6 +47,7 @@ struct DoorState final : net::StreamServer {
   std::map<std::int32_t, postgres::Connection*> connections;  ///< by process
   std::int32_t last_process = 0;
   std::size_t input_bytes = 0;
+  runtime::Scope watching;
   Acceptor acceptor;  ///< last: its connections use everything above
 };
 

@@ -65,6 +65,7 @@ Task<void> Connection::Bind(std::string_view body) {
   auto statement = statements_.Find(request.statement);
   if (!statement) co_return Failed(statement.error());
   record_.text = (*statement)->text;
+  if (const auto runs = session_->CheckRunnable(**statement); !runs) co_return Failed(runs.error());
   std::string where;
   const FieldReader before = fields;
   auto values = ReadParameters(fields, request, (*statement)->parameters, *style_, &where);
@@ -85,7 +86,7 @@ Task<void> Connection::Bind(std::string_view body) {
   auto portal = co_await session_->Bind(*statement, std::move(*values));
   if (!portal) co_return Failed(portal.error());
   const std::size_t columns = (*portal)->columns().size();
-  if (formats->size() > 1 && formats->size() != columns) {
+  if ((columns > 0 || (*statement)->selects) && formats->size() > 1 && formats->size() != columns) {
     co_return Failed(
         Violation(fmt::format("bind message has {} result formats but query has {} "
                               "columns",
@@ -106,7 +107,9 @@ Task<void> Connection::Execute(std::string_view body) {
   OpenPortal* const open = statements_.FindPortal(name);
   if (open == nullptr) co_return Failed(NoPortal(name));
   const bool returns_rows = open->statement->selects || !open->portal->columns().empty();
-  if (open->ended && !returns_rows) {
+  if (const auto runs = session_->CheckRunnable(*open->statement); !runs)
+    co_return Failed(runs.error());
+  if (open->failed || (open->ended && !returns_rows)) {
     co_return Failed(
         {.state = "55000", .message = fmt::format("portal \"{}\" cannot be run", name)});
   }
@@ -120,7 +123,8 @@ Task<void> Connection::Execute(std::string_view body) {
     session_->Alone();
   }
   const Ran ran = co_await Send(open, limit > 0 ? static_cast<std::size_t>(limit) : 0);
-  if (ran == Ran::kFailed) co_return;
+  open->failed = ran == Ran::kFailed;
+  if (open->failed) co_return;
   Tell();
   if (ran == Ran::kSuspended) {
     co_return AppendMessage(wire_.out().bytes(), 's');
@@ -143,6 +147,8 @@ Task<void> Connection::Describe(std::string_view body) {
     if (const OpenPortal* const open = statements_.FindPortal(name)) {
       if (!open->statement->selects && open->portal->columns().empty())
         co_return AppendMessage(out, 'n');
+      if (const auto runs = session_->CheckRunnable(*open->statement); !runs)
+        co_return Failed(runs.error());
       co_return AppendDescription(out, open->portal->columns(), open->formats);
     }
     // What DECLARE made is a portal, too.
@@ -155,6 +161,10 @@ Task<void> Connection::Describe(std::string_view body) {
   }
   const auto statement = statements_.Find(name);
   if (!statement) co_return Failed(statement.error());
+  if ((*statement)->returns_rows()) {
+    if (const auto runs = session_->CheckRunnable(**statement); !runs)
+      co_return Failed(runs.error());
+  }
   const std::vector<sql::Oid>& parameters = (*statement)->parameters;
   {
     MessageWriter message(out, 't');

@@ -1,5 +1,6 @@
 #include "door/postgres/postgres_door.h"
 
+#include <chrono>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -79,7 +80,17 @@ std::unique_ptr<DoorState::Client> DoorState::Open(std::unique_ptr<runtime::Stre
         last_process == 0 || last_process > std::numeric_limits<std::int32_t>::max() - reactors;
     last_process = wraps ? reactor + 1 : last_process + reactors;
   } while (connections.contains(last_process));
+  if (access != nullptr && watching.empty()) watching.Spawn(WatchAccess());
   return std::make_unique<postgres::Connection>(*this, last_process, std::move(stream));
+}
+
+runtime::Task<void> DoorState::WatchAccess() {
+  constexpr Duration kAccessCheckInterval = std::chrono::seconds(1);
+  do {
+    co_await runtime::Sleep(world.executor(), kAccessCheckInterval);
+    if (!access->on()) continue;
+    for (const auto& [process, connection] : connections) connection->CheckAccess();
+  } while (!connections.empty());
 }
 
 std::unique_ptr<DoorState::Client> DoorState::Refuse(std::unique_ptr<runtime::Stream> stream,

@@ -40,11 +40,16 @@ void Connection::AppendTag(std::string_view tag) {
 
 Task<bool> Connection::GiveWay() {
   co_await runtime::Yield(door_.world.executor());
+  if (ended_) co_return false;
   co_return co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
 }
 
 Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
   if (const sql::CopyOrder* const copy = open->portal->copy()) {
+    if (const sql::SqlStatus allowed = open->portal->CheckAllowed(); !allowed) {
+      Failed(allowed.error());
+      co_return Ran::kFailed;
+    }
     Task<bool> copying = copy->from_client ? CopyIn(open) : CopyOut(open);
     const bool copied = co_await std::move(copying);
     co_return copied ? Ran::kDone : Ran::kFailed;

@@ -76,8 +76,8 @@ void Statements::DropAll() {
   while (!statements_.empty()) Drop(std::string(statements_.begin()->first));
 }
 
-sql::SqlStatus Statements::MayOpen(std::string_view portal) const {
-  if (!portal.empty() && portals_.contains(portal)) {
+sql::SqlStatus Statements::MayOpen(std::string_view portal) {
+  if (!portal.empty() && FindPortal(portal) != nullptr) {
     return sql::Refuse("42P03", fmt::format("cursor \"{}\" already exists", portal));
   }
   return Room(portals_.size(), limits_.portals_max, "portals");
@@ -91,7 +91,10 @@ const OpenPortal& Statements::Open(std::string_view name, OpenPortal portal) {
 
 OpenPortal* Statements::FindPortal(std::string_view name) {
   const auto found = portals_.find(name);
-  return found == portals_.end() ? nullptr : &found->second;
+  if (found == portals_.end()) return nullptr;
+  if (!found->second.portal->is_gone()) return &found->second;
+  Close(name);
+  return nullptr;
 }
 
 void Statements::Close(std::string_view portal) {

@@ -21,6 +21,7 @@ struct OpenPortal {
   std::optional<RowWriter> rows{};  ///< once there was one
   std::string tag{};                ///< once it has ended
   bool ended = false;
+  bool failed = false;
   std::size_t bytes = 0;  ///< that it was bound with
 };
 
@@ -40,10 +41,10 @@ class Statements {
   void DropAll();
 
   /// Whether one of that name may be opened: 42P03, 53400.
-  sql::SqlStatus MayOpen(std::string_view portal) const;
+  sql::SqlStatus MayOpen(std::string_view portal);
   /// Requires: MayOpen.
   const OpenPortal& Open(std::string_view name, OpenPortal portal);
-  /// Null: there is none. Valid until it is closed.
+  /// Null: there is none, or its transaction or savepoint has ended. Valid until it is closed.
   OpenPortal* FindPortal(std::string_view name);
   void Close(std::string_view portal);
   void CloseAll();

@@ -45,6 +45,7 @@ void Channels::Obey(SessionState* session) {
     if (listens) {
       channels_[session].insert(channel);
       listeners_[channel].insert(session);
+      if (listens_) listens_();
       continue;
     }
     const std::set<std::string> left =

@@ -30,6 +30,9 @@ class Channels {
   double Usage() const;
   /// Some may have been lost: whoever listens begins anew, and looks at what there is.
   void Miss();
+  bool has_listeners() const { return !listeners_.empty(); }
+  /// Called after each LISTEN.
+  void OnListen(std::function<void()> listens) { listens_ = std::move(listens); }
   /// Brings them to the other nodes; empty: there are none.
   void OnNotify(std::function<void(std::span<const Notification>)> tell) {
     tell_ = std::move(tell);
@@ -39,6 +42,7 @@ class Channels {
   std::map<const SessionState*, std::set<std::string>> channels_;
   std::map<std::string, std::set<SessionState*>> listeners_;
   std::function<void(std::span<const Notification>)> tell_;
+  std::function<void()> listens_;
 };
 
 /// Adds to what the transaction tells when it is committed: the same only once. Errors: 22023;

@@ -192,7 +192,18 @@ access::Grant ConnectGrant(std::string keyspace) {
 SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks) {
   if (SqlStatus known = CheckMayChange(session); !known && Changes(session, uses, locks))
     return known;
-  const access::Rights* const rights = uses.empty() ? nullptr : CurrentRights(session);
+  return CheckRightsOf(session, session.CurrentUser(), uses, locks);
+}
+
+std::uint64_t RightsRevision(const SessionState& session) {
+  const node::AccessControl* const access = session.database.host.access;
+  return access == nullptr ? 0 : access->users().revision;
+}
+
+SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, const TableUses& uses,
+                        bool locks) {
+  if (uses.empty()) return {};
+  COT_ASSIGN(const RightsPtr rights, RightsOf(session, role));
   const std::string& keyspace = session.database.keyspace();
   if (rights == nullptr || HasAllOfDatabase(*rights, keyspace)) return {};
   for (const auto& [oid, used] : uses) {

@@ -45,6 +45,11 @@ access::Grant ConnectGrant(std::string keyspace);
 /// `uses`: Binder::uses. `locks`: it locks rows, which needs UPDATE. Errors: 42501, and as
 /// CheckMayChange.
 SqlStatus CheckRights(const SessionState& session, const TableUses& uses, bool locks);
+/// The same for a statement or cursor that `role` has started. Errors: 42501, 42704.
+SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, const TableUses& uses,
+                        bool locks);
+/// Changes whenever a user, a role or a grant does.
+std::uint64_t RightsRevision(const SessionState& session);
 /// Whether current_user has at least one of the privileges.
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges);
 /// Of a sequence: INSERT or UPDATE on the table whose column it fills will do. Error: 42501.

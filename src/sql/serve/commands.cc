@@ -64,7 +64,7 @@ SqlResult<std::string> ValueOf(std::string_view name, Nodes arguments) {
 
 /// What is said of the transaction that is open.
 SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::string value) {
-  if (session.transaction() == Session::Transaction::kIdle) {
+  if (session.is_alone()) {
     session.state().Notice(
         "WARNING",
         {.state = "25P01", .message = "SET TRANSACTION can only be used in transaction blocks"});
@@ -75,6 +75,8 @@ SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::st
 
 SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
+  // An error in a later statement of the same query or pipeline takes it back.
+  if (!session.is_alone()) settings.BeginTransaction();
   if (std::string_view(s.name) == "session_authorization") {
     // It can only be set to the user who logged in, and that ends SET ROLE.
     COT_ASSIGN(std::string user, ValueOf(s.name, COT_NODES(&s, args)));

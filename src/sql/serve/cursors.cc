@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "sql/run/rights.h"
 #include "sql/serve/portal.h"
 
 namespace coterie::sql {
@@ -213,6 +214,7 @@ Answer RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
   inner->parsed = {.tree = statement->parsed.tree, .statement = s.query};
   COT_CO_TRY(session->Plan(inner.get(), statement->parameters));
   COT_CO_TRY(CheckCursorOptions(s.options, *inner));
+  COT_CO_TRY(CheckRights(state, inner->uses, inner->locks));
   std::unique_ptr<Portal> portal =
       std::make_unique<StatementPortal>(*session, inner, std::move(parameters));
   // A query that calls a function which writes must not run in the middle of a later statement.
@@ -239,6 +241,8 @@ Answer RunFetch(SqlSession* session, StatementPtr statement) {
   if (found == cursors.end())
     co_return Refuse("34000", fmt::format("cursor \"{}\" does not exist", s.portalname));
   Portal* const portal = found->second.portal.get();
+  const Statement& query = dynamic_cast<DeclaredRows&>(*portal).query();
+  COT_CO_TRY(CheckRightsOf(session->state(), query.user, query.uses, query.locks));
   if (!s.ismove) COT_CO_TRY(CheckResultTypes(*statement, portal->columns()));
   auto* const kept = dynamic_cast<HeldRows*>(portal);
   const bool forward = s.direction == PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD && s.how_many > 0;

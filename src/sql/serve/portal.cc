@@ -81,6 +81,19 @@ void StatementPortal::StartClock() {
     state.deadline = state.database.world().Now() + std::chrono::milliseconds(timeout_ms);
 }
 
+SqlStatus StatementPortal::CheckAllowed() const {
+  COT_TRY(CheckMayWrite(session_.state(), *statement_));
+  return CheckRights(session_.state(), statement_->uses, statement_->locks);
+}
+
+SqlStatus StatementPortal::RecheckRights() {
+  const std::uint64_t revision = RightsRevision(session_.state());
+  if (revision == rights_revision_) return {};
+  COT_TRY(CheckRightsOf(session_.state(), statement_->user, statement_->uses, statement_->locks));
+  rights_revision_ = revision;
+  return {};
+}
+
 Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
   const bool table_locks = NeedsTableLocks(state, *statement_);
@@ -95,8 +108,8 @@ Task<SqlStatus> StatementPortal::Start() {
                                                           statement_.get()));
   generation_ = session_.generation();
   COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
-  COT_CO_TRY(CheckMayWrite(state, *statement_));
-  COT_CO_TRY(CheckRights(state, statement_->uses, statement_->locks));
+  COT_CO_TRY(CheckAllowed());
+  rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
   // Enter may have found a newer catalog.
   if (!table_locks && NeedsTableLocks(state, *statement_))
@@ -133,6 +146,7 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
     if (count != kAllRows && bytes >= kBatchBytes.value()) break;
     const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
+    COT_CO_TRY(RecheckRights());
     for (const Row& row : rows) bytes += BytesOfRow(row);
     if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     ended_ = rows.empty();
@@ -203,6 +217,7 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   }
   if (inserter_ != nullptr && !ended_) {
     COT_CO_TRY(co_await inserter_->Finish());
+    COT_CO_TRY(RecheckRights());
     if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
     ended_ = true;
   }
@@ -251,6 +266,7 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   }
   if (generation_ != session_.generation())
     co_return Refuse("34000", "the portal's transaction has ended");
+  COT_CO_TRY(RecheckRights());
   Batch unused;
   co_return co_await inserter_->Add(std::move(rows), &unused);
 }

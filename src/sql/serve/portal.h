@@ -22,11 +22,14 @@ class StatementPortal final : public Portal {
       : session_(session),
         bound_(std::move(statement)),
         statement_(bound_),
-        values_(std::move(values)) {}
+        values_(std::move(values)),
+        number_(session.NextPortal()) {}
 
   runtime::Task<SqlResult<Rows>> Fetch(std::size_t limit) override;
   const std::vector<Column>& columns() const override { return bound_->columns; }
   const CopyOrder* copy() const override { return bound_->copy.get(); }
+  bool is_gone() const override { return session_.IsGone(number_); }
+  SqlStatus CheckAllowed() const override;
   runtime::Task<SqlStatus> Take(std::vector<Row> rows) override;
 
  private:
@@ -40,6 +43,8 @@ class StatementPortal final : public Portal {
   runtime::Task<SqlStatus> RunAlone();
   runtime::Task<SqlStatus> RunOnce();
   runtime::Task<SqlStatus> RunCommandOnce();
+  /// Error: 42501, a privilege that it needs was revoked since it started.
+  SqlStatus RecheckRights();
   void Reset();
   std::string Tag() const;
 
@@ -47,6 +52,8 @@ class StatementPortal final : public Portal {
   const StatementPtr bound_;  // whoever asked keeps looking at its columns
   StatementPtr statement_;    // the same as it is planned now
   Row values_;
+  const std::uint64_t number_;
+  std::uint64_t rights_revision_ = 0;  // of the users, when its rights were last checked
   bool started_ = false;
   bool clock_runs_ = false;
   bool contended_ = false;        // others were faster once

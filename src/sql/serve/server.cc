@@ -18,6 +18,8 @@ namespace {
 constexpr std::string_view kDefault = "postgres";
 constexpr Duration kPatience = 10s;
 constexpr Duration kSessionsEndWithin = 5s;  ///< as long as PostgreSQL's DROP DATABASE waits
+constexpr Duration kListenersCheckInterval = 3s;
+constexpr Duration kListenersEndAfter = 15s;  ///< without reaching a majority
 
 bool IsDatabase(const placement::Keyspace* keyspace) {
   return keyspace != nullptr && keyspace->promise.partition == keyspace::Partition::kRange;
@@ -106,6 +108,25 @@ void Server::MissNotifications() {
   for (const auto& [name, database] : databases_) database->channels().Miss();
 }
 
+// A listener sends nothing, so it could not tell a partition from a quiet channel.
+Task<void> Server::WatchListeners() {
+  const auto listens = [](const auto& one) { return one.second->channels().has_listeners(); };
+  while (std::ranges::any_of(databases_, listens)) {
+    co_await runtime::Sleep(world_.executor(), kListenersCheckInterval);
+    const Instant until = world_.Now() + kListenersEndAfter;
+    for (;;) {
+      const Status reached = co_await control_.Newest(world_.Now() + kListenersCheckInterval);
+      if (reached || reached.error().code == ErrorCode::kUnimplemented) break;
+      if (world_.Now() >= until) {
+        MissNotifications();
+        break;
+      }
+      co_await runtime::Sleep(world_.executor(), 200ms);
+    }
+    ForgetDropped();
+  }
+}
+
 void Server::Notify(const std::string& database, std::span<const Notifier::Notification> all) {
   if (notifier_) notifier_->Tell(database, all);
   if (siblings_ == nullptr) return;
@@ -176,6 +197,9 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.temp_dir = temp_dir_;
   database->channels().OnNotify(
       [this, name](std::span<const Notifier::Notification> all) { Notify(name, all); });
+  database->channels().OnListen([this] {
+    if (watching_.empty()) watching_.Spawn(WatchListeners());
+  });
   if (siblings_ != nullptr) {
     database->host.tell_siblings = [this, name, identity](std::function<void(Database&)> work) {
       TellSiblings(name, identity, std::move(work));

@@ -61,6 +61,8 @@ class Server {
                     std::function<void(Database&)> work) const;
   void Deliver(std::string_view database, std::span<const Notifier::Notification> all);
   void MissNotifications();
+  /// Ends the sessions that listen if the node is cut off, for as long as there are any.
+  runtime::Task<void> WatchListeners();
   /// Passes on what a transaction of this reactor has notified.
   void Notify(const std::string& database, std::span<const Notifier::Notification> all);
   bool HasSessions(const std::string& name);
@@ -77,7 +79,9 @@ class Server {
   std::size_t index_ = 0;
   const std::shared_ptr<Offloader> offloader_ = std::make_shared<Offloader>(world_);
   std::map<std::string, std::shared_ptr<Database>, std::less<>> databases_;
-  std::optional<Notifier> notifier_;  // last: it tells the databases
+  // Last: they use the databases.
+  std::optional<Notifier> notifier_;
+  runtime::Scope watching_;
 };
 
 }  // namespace coterie::sql

@@ -206,7 +206,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
     COT_CO_ASSIGN(statement->parsed, co_await state_.database.offloader->Run(std::move(parse)));
   }
   const Node* const node = statement->node();
-  COT_CO_TRY(CheckFailed(node));
+  if (node != nullptr) COT_CO_TRY(CheckFailed(node));
   // What it means is looked up in the transaction that it runs in: nobody changes that in between.
   if (node != nullptr && NeedsCatalog(node)) COT_CO_TRY(co_await EnterToPlan());
   if (found != nullptr && IsCurrent(*found)) co_return found;
@@ -450,6 +450,7 @@ void SqlSession::Close(bool committed) {
     return !committed && cursor.second.generation == generation_;
   });
   ++generation_;
+  EndPortals(0);
   turn_.reset();
   table_locks_.Release();
   replaced_work_.reset();

@@ -51,6 +51,10 @@ class SqlSession final : public Session {
   void Alone() override { alone_ = true; }
   runtime::Task<SqlStatus> EndImplicit() override;
   void Fail() override;
+  SqlStatus CheckRunnable(const Prepared& statement) override {
+    return CheckFailed(static_cast<const Statement&>(statement).node());
+  }
+  bool has_ended() const override { return state_.told.end.has_value(); }
   Transaction transaction() const override { return transaction_; }
   void Cancel() override { state_.cancelled = true; }
   std::string Setting(std::string_view name) const override { return state_.settings.Get(name); }
@@ -92,6 +96,10 @@ class SqlSession final : public Session {
   void Abandon();
   /// Grows when a transaction ends: nothing of before can go on.
   std::uint64_t generation() const { return generation_; }
+  /// Portals are numbered from 1, in the order in which they are created.
+  std::uint64_t NextPortal() { return ++portals_; }
+  /// See Portal::is_gone.
+  bool IsGone(std::uint64_t portal) const;
   bool is_alone() const { return alone_ && transaction_ == Transaction::kIdle; }
   /// BEGIN and its like; they answer a tag.
   runtime::Task<SqlResult<std::string>> Transact(const PgQuery__TransactionStmt* statement);
@@ -132,6 +140,8 @@ class SqlSession final : public Session {
   void CloseCursors() {
     std::erase_if(state_.cursors, [](const auto& cursor) { return !cursor.second.held; });
   }
+  /// Those with a number above `last_kept`.
+  void EndPortals(std::uint64_t last_kept);
   SqlStatus CheckFailed(const Node* statement);
   bool IsCurrent(const Statement& statement) const;
   /// The same as it was planned since, if that is current and gives the same columns.
@@ -164,6 +174,7 @@ class SqlSession final : public Session {
     SessionState::ConstraintModes constraint_modes;
     Settings settings;
     std::set<std::string> cursors;
+    std::uint64_t portals;
   };
   std::shared_ptr<Database> kept_database_;  // before all that uses it
   std::vector<Savepoint> savepoints_;
@@ -181,6 +192,9 @@ class SqlSession final : public Session {
   std::unique_ptr<Work> turn_;
   Transaction transaction_ = Transaction::kIdle;
   std::uint64_t generation_ = 0;
+  std::uint64_t portals_ = 0;
+  /// The portals that are gone: those above `first` up to `second`. Ascending and disjoint.
+  std::vector<std::pair<std::uint64_t, std::uint64_t>> gone_portals_;
   bool failed_ = false;     // of a transaction without BEGIN
   bool untouched_ = false;  // nothing but the catalog was read in it
   bool planned_ = false;    // the next statement was planned as it is to be run

@@ -28,6 +28,18 @@ Task<SqlStatus> SqlSession::AwaitTurn() {
   co_return SqlStatus();
 }
 
+void SqlSession::EndPortals(std::uint64_t last_kept) {
+  while (!gone_portals_.empty() && gone_portals_.back().first >= last_kept)
+    gone_portals_.pop_back();
+  gone_portals_.emplace_back(last_kept, portals_);
+}
+
+bool SqlSession::IsGone(std::uint64_t portal) const {
+  const auto range = std::ranges::partition_point(
+      gone_portals_, [portal](const auto& one) { return one.second < portal; });
+  return range != gone_portals_.end() && range->first < portal;
+}
+
 SqlStatus SqlSession::SetMode(const std::string& name, std::string value) {
   Settings& settings = state_.settings;
   const std::string before = settings.Get(name);
@@ -78,7 +90,8 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
                            .deferred = state_.deferred.size(),
                            .constraint_modes = state_.constraint_modes,
                            .settings = state_.settings,
-                           .cursors = {}});
+                           .cursors = {},
+                           .portals = portals_});
     for (const auto& [cursor, unused] : state_.cursors) savepoints_.back().cursors.insert(cursor);
     co_return "SAVEPOINT";
   }
@@ -98,6 +111,7 @@ Task<SqlResult<std::string>> SqlSession::MoveSavepoint(const PgQuery__Transactio
   }
   COT_CO_TRY(co_await work_->RollBackTo(savepoints_[at].mark));
   savepoints_.resize(at + 1);
+  EndPortals(savepoints_[at].portals);
   std::erase_if(state_.cursors, [&](const auto& cursor) {
     return !savepoints_[at].cursors.contains(cursor.first);
   });
