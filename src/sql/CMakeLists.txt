@@ -15,7 +15,7 @@ coterie_library(coterie_sql
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
           define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
           follow/row_feed.cc
-          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
+          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/owners.cc serve/grant_checks.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
           serve/table_locks.cc serve/temporary.cc serve/transact.cc
           views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)

@@ -18,6 +18,22 @@ namespace privilege {
 inline constexpr Privileges kInsert = 1, kSelect = 2, kUpdate = 4, kDelete = 8, kTruncate = 16;
 inline constexpr Privileges kChanges = kInsert | kUpdate | kDelete;
 inline constexpr Privileges kAll = 127;
+/// A sequence has kSelect, kUpdate and this.
+inline constexpr Privileges kUsage = kInsert;
+
+/// The bits that are granted for privileges on a sequence. Nodes before format version 11 allow
+/// nextval by kUpdate, so both USAGE and UPDATE include it.
+constexpr Privileges EncodeForSequence(Privileges held) {
+  return static_cast<Privileges>((held & kSelect) | ((held & kUsage) != 0 ? kUpdate | kInsert : 0) |
+                                 ((held & kUpdate) != 0 ? kUpdate | kDelete : 0));
+}
+/// The inverse. kUpdate alone is an older grant of UPDATE.
+constexpr Privileges DecodeForSequence(Privileges bits) {
+  const bool draws = (bits & kUpdate) != 0;
+  const bool usage = draws && (bits & kInsert) != 0;
+  const bool update = draws && (!usage || (bits & kDelete) != 0);
+  return static_cast<Privileges>((bits & kSelect) | (usage ? kUsage : 0) | (update ? kUpdate : 0));
+}
 
 /// By bit: the letters of an ACL entry, and the words of GRANT.
 inline constexpr std::string_view kLetters = "arwdDxt";

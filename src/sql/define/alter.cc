@@ -211,7 +211,7 @@ SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, R
     case PG_QUERY__ALTER_TABLE_TYPE__AT_AddIdentity:
     case PG_QUERY__ALTER_TABLE_TYPE__AT_DropIdentity:
       return AlterColumn(c, old, table, todo);
-    // There is one role, and nothing to be tuned.
+    // There is nothing to be tuned, and serve/owners.h checks the owner.
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetStatistics:
       if (NumberOf(c.name, *table) != 0) return {};
       return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name,

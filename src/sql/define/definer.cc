@@ -153,6 +153,7 @@ SqlStatus Definer::AlterOwner(const PgQuery__AlterOwnerStmt& s) {
         std::ranges::count(session_.database.host.databases(), name) == 0) {
       return Refuse("3D000", fmt::format("database \"{}\" does not exist", name));
     }
+    return {};  // it may be another database, and its owner is a matter of grants
   } else {
     return Refuse("0A000", "OWNER TO is not supported for this kind of object");
   }

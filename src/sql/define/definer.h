@@ -267,7 +267,7 @@ class Definer {
   Done Verify(const std::vector<Violation>* checks);
 
   // definer.cc
-  /// Roles own nothing, so it only checks that the object exists.
+  /// Checks that the object exists; serve/owners.h does the rest.
   SqlStatus AlterOwner(const PgQuery__AlterOwnerStmt& statement);
   /// Statements that read and write no rows.
   SqlStatus RunWithoutRows(const Node* statement);

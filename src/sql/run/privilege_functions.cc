@@ -111,7 +111,7 @@ SqlResult<Datum> HasColumnPrivilege(const Inquiry& in) {
 
 SqlResult<Datum> HasSequencePrivilege(const Inquiry& in) {
   COT_ASSIGN(const Privileges wanted, WantedBy(in, {{"select", privilege::kSelect},
-                                                    {"usage", privilege::kUpdate},
+                                                    {"usage", privilege::kUsage},
                                                     {"update", privilege::kUpdate}}));
   COT_ASSIGN(const TablePtr sequence, RelationOf(in));
   if (sequence != nullptr && sequence->kind() != 'S')

@@ -25,15 +25,6 @@ const access::Rights* LoginRights(const SessionState& session) {
   return session.start.rights ? session.start.rights() : nullptr;
 }
 
-/// Nullopt: there is no user or role of that name.
-std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name) {
-  if (const access::User* const user = users.Find(name)) return access::Rights(users, *user);
-  if (!users.roles.contains(name)) return std::nullopt;
-  access::User member;
-  member.roles.emplace(name);
-  return access::Rights(users, member);
-}
-
 bool MayBecome(const SessionState& session, std::string_view role) {
   const access::Rights* const own = LoginRights(session);
   if (own == nullptr || own->root()) return true;
@@ -68,7 +59,7 @@ Privileges Allowed(const access::Rights& rights, const std::string& keyspace, co
   for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
     if (rights.AllowsKey(access::kWrite, keyspace, PrivilegeKey(relation, bit))) has |= 1U << bit;
   }
-  return has & wanted;
+  return (relation.kind() == 'S' ? privilege::DecodeForSequence(has) : has) & wanted;
 }
 
 /// Temporary tables are the session's own.
@@ -81,6 +72,14 @@ bool Changes(const SessionState& session, const TableUses& uses, bool locks) {
 }
 
 }  // namespace
+
+std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name) {
+  if (const access::User* const user = users.Find(name)) return access::Rights(users, *user);
+  if (!users.roles.contains(name)) return std::nullopt;
+  access::User member;
+  member.roles.emplace(name);
+  return access::Rights(users, member);
+}
 
 SqlStatus CheckMayChange(const SessionState& session) {
   const node::AccessControl* const access = session.database.host.access;
@@ -168,8 +167,10 @@ std::string AclLetters(std::span<const access::Grant> grants, const std::string&
   const Privileges held = PrivilegesIn(grants, keyspace, relation);
   std::string letters;
   if (relation.kind() == 'S') {
-    if ((held & privilege::kSelect) != 0) letters += "r";
-    if ((held & privilege::kUpdate) != 0) letters += "wU";
+    const Privileges decoded = privilege::DecodeForSequence(held);
+    if ((decoded & privilege::kSelect) != 0) letters += "r";
+    if ((decoded & privilege::kUpdate) != 0) letters += "w";
+    if ((decoded & privilege::kUsage) != 0) letters += "U";
     return letters;
   }
   for (std::size_t bit = 0; bit < privilege::kLetters.size(); ++bit) {
@@ -223,12 +224,14 @@ bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privile
   return HasAnyPrivilege(session, CurrentRights(session), relation, privileges);
 }
 
-SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence) {
-  if (!sequence.is_temporary()) COT_TRY(CheckMayChange(session));
-  if (HasAnyPrivilege(session, sequence, privilege::kUpdate)) return {};
+SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence,
+                              Privileges sufficient) {
+  if (HasAnyPrivilege(session, sequence, sufficient)) return {};
   const TablePtr owner = session.catalog->Find(sequence.stored.sequence().owner_table());
-  if (owner != nullptr && HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate))
+  if ((sufficient & privilege::kUsage) != 0 && owner != nullptr &&
+      HasAnyPrivilege(session, *owner, privilege::kInsert | privilege::kUpdate)) {
     return {};
+  }
   return Refuse("42501", fmt::format("permission denied for sequence {}", sequence.name()));
 }
 

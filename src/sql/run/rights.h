@@ -1,11 +1,13 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "access/rights.h"
 #include "access/users.h"
 #include "sql/catalog/privileges.h"
 #include "sql/run/session_state.h"
@@ -52,8 +54,10 @@ SqlStatus CheckRightsOf(const SessionState& session, std::string_view role, cons
 std::uint64_t RightsRevision(const SessionState& session);
 /// Whether current_user has at least one of the privileges.
 bool HasAnyPrivilege(const SessionState& session, const Table& relation, Privileges privileges);
-/// Of a sequence: INSERT or UPDATE on the table whose column it fills will do. Error: 42501.
-SqlStatus CheckMayDraw(const SessionState& session, const Table& sequence);
+/// Whether it has one of the privileges on a sequence. INSERT or UPDATE on the table whose column
+/// it fills counts as USAGE. Error: 42501.
+SqlStatus CheckSequenceRights(const SessionState& session, const Table& sequence,
+                              Privileges sufficient);
 /// Whether it may change the catalog. Error: 42501.
 SqlStatus CheckMayDefine(const SessionState& session);
 
@@ -61,6 +65,8 @@ using RightsPtr = std::shared_ptr<const access::Rights>;
 /// The rights of a user, a role or "public", until the next call; null: it may do everything.
 /// Error: 42704.
 SqlResult<RightsPtr> RightsOf(const SessionState& session, std::string_view role);
+/// The same among `users`, which may hold changes that are not committed. Nullopt: there is none.
+std::optional<access::Rights> RightsNamed(const access::Users& users, std::string_view name);
 /// Whether `rights` has at least one of the privileges.
 bool HasAnyPrivilege(const SessionState& session, const access::Rights* rights,
                      const Table& relation, Privileges privileges);

@@ -86,12 +86,17 @@ SqlResult<TablePtr> FindSequence(const Datum& which, const Execution& x) {
 }
 
 SqlStatus CheckMayAdvance(const SessionState& session, const Table& sequence,
-                          std::string_view function) {
-  COT_TRY(CheckMayDraw(session, sequence));
+                          std::string_view function, Privileges sufficient) {
+  if (!sequence.is_temporary()) COT_TRY(CheckMayChange(session));
+  COT_TRY(CheckSequenceRights(session, sequence, sufficient));
   const bool read_only = session.settings.IsOn("transaction_read_only") ||
                          !session.settings.Get("coterie.as_of").empty();
   if (!read_only || sequence.is_temporary()) return {};
   return Refuse("25006", fmt::format("cannot execute {}() in a read-only transaction", function));
+}
+
+SqlStatus CheckMayReadValue(const SessionState& session, const Table& sequence) {
+  return CheckSequenceRights(session, sequence, privilege::kSelect | privilege::kUsage);
 }
 
 /// Undoes the end of a draw, unless somebody has drawn since.
@@ -107,7 +112,8 @@ Task<Status> PutBack(RangeTransaction* transaction, Draw* draw) {
 
 Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
-  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "nextval"));
+  COT_CO_TRY(
+      CheckMayAdvance(x->session, *sequence, "nextval", privilege::kUsage | privilege::kUpdate));
   SessionState& session = x->session;
   const Oid oid = sequence->oid();
   SessionState::Drawn& ours = session.drawn[oid];
@@ -142,7 +148,7 @@ Task<SqlResult<Datum>> NextValue(Row arguments, Execution* x) {
 
 Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
-  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval"));
+  COT_CO_TRY(CheckMayAdvance(x->session, *sequence, "setval", privilege::kUpdate));
   const std::int64_t value = arguments[1].integer();
   const catalog::Sequence& rules = sequence->stored.sequence();
   if (value < rules.min() || value > rules.max()) {
@@ -162,6 +168,7 @@ Task<SqlResult<Datum>> SetValue(Row arguments, Execution* x) {
 
 SqlResult<Datum> CurrentValue(std::span<const Datum> arguments, Execution& x) {
   COT_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], x));
+  COT_TRY(CheckMayReadValue(x.session, *sequence));
   const auto found = x.session.sequence_values.find(sequence->oid());
   if (found != x.session.sequence_values.end()) return Datum(found->second);
   return Refuse("55000",
@@ -173,13 +180,14 @@ SqlResult<Datum> LastValue(std::span<const Datum>, Execution& x) {
   if (!x.session.sequence_values.contains(x.session.last_sequence) ||
       x.session.catalog->Find(x.session.last_sequence) == nullptr)
     return Refuse("55000", "lastval is not yet defined in this session");
+  COT_TRY(CheckMayReadValue(x.session, *x.session.catalog->Find(x.session.last_sequence)));
   return Datum(x.session.sequence_values[x.session.last_sequence]);
 }
 
 /// pg_sequence_last_value: NULL until the first nextval.
 Task<SqlResult<Datum>> StoredValue(Row arguments, Execution* x) {
   COT_CO_ASSIGN(const TablePtr sequence, FindSequence(arguments[0], *x));
-  COT_CO_TRY(CheckMayDraw(x->session, *sequence));
+  COT_CO_TRY(CheckMayReadValue(x->session, *sequence));
   COT_CO_ASSIGN(const Batch state, co_await SequenceStateRow(sequence.get(), x));
   co_return state[0][2].boolean() ? state[0][0] : Datum();
 }
@@ -220,7 +228,7 @@ Task<SqlResult<Batch>> SequenceRows(const Table* table, Execution* execution) {
   for (std::size_t i = 0; i < stored.size(); ++i) {
     catalog::SequenceState state;
     if (state.ParseFromString(stored[i].value_or("")) && state.called() &&
-        CheckMayDraw(execution->session, *sequences[i])) {
+        CheckMayReadValue(execution->session, *sequences[i])) {
       rows[i][last_value] = Datum(state.last());
     }
   }

@@ -75,7 +75,17 @@ SqlResult<Datum> CurrentSetting(Arguments arguments, Execution& x) {
 }
 
 SqlResult<Datum> SetConfig(Arguments arguments, Execution& x) {
-  COT_TRY(x.session.settings.Set(arguments[0].text(), arguments[1].text(), arguments[2].boolean()));
+  Settings& settings = x.session.settings;
+  const std::string name = ToLower(arguments[0].text());
+  const std::string before = settings.Get(name);
+  COT_TRY(settings.Set(arguments[0].text(), arguments[1].text(), arguments[2].boolean()));
+  // This call is part of a query, so the transaction can only become read-only.
+  const bool is_mode = name.starts_with("transaction_") && !name.contains('.');
+  if (is_mode && settings.Get(name) != before &&
+      (name != "transaction_read_only" || !settings.IsOn(name))) {
+    COT_TRY(settings.Set(name, before, true));
+    return Refuse("25001", fmt::format("{} must be set before any query or savepoint", name));
+  }
   return Datum::Text(x.session.settings.Get(arguments[0].text()));
 }
 

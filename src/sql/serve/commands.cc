@@ -19,6 +19,7 @@
 #include "sql/serve/do_block.h"
 #include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
+#include "sql/serve/owners.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
 #include "sql/types/reals.h"
@@ -336,6 +337,13 @@ Answer RunVacuum(SqlSession* session, StatementPtr statement) {
     COT_CO_ASSIGN(const TablePtr table,
                   Binder(state, statement->text, {}).FindTable(*node->vacuum_relation->relation));
     COT_CO_TRY(CheckAnalyzedColumns(COT_NODES(node->vacuum_relation, va_cols), *table, analyze));
+    if (!table->is_temporary() && !CheckMayDefine(state)) {
+      state.Notice(
+          "WARNING",
+          {.state = "01000",
+           .message = fmt::format("skipping \"{}\": it needs ALL on the database", table->name())});
+      continue;
+    }
     if (!analyze || !table->is_table()) continue;
     const std::string name =
         Quoted(state.catalog->SchemaName(table->stored.schema())) + "." + Quoted(table->name());
@@ -407,6 +415,7 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   Definer definer(session->state(), *work, statement->text);
   const CatalogPtr before = session->state().catalog;
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
+  COT_CO_TRY(ApplyOwners(session, node));
   COT_CO_TRY(CheckCursorTables(session->state(), *before));
   if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
     COT_CO_TRY(CheckPendingKeys(session->state(), *before));

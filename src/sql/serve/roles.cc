@@ -15,6 +15,7 @@
 #include "security/scram.h"
 #include "sql/bind/binder.h"
 #include "sql/run/rights.h"
+#include "sql/serve/grant_checks.h"
 
 namespace coterie::sql {
 
@@ -34,26 +35,20 @@ std::unexpected<SqlError> NotSupported(std::string_view what) {
   return Refuse("0A000", fmt::format("{} not supported", what));
 }
 
-SqlResult<std::string> NameOf(const PgQuery__RoleSpec& role, const SessionState& session) {
-  switch (role.roletype) {
-    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING:
-      return std::string(role.rolename);
-    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC:
-      return Refuse("42704", "role \"public\" does not exist");
-    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_SESSION_USER:
-      return session.start.user;
-    default:
-      return session.CurrentUser();
-  }
-}
-
 SqlResult<Names> NamesOf(Nodes roles, const SessionState& session) {
   Names out;
   for (const Node* node : roles) {
-    COT_ASSIGN(std::string name, NameOf(*node->role_spec, session));
+    COT_ASSIGN(std::string name, RoleNameOf(*node->role_spec, session));
     out.push_back(std::move(name));
   }
   return out;
+}
+
+SqlStatus CheckGrantor(const PgQuery__RoleSpec* grantor, const SessionState& session) {
+  if (grantor == nullptr) return {};
+  COT_ASSIGN(const std::string name, RoleNameOf(*grantor, session));
+  if (name == session.CurrentUser()) return {};
+  return NotSupported("GRANTED BY another role is");
 }
 
 struct Options {
@@ -141,7 +136,7 @@ SqlResult<Edit> EditOf(const PgQuery__CreateRoleStmt& s, const SessionState& ses
 }
 
 SqlResult<Edit> EditOf(const PgQuery__AlterRoleStmt& s, const SessionState& session) {
-  COT_ASSIGN(const std::string name, NameOf(*s.role, session));
+  COT_ASSIGN(const std::string name, RoleNameOf(*s.role, session));
   COT_ASSIGN(const Options options, ReadOptions(COT_NODES(&s, options), session));
   std::optional<access::Password> password;
   if (options.password) password = PasswordOf(*options.password);
@@ -190,6 +185,7 @@ SqlResult<Edit> EditOf(const PgQuery__DropRoleStmt& s, SessionState* session) {
 
 SqlResult<Edit> EditOf(const PgQuery__GrantRoleStmt& s, const SessionState& session) {
   if (s.admin_opt) return NotSupported("WITH ADMIN OPTION is");
+  COT_TRY(CheckGrantor(s.grantor, session));
   COT_ASSIGN(const Names grantees, NamesOf(COT_NODES(&s, grantee_roles), session));
   Names roles;
   for (const Node* node : COT_NODES(&s, granted_roles))
@@ -210,76 +206,22 @@ SqlResult<Edit> EditOf(const PgQuery__GrantRoleStmt& s, const SessionState& sess
   };
 }
 
-/// The privileges that are named; ALL if there are none. A sequence has SELECT, and kChanges for
-/// USAGE or UPDATE.
-SqlResult<Privileges> PrivilegesNamed(Nodes names, bool table) {
-  constexpr Privileges kOfSequence = privilege::kSelect | privilege::kChanges;
-  if (names.empty()) return table ? privilege::kAll : kOfSequence;
-  Privileges out = 0;
-  for (const Node* node : names) {
-    if (node->access_priv->n_cols > 0) return NotSupported("privileges on columns are");
-    const std::string_view name = node->access_priv->priv_name;
-    const bool draws = !table && (name == "usage" || name == "update");
-    const Privileges one = draws ? kOfSequence : privilege::Named(name);
-    if (one == 0 || (!table && !draws && one != privilege::kSelect)) {
-      return Refuse("0LP01", fmt::format("invalid privilege type {} for {}", name,
-                                         table ? "table" : "sequence"));
-    }
-    out |= one;
-  }
-  return out;
-}
-
-/// The tables or sequences that are named, or all of schemas.
-SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const SessionState& session) {
-  const bool table = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
-  std::vector<Oid> out;
-  for (const Node* node : COT_NODES(&s, objects)) {
-    if (s.targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_ALL_IN_SCHEMA) {
-      const Oid schema = session.catalog->SchemaOf(WordOf(node));
-      if (schema == 0)
-        return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(node)));
-      for (const auto& [oid, relation] : session.catalog->tables()) {
-        if (relation->stored.schema() == schema && (relation->stored.kind() != "S") == table)
-          out.push_back(oid);
-      }
-      continue;
-    }
-    const PgQuery__RangeVar& name = *node->range_var;
-    const TablePtr found = session.FindTable(name.schemaname, name.relname);
-    if (found == nullptr || found->oid() < kFirstUserOid)
-      return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.relname));
-    if (found->is_temporary()) return NotSupported("grants on temporary tables are");
-    out.push_back(found->oid());
-  }
-  return out;
-}
-
 /// What a GRANT or REVOKE does to the grants of one user or role.
 using HolderEdit = std::function<Refusal(Users&, const access::Holder&)>;
 
 SqlResult<HolderEdit> EditOfRelations(const PgQuery__GrantStmt& s, const SessionState& session) {
-  const bool table = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
-  COT_ASSIGN(Privileges named, PrivilegesNamed(COT_NODES(&s, privileges), table));
-  if (!session.database.host.knows_bindings()) {
-    // Older nodes know only SELECT, and the three changes together.
-    named &= privilege::kSelect | privilege::kChanges;
-    const Privileges changes = named & privilege::kChanges;
-    if (named == 0 || (changes != 0 && changes != privilege::kChanges))
-      return NotSupported("before all nodes are upgraded, single privileges are");
-  }
-  COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(s, session));
-  std::vector<TablePtr> relations;
-  relations.reserve(objects.size());
-  for (const Oid oid : objects) relations.push_back(session.catalog->Find(oid));
-  return [relations, named, keyspace = session.database.keyspace(), grants = s.is_grant != 0](
-             Users& users, const access::Holder& holder) {
-    for (const TablePtr& relation : relations) {
+  COT_ASSIGN(std::vector<GrantTarget> targets, GrantTargetsOf(s, session));
+  return [targets = std::move(targets), keyspace = session.database.keyspace(),
+          grants = s.is_grant != 0](Users& users, const access::Holder& holder) {
+    for (const auto& [relation, named] : targets) {
       const std::vector<access::Grant>& held = holder.role
                                                    ? users.roles.find(holder.name)->second.grants
                                                    : users.Find(holder.name)->grants;
       const Privileges had = PrivilegesIn(held, keyspace, *relation);
-      const auto has = static_cast<Privileges>(grants ? had | named : had & ~named);
+      const bool sequence = relation->kind() == 'S';
+      Privileges has = sequence ? privilege::DecodeForSequence(had) : had;
+      has = static_cast<Privileges>(grants ? has | named : has & ~named);
+      if (sequence) has = privilege::EncodeForSequence(has);
       for (const access::Grant& grant : GrantsFor(keyspace, *relation, had))
         RemoveGrant(users, holder, grant);
       for (access::Grant& grant : GrantsFor(keyspace, *relation, has)) {
@@ -291,27 +233,17 @@ SqlResult<HolderEdit> EditOfRelations(const PgQuery__GrantStmt& s, const Session
   };
 }
 
-/// Of databases, schemas, functions and types. `to_public`: PUBLIC is the only grantee.
-SqlResult<HolderEdit> EditOfOthers(const PgQuery__GrantStmt& s, bool to_public) {
-  const Nodes privileges = COT_NODES(&s, privileges);
-  const auto names = [privileges](std::string_view word) {
-    return std::ranges::any_of(
-        privileges, [word](const Node* node) { return node->access_priv->priv_name == word; });
-  };
-  const bool database = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE;
+/// Only those on a database are recorded; CheckGrantEffect decides about the others.
+HolderEdit EditOfOthers(const PgQuery__GrantStmt& s) {
   std::vector<access::Grant> grants;
-  if (database && (privileges.empty() || names("connect")) && !names("create")) {
+  const bool all = s.n_privileges == 0;
+  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE &&
+      (all || NamesPrivilege(s, "connect"))) {
     for (const Node* node : COT_NODES(&s, objects)) {
       const std::string name(WordOf(node));
-      if (!privileges.empty() || !s.is_grant) grants.push_back(ConnectGrant(name));
-      if (privileges.empty()) grants.push_back(DatabaseGrant(name));
+      if (!all || !s.is_grant) grants.push_back(ConnectGrant(name));
+      if (all) grants.push_back(DatabaseGrant(name));
     }
-  } else if (s.is_grant
-                 ? names("create")
-                 : !to_public || (!database && s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA) ||
-                       names("usage")) {
-    // Whoever may connect may use all schemas, functions and types; PUBLIC can create nothing.
-    return NotSupported("this privilege is");
   }
   return [grants, is_grant = s.is_grant != 0](Users& users, const access::Holder& holder) {
     for (const access::Grant& grant : grants) {
@@ -325,6 +257,7 @@ SqlResult<HolderEdit> EditOfOthers(const PgQuery__GrantStmt& s, bool to_public) 
 
 SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session) {
   if (s.grant_option) return NotSupported("WITH GRANT OPTION is");
+  COT_TRY(CheckGrantor(s.grantor, session));
   Names grantees;
   bool to_public = false;
   for (const Node* node : COT_NODES(&s, grantees)) {
@@ -332,7 +265,7 @@ SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session)
       to_public = true;
       continue;
     }
-    COT_ASSIGN(std::string name, NameOf(*node->role_spec, session));
+    COT_ASSIGN(std::string name, RoleNameOf(*node->role_spec, session));
     grantees.push_back(std::move(name));
   }
   if (to_public && !session.database.host.knows_bindings())
@@ -344,8 +277,8 @@ SqlResult<Edit> EditOf(const PgQuery__GrantStmt& s, const SessionState& session)
   }
   const bool relations = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
                          s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE;
-  COT_ASSIGN(const HolderEdit edit, relations ? EditOfRelations(s, session)
-                                              : EditOfOthers(s, to_public && grantees.empty()));
+  COT_ASSIGN(const HolderEdit edit,
+             relations ? EditOfRelations(s, session) : SqlResult<HolderEdit>(EditOfOthers(s)));
   return [=](Users& users) {
     for (const std::string& name : grantees) {
       const access::Holder holder{.role = users.Find(name) == nullptr, .name = name};
@@ -404,6 +337,25 @@ std::string WhatOf(const Statement& statement, const std::string& tag) {
 
 }  // namespace
 
+SqlResult<std::string> RoleNameOf(const PgQuery__RoleSpec& role, const SessionState& session) {
+  switch (role.roletype) {
+    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_CSTRING:
+      return std::string(role.rolename);
+    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC:
+      return Refuse("42704", "role \"public\" does not exist");
+    case PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_SESSION_USER:
+      return session.start.user;
+    default:
+      return session.CurrentUser();
+  }
+}
+
+Users PendingUsers(SqlSession& session) {
+  Users users = session.state().database.host.access->users();
+  for (const RoleChange& change : session.role_changes) change.make(users);
+  return users;
+}
+
 Task<SqlResult<std::string>> ChangeRoles(SqlSession* session, StatementPtr statement) {
   SessionState& state = session->state();
   node::AccessControl* const access = state.database.host.access;
@@ -417,10 +369,10 @@ Task<SqlResult<std::string>> ChangeRoles(SqlSession* session, StatementPtr state
   COT_CO_TRY(co_await session->Enter());
   COT_CO_ASSIGN(auto read, Read(statement->node(), &state));
   // What is refused is refused now, as far as that can be told.
-  Users would_be = access->users();
-  for (const RoleChange& before : session->role_changes) before.make(would_be);
+  Users would_be = PendingUsers(*session);
   const Refusal refusal = read.first(would_be);
   if (refusal != Refusal::kNone) co_return std::unexpected(ErrorOf(refusal));
+  COT_CO_TRY(CheckGrantEffect(*statement->node(), would_be, &state));
   session->role_changes.push_back(
       {.what = WhatOf(*statement, read.second), .make = std::move(read.first)});
   co_return std::move(read.second);

@@ -1,0 +1,286 @@
+#include "sql/serve/grant_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "access/public_role.h"
+#include "access/rights.h"
+#include "sql/run/rights.h"
+#include "sql/serve/roles.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// The privileges on other objects than relations, between commas.
+constexpr std::pair<PgQuery__ObjectType, std::string_view> kObjectPrivileges[] = {
+    {PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE, ",connect,create,temp,temporary,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA, ",usage,create,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_FUNCTION, ",execute,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_ROUTINE, ",execute,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_PROCEDURE, ",execute,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_TYPE, ",usage,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_DOMAIN, ",usage,"},
+    {PG_QUERY__OBJECT_TYPE__OBJECT_LANGUAGE, ",usage,"},
+};
+
+struct Grantee {
+  std::string name;
+  bool is_public = false;
+  access::Rights own;  ///< without those of its roles and of PUBLIC
+};
+
+std::unexpected<SqlError> RefuseGrant(std::string message, std::string hint) {
+  SqlError error{.state = "0A000", .message = std::move(message)};
+  error.hint = std::move(hint);
+  return std::unexpected(std::move(error));
+}
+
+SqlResult<Privileges> PrivilegesNamed(const PgQuery__GrantStmt& s, bool sequence) {
+  constexpr Privileges kOfSequence = privilege::kSelect | privilege::kUpdate | privilege::kUsage;
+  if (s.n_privileges == 0) return sequence ? kOfSequence : privilege::kAll;
+  Privileges out = 0;
+  for (const Node* node : COT_NODES(&s, privileges)) {
+    if (node->access_priv->n_cols > 0)
+      return Refuse("0A000", "privileges on columns are not supported");
+    const std::string_view name = node->access_priv->priv_name;
+    const Privileges of_table = privilege::Named(name);
+    if (sequence && name == "usage") {
+      out |= privilege::kUsage;
+    } else if (of_table != 0 && (!sequence || name == "select" || name == "update")) {
+      out |= of_table;
+    } else if (of_table == 0 || s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_TABLE) {
+      // As in PostgreSQL, one list for tables and sequences may have what a sequence lacks.
+      return Refuse("0LP01", fmt::format("invalid privilege type {} for {}", name,
+                                         sequence ? "sequence" : "table"));
+    }
+  }
+  return out;
+}
+
+/// The tables or sequences that are named, or all of schemas.
+SqlResult<std::vector<Oid>> ObjectsOf(const PgQuery__GrantStmt& s, const SessionState& session) {
+  const bool table = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE;
+  std::vector<Oid> out;
+  for (const Node* node : COT_NODES(&s, objects)) {
+    if (s.targtype == PG_QUERY__GRANT_TARGET_TYPE__ACL_TARGET_ALL_IN_SCHEMA) {
+      const Oid schema = session.catalog->SchemaOf(WordOf(node));
+      if (schema == 0)
+        return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(node)));
+      for (const auto& [oid, relation] : session.catalog->tables()) {
+        if (relation->stored.schema() == schema && (relation->stored.kind() != "S") == table)
+          out.push_back(oid);
+      }
+      continue;
+    }
+    const PgQuery__RangeVar& name = *node->range_var;
+    const TablePtr found = session.FindTable(name.schemaname, name.relname);
+    if (found == nullptr || found->oid() < kFirstUserOid)
+      return Refuse("42P01", fmt::format("relation \"{}\" does not exist", name.relname));
+    if (found->is_temporary())
+      return Refuse("0A000", "grants on temporary tables are not supported");
+    out.push_back(found->oid());
+  }
+  return out;
+}
+
+SqlResult<std::vector<Grantee>> GranteesOf(const PgQuery__GrantStmt& s, const access::Users& users,
+                                           const SessionState& session) {
+  std::vector<Grantee> out;
+  for (const Node* node : COT_NODES(&s, grantees)) {
+    Grantee& one = out.emplace_back();
+    one.is_public = node->role_spec->roletype == PG_QUERY__ROLE_SPEC_TYPE__ROLESPEC_PUBLIC;
+    one.name = "PUBLIC";
+    if (!one.is_public) {
+      COT_ASSIGN(one.name, RoleNameOf(*node->role_spec, session));
+    }
+    const std::string_view key = one.is_public ? access::kPublicRole : std::string_view(one.name);
+    access::User alone;
+    if (const access::User* const user = users.Find(key)) {
+      alone.grants = user->grants;
+    } else if (const auto role = users.roles.find(key); role != users.roles.end()) {
+      alone.grants = role->second.grants;
+    }
+    one.own = access::Rights(access::Users(), alone);
+  }
+  return out;
+}
+
+SqlStatus CheckRevokedOnRelations(const PgQuery__GrantStmt& s, const std::vector<Grantee>& grantees,
+                                  const SessionState& session) {
+  COT_ASSIGN(const std::vector<GrantTarget> targets, GrantTargetsOf(s, session));
+  for (const Grantee& grantee : grantees) {
+    for (const GrantTarget& target : targets) {
+      if (!HasAnyPrivilege(session, &grantee.own, *target.relation, target.privileges)) continue;
+      return RefuseGrant(
+          fmt::format(
+              "REVOKE on \"{}\" is not supported while {} has a grant on the whole database",
+              target.relation->name(), grantee.name),
+          "REVOKE ALL ON DATABASE, and grant the tables that the role needs.");
+    }
+  }
+  return {};
+}
+
+/// A user who may connect only because of a grant on something in the database; "": there is none.
+std::string FindImplicitGuest(const access::Users& users, const std::string& database) {
+  const std::string connect = ConnectGrant(database).keys.begin;
+  for (const auto& [name, user] : users.users) {
+    const access::Rights rights(users, user);
+    if (rights.AllowsSome(database) && !rights.AllowsKey(access::kRead, database, connect))
+      return name;
+  }
+  return "";
+}
+
+SqlStatus CheckRevokedOnDatabase(const PgQuery__GrantStmt& s, const std::string& database,
+                                 const Grantee& grantee, const access::Users& users) {
+  const bool all = s.n_privileges == 0;
+  const bool connect = NamesPrivilege(s, "connect");
+  if (!connect && (NamesPrivilege(s, "temp") || NamesPrivilege(s, "temporary"))) {
+    return RefuseGrant("REVOKE TEMPORARY is not supported",
+                       "Every user who may connect may create temporary tables.");
+  }
+  std::string keeps;
+  if (HasAllOfDatabase(grantee.own, database) || (connect && grantee.own.AllowsSome(database))) {
+    keeps = grantee.name;
+  } else if (grantee.is_public && (all || connect)) {
+    keeps = FindImplicitGuest(users, database);
+  }
+  if (keeps.empty()) return {};
+  return RefuseGrant(fmt::format("this REVOKE on database \"{}\" is not supported while {} keeps "
+                                 "the privilege through another grant",
+                                 database, keeps),
+                     "Any grant in a database includes CONNECT, and ALL includes CREATE.");
+}
+
+/// CREATE comes only with ALL on the database.
+SqlStatus CheckMayCreate(const PgQuery__GrantStmt& s, const std::string& database,
+                         const Grantee& grantee, const access::Users& users,
+                         SessionState* session) {
+  const bool named = NamesPrivilege(s, "create");
+  if (!named && (s.n_privileges > 0 || s.objtype != PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA))
+    return {};
+  const std::optional<access::Rights> rights = RightsNamed(users, grantee.name);
+  if (!grantee.is_public && rights && HasAllOfDatabase(*rights, database)) return {};
+  const std::string message =
+      fmt::format("GRANT CREATE is not supported: {} needs ALL on the database", grantee.name);
+  if (named) return Refuse("0A000", message);
+  // Dumps have GRANT ALL ON SCHEMA, and granting less than it says opens nothing.
+  session->Notice("WARNING",
+                  {.state = "01007", .message = "not all privileges were granted; " + message});
+  return {};
+}
+
+SqlStatus CheckOtherObjects(const PgQuery__GrantStmt& s, const Grantee& grantee,
+                            const access::Users& users, SessionState* session) {
+  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_DATABASE) {
+    for (const Node* node : COT_NODES(&s, objects)) {
+      const std::string database(WordOf(node));
+      COT_TRY(s.is_grant ? CheckMayCreate(s, database, grantee, users, session)
+                         : CheckRevokedOnDatabase(s, database, grantee, users));
+    }
+    return {};
+  }
+  const bool schema = s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SCHEMA;
+  for (const Node* node : COT_NODES(&s, objects)) {
+    if (schema && session->catalog->SchemaOf(WordOf(node)) == 0)
+      return Refuse("3F000", fmt::format("schema \"{}\" does not exist", WordOf(node)));
+  }
+  const std::string& database = session->database.keyspace();
+  if (s.is_grant) return CheckMayCreate(s, database, grantee, users, session);
+  if (!schema || s.n_privileges == 0 || NamesPrivilege(s, "usage")) {
+    return RefuseGrant(
+        schema ? "REVOKE USAGE ON SCHEMA is not supported"
+               : "REVOKE on functions, types and languages is not supported",
+        "Every user who may connect may use them. Revoke the privileges on tables instead.");
+  }
+  if (!HasAllOfDatabase(grantee.own, database)) return {};
+  return RefuseGrant(
+      fmt::format("REVOKE CREATE is not supported while {} has ALL on the database", grantee.name),
+      "REVOKE ALL ON DATABASE instead.");
+}
+
+SqlStatus CheckPrivilegeNames(const PgQuery__GrantStmt& s) {
+  const auto* const known = std::ranges::find_if(
+      kObjectPrivileges, [&](const auto& one) { return one.first == s.objtype; });
+  if (known == std::end(kObjectPrivileges))
+    return Refuse("0A000", "privileges on this kind of object are not supported");
+  for (const Node* node : COT_NODES(&s, privileges)) {
+    const std::string_view name = node->access_priv->priv_name;
+    if (node->access_priv->n_cols > 0 || !known->second.contains(fmt::format(",{},", name)))
+      return Refuse("0LP01",
+                    fmt::format("invalid privilege type {} for this kind of object", name));
+  }
+  return {};
+}
+
+/// NOCREATEDB and NOCREATEROLE cannot take anything from the admin permission.
+SqlStatus CheckAlteredRole(const PgQuery__AlterRoleStmt& s, const access::Users& users,
+                           const SessionState& session) {
+  COT_ASSIGN(const std::string name, RoleNameOf(*s.role, session));
+  const std::optional<access::Rights> rights = RightsNamed(users, name);
+  if (!rights || rights->root() || !rights->administers()) return {};
+  for (const Node* node : COT_NODES(&s, options)) {
+    const std::string_view option = node->def_elem->defname;
+    if (option != "createdb" && option != "createrole") continue;
+    return RefuseGrant(
+        "NOCREATEDB and NOCREATEROLE are not supported for a user with the admin permission",
+        "Use coterie user revoke.");
+  }
+  return {};
+}
+
+}  // namespace
+
+bool NamesPrivilege(const PgQuery__GrantStmt& statement, std::string_view name) {
+  return std::ranges::any_of(COT_NODES(&statement, privileges), [name](const Node* node) {
+    return node->access_priv->priv_name == name;
+  });
+}
+
+SqlResult<std::vector<GrantTarget>> GrantTargetsOf(const PgQuery__GrantStmt& statement,
+                                                   const SessionState& session) {
+  COT_ASSIGN(const std::vector<Oid> objects, ObjectsOf(statement, session));
+  std::vector<GrantTarget> out;
+  for (const Oid oid : objects) {
+    TablePtr relation = session.catalog->Find(oid);
+    const bool sequence = relation->kind() == 'S';
+    if (!sequence && statement.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE)
+      return Refuse("42809", fmt::format("\"{}\" is not a sequence", relation->name()));
+    COT_ASSIGN(Privileges named, PrivilegesNamed(statement, sequence));
+    if (!session.database.host.knows_bindings()) {
+      // Older nodes know only SELECT, and the three changes together.
+      named &= privilege::kSelect | privilege::kChanges;
+      const Privileges changes = named & privilege::kChanges;
+      if (sequence && changes != 0) named |= privilege::kUsage | privilege::kUpdate;
+      if (named == 0 || (!sequence && changes != 0 && changes != privilege::kChanges))
+        return Refuse("0A000",
+                      "before all nodes are upgraded, single privileges are not supported");
+    }
+    out.push_back({.relation = std::move(relation), .privileges = named});
+  }
+  return out;
+}
+
+SqlStatus CheckGrantEffect(const Node& statement, const access::Users& after,
+                           SessionState* session) {
+  if (statement.node_case == COT_NODE(ALTER_ROLE_STMT))
+    return CheckAlteredRole(*statement.alter_role_stmt, after, *session);
+  if (statement.node_case != COT_NODE(GRANT_STMT)) return {};
+  const PgQuery__GrantStmt& s = *statement.grant_stmt;
+  COT_ASSIGN(const std::vector<Grantee> grantees, GranteesOf(s, after, *session));
+  if (s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_TABLE ||
+      s.objtype == PG_QUERY__OBJECT_TYPE__OBJECT_SEQUENCE) {
+    return s.is_grant ? SqlStatus() : CheckRevokedOnRelations(s, grantees, *session);
+  }
+  COT_TRY(CheckPrivilegeNames(s));
+  for (const Grantee& grantee : grantees) COT_TRY(CheckOtherObjects(s, grantee, after, session));
+  return {};
+}
+
+}  // namespace coterie::sql
