@@ -76,6 +76,7 @@ enum class Feature : std::uint8_t {
   kReclaimingWrites,       ///< the mark of a deletion's puts, which a full disk admits
   kRestoreSteps,           ///< the mark of a keyspace's restore; restores of one table
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
+  kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
   kCount,                  ///< not a feature
 };
 
@@ -153,6 +154,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kReclaimingWrites, 11},
     {Feature::kRestoreSteps, 11},
     {Feature::kRestoredAccessKeys, 11},
+    {Feature::kSqlCommonTypes, 11},
 };
 
 static_assert(

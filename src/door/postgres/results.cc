@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/postgres/connection.h"
 #include "door/postgres/copy_reader.h"
 #include "door/postgres/copy_writer.h"
@@ -17,8 +18,8 @@ using runtime::Task;
 namespace {
 
 /// Rows of a COPY are given to the session together: so many, or those of so many bytes.
-constexpr std::size_t kCopyRows = 1000;
-constexpr std::size_t kCopyBytes = 1u << 20;
+constexpr Knob kCopyRows("postgres.copy_rows", 1000);
+constexpr Knob kCopyBytes("postgres.copy_bytes", 1u << 20, 16);
 
 constexpr std::string_view kViolation = "08P01";
 
@@ -39,11 +40,16 @@ void Connection::AppendTag(std::string_view tag) {
 
 Task<bool> Connection::GiveWay() {
   co_await runtime::Yield(door_.world.executor());
+  if (ended_) co_return false;
   co_return co_await wire_.out().Drained(door_.limits.unsent_bytes_max);
 }
 
 Task<Connection::Ran> Connection::Send(OpenPortal* open, std::size_t limit) {
   if (const sql::CopyOrder* const copy = open->portal->copy()) {
+    if (const sql::SqlStatus allowed = open->portal->CheckAllowed(); !allowed) {
+      Failed(allowed.error());
+      co_return Ran::kFailed;
+    }
     Task<bool> copying = copy->from_client ? CopyIn(open) : CopyOut(open);
     const bool copied = co_await std::move(copying);
     co_return copied ? Ran::kDone : Ran::kFailed;
@@ -142,7 +148,8 @@ Task<bool> Connection::CopyIn(OpenPortal* open) {
       }
       whole = row->has_value();
       if (whole) rows.push_back(std::move(**row));
-      const bool due = rows.size() >= kCopyRows || (!whole && (!more || bytes >= kCopyBytes));
+      const bool due =
+          rows.size() >= kCopyRows.value() || (!whole && (!more || bytes >= kCopyBytes.value()));
       if (!due || rows.empty()) continue;
       const sql::SqlStatus taken = co_await open->portal->Take(std::exchange(rows, {}));
       if (!taken) {

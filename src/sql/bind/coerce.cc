@@ -26,7 +26,7 @@ SqlStatus Binder::Step() {
 }
 
 SqlResult<Datum> Binder::ReadLiteral(const Datum& text, Oid type, std::int32_t modifier) {
-  if (session_.fiber == nullptr || text.text().size() < kCostlyValueBytes)
+  if (session_.fiber == nullptr || text.text().size() < kCostlyValueBytes.value())
     return FromText(type, modifier, text.text(), context_->call.style);
   const auto value = std::make_shared<Datum>(text);
   const auto read = [value, type, modifier, context = context_]() -> SqlStatus {
@@ -138,6 +138,13 @@ SqlResult<Oid> Binder::Common(std::span<const ExprPtr> values, std::string_view 
     return std::unexpected(At(std::move(type.error()), location));
   }
   return *type == type_oid::kUnknown ? Oid{type_oid::kText} : *type;
+}
+
+std::int32_t Binder::CommonModifier(std::span<const ExprPtr> values) {
+  const auto is_like_first = [&](const ExprPtr& one) {
+    return one->modifier == values[0]->modifier;
+  };
+  return !values.empty() && std::ranges::all_of(values, is_like_first) ? values[0]->modifier : -1;
 }
 
 SqlResult<Query> Binder::CoerceQuery(Query query, std::span<const Oid> types, CastContext context) {

@@ -193,7 +193,7 @@ Task<SqlResult<std::uint64_t>> Definer::InsertAll(PlanPtr rows, Oid oid) {
   Inserter inserter(*plan, x, frame);
   const std::unique_ptr<Cursor> cursor = rows->Open(x, frame);
   for (Batch unused;;) {
-    COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch batch, co_await cursor->Next(kBatchRows.value()));
     if (batch.empty()) break;
     COT_CO_TRY(co_await inserter.Add(std::move(batch), &unused));
   }
@@ -254,7 +254,9 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {
     const auto same = [](const catalog::Column& is, const catalog::Column& was) {
-      return is.name() == was.name() && is.type() == was.type() && is.modifier() == was.modifier();
+      // Before format version 11, CASE, COALESCE and their like had no modifier.
+      return is.name() == was.name() && is.type() == was.type() &&
+             (is.modifier() == was.modifier() || was.modifier() == -1);
     };
     if (view.columns_size() < old->stored.columns_size() ||
         !std::equal(old->stored.columns().begin(), old->stored.columns().end(),

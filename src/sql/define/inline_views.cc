@@ -56,6 +56,7 @@ Task<SqlStatus> Definer::CreateInlineView(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(CheckMayReadAll(from->stored));
   view.set_source(from->oid());
   view.set_unicode_case(session_.database.host.knows_bindings());
+  view.set_common_types(session_.database.host.knows_common_types());
   COT_CO_ASSIGN(const auto query, ViewQuery::Open(session_.database, *catalog_, view));
   COT_CO_TRY(AddColumns(query->select().columns, COT_NODES(s->into, col_names), &view));
   COT_CO_TRY(co_await Place(&view));
@@ -80,7 +81,7 @@ Task<SqlStatus> Definer::FillInlineView(Oid oid) {
   const std::unique_ptr<Cursor> cursor = plan->Open(x, Frame{.row = &none});
   InlineViews filled(only, x, /*anew=*/true);
   for (;;) {
-    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(Batch rows, co_await cursor->Next(kBatchRows.value()));
     if (rows.empty()) co_return co_await filled.Write();
     if (x.Count(rows.size() * 2)) COT_CO_TRY(co_await x.Rest());
     for (Row& row : rows) {

@@ -19,6 +19,7 @@
 #include "sql/serve/do_block.h"
 #include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
+#include "sql/serve/owners.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
 #include "sql/types/reals.h"
@@ -64,7 +65,7 @@ SqlResult<std::string> ValueOf(std::string_view name, Nodes arguments) {
 
 /// What is said of the transaction that is open.
 SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::string value) {
-  if (session.transaction() == Session::Transaction::kIdle) {
+  if (session.is_alone()) {
     session.state().Notice(
         "WARNING",
         {.state = "25P01", .message = "SET TRANSACTION can only be used in transaction blocks"});
@@ -75,6 +76,8 @@ SqlStatus SetOfTransaction(SqlSession& session, const std::string& name, std::st
 
 SqlStatus RunSet(SqlSession& session, const PgQuery__VariableSetStmt& s) {
   Settings& settings = session.state().settings;
+  // An error in a later statement of the same query or pipeline takes it back.
+  if (!session.is_alone()) settings.BeginTransaction();
   if (std::string_view(s.name) == "session_authorization") {
     // It can only be set to the user who logged in, and that ends SET ROLE.
     COT_ASSIGN(std::string user, ValueOf(s.name, COT_NODES(&s, args)));
@@ -174,7 +177,7 @@ Answer RunExplain(SqlSession* session, StatementPtr statement, Row parameters) {
   const std::unique_ptr<Cursor> cursor = query.plan->Open(x, Frame{.row = &nothing});
   std::size_t rows = 0;
   for (;;) {
-    COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows));
+    COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows.value()));
     if (some.empty()) break;
     rows += some.size();
   }
@@ -334,6 +337,13 @@ Answer RunVacuum(SqlSession* session, StatementPtr statement) {
     COT_CO_ASSIGN(const TablePtr table,
                   Binder(state, statement->text, {}).FindTable(*node->vacuum_relation->relation));
     COT_CO_TRY(CheckAnalyzedColumns(COT_NODES(node->vacuum_relation, va_cols), *table, analyze));
+    if (!table->is_temporary() && !CheckMayDefine(state)) {
+      state.Notice(
+          "WARNING",
+          {.state = "01000",
+           .message = fmt::format("skipping \"{}\": it needs ALL on the database", table->name())});
+      continue;
+    }
     if (!analyze || !table->is_table()) continue;
     const std::string name =
         Quoted(state.catalog->SchemaName(table->stored.schema())) + "." + Quoted(table->name());
@@ -405,6 +415,7 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   Definer definer(session->state(), *work, statement->text);
   const CatalogPtr before = session->state().catalog;
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
+  COT_CO_TRY(ApplyOwners(session, node));
   COT_CO_TRY(CheckCursorTables(session->state(), *before));
   if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
     COT_CO_TRY(CheckPendingKeys(session->state(), *before));

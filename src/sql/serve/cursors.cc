@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "sql/run/rights.h"
 #include "sql/serve/portal.h"
 
 namespace coterie::sql {
@@ -59,7 +60,7 @@ class StreamedRows final : public DeclaredRows {
     // Rows are locked no sooner than they are fetched.
     if (query().locks || error_ || std::exchange(has_read_ahead_, true)) co_return SqlStatus();
     for (std::size_t bytes = 0; bytes < kReadAheadBytesMax;) {
-      SqlResult<Rows> some = co_await source_->Fetch(kBatchRows);
+      SqlResult<Rows> some = co_await source_->Fetch(kBatchRows.value());
       if (!some) {
         error_ = some.error();
         // A bad value fails the FETCH that gets that far, not the statement that writes.
@@ -95,7 +96,7 @@ class HeldRows final : public DeclaredRows {
   Task<SqlResult<Rows>> Fetch(std::size_t limit) override {
     Rows out;
     out.rows = Go(PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD,
-                  static_cast<std::int64_t>(limit == 0 ? kBatchRows : limit));
+                  static_cast<std::int64_t>(limit == 0 ? kBatchRows.value() : limit));
     out.done = at_ >= Count();
     co_return out;
   }
@@ -150,7 +151,7 @@ SqlStatus CheckCursorOptions(int options, const Statement& query) {
 Task<SqlResult<std::size_t>> SkipRows(Portal* portal, std::size_t most) {
   for (std::size_t count = 0;;) {
     COT_CO_ASSIGN(const Portal::Rows some,
-                  co_await portal->Fetch(std::min(most - count, kBatchRows)));
+                  co_await portal->Fetch(std::min(most - count, kBatchRows.value())));
     count += some.rows.size();
     if (some.done || count >= most) co_return count;
   }
@@ -162,7 +163,7 @@ Answer RunWhole(Portal* portal, std::size_t most) {
   CommandAnswer out;
   for (std::size_t bytes = 0;;) {
     COT_CO_ASSIGN(Portal::Rows some,
-                  co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows)));
+                  co_await portal->Fetch(std::min(most - out.rows.size(), kBatchRows.value())));
     for (Row& row : some.rows) bytes += BytesOfRow(out.rows.emplace_back(std::move(row)));
     if (bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     if (some.done) out.tag = std::move(some.tag);
@@ -213,6 +214,7 @@ Answer RunDeclare(SqlSession* session, StatementPtr statement, Row parameters) {
   inner->parsed = {.tree = statement->parsed.tree, .statement = s.query};
   COT_CO_TRY(session->Plan(inner.get(), statement->parameters));
   COT_CO_TRY(CheckCursorOptions(s.options, *inner));
+  COT_CO_TRY(CheckRights(state, inner->uses, inner->locks));
   std::unique_ptr<Portal> portal =
       std::make_unique<StatementPortal>(*session, inner, std::move(parameters));
   // A query that calls a function which writes must not run in the middle of a later statement.
@@ -239,6 +241,8 @@ Answer RunFetch(SqlSession* session, StatementPtr statement) {
   if (found == cursors.end())
     co_return Refuse("34000", fmt::format("cursor \"{}\" does not exist", s.portalname));
   Portal* const portal = found->second.portal.get();
+  const Statement& query = dynamic_cast<DeclaredRows&>(*portal).query();
+  COT_CO_TRY(CheckRightsOf(session->state(), query.user, query.uses, query.locks));
   if (!s.ismove) COT_CO_TRY(CheckResultTypes(*statement, portal->columns()));
   auto* const kept = dynamic_cast<HeldRows*>(portal);
   const bool forward = s.direction == PG_QUERY__FETCH_DIRECTION__FETCH_FORWARD && s.how_many > 0;

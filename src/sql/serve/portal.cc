@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/define/materialized_views.h"
 #include "sql/run/rights.h"
 #include "sql/run/sequences.h"
@@ -80,6 +81,19 @@ void StatementPortal::StartClock() {
     state.deadline = state.database.world().Now() + std::chrono::milliseconds(timeout_ms);
 }
 
+SqlStatus StatementPortal::CheckAllowed() const {
+  COT_TRY(CheckMayWrite(session_.state(), *statement_));
+  return CheckRights(session_.state(), statement_->uses, statement_->locks);
+}
+
+SqlStatus StatementPortal::RecheckRights() {
+  const std::uint64_t revision = RightsRevision(session_.state());
+  if (revision == rights_revision_) return {};
+  COT_TRY(CheckRightsOf(session_.state(), statement_->user, statement_->uses, statement_->locks));
+  rights_revision_ = revision;
+  return {};
+}
+
 Task<SqlStatus> StatementPortal::Start() {
   SessionState& state = session_.state();
   const bool table_locks = NeedsTableLocks(state, *statement_);
@@ -94,8 +108,8 @@ Task<SqlStatus> StatementPortal::Start() {
                                                           statement_.get()));
   generation_ = session_.generation();
   COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
-  COT_CO_TRY(CheckMayWrite(state, *statement_));
-  COT_CO_TRY(CheckRights(state, statement_->uses, statement_->locks));
+  COT_CO_TRY(CheckAllowed());
+  rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
   // Enter may have found a newer catalog.
   if (!table_locks && NeedsTableLocks(state, *statement_))
@@ -126,12 +140,13 @@ Task<SqlStatus> StatementPortal::RunCommandOnce() {
 }
 
 Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
-  constexpr std::size_t kRowsAtOnce = 10'000;
+  static constexpr Knob kRowsAtOnce("sql.portal_rows", 10'000);
   std::size_t bytes = 0;
   while (!ended_ && ready_.size() - ready_at_ < count) {
-    if (count != kAllRows && bytes >= kBatchBytes) break;
-    const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce);
+    if (count != kAllRows && bytes >= kBatchBytes.value()) break;
+    const std::size_t want = std::min(count - (ready_.size() - ready_at_), kRowsAtOnce.value());
     COT_CO_ASSIGN(Batch rows, co_await cursor_->Next(want));
+    COT_CO_TRY(RecheckRights());
     for (const Row& row : rows) bytes += BytesOfRow(row);
     if (count == kAllRows && bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
     ended_ = rows.empty();
@@ -202,14 +217,15 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
   }
   if (inserter_ != nullptr && !ended_) {
     COT_CO_TRY(co_await inserter_->Finish());
+    COT_CO_TRY(RecheckRights());
     if (session_.is_alone()) COT_CO_TRY(co_await session_.Commit());
     ended_ = true;
   }
-  const std::size_t want = limit == 0 ? kBatchRows : limit;
+  const std::size_t want = limit == 0 ? kBatchRows.value() : limit;
   // The caller encodes all that it gets, shared values each time, so it gets a bounded amount.
   std::size_t end = ready_at_;
   std::size_t bytes = 0;
-  for (bool gathered = cursor_ == nullptr; end - ready_at_ < want && bytes < kBatchBytes;) {
+  for (bool gathered = cursor_ == nullptr; end - ready_at_ < want && bytes < kBatchBytes.value();) {
     if (end < ready_.size()) {
       bytes += BytesOfRow(ready_[end++]);
       continue;
@@ -219,7 +235,7 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
     COT_CO_TRY(co_await Gather(want));
     end = ready_at_ + counted;
   }
-  if (bytes > kStatementMemoryMax + kBatchBytes) co_return std::unexpected(OverBudget());
+  if (bytes > kStatementMemoryMax + kBatchBytes.value()) co_return std::unexpected(OverBudget());
   out.rows.assign(std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(ready_at_)),
                   std::make_move_iterator(ready_.begin() + static_cast<std::ptrdiff_t>(end)));
   ready_at_ = end;
@@ -250,6 +266,7 @@ Task<SqlStatus> StatementPortal::Take(std::vector<Row> rows) {
   }
   if (generation_ != session_.generation())
     co_return Refuse("34000", "the portal's transaction has ended");
+  COT_CO_TRY(RecheckRights());
   Batch unused;
   co_return co_await inserter_->Add(std::move(rows), &unused);
 }

@@ -33,7 +33,7 @@ SqlSession::~SqlSession() {
 }
 
 Task<SqlResult<std::vector<std::string>>> SqlSession::Split(std::string_view text) {
-  if (text.size() < kLargeStatementBytes) co_return SplitStatements(text);
+  if (text.size() < kLargeStatementBytes.value()) co_return SplitStatements(text);
   auto split = [whole = std::string(text)] { return SplitStatements(whole); };
   co_return co_await state_.database.offloader->Run(std::move(split));
 }
@@ -177,7 +177,7 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
 }
 
 Task<SqlStatus> SqlSession::PlanInTurns(Statement* statement, std::vector<Oid> parameters) {
-  if (statement->text.size() < kLargeStatementBytes)
+  if (statement->text.size() < kLargeStatementBytes.value())
     co_return Plan(statement, std::move(parameters));
   // The fiber is destroyed first: an unfinished binder must still find it.
   const ScopedAssign<Fiber*> current(state_.fiber, nullptr);
@@ -199,14 +199,14 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
   auto statement = std::make_shared<Statement>();
   if (found != nullptr) {
     statement->parsed = found->parsed;
-  } else if (text.size() < kLargeStatementBytes) {
+  } else if (text.size() < kLargeStatementBytes.value()) {
     COT_CO_ASSIGN(statement->parsed, Parse(text));
   } else {
     auto parse = [text] { return Parse(text); };
     COT_CO_ASSIGN(statement->parsed, co_await state_.database.offloader->Run(std::move(parse)));
   }
   const Node* const node = statement->node();
-  COT_CO_TRY(CheckFailed(node));
+  if (node != nullptr) COT_CO_TRY(CheckFailed(node));
   // What it means is looked up in the transaction that it runs in: nobody changes that in between.
   if (node != nullptr && NeedsCatalog(node)) COT_CO_TRY(co_await EnterToPlan());
   if (found != nullptr && IsCurrent(*found)) co_return found;
@@ -450,6 +450,7 @@ void SqlSession::Close(bool committed) {
     return !committed && cursor.second.generation == generation_;
   });
   ++generation_;
+  EndPortals(0);
   turn_.reset();
   table_locks_.Release();
   replaced_work_.reset();
