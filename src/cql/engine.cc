@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/knob.h"
 #include "cql/prepared.h"
 #include "cql/types/text.h"
 #include "node/kind/cells.h"
@@ -12,7 +13,7 @@ namespace {
 constexpr Duration kRefreshTimeout = 1s;
 /// Without a majority every driver's schema queries would each wait for the timeout.
 constexpr Duration kRefreshPause = 5s;
-constexpr std::size_t kPreparedBytesMax = 32u << 20;
+constexpr Knob kPreparedBytesMax("cql_prepared_bytes", 32u << 20, 64u << 10);
 constexpr std::uint64_t kUuidVariant = 1ULL << 63;
 
 /// An estimate of the memory of its plan.
@@ -87,7 +88,7 @@ void Engine::KeepPrepared(PreparedPtr prepared) {
   prepared_bytes_ += BytesOf(*prepared);
   recently_used_.push_front(std::move(prepared));
   prepared_[recently_used_.front()->id] = recently_used_.begin();
-  while (prepared_bytes_ > kPreparedBytesMax && recently_used_.size() > 1)
+  while (prepared_bytes_ > kPreparedBytesMax.value() && recently_used_.size() > 1)
     forget(std::prev(recently_used_.end()));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "cql/types/key.h"
 #include "model/tables/row_writer.h"
 
@@ -16,7 +17,8 @@ using tables::ReadRequest;
 
 /// Begins an entry's clustering key, since a token may begin with any byte.
 constexpr char kEntryMark = '0';
-constexpr std::uint32_t kEntriesAtOnce = 100;
+constexpr Knob kEntriesAtOnce("cql_index_entries", 100);
+constexpr Knob kBuiltRowsAtOnce("cql_index_build_rows", 1000);
 
 /// Entries with one value are one partition of the index, in the shard of their rows.
 std::string EntryPartition(std::string_view key) { return tables::PartitionId(0, key); }
@@ -156,7 +158,7 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
                          .from = EntryPartition(KeyOfFilter(*lookup->filter)),
                          .single = true,
                          .slices = {range},
-                         .rows_max = kEntriesAtOnce,
+                         .rows_max = static_cast<std::uint32_t>(kEntriesAtOnce.value()),
                          .now_s = request->now_s};
   COT_CO_ASSIGN(ReadReply listed,
                 co_await engine->tables().ReadShard(keyspace, request->from, &read, lookup->quorums,
@@ -196,7 +198,8 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
 
 Task<Status> BuildIndex(Engine* engine, KeyspacePtr keyspace, const Table* table,
                         const Index* index) {
-  ReadRequest read{.table = table->version, .rows_max = 1000};
+  ReadRequest read{.table = table->version,
+                   .rows_max = static_cast<std::uint32_t>(kBuiltRowsAtOnce.value())};
   for (;;) {
     read.now_s = static_cast<std::uint64_t>(engine->tables().NextTimestamp() / 1'000'000);
     // From all replicas, since a write at ONE may be on only one of them.

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "cql/index.h"
 #include "cql/page_builder.h"
 #include "cql/select.h"
@@ -13,8 +14,8 @@ using runtime::Task;
 using tables::ReadReply;
 
 // A page may be shorter than the client asked for. Only the paging state tells the end.
-constexpr std::size_t kPageBytesMax = 8u << 20;
-constexpr Duration kPageTimeMax = 1s;
+constexpr Knob kPageBytesMax("cql_page_bytes", 8u << 20, 256);
+constexpr Knob kPageMillisecondsMax("cql_page_milliseconds", 1000);
 constexpr std::uint64_t kPagingFormat = 1;
 constexpr std::uint32_t kNoLimit = INT32_MAX;
 
@@ -103,7 +104,8 @@ class Scan {
 
   Task<CqlResult<Response>> Run() {
     runtime::World& world = call_.engine.world();
-    const Instant late = world.Now() + kPageTimeMax;
+    const Instant late =
+        world.Now() + static_cast<std::int64_t>(kPageMillisecondsMax.value()) * 1ms;
     if (plan_.keyspace->is_system) {
       COT_CO_ASSIGN(system_rows_, co_await SystemRows(&call_, plan_.table));
     }
@@ -142,7 +144,7 @@ class Scan {
     if (plan_.sorts_partitions) return kNoLimit;
     const auto page_rows_left =
         paged_ ? static_cast<std::uint32_t>(call_.options.page_size - page_.size()) : kNoLimit;
-    return page_.bytes() >= kPageBytesMax && paged_
+    return page_.bytes() >= kPageBytesMax.value() && paged_
                ? 0
                : std::min(page_rows_left, limit_ - state_.returned);
   }

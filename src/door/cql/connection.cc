@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/knob.h"
 #include "base/user_text.h"
 #include "base/utf8.h"
 #include "door/cql/messages.h"
@@ -12,18 +13,19 @@ namespace {
 
 using runtime::Task;
 
-constexpr std::size_t kReadBytes = 32u << 10;
+constexpr Knob kReadBytes("cql_read_bytes", 32u << 10, 32);
 /// Of a message before the client has logged in.
 constexpr std::size_t kGreetingBytesMax = 64u << 10;
 // Beyond these the connection is not read until some of its requests end.
-constexpr std::size_t kRunningMax = 512;
-constexpr std::size_t kRunningBytesMax = 16u << 20;
-constexpr std::size_t kUnsentBytesMax = 1u << 20;
+constexpr Knob kRunningMax("cql_running_requests", 512, 4);
+constexpr Knob kRunningBytesMax("cql_running_bytes", 16u << 20, 1024);
+constexpr Knob kUnsentBytesMax("cql_unsent_bytes", 1u << 20, 1024);
 /// Of all connections of a reactor.
 constexpr std::size_t kInputBytesMax = 256u << 20;
+constexpr std::size_t kLargeRequestBytes = 128u << 10;
 /// A client that leaves this much unread gets no more events.
 constexpr std::size_t kEventBacklogMax = 16u << 20;
-constexpr int kRequestsPerTurn = 64;
+constexpr Knob kRequestsPerTurn("cql_requests_per_turn", 64);
 constexpr std::size_t kSlowTextBytesMax = 1024;
 
 }  // namespace
@@ -209,21 +211,22 @@ Task<CqlStatus> Connection::Dispatch(Envelope request) {
 }
 
 Task<CqlStatus> Connection::ReadRequests() {
-  std::vector<char> buffer(kReadBytes);
-  for (int taken = 1;; ++taken) {
+  std::vector<char> buffer(kReadBytes.value());
+  for (std::size_t taken = 1;; ++taken) {
     COT_CO_ASSIGN(std::optional<Envelope> request,
                   framing_.Next(phase_ == Phase::kReady ? kBodyBytesMax : kGreetingBytesMax));
     if (request) {
       COT_CO_TRY(co_await Dispatch(std::move(*request)));
-      while (running_ >= kRunningMax || running_bytes_ >= kRunningBytesMax)
+      while (running_ >= kRunningMax.value() || running_bytes_ >= kRunningBytesMax.value())
         co_await finished_.Wait();
-      if (out_.unsent() > kUnsentBytesMax && !co_await out_.Drained(kUnsentBytesMax))
+      if (out_.unsent() > kUnsentBytesMax.value() &&
+          !co_await out_.Drained(kUnsentBytesMax.value()))
         co_return CqlStatus();
-      if (taken % kRequestsPerTurn == 0) co_await runtime::Yield(world_.executor());
+      if (taken % kRequestsPerTurn.value() == 0) co_await runtime::Yield(world_.executor());
       continue;
     }
     CountInput();
-    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > 4 * kReadBytes) {
+    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > kLargeRequestBytes) {
       co_return Refuse(Code::kOverloaded, "Too many large requests are arriving at once");
     }
     const Result<std::size_t> read = co_await stream_->Read(buffer);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 
 namespace coterie::door::cql {
 namespace {
@@ -15,9 +16,9 @@ constexpr std::size_t kHeaderBytes = 9;
 constexpr std::uint8_t kResponseBit = 0x80;
 constexpr int kLengthBits = 17;
 constexpr std::size_t kPayloadBytesMax = (1u << kLengthBits) - 1;
-constexpr std::size_t kKeptBytesMax = 256u << 10;
+constexpr Knob kKeptBytesMax("cql_kept_input_bytes", 256u << 10, 64);
 /// Shorter payloads rarely get smaller.
-constexpr std::size_t kCompressedBytesMin = 128;
+constexpr Knob kCompressedBytesMin("cql_compressed_bytes", 128);
 
 // A segment's header and both of its checksums are little-endian, unlike the rest of the protocol.
 void AppendLittleEndian(std::string& out, std::uint64_t number, std::size_t bytes) {
@@ -96,7 +97,7 @@ void Framing::Buffer::Add(std::string_view more) {
 
 void Framing::Buffer::Consume(std::size_t size) {
   taken += size;
-  if (taken <= kKeptBytesMax) return;
+  if (taken <= kKeptBytesMax.value()) return;
   bytes = std::string(rest());
   bytes.shrink_to_fit();
   taken = 0;
@@ -188,7 +189,7 @@ CqlResult<std::optional<Envelope>> Framing::Next(std::size_t body_bytes_max) {
 void Framing::AppendSegment(std::string& out, std::string_view payload, bool self_contained) const {
   const bool compressed = compression_ == Compression::kLz4;
   const std::string block =
-      compressed && payload.size() >= kCompressedBytesMin ? Lz4Compress(payload) : "";
+      compressed && payload.size() >= kCompressedBytesMin.value() ? Lz4Compress(payload) : "";
   std::uint64_t lengths = payload.size();
   if (!block.empty() && block.size() < payload.size()) {
     lengths = block.size() | lengths << kLengthBits;
@@ -204,7 +205,7 @@ void Framing::AppendSegment(std::string& out, std::string_view payload, bool sel
 
 void Framing::Append(std::string& out, const Envelope& response) const {
   const bool compresses = !segmented_ && compression_ != Compression::kNone &&
-                          response.body.size() >= kCompressedBytesMin;
+                          response.body.size() >= kCompressedBytesMin.value();
   const std::string compressed = compresses ? Compress(compression_, response.body) : "";
   const std::string& body = compresses ? compressed : response.body;
   std::string whole;

@@ -3,6 +3,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
@@ -14,8 +15,8 @@ namespace coterie::tables {
 namespace {
 
 // One read takes a few milliseconds at most.
-constexpr std::size_t kReadStepsMax = 5000;
-constexpr std::size_t kReplyBytesMax = 1u << 20;
+constexpr Knob kReadStepsMax("table_read_steps", 5000);
+constexpr Knob kReplyBytesMax("table_reply_bytes", 1u << 20, 64);
 constexpr std::size_t kCellOverhead = 24;
 
 /// Collects the records of one row, in either order.
@@ -124,8 +125,8 @@ class Reader {
 
  private:
   bool IsFull() const {
-    return rows_ >= request_.rows_max || bytes_ >= kReplyBytesMax ||
-           cursor_.steps() - skipped_steps_ >= kReadStepsMax;
+    return rows_ >= request_.rows_max || bytes_ >= kReplyBytesMax.value() ||
+           cursor_.steps() - skipped_steps_ >= kReadStepsMax.value();
   }
   bool IsAt(const Partition& partition, RecordKind kind) const {
     return cursor_.Valid() && cursor_.record().kind == kind &&

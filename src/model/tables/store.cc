@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
@@ -21,10 +22,10 @@ constexpr char kStateSpace = 'u';
 constexpr std::uint64_t kStateFormat = 1;
 /// No LWW map begins so, since its values are never empty.
 constexpr std::string_view kContextMark{"\0\0", 2};
-constexpr std::size_t kPendingBytesMax = 64u << 10;
+constexpr Knob kPendingBytesMax("table_pending_bytes", 64u << 10, 64);
 /// A read joins all merges of a key that are in the memtable, so a hot key is rewritten whole.
-constexpr std::uint32_t kMergesMax = 16;
-constexpr std::size_t kDeletedPartitionsMax = 256;
+constexpr Knob kMergesMax("table_merges", 16);
+constexpr Knob kDeletedPartitionsMax("table_deleted_partitions", 256);
 
 std::string EngineKey(char space, ShardId id) {
   std::string key(1, space);
@@ -130,7 +131,7 @@ void Store::Merge(std::string key, std::string_view fields) {
   MergeCount& count = merge_counts_[hash % merge_counts_.size()];
   const auto fingerprint = static_cast<std::uint32_t>(hash >> 32);
   if (count.fingerprint != fingerprint) count = {.fingerprint = fingerprint};
-  if (++count.merges % kMergesMax == 0 && FlushPending()) {
+  if (++count.merges % kMergesMax.value() == 0 && FlushPending()) {
     storage::ReadAttempts attempts;
     const auto stored = attempts.Run([&] { return engine_->Get(key); });
     std::string joined;
@@ -152,7 +153,7 @@ void Store::NoteCells(Shard& shard, std::string_view key, std::string_view field
     if (cell.state == CellView::State::kLive) continue;
     shard.due_s = std::min(shard.due_s, cell.ends_s + kGraceMinSeconds);
   }
-  if (field.id != kDeletionField || shard.deleted.size() >= kDeletedPartitionsMax) return;
+  if (field.id != kDeletionField || shard.deleted.size() >= kDeletedPartitionsMax.value()) return;
   const RecordKey record = *ParseRecordKey(key);
   if (record.kind > RecordKind::kRangeDeletion || record.table == kBatchLogTable) return;
   const Slice slice = record.kind == RecordKind::kRangeDeletion ? DeletedSlice(record) : Slice();
@@ -185,7 +186,7 @@ Status Store::Apply(const leaderless::MutationView& mutation) {
   }
   shard.applied.Include(mutation.dot);
   shard.changed = true;
-  return pending_.bytes() < kPendingBytesMax ? failure_ : FlushPending();
+  return pending_.bytes() < kPendingBytesMax.value() ? failure_ : FlushPending();
 }
 
 void Store::RaiseApplied(ShardId id, const VersionVector& to) {
@@ -225,7 +226,7 @@ Status Store::JoinCell(ShardId id, std::string_view key, std::string_view cell) 
     if (joined.empty()) pending_.Delete(engine_key);
     if (!joined.empty()) pending_.Put(engine_key, std::move(joined));
   }
-  return pending_.bytes() < kPendingBytesMax ? failure_ : FlushPending();
+  return pending_.bytes() < kPendingBytesMax.value() ? failure_ : FlushPending();
 }
 
 std::optional<VersionVector> Store::ContextOf(std::string_view cell) const {

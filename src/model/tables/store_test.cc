@@ -11,6 +11,7 @@
 #include <tuple>
 #include <vector>
 
+#include "base/knob.h"
 #include "base/random.h"
 #include "model/cells/testing/map_engine.h"
 #include "model/tables/row_writer.h"
@@ -193,6 +194,7 @@ void ExpectDrawnReadsAgree(Random& random, TableReplica& replica, const NaiveTab
 TEST(TableStore, AgreesWithANaiveModel) {
   for (std::uint64_t seed = 1; seed <= 30 && !HasFailure(); ++seed) {
     Random random(seed);
+    knob_seed = seed % 2 == 0 ? seed : 0;
     std::deque<TableReplica> replicas;
     for (std::uint32_t actor = 1; actor <= 3; ++actor) replicas.emplace_back(actor);
     NaiveTable model;
@@ -214,6 +216,7 @@ TEST(TableStore, AgreesWithANaiveModel) {
       }
     }
   }
+  knob_seed = 0;
 }
 
 WriteRequest InsertRows(int count) {

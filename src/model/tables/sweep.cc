@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/contains.h"
+#include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
 #include "model/tables/cursor.h"
@@ -13,9 +14,9 @@
 namespace coterie::tables {
 namespace {
 
-constexpr std::size_t kSweepStepsMax = 1000;
+constexpr Knob kSweepStepsMax("table_sweep_steps", 1000, 2);
 /// A run of this many removed records becomes one range deletion, which the engine's reads skip.
-constexpr std::size_t kRangeDeletionMin = 256;
+constexpr Knob kRangeDeletionMin("table_range_deletion_records", 256);
 /// A shard is swept at most a tenth of the time.
 constexpr std::uint64_t kRestPerSweep = 9;
 
@@ -29,7 +30,8 @@ class SweepStep {
   /// Returns whether the pass has ended.
   Result<bool> Run() {
     Cursor cursor(engine_, shard_, pass_.from, pass_.to);
-    while (cursor.Valid() && cursor.steps() < kSweepStepsMax) COT_TRY(SweepPartition(cursor));
+    while (cursor.Valid() && cursor.steps() < kSweepStepsMax.value())
+      COT_TRY(SweepPartition(cursor));
     COT_TRY(cursor.status());
     if (cursor.Valid()) pass_.from = cursor.key();
     return !cursor.Valid();
@@ -64,7 +66,7 @@ class SweepStep {
       SweepRow(cursor, !deletions  ? kNoTimestamp
                        : is_static ? deletions->partition()
                                    : deletions->Covering(cursor.record().clustering));
-      if (cursor.steps() >= kSweepStepsMax) break;
+      if (cursor.steps() >= kSweepStepsMax.value()) break;
     }
     EndRun();
     const bool whole = pass_.to.empty() && !(cursor.Valid() && cursor.key().starts_with(prefix));
@@ -135,7 +137,7 @@ class SweepStep {
   }
 
   void EndRun() {
-    if (run_.size() >= kRangeDeletionMin) {
+    if (run_.size() >= kRangeDeletionMin.value()) {
       batch_.DeleteRange(std::move(run_.front()), run_.back() + '\0');
     } else {
       for (std::string& key : run_) batch_.Delete(std::move(key));
