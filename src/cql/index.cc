@@ -180,13 +180,17 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
   }
   if (!stale.request.empty())
     std::ignore = co_await engine->tables().Write(&stale, engine->Deadline());
-  if (!reply.partitions.empty() && reply.partitions.back().resume) co_return reply;
-  if (entries.resume) {
+  const bool ends_in_partition = !reply.partitions.empty() && reply.partitions.back().resume;
+  if (entries.resume && !ends_in_partition) {
     const tables::Row last{.clustering = entries.resume->substr(0, entries.resume->size() - 1)};
     const auto [partition, clustering] = TargetOf(last);
     if (reply.partitions.empty() || reply.partitions.back().id != partition)
       reply.partitions.push_back({.id = std::string(partition)});
-    reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
+    if (!of_partitions) reply.partitions.back().resume = tables::ResumeAfter(clustering, false);
+  }
+  if (entries.resume || ends_in_partition) {
+    // The caller continues here if it wants no more rows of the last partition.
+    reply.next = reply.partitions.back().id + tables::kAfterPrefix;
     co_return reply;
   }
   const node::View view = engine->tables().directory().Find(keyspace);

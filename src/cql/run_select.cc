@@ -113,8 +113,8 @@ class Scan {
       COT_CO_ASSIGN(ReadReply reply, co_await Read());
       COT_CO_TRY(Consume(reply));
       if (ended_ || next_ == partitions_.size()) break;
-      // A group cannot continue on the next page.
-      if (paged_ && !plan_.aggregates_rows() && world.Now() >= late) EndPage();
+      // A group cannot continue on the next page, and clients take an empty page for the end.
+      if (paged_ && !plan_.aggregates_rows() && page_.size() > 0 && world.Now() >= late) EndPage();
       co_await runtime::Yield(world.executor());
     }
     Response response{.kind = Response::Kind::kRows,
