@@ -1,8 +1,10 @@
 // Reads: from records to the rows that are live.
 #include <algorithm>
+#include <span>
 #include <tuple>
 #include <utility>
 
+#include "base/contains.h"
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "crdt/lww_map.h"
@@ -18,15 +20,24 @@ namespace {
 constexpr Knob kReadStepsMax("table_read_steps", 5000);
 constexpr Knob kReplyBytesMax("table_reply_bytes", 1u << 20, 64);
 constexpr std::size_t kCellOverhead = 24;
+/// A read that steps over this many deleted values of one row has that row swept.
+constexpr Knob kHiddenCellsMin("table_hidden_cells", 256);
 
-/// Collects the records of one row, in either order.
+/// Collects the live cells of one row. Its records must come in ascending order, in which deletions
+/// precede what they hide.
 class RowAssembler {
  public:
-  RowAssembler(std::string_view clustering, Timestamp deleted, std::uint64_t now_s)
-      : row_{.clustering = std::string(clustering)}, deleted_(deleted), now_s_(now_s) {}
+  RowAssembler(std::string_view clustering, Timestamp deleted, std::span<const ColumnId> dropped,
+               std::uint64_t now_s)
+      : row_{.clustering = std::string(clustering)},
+        deleted_(deleted),
+        dropped_(dropped),
+        now_s_(now_s) {}
 
   const std::string& clustering() const { return row_.clustering; }
   std::size_t bytes() const { return bytes_; }
+  /// How many cells a deletion or a dropped column has hidden.
+  std::size_t hidden() const { return hidden_; }
 
   /// False: the record is malformed.
   bool Add(const RecordKey& key, std::string_view fields) {
@@ -34,8 +45,9 @@ class RowAssembler {
     for (crdt::LwwField field; reader.Next(field);) {
       const std::optional<CellView> cell = DecodeCell(field.value);
       if (!cell) return false;
-      if (cell->timestamp <= deleted_) continue;
-      if (field.id == kDeletionField) {
+      if (IsHidden(key, field.id, cell->timestamp)) {
+        ++hidden_;
+      } else if (field.id == kDeletionField) {
         deleted_ = cell->timestamp;
       } else if (cell->IsLive(now_s_)) {
         AddLive(key, field.id, *cell);
@@ -47,19 +59,23 @@ class RowAssembler {
   }
 
   Row Finish() {
-    if (!has_elements_) return std::move(row_);
-    std::erase_if(row_.cells, [&](const Cell& cell) {
-      return cell.timestamp <= deleted_ ||
-             std::ranges::any_of(deleted_columns_, [&](const auto& column) {
-               return column.first == cell.column && column.second >= cell.timestamp;
-             });
-    });
-    std::ranges::sort(row_.cells, {},
-                      [](const Cell& cell) { return std::tie(cell.column, cell.path); });
+    if (has_elements_) {
+      std::ranges::sort(row_.cells, {},
+                        [](const Cell& cell) { return std::tie(cell.column, cell.path); });
+    }
     return std::move(row_);
   }
 
  private:
+  bool IsHidden(const RecordKey& key, std::uint32_t field, Timestamp timestamp) const {
+    if (timestamp <= deleted_) return true;
+    if (!key.column) return field > kLiveField && RangeContains(dropped_, ColumnOf(field));
+    return RangeContains(dropped_, *key.column) ||
+           std::ranges::any_of(deleted_columns_, [&](const auto& column) {
+             return column.first == *key.column && column.second >= timestamp;
+           });
+  }
+
   void AddLive(const RecordKey& key, std::uint32_t field, const CellView& view) {
     Cell cell{
         .value = std::string(view.value), .timestamp = view.timestamp, .expires_s = view.ends_s};
@@ -79,21 +95,28 @@ class RowAssembler {
 
   Row row_;
   Timestamp deleted_;
+  const std::span<const ColumnId> dropped_;
   const std::uint64_t now_s_;
   std::vector<std::pair<ColumnId, Timestamp>> deleted_columns_;
   bool has_elements_ = false;
+  std::size_t hidden_ = 0;
   std::size_t bytes_ = 0;
 };
 
 class Reader {
  public:
-  Reader(const storage::Engine& engine, const std::string& shard, const ReadRequest& request)
+  Reader(const storage::Engine& engine, const std::string& shard, const ReadRequest& request,
+         std::span<const ColumnId> dropped)
       : request_(request),
+        dropped_(dropped),
         table_(TablePrefix(request.table.id)),
         cursor_(engine, shard, table_ + request.from,
                 request.single       ? PrefixEnd(table_ + request.from)
                 : request.to.empty() ? PrefixEnd(table_)
                                      : table_ + request.to) {}
+
+  /// The key prefixes of the rows in which Run stepped over many hidden cells.
+  const std::vector<std::string>& rows_to_sweep() const { return rows_to_sweep_; }
 
   Result<ReadReply> Run() {
     while (cursor_.Valid()) {
@@ -136,13 +159,26 @@ class Reader {
   /// Reads the row at the cursor, and leaves the cursor at the next one.
   Row ReadRow(const Partition& partition, Timestamp deleted, bool reverse) {
     const RecordKind kind = cursor_.record().kind;
-    RowAssembler row(cursor_.record().clustering, deleted, request_.now_s);
+    RowAssembler row(cursor_.record().clustering, deleted, dropped_, request_.now_s);
+    const auto prefix = [&] {
+      return KindPrefix(request_.table.id, partition.id, kind) + row.clustering();
+    };
+    // Backwards, a row's elements would come before the deletions that hide them.
+    const bool turns = reverse && cursor_.record().column.has_value();
+    if (turns) cursor_.Seek(prefix());
     while (IsAt(partition, kind) && cursor_.record().clustering == row.clustering()) {
-      too_large_ = row.bytes() > Store::kRowBytesMax;
-      if (too_large_ || !row.Add(cursor_.record(), cursor_.fields())) cursor_.SetCorrupt();
-      if (reverse) cursor_.Prev();
-      if (!reverse) cursor_.Next();
+      const std::size_t before = row.bytes();
+      const bool decoded = row.Add(cursor_.record(), cursor_.fields());
+      too_large_ = before > Store::kRowBytesMax && row.bytes() > before;
+      if (too_large_ || !decoded) cursor_.SetCorrupt();
+      if (reverse && !turns) {
+        cursor_.Prev();
+      } else {
+        cursor_.Next();
+      }
     }
+    if (turns) cursor_.SeekForPrev(prefix());
+    if (row.hidden() >= kHiddenCellsMin.value()) rows_to_sweep_.push_back(prefix());
     bytes_ += row.bytes() + row.clustering().size();
     return row.Finish();
   }
@@ -194,9 +230,11 @@ class Reader {
   }
 
   const ReadRequest& request_;
+  const std::span<const ColumnId> dropped_;
   const std::string table_;
   Cursor cursor_;
   ReadReply reply_;
+  std::vector<std::string> rows_to_sweep_;
   std::string unread_;  // the partitions from here on are not in the reply
   bool progressed_ = false;
   bool too_large_ = false;
@@ -207,10 +245,14 @@ class Reader {
 
 }  // namespace
 
-Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request) {
+Result<ReadReply> Store::Read(ShardId id, const ReadRequest& request,
+                              std::span<const ColumnId> dropped) {
   COT_TRY(FlushPending());
   if (!request.single && !request.to.empty() && request.from >= request.to) return ReadReply();
-  Result<ReadReply> reply = Reader(*engine_, shards_.at(id).prefix, request).Run();
+  Shard& shard = shards_.at(id);
+  Reader reader(*engine_, shard.prefix, request, dropped);
+  Result<ReadReply> reply = reader.Run();
+  for (const std::string& row : reader.rows_to_sweep()) ScheduleSweep(shard, row);
   if (!reply && reply.error().code != ErrorCode::kTooLarge) {
     std::ignore = Checked(std::unexpected(reply.error()));
   }

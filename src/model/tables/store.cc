@@ -166,6 +166,12 @@ void Store::NoteCells(Shard& shard, std::string_view key, std::string_view field
   if (is_new && field.dot.counter > 0) pass.stable.Include(field.dot);
 }
 
+void Store::ScheduleSweep(Shard& shard, const std::string& row) {
+  if (shard.deleted.size() >= kDeletedPartitionsMax.value()) return;
+  shard.deleted.try_emplace(row,
+                            Pass{.from = row, .to = row + kAfterPrefix, .stable = shard.applied});
+}
+
 Status Store::Apply(const leaderless::MutationView& mutation) {
   COT_TRY(Status(failure_));
   const auto found = shards_.find(mutation.shard);

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -55,8 +56,10 @@ class Store final : public leaderless::ShardStore {
   Result<Prepared> Prepare(ShardId id, const WriteRequest& request, clock::Dot dot, Timestamp now);
 
   /// Returns about a mebibyte at most, and looks at a bounded number of records, so a reply may
-  /// have fewer rows than there are. Error kTooLarge: one row exceeds kRowBytesMax.
-  Result<ReadReply> Read(ShardId id, const ReadRequest& request);
+  /// have fewer rows than there are. It leaves out the `dropped` columns. Error kTooLarge: the live
+  /// cells of one row exceed kRowBytesMax.
+  Result<ReadReply> Read(ShardId id, const ReadRequest& request,
+                         std::span<const ColumnId> dropped = {});
   static constexpr std::size_t kRowBytesMax = 28u << 20;
   /// Of the records whose keys begin with `within`.
   std::uint64_t ApproximateBytes(ShardId id, const std::string& within = "") const;
@@ -93,8 +96,8 @@ class Store final : public leaderless::ShardStore {
     std::optional<Pass> pass;
     std::uint64_t rest_until_s = 0;
     std::uint64_t swept_revision = UINT64_MAX;  // of the schema, for dropped tables
-    /// Partitions with a recent deletion of many rows. They are swept as soon as it is stable,
-    /// so that reads do not step over those rows.
+    /// Partitions with a recent deletion of many rows, and rows with many deleted elements. They
+    /// are swept as soon as the deletion is stable, so that reads do not step over what it hides.
     std::map<std::string, Pass> deleted;
   };
   /// How often a key was merged lately.
@@ -107,6 +110,8 @@ class Store final : public leaderless::ShardStore {
   Status FlushPending();
   void Merge(std::string key, std::string_view fields);
   void NoteCells(Shard& shard, std::string_view key, std::string_view fields);
+  /// Has one row swept once all that is applied now is stable. `row` is as for RowKey.
+  static void ScheduleSweep(Shard& shard, const std::string& row);
   void PutState(ShardId id, Shard& shard);
   Result<std::string> Get(const Shard& shard, std::string_view key);
   Result<Timestamp> DeletedAt(const Shard& shard, std::string_view key, std::uint32_t field);

@@ -242,6 +242,62 @@ TEST(TableStore, RemovesDeletedRowsAtOnceAndTombstonesAfterTheGracePeriod) {
   EXPECT_TRUE(replica.Records().empty());
 }
 
+/// Writes 30 elements of 1 MiB to column 1 of row "a", each after a deletion of the column if
+/// `replaces`.
+void WriteLargeElements(TableReplica& replica, bool replaces) {
+  for (Timestamp time = 10; time < 40; ++time) {
+    WriteRequest request;
+    {
+      RowWriter row(request, kTestTable, PartitionNamed('p'), "a");
+      row.SetMarker({time});
+      if (replaces) row.Delete(1, {time - 1, kStartSeconds});
+      row.SetElement(1, std::to_string(time), std::string(1u << 20, 'x'), {time});
+    }
+    replica.Write(request);
+  }
+}
+
+// Replaced elements do not count towards the size of a row, in either direction of a read.
+TEST(TableStore, CountsNoReplacedElements) {
+  TableReplica replica;
+  WriteLargeElements(replica, true);
+  for (const bool reverse : {false, true}) {
+    const Result<ReadReply> reply =
+        replica.store.Read(kTablesShard, {.table = {kTestTable}, .reverse = reverse});
+    ASSERT_TRUE(reply);
+    EXPECT_EQ(reply->partitions.at(0).rows.at(0).cells.size(), 1);
+  }
+}
+
+// A row that is too large becomes readable when its large column is dropped.
+TEST(TableStore, CountsNoDroppedColumns) {
+  TableReplica replica;
+  WriteLargeElements(replica, false);
+  const ReadRequest request{.table = {kTestTable}};
+  EXPECT_FALSE(replica.store.Read(kTablesShard, request));
+  const std::array<ColumnId, 1> dropped{1};
+  const Result<ReadReply> reply = replica.store.Read(kTablesShard, request, dropped);
+  ASSERT_TRUE(reply);
+  EXPECT_TRUE(reply->partitions.at(0).rows.at(0).cells.empty());
+}
+
+// The elements that a read had to step over are removed before the shard's next full sweep.
+TEST(TableStore, SweepsARowWithManyDeletedElementsAfterARead) {
+  TableReplica replica;
+  WriteRequest request;
+  {
+    RowWriter row(request, kTestTable, PartitionNamed('p'), "a");
+    for (int i = 1000; i < 2000; ++i) row.SetElement(1, std::to_string(i), "", {1});
+    row.Delete(1, {2, kStartSeconds});
+  }
+  replica.Write(request);
+  replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
+  EXPECT_EQ(replica.Records().size(), 1001);
+  EXPECT_TRUE(replica.Lines().empty());
+  replica.Sweep(replica.store.Applied(kTablesShard), kStartSeconds);
+  EXPECT_EQ(replica.Records().size(), 1);
+}
+
 TEST(TableStore, KeepsATombstoneThatAReplicaLacks) {
   TableReplica ahead(1);
   TableReplica behind(2);

@@ -186,7 +186,11 @@ Task<Result<tables::ReadReply>> TableService::Read(ShardId shard,
   const auto read_here = [&]() -> Result<tables::ReadReply> {
     COT_ASSIGN(const Slot* const slot, Coordinating(shard, versions));
     if (!agreed.empty()) shown = slot->tracker.applied();
-    return state_.tables.Read(shard, *request);
+    const placement::ClusterMapPtr map = state_.host.control.map();
+    const placement::TableSchema& schema = SchemaOf(*slot, *map);
+    const auto table = schema.tables.find(request->table.id);
+    if (table == schema.tables.end()) return state_.tables.Read(shard, *request);
+    return state_.tables.Read(shard, *request, table->second.dropped_columns);
   };
   COT_CO_ASSIGN(tables::ReadReply reply, co_await storage::ReadWithoutBlocking(read_here));
   statistics_.CountRead(shard, *request, reply);
