@@ -10,6 +10,7 @@
 #include "cql/schema/catalog.h"
 #include "node/tables/serial_partitions.h"
 #include "node/tables/table_client.h"
+#include "runtime/scope.h"
 
 namespace coterie::node {
 class AccessControl;
@@ -42,6 +43,8 @@ class Engine {
   runtime::World& world() const { return host_.world; }
   node::TableClient& tables() { return tables_; }
   node::SerialPartitions& serial() { return serial_; }
+  /// For deleting stale index entries, which no request waits for.
+  runtime::Scope& index_cleanup() { return index_cleanup_; }
   node::Control& control() const { return host_.shards.directory().control(); }
   Instant Deadline() const { return world().Now() + host_.request_timeout(); }
 
@@ -75,7 +78,9 @@ class Engine {
   std::map<std::string, std::list<PreparedPtr>::iterator, std::less<>> prepared_;
   std::size_t prepared_bytes_ = 0;
   const std::shared_ptr<const Metrics::Source> metrics_;
-  node::SerialPartitions serial_;  // last: it has tasks
+  // Last: they have tasks.
+  node::SerialPartitions serial_;
+  runtime::Scope index_cleanup_;
 };
 
 }  // namespace coterie::cql

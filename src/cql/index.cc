@@ -57,35 +57,77 @@ std::pair<std::string_view, std::string_view> TargetOf(const tables::Row& entry)
   return {target.substr(0, target.size() - clustering.size()), clustering};
 }
 
-/// Deletes the entries that their rows no longer match. A newer write of the same value survives,
-/// since each deletion has the timestamp of its entry.
-void DeleteStale(tables::WriteRequest& request, const IndexLookup& lookup,
-                 std::span<const tables::Row> entries, const tables::Partition& found,
-                 std::uint64_t now_s) {
-  const std::string partition = EntryPartition(KeyOfFilter(*lookup.filter));
-  for (const tables::Row& entry : entries) {
-    const auto row =
-        std::ranges::find(found.rows, TargetOf(entry).second, &tables::Row::clustering);
-    const RowView view(*lookup.table, found.id, found.statics,
-                       row == found.rows.end() ? nullptr : &*row);
-    if (lookup.filter->Matches(&view)) continue;
-    tables::RowWriter writer(request, lookup.index->id, partition, entry.clustering);
-    for (const tables::Cell& cell : entry.cells)
-      writer.DeleteElement(0, EntryPath(cell), {cell.timestamp, now_s});
+/// The cells of an entry for `key` that are older than every cell of its row with that key.
+std::vector<tables::Cell> StaleCells(const Table& table, const Index& index, std::string_view key,
+                                     const tables::Row& entry, const tables::Partition& found) {
+  const Column& column = table.ColumnById(index.column);
+  const auto row = std::ranges::find(found.rows, TargetOf(entry).second, &tables::Row::clustering);
+  const RowView view(table, found.id, found.statics, row == found.rows.end() ? nullptr : &*row);
+  tables::Timestamp oldest = INT64_MAX;
+  for (const tables::Cell& cell : view.CellsOf(column)) {
+    if (KeyOfCell(index, column.type, cell) == key) oldest = std::min(oldest, cell.timestamp);
   }
+  std::vector<tables::Cell> stale;
+  for (const tables::Cell& cell : entry.cells) {
+    if (cell.timestamp < oldest) stale.push_back(cell);
+  }
+  return stale;
+}
+
+/// Entries of one shard that seemed stale to a lookup.
+struct StaleCandidates {
+  KeyspacePtr keyspace;
+  const Table* table = nullptr;
+  const Index* index = nullptr;
+  std::string key;
+  std::uint64_t now_s = 0;
+  std::vector<tables::Row> entries{};
+};
+
+/// Deletes the candidates that are stale according to all replicas. Fewer would not do: a repair
+/// can bring an entry before its row, and a deleted entry never comes back. A newer write of the
+/// same value survives, since each deletion has the timestamp of its entry.
+Task<void> DeleteStale(Engine* engine, StaleCandidates candidates) {
+  const Keyspace& keyspace = *candidates.keyspace;
+  const Table& table = *candidates.table;
+  const Index& index = *candidates.index;
+  node::TableWrite write{.keyspace = keyspace.stored_name,
+                         .partition = std::string(TargetOf(candidates.entries.front()).first)};
+  if (engine->tables().CountReachable(write.keyspace, write.partition) < keyspace.replicas)
+    co_return;
+  for (const tables::Row& entry : candidates.entries) {
+    tables::ReadRequest read{.table = table.version,
+                             .from = std::string(TargetOf(entry).first),
+                             .single = true,
+                             .now_s = candidates.now_s};
+    read.slices.assign(table.ColumnById(index.column).is_static() ? 0 : 1,
+                       tables::PrefixSlice(std::string(TargetOf(entry).second)));
+    Result<ReadReply> reply = co_await engine->tables().Read(
+        write.keyspace, &read, node::AnyReplicas(keyspace.replicas), engine->Deadline());
+    if (!reply) break;
+    reply->partitions.resize(1);
+    tables::RowWriter writer(write.request, index.id, EntryPartition(candidates.key),
+                             entry.clustering);
+    for (const tables::Cell& cell :
+         StaleCells(table, index, candidates.key, entry, reply->partitions.front())) {
+      writer.DeleteElement(0, EntryPath(cell), {cell.timestamp, candidates.now_s});
+    }
+  }
+  if (!write.request.empty())
+    std::ignore = co_await engine->tables().Write(&write, engine->Deadline());
 }
 
 /// Reads the rows that the entries of one partition name.
 Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* lookup,
                                             const ReadRequest* request,
                                             std::span<const tables::Row> entries,
-                                            tables::WriteRequest* stale) {
+                                            StaleCandidates* stale) {
   const Column& column = lookup->filter->restriction->column();
   ReadRequest read = *request;
   read.single = true;
   read.from = TargetOf(entries.front()).first;
   if (read.from != request->from) read.resume.reset();
-  bool sees_all = read.slices == std::vector{tables::Slice()} && !read.resume;
+  const bool all_slices = read.slices == std::vector{tables::Slice()};
   if (!IsOfPartitions(column)) {
     read.slices.clear();
     for (const tables::Row& entry : entries) {
@@ -101,23 +143,31 @@ Task<Result<tables::Partition>> ReadTargets(Engine* engine, const IndexLookup* l
                                                lookup->quorums, engine->Deadline()));
   tables::Partition found = reply.partitions.empty() ? tables::Partition{.id = read.from}
                                                      : std::move(reply.partitions.front());
-  // Below a quorum, the entry and its row may have come from replicas that differ.
-  sees_all = sees_all && !found.resume &&
-             lookup->quorums.front().replicas > lookup->keyspace->replicas / 2;
-  if (sees_all && !column.is_key()) DeleteStale(*stale, *lookup, entries, found, request->now_s);
+  const bool sees_all = column.is_static() || (all_slices && !found.resume);
+  if (!sees_all || column.is_key()) co_return found;
+  for (const tables::Row& entry : entries) {
+    if (!StaleCells(*lookup->table, *lookup->index, stale->key, entry, found).empty())
+      stale->entries.push_back(entry);
+  }
   co_return found;
 }
 
 }  // namespace
 
 void AddIndexEntries(tables::WriteRequest& request, const Table& table, const Index& index,
-                     std::string_view partition, const tables::Row& row, bool is_static) {
+                     std::string_view partition, const tables::Row& row, bool is_static,
+                     const std::optional<tables::WriteTime>& cleared) {
   const Column& column = table.ColumnById(index.column);
+  // A value that is written again under another path would make its entry grow without bound.
+  const bool clears =
+      cleared && column.type.id != TypeId::kSet && index.target == IndexTarget::kValues;
   const auto add = [&](const std::string& key, std::string_view path,
                        const tables::WriteTime& time) {
     const std::string target =
         kEntryMark + std::string(partition) + (IsOfPartitions(column) ? "" : row.clustering);
-    tables::RowWriter(request, index.id, EntryPartition(key), target).SetElement(0, path, "", time);
+    tables::RowWriter entry(request, index.id, EntryPartition(key), target);
+    if (clears) entry.Delete(0, *cleared);
+    entry.SetElement(0, path, "", time);
   };
   if (!column.is_key()) {
     for (const tables::Cell& cell : row.cells) {
@@ -166,7 +216,8 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
   const tables::Partition entries =
       listed.partitions.empty() ? tables::Partition() : std::move(listed.partitions.front());
   ReadReply reply;
-  node::TableWrite stale{.keyspace = keyspace, .partition = request->from};
+  StaleCandidates stale{lookup->keyspace, lookup->table, lookup->index,
+                        KeyOfFilter(*lookup->filter), request->now_s};
   for (std::span rest(entries.rows);
        !rest.empty() && (reply.partitions.empty() || !reply.partitions.back().resume);) {
     const auto other = std::ranges::find_if(rest, [&](const tables::Row& entry) {
@@ -174,12 +225,13 @@ Task<Result<ReadReply>> ReadByIndex(Engine* engine, const IndexLookup* lookup,
     });
     const auto count = static_cast<std::size_t>(other - rest.begin());
     COT_CO_ASSIGN(tables::Partition found,
-                  co_await ReadTargets(engine, lookup, request, rest.first(count), &stale.request));
+                  co_await ReadTargets(engine, lookup, request, rest.first(count), &stale));
     reply.partitions.push_back(std::move(found));
     rest = rest.subspan(count);
   }
-  if (!stale.request.empty())
-    std::ignore = co_await engine->tables().Write(&stale, engine->Deadline());
+  // What is skipped while another cleanup runs is found again by a later lookup.
+  if (!stale.entries.empty() && engine->index_cleanup().empty())
+    engine->index_cleanup().Spawn(DeleteStale(engine, std::move(stale)));
   const bool ends_in_partition = !reply.partitions.empty() && reply.partitions.back().resume;
   if (entries.resume && !ends_in_partition) {
     const tables::Row last{.clustering = entries.resume->substr(0, entries.resume->size() - 1)};

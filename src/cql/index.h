@@ -1,26 +1,30 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "cql/call.h"
 #include "cql/where.h"
+#include "model/tables/row_writer.h"
 
 // Local secondary indexes. An entry is written in the same mutation as its cell, and is never
 // updated, so a write does not read. A lookup checks each entry against its row.
 namespace coterie::cql {
 
-/// Adds the entries for what was written, or read, of a row.
+/// Adds the entries for what was written, or read, of a row. `cleared` is the time of the deletion
+/// with which the same write replaces the indexed collection.
 void AddIndexEntries(tables::WriteRequest& request, const Table& table, const Index& index,
-                     std::string_view partition, const tables::Row& row, bool is_static);
+                     std::string_view partition, const tables::Row& row, bool is_static,
+                     const std::optional<tables::WriteTime>& cleared = std::nullopt);
 
 /// The index that finds the rows that match `restriction`; null: there is none.
 const Index* FindIndex(const Table& table, const Restriction& restriction);
 
 /// A read of a range of partitions that goes through an index.
 struct IndexLookup {
-  const Keyspace* keyspace = nullptr;
+  KeyspacePtr keyspace;
   const Table* table = nullptr;
   const Index* index = nullptr;
   const Filter* filter = nullptr;

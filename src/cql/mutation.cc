@@ -81,8 +81,11 @@ class MutationWriter::Row {
   ~Row() {
     if (written_.empty()) return;
     if (clustering_ != nullptr) written_.clustering = *clustering_;
-    for (const Index& index : table_.indexes)
-      AddIndexEntries(request_, table_, index, partition_, written_, clustering_ == nullptr);
+    for (const Index& index : table_.indexes) {
+      AddIndexEntries(
+          request_, table_, index, partition_, written_, clustering_ == nullptr,
+          RangeContains(cleared_, index.column) ? std::optional(ClearTime()) : std::nullopt);
+    }
   }
 
   void SetMarker() {
@@ -106,7 +109,8 @@ class MutationWriter::Row {
   }
   /// Deletes the elements that are older than this write, so that its own stay.
   void Clear(const Column& column) {
-    writer_.Delete(column.id, {time_.timestamp - 1, time_.now_s});
+    writer_.Delete(column.id, ClearTime());
+    if (!table_.indexes.empty()) cleared_.push_back(column.id);
   }
   tables::RowWriter& writer() { return writer_; }
   bool too_large() const { return key_bytes_ > kWriteBytesMax; }
@@ -121,6 +125,8 @@ class MutationWriter::Row {
   }
 
  private:
+  tables::WriteTime ClearTime() const { return {time_.timestamp - 1, time_.now_s}; }
+
   tables::WriteRequest& request_;
   const Table& table_;
   const std::string& partition_;
@@ -129,6 +135,7 @@ class MutationWriter::Row {
   const tables::WriteTime time_;
   tables::RowWriter writer_;
   tables::Row written_;
+  std::vector<tables::ColumnId> cleared_;
   std::size_t key_bytes_ = 0;
 };
 

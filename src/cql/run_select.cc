@@ -167,8 +167,8 @@ class Scan {
     COT_CO_ASSIGN(node::Quorums quorums, call_.Require(keyspace, request_.from, level_));
     Result<ReadReply> reply;
     if (plan_.index != nullptr) {
-      const IndexLookup lookup{&keyspace, plan_.table, plan_.index, &filters_[plan_.indexed_filter],
-                               std::move(quorums)};
+      const IndexLookup lookup{plan_.keyspace, plan_.table, plan_.index,
+                               &filters_[plan_.indexed_filter], std::move(quorums)};
       reply = co_await ReadByIndex(&engine, &lookup, &request_);
     } else {
       reply = co_await engine.tables().Read(keyspace.stored_name, &request_, std::move(quorums),
