@@ -1,6 +1,9 @@
 #include "cql/mutation.h"
 
 #include <algorithm>
+#include <iterator>
+#include <map>
+#include <tuple>
 #include <utility>
 
 #include "base/contains.h"
@@ -64,9 +67,12 @@ CqlResult<Mutation> EvaluateMutation(const Call& call, const BoundModify& statem
 /// Writes one row, and adds its index entries when it is destroyed.
 class MutationWriter::Row {
  public:
-  /// `clustering` null: the static row.
+  /// The elements of a list by their paths.
+  using List = std::map<std::string, tables::Cell>;
+
+  /// `clustering` null: the static row. `current` null: the statement reads no list.
   Row(tables::WriteRequest& request, const Table& table, const std::string& partition,
-      const std::string* clustering, const tables::Partition& current,
+      const std::string* clustering, const tables::Partition* current,
       const tables::WriteTime& time)
       : request_(request),
         table_(table),
@@ -93,6 +99,8 @@ class MutationWriter::Row {
     if (!table_.indexes.empty()) written_.marker.emplace();
   }
   void Set(const Column& column, std::optional<std::string> path, const Value& value) {
+    if (current_ != nullptr && column.type.id == TypeId::kList && column.type.is_multi_cell())
+      EditList(Current(column), path, value);
     if (!value)
       return path ? writer_.DeleteElement(column.id, *path, time_)
                   : writer_.Delete(column.id, time_);
@@ -115,27 +123,54 @@ class MutationWriter::Row {
   tables::RowWriter& writer() { return writer_; }
   bool too_large() const { return key_bytes_ > kWriteBytesMax; }
 
-  std::span<const tables::Cell> Current(const Column& column) const {
+  /// As in Cassandra, a list shows the earlier operations of its statement, but not those of other
+  /// statements of a batch. Requires: the statement reads.
+  List& Current(const Column& column) {
+    const auto [list, is_new] = lists_.try_emplace(column.id);
+    if (!is_new) return list->second;
+    const std::vector<tables::Row>& rows = current_->rows;
     const auto row = clustering_ == nullptr
-                         ? current_.rows.end()
-                         : std::ranges::find(current_.rows, *clustering_, &tables::Row::clustering);
-    return RowView(table_, partition_, current_.statics,
-                   row == current_.rows.end() ? nullptr : &*row)
-        .CellsOf(column);
+                         ? rows.end()
+                         : std::ranges::find(rows, *clustering_, &tables::Row::clustering);
+    const RowView view(table_, partition_, current_->statics, row == rows.end() ? nullptr : &*row);
+    for (const tables::Cell& cell : view.CellsOf(column))
+      list->second.emplace_hint(list->second.end(), cell.path.value_or(""), cell);
+    return list->second;
   }
 
  private:
   tables::WriteTime ClearTime() const { return {time_.timestamp - 1, time_.now_s}; }
 
+  /// Resolves the write against the list as the store will. Without a `path` it deletes the list.
+  void EditList(List& list, const std::optional<std::string>& path, const Value& value) const {
+    if (!path) {
+      std::erase_if(list, [this](const auto& element) {
+        return element.second.timestamp <= time_.timestamp;
+      });
+      return;
+    }
+    const auto known = list.find(*path);
+    if (!value) {
+      if (known != list.end() && known->second.timestamp <= time_.timestamp) list.erase(known);
+      return;
+    }
+    tables::Cell cell{.value = *value, .timestamp = time_.timestamp, .expires_s = time_.expires_s};
+    const auto rank = [](const tables::Cell& of) {
+      return std::tie(of.timestamp, of.expires_s, of.value);
+    };
+    if (known == list.end() || rank(cell) > rank(known->second)) list[*path] = std::move(cell);
+  }
+
   tables::WriteRequest& request_;
   const Table& table_;
   const std::string& partition_;
   const std::string* const clustering_;
-  const tables::Partition& current_;
+  const tables::Partition* const current_;
   const tables::WriteTime time_;
   tables::RowWriter writer_;
   tables::Row written_;
   std::vector<tables::ColumnId> cleared_;
+  std::map<tables::ColumnId, List> lists_;
   std::size_t key_bytes_ = 0;
 };
 
@@ -180,11 +215,11 @@ CqlStatus MutationWriter::ApplyToElement(const Operation& operation, const Conte
             value ? Value(std::move(element.value)) : std::nullopt);
     return {};
   }
-  const std::span<const tables::Cell> cells = row.Current(column);
+  const Row::List& cells = row.Current(column);
   const std::int64_t index = DecodeInteger(*key);
   if (index < 0 || index >= std::ssize(cells))
     return Invalid("List index {} out of bound, list has size {}", index, cells.size());
-  row.Set(column, cells[index].path, value);
+  row.Set(column, std::next(cells.begin(), index)->first, value);
   return {};
 }
 
@@ -208,10 +243,11 @@ CqlStatus MutationWriter::Apply(const Operation& operation, const Context& conte
     if (kind == Assignment::Kind::kSet) row.Clear(column);
     if (value) AddElements(column, *value, kind == Assignment::Kind::kPrepend, row);
   } else if (value && type.id == TypeId::kList) {
-    for (const tables::Cell& cell : row.Current(column)) {
-      if (Satisfies(type, value, ast::Operator::kContains, cell.value))
-        row.Set(column, cell.path, std::nullopt);
+    std::vector<std::string> paths;
+    for (const auto& [path, cell] : row.Current(column)) {
+      if (Satisfies(type, value, ast::Operator::kContains, cell.value)) paths.push_back(path);
     }
+    for (std::string& path : paths) row.Set(column, std::move(path), std::nullopt);
   } else if (value) {
     for (const Value& key : Split(SetOf(type.parts.front()), *value).value_or(Values())) {
       row.Set(column, KeyOf(type.parts.front(), *key), std::nullopt);
@@ -240,7 +276,7 @@ CqlStatus MutationWriter::Write(const Mutation& mutation, const std::string& par
     tables::DeleteSlice(request, table.version.id, partition, range, deleted);
   }
   const auto write_row = [&](const std::string* clustering) -> CqlStatus {
-    Row row(request, table, partition, clustering, current, time);
+    Row row(request, table, partition, clustering, mutation.reads() ? &current : nullptr, time);
     if (clustering != nullptr && plan.kind == Modify::Kind::kInsert) row.SetMarker();
     if (clustering != nullptr && plan.kind == Modify::Kind::kDelete && plan.operations.empty())
       row.writer().DeleteRow(table.clustering_columns == 0 ? deleted : time);

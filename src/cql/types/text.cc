@@ -241,7 +241,14 @@ std::string TimeToText(std::int64_t ns) {
                      ns / kSecondNs % 60, ns % kSecondNs);
 }
 
+/// Cassandra takes an IPv4-mapped address [RFC 4291 §2.5.5.2] for the IPv4 address itself.
+std::string_view WithoutIpv4Mapping(std::string_view address) {
+  constexpr std::string_view kMapped("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
+  return address.starts_with(kMapped) ? address.substr(kMapped.size()) : address;
+}
+
 std::string InetToText(std::string_view bytes) {
+  bytes = WithoutIpv4Mapping(bytes);
   std::string text;
   const std::size_t width = bytes.size() == 4 ? 1 : 2;
   for (std::size_t i = 0; i < bytes.size(); i += width) {
@@ -258,7 +265,8 @@ std::optional<std::string> ParseInet(std::string_view text) {
   char bytes[16];
   if (text.contains('\0')) return std::nullopt;
   if (inet_pton(AF_INET, terminated.c_str(), bytes) == 1) return std::string(bytes, 4);
-  if (inet_pton(AF_INET6, terminated.c_str(), bytes) == 1) return std::string(bytes, 16);
+  if (inet_pton(AF_INET6, terminated.c_str(), bytes) == 1)
+    return std::string(WithoutIpv4Mapping(std::string_view(bytes, 16)));
   return std::nullopt;
 }
 
