@@ -191,21 +191,26 @@ Task<CqlStatus> Connection::Dispatch(Envelope request) {
   const Opcode opcode = request.opcode;
   const bool is_statement = opcode == Opcode::kQuery || opcode == Opcode::kPrepare ||
                             opcode == Opcode::kExecute || opcode == Opcode::kBatch;
-  if (phase_ == Phase::kReady && is_statement) {
+  if (request.refusal) {
+    Send(request.stream, std::unexpected(std::move(*request.refusal)));
+  } else if (phase_ == Phase::kReady && is_statement) {
     if (draining_) Send(request.stream, Refuse(Code::kOverloaded, "The node is shutting down"));
     if (!draining_) scope_.Spawn(Serve(std::move(request)));
   } else if (opcode == Opcode::kOptions) {
     Send(request.stream, EncodeSupported());
   } else if (phase_ == Phase::kNew && opcode == Opcode::kStartup) {
-    co_return StartUp(request);
+    const CqlStatus started = StartUp(request);
+    if (!started) Send(request.stream, std::unexpected(started.error()));
   } else if (phase_ == Phase::kAuthenticating && opcode == Opcode::kAuthResponse) {
     CqlResult<Envelope> response = co_await Authenticate(&request);
     Send(request.stream, std::move(response));
   } else if (phase_ == Phase::kReady && opcode == Opcode::kRegister) {
     Send(request.stream, Register(request));
   } else {
-    co_return Refuse(Code::kProtocol, "Unexpected message with opcode {}",
-                     static_cast<int>(opcode));
+    const auto unexpected =
+        Refuse(Code::kProtocol, "Unexpected message with opcode {}", static_cast<int>(opcode));
+    if (phase_ == Phase::kNew) co_return unexpected;
+    Send(request.stream, unexpected);
   }
   co_return CqlStatus();
 }
@@ -226,8 +231,10 @@ Task<CqlStatus> Connection::ReadRequests() {
       continue;
     }
     CountInput();
-    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > kLargeRequestBytes) {
-      co_return Refuse(Code::kOverloaded, "Too many large requests are arriving at once");
+    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > kLargeRequestBytes &&
+        framing_.RefuseArriving({.code = Code::kOverloaded,
+                                 .message = "Too many large requests are arriving at once"})) {
+      continue;
     }
     const Result<std::size_t> read = co_await stream_->Read(buffer);
     if (!read || *read == 0) co_return CqlStatus();

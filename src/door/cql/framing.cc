@@ -4,6 +4,7 @@
 #include <snappy.h>
 #include <zlib.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coding.h"
@@ -64,18 +65,42 @@ std::optional<std::string> Lz4Decompress(std::string_view block, std::size_t siz
   return std::cmp_equal(made, size) ? std::optional(std::move(plain)) : std::nullopt;
 }
 
-std::optional<std::string> Decompress(Compression compression, std::string_view body,
-                                      std::size_t bytes_max) {
+CqlStatus CheckLength(std::size_t length, std::size_t bytes_max) {
+  if (length <= bytes_max) return {};
+  return Refuse(Code::kInvalid, "Request is too big: length {} exceeds maximum allowed length {}",
+                length, bytes_max);
+}
+
+CqlStatus CheckHeader(std::uint8_t version, std::uint8_t connection_version, std::int32_t length,
+                      std::size_t bytes_max) {
+  if (version < kVersionMin || version > kVersionMax) {
+    // Drivers look for the first words, and then try a lower version.
+    return Refuse(
+        Code::kProtocol,
+        "Invalid or unsupported protocol version ({}); supported versions are (4/v4, 5/v5)",
+        version);
+  }
+  if (version != connection_version)
+    return Refuse(Code::kProtocol, "Invalid message version {} on a connection of version {}",
+                  version, connection_version);
+  if (length < 0) return Refuse(Code::kProtocol, "Invalid length {} of a message", length);
+  return CheckLength(static_cast<std::size_t>(length), bytes_max);
+}
+
+CqlResult<std::string> Decompress(Compression compression, std::string_view body,
+                                  std::size_t bytes_max) {
   std::size_t size = 0;
   if (compression == Compression::kLz4 && body.size() >= 4) {
     size = static_cast<std::uint32_t>(BodyReader(body).Int());
-    return size > bytes_max ? std::nullopt : Lz4Decompress(body.substr(4), size);
+    COT_TRY(CheckLength(size, bytes_max));
+    if (auto plain = Lz4Decompress(body.substr(4), size)) return std::move(*plain);
+  } else if (compression == Compression::kSnappy &&
+             snappy::GetUncompressedLength(body.data(), body.size(), &size)) {
+    COT_TRY(CheckLength(size, bytes_max));
+    std::string plain;
+    if (snappy::Uncompress(body.data(), body.size(), &plain)) return plain;
   }
-  std::string plain;
-  const bool valid = compression == Compression::kSnappy &&
-                     snappy::GetUncompressedLength(body.data(), body.size(), &size) &&
-                     size <= bytes_max && snappy::Uncompress(body.data(), body.size(), &plain);
-  return valid ? std::optional(std::move(plain)) : std::nullopt;
+  return Refuse(Code::kProtocol, "The message cannot be decompressed");
 }
 
 std::string Compress(Compression compression, std::string_view body) {
@@ -107,10 +132,27 @@ void Framing::Feed(std::string_view bytes) { input_.Add(bytes); }
 
 void Framing::Start(Compression compression) {
   compression_ = compression;
+  started_ = true;
   segmented_ = version_ >= 5;
 }
 
+bool Framing::RefuseArriving(CqlError refusal) {
+  if (arriving_bytes_ == 0 || refusal_) return false;
+  refusal_ = std::move(refusal);
+  return true;
+}
+
+// The response waits for the end of the request, since drivers expect none while they still write.
+std::optional<Envelope> Framing::SkipRefused(Buffer& from) {
+  const std::size_t skipped = std::min(arriving_bytes_, from.rest().size());
+  from.Consume(skipped);
+  arriving_bytes_ -= skipped;
+  if (arriving_bytes_ > 0) return std::nullopt;
+  return Envelope{.stream = stream_, .refusal = std::exchange(refusal_, std::nullopt)};
+}
+
 CqlResult<std::optional<Envelope>> Framing::TakeEnvelope(Buffer& from, std::size_t body_bytes_max) {
+  if (refusal_) return SkipRefused(from);
   BodyReader in(from.rest());
   const std::uint8_t version = in.Byte();
   Envelope envelope{.flags = in.Byte(),
@@ -119,29 +161,30 @@ CqlResult<std::optional<Envelope>> Framing::TakeEnvelope(Buffer& from, std::size
   // The header of versions 1 and 2 is one byte shorter.
   if (from.rest().size() < (version < 3 ? kHeaderBytes - 1 : kHeaderBytes)) return std::nullopt;
   stream_ = envelope.stream;
-  if (version < kVersionMin || version > kVersionMax) {
-    if (version == 3) version_ = version;  // such a driver can read only its own version
-    // Drivers look for the first words, and then try a lower version.
-    return Refuse(
-        Code::kProtocol,
-        "Invalid or unsupported protocol version ({}); supported versions are (4/v4, 5/v5)",
-        version);
+  // A driver of version 3 can read only its own version.
+  if (version_ == 0 && version >= 3 && version <= kVersionMax) version_ = version;
+  const std::int32_t length = in.Int();
+  const auto size = static_cast<std::size_t>(length);
+  CqlStatus readable = CheckHeader(version, version_, length, body_bytes_max);
+  // Without a length that can be trusted, the next request cannot be found.
+  if (!readable && (!started_ || version < 3 || length < 0))
+    return std::unexpected(std::move(readable.error()));
+  arriving_bytes_ = kHeaderBytes + size;
+  if (!readable) {
+    refusal_ = std::move(readable.error());
+    return SkipRefused(from);
   }
-  if (version_ == 0) version_ = version;
-  if (version != version_)
-    return Refuse(Code::kProtocol, "Invalid message version {} on a connection of version {}",
-                  version, version_);
-  const auto size = static_cast<std::uint32_t>(in.Int());
-  if (size > body_bytes_max)
-    return Refuse(Code::kProtocol,
-                  "Request is too big: length {} exceeds maximum allowed length {}", size,
-                  body_bytes_max);
   const std::string_view body = in.Take(size);
   if (!in.ok()) return std::nullopt;
-  if ((envelope.flags & kCompressedFlag) != 0 && !segmented_) {
-    std::optional<std::string> plain = Decompress(compression_, body, body_bytes_max);
-    if (!plain) return Refuse(Code::kProtocol, "The message cannot be decompressed, or is too big");
-    envelope.body = std::move(*plain);
+  arriving_bytes_ = 0;
+  if ((envelope.flags & kCompressedFlag) != 0 && !segmented_ &&
+      compression_ != Compression::kNone) {
+    CqlResult<std::string> plain = Decompress(compression_, body, body_bytes_max);
+    if (plain) {
+      envelope.body = std::move(*plain);
+    } else {
+      envelope.refusal = std::move(plain.error());
+    }
   } else {
     envelope.body = body;
   }

@@ -44,6 +44,8 @@ struct Envelope {
   std::int16_t stream = 0;
   Opcode opcode = Opcode::kError;
   std::string body{};
+  /// Of a request that cannot be read: its response. Its body is dropped.
+  std::optional<CqlError> refusal{};
 };
 
 enum class Compression : std::uint8_t { kNone, kLz4, kSnappy };
@@ -53,8 +55,11 @@ enum class Compression : std::uint8_t { kNone, kLz4, kSnappy };
 class Framing {
  public:
   void Feed(std::string_view bytes);
-  /// nullopt: more bytes are needed. After an error, kProtocol, the connection must end.
+  /// nullopt: more bytes are needed. After an error the connection must end.
   CqlResult<std::optional<Envelope>> Next(std::size_t body_bytes_max);
+  /// Drops the request whose body is arriving. Next returns it with this refusal once all of it has
+  /// passed. False: there is no such request.
+  bool RefuseArriving(CqlError refusal);
   void Append(std::string& out, const Envelope& response) const;
 
   /// Takes effect after the response to STARTUP.
@@ -76,6 +81,8 @@ class Framing {
   };
 
   CqlResult<std::optional<Envelope>> TakeEnvelope(Buffer& from, std::size_t body_bytes_max);
+  /// nullopt: more bytes of the refused request will come.
+  std::optional<Envelope> SkipRefused(Buffer& from);
   /// False: more bytes are needed.
   CqlResult<bool> TakeSegment();
   void AppendSegment(std::string& out, std::string_view payload, bool self_contained) const;
@@ -85,7 +92,10 @@ class Framing {
   std::uint8_t version_ = 0;
   std::int16_t stream_ = 0;
   Compression compression_ = Compression::kNone;
+  bool started_ = false;
   bool segmented_ = false;
+  std::size_t arriving_bytes_ = 0;  // of the incomplete envelope at the front, less what is skipped
+  std::optional<CqlError> refusal_;  // of that envelope
 };
 
 }  // namespace coterie::door::cql

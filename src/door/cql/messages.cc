@@ -80,6 +80,7 @@ void ReadOptions(BodyReader& in, std::uint8_t version, DecodedRequest& decoded) 
   if ((flags & kHasPagingState) != 0) options.paging_state = in.Bytes();
   if ((flags & kHasSerialConsistency) != 0) options.serial_consistency = ReadConsistency(in);
   if ((flags & kHasTimestamp) != 0) options.timestamp = in.Long();
+  if (options.timestamp == INT64_MIN) in.Fail();
   if ((flags & kHasKeyspace) != 0) options.keyspace = in.String();
   if ((flags & kHasNow) != 0) options.now_s = static_cast<std::uint32_t>(in.Int());
 }
@@ -164,7 +165,9 @@ CqlResult<DecodedRequest> DecodeRequest(const Envelope& envelope, std::uint8_t v
     std::size_t values = 0;
     for (int count = in.Short(); count > 0 && in.ok(); --count) {
       Statement& statement = request.statements.emplace_back();
-      statement.is_prepared = in.Byte() != 0;
+      const std::uint8_t kind = in.Byte();
+      if (kind > 1) in.Fail();
+      statement.is_prepared = kind == 1;
       statement.text = statement.is_prepared ? in.String() : in.LongString();
       ReadValues(in, false, statement);
       values += statement.bindings.values.size();
