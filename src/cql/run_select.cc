@@ -116,6 +116,9 @@ class Scan {
       // A group cannot continue on the next page, and clients take an empty page for the end.
       if (paged_ && !plan_.aggregates_rows() && page_.size() > 0 && world.Now() >= late) EndPage();
       co_await runtime::Yield(world.executor());
+      // A scan can take minutes, and must not outlast its permission.
+      if (!plan_.keyspace->is_system)
+        COT_CO_TRY(call_.Authorize(access::kRead, plan_.keyspace->stored_name, plan_.table->name));
     }
     Response response{.kind = Response::Kind::kRows,
                       .columns = plan_.columns,

@@ -73,8 +73,19 @@ CqlResult<WriteBatch> BatchOf(const Call& call, const Request& request) {
 
 }  // namespace
 
+CqlStatus Session::CheckLogin() const {
+  node::AccessControl* const control = engine_.host().access;
+  if (control == nullptr || !control->on() || trusted_) return {};
+  if (identity_ && control->RightsOf(*identity_) != nullptr &&
+      control->RedisRulesOf(*identity_).empty()) {
+    return {};
+  }
+  return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
+}
+
 Task<CqlResult<PreparedPtr>> Session::Prepare(std::string text,
                                               std::optional<std::string> keyspace) {
+  COT_CO_TRY(CheckLogin());
   if (text.size() > kPreparedTextBytesMax)
     co_return Invalid("A prepared statement may have at most 1 MiB");
   const std::string in = keyspace.value_or(keyspace_);
@@ -147,11 +158,7 @@ Task<CqlResult<Response>> Session::Run(Request* request) {
   const Call call{engine_,          identity_, client_,
                   request->options, keyspace,  engine_.tables().NextTimestamp(),
                   trusted_};
-  if (node::AccessControl* const access = engine_.host().access;
-      access != nullptr && access->on() && !trusted_ &&
-      (!identity_ || access->RightsOf(*identity_) == nullptr)) {
-    co_return Refuse(Code::kUnauthorized, "You have not logged in, or must log in again");
-  }
+  COT_CO_TRY(CheckLogin());
   for (int attempt = 1;; ++attempt) {
     const std::shared_ptr<const Catalog> catalog = engine_.catalog();
     CqlResult<Response> response = co_await Attempt(&call, request);

@@ -34,6 +34,8 @@ class Session {
   void LogIn(node::Identity identity) { identity_ = std::move(identity); }
   /// For the node's own statements, which need no permission.
   void Trust() { trusted_ = true; }
+  /// Error kUnauthorized: the client has not logged in, or its login no longer holds.
+  CqlStatus CheckLogin() const;
   runtime::Task<CqlResult<PreparedPtr>> Prepare(std::string text,
                                                 std::optional<std::string> keyspace);
   /// `request` outlives the task.

@@ -64,7 +64,10 @@ void Connection::Send(std::int16_t stream, CqlResult<Envelope> response) {
 }
 
 void Connection::Notify(std::string_view type, const Envelope& event) {
-  if (events_.contains(type) && out_.unsent() < kEventBacklogMax) Send(event.stream, event);
+  if (!events_.contains(type)) return;
+  // Closing makes a driver log in again. Without events it would keep an old schema unawares.
+  if (!session_.CheckLogin()) return Close();
+  if (out_.unsent() < kEventBacklogMax) Send(event.stream, event);
 }
 
 CqlStatus Connection::StartUp(const Envelope& request) {
@@ -119,6 +122,7 @@ Task<CqlResult<Envelope>> Connection::Authenticate(const Envelope* request) {
 }
 
 CqlResult<Envelope> Connection::Register(const Envelope& request) {
+  COT_TRY(session_.CheckLogin());
   COT_ASSIGN(const std::vector<std::string> types, DecodeRegister(request));
   events_.insert(types.begin(), types.end());
   door_.registered_[number_] = this;

@@ -25,7 +25,8 @@ class Connection final : public net::StreamServer::Connection {
   void Drain() override;
   void Close() override { stream_->Close(); }
 
-  /// Sends an event if the client has registered for its type.
+  /// Sends an event if the client has registered for its type, or closes the connection if its
+  /// login no longer holds.
   void Notify(std::string_view type, const Envelope& event);
 
  private:
