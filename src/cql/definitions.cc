@@ -36,6 +36,22 @@ Response Changed(SchemaChange change) {
   return {.kind = Response::Kind::kSchemaChange, .change = std::move(change)};
 }
 
+/// A change of a table or of its indexes needs a permission on that table, and any other change one
+/// on the whole keyspace. `keyspace` null: it does not exist.
+CqlStatus AuthorizeDefinition(const Call& call, const Definition& definition,
+                              const Keyspace* keyspace) {
+  const bool creates = definition.action == Action::kCreate;
+  std::string_view table;
+  if (definition.object == (creates ? Definition::Object::kIndex : Definition::Object::kTable)) {
+    table = definition.name.name;
+  } else if (definition.object == Definition::Object::kIndex && keyspace != nullptr) {
+    if (const Table* const indexed = keyspace->FindIndexed(definition.name.name))
+      table = indexed->name;
+  }
+  return call.Authorize(definition.action == Action::kTruncate ? access::kWrite : access::kAdmin,
+                        StoredName(call.KeyspaceOf(definition.name)), table);
+}
+
 /// Applies `edit` to the newest schema of a keyspace, again if another change came first.
 using Edit = std::function<CqlResult<SchemaChange>(Keyspace&)>;
 Task<CqlResult<SchemaChange>> ChangeSchema(Engine* engine, std::string name, Edit edit) {
@@ -191,7 +207,11 @@ Task<CqlResult<Response>> DefineInKeyspace(const Call* call, const Definition* d
   // A replica that missed it would go on taking writes for the old table.
   if (truncates && !engine.tables().ReachesAllNodes())
     co_return Refuse(Code::kTruncate, "TRUNCATE needs all nodes to be up");
-  const Edit edit = [definition](Keyspace& keyspace) { return Define(keyspace, *definition); };
+  const Edit edit = [call, definition](Keyspace& keyspace) -> CqlResult<SchemaChange> {
+    // In the newest schema an index may belong to another table.
+    COT_TRY(AuthorizeDefinition(*call, *definition, &keyspace));
+    return Define(keyspace, *definition);
+  };
   COT_CO_ASSIGN(SchemaChange change, co_await ChangeSchema(&engine, name, edit));
   const Status agreed = co_await engine.tables().AwaitSchema(
       StoredName(name), truncates,
@@ -224,11 +244,7 @@ Task<CqlResult<Response>> RunDefinition(const Call* call, const Definition* defi
       known != nullptr && known->is_system) {
     co_return Refuse(Code::kUnauthorized, "System keyspace '{}' is not user-modifiable", name);
   }
-  const bool of_table =
-      definition->object == Definition::Object::kTable && definition->action != Action::kCreate;
-  COT_CO_TRY(
-      call->Authorize(definition->action == Action::kTruncate ? access::kWrite : access::kAdmin,
-                      StoredName(name), of_table ? std::string_view(definition->name.name) : ""));
+  COT_CO_TRY(AuthorizeDefinition(*call, *definition, engine.catalog()->Find(name).get()));
   if (const Status newest =
           co_await engine.control().Newest(engine.world().Now() + kDefinitionTimeout);
       !newest) {

@@ -30,6 +30,13 @@ CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement) {
                                              : access::kWrite;
   }
   if (!statement.resource) return grant;
+  grant.keyspace = StoredName(call.KeyspaceOf(*statement.resource));
+  if (!statement.resource->name.empty()) grant.keys = access::OneKey(statement.resource->name);
+  return grant;
+}
+
+CqlStatus CheckResource(const Call& call, const Access& statement) {
+  if (!statement.resource) return {};
   COT_ASSIGN(const KeyspacePtr keyspace,
              call.engine.catalog()->Get(call.KeyspaceOf(*statement.resource)));
   const std::string& table = statement.resource->name;
@@ -37,9 +44,32 @@ CqlResult<access::Grant> GrantOf(const Call& call, const Access& statement) {
     return Invalid("Every user can read the system keyspaces, and none can change them");
   if (!table.empty() && !keyspace->tables.contains(table))
     return Unknown("table {} does not exist", table);
-  grant.keyspace = keyspace->stored_name;
-  if (!table.empty()) grant.keys = access::OneKey(table);
-  return grant;
+  return {};
+}
+
+std::string ResourceText(const access::Grant& grant) {
+  if (grant.keyspace == access::kEveryKeyspace) return "<all keyspaces>";
+  const std::string keyspace = KeyspaceName(grant.keyspace);
+  return grant.keys == access::AllKeys() ? fmt::format("<keyspace {}>", keyspace)
+                                         : fmt::format("<table {}.{}>", keyspace, grant.keys.begin);
+}
+
+/// Cassandra's response to a REVOKE of what was not granted.
+Response NothingRevoked(const Access& statement, const access::Grant& grant) {
+  const std::string_view permissions = grant.access == access::kRead    ? "SELECT"
+                                       : grant.access == access::kWrite ? "MODIFY"
+                                                                        : "these permissions";
+  Response response;
+  response.warnings.push_back(fmt::format("Role '{}' was not granted {} on {}", statement.role,
+                                          permissions, ResourceText(grant)));
+  return response;
+}
+
+/// Coterie's roles have only users as members, and a user is no role.
+bool NestsRoles(const Users& users, const Access& statement, Refusal refusal) {
+  return statement.action == Action::kGrantRole &&
+         ((refusal == Refusal::kNoUser && users.roles.contains(statement.role)) ||
+          (refusal == Refusal::kNoRole && users.Find(statement.granted) != nullptr));
 }
 
 Refusal SetSuperuser(Users& users, const std::string& user, bool superuser) {
@@ -85,10 +115,8 @@ Refusal EditUsers(Users& users, const Access& statement,
       return access::RevokeRole(users, statement.role, statement.granted);
     case Action::kGrant:
       return access::AddGrant(users, holder, grant);
-    case Action::kRevoke: {
-      const Refusal refusal = access::RemoveGrant(users, holder, grant);
-      return refusal == Refusal::kNotGranted ? Refusal::kNone : refusal;
-    }
+    case Action::kRevoke:
+      return access::RemoveGrant(users, holder, grant);
     default:
       return EditRole(users, statement, password);
   }
@@ -141,10 +169,7 @@ Response ListPermissions(const Catalog& catalog, const Users& users, const Acces
           everywhere || (grant.keyspace == wanted.keyspace && (whole || grant.keys == wanted.keys));
       if ((!everywhere && catalog.Find(keyspace) == nullptr) || (statement.resource && !covers))
         continue;
-      const std::string resource = everywhere ? "<all keyspaces>"
-                                   : whole
-                                       ? fmt::format("<keyspace {}>", keyspace)
-                                       : fmt::format("<table {}.{}>", keyspace, grant.keys.begin);
+      const std::string resource = ResourceText(grant);
       const auto list = [&](access::Access access, std::initializer_list<const char*> permissions) {
         for (const char* const permission : permissions) {
           if ((grant.access & wanted.access & access) != 0)
@@ -177,6 +202,8 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
   if (!is_own || !(lists || sets_password))
     COT_CO_TRY(call->Authorize(access::kAdmin, access::kEveryKeyspace, ""));
   COT_CO_ASSIGN(const access::Grant grant, GrantOf(*call, *statement));
+  // A grant outlives its table, and must stay revocable.
+  if (statement->action != Action::kRevoke) COT_CO_TRY(CheckResource(*call, *statement));
   if (lists) {
     const Users& users = control->users();
     if (!statement->role.empty() && users.Find(statement->role) == nullptr &&
@@ -196,6 +223,13 @@ Task<CqlResult<Response>> RunAccess(const Call* call, const Access* statement) {
     co_return Refuse(
         changed.error().outcome == Outcome::kUnknown ? Code::kServerError : Code::kOverloaded, "{}",
         Describe(changed.error()));
+  if (*changed == Refusal::kNotGranted) {
+    COT_CO_TRY(CheckResource(*call, *statement));
+    co_return NothingRevoked(*statement, grant);
+  }
+  if (NestsRoles(control->users(), *statement, *changed))
+    co_return Invalid(
+        "Coterie does not support nested roles; grant a role without LOGIN to a user");
   if (*changed != Refusal::kNone)
     co_return Invalid("{}: {}", statement->role, access::TextOf(*changed));
   constexpr std::string_view kActions[] = {"create role", "alter role", "drop role", "grant role",

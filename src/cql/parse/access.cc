@@ -1,6 +1,7 @@
 // Statements about roles and permissions.
 #include <algorithm>
 
+#include "base/contains.h"
 #include "cql/parse/parser.h"
 
 namespace coterie::cql {
@@ -23,6 +24,10 @@ void Parser::ParseRoleOptions(Access& access, bool is_user) {
     do {
       if (Is("hashed")) FailUnsupported("HASHED PASSWORD");
       if (Is("options") || Is("access")) FailUnsupported("the role options OPTIONS and ACCESS");
+      if ((Is("password") && access.password) || (Is("login") && access.login && !is_user) ||
+          (Is("superuser") && access.superuser)) {
+        Fail(Code::kSyntax, "Multiple definitions for one option of a role");
+      }
       if (Accept("password")) {
         if (!is_user) Expect("=");
         if (Peek().kind != Token::Kind::kString) FailExpecting("a string");
@@ -66,6 +71,11 @@ void Parser::ParsePermissions(Access& access) {
 
 void Parser::ParseResource(Access& access) {
   if (Accept({"all", "keyspaces"})) return;
+  // It is stored as a grant on the keyspace, with which ALL could drop the keyspace itself.
+  if (Is("all") && Is("tables", 1) && access.action == Access::Action::kGrant &&
+      RangeContains(access.permissions, std::string("all"))) {
+    FailUnsupported("GRANT ALL ON ALL TABLES IN KEYSPACE");
+  }
   if (Accept("keyspace") || Accept({"all", "tables", "in", "keyspace"})) {
     access.resource = ast::Name{.keyspace = Identifier()};
     return;
@@ -75,6 +85,8 @@ void Parser::ParseResource(Access& access) {
   }
   if (!Accept("table")) Accept("columnfamily");
   access.resource = ParseName();
+  // An empty name stands for the whole keyspace.
+  if (access.resource->name.empty()) FailExpecting("the name of a table");
 }
 
 Access Parser::ParseGrant() {
