@@ -84,9 +84,12 @@ void Parser::ParseIndex(Definition& definition) {
       {"keys", ast::IndexTarget::kKeys},
       {"entries", ast::IndexTarget::kEntries},
       {"full", ast::IndexTarget::kFull}};
-  if (!Is("on")) definition.index = ParseName().name;
+  const ast::Name index = Is("on") ? ast::Name() : ParseName();
+  definition.index = index.name;
   Expect("on");
   definition.name = ParseName();
+  if (!index.keyspace.empty() && index.keyspace != definition.name.keyspace)
+    Fail(Code::kSyntax, "An index is in the keyspace of its table, so its name takes no keyspace");
   Expect("(");
   for (const auto& [word, target] : kTargets) {
     if (Accept({word, "("})) definition.index_target = target;

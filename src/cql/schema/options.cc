@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/contains.h"
+#include "base/user_text.h"
 #include "cql/types/text.h"
 #include "placement/data_centers.h"
 
@@ -47,6 +49,37 @@ Map Completed(std::string_view option, Map map) {
     map.try_emplace("chunk_length_in_kb", "16");
   }
   return map;
+}
+
+/// Options that only tune Cassandra's storage engine change no result, and are accepted. Values
+/// that ask for more, such as a class that encrypts, are refused.
+CqlStatus CheckSupported(const std::string& name, const ast::Option& option) {
+  constexpr std::string_view kClasses[] = {
+      "org.apache.cassandra.db.compaction.DateTieredCompactionStrategy",
+      "org.apache.cassandra.db.compaction.LeveledCompactionStrategy",
+      "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy",
+      "org.apache.cassandra.db.compaction.TimeWindowCompactionStrategy",
+      "org.apache.cassandra.db.compaction.UnifiedCompactionStrategy",
+      "org.apache.cassandra.io.compress.DeflateCompressor",
+      "org.apache.cassandra.io.compress.LZ4Compressor",
+      "org.apache.cassandra.io.compress.NoopCompressor",
+      "org.apache.cassandra.io.compress.SnappyCompressor",
+      "org.apache.cassandra.io.compress.ZstdCompressor"};
+  const std::string text = user_text::Lowercase(option.text);
+  if (name == "cdc" && text == "true")
+    return Invalid("Coterie does not support cdc = true; read the keyspace's change feed instead");
+  if (name == "extensions" && !option.map->empty())
+    return Invalid("Coterie does not support table extensions");
+  if ((name == "read_repair" && text != "blocking" && text != "none") ||
+      (name == "memtable" && text != "default" && text != "skiplist" && text != "trie")) {
+    return Refuse(Code::kConfiguration, "Invalid value {} for option '{}'", option.text, name);
+  }
+  if ((name == "compaction" || name == "compression") && option.map->contains("class")) {
+    const std::string_view given = option.map->at("class");
+    if (!RangeContains(kClasses, given))
+      return Refuse(Code::kConfiguration, "Coterie does not support the {} class {}", name, given);
+  }
+  return {};
 }
 
 CqlResult<std::uint32_t> ParseFactor(const std::string& text) {
@@ -146,6 +179,7 @@ CqlStatus SetOptions(Table& table, const ast::Options& options) {
       }
       option.text = ScalarToText({info->type}, *value);
     }
+    COT_TRY(CheckSupported(name, option));
     table.options[name] = std::move(option);
   }
   const std::int64_t ttl = IntegerOption(table, "default_time_to_live");
