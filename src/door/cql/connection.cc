@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/knob.h"
 #include "base/user_text.h"
 #include "base/utf8.h"
 #include "door/cql/messages.h"
@@ -12,18 +13,19 @@ namespace {
 
 using runtime::Task;
 
-constexpr std::size_t kReadBytes = 32u << 10;
+constexpr Knob kReadBytes("cql_read_bytes", 32u << 10, 32);
 /// Of a message before the client has logged in.
 constexpr std::size_t kGreetingBytesMax = 64u << 10;
 // Beyond these the connection is not read until some of its requests end.
-constexpr std::size_t kRunningMax = 512;
-constexpr std::size_t kRunningBytesMax = 16u << 20;
-constexpr std::size_t kUnsentBytesMax = 1u << 20;
+constexpr Knob kRunningMax("cql_running_requests", 512, 4);
+constexpr Knob kRunningBytesMax("cql_running_bytes", 16u << 20, 1024);
+constexpr Knob kUnsentBytesMax("cql_unsent_bytes", 1u << 20, 1024);
 /// Of all connections of a reactor.
 constexpr std::size_t kInputBytesMax = 256u << 20;
+constexpr std::size_t kLargeRequestBytes = 128u << 10;
 /// A client that leaves this much unread gets no more events.
 constexpr std::size_t kEventBacklogMax = 16u << 20;
-constexpr int kRequestsPerTurn = 64;
+constexpr Knob kRequestsPerTurn("cql_requests_per_turn", 64);
 constexpr std::size_t kSlowTextBytesMax = 1024;
 
 }  // namespace
@@ -62,7 +64,10 @@ void Connection::Send(std::int16_t stream, CqlResult<Envelope> response) {
 }
 
 void Connection::Notify(std::string_view type, const Envelope& event) {
-  if (events_.contains(type) && out_.unsent() < kEventBacklogMax) Send(event.stream, event);
+  if (!events_.contains(type)) return;
+  // Closing makes a driver log in again. Without events it would keep an old schema unawares.
+  if (!session_.CheckLogin()) return Close();
+  if (out_.unsent() < kEventBacklogMax) Send(event.stream, event);
 }
 
 CqlStatus Connection::StartUp(const Envelope& request) {
@@ -117,6 +122,7 @@ Task<CqlResult<Envelope>> Connection::Authenticate(const Envelope* request) {
 }
 
 CqlResult<Envelope> Connection::Register(const Envelope& request) {
+  COT_TRY(session_.CheckLogin());
   COT_ASSIGN(const std::vector<std::string> types, DecodeRegister(request));
   events_.insert(types.begin(), types.end());
   door_.registered_[number_] = this;
@@ -189,42 +195,50 @@ Task<CqlStatus> Connection::Dispatch(Envelope request) {
   const Opcode opcode = request.opcode;
   const bool is_statement = opcode == Opcode::kQuery || opcode == Opcode::kPrepare ||
                             opcode == Opcode::kExecute || opcode == Opcode::kBatch;
-  if (phase_ == Phase::kReady && is_statement) {
+  if (request.refusal) {
+    Send(request.stream, std::unexpected(std::move(*request.refusal)));
+  } else if (phase_ == Phase::kReady && is_statement) {
     if (draining_) Send(request.stream, Refuse(Code::kOverloaded, "The node is shutting down"));
     if (!draining_) scope_.Spawn(Serve(std::move(request)));
   } else if (opcode == Opcode::kOptions) {
     Send(request.stream, EncodeSupported());
   } else if (phase_ == Phase::kNew && opcode == Opcode::kStartup) {
-    co_return StartUp(request);
+    const CqlStatus started = StartUp(request);
+    if (!started) Send(request.stream, std::unexpected(started.error()));
   } else if (phase_ == Phase::kAuthenticating && opcode == Opcode::kAuthResponse) {
     CqlResult<Envelope> response = co_await Authenticate(&request);
     Send(request.stream, std::move(response));
   } else if (phase_ == Phase::kReady && opcode == Opcode::kRegister) {
     Send(request.stream, Register(request));
   } else {
-    co_return Refuse(Code::kProtocol, "Unexpected message with opcode {}",
-                     static_cast<int>(opcode));
+    const auto unexpected =
+        Refuse(Code::kProtocol, "Unexpected message with opcode {}", static_cast<int>(opcode));
+    if (phase_ == Phase::kNew) co_return unexpected;
+    Send(request.stream, unexpected);
   }
   co_return CqlStatus();
 }
 
 Task<CqlStatus> Connection::ReadRequests() {
-  std::vector<char> buffer(kReadBytes);
-  for (int taken = 1;; ++taken) {
+  std::vector<char> buffer(kReadBytes.value());
+  for (std::size_t taken = 1;; ++taken) {
     COT_CO_ASSIGN(std::optional<Envelope> request,
                   framing_.Next(phase_ == Phase::kReady ? kBodyBytesMax : kGreetingBytesMax));
     if (request) {
       COT_CO_TRY(co_await Dispatch(std::move(*request)));
-      while (running_ >= kRunningMax || running_bytes_ >= kRunningBytesMax)
+      while (running_ >= kRunningMax.value() || running_bytes_ >= kRunningBytesMax.value())
         co_await finished_.Wait();
-      if (out_.unsent() > kUnsentBytesMax && !co_await out_.Drained(kUnsentBytesMax))
+      if (out_.unsent() > kUnsentBytesMax.value() &&
+          !co_await out_.Drained(kUnsentBytesMax.value()))
         co_return CqlStatus();
-      if (taken % kRequestsPerTurn == 0) co_await runtime::Yield(world_.executor());
+      if (taken % kRequestsPerTurn.value() == 0) co_await runtime::Yield(world_.executor());
       continue;
     }
     CountInput();
-    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > 4 * kReadBytes) {
-      co_return Refuse(Code::kOverloaded, "Too many large requests are arriving at once");
+    if (door_.input_bytes_ > kInputBytesMax && framing_.buffered() > kLargeRequestBytes &&
+        framing_.RefuseArriving({.code = Code::kOverloaded,
+                                 .message = "Too many large requests are arriving at once"})) {
+      continue;
     }
     const Result<std::size_t> read = co_await stream_->Read(buffer);
     if (!read || *read == 0) co_return CqlStatus();
