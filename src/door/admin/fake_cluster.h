@@ -86,6 +86,10 @@ class FakeLeaderless final : public node::Kind, public node::Cells {
                                 std::uint32_t, Instant) override {
     co_return Ok();
   }
+  runtime::Task<Status> RefreshForWrite(ShardId, std::vector<std::string>, std::uint32_t,
+                                        Instant) override {
+    co_return Ok();
+  }
   clock::HybridTime StableTime(const placement::Shard&) const override { return {}; }
   runtime::Task<Result<std::vector<node::ShardDigest>>> Digests(const placement::Keyspace&,
                                                                 Instant) override {
