@@ -14,7 +14,7 @@ coterie_library(coterie_sim_etcd
 coterie_test(sim_cluster_test
   SOURCES byzantine_test.cc cluster_test.cc expiry_test.cc expiry_scenario.cc full_disk_test.cc full_disk_scenario.cc queue_test.cc queue_scenario.cc
           primary_test.cc primary_scenario.cc session_test.cc session_scenario.cc
-          read_levels_test.cc read_levels_scenario.cc
+          quorum_writes_test.cc quorum_writes_scenario.cc read_levels_test.cc read_levels_scenario.cc
   DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 coterie_test(sim_ranges_test SOURCES ranges_test.cc DEPS coterie_sim_etcd coterie_runtime_sim_traps)
 # Without the traps, because its PBFT keyspace creates a signing key from real entropy.

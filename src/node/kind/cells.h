@@ -72,6 +72,11 @@ class Cells {
   virtual runtime::Task<Status> Refresh(const placement::Keyspace& keyspace,
                                         const placement::Shard& shard, std::string key,
                                         std::uint32_t read, Instant deadline) = 0;
+  /// Refresh before an edit of `keys`; no keys: of any in the shard. It exchanges mutations, not
+  /// objects, so its cost does not grow with a collection. Requires: the keyspace has no sites.
+  /// Errors (not applied): kTimedOut, kTooFewReplicas, kNotReplica.
+  virtual runtime::Task<Status> RefreshForWrite(ShardId shard, std::vector<std::string> keys,
+                                                std::uint32_t read, Instant deadline) = 0;
   /// Every mutation stamped before this time, by any replica, is applied here.
   virtual clock::HybridTime StableTime(const placement::Shard& shard) const = 0;
   /// The replica that StableTime waits for the most; 0: none.

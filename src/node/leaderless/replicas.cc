@@ -392,6 +392,11 @@ Task<Status> LeaderlessReplicas::Refresh(const placement::Keyspace& keyspace,
              : state_->Refresh(shard.id, std::move(key), read, deadline);
 }
 
+Task<Status> LeaderlessReplicas::RefreshForWrite(ShardId shard, std::vector<std::string> keys,
+                                                 std::uint32_t read, Instant deadline) {
+  return state_->RefreshForWrite(shard, std::move(keys), read, deadline);
+}
+
 clock::HybridTime LeaderlessReplicas::StableTime(const placement::Shard& shard) const {
   const Slot* slot = state_->Find(shard.id);
   if (slot == nullptr || !slot->placed) return {};

@@ -111,6 +111,8 @@ class LeaderlessReplicas final : public Kind, public Cells, public SiteCopies {
   runtime::Task<Status> Acknowledged(WriteTicket ticket, Instant deadline) override;
   runtime::Task<Status> Refresh(const placement::Keyspace& keyspace, const placement::Shard& shard,
                                 std::string key, std::uint32_t read, Instant deadline) override;
+  runtime::Task<Status> RefreshForWrite(ShardId shard, std::vector<std::string> keys,
+                                        std::uint32_t read, Instant deadline) override;
   clock::HybridTime StableTime(const placement::Shard& shard) const override;
   NodeId StableWaitsFor(const placement::Shard& shard) const override;
   runtime::Task<Result<std::vector<ShardDigest>>> Digests(const placement::Keyspace& keyspace,

@@ -101,6 +101,7 @@ struct Slot {
   bool began_empty = false;  ///< when the journal's replay began
   bool purging = false;      ///< there may be more that can go
   bool repairing = false;
+  bool expiring = false;  ///< other replicas are being asked about expired keys
   bool reporting = false;
   std::size_t reachable = 0;  ///< failure domains, this replica's included
   Instant fewer_since{};      ///< they became fewer
@@ -345,6 +346,18 @@ struct LeaderlessReplicas::State {
   using Where = std::map<NodeId, std::vector<ShardId>>;
   Task<Result<std::vector<ShardDigest>>> Digests(Where where, Instant deadline);
 
+  // -- reading before a write (read_before_write.cc) ---------------------------------------------
+  Task<Status> RefreshForWrite(ShardId id, std::vector<std::string> keys, std::uint32_t read,
+                               Instant deadline);
+  /// Afterwards each of the two replicas has what the other had of the keys.
+  Task<Status> SyncKeys(ShardId id, const std::vector<std::string>* keys, NodeId node,
+                        Instant deadline);
+  /// The same by mutations. False: they did not suffice.
+  Task<Result<bool>> ExchangeMutations(ShardId id, leaderless::KeyRange range, NodeId node,
+                                       Instant deadline);
+  /// Afterwards this replica has all mutations that the other had.
+  Task<Status> PullShard(ShardId id, NodeId node);
+
   // -- the map (placement.cc) --------------------------------------------------------------------
   Slot* Find(ShardId shard);
   const Slot* Find(ShardId shard) const;
@@ -379,7 +392,9 @@ struct LeaderlessReplicas::State {
   Task<void> WriteBackLoop();
   Task<void> ScrubLoop();
   void Expire(Slot& slot);
-  void ExpireKey(Slot& slot, const std::string& key, bool owned);
+  bool IsDueHere(const Slot& slot, const std::string& key, bool owned);
+  Task<void> ExpireAfterReading(ShardId id, std::vector<std::string> keys, std::uint32_t read);
+  void ExpireKey(Slot& slot, const std::string& key);
   void Purge(Slot& slot);
   bool WriteBack();
   Task<Status> FlushEngine();

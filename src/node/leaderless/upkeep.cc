@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/leaderless/mutants.h"
 #include "node/leaderless/state.h"
 
 // What happens by the clock: links, accounts, expiry, purging, writing back, scrubbing.
@@ -11,6 +12,7 @@ namespace coterie::node {
 namespace {
 constexpr Duration kTick = 100ms;
 constexpr Duration kExpiryInterval = 250ms;
+constexpr Duration kExpiryReadTimeout = 5s;
 constexpr std::size_t kExpiredAtOnce = 64;
 constexpr std::size_t kPurgedAtOnce = 1000;
 constexpr Duration kWriteBackTick = 100ms;
@@ -88,18 +90,50 @@ void LeaderlessReplicas::State::Expire(Slot& slot) {
     if (remote.phase == placement::Phase::kActive) active.push_back(remote.node);
   }
   std::ranges::sort(active);
-  for (const std::string& key : store.Expired(slot.id, kExpiredAtOnce))
-    ExpireKey(slot, key, active[placement::KeyHash(key) % active.size()] == host.self);
+  std::vector<std::string> keys = store.Expired(slot.id, kExpiredAtOnce);
+  std::erase_if(keys, [&](const std::string& key) {
+    return !IsDueHere(slot, key, active[placement::KeyHash(key) % active.size()] == host.self);
+  });
+  if (keys.empty()) return;
+  const placement::ClusterMapPtr map = host.control.map();
+  const placement::Keyspace* const declared = map->Find(slot.keyspace);
+  if (declared == nullptr) return;
+  const keyspace::Promise& promise = declared->promise;
+  const bool overlap = promise.read > 1 && promise.read + promise.write > promise.replicas;
+  if (!overlap || slot.site || COT_LEADERLESS_MUTANT(kExpireWithoutReading)) {
+    for (const std::string& key : keys) ExpireKey(slot, key);
+  } else if (!slot.expiring) {
+    scope.Spawn(ExpireAfterReading(slot.id, std::move(keys), promise.read));
+  }
 }
 
-void LeaderlessReplicas::State::ExpireKey(Slot& slot, const std::string& key, bool owned) {
+bool LeaderlessReplicas::State::IsDueHere(const Slot& slot, const std::string& key, bool owned) {
   const cells::Store::Leaving leaving = store.LeavingOf(slot.id, key);
   // Whoever hid an object removes it, and knows what it had seen.
   const bool mine = owned && !leaving.hidden;
   const Duration patience = leaving.parts ? options.removal_patience : options.expiry_patience;
   const auto patience_ms = static_cast<std::uint64_t>(patience / std::chrono::milliseconds(1));
-  if (!mine && store.wall_ms() < leaving.since_ms + patience_ms) return;
-  if (leaving.parts) return RemoveInParts({slot.id, key, std::nullopt, {}, {}});
+  return mine || store.wall_ms() >= leaving.since_ms + patience_ms;
+}
+
+// A replica that missed an acknowledged PERSIST or EXPIRE would otherwise delete a live key.
+Task<void> LeaderlessReplicas::State::ExpireAfterReading(ShardId id, std::vector<std::string> keys,
+                                                         std::uint32_t read) {
+  if (Find(id) == nullptr) co_return;
+  const SlotFlag expiring(*this, *Find(id), &Slot::expiring);
+  const Status refreshed =
+      co_await RefreshForWrite(id, keys, read, world.Now() + kExpiryReadTimeout);
+  Slot* const slot = Find(id);
+  if (!refreshed || slot == nullptr || !slot->active() || stopping) co_return;
+  Turn();
+  for (const std::string& key : keys) {
+    if (store.TypeOf(id, key) == cells::ObjectType::kNone) ExpireKey(*slot, key);
+  }
+}
+
+void LeaderlessReplicas::State::ExpireKey(Slot& slot, const std::string& key) {
+  if (store.LeavingOf(slot.id, key).parts)
+    return RemoveInParts({slot.id, key, std::nullopt, {}, {}});
   placement::Keyspace keyspace;
   keyspace.promise.write = 1;
   placement::Shard shard;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <utility>
 
 #include "door/redis/convergent/call.h"
@@ -123,9 +124,28 @@ CellCommands::CellCommands(runtime::World& world, node::Cells& leaderless, Forwa
     : world_(world), leaderless_(leaderless), forwarder_(forwarder) {}
 
 bool CellCommands::Refreshes(const Context& context, Words words) {
-  if (context.keyspace->promise.read <= 1) return false;
-  if (context.command->id == CommandId::kCoterie) return IsWord(words[1], "siblings");
-  return (context.command->flags & kRead) != 0;
+  const keyspace::Promise& promise = context.keyspace->promise;
+  const Command& command = *context.command;
+  if (promise.read <= 1) return false;
+  if (command.id == CommandId::kCoterie && IsWord(words[1], "siblings")) return true;
+  if (Writes(command)) return ReadsBeforeWriting(promise, command, words);
+  return (command.flags & kRead) != 0 || command.id == CommandId::kObject;
+}
+
+bool CellCommands::ReadsBeforeWriting(const keyspace::Promise& promise, const Command& command,
+                                      Words words) {
+  const bool overlap = promise.read > 1 && promise.read + promise.write > promise.replicas;
+  if (!overlap || !Writes(command) || keyspace::HasSites(promise)) return false;
+  const bool assigns = command.id == CommandId::kSet || command.id == CommandId::kSetex ||
+                       command.id == CommandId::kPsetex || command.id == CommandId::kMset;
+  // Its timestamp alone decides what it replaces.
+  if (assigns && promise.conflict == keyspace::Conflict::kLww) {
+    const bool keeps_ttl =
+        command.id == CommandId::kSet && words.size() > 3 && IsWord(words[3], "keepttl");
+    if (!keeps_ttl) return false;
+  }
+  // What adds data takes effect on any state, so it must not need more replicas than W.
+  return (command.flags & kOom) == 0 || promise.read <= promise.write;
 }
 
 bool CellCommands::AllHere(const Context& context, Words words,
@@ -234,14 +254,25 @@ runtime::Task<std::string> CellCommands::ExecuteHere(Context context, OwnedWords
 
 runtime::Task<Status> CellCommands::Refresh(Context context, std::vector<std::string> keys) {
   std::vector<runtime::Task<Status>> tasks;
+  std::map<ShardId, std::vector<std::string>> written;
   for (std::string& key : keys) {
     const placement::Shard& shard = context.keyspace->ShardOf(key);
+    if ((context.command->flags & kWrite) != 0) {
+      written[shard.id].push_back(std::move(key));
+      continue;
+    }
     tasks.push_back(leaderless_.Refresh(*context.keyspace, shard, std::move(key),
                                         context.keyspace->promise.read, context.deadline));
+  }
+  for (auto& [shard, of_shard] : written) {
+    tasks.push_back(leaderless_.RefreshForWrite(shard, std::move(of_shard),
+                                                context.keyspace->promise.read, context.deadline));
   }
   std::vector<Status> done = co_await All(world_.executor(), std::move(tasks));
   for (const Status& status : done)
     if (!status) co_return status;
+  // Its client may have given up, and written a newer value through another node.
+  if (!written.empty() && world_.Now() >= context.deadline) co_return Fail(ErrorCode::kTimedOut);
   co_return Ok();
 }
 
@@ -257,7 +288,50 @@ std::optional<std::vector<std::string>> CellCommands::KeysToRefresh(const Reques
 }
 
 bool CellCommands::MayJoin(const Context& front, const Command& next) const {
-  return (front.command->flags & kRead) != 0 && (next.flags & kRead) != 0;
+  if ((front.command->flags & kRead) != 0) return (next.flags & kRead) != 0;
+  // Any other write would take effect as it begins, ahead of those that wait.
+  const keyspace::Promise& promise = front.keyspace->promise;
+  return (front.command->flags & kWrite) != 0 && ReadsBeforeWriting(promise, *front.command) &&
+         ReadsBeforeWriting(promise, next);
+}
+
+runtime::Task<std::vector<std::string>> CellCommands::WriteTogether(std::vector<Request> requests) {
+  std::vector<std::string> keys;
+  std::vector<bool> prepared;
+  for (const Request& request : requests) {
+    auto own = KeysToRefresh(request);
+    const auto& keyspace = *request.context.keyspace;
+    // A ticket is of one shard.
+    prepared.push_back(own && request.context.keyspace == requests.front().context.keyspace &&
+                       std::ranges::all_of(*own, [&](const std::string& key) {
+                         return keyspace.ShardOf(key).id == keyspace.ShardOf(own->front()).id;
+                       }));
+    if (prepared.back()) std::ranges::move(*own, std::back_inserter(keys));
+  }
+  const Status refreshed = co_await Refresh(requests.front().context, std::move(keys));
+  PipelineReplies pipeline;
+  std::vector<node::WriteTicket> tickets(requests.size());
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    if (pipeline.RefuseIfFull()) continue;
+    const Context& context = requests[i].context;
+    const auto views = ViewsOf(requests[i].words);
+    std::string reply;
+    if (prepared[i] && !refreshed) {
+      reply = Encoded(context, refreshed.error());
+    } else if (prepared[i] && KeysToRefresh(requests[i]) && !storage::WritersMustWait(world_)) {
+      Execute(context, views, reply, tickets[i]);  // no reply: it must wait
+    }
+    if (reply.empty()) reply = co_await Run(context, requests[i].words);
+    pipeline.Add(std::move(reply));
+  }
+  std::vector<std::string> replies = pipeline.Take();
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    if (leaderless_.IsAcknowledged(tickets[i])) continue;
+    const Context& context = requests[i].context;
+    const Status acknowledged = co_await leaderless_.Acknowledged(tickets[i], context.deadline);
+    if (!acknowledged) replies[i] = Encoded(context, acknowledged.error());
+  }
+  co_return replies;
 }
 
 runtime::Task<std::vector<std::string>> CellCommands::ReadTogether(std::vector<Request> requests) {
@@ -290,6 +364,10 @@ runtime::Task<std::vector<std::string>> CellCommands::ReadTogether(std::vector<R
 }
 
 runtime::Task<std::vector<std::string>> CellCommands::RunTogether(std::vector<Request> requests) {
+  if (Writes(*requests.front().context.command)) {
+    std::vector<std::string> written = co_await WriteTogether(std::move(requests));
+    co_return written;
+  }
   if (std::ranges::any_of(requests, ReadsFirst, &Request::context)) {
     std::vector<std::string> read = co_await ReadTogether(std::move(requests));
     co_return read;
@@ -314,10 +392,9 @@ runtime::Task<std::vector<std::string>> CellCommands::RunTogether(std::vector<Re
     } else if (prepared && KeysToRefresh(requests[i])) {  // its shards are still here
       node::WriteTicket none;
       const auto views = ViewsOf(requests[i].words);
-      Execute(context, views, reply, none);
-    } else {
-      reply = co_await Run(context, requests[i].words);
+      Execute(context, views, reply, none);  // no reply: the stored state is damaged
     }
+    if (reply.empty()) reply = co_await Run(context, requests[i].words);
     replies.Add(std::move(reply));
     if (prepared) ++next;
   }
@@ -339,6 +416,9 @@ runtime::Task<std::string> CellCommands::ExecuteFresh(Context context, OwnedWord
     }
     Status refreshed = co_await Refresh(context, std::move(keys));
     if (!refreshed) co_return Encoded(context, refreshed.error());
+    if (positions && !AllHere(context, views, *positions)) {
+      co_return Encoded(context, {ErrorCode::kNotReplica, Outcome::kNotApplied, "the shard moved"});
+    }
   }
   co_return co_await ExecuteHere(context, std::move(words));
 }

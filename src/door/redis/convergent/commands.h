@@ -32,7 +32,7 @@ class CellCommands final : public Executor {
   runtime::Task<std::string> Run(Context context, OwnedWords words) override;
   /// Commands about these keys, kExpectedMax of Store at most, are most likely begun next.
   void Expect(const Context& context, std::span<const std::string_view> keys);
-  /// Commands that only read may.
+  /// Reads may join reads, and writes that read first may join each other.
   bool MayJoin(const Context& front, const Command& next) const override;
   /// Other replicas are asked for all of their keys at the same time, and then they are answered in
   /// order, so that none shows an older state than the one before it.
@@ -54,6 +54,11 @@ class CellCommands final : public Executor {
   runtime::Task<std::string> ExecuteFresh(Context context, OwnedWords words);
   /// Whether reads of it wait for other replicas.
   static bool Refreshes(const Context& context, Words words);
+  /// Whether a write first reads its keys from R replicas. Without `words`: whatever they are.
+  static bool ReadsBeforeWriting(const keyspace::Promise& promise, const Command& command,
+                                 Words words = {});
+  /// RunTogether, of writes that read first: one read for each shard, then the edits in order.
+  runtime::Task<std::vector<std::string>> WriteTogether(std::vector<Request> requests);
   bool AllHere(const Context& context, Words words, const std::vector<std::size_t>& keys) const;
   runtime::Task<Status> Refresh(Context context, std::vector<std::string> keys);
   /// The keys of a command that can be answered here once they are refreshed; nullopt: it cannot.

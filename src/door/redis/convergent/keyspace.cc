@@ -285,6 +285,12 @@ runtime::Task<std::string> CellCommands::RandomKey(Context context) {
 
 /// Removes what is seen of a part of the shard; answers 1 if there may be more.
 runtime::Task<std::string> CellCommands::FlushHere(Context context, ShardId shard) {
+  const keyspace::Promise& promise = context.keyspace->promise;
+  if (ReadsBeforeWriting(promise, *context.command)) {
+    const Status refreshed =
+        co_await leaderless_.RefreshForWrite(shard, {}, promise.read, context.deadline);
+    if (!refreshed) co_return Encoded(context, refreshed.error());
+  }
   std::string after;
   bool more = true;
   for (std::size_t turn = 0; more && turn < kFlushTurns; ++turn) {

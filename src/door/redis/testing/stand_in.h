@@ -192,6 +192,12 @@ class StandInLeaderless final : public node::Kind, public node::Cells {
     while (hold_refreshes) co_await acknowledged_.Wait();
     co_return Ok();
   }
+  runtime::Task<Status> RefreshForWrite(ShardId, std::vector<std::string> keys, std::uint32_t,
+                                        Instant) override {
+    refreshed.insert(refreshed.end(), keys.begin(), keys.end());
+    while (hold_refreshes) co_await acknowledged_.Wait();
+    co_return Ok();
+  }
   clock::HybridTime StableTime(const placement::Shard&) const override {
     return stable.value_or(clock::HybridTime(~std::uint64_t{0} >> 1));
   }
