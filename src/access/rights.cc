@@ -92,6 +92,11 @@ bool Rights::AllowsSome(std::string_view keyspace) const {
                                       [](const Ranges& ranges) { return !ranges.empty(); });
 }
 
+bool Rights::AllowsSome(Access access, std::string_view keyspace) const {
+  const auto named = named_.find(keyspace);
+  return root_ || !(named == named_.end() ? every_ : named->second)[PlaceOf(access)].empty();
+}
+
 bool Rights::AllowsRange(Access access, std::string_view keyspace, std::string_view begin,
                          std::string_view end) const {
   if (root_) return true;

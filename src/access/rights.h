@@ -28,6 +28,8 @@ class Rights {
   }
   /// Whether it may do anything at all in a keyspace.
   bool AllowsSome(std::string_view keyspace) const;
+  /// Whether it has that access to any key of a keyspace.
+  bool AllowsSome(Access access, std::string_view keyspace) const;
   /// Machines, users, keyspaces to come: the whole cluster.
   bool administers() const { return AllowsAll(kAdmin, kEveryKeyspace); }
   bool root() const { return root_; }

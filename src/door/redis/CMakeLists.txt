@@ -1,5 +1,5 @@
 coterie_library(coterie_door_redis
-  SOURCES acl_command.cc acl_rules.cc client_commands.cc cluster_subscribers.cc command_command.cc command_records.cc
+  SOURCES acl_command.cc acl_rules.cc channel_access.cc client_commands.cc cluster_subscribers.cc command_command.cc command_records.cc
           conditional_commands.cc config_command.cc connection.cc connection_commands.cc connection_output.cc connection_user.cc
           coterie_commands.cc
           help_command.cc in_transaction.cc info_command.cc lanes.cc migration.cc permissions.cc publish.cc redis_door.cc sentinel.cc

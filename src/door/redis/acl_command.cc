@@ -75,7 +75,8 @@ void TellUser(const User& user, Reply& reply) {
 }
 
 /// Whether the user could run it, on `main`, without running it.
-void DryRun(node::AccessControl& access, Words words, Reply& reply) {
+void DryRun(node::AccessControl& access, const placement::ClusterMap& map, Words words,
+            Reply& reply) {
   const User* const user = access.users().Find(words[2]);
   if (user == nullptr) return reply.Error(fmt::format("ERR User '{:.128}' not found", words[2]));
   const Command* const command = FindCommand(words[3]);
@@ -84,7 +85,8 @@ void DryRun(node::AccessControl& access, Words words, Reply& reply) {
   const Words run = words.subspan(3);
   if (!command->AcceptsWords(run.size())) return WrongArguments(command->name, reply);
   const access::Rights rights(access.users(), *user);
-  const Denial denial = Judge(rights, AclRules(user->redis_rules), "main", *command, run);
+  const Denial denial = Judge(rights, AclRules(user->redis_rules), "main", *command, run,
+                              ChannelAccessOf(rights, map, ""));
   if (denial.reason == Denial::Reason::kNone) return reply.Ok();
   reply.Bulk(denial.DryRunText());
 }
@@ -132,7 +134,7 @@ void Tell(DoorState& door, std::string_view user, Words words, Reply& reply) {
         "ERR There is no ACL file: users are the cluster's, and durable as soon as they are set");
   node::AccessControl& access = *door.options.access;
   const Users& users = access.users();
-  if (IsWord(what, "dryrun")) return DryRun(access, words, reply);
+  if (IsWord(what, "dryrun")) return DryRun(access, *door.directory.map(), words, reply);
   if (IsWord(what, "getuser")) {
     const User* const found = users.Find(words[2]);
     return found == nullptr ? reply.Null() : TellUser(*found, reply);

@@ -208,6 +208,8 @@ AclRules::AclRules(std::string_view text)
   for (const std::string_view word : Split(text)) {
     if (word == "resetchannels") {
       all_channels_ = false;
+    } else if (word == "&*" && all_channels_) {
+      all_channels_stated_ = true;
     } else if (word.starts_with('&')) {
       channels_.emplace_back(word.substr(1));
     } else {
@@ -266,7 +268,7 @@ bool AclRules::AddCommandRule(std::string_view rule) {
 }
 
 void AclRules::SetChannels(bool all, std::vector<std::string> channels) {
-  all_channels_ = all;
+  all_channels_ = all_channels_stated_ = all;
   channels_ = std::move(channels);
 }
 
@@ -278,6 +280,8 @@ bool AclRules::AllowsChannel(std::string_view channel, bool literally) const {
 
 std::string AclRules::ToText() const {
   std::string text = commands_ == "+@all" ? "" : commands_;
+  // Earlier releases ignore this word, and allow all channels too.
+  if (all_channels_stated_) text += text.empty() ? "&*" : " &*";
   if (all_channels_) return text;
   text += text.empty() ? "resetchannels" : " resetchannels";
   for (const std::string& channel : channels_) text += " &" + channel;
@@ -326,13 +330,14 @@ bool HasSpaces(std::string_view text) {
 std::string WhyUnenforced(const access::Users& users, std::string_view name,
                           const access::User& before, const access::User& after,
                           std::span<const std::string> rules) {
-  const bool unrestricted =
-      !after.disabled && after.any_password && after.redis_rules.empty() && HasAllKeys(after);
+  const bool unrestricted = !after.disabled && after.any_password &&
+                            !AclRules(after.redis_rules).restricts() && HasAllKeys(after);
   if (name == "default" && !users.enabled && !unrestricted) {
     return "The 'default' user cannot be restricted while authentication is disabled, because "
            "every client has full access; run 'coterie auth enable' first";
   }
-  const bool restricts = !after.redis_rules.empty() && after.redis_rules != before.redis_rules;
+  const bool restricts =
+      AclRules(after.redis_rules).restricts() && after.redis_rules != before.redis_rules;
   if (restricts && after.roles.contains(access::kRoot)) {
     return "A user with the role 'root' may use every command and channel; revoke the role first";
   }

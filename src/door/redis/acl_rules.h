@@ -33,6 +33,12 @@ class AclRules {
   const std::string& commands() const { return commands_; }
   bool all_channels() const { return all_channels_; }
   const std::vector<std::string>& channels() const { return channels_; }
+  /// Whether some command or channel is forbidden.
+  bool restricts() const { return commands_ != "+@all" || !all_channels_; }
+  /// Whether ACL SETUSER has decided the user's channels. If not, they follow from its grants.
+  bool decides_channels() const {
+    return !all_channels_ || all_channels_stated_ || commands_.starts_with("-@all");
+  }
   /// The inverse of the constructor.
   std::string ToText() const;
 
@@ -46,6 +52,7 @@ class AclRules {
   std::vector<bool> allowed_;              // by command
   std::vector<bool> subcommands_allowed_;  // by group of subcommands with categories of their own
   bool all_channels_ = true;
+  bool all_channels_stated_ = false;
   std::vector<std::string> channels_;  // patterns
 };
 

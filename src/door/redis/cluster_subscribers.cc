@@ -156,7 +156,10 @@ runtime::Task<std::string> ClusterSubscribers::Run(Context context, OwnedWords w
   if (IsWord(words[1], "channels") || IsWord(words[1], "shardchannels")) {
     const std::string pattern = words.size() == 3 ? words[2] : std::string();
     const Kind kind = shard ? Kind::kShardChannels : Kind::kChannels;
-    const auto names = co_await Names({.kind = kind, .names = {pattern}});
+    auto names = co_await Names({.kind = kind, .names = {pattern}});
+    if (may_list)
+      std::erase_if(names,
+                    [&](const std::string& name) { return !may_list(context.client, name); });
     reply.Array(names.size());
     for (const std::string& name : names) reply.Bulk(name);
   } else if (IsWord(words[1], "numpat")) {

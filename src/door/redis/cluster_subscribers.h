@@ -58,6 +58,9 @@ class ClusterSubscribers final : public Executor {
   }
   runtime::Task<std::string> Run(Context context, OwnedWords words) override;
 
+  /// Whether PUBSUB may list a channel to the client with that id. Empty: always.
+  std::function<bool(std::uint64_t client, std::string_view channel)> may_list;
+
   /// What this node answers. Errors: kMalformed, kTooLarge.
   Result<std::string> Answer(std::string_view body) const;
 

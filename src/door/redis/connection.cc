@@ -94,6 +94,15 @@ void Connection::Drain() {
   if (reading_ && !writing_) stream_->Close();
 }
 
+void Connection::Reauthorize() {
+  if (closing_ || away()) return;
+  if ((subscribed() || monitors || tracking != nullptr) && !user_->MayListen()) return Close();
+  if (!in_blocking_command_) return;
+  const std::vector<std::string_view> words(blocking_words_.begin(), blocking_words_.end());
+  std::string error = user_->Recheck(*FindCommand(words.front()), words);
+  if (!error.empty()) Unblock(std::move(error));
+}
+
 void Connection::Reset() {
   door_.publisher.Forget(*this);
   door_.tracking.Forget(*this);
@@ -277,13 +286,17 @@ runtime::Task<void> Connection::RunSuspended() {
   if (requests.size() == 1) {
     const Command& command = *waited.front().command;
     Request& request = requests.front();
+    if ((command.flags & kBlocking) != 0) blocking_words_ = request.words;
     auto run = suspended_in_->Run(std::move(request.context), std::move(request.words));
     run.WorkFor(&waits);
     std::string reply;
     if ((command.flags & kBlocking) != 0) {
       in_blocking_command_ = true;
+      Reauthorize();  // users may have changed while earlier replies were sent
       reply = co_await RunWhileThere(std::move(run));
       in_blocking_command_ = false;
+      blocking_words_.clear();
+      if (!closing_) blocked_.ended.reset();  // it may have been answered without waiting
     } else {
       reply = co_await std::move(run);
     }

@@ -68,6 +68,9 @@ class Connection final : public net::StreamServer::Connection {
   bool blocked() const { return blocked_.waits; }
   /// Ends that, with this error, or, "", as if its time were up.
   void Unblock(std::string error) { blocked_.End(std::move(error)); }
+  /// After a change of users: ends a blocked command, or the connection if it gets messages, that
+  /// its user may no longer have.
+  void Reauthorize();
   bool subscribed() const {
     return !channels.empty() || !patterns.empty() || !shard_channels.empty();
   }
@@ -229,6 +232,7 @@ class Connection final : public net::StreamServer::Connection {
   std::size_t locals_bytes_ = 0;
   bool flush_queued_ = false;  // in the open transaction
   bool in_blocking_command_ = false;
+  OwnedWords blocking_words_;  // of that command
   bool reads_chosen_ = false;  // by the client: a level, or R
   bool discarding_ = false;    // MULTI was refused, and neither EXEC nor DISCARD has come
   std::shared_ptr<const placement::Keyspace> adjusted_;  // with the connection's own R and W

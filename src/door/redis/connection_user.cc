@@ -108,7 +108,8 @@ bool ConnectionUser::Judges(const Command& command, Words words, Reply& reply) {
   connection_.RefreshKeyspace();
   const placement::Keyspace* const keyspace = connection_.context().keyspace;
   const std::string_view name = keyspace == nullptr ? std::string_view() : keyspace->promise.name;
-  Denial denial = Judge(*rights, Rules(), name, command, words);
+  const ChannelAccess channels = command.group == "pubsub" ? Channels(*rights) : ChannelAccess();
+  Denial denial = Judge(*rights, Rules(), name, command, words, channels);
   if (denial.reason == Denial::Reason::kNone) return true;
   reply.Error(denial.ErrorText());
   const std::string error = denial.ErrorText();
@@ -129,17 +130,46 @@ bool ConnectionUser::Takes(const Command& command, Words words) {
          (command.id == CommandId::kHello && AuthIn(words) != 0);
 }
 
+const access::Rights* ConnectionUser::CurrentRights() const {
+  const auto identity = identity_ ? identity_ : Unsaid();
+  return identity ? door_.options.access->RightsOf(*identity) : nullptr;
+}
+
+// A running command may point to the connection's keyspace, so that is not refreshed here.
+std::string_view ConnectionUser::KeyspaceName() const {
+  if (!connection_.keyspace_name.empty()) return connection_.keyspace_name;
+  const placement::Keyspace* const keyspace = connection_.context().keyspace;
+  return keyspace == nullptr ? std::string_view() : std::string_view(keyspace->promise.name);
+}
+
+ChannelAccess ConnectionUser::Channels(const access::Rights& rights) {
+  const placement::ClusterMapPtr map = door_.directory.map();
+  const std::uint64_t revision = door_.options.access->users().revision;
+  const std::string_view keyspace = KeyspaceName();
+  if (!channels_ || channels_->users_revision != revision ||
+      channels_->map_version != map->version || channels_->keyspace != keyspace) {
+    channels_ = KnownChannels{revision, map->version, std::string(keyspace),
+                              ChannelAccessOf(rights, *map, keyspace)};
+  }
+  return channels_->granted;
+}
+
 bool ConnectionUser::MayListen() {
   if (!IsAsked()) return true;
-  const auto identity = identity_ ? identity_ : Unsaid();
-  const access::Rights* const rights =
-      identity ? door_.options.access->RightsOf(*identity) : nullptr;
+  const access::Rights* const rights = CurrentRights();
   if (rights == nullptr) return false;
   if (rights->root()) return true;
   const AclRules& rules = Rules();
-  const auto allows = [&rules](bool literally) {
-    return [&rules, literally](const std::string& channel) {
-      return rules.AllowsChannel(channel, literally);
+  if (connection_.monitors &&
+      !(rights->administers() && rules.Allows(RowOf(CommandId::kMonitor), "")))
+    return false;
+  const bool broadcast = connection_.tracking != nullptr && connection_.tracking->broadcast;
+  const std::string_view keyspace = KeyspaceName();
+  if (broadcast && !keyspace.empty() && !rights->AllowsAll(access::kRead, keyspace)) return false;
+  const ChannelAccess granted = Channels(*rights);
+  const auto allows = [&rules, granted](bool pattern) {
+    return [&rules, granted, pattern](const std::string& channel) {
+      return MaySubscribe(rules, granted, channel, pattern);
     };
   };
   return std::ranges::all_of(connection_.channels, allows(false)) &&
@@ -147,15 +177,31 @@ bool ConnectionUser::MayListen() {
          std::ranges::all_of(connection_.patterns, allows(true));
 }
 
+bool ConnectionUser::MaySee(std::string_view channel, std::string_view message) {
+  if (!channel.starts_with("__key") || !IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  return rights != nullptr && MaySeeMessage(*rights, *door_.directory.map(), channel, message);
+}
+
+bool ConnectionUser::MayRead(std::string_view keyspace, std::string_view key) {
+  if (!IsAsked()) return true;
+  const access::Rights* const rights = CurrentRights();
+  return rights != nullptr && rights->AllowsKey(access::kRead, keyspace, key);
+}
+
+std::string ConnectionUser::Recheck(const Command& command, Words words) {
+  if (!IsAsked()) return "";
+  const access::Rights* const rights = CurrentRights();
+  if (rights == nullptr) return std::string(kNotLoggedIn);
+  return Judge(*rights, Rules(), KeyspaceName(), command, words).ErrorText();
+}
+
 bool ConnectionUser::MayUseAll(std::string_view keyspace) {
   if (!IsAsked()) return true;
-  const auto identity = identity_ ? identity_ : Unsaid();
-  const access::Rights* const rights =
-      identity ? door_.options.access->RightsOf(*identity) : nullptr;
+  const access::Rights* const rights = CurrentRights();
   if (rights == nullptr || !door_.options.access->Current()) return false;
-  return rights->root() ||
-         (Rules().ToText().empty() && rights->AllowsAll(access::kRead, keyspace) &&
-          rights->AllowsAll(access::kWrite, keyspace));
+  return rights->root() || (!Rules().restricts() && rights->AllowsAll(access::kRead, keyspace) &&
+                            rights->AllowsAll(access::kWrite, keyspace));
 }
 
 Task<std::string> ConnectionUser::Run(Context context, OwnedWords words) {
@@ -171,6 +217,7 @@ Task<bool> ConnectionUser::LogIn(std::string name, std::string password) {
   if (!identity) co_return false;
   identity_ = std::move(*identity);
   rules_.reset();
+  channels_.reset();
   co_return true;
 }
 

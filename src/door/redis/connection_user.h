@@ -29,14 +29,21 @@ class ConnectionUser final : public Executor {
   }
   /// Whether it is for this executor.
   static bool Takes(const Command& command, Words words);
-  /// Whether the client may still hear its channels; false: it is disconnected, as by Redis.
+  /// Whether the client may keep its subscriptions, MONITOR and tracking; false: it is
+  /// disconnected, as by Redis.
   bool MayListen();
+  /// Whether a subscriber may be sent this message, which may name a key.
+  bool MaySee(std::string_view channel, std::string_view message);
+  bool MayRead(std::string_view keyspace, std::string_view key);
+  /// Why a command that was allowed when it began is not allowed now; "": it still is.
+  std::string Recheck(const Command& command, Words words);
   /// Whether it may do anything with the keys of that keyspace, as far as it is known now.
   bool MayUseAll(std::string_view keyspace);
   /// RESET: as when it connected.
   void Forget() {
     identity_.reset();
     rules_.reset();
+    channels_.reset();
   }
   std::string_view name() const;
 
@@ -53,6 +60,11 @@ class ConnectionUser final : public Executor {
   /// Who it is if it has not said so: by its certificate, or `default` if that needs no password.
   std::optional<node::Identity> Unsaid() const;
   const AclRules& Rules();
+  /// Null: it is not logged in, or its login has become void. Requires: IsAsked().
+  const access::Rights* CurrentRights() const;
+  /// The name of the connection's keyspace; "": it has none.
+  std::string_view KeyspaceName() const;
+  ChannelAccess Channels(const access::Rights& rights);
   runtime::Task<bool> LogIn(std::string name, std::string password);
   runtime::Task<std::string> Authenticate(Context context, OwnedWords words);
   runtime::Task<std::string> Hello(Context context, OwnedWords words);
@@ -63,6 +75,12 @@ class ConnectionUser final : public Executor {
   std::optional<node::Identity> identity_;  // what was said
   std::optional<AclRules> rules_;           // as of rules_revision_
   std::uint64_t rules_revision_ = 0;
+  struct KnownChannels {
+    std::uint64_t users_revision = 0, map_version = 0;
+    std::string keyspace;
+    ChannelAccess granted;
+  };
+  std::optional<KnownChannels> channels_;
   std::uint64_t transaction_revision_ = 0;  // MULTI came in it
 };
 

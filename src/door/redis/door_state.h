@@ -54,6 +54,7 @@ struct KeyCount {
 struct DoorState final : net::StreamServer, node::KeyCommands {
   using Client = net::StreamServer::Connection;
   DoorState(runtime::World& the_world, RedisDoorOptions the_options);
+  ~DoorState() override;
 
   std::unique_ptr<Client> Open(std::unique_ptr<runtime::Stream> stream) override;
   std::unique_ptr<Client> Refuse(std::unique_ptr<runtime::Stream> stream,
@@ -77,6 +78,8 @@ struct DoorState final : net::StreamServer, node::KeyCommands {
   void Recall() {
     if (residences != nullptr) residences->Recall();
   }
+  /// Applies each change of users to the connections that wait or listen.
+  void EnforceUserChanges();
   /// For ACL LOG.
   void NoteDenied(DeniedRecord record);
 

@@ -243,7 +243,6 @@ Context Connection::ContextOf(const Command& command) {
 }
 
 Task<void> DoorState::FollowUsers() {
-  options.access->OnChange([this] { residences->Recall(); });
   for (;;) {
     if (!options.access->Current()) residences->Recall();
     co_await runtime::Sleep(world.executor(), kLookAtUsers);

@@ -77,6 +77,8 @@ bool NeedsAdmin(const Command& command, Words words) {
       return is("kill") || is("list") || is("unblock") || is("pause") || is("unpause");
     case CommandId::kConfig:
       return !is("get") && !is("help");
+    case CommandId::kLatency:
+      return is("reset");
     case CommandId::kSlowlog:
       return !is("len") && !is("help");
     default:
@@ -92,15 +94,23 @@ std::string FullNameOf(const Command& command, std::string_view subcommand) {
   return std::string(command.name);
 }
 
-Denial JudgeChannels(const AclRules& rules, const Command& command, Words words) {
+Denial JudgeChannels(const AclRules& rules, ChannelAccess granted, const Command& command,
+                     Words words) {
+  if (command.id == CommandId::kPubsub) {
+    const bool any = rules.decides_channels() ? rules.all_channels() || !rules.channels().empty()
+                                              : granted.subscribe;
+    if (any || IsWord(words[1], "help")) return {};
+    return {Denial::Reason::kCommand, FullNameOf(command, words[1])};
+  }
   const bool patterns = command.id == CommandId::kPsubscribe;
   const bool sends = command.id == CommandId::kPublish || command.id == CommandId::kSpublish;
   const bool hears = command.id == CommandId::kSubscribe || command.id == CommandId::kSsubscribe;
   if (!patterns && !sends && !hears) return {};
   const std::size_t end = sends ? 2 : words.size();
   for (std::size_t i = 1; i < end; ++i) {
-    if (!rules.AllowsChannel(words[i], patterns))
-      return {Denial::Reason::kChannel, std::string(words[i])};
+    const bool allowed = sends ? MayPublish(rules, granted, words[i])
+                               : MaySubscribe(rules, granted, words[i], patterns);
+    if (!allowed) return {Denial::Reason::kChannel, std::string(words[i])};
   }
   return {};
 }
@@ -174,7 +184,7 @@ std::string Denial::DryRunText() const {
 }
 
 Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keyspace,
-             const Command& command, Words words) {
+             const Command& command, Words words, ChannelAccess channels) {
   const CommandId id = command.id;
   const bool logs_in = id == CommandId::kAuth || id == CommandId::kHello ||
                        id == CommandId::kQuit || id == CommandId::kReset;
@@ -183,7 +193,7 @@ Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keysp
   const Denial denied{Denial::Reason::kCommand, FullNameOf(command, subcommand)};
   if (!rules.Allows(command, subcommand)) return denied;
   if (NeedsAdmin(command, words) && !rights.administers()) return denied;
-  if (Denial channel = JudgeChannels(rules, command, words);
+  if (Denial channel = JudgeChannels(rules, channels, command, words);
       channel.reason != Denial::Reason::kNone)
     return channel;
   if (command.group == "pubsub") return {};
@@ -191,10 +201,12 @@ Denial Judge(const Rights& rights, const AclRules& rules, std::string_view keysp
     return denied;
   // A script names its keys, and may touch any other; and it runs whatever commands it likes.
   const bool scripts = command.group == "scripting";
-  if (scripts && !rules.ToText().empty()) return denied;
+  if (scripts && rules.restricts()) return denied;
   if (scripts || ReadsOthers(command, words))
     return MayAll(rights, keyspace, kBoth) ? Denial{} : denied;
   const auto keys = KeyPositions(command, words);
+  if (!keys && id == CommandId::kCoterie)
+    return MayAskKeyspace(rights, keyspace, command, words) ? Denial{} : denied;
   if (!keys) return MayAll(rights, keyspace, kBoth) ? Denial{} : denied;
   for (std::size_t i = 0; i < keys->size(); ++i) {
     const std::string_view key = words[(*keys)[i]];

@@ -5,6 +5,7 @@
 
 #include "access/rights.h"
 #include "door/redis/acl_rules.h"
+#include "door/redis/channel_access.h"
 #include "node/redis/executor.h"
 
 namespace coterie::door::redis {
@@ -22,6 +23,6 @@ struct Denial {
 /// Whether a user may run a command: every key that it touches, and what a whole keyspace is asked
 /// for. What is not known of a command needs rights to all keys. `keyspace`: the connection's.
 Denial Judge(const access::Rights& rights, const AclRules& rules, std::string_view keyspace,
-             const Command& command, Words words);
+             const Command& command, Words words, ChannelAccess channels = {});
 
 }  // namespace coterie::door::redis

@@ -119,6 +119,7 @@ std::size_t Publisher::Deliver(std::string_view channel, std::string_view messag
   std::size_t receivers = 0;
   if (const auto found = channels_.find(channel); found != channels_.end()) {
     for (const auto& [id, connection] : found->second) {
+      if (!connection->user().MaySee(channel, message)) continue;
       connection->Push(Encoded(connection->context().protocol, {"message", channel, message}));
       ++receivers;
     }
@@ -126,6 +127,7 @@ std::size_t Publisher::Deliver(std::string_view channel, std::string_view messag
   for (const auto& [pattern, subscribed] : patterns_) {
     if (!GlobMatch(pattern, channel)) continue;
     for (const auto& [id, connection] : subscribed) {
+      if (!connection->user().MaySee(channel, message)) continue;
       connection->Push(
           Encoded(connection->context().protocol, {"pmessage", pattern, channel, message}));
       ++receivers;

@@ -161,6 +161,7 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
       told(world.metrics().AddSource([this](MetricSamples& out) { Tell(out); })),
       acceptor(world, "redis", *this) {
   upkeep.Spawn(SweepKeyspaces());
+  if (options.access != nullptr) EnforceUserChanges();
   if (options.leader && options.transport != nullptr) upkeep.Spawn(sentinel.Monitor());
   if (directory.cells() == nullptr) return;
   cells = std::make_unique<CellCommands>(world, *directory.cells(), forwarder);
@@ -175,6 +176,22 @@ DoorState::DoorState(runtime::World& the_world, RedisDoorOptions the_options)
     first_lane = std::make_unique<FirstLaneCommands>(*place);
     upkeep.Spawn(TellFirstLaneAgain());
   }
+}
+
+DoorState::~DoorState() {
+  if (options.access != nullptr) options.access->OnChange({});
+}
+
+void DoorState::EnforceUserChanges() {
+  options.access->OnChange([this] {
+    Recall();
+    for (const auto& [id, client] : connections) client->Reauthorize();
+  });
+  subscribers.may_list = [this](std::uint64_t id, std::string_view channel) {
+    const auto found = connections.find(id);
+    const bool names_key = channel.starts_with("__keyspace@");
+    return found != connections.end() && (!names_key || found->second->user().MaySee(channel, ""));
+  };
 }
 
 void DoorState::Tell(MetricSamples& out) const {

@@ -368,7 +368,8 @@ void Tracking::Take(const std::string& keyspace, const ordered::Changes& changes
       if (client->tracking->no_loop && writer == id) continue;
       const auto provisional = client->tracking->provisional.find(change.key);
       if (provisional == client->tracking->provisional.end()) {
-        Tell(*client, &keys, writer == id);
+        // A client that may no longer read the key drops its cache, and learns nothing more.
+        Tell(*client, client->user().MayRead(keyspace, change.key) ? &keys : nullptr, writer == id);
       } else {
         provisional->second = true;
       }
