@@ -19,6 +19,7 @@ constexpr Duration kMonitorInterval = 250ms;
 constexpr Duration kPeerSilenceMax = 2s;
 /// Longer than an ordinary election, during which commands only wait.
 constexpr Duration kCutOffAfter = 3s;
+constexpr Duration kDisconnectSubscribersAfter = 15s;
 constexpr Duration kHelloInterval = 1s;
 
 /// The address that a node advertises to Redis clients; nullopt if it does not serve them.
@@ -70,10 +71,15 @@ runtime::Task<void> Sentinel::Monitor() {
     if (Reaches(leader)) {
       leader_seen_ = door_.world.Now();
       cut_off_ = false;
+      if (std::exchange(missing_messages_, false)) DisconnectSubscribers();
       SwitchMaster(ChooseMaster(leader));
     } else if (!cut_off_ && door_.world.Now() - leader_seen_ >= kCutOffAfter) {
       cut_off_ = true;
       if (InUse()) DisconnectClients();
+    } else if (!missing_messages_ &&
+               door_.world.Now() - leader_seen_ >= kDisconnectSubscribersAfter) {
+      missing_messages_ = true;
+      DisconnectSubscribers();
     }
   }
 }
@@ -100,6 +106,14 @@ void Sentinel::DisconnectClients() {
                                                     ? map->FindDatabase(client->database)
                                                     : map->Find(client->keyspace_name);
     if (keyspace == nullptr || (KindOf(keyspace->promise) & kCells) == 0) client->Drain();
+  }
+}
+
+// With Redis, a subscriber that misses messages has lost its connection, and clients rely on that
+// sign. Those that reconnect to this node get it again when the partition ends.
+void Sentinel::DisconnectSubscribers() {
+  for (const auto& [id, client] : door_.connections) {
+    if (client->subscribed()) client->Drain();
   }
 }
 

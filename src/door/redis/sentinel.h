@@ -44,6 +44,7 @@ class Sentinel {
   NodeId ChooseMaster(NodeId leader) const;
   void SwitchMaster(NodeId next);
   void DisconnectClients();
+  void DisconnectSubscribers();
   bool InUse() const;
   void AnnounceUse();
   void Describe(NodeId node, Role role, Reply& reply) const;
@@ -52,6 +53,7 @@ class Sentinel {
   DoorState& door_;
   NodeId master_;  // the last one known; 0 before the first election
   bool cut_off_ = false;
+  bool missing_messages_ = false;  // cut off for so long that subscribers were disconnected
   Instant leader_seen_{};
   bool asked_ = false;
   Instant next_hello_{};

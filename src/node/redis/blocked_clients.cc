@@ -26,6 +26,9 @@ constexpr Duration kListens = 20s;
 /// After a failure.
 constexpr Duration kTryPause = 100ms;
 constexpr Duration kListenPause = 1s;
+/// A replica that is cut off reports no changes either, so a long silence is checked with a read.
+constexpr Duration kProbeAfter = 15s;
+constexpr Duration kProbeTimeout = 10s;
 /// What is longer has no end.
 constexpr std::int64_t kTimeoutMsMax = std::int64_t{100} * 365 * 86'400'000;
 
@@ -293,7 +296,15 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
   context.protocol = 2;
   context.listens = true;
   Listens listens{.since = 0, .ends = !line->name.second.empty()};
+  Instant heard_at = world_.Now();
   for (;;) {
+    if (world_.Now() - heard_at >= kProbeAfter) {
+      const std::string failure = co_await Probe(context, line->name.first);
+      heard_at = world_.Now();
+      for (const auto& [number, waiter] : line->waiters) {
+        if (!failure.empty()) waiter->client.End(failure);
+      }
+    }
     context.operation = EncodeListens(listens);
     context.deadline = world_.Now() + kListens;
     OwnedWords words = {"TYPE", line->name.first};
@@ -301,6 +312,7 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
     if (IsNull(reply)) continue;
     const auto held = DecodeHeld(BytesOf(reply));
     if (held) {
+      heard_at = world_.Now();
       listens.since = held->revision;
       Note(*line, *held);
       GiveTurns(*line);
@@ -310,6 +322,20 @@ Task<void> BlockedClients::Listen(Context context, Line* line) {
       const std::string error = reply.substr(1, reply.size() - 3);
       for (const auto& [number, waiter] : line->waiters) waiter->client.End(error);
     }
+    co_await runtime::Sleep(world_.executor(), kListenPause);
+  }
+}
+
+Task<std::string> BlockedClients::Probe(Context context, std::string key) {
+  context.operation.clear();
+  context.listens = false;
+  context.deadline = world_.Now() + kProbeTimeout;
+  for (;;) {
+    OwnedWords words = {"TYPE", key};
+    const std::string reply = co_await run_(context, std::move(words));
+    if (!reply.starts_with('-')) co_return "";
+    if (world_.Now() + kListenPause >= context.deadline)
+      co_return reply.substr(1, reply.size() - 3);
     co_await runtime::Sleep(world_.executor(), kListenPause);
   }
 }

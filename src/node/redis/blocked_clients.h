@@ -36,7 +36,7 @@ class BlockedClients {
 
   /// The encoded reply of a command of the connection that `context.blocked` is of. Destroying the
   /// task takes it out of the lines. A failure on the way, after which nothing was taken for sure,
-  /// ends it only if that was its first try.
+  /// ends it only if that was its first try, or if the keyspace stays unreachable.
   runtime::Task<std::string> Run(Context context, OwnedWords words);
 
  private:
@@ -58,6 +58,8 @@ class BlockedClients {
   runtime::Task<std::string> Look(Context context, const Waiter* waiter);
   /// Follows what the line's key holds.
   runtime::Task<void> Listen(Context context, Line* line);
+  /// "" if the keyspace answers a read soon; else its error.
+  runtime::Task<std::string> Probe(Context context, std::string key);
   void Note(Line& line, const Held& held);
   /// Gives as many of the line their turn as there is something for.
   void GiveTurns(Line& line);
