@@ -13,7 +13,7 @@ coterie_library(coterie_door_redis
 coterie_test_program(door_redis_single_node SOURCES testing/single_node.cc
   DEPS coterie_door_redis coterie_storage coterie_runtime_real)
 coterie_test(door_redis_cells_peer_test SOURCES cells_peer_test.cc DEPS coterie_base PROGRAMS door_redis_single_node)
-coterie_test(door_redis_test SOURCES any_words_test.cc cells_test.cc cluster_test.cc connection_test.cc
+coterie_test(door_redis_test SOURCES any_words_test.cc cell_sampling_test.cc cells_test.cc cluster_test.cc connection_test.cc
           door_test.cc permissions_test.cc session_test.cc tools_test.cc tracking_test.cc
   DEPS coterie_door_redis coterie_storage coterie_net)
 coterie_fuzz(door_redis_acl_fuzz SOURCES acl_fuzz.cc DEPS coterie_door_redis)

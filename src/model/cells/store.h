@@ -179,6 +179,9 @@ class Store final : public leaderless::ShardStore {
   using VisitScored = std::function<bool(std::string_view member, double score)>;
   void VisitSortedSet(ShardId shard, std::string_view key, double from, bool reverse,
                       VisitScored visit);
+  /// Up to `max` names of fields or members that follow `after` ("": the first ones), in order.
+  std::vector<std::string> ElementNames(ShardId shard, std::string_view key, ObjectType type,
+                                        std::string_view after, std::size_t max);
   /// Raises each of `ranks` to the HyperLogLog's; 2^14 registers. False: no such object.
   bool HllRanks(ShardId shard, std::string_view key, std::array<std::uint8_t, 16384>& ranks);
   bool IsHll(ShardId shard, std::string_view key);

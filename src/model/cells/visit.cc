@@ -145,6 +145,22 @@ void Store::VisitSet(ShardId shard, std::string_view key, std::string_view after
                 });
 }
 
+std::vector<std::string> Store::ElementNames(ShardId shard, std::string_view key, ObjectType type,
+                                             std::string_view after, std::size_t max) {
+  std::vector<std::string> names;
+  Object* object = state_->Visible(shard, key);
+  if (object == nullptr) return names;
+  Kind kind = Kind::kScored;
+  if (type == ObjectType::kHash) kind = Kind::kField;
+  if (type == ObjectType::kSet) kind = Kind::kMember;
+  VisitElements(*state_, *object, {.kind = kind, .first = after, .last = {}},
+                [&](std::string_view name, const crdt::Cell&) {
+                  if (after.empty() || name != after) names.emplace_back(name);
+                  return names.size() < max;
+                });
+  return names;
+}
+
 void Store::VisitSortedSet(ShardId shard, std::string_view key, double from, bool reverse,
                            VisitScored visit) {
   Object* object = state_->Visible(shard, key);

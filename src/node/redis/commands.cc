@@ -485,7 +485,10 @@ Task<std::string> OrderedCommands::Run(Context context, OwnedWords words) {
 }
 
 bool OrderedCommands::MayJoin(const Context& front, const Command& next) const {
-  const auto joins = [](const Command& command) {
+  const auto joins = [&front](const Command& command) {
+    // On ranges each draw reads more records, and every read runs the whole pipeline again.
+    const bool draws = command.id == CommandId::kSpop || command.name.contains("rand");
+    if (draws && IsByRange(front)) return false;
     const bool alone = command.id == CommandId::kWatch || command.id == CommandId::kExec ||
                        command.id == CommandId::kCopy || command.id == CommandId::kMove ||
                        ordered::MayWait(command);

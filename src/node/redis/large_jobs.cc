@@ -2,6 +2,7 @@
 // snapshot, and commits as a staged transaction. Other jobs go on meanwhile, unless they write a
 // record that it has read; while it commits, all writes wait.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "model/kv/snapshot.h"
@@ -36,6 +37,19 @@ class SnapshotRecords final : public Records {
     return snapshot_.LastChange(record);
   }
   kv::Revision revision() const override { return snapshot_.revision(); }
+  const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t>,
+                             bool stale) const override {
+    if (stale) return nullptr;
+    SampleIndex& index = indexes_[range.begin];
+    if (!index.complete) {
+      const auto append = [&](std::string_view record, std::string_view, kv::Revision) {
+        index.Append(record.substr(range.begin.size()));
+        return true;
+      };
+      index.complete = VisitRange(range.begin, range.end, 0, append).has_value();
+    }
+    return index.complete ? &index : nullptr;
+  }
 
   const KvTransaction* reader = nullptr;
 
@@ -54,6 +68,7 @@ class SnapshotRecords final : public Records {
   }
 
   const kv::Snapshot snapshot_;
+  mutable std::map<std::string, SampleIndex> indexes_;
 };
 
 /// Whether the entry was accepted.

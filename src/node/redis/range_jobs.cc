@@ -158,7 +158,7 @@ Task<Status> RangeJobs::Try(RangeTransaction* transaction, const std::vector<Job
     for (const QueuedCommand& queued : job.commands) expected.Add(queued);
     for (const Watched& one : job.watched) expected.keys.insert(one.key);
   }
-  ReadRecords records;
+  ReadRecords records(world_, sample_indexes_);
   COT_CO_TRY(
       co_await records.Expect(transaction, std::move(expected.keys), std::move(expected.elements)));
   const Job& first = jobs->front();

@@ -113,6 +113,7 @@ class RangeJobs {
   const std::string keyspace_;
   std::int64_t expires_at_ms_ = 0;     // the first key to do so; 0: it is not known
   std::map<std::string, Line> lines_;  // by key; each has a driver
+  SampleIndexes sample_indexes_;
   runtime::Scope scope_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "model/redis/commands/places.h"
+#include "node/redis/raft.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -167,7 +168,47 @@ Task<Status> ReadRecords::ReadKeys(RangeTransaction* transaction, NotRead missin
   co_return Ok();
 }
 
+const SampleIndex* ReadRecords::IndexOf(const KeyRange& range, std::optional<std::size_t> count,
+                                        bool stale) const {
+  PinnedIndex& pinned = pinned_[range.begin];
+  if (pinned.built_here) return stale ? nullptr : pinned.index.get();
+  if (pinned.index == nullptr)
+    pinned.index = indexes_.Find(range.begin, count, DateMilliseconds(world_));
+  if (stale || pinned.index == nullptr)
+    throw NotRead{.keys = !count, .range = range, .index = true};
+  return pinned.index.get();
+}
+
+Task<Status> ReadRecords::BuildIndex(RangeTransaction* transaction, NotRead missing) {
+  const std::string& prefix = missing.range.begin;
+  const std::shared_ptr<SampleIndex> index = indexes_.Begin(prefix, DateMilliseconds(world_));
+  const std::string from = prefix + index->last().value_or("");
+  if (missing.keys) {
+    KeyReader reader(from, "");
+    while (!reader.done()) {
+      COT_CO_ASSIGN(const auto records, co_await reader.Next(transaction, 0));
+      for (const KeyReader::Record& one : records) index->Append(one.key);
+      index->scanned_at_ms = DateMilliseconds(world_);
+    }
+  } else {
+    const auto section = SectionOf(prefix);
+    if (!section) co_return Fail(ErrorCode::kUnimplemented, "drawing from these records");
+    ScanPart part{.begin = section->PlaceOf(from), .end = WithPrefix(section->PlaceOf(prefix)).end};
+    while (!part.begin.empty()) {
+      COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(part));
+      for (const txn::Item& item : page.items)
+        index->Append(section->RecordAt(item.key()).substr(prefix.size()));
+      index->scanned_at_ms = DateMilliseconds(world_);
+      part.begin = std::move(page.next);
+    }
+  }
+  index->complete = true;
+  pinned_[prefix] = {.index = index, .built_here = true};
+  co_return Ok();
+}
+
 Task<Status> ReadRecords::Read(RangeTransaction* transaction, NotRead missing) {
+  if (missing.index) co_return co_await BuildIndex(transaction, std::move(missing));
   if (missing.keys) co_return co_await ReadKeys(transaction, std::move(missing));
   const auto& [begin, end] = missing.range;
   const auto section = SectionOf(begin);

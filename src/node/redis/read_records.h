@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -13,6 +14,7 @@
 #include "model/redis/commands/records.h"
 #include "node/kind/ranges.h"
 #include "runtime/task.h"
+#include "runtime/world.h"
 
 namespace coterie::redis::ordered {
 
@@ -46,7 +48,12 @@ class ReadRecords final : public Records {
   static constexpr std::size_t kRecordsMax = 50'000;
   static constexpr std::size_t kBytesMax = 64u << 20;
 
+  /// Both outlive it.
+  ReadRecords(runtime::World& world, SampleIndexes& indexes) : world_(world), indexes_(indexes) {}
+
   // Records
+  const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t> count,
+                             bool stale) const override;
   Status VisitRange(std::string_view begin, std::string_view end, std::size_t max,
                     const Visit& visit) const override;
   Status VisitBackwards(std::string_view begin, std::string_view end, std::size_t max,
@@ -77,9 +84,20 @@ class ReadRecords final : public Records {
   [[noreturn]] static void Lack(const Part& part, KeyRange range, std::size_t max, std::size_t seen,
                                 bool from_last);
   runtime::Task<Status> ReadKeys(node::RangeTransaction* transaction, NotRead missing);
+  /// Keeps only the index, so kRecordsMax does not apply. After a failure, the next call continues.
+  runtime::Task<Status> BuildIndex(node::RangeTransaction* transaction, NotRead missing);
   Status Add(std::string record, std::string value);
   Status AddOfKey(std::string key, std::string record, std::string value);
 
+  /// Each run of the commands must draw from the same one, or it would need other records.
+  struct PinnedIndex {
+    std::shared_ptr<const SampleIndex> index;
+    bool built_here = false;
+  };
+
+  runtime::World& world_;
+  SampleIndexes& indexes_;
+  mutable std::map<std::string, PinnedIndex> pinned_;  // by where their ranges begin
   std::map<std::string, std::string, std::less<>> found_;
   std::set<std::string, std::less<>> keys_;  // of those that are there
   Known of_keys_, of_records_;               // the latter but for what keys are

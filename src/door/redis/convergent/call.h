@@ -8,6 +8,7 @@
 #include "door/redis/wire/namespace.h"
 #include "model/cells/store.h"
 #include "model/redis/reply/reply.h"
+#include "model/redis/types/sample_index.h"
 #include "model/redis/types/scan_cursors.h"
 #include "node/kind/cells.h"
 #include "node/redis/executor.h"
@@ -31,6 +32,7 @@ struct CellCall {
   node::Cells& leaderless;
   cells::Store& store;
   ScanCursors& cursors;
+  SampleIndexes& sample_indexes;
   Reply reply;
   node::WriteTicket& ticket;
   bool being_removed = false;                             ///< a Write was refused as kBeingRemoved

@@ -75,8 +75,39 @@ void CellView::Visit(std::string_view key, ObjectType type, const Visitor& visit
   store_.VisitSet(call_.IdOf(key), key, {}, each);
 }
 
+std::optional<std::string> CellView::DrawName(std::string_view key, ObjectType type) {
+  constexpr std::size_t kNamesPerScan = 1000;
+  const ShardId shard = call_.IdOf(key);
+  const cells::ObjectType held = store_.TypeOf(shard, key);
+  const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
+    return store_.ElementNames(shard, key, held, after.value_or(""), max);
+  };
+  const std::string name = fmt::format("{}/{}", shard.value, key);
+  const auto size = static_cast<std::size_t>(SizeOf(key, type));
+  if (const auto known = call_.sample_indexes.Find(name, size, now_ms())) {
+    if (auto drawn = known->Draw(call_.world.random(), read)) return drawn;
+  }
+  const auto index = call_.sample_indexes.Begin(name, now_ms());
+  while (!index->complete) {
+    const std::vector<std::string> names = read(index->last(), kNamesPerScan);
+    for (const std::string& one : names) index->Append(one);
+    index->complete = names.size() < kNamesPerScan;
+  }
+  return index->Draw(call_.world.random(), read);
+}
+
 void CellView::VisitDrawn(std::string_view key, ObjectType type, std::int64_t count,
                           const Visitor& visit) {
+  std::optional<std::vector<std::string>> names;
+  if (PrefersSingleDraws(SizeOf(key, type), count))
+    names = DrawEach(count, [&] { return DrawName(key, type); });
+  if (names) {
+    for (const std::string& name : *names) {
+      const std::string value = FieldOf(key, name).value_or("");
+      if (!visit({name, value, ScoreOf(key, name).value_or(0)})) break;
+    }
+    return;
+  }
   struct Kept {
     std::string name, value;
     double score = 0;

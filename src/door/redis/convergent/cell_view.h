@@ -64,6 +64,8 @@ class CellView final : public KeyView {
  private:
   /// Counts an element that the command may keep; false: over budget.
   bool Charge(const Element& element);
+  /// A random element of a large collection; nullopt: the stored state is damaged.
+  std::optional<std::string> DrawName(std::string_view key, ObjectType type);
   /// Those within the limits of `range`, whatever its offset and limit are.
   void VisitWithin(std::string_view key, const SortedRange& range, const Visitor& visit);
 

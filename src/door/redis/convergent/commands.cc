@@ -201,6 +201,7 @@ Step CellCommands::Execute(const Context& context, Words words, std::string& out
                 leaderless_,
                 leaderless_.store(),
                 cursors_,
+                sample_indexes_,
                 Reply(out, context.protocol),
                 ticket};
   const std::size_t before = out.size();

@@ -2,11 +2,13 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "door/redis/route/forward.h"
+#include "model/redis/types/sample_index.h"
 #include "model/redis/types/scan_cursors.h"
 #include "node/kind/cells.h"
 #include "node/redis/executor.h"
@@ -84,7 +86,8 @@ class CellCommands final : public Executor {
   runtime::Task<std::string> Scan(Context context, OwnedWords words);
   std::string ScanHere(const Context& context, Words words, ShardId shard);
   runtime::Task<std::string> RandomKey(Context context);
-  std::string RandomKeyHere(const Context& context, ShardId shard);
+  runtime::Task<std::string> RandomKeyHere(Context context, ShardId shard);
+  runtime::Task<std::shared_ptr<const SampleIndex>> IndexKeys(std::string name, ShardId shard);
   runtime::Task<std::string> Flush(Context context, OwnedWords words);
   runtime::Task<std::string> FlushHere(Context context, ShardId shard);
 
@@ -92,7 +95,7 @@ class CellCommands final : public Executor {
   node::Cells& leaderless_;
   Forwarder& forwarder_;
   ScanCursors cursors_;
-  std::map<ShardId, std::string> random_after_;  // where RANDOMKEY goes on
+  SampleIndexes sample_indexes_;
 };
 
 }  // namespace coterie::door::redis

@@ -19,7 +19,6 @@ namespace {
 constexpr std::size_t kKeysAtOnce = 1024;  // looked at before others have their turn
 constexpr std::size_t kRemovedAtOnce = 128;
 constexpr std::size_t kFlushTurns = 32;  // of a shard's FLUSHDB, a mutation each, in one call
-constexpr std::size_t kRandomStep = 64;
 constexpr std::size_t kScanMax = 10000;  // keys looked at by one SCAN
 /// Another node's part of a SCAN goes on behind this key: a word of ours behind Redis's own.
 constexpr std::string_view kAfter = "after";
@@ -126,7 +125,7 @@ runtime::Task<std::string> CellCommands::ReadShardHere(Context context, OwnedWor
       co_return ScanHere(context, views, shard);
     }
     case CommandId::kRandomkey:
-      co_return RandomKeyHere(context, shard);
+      co_return co_await RandomKeyHere(context, shard);
     default:
       co_return co_await FlushHere(context, shard);
   }
@@ -242,22 +241,44 @@ runtime::Task<std::string> CellCommands::Scan(Context context, OwnedWords words)
   co_return out;
 }
 
-/// A walk through the shard's keys in short random steps: each key is met, none by its place.
-std::string CellCommands::RandomKeyHere(const Context& context, ShardId shard) {
+runtime::Task<std::shared_ptr<const SampleIndex>> CellCommands::IndexKeys(std::string name,
+                                                                          ShardId shard) {
+  const auto index = sample_indexes_.Begin(name, static_cast<std::int64_t>(leaderless_.WallMs()));
+  while (!index->complete) {
+    const std::string after = index->last().value_or("");
+    // The empty key is no place to continue behind, so a page has at least two.
+    const std::size_t max = kKeysAtOnce + 1;
+    const std::vector<std::string> keys = co_await storage::ReadWithoutBlocking(
+        [&] { return leaderless_.store().Keys(shard, after, max); });
+    for (const std::string& key : keys) index->Append(key);
+    index->scanned_at_ms = static_cast<std::int64_t>(leaderless_.WallMs());
+    if (keys.size() < max) index->complete = true;
+    if (!index->complete) co_await runtime::Yield(world_.executor());
+  }
+  co_return index;
+}
+
+runtime::Task<std::string> CellCommands::RandomKeyHere(Context context, ShardId shard) {
+  const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
+    return leaderless_.store().Keys(shard, after.value_or(""), max);
+  };
+  std::optional<std::string> drawn;
+  const std::vector<std::string> first = read(std::nullopt, ListedKeysMax() + 1);
+  if (first.size() > ListedKeysMax()) {
+    const std::string name = std::to_string(shard.value);
+    auto index =
+        sample_indexes_.Find(name, std::nullopt, static_cast<std::int64_t>(leaderless_.WallMs()));
+    if (index != nullptr) drawn = index->Draw(world_.random(), read);
+    if (!drawn) {
+      index = co_await IndexKeys(name, shard);
+      drawn = index->Draw(world_.random(), read);
+    }
+  }
+  if (!drawn && !first.empty()) drawn = first[world_.random().Below(first.size())];
   std::string out;
   Reply reply(out, context.protocol);
-  std::string& after = random_after_[shard];
-  for (int round = 0; round < 2; ++round) {
-    const std::vector<std::string> keys = leaderless_.store().Keys(shard, after, kRandomStep);
-    if (!keys.empty()) {
-      after = keys[world_.random().Below(keys.size())];
-      reply.Bulk(after);
-      return out;
-    }
-    after.clear();
-  }
-  reply.Null();
-  return out;
+  drawn ? reply.Bulk(*drawn) : reply.Null();
+  co_return out;
 }
 
 runtime::Task<std::string> CellCommands::RandomKey(Context context) {
@@ -267,6 +288,7 @@ runtime::Task<std::string> CellCommands::RandomKey(Context context) {
   sized.command = &RowOf(CommandId::kDbsize);
   for (const placement::Shard& shard : context.keyspace->shards) {
     std::string answer = co_await OnShard(sized, {"dbsize"}, shard);
+    if (answer.starts_with('-')) co_return answer;
     sizes.push_back(static_cast<std::uint64_t>(IntegerOf(answer).value_or(0)));
     total += sizes.back();
   }

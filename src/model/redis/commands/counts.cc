@@ -153,14 +153,17 @@ Task<Status> Counts::Count(KeyRange range, Instant deadline) {
     const Status searched = co_await Search(deadline);
     co_return searched;
   }
-  const auto found = Locate(range);
-  if (of_ == nullptr) co_return Fail(ErrorCode::kNotReplica, "it has just moved");
-  if (found != ranges_.end() && (*found)->ready_) {
+  auto found = Locate(range);
+  while (found != ranges_.end() && (*found)->ready_) {
     const auto followed = Follow(**found);
     if (!followed) ranges_.erase(found);
     co_await runtime::Yield(world_.executor());
-    co_return Ok();
+    if (!followed || *followed) co_return Ok();
+    if (world_.Now() >= deadline)
+      co_return Fail(ErrorCode::kTimedOut, "the collection is still being counted");
+    found = Locate(range);
   }
+  if (of_ == nullptr) co_return Fail(ErrorCode::kNotReplica, "it has just moved");
   if (found == ranges_.end()) {
     const auto idle = std::ranges::find_if(ranges_, [](const auto& one) { return one->ready_; });
     if (ranges_.size() >= kRangesMax && idle == ranges_.end()) {

@@ -1,31 +1,124 @@
 #include "model/redis/commands/pick.h"
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
+#include <utility>
 
+#include "model/redis/commands/counts.h"
+#include "model/redis/types/sample_index.h"
 #include "model/redis/types/sampling.h"
 
 namespace coterie::redis::ordered {
+namespace {
+
+/// Null: the range must be counted first, and the command will run again.
+const CountedRange* RequireCounted(Objects& objects, const KeyRange& range) {
+  const CountedRange* const counted = objects.counts()->Find(range);
+  if (counted == nullptr) objects.uncounted = range;
+  return counted;
+}
+
+std::optional<std::string> DrawByIndex(Objects& objects, const KeyRange& range,
+                                       std::optional<std::size_t> count,
+                                       const SampleIndex::NamesAfter& read) {
+  for (const bool stale : {false, true}) {
+    const SampleIndex* const index = objects.kv().records().IndexOf(range, count, stale);
+    if (index == nullptr || (count && !index->Covers(*count))) break;
+    if (auto name = index->Draw(objects.random(), read)) return name;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> DrawElementName(Objects& objects, std::string_view key,
+                                           std::int64_t size) {
+  const KeyRange range = Elements(key);
+  if (objects.counts() == nullptr) {
+    const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
+      std::vector<std::string> names;
+      for (auto& element : objects.Elements(key, after, max))
+        names.push_back(std::move(element.first));
+      return names;
+    };
+    if (auto name = DrawByIndex(objects, range, static_cast<std::size_t>(size), read)) return name;
+  } else if (std::cmp_greater_equal(size, Counts::kWorthIt)) {
+    // Before the draw: running again only for some ranks would favor the others.
+    if (RequireCounted(objects, range) == nullptr) return std::nullopt;
+  }
+  const auto found = objects.RecordsAt(range, size, objects.random().Between(0, size - 1), 1);
+  if (found.empty()) return std::nullopt;
+  return std::string(ElementOf(key, found.front().record));
+}
+
+std::int64_t CountKeyRecords(Objects& objects, const KeyRange& range) {
+  const auto changes = objects.kv().ChangesIn(range);
+  if (objects.counts() == nullptr || !changes)
+    return static_cast<std::int64_t>(objects.kv().Count(range));
+  const CountedRange* const counted = RequireCounted(objects, range);
+  return counted == nullptr ? 0 : static_cast<std::int64_t>(counted->size()) + changes->more;
+}
+
+std::optional<std::string> DrawKeyByRank(Objects& objects) {
+  constexpr int kExpiredDrawsMax = 100;
+  const std::array ranges = {PlainStrings(), EscapedStrings(), Headers()};
+  for (int i = 0; i < kExpiredDrawsMax; ++i) {
+    std::array<std::int64_t, 3> sizes{};
+    for (std::size_t part = 0; part < ranges.size(); ++part)
+      sizes[part] = CountKeyRecords(objects, ranges[part]);
+    const std::int64_t total = sizes[0] + sizes[1] + sizes[2];
+    if (objects.uncounted || total <= 0) break;
+    std::int64_t rank = objects.random().Between(0, total - 1);
+    std::size_t part = 0;
+    while (rank >= sizes[part]) rank -= sizes[part++];
+    const auto found = objects.RecordsAt(ranges[part], sizes[part], rank, 1);
+    if (found.empty()) continue;
+    const std::string& record = found.front().record;
+    auto key = ranges[part] == Headers() ? std::optional(KeyOfHeader(record)) : KeyOfString(record);
+    if (key && objects.Glance(*key).type != ObjectType::kNone) return key;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> DrawKeyByIndex(Objects& objects) {
+  const auto read = [&](std::optional<std::string_view> after, std::size_t max) {
+    return objects.Keys(std::optional<std::string>(after), max).keys;
+  };
+  return DrawByIndex(objects, {}, std::nullopt, read);
+}
+
+}  // namespace
 
 std::vector<Objects::Element> PickElements(Objects& objects, std::string_view key,
                                            std::int64_t count) {
-  constexpr std::int64_t kDrawnMax = 32;
-  std::vector<Objects::Element> out;
+  constexpr std::int64_t kRemoteDrawsMax = 32;  // on ranges, each takes round trips
   const std::int64_t size = objects.Find(key).count;
-  if (size == 0 || count == 0) return out;
-  // Of a large collection few are drawn one by one; the same twice is drawn again.
-  if (std::abs(count) <= kDrawnMax && size > 16 * kDrawnMax) {
-    for (int tries = 0; tries < 16 * kDrawnMax && std::ssize(out) < std::abs(count); ++tries) {
-      auto drawn = objects.Draw(key);
-      if (!drawn) return out;
-      const bool known =
-          std::ranges::find(out, drawn->first, &Objects::Element::first) != out.end();
-      if (count < 0 || !known) out.push_back(std::move(*drawn));
+  if (size == 0 || count == 0) return {};
+  if (PrefersSingleDraws(size, count) &&
+      (objects.kv().on_store() || std::abs(count) <= kRemoteDrawsMax)) {
+    auto names = DrawEach(count, [&] { return DrawElementName(objects, key, size); });
+    if (objects.uncounted) return {};
+    if (names) {
+      std::vector<Objects::Element> picked;
+      for (std::string& name : *names) {
+        std::string value = objects.Get(key, name).value_or("");
+        picked.emplace_back(std::move(name), std::move(value));
+      }
+      return picked;
     }
-    if (std::ssize(out) == std::abs(count)) return out;
-    out.clear();
   }
   return Sample(objects.Elements(key), count, objects.random());
+}
+
+std::optional<std::string> PickKey(Objects& objects) {
+  Objects::Page page = objects.Keys(std::nullopt, ListedKeysMax());
+  if (page.next) {
+    auto key = objects.kv().on_store() ? DrawKeyByRank(objects) : DrawKeyByIndex(objects);
+    if (key || objects.uncounted) return key;
+  }
+  // There are few keys, or nearly all have expired.
+  while (page.keys.empty() && page.next) page = objects.Keys(page.next, ListedKeysMax());
+  if (page.keys.empty()) return std::nullopt;
+  return std::move(page.keys[objects.random().Below(page.keys.size())]);
 }
 
 }  // namespace coterie::redis::ordered

@@ -9,6 +9,7 @@
 #include "model/kv/range_reader.h"
 #include "model/kv/store.h"
 #include "model/redis/commands/layout.h"
+#include "model/redis/types/sample_index.h"
 
 namespace coterie::redis::ordered {
 
@@ -36,6 +37,13 @@ class Records {
                                                 std::size_t) const {
     return std::nullopt;
   }
+
+  /// An index of the `count` elements in `range`, or of all keys if there is no count. `stale`: the
+  /// one that this returned before has failed. Null: there is none, or no newer one.
+  virtual const SampleIndex* IndexOf(const KeyRange& /*range*/,
+                                     std::optional<std::size_t> /*count*/, bool /*stale*/) const {
+    return nullptr;
+  }
 };
 
 /// Thrown by Records that have not got what they are asked for. Whoever runs a command on them gets
@@ -45,6 +53,7 @@ struct NotRead {
   KeyRange range;          ///< `end` "": all from `begin` on
   std::size_t max = 0;     ///< so many of the first will do for now; 0: all
   bool from_last = false;  ///< or of the last
+  bool index = false;      ///< only a SampleIndex of the range is wanted
 };
 
 /// This node's replica of a raft keyspace.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "model/redis/commands/objects.h"
+#include "model/redis/commands/pick.h"
 #include "model/redis/reply/text.h"
 
 namespace coterie::redis::ordered {
@@ -52,16 +53,10 @@ void DbSize(const Call& call) {
   call.reply.Integer(static_cast<std::int64_t>(call.objects().KeyCount()));
 }
 
-// A draw among all keys would have to count them: it is made among those that follow a place picked
-// at random, and so not evenly.
 void RandomKey(const Call& call) {
-  constexpr std::size_t kAmong = 64;
-  const char from[] = {static_cast<char>(call.view.random().Below(128)),
-                       static_cast<char>(call.view.random().Below(256))};
-  auto keys = call.objects().Keys(std::string(from, sizeof from), kAmong).keys;
-  if (keys.empty()) keys = call.objects().Keys(std::nullopt, kAmong).keys;
-  if (keys.empty()) return call.reply.Null();
-  call.reply.Bulk(keys[call.view.random().Below(keys.size())]);
+  const auto key = PickKey(call.objects());
+  if (!key) return call.reply.Null();
+  call.reply.Bulk(*key);
 }
 
 void Flush(const Call& call) {
