@@ -310,10 +310,10 @@ std::string Sorted(std::string text) {
 
 class PeerTest : public testing::Test {
  protected:
-  PeerTest()
+  explicit PeerTest(const char* knobs = "0")
       : directory_(std::filesystem::temp_directory_path() /
                    ("cells-peer-" + std::to_string(::getpid()))),
-        door_({Beside("door_redis_single_node"), "127.0.0.1:0"}) {
+        door_({Beside("door_redis_single_node"), "127.0.0.1:0", knobs}) {
     std::filesystem::create_directories(directory_);
     // A port that was free a moment ago: redis-server does not tell which one it chose itself.
     const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -380,6 +380,18 @@ TEST_F(PeerTest, RepliesAreRedissInBothProtocols) {
     Compare(2, seed, 3000);
     Compare(3, 100 + seed, 3000);
   }
+}
+
+class TinyKnobsPeerTest : public PeerTest {
+ protected:
+  TinyKnobsPeerTest() : PeerTest("1") {}
+};
+
+// The same when small collections cross every page size and threshold.
+TEST_F(TinyKnobsPeerTest, RepliesAreRediss) {
+  if (Shell("command -v redis-server").empty()) GTEST_SKIP() << "no redis-server here";
+  Compare(2, 201, 3000);
+  Compare(3, 202, 3000);
 }
 
 // What is malformed, unknown or meaningless is answered in Redis's words.

@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/redis/door_state.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
@@ -23,7 +24,7 @@ constexpr Duration kReplyPatience = 2ms;
 constexpr std::string_view kUnblocked =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 /// Commands of one connection that wait together.
-constexpr std::size_t kTogetherMax = 256;
+constexpr Knob kTogetherMax{"redis.pipelined_commands", 256};
 
 /// So much of what came is looked at for what its commands are about.
 constexpr std::size_t kLookAheadBytes = 16u << 10;
@@ -264,7 +265,8 @@ std::size_t Connection::LookAhead(std::string_view input) const {
 bool Connection::MayBeginBeside(Words words) const {
   if (words.empty() || reply_mode != ReplyMode::kOn) return false;
   // Questions about subscribers are of no keyspace.
-  if (suspended_in_ == &door_.subscribers || suspended_.size() >= kTogetherMax) return false;
+  if (suspended_in_ == &door_.subscribers || suspended_.size() >= kTogetherMax.value())
+    return false;
   const Command* row = FindCommand(words[0]);
   if (row == nullptr || (row->kinds & kDoor) != 0) return false;
   const Context& front = suspended_.front().context;

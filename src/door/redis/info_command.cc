@@ -5,6 +5,7 @@
 #include <chrono>
 #include <optional>
 
+#include "base/knob.h"
 #include "clock/hybrid.h"
 #include "clock/wall_interval.h"
 #include "door/redis/door_state.h"
@@ -78,18 +79,18 @@ runtime::Task<void> CountKeys(DoorState* door, placement::ClusterMapPtr map, std
 runtime::Task<Result<ordered::ExpiringKeys>> CountExpiringHere(DoorState* door,
                                                                placement::ClusterMapPtr map,
                                                                std::string keyspace) {
-  constexpr std::size_t kKeysPerTurn = 200;
+  constexpr Knob kKeysPerTurn{"redis.info_keys", 200, 2};
   node::Cells& replicas = *door->directory.cells();
   ordered::ExpiringKeys found;
   for (const placement::Shard& shard : map->Find(keyspace)->shards) {
     for (std::string after; replicas.Serves(shard);) {
       cells::Store& store = replicas.store();
-      const std::vector<std::string> keys = store.Keys(shard.id, after, kKeysPerTurn);
+      const std::vector<std::string> keys = store.Keys(shard.id, after, kKeysPerTurn.value());
       const auto now_ms = static_cast<std::int64_t>(store.wall_ms());
       for (const std::string& key : keys) {
         found.Add(store.ExpiresAt(shard.id, key).value_or(0), now_ms);
       }
-      if (keys.size() < kKeysPerTurn) break;
+      if (keys.size() < kKeysPerTurn.value()) break;
       after = keys.back();
       co_await runtime::Yield(door->world.executor());
     }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "door/redis/door_state.h"
 #include "door/redis/migration.h"
 #include "model/redis/reply/reply_limits.h"
@@ -53,7 +54,7 @@ using Answers = LaneCrossings::Answers;
 /// Of the words or replies of what crosses: many pipelines need no more.
 constexpr std::size_t kBatchBytes = 4096;
 /// With more replies than this, the remaining commands are run one by one.
-constexpr std::size_t kBatchReplyBytesMax = 4u << 20;
+constexpr Knob kBatchReplyBytesMax{"redis.crossing_reply_bytes", 4u << 20, 16};
 
 /// Commands as a LaneCrossings has written them.
 class WrittenWords {
@@ -129,7 +130,7 @@ Task<Result<Answers>> RunHere(LaneDoor* door, Batch batch) {
       }
       context.command = batch.commands[i];
       if (!cells.Serves(context.keyspace->ShardOf(commands[i][1]))) break;
-      if (answers.replies.size() > kBatchReplyBytesMax) break;
+      if (answers.replies.size() > kBatchReplyBytesMax.value()) break;
       node::WriteTicket ticket;
       const Step step = state.cells->Begin(context, commands[i], answers.replies, ticket);
       if (step == Step::kSuspend) break;

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/knob.h"
 #include "door/redis/redis_door.h"
 #include "node/kind/lanes.h"
 #include "node/redis/executor.h"
@@ -42,7 +43,7 @@ std::unique_ptr<const LaneDoors> OpenLaneDoors(const RedisDoorOptions& options, 
 /// sent all of its own at once. Those on one key stay in order.
 class LaneCrossings {
  public:
-  static constexpr std::size_t kTogetherMax = 256;
+  static constexpr Knob kTogetherMax{"redis.crossing_commands", 256};
 
   explicit LaneCrossings(DoorState& door) : door_(door) {}
 
@@ -50,7 +51,7 @@ class LaneCrossings {
   /// another lane, or cannot run with those that have gathered; nothing happened.
   bool Add(const Context& context, Words words);
   bool empty() const { return order_.empty(); }
-  bool full() const { return order_.size() >= kTogetherMax; }
+  bool full() const { return order_.size() >= kTogetherMax.value(); }
 
   /// Runs what was added; the encoded replies, in order, valid until this is called again.
   runtime::Task<std::vector<std::string_view>> Run();

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/knob.h"
 #include "base/status.h"
 #include "crdt/cell.h"
 #include "keyspace/promise.h"
@@ -35,7 +36,7 @@ struct StoreOptions {
   /// Changed cells wait in memory for being written to the engine together.
   std::size_t dirty_bytes_max = 64u << 20;
   /// Of an object with up to this many element cells all are loaded when one is touched.
-  std::uint64_t whole_cells_max = 1024;
+  std::uint64_t whole_cells_max = Knob("redis.whole_cells", 1024).value();
 };
 
 /// A value that lost a last-writer-wins race: acknowledged, and no longer visible.

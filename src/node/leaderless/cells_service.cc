@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "node/leaderless/state.h"
 
 // The answering side of whole cells, dot ranges and digests. It keeps nothing between requests.
@@ -12,7 +13,7 @@ using leaderless::KeyCell;
 
 namespace {
 constexpr std::size_t kAnswerBytes = 512u << 10;
-constexpr std::size_t kObjectBytesMax = 256u << 10;
+constexpr Knob kObjectBytesMax{"redis.object_bytes", 256u << 10, 64};
 }  // namespace
 
 Task<Result<std::string>> LeaderlessReplicas::State::OnCells(NodeId from, std::string body,
@@ -179,7 +180,7 @@ Result<LeaderlessReplicas::State::ObjectCells> LeaderlessReplicas::State::CellsO
   COT_TRY(store.VisitCells(shard, std::move(first), std::move(last),
                            [&](std::string_view name, std::string_view cell) {
                              bytes += name.size() + cell.size();
-                             object.large = bytes > kObjectBytesMax;
+                             object.large = bytes > kObjectBytesMax.value();
                              object.cells.push_back({std::string(name), std::string(cell)});
                              return !object.large;
                            }));

@@ -1,10 +1,11 @@
+#include "base/knob.h"
 #include "node/leaderless/state.h"
 
 // Objects that are too large to be removed by one mutation: they are hidden, and go in parts.
 namespace coterie::node {
 
 namespace {
-constexpr std::size_t kPartCells = 1000;
+constexpr Knob kPartCells{"redis.removal_cells", 1000, 4};
 constexpr std::size_t kRemovalsMax = 10'000;  // queued; what is beyond is found as expired
 constexpr Duration kPartPause = 1ms;
 constexpr Duration kRefusedPause = 100ms;
@@ -43,7 +44,7 @@ Duration LeaderlessReplicas::State::RemovePart() {
   std::optional<std::string> next;
   const auto make = [&](cells::Edit& edit) {
     const VersionVector* seen = removal.seen ? &*removal.seen : nullptr;
-    next = edit.RemovePart(removal.key, removal.after, seen, kPartCells);
+    next = edit.RemovePart(removal.key, removal.after, seen, kPartCells.value());
   };
   const auto made = Write(keyspace, shard, make, removal.time);
   if (!made && made.error().code == ErrorCode::kOverloaded) return kRefusedPause;

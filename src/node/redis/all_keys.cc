@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/kv/command_codec.h"
 #include "model/redis/reply/text.h"
 #include "node/redis/raft.h"
@@ -12,7 +13,7 @@ namespace {
 
 using runtime::Task;
 
-constexpr std::size_t kRecordsPerStep = 1000;
+constexpr Knob kRecordsPerStep{"redis.scan_step", 1000};
 /// How often it begins anew when its revision was compacted meanwhile.
 constexpr int kScansMax = 3;
 
@@ -33,7 +34,8 @@ Task<Status> RaftJobs::VisitAll(
       return true;
     };
     const Status visited = attempts.Run([&] {
-      return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep, each);
+      return keyspace->store().VisitSome(range.begin, range.end, progress, kRecordsPerStep.value(),
+                                         each);
     });
     if (attempts.missed()) {
       co_await attempts.Fetch();

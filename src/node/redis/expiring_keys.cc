@@ -5,13 +5,14 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "model/redis/reply/text.h"
 #include "node/redis/raft.h"
 
 namespace coterie::redis::ordered {
 
 runtime::Task<Result<ExpiringKeys>> RaftJobs::CountExpiring(Instant deadline) {
-  constexpr std::size_t kKeysPerTurn = 100;
+  constexpr Knob kKeysPerTurn{"redis.expiring_keys", 100};
   const KeyRange range = Expiries();
   ExpiringKeys found;
   for (kv::Store::VisitProgress progress{.revision = 0, .next = {}}; !progress.done;) {
@@ -21,7 +22,7 @@ runtime::Task<Result<ExpiringKeys>> RaftJobs::CountExpiring(Instant deadline) {
     if (keyspace == nullptr) co_return Fail(ErrorCode::kNotReplica, "the replica has moved");
     progress.revision = keyspace->store().revision();
     std::vector<std::string> keys;
-    COT_CO_TRY(keyspace->store().VisitSome(range.begin, range.end, progress, kKeysPerTurn,
+    COT_CO_TRY(keyspace->store().VisitSome(range.begin, range.end, progress, kKeysPerTurn.value(),
                                            [&keys](std::string_view record, auto, auto) {
                                              keys.push_back(KeyOfExpiry(record));
                                              return true;

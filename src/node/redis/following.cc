@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "model/redis/commands/layout.h"
 #include "model/redis/commands/mutants.h"
 #include "node/redis/raft.h"
@@ -14,7 +15,7 @@ namespace coterie::redis::ordered {
 namespace {
 
 constexpr std::string_view kFollows = "follows";
-constexpr std::size_t kBytesMax = 64u << 10;
+constexpr Knob kBytesMax{"redis.followed_bytes", 64u << 10, 64};
 /// Of the writers of revisions, the newest.
 constexpr std::size_t kWritersMax = 4096;
 /// For so long after somebody followed, writers are noted.
@@ -44,7 +45,7 @@ class KeyWatchers {
   Status Poll(Changes& changes) {
     std::int64_t told = INT64_MAX;
     for (auto& [range, watcher] : watchers_) {
-      COT_ASSIGN(const kv::Watcher::Events events, watcher->Poll(kBytesMax));
+      COT_ASSIGN(const kv::Watcher::Events events, watcher->Poll(kBytesMax.value()));
       for (const mvccpb::Event& event : events.events) {
         auto key = KeyOf(range, event.kv().key());
         if (key) changes.keys.push_back({std::move(*key), event.kv().mod_revision()});

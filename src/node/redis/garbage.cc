@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/knob.h"
 #include "node/redis/raft.h"
 #include "storage/nonblocking_read.h"
 
@@ -11,7 +12,7 @@ namespace coterie::redis::ordered {
 namespace {
 
 // Of one transaction, so that a replica applies it in one turn.
-constexpr std::size_t kGarbageRecordsMax = 400;
+constexpr Knob kGarbageRecordsMax{"redis.garbage_records", 400};
 constexpr std::size_t kGarbageBytesMax = 4u << 20;
 constexpr Duration kGarbageTimeout = 5s;
 
@@ -23,7 +24,7 @@ Result<std::optional<KeyRange>> FirstGarbagePart(const kv::Store& store, const K
   COT_TRY(store.VisitRange(range.begin, range.end, [&](auto record, auto value, kv::Revision) {
     last = record;
     bytes += record.size() + value.size();
-    return ++records < kGarbageRecordsMax && bytes < kGarbageBytesMax;
+    return ++records < kGarbageRecordsMax.value() && bytes < kGarbageBytesMax;
   }));
   if (records == 0) return std::nullopt;
   return KeyRange{range.begin, last + '\0'};

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/kv/snapshot.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/sliced_run.h"
@@ -16,6 +17,7 @@ namespace {
 
 using runtime::Task;
 
+constexpr Knob kSnapshotStep{"redis.snapshot_step", 512};
 constexpr int kLargeTriesMax = 4;
 constexpr Duration kStagedEntryTimeout = 30s;
 
@@ -55,7 +57,7 @@ class SnapshotRecords final : public Records {
 
  private:
   Status VisitAll(kv::Snapshot::Range range, std::size_t max, const Visit& visit) const {
-    const std::size_t step_max = 512;
+    const std::size_t step_max = kSnapshotStep.value();
     std::size_t step = max == 0 ? step_max : std::min(max, step_max);
     for (; !range.done; step = std::min(2 * step, step_max)) {
       COT_ASSIGN(const auto entries, snapshot_.ReadSome(range, step));

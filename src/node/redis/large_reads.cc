@@ -1,6 +1,7 @@
 // Reads of whole large collections: at one revision, and in turns that leave room for others.
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/reply/reply_limits.h"
 #include "node/redis/raft.h"
 
@@ -10,7 +11,7 @@ namespace {
 using runtime::Task;
 
 /// Smaller ones are read in one turn.
-constexpr std::int64_t kLarge = 2'000;
+constexpr Knob kLarge{"redis.large_read", 2'000};
 /// How often it begins anew when its revision was compacted meanwhile.
 constexpr int kScansMax = 3;
 
@@ -60,7 +61,7 @@ bool RaftJobs::ReadsMuch(const Job& job) {
   if (keyspace == nullptr) return false;
   Objects objects(keyspace->store(), surroundings());
   const View::Object object = objects.Glance(job.commands.front().words[1]);
-  return object.type == whole->type && object.count >= kLarge;
+  return object.type == whole->type && object.count >= static_cast<std::int64_t>(kLarge.value());
 }
 
 Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {

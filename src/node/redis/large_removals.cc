@@ -2,6 +2,7 @@
 // to have expired, so that nobody sees it any more, and then its elements are removed part by part.
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/commands/places.h"
 #include "model/redis/types/gather.h"
 #include "node/redis/range_jobs.h"
@@ -12,8 +13,8 @@ namespace {
 using node::RangeTransaction;
 using runtime::Task;
 
-constexpr std::uint32_t kPartMax = 900;  // records: what a shard takes by one write
-constexpr Duration kPatience = 5s;       // for each part
+constexpr Knob kPartMax{"redis.range_removal", 900, 2};  // records: what a shard takes by one write
+constexpr Duration kPatience = 5s;                       // for each part
 
 struct Part {
   bool found = false;  ///< there is such a collection
@@ -35,7 +36,9 @@ Task<Status> RemovePart(RangeTransaction* transaction, const std::string* key, b
   }
   if (!collection || (!expired && !live)) co_return Ok();
   part->found = true;
-  node::ScanPart rest{.begin = head.end, .end = BehindKey(*key), .limit = kPartMax};
+  node::ScanPart rest{.begin = head.end,
+                      .end = BehindKey(*key),
+                      .limit = static_cast<std::uint32_t>(kPartMax.value())};
   COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(std::move(rest)));
   for (txn::Item& item : page.items) {
     COT_CO_TRY(transaction->Remove(std::move(*item.mutable_key())));

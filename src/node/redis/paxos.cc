@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "keyspace/redis_database.h"
 #include "model/redis/commands/scan.h"
 #include "model/redis/reply/reply_limits.h"
@@ -27,8 +28,8 @@ using node::Registers;
 using runtime::Task;
 using Value = Registers::Value;
 
-constexpr std::size_t kPage = 1000;
-constexpr std::size_t kRemovedAtOnce = 100;
+constexpr Knob kPage{"redis.register_page", 1000, 2};
+constexpr Knob kRemovedAtOnce{"redis.register_removals", 100};
 
 /// What the steps of one command share; lives in RunRound's frame.
 struct Round {
@@ -137,9 +138,9 @@ Task<std::optional<Error>> ForEachPage(Round* round, TakePage take) {
   std::string after;
   for (;;) {
     const Instant deadline = round->world.Now() + round->patience;
-    auto page = co_await round->registers.Keys(after, kPage, deadline);
+    auto page = co_await round->registers.Keys(after, kPage.value(), deadline);
     if (!page) co_return std::move(page.error());
-    const bool last = page->size() < kPage;
+    const bool last = page->size() < kPage.value();
     if (!page->empty()) after = page->back();
     std::optional<Error> error = co_await take(std::move(*page));
     if (error) co_return error;
@@ -176,9 +177,9 @@ Task<std::optional<Error>> RemoveAll(Round* round, std::vector<std::string> keys
     return Registers::Change{current.has_value(), std::nullopt};
   };
   const Instant deadline = round->world.Now() + round->patience;
-  for (std::size_t begin = 0; begin < keys.size(); begin += kRemovedAtOnce) {
+  for (std::size_t begin = 0; begin < keys.size(); begin += kRemovedAtOnce.value()) {
     std::vector<Task<Result<std::optional<Value>>>> removals;
-    for (std::size_t i = begin; i < std::min(keys.size(), begin + kRemovedAtOnce); ++i) {
+    for (std::size_t i = begin; i < std::min(keys.size(), begin + kRemovedAtOnce.value()); ++i) {
       removals.push_back(round->registers.Update(std::move(keys[i]), remove, deadline));
     }
     auto removed = co_await All(round->world.executor(), std::move(removals));

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "base/knob.h"
 #include "model/redis/types/gather.h"
 #include "node/redis/testing/peer.h"
 #include "node/redis/testing/random_commands.h"
@@ -290,15 +291,15 @@ const char* const kOddLines[] = {
     "DUMP short",
 };
 
-// Redis 7.0 and such a keyspace cannot be told apart by what they answer.
-TEST_P(OrderedPeer, AnswersAsRedisDoes) {
-  if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
+}  // namespace
+
+void OrderedPeer::CompareWithRedis(std::uint64_t first, std::uint64_t last) {
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
   // --gtest_shuffle --gtest_random_seed=N: others.
   const auto from =
       1000 * static_cast<std::uint64_t>(testing::UnitTest::GetInstance()->random_seed());
-  for (std::uint64_t seed = from + 1; seed <= from + 20 * static_cast<unsigned>(Rounds()); ++seed) {
+  for (std::uint64_t seed = from + first; seed <= from + last; ++seed) {
     Generator generator(seed);
     std::vector<OwnedWords> queued;
     bool multi = false;
@@ -325,6 +326,24 @@ TEST_P(OrderedPeer, AnswersAsRedisDoes) {
       }
     }
   }
+}
+
+namespace {
+
+// Redis 7.0 and such a keyspace cannot be told apart by what they answer.
+TEST_P(OrderedPeer, AnswersAsRedisDoes) {
+  if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
+  CompareWithRedis(1, 20 * static_cast<std::uint64_t>(Rounds()));
+}
+
+// Nor when small collections cross every page size and threshold.
+TEST_P(OrderedPeer, AnswersAsRedisDoesWithTinyKnobs) {
+  if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
+  for (knob_seed = 1; knob_seed <= 5 * static_cast<std::uint64_t>(Rounds()); ++knob_seed) {
+    SCOPED_TRACE(fmt::format("knob seed {}", knob_seed));
+    CompareWithRedis(500 + knob_seed, 500 + knob_seed);
+  }
+  knob_seed = 0;
 }
 
 // Words that a generator does not draw.

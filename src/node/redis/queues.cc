@@ -91,7 +91,7 @@ Task<void> RaftJobs::AwaitReturning(const Queue* queue) {
     const std::size_t before = queue->waiting.size();
     co_await runtime::SleepUntil(world_.executor(), world_.Now());  // the next look at the sockets
     co_await runtime::Yield(world_.executor());                     // what they have is read
-    if (queue->waiting.size() == before || queue->waiting.size() >= kTogetherMax) co_return;
+    if (queue->waiting.size() == before || queue->waiting.size() >= kTogetherMax.value()) co_return;
   }
 }
 
@@ -102,10 +102,10 @@ Task<void> RaftJobs::Drive(std::string name) {
     Queue& queue = queues_[name];
     if (queue.waiting.empty()) break;
     Group group;
-    if (queue.waiting.size() <= kTogetherMax) {
+    if (queue.waiting.size() <= kTogetherMax.value()) {
       group.swap(queue.waiting);
     } else {
-      const auto end = queue.waiting.begin() + kTogetherMax;
+      const auto end = queue.waiting.begin() + static_cast<std::ptrdiff_t>(kTogetherMax.value());
       group.assign(queue.waiting.begin(), end);
       queue.waiting.erase(queue.waiting.begin(), end);
     }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/knob.h"
 #include "clock/wall_interval.h"
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
@@ -178,9 +179,9 @@ std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& job
   std::size_t reply_bytes = 0;
   KvTransaction& kv = objects.kv();
   for (const Job* job : jobs) {
-    const bool full = replies.size() == max || kv.visited() >= kTogetherVisitedMax ||
-                      kv.operations() >= kTogetherOperationsMax ||
-                      std::max(kv.bytes(), reply_bytes) >= kTogetherBytesMax;
+    const bool full = replies.size() == max || kv.visited() >= kTogetherVisitedMax.value() ||
+                      kv.operations() >= kTogetherOperationsMax.value() ||
+                      std::max(kv.bytes(), reply_bytes) >= kTogetherBytesMax.value();
     if ((full || kv.error()) && !replies.empty()) break;
     kv.BeginJob(replies.size());
     replies.push_back(Execute(objects, *job));
@@ -460,8 +461,9 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
 }
 
 Task<std::string> RaftJobs::Sweep(std::string after) {
-  constexpr std::size_t kLookedAt = 1000;  // also of what has gone, whose records stay for a while
-  constexpr std::size_t kRemoved = 200;
+  constexpr Knob kLookedAt{"redis.sweep_records", 1000,
+                           8};  // also of what has gone, whose records stay for a while
+  constexpr Knob kRemoved{"redis.sweep_keys", 200, 4};
   counts_.Forget();
   node::KvKeyspace* keyspace = keyspace_();
   if (keyspace == nullptr || !keyspace->replica().status().leading) co_return std::string();
@@ -480,11 +482,11 @@ Task<std::string> RaftJobs::Sweep(std::string after) {
   const auto visit = [&](std::string_view record, std::string_view value, kv::Revision) {
     const auto expiry = DecodeExpiry(value);
     if (expiry && expiry->due_ms() <= objects.now_ms()) past.emplace_back(record);
-    return past.size() < kRemoved;
+    return past.size() < kRemoved.value();
   };
   storage::ReadAttempts attempt;
   const Status visited = attempt.Run([&] {
-    return keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt, visit);
+    return keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt.value(), visit);
   });
   if (attempt.missed()) {  // the next round finds it cached
     co_await attempt.Fetch();

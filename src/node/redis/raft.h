@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "base/status.h"
 #include "model/kv/receipts.h"
 #include "model/redis/commands/counts.h"
@@ -96,10 +97,13 @@ class RaftJobs {
   static constexpr Duration kApartFor = 1s;
   static constexpr std::size_t kApartMax = 1'000;  ///< keys
   // What one transaction of several jobs may be; one of a single job may be more.
-  static constexpr std::size_t kTogetherMax = 256;              ///< jobs
-  static constexpr std::size_t kTogetherVisitedMax = 2'000;     ///< records looked at
-  static constexpr std::size_t kTogetherOperationsMax = 2'000;  ///< and compared or written
-  static constexpr std::size_t kTogetherBytesMax = 256u << 10;  ///< written, or answered
+  static constexpr Knob kTogetherMax{"redis.batch_jobs", 256};  ///< jobs
+  static constexpr Knob kTogetherVisitedMax{"redis.batch_visited", 2'000,
+                                            8};  ///< records looked at
+  static constexpr Knob kTogetherOperationsMax{"redis.batch_operations", 2'000,
+                                               8};  ///< and compared or written
+  static constexpr Knob kTogetherBytesMax{"redis.batch_bytes", 256u << 10,
+                                          64};  ///< written, or answered
   /// How long a large job may take, and how long another may wait for such.
   static constexpr Duration kLargeTimeout = 300s;
 

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/commands/places.h"
 #include "model/redis/reply/text.h"
 #include "model/redis/words/range_kind.h"
@@ -16,8 +17,8 @@ namespace {
 using node::RangeTransaction;
 using runtime::Task;
 
-constexpr std::ptrdiff_t kLookedAtOnce = 1000;  // keys
-constexpr std::size_t kFlushedAtOnce = 10'000;  // records
+constexpr Knob kLookedAtOnce{"redis.range_expired_keys", 1000};  // keys
+constexpr std::size_t kFlushedAtOnce = 10'000;                   // records
 
 /// Whether these words are FLUSHDB's, or FLUSHALL's.
 bool Flushes(const Command& command, const OwnedWords& words) {
@@ -121,7 +122,8 @@ Task<std::string> RangeJobs::AllKeys(std::optional<std::string> pattern, int pro
   // Looking for an expired key removes it: only then it may be said to be gone.
   std::set<std::string> gone;
   while (!found.expired.empty()) {
-    const std::ptrdiff_t n = std::min(std::ssize(found.expired), kLookedAtOnce);
+    const std::ptrdiff_t n =
+        std::min(std::ssize(found.expired), static_cast<std::ptrdiff_t>(kLookedAtOnce.value()));
     const auto some = found.expired.end() - n;
     std::vector<std::string> keys(std::move_iterator(some), std::move_iterator(some + n));
     found.expired.erase(some, found.expired.end());

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/words/command_keys.h"
 #include "node/redis/range_jobs.h"
 
@@ -11,8 +12,8 @@ namespace {
 using runtime::Task;
 using runtime::Waits;
 
-constexpr std::size_t kLineMax = 10'000;   // jobs
-constexpr std::size_t kTogetherMax = 256;  // of them in one transaction
+constexpr std::size_t kLineMax = 10'000;                     // jobs
+constexpr Knob kTogetherMax{"redis.range_batch_jobs", 256};  // of them in one transaction
 
 /// The first key that it may change; "": it is in nobody's way.
 std::string ChangedKeyOf(const Job& job) {
@@ -89,7 +90,7 @@ Task<std::vector<std::string>> RangeJobs::RunInLine(std::string key, std::vector
 /// What one of them watches must not be changed by those before it: it goes alone.
 RangeJobs::Line RangeJobs::TakeNext(Line& line) {
   Line next;
-  while (!line.empty() && next.size() < kTogetherMax) {
+  while (!line.empty() && next.size() < kTogetherMax.value()) {
     Waiting& first = *line.front();
     if (first.job.deadline <= world_.Now()) {
       const Error late{ErrorCode::kTimedOut, Outcome::kNotApplied, "others came first"};

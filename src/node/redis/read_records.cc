@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/commands/places.h"
 #include "node/redis/raft.h"
 
@@ -14,11 +15,11 @@ using node::RangeTransaction;
 using node::ScanPart;
 using runtime::Task;
 
-constexpr std::string_view kAll("\0", 1);  // as an end
-constexpr std::size_t kPartsMax = 1000;    // of one request
-constexpr std::uint32_t kPageMax = 1000;
-constexpr std::uint32_t kOfHead = 4;  // more than what a key is can have
-constexpr std::size_t kMore = 256;    // read on behind what was asked for
+constexpr std::string_view kAll("\0", 1);             // as an end
+constexpr Knob kPartsMax{"redis.range_parts", 1000};  // of one request
+constexpr Knob kPageMax{"redis.range_page", 1000, 2};
+constexpr std::uint32_t kOfHead = 4;                  // more than what a key is can have
+constexpr Knob kMore{"redis.range_read_ahead", 256};  // read on behind what was asked for
 
 std::string Behind(std::string name) { return std::move(name += '\0'); }
 
@@ -37,7 +38,9 @@ KeyReader::KeyReader(std::string_view begin, std::string_view end)
 
 Task<Result<std::vector<KeyReader::Record>>> KeyReader::Next(RangeTransaction* transaction,
                                                              std::uint32_t max) {
-  ScanPart part{.begin = next_, .end = end_, .limit = max};
+  ScanPart part{.begin = next_,
+                .end = end_,
+                .limit = max != 0 ? max : static_cast<std::uint32_t>(kPageMax.value())};
   COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(std::move(part)));
   std::vector<Record> records;
   next_ = std::move(page.next);
@@ -75,7 +78,7 @@ ReadRecords::Part ReadRecords::PartOf(std::string_view begin, std::string_view e
 
 void ReadRecords::Lack(const Part& part, KeyRange range, std::size_t max, std::size_t seen,
                        bool from_last) {
-  const std::size_t more = max > seen ? max - seen : kMore;
+  const std::size_t more = max > seen ? max - seen : kMore.value();
   throw NotRead{.keys = part.of_keys,
                 .range = std::move(range),
                 .max = max == 0 ? 0 : more,
@@ -154,8 +157,8 @@ Task<Status> ReadRecords::ReadKeys(RangeTransaction* transaction, NotRead missin
   }
   // One more than is wanted: the last one may not be whole.
   const std::size_t enough = missing.max == 0 ? SIZE_MAX : keys_.size() + missing.max + 1;
-  const auto page = missing.max == 0 || missing.max > kPageMax
-                        ? kPageMax
+  const auto page = missing.max == 0 || missing.max > static_cast<std::uint32_t>(kPageMax.value())
+                        ? static_cast<std::uint32_t>(kPageMax.value())
                         : static_cast<std::uint32_t>(2 * missing.max + 2);
   KeyReader reader(begin, end);
   while (!reader.done() && keys_.size() < enough) {
@@ -219,7 +222,9 @@ Task<Status> ReadRecords::Read(RangeTransaction* transaction, NotRead missing) {
                 .reverse = missing.from_last};
   for (std::size_t found = 0; missing.max == 0 || found < missing.max;) {
     part.limit = static_cast<std::uint32_t>(
-        missing.max == 0 ? 0 : std::min<std::size_t>(missing.max - found, kPageMax));
+        missing.max == 0 ? 0
+                         : std::min<std::size_t>(missing.max - found,
+                                                 static_cast<std::uint32_t>(kPageMax.value())));
     COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(part));
     found += page.items.size();
     for (txn::Item& item : page.items) {
@@ -254,7 +259,7 @@ Task<Status> ReadRecords::Expect(RangeTransaction* transaction, std::set<std::st
     wanted.push_back({std::move(record), false, {std::move(place), std::move(behind), 1}});
   }
   while (!wanted.empty()) {
-    const std::size_t n = std::min(wanted.size(), kPartsMax);
+    const std::size_t n = std::min(wanted.size(), kPartsMax.value());
     std::vector<ScanPart> parts;
     for (std::size_t i = 0; i < n; ++i) parts.push_back(wanted[i].part);
     COT_CO_ASSIGN(std::vector<node::ScanPage> pages,

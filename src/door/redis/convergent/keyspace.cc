@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/redis/convergent/call.h"
 #include "door/redis/convergent/commands.h"
 #include "model/redis/reply/reply_limits.h"
@@ -16,9 +17,10 @@
 namespace coterie::door::redis {
 namespace {
 
-constexpr std::size_t kKeysAtOnce = 1024;  // looked at before others have their turn
-constexpr std::size_t kRemovedAtOnce = 128;
-constexpr std::size_t kFlushTurns = 32;  // of a shard's FLUSHDB, a mutation each, in one call
+constexpr Knob kKeysAtOnce{"redis.cell_keys", 1024, 2};  // looked at before others have their turn
+constexpr Knob kRemovedAtOnce{"redis.cell_flush_keys", 128};
+constexpr Knob kFlushTurns{"redis.cell_flush_turns",
+                           32};          // of a shard's FLUSHDB, a mutation each, in one call
 constexpr std::size_t kScanMax = 10000;  // keys looked at by one SCAN
 /// Another node's part of a SCAN goes on behind this key: a word of ours behind Redis's own.
 constexpr std::string_view kAfter = "after";
@@ -138,10 +140,10 @@ runtime::Task<std::string> CellCommands::KeysHere(Context context, std::string p
   for (;;) {
     if (!leaderless_.store().HasShard(shard)) break;
     std::vector<std::string> keys = co_await storage::ReadWithoutBlocking(
-        [&] { return leaderless_.store().Keys(shard, after, kKeysAtOnce); });
+        [&] { return leaderless_.store().Keys(shard, after, kKeysAtOnce.value()); });
     if (keys.empty()) break;
     after = keys.back();
-    const bool last = keys.size() < kKeysAtOnce;
+    const bool last = keys.size() < kKeysAtOnce.value();
     for (std::string& key : keys)
       if (GlobMatch(pattern, key)) found.push_back(std::move(key));
     if (last) break;
@@ -247,7 +249,7 @@ runtime::Task<std::shared_ptr<const SampleIndex>> CellCommands::IndexKeys(std::s
   while (!index->complete) {
     const std::string after = index->last().value_or("");
     // The empty key is no place to continue behind, so a page has at least two.
-    const std::size_t max = kKeysAtOnce + 1;
+    const std::size_t max = kKeysAtOnce.value() + 1;
     const std::vector<std::string> keys = co_await storage::ReadWithoutBlocking(
         [&] { return leaderless_.store().Keys(shard, after, max); });
     for (const std::string& key : keys) index->Append(key);
@@ -315,11 +317,12 @@ runtime::Task<std::string> CellCommands::FlushHere(Context context, ShardId shar
   }
   std::string after;
   bool more = true;
-  for (std::size_t turn = 0; more && turn < kFlushTurns; ++turn) {
+  for (std::size_t turn = 0; more && turn < kFlushTurns.value(); ++turn) {
     const auto& shards = context.keyspace->shards;
     const auto place = std::ranges::find(shards, shard, &placement::Shard::id);
     if (place == shards.end() || !leaderless_.Serves(*place)) break;
-    const std::vector<std::string> keys = leaderless_.store().Keys(shard, after, kRemovedAtOnce);
+    const std::vector<std::string> keys =
+        leaderless_.store().Keys(shard, after, kRemovedAtOnce.value());
     if (keys.empty()) {
       more = false;
       break;

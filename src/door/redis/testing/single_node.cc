@@ -4,7 +4,9 @@
 #include <fmt/format.h>
 
 #include <cstdio>
+#include <cstdlib>
 
+#include "base/knob.h"
 #include "door/common/testing/fake_node.h"
 #include "door/redis/redis_door.h"
 #include "door/redis/testing/stand_in.h"
@@ -26,10 +28,11 @@ runtime::Task<void> Ticking(runtime::World* world, door::redis::StandInLeaderles
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 2) {
-    fmt::print(stderr, "usage: {} ADDRESS:PORT\n", argv[0]);
+  if (argc != 2 && argc != 3) {
+    fmt::print(stderr, "usage: {} ADDRESS:PORT [KNOB_SEED]\n", argv[0]);
     return 1;
   }
+  if (argc == 3) knob_seed = std::strtoull(argv[2], nullptr, 10);
   auto address = runtime::ParseAddress(argv[1]);
   auto world = runtime::RealWorld::Create();
   if (!address || !world) return 1;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/mutants.h"
 
@@ -36,7 +37,7 @@ std::size_t CountedRange::size() const { return Sums().back() + blocks_.back().s
 
 void CountedRange::Append(std::string_view record) {
   sums_.clear();
-  if (blocks_.back().size == kBlock) blocks_.push_back({std::string(record), 0});
+  if (blocks_.back().size == kBlock.value()) blocks_.push_back({std::string(record), 0});
   ++blocks_.back().size;
 }
 
@@ -50,21 +51,21 @@ void CountedRange::OnEvent(const mvccpb::Event& event) {
   }
   sums_.clear();
   const bool empty = block.size == 0 && &block != &blocks_.front();
-  if (empty || block.size > 2 * kBlock) settled_ = false;
+  if (empty || block.size > 2 * kBlock.value()) settled_ = false;
 }
 
 Status CountedRange::Settle(const kv::Store& store) {
   std::vector<Block> settled;
   for (std::size_t i = 0; i < blocks_.size(); ++i) {
     Block& block = blocks_[i];
-    if (block.size <= 2 * kBlock) {
+    if (block.size <= 2 * kBlock.value()) {
       if (block.size > 0 || settled.empty()) settled.push_back(std::move(block));
       continue;
     }
     const std::string& end = i + 1 < blocks_.size() ? blocks_[i + 1].first : range_.end;
     settled.push_back({block.first, 0});
     COT_TRY(store.VisitRange(block.first, end, [&](std::string_view record, auto, auto) {
-      if (settled.back().size == kBlock) settled.push_back({std::string(record), 0});
+      if (settled.back().size == kBlock.value()) settled.push_back({std::string(record), 0});
       ++settled.back().size;
       return true;
     }));
@@ -84,10 +85,10 @@ Counts::Ranges::iterator Counts::Locate(const KeyRange& range) {
 
 Result<bool> Counts::Follow(CountedRange& range) {
   constexpr std::size_t kBytes = 256u << 10;
-  constexpr std::size_t kEventsMax = 4'000;
+  constexpr Knob kEventsMax{"redis.counted_events", 4'000, 4};
   std::size_t events = 0;
   while (range.watcher_->pending() && !COT_ORDERED_MUTANT(kStaleCounts)) {
-    if (events > kEventsMax) return false;
+    if (events > kEventsMax.value()) return false;
     if (range.watcher_->synced_to() < kv::LastLargeRevision(*of_)) {
       return Fail(ErrorCode::kCompacted, "too many changes in one revision");
     }
@@ -111,11 +112,11 @@ const CountedRange* Counts::Find(const KeyRange& range) {
 
 // What was there, at one revision; what changes from then on is told by the watcher.
 Task<Status> Counts::CountAll(std::shared_ptr<CountedRange> range, kv::Store* store) {
-  constexpr std::size_t kRecordsPerStep = 1'000;
+  constexpr Knob kRecordsPerStep{"redis.count_step", 1'000};
   kv::Store::VisitProgress progress{.revision = store->revision(), .next = {}};
   while (!progress.done) {
-    COT_CO_TRY(store->VisitSome(range->range_.begin, range->range_.end, progress, kRecordsPerStep,
-                                [&](std::string_view record, auto, auto) {
+    COT_CO_TRY(store->VisitSome(range->range_.begin, range->range_.end, progress,
+                                kRecordsPerStep.value(), [&](std::string_view record, auto, auto) {
                                   range->Append(record);
                                   return true;
                                 }));

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "base/knob.h"
 #include "base/status.h"
 #include "model/kv/store.h"
 #include "model/redis/commands/layout.h"
@@ -36,7 +37,8 @@ class CountedRange {
 
  private:
   friend class Counts;
-  static constexpr std::size_t kBlock = 64;  ///< records between two marks, at most twice that
+  static constexpr Knob kBlock{"redis.rank_block",
+                               64};  ///< records between two marks, at most twice that
 
   struct Block {
     std::string first;  ///< the mark it begins at
@@ -63,7 +65,7 @@ class CountedRange {
 /// is followed change by change, while somebody asks.
 class Counts {
  public:
-  static constexpr std::size_t kWorthIt = 1'000;  ///< smaller ranges are looked at
+  static constexpr Knob kWorthIt{"redis.counted_from", 1'000, 4};  ///< smaller ranges are looked at
   static constexpr std::size_t kRangesMax = 64;
   static constexpr Duration kUnused = 60s;  ///< then it is forgotten
 

@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/kv/command_codec.h"
 #include "model/kv/minitransaction.h"
 #include "model/redis/commands/mutants.h"
@@ -19,7 +20,7 @@ using etcdserverpb::TxnRequest;
 constexpr std::size_t kHeadersMax = 1000;         // beside kTransactionOperationsMax
 constexpr std::size_t kRecordOverheadBytes = 64;  // charged beside a record and its value
 // Beyond these a transaction that may grow has held the reactor for long enough.
-constexpr std::size_t kInlineVisitedMax = 50'000;
+constexpr Knob kInlineVisitedMax{"redis.visited_inline", 50'000, 32};
 constexpr std::size_t kInlineBytesMax = 16u << 20;
 
 bool IsOpen(const KeyRange& range) { return range.end.size() == 1 && range.end.front() == '\0'; }
@@ -119,7 +120,7 @@ void KvTransaction::Charge(std::size_t bytes) {
   if (large()) return ChargeLarge(bytes);
   charged_bytes_ += bytes;
   if (may_grow && interruptible &&
-      (writes_ > kTransactionOperationsMax + kHeadersMax || visited_ > kInlineVisitedMax ||
+      (writes_ > kTransactionOperationsMax + kHeadersMax || visited_ > kInlineVisitedMax.value() ||
        charged_bytes_ + bytes_ > kInlineBytesMax)) {
     Outgrow();
     throw OverBudget();

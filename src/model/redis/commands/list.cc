@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/commands/counts.h"
 
 namespace coterie::redis::ordered {
@@ -134,17 +135,18 @@ void List::Drop(End end, std::int64_t n) {
 }
 
 void List::Visit(End from, const std::function<bool(const Element&)>& visit) const {
-  constexpr std::int64_t kPage = 256;
+  constexpr Knob kPage{"redis.list_page", 256};
   if (size() == 0) return;
   const ListEnds ends = now().list;
   const bool head = from == End::kHead;
   std::uint64_t at = head ? ends.first : ends.last + 1;
   for (;;) {
-    const auto page = head ? Between(at, ends.last, kPage) : Before(at, kPage);
+    const auto page = head ? Between(at, ends.last, static_cast<std::int64_t>(kPage.value()))
+                           : Before(at, static_cast<std::int64_t>(kPage.value()));
     for (const Element& element : page) {
       if (!visit(element)) return;
     }
-    if (std::ssize(page) < kPage) return;
+    if (std::ssize(page) < static_cast<std::int64_t>(kPage.value())) return;
     at = page.back().position + (head ? 1 : 0);
   }
 }
@@ -166,7 +168,8 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
   Counts* const counts = objects_.counts();
   // What this transaction itself has changed is in no store to be looked through.
   const std::int64_t revision = objects_.kv().Revision(HeaderRecord(key_));
-  const bool apart = counts != nullptr && count > ListSearches::kWorthIt && revision > 0 &&
+  const auto inline_max = static_cast<std::int64_t>(ListSearches::kWorthIt.value());
+  const bool apart = counts != nullptr && count > inline_max && revision > 0 &&
                      !counts->searches.IsVain(key_, value);
   const auto* const known = apart ? counts->searches.Find(key_, value, revision) : nullptr;
   std::vector<ListSearches::Match> found;
@@ -175,7 +178,7 @@ std::vector<ListSearches::Match> List::Matches(End from, std::string_view value,
     return (max != 0 && found.size() == max) || (compared_max != 0 && compared >= compared_max);
   };
   if (known == nullptr) {
-    const auto most = static_cast<std::uint64_t>(apart ? ListSearches::kWorthIt : count);
+    const auto most = static_cast<std::uint64_t>(apart ? inline_max : count);
     Visit(from, [&](const Element& element) {
       const auto index = static_cast<std::int64_t>(compared++);
       if (element.value == value)

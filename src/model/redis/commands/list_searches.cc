@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 #include "model/redis/commands/mutants.h"
 
 namespace coterie::redis::ordered {
@@ -45,9 +46,9 @@ Result<std::optional<ListSearches::Search>> ListSearches::Begin(const kv::Store&
 }
 
 Status ListSearches::Step(const kv::Store& store, Search& search) {
-  constexpr std::size_t kRecordsPerStep = 1'000;
+  constexpr Knob kRecordsPerStep{"redis.list_search_step", 1'000};
   const KeyRange range = Elements(search.key);
-  return store.VisitSome(range.begin, range.end, search.progress, kRecordsPerStep,
+  return store.VisitSome(range.begin, range.end, search.progress, kRecordsPerStep.value(),
                          [&](std::string_view record, std::string_view value, auto) {
                            const std::string_view element = ElementOf(search.key, record);
                            if (element.size() != sizeof(std::uint64_t)) return true;  // not ours

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/knob.h"
 #include "base/status.h"
 #include "model/kv/store.h"
 #include "model/redis/commands/layout.h"
@@ -19,8 +20,9 @@ namespace coterie::redis::ordered {
 /// the list was changed each time before it could, it looks at all of them after all.
 class ListSearches {
  public:
-  static constexpr std::int64_t kWorthIt = 2'000;  ///< so many elements a command looks at itself
-  static constexpr std::size_t kKept = 8;          ///< searches, the newest
+  static constexpr Knob kWorthIt{"redis.list_searched_inline",
+                                 2'000};   ///< so many elements a command looks at itself
+  static constexpr std::size_t kKept = 8;  ///< searches, the newest
 
   struct Match {
     std::uint64_t position = 0;

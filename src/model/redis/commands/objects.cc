@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/knob.h"
 
 namespace coterie::redis::ordered {
 
@@ -91,9 +92,9 @@ void Objects::Erase(const std::string& key) {
   const std::string header = HeaderRecord(key);
   const auto stored = kv_.Get(header);
   if (!stored) return;
-  constexpr std::uint64_t kErasedAtOnceMax = 1000;  // elements
+  constexpr Knob kErasedAtOnceMax{"redis.erased_inline", 1000};  // elements
   const auto decoded = DecodeHeader(stored->value);
-  const bool defer = defers_removal && decoded && decoded->count > kErasedAtOnceMax;
+  const bool defer = defers_removal && decoded && decoded->count > kErasedAtOnceMax.value();
   kv_.Erase(header);
   // A stream's consumer groups are read without its header, so they cannot be left behind.
   if (decoded && decoded->type == ObjectType::kStream) kv_.RequireUnchanged();

@@ -41,7 +41,7 @@ std::optional<std::string> DrawElementName(Objects& objects, std::string_view ke
       return names;
     };
     if (auto name = DrawByIndex(objects, range, static_cast<std::size_t>(size), read)) return name;
-  } else if (std::cmp_greater_equal(size, Counts::kWorthIt)) {
+  } else if (std::cmp_greater_equal(size, Counts::kWorthIt.value())) {
     // Before the draw: running again only for some ranks would favor the others.
     if (RequireCounted(objects, range) == nullptr) return std::nullopt;
   }

@@ -8,14 +8,14 @@
 namespace coterie::redis::ordered {
 namespace {
 
-constexpr auto kWorthIt = static_cast<std::int64_t>(Counts::kWorthIt);
+std::int64_t CountedFrom() { return static_cast<std::int64_t>(Counts::kWorthIt.value()); }
 using From = KvTransaction::From;
 
 }  // namespace
 
 std::int64_t Objects::CountBefore(const KeyRange& range, std::int64_t count,
                                   const std::string& record) {
-  const bool small = counts() == nullptr || count < kWorthIt;
+  const bool small = counts() == nullptr || count < CountedFrom();
   if (small || !kv_.ChangesIn(range)) {
     return static_cast<std::int64_t>(kv_.Count({range.begin, record}));
   }
@@ -35,7 +35,7 @@ std::vector<KvTransaction::Entry> Objects::RecordsAt(const KeyRange& range, std:
   max = std::min(max, count - first);
   if (first < 0 || max <= 0) return {};
   const std::int64_t behind = count - first - max;
-  const bool small = counts() == nullptr || std::min(first, behind) < kWorthIt;
+  const bool small = counts() == nullptr || std::min(first, behind) < CountedFrom();
   const auto changes = small ? std::nullopt : kv_.ChangesIn(range);
   const auto skip = [](auto& entries, std::int64_t n) {
     entries.erase(entries.begin(), entries.begin() + std::min(n, std::ssize(entries)));
@@ -89,8 +89,8 @@ std::int64_t Objects::CountScores(std::string_view key, std::string from, std::s
                        to.empty() ? all.end : std::move(to)};
   if (count == 0 || range.begin >= range.end) return 0;
   // Where few are asked for the whole need not be counted.
-  const auto some = std::ssize(kv_.Scan(range, Counts::kWorthIt / 4));
-  if (some < kWorthIt / 4) return some;
+  const auto some = std::ssize(kv_.Scan(range, Counts::kWorthIt.value() / 4));
+  if (some < CountedFrom() / 4) return some;
   return CountBefore(all, count, range.end) - CountBefore(all, count, range.begin);
 }
 

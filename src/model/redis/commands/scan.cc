@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "model/redis/commands/objects.h"
 #include "model/redis/commands/pick.h"
 #include "model/redis/reply/text.h"
@@ -12,7 +13,7 @@
 namespace coterie::redis::ordered {
 namespace {
 
-constexpr std::size_t kPage = 1000;
+constexpr Knob kPage{"redis.keys_page", 1000};
 
 std::optional<std::uint64_t> ParseCursor(std::string_view text) {
   std::uint64_t cursor = 0;
@@ -39,7 +40,7 @@ void Keys(const Call& call) {
   std::vector<std::string> found;
   std::optional<std::string> after;
   do {
-    auto page = call.objects().Keys(std::move(after), kPage);
+    auto page = call.objects().Keys(std::move(after), kPage.value());
     for (auto& key : page.keys) {
       if (GlobMatch(call[1], key)) found.push_back(std::move(key));
     }

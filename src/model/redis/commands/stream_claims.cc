@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/knob.h"
 #include "model/redis/commands/stream.h"
 #include "model/redis/commands/stream_group.h"
 #include "model/redis/commands/stream_words.h"
@@ -107,12 +108,12 @@ std::optional<PendingQuery> ParseQuery(const Call& call) {
 
 /// Those that the query asks for, however many were delivered too lately.
 StreamGroup::Pending Select(const Call& call, const StreamGroup& group, const PendingQuery& query) {
-  constexpr std::size_t kPage = 256;
+  constexpr Knob kPage{"redis.idle_page", 256};
   StreamGroup::Pending out;
   const auto wanted = static_cast<std::size_t>(std::max<std::int64_t>(query.count, 0));
   std::optional<StreamId> from = query.range.first;
   while (from && out.size() < wanted) {
-    const std::size_t max = query.idle_ms == 0 ? wanted : kPage;
+    const std::size_t max = query.idle_ms == 0 ? wanted : kPage.value();
     auto page = query.consumer ? group.Of(*query.consumer, *from, query.range.last, max)
                                : group.Between(*from, query.range.last, max);
     from = page.size() < max ? std::nullopt : Next(page.back().first);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "model/redis/commands/mutants.h"
 
 namespace coterie::redis::ordered {
@@ -11,7 +12,7 @@ namespace {
 using Delivery = StreamGroup::Delivery;
 
 /// Pages in which a consumer's entries are looked for among those of others.
-constexpr std::size_t kPage = 256;
+constexpr Knob kPage{"redis.pending_page", 256};
 
 std::string Encode(const StreamGroup::State& state) {
   std::string out = EncodeStreamId(state.last);
@@ -152,8 +153,8 @@ StreamGroup::Pending StreamGroup::Of(std::string_view consumer, StreamId first, 
   const std::size_t all = found ? found->pending : 0;
   const std::size_t wanted = max == 0 ? all : std::min(all, max);
   for (std::optional<StreamId> from = first; from && out.size() < wanted;) {
-    auto page = Between(*from, last, kPage);
-    from = page.size() < kPage ? std::nullopt : Next(page.back().first);
+    auto page = Between(*from, last, kPage.value());
+    from = page.size() < kPage.value() ? std::nullopt : Next(page.back().first);
     for (auto& pending : page) {
       if (pending.second.consumer != consumer || out.size() == wanted) continue;
       out.push_back(std::move(pending));

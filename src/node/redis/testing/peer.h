@@ -194,6 +194,9 @@ class OrderedPeer : public RangeCommandsTest, public testing::WithParamInterface
  protected:
   void SetUp() override { self = ConnectHere(); }
 
+  /// Sends random commands of the seeds `first` to `last` to both (peer_test.cc).
+  void CompareWithRedis(std::uint64_t first, std::uint64_t last);
+
   std::unique_ptr<Client> ConnectHere() {
     return GetParam() == On::kRaft ? Connect() : ConnectToRanges();
   }
