@@ -461,8 +461,8 @@ Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadlin
 }
 
 Task<std::string> RaftJobs::Sweep(std::string after) {
-  constexpr Knob kLookedAt{"redis.sweep_records", 1000,
-                           8};  // also of what has gone, whose records stay for a while
+  // Also of what has gone, whose records stay for a while.
+  constexpr Knob kLookedAt{"redis.sweep_records", 1000, 8};
   constexpr Knob kRemoved{"redis.sweep_keys", 200, 4};
   counts_.Forget();
   node::KvKeyspace* keyspace = keyspace_();

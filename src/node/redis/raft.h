@@ -98,12 +98,12 @@ class RaftJobs {
   static constexpr std::size_t kApartMax = 1'000;  ///< keys
   // What one transaction of several jobs may be; one of a single job may be more.
   static constexpr Knob kTogetherMax{"redis.batch_jobs", 256};  ///< jobs
-  static constexpr Knob kTogetherVisitedMax{"redis.batch_visited", 2'000,
-                                            8};  ///< records looked at
-  static constexpr Knob kTogetherOperationsMax{"redis.batch_operations", 2'000,
-                                               8};  ///< and compared or written
-  static constexpr Knob kTogetherBytesMax{"redis.batch_bytes", 256u << 10,
-                                          64};  ///< written, or answered
+  /// Records looked at.
+  static constexpr Knob kTogetherVisitedMax{"redis.batch_visited", 2'000, 8};
+  /// And compared or written.
+  static constexpr Knob kTogetherOperationsMax{"redis.batch_operations", 2'000, 8};
+  /// Written, or answered.
+  static constexpr Knob kTogetherBytesMax{"redis.batch_bytes", 256u << 10, 64};
   /// How long a large job may take, and how long another may wait for such.
   static constexpr Duration kLargeTimeout = 300s;
 

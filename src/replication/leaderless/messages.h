@@ -162,8 +162,8 @@ struct CoverRequest {
   Epoch epoch;
   VersionVector applied;
 };
-/// As DotsRequest, but the reply has mutations only if one of them changes `range`. Only shards of
-/// tables are asked so, which exist from version 10 on.
+/// As DotsRequest, but the reply has mutations only if one of them changes `range`. From version 10
+/// on.
 struct RangeDotsRequest {
   ShardId shard;
   Epoch epoch;

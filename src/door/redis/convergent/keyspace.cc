@@ -19,8 +19,8 @@ namespace {
 
 constexpr Knob kKeysAtOnce{"redis.cell_keys", 1024, 2};  // looked at before others have their turn
 constexpr Knob kRemovedAtOnce{"redis.cell_flush_keys", 128};
-constexpr Knob kFlushTurns{"redis.cell_flush_turns",
-                           32};          // of a shard's FLUSHDB, a mutation each, in one call
+// Of a shard's FLUSHDB, a mutation each, in one call.
+constexpr Knob kFlushTurns{"redis.cell_flush_turns", 32};
 constexpr std::size_t kScanMax = 10000;  // keys looked at by one SCAN
 /// Another node's part of a SCAN goes on behind this key: a word of ours behind Redis's own.
 constexpr std::string_view kAfter = "after";

@@ -37,8 +37,8 @@ class CountedRange {
 
  private:
   friend class Counts;
-  static constexpr Knob kBlock{"redis.rank_block",
-                               64};  ///< records between two marks, at most twice that
+  /// Records between two marks, at most twice that.
+  static constexpr Knob kBlock{"redis.rank_block", 64};
 
   struct Block {
     std::string first;  ///< the mark it begins at

@@ -20,8 +20,8 @@ namespace coterie::redis::ordered {
 /// the list was changed each time before it could, it looks at all of them after all.
 class ListSearches {
  public:
-  static constexpr Knob kWorthIt{"redis.list_searched_inline",
-                                 2'000};   ///< so many elements a command looks at itself
+  /// So many elements a command looks at itself.
+  static constexpr Knob kWorthIt{"redis.list_searched_inline", 2'000};
   static constexpr std::size_t kKept = 8;  ///< searches, the newest
 
   struct Match {
