@@ -350,6 +350,17 @@ Section Costs(const Promise& promise, const Quorums& quorums) {
                               : RoundTrips(1) + " between nodes at a replica, 2 elsewhere";
       };
       section.rows.push_back({"a write", trips(quorums.write)});
+      if (quorums.read > 1 && quorums.ReadsMeetWrites() && !HoldsTables(promise)) {
+        section.rows.push_back(
+            {"before a write",
+             fmt::format(
+                 "{} first read{} the key from {} replicas, in 1 round trip{}",
+                 quorums.read > quorums.write ? "removals and changes of a TTL" : "the replica",
+                 quorums.read > quorums.write ? "" : "s", quorums.read,
+                 quorums.read <= quorums.write && promise.conflict == Conflict::kLww
+                     ? "; not for a plain SET"
+                     : "")});
+      }
       section.rows.push_back({"a read", trips(quorums.read)});
       break;
     }
