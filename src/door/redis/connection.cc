@@ -6,6 +6,7 @@
 #include <array>
 #include <utility>
 
+#include "base/knob.h"
 #include "door/redis/door_state.h"
 #include "door/redis/lanes.h"
 #include "door/redis/migration.h"
@@ -23,7 +24,7 @@ constexpr Duration kReplyPatience = 2ms;
 constexpr std::string_view kUnblocked =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 /// Commands of one connection that wait together.
-constexpr std::size_t kTogetherMax = 256;
+constexpr Knob kTogetherMax{"redis.pipelined_commands", 256};
 
 /// So much of what came is looked at for what its commands are about.
 constexpr std::size_t kLookAheadBytes = 16u << 10;
@@ -92,6 +93,15 @@ void Connection::Drain() {
   door_.pause.over.NotifyAll();
   if (away()) return EndElsewhere(/*drain=*/true);
   if (reading_ && !writing_) stream_->Close();
+}
+
+void Connection::Reauthorize() {
+  if (closing_ || away()) return;
+  if ((subscribed() || monitors || tracking != nullptr) && !user_->MayListen()) return Close();
+  if (!in_blocking_command_) return;
+  const std::vector<std::string_view> words(blocking_words_.begin(), blocking_words_.end());
+  std::string error = user_->Recheck(*FindCommand(words.front()), words);
+  if (!error.empty()) Unblock(std::move(error));
 }
 
 void Connection::Reset() {
@@ -255,7 +265,8 @@ std::size_t Connection::LookAhead(std::string_view input) const {
 bool Connection::MayBeginBeside(Words words) const {
   if (words.empty() || reply_mode != ReplyMode::kOn) return false;
   // Questions about subscribers are of no keyspace.
-  if (suspended_in_ == &door_.subscribers || suspended_.size() >= kTogetherMax) return false;
+  if (suspended_in_ == &door_.subscribers || suspended_.size() >= kTogetherMax.value())
+    return false;
   const Command* row = FindCommand(words[0]);
   if (row == nullptr || (row->kinds & kDoor) != 0) return false;
   const Context& front = suspended_.front().context;
@@ -277,13 +288,17 @@ runtime::Task<void> Connection::RunSuspended() {
   if (requests.size() == 1) {
     const Command& command = *waited.front().command;
     Request& request = requests.front();
+    if ((command.flags & kBlocking) != 0) blocking_words_ = request.words;
     auto run = suspended_in_->Run(std::move(request.context), std::move(request.words));
     run.WorkFor(&waits);
     std::string reply;
     if ((command.flags & kBlocking) != 0) {
       in_blocking_command_ = true;
+      Reauthorize();  // users may have changed while earlier replies were sent
       reply = co_await RunWhileThere(std::move(run));
       in_blocking_command_ = false;
+      blocking_words_.clear();
+      if (!closing_) blocked_.ended.reset();  // it may have been answered without waiting
     } else {
       reply = co_await std::move(run);
     }

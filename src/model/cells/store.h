@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/knob.h"
 #include "base/status.h"
 #include "crdt/cell.h"
 #include "keyspace/promise.h"
@@ -35,7 +36,7 @@ struct StoreOptions {
   /// Changed cells wait in memory for being written to the engine together.
   std::size_t dirty_bytes_max = 64u << 20;
   /// Of an object with up to this many element cells all are loaded when one is touched.
-  std::uint64_t whole_cells_max = 1024;
+  std::uint64_t whole_cells_max = Knob("redis.whole_cells", 1024).value();
 };
 
 /// A value that lost a last-writer-wins race: acknowledged, and no longer visible.
@@ -179,6 +180,9 @@ class Store final : public leaderless::ShardStore {
   using VisitScored = std::function<bool(std::string_view member, double score)>;
   void VisitSortedSet(ShardId shard, std::string_view key, double from, bool reverse,
                       VisitScored visit);
+  /// Up to `max` names of fields or members that follow `after` ("": the first ones), in order.
+  std::vector<std::string> ElementNames(ShardId shard, std::string_view key, ObjectType type,
+                                        std::string_view after, std::size_t max);
   /// Raises each of `ranks` to the HyperLogLog's; 2^14 registers. False: no such object.
   bool HllRanks(ShardId shard, std::string_view key, std::array<std::uint8_t, 16384>& ranks);
   bool IsHll(ShardId shard, std::string_view key);

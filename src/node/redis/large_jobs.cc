@@ -2,8 +2,10 @@
 // snapshot, and commits as a staged transaction. Other jobs go on meanwhile, unless they write a
 // record that it has read; while it commits, all writes wait.
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/kv/snapshot.h"
 #include "model/kv/staged_txn.h"
 #include "model/redis/commands/sliced_run.h"
@@ -15,6 +17,7 @@ namespace {
 
 using runtime::Task;
 
+constexpr Knob kSnapshotStep{"redis.snapshot_step", 512};
 constexpr int kLargeTriesMax = 4;
 constexpr Duration kStagedEntryTimeout = 30s;
 
@@ -36,12 +39,25 @@ class SnapshotRecords final : public Records {
     return snapshot_.LastChange(record);
   }
   kv::Revision revision() const override { return snapshot_.revision(); }
+  const SampleIndex* IndexOf(const KeyRange& range, std::optional<std::size_t>,
+                             bool stale) const override {
+    if (stale) return nullptr;
+    SampleIndex& index = indexes_[range.begin];
+    if (!index.complete) {
+      const auto append = [&](std::string_view record, std::string_view, kv::Revision) {
+        index.Append(record.substr(range.begin.size()));
+        return true;
+      };
+      index.complete = VisitRange(range.begin, range.end, 0, append).has_value();
+    }
+    return index.complete ? &index : nullptr;
+  }
 
   const KvTransaction* reader = nullptr;
 
  private:
   Status VisitAll(kv::Snapshot::Range range, std::size_t max, const Visit& visit) const {
-    const std::size_t step_max = 512;
+    const std::size_t step_max = kSnapshotStep.value();
     std::size_t step = max == 0 ? step_max : std::min(max, step_max);
     for (; !range.done; step = std::min(2 * step, step_max)) {
       COT_ASSIGN(const auto entries, snapshot_.ReadSome(range, step));
@@ -54,6 +70,7 @@ class SnapshotRecords final : public Records {
   }
 
   const kv::Snapshot snapshot_;
+  mutable std::map<std::string, SampleIndex> indexes_;
 };
 
 /// Whether the entry was accepted.

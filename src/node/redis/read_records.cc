@@ -4,7 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/redis/commands/places.h"
+#include "node/redis/raft.h"
 
 namespace coterie::redis::ordered {
 namespace {
@@ -13,11 +15,11 @@ using node::RangeTransaction;
 using node::ScanPart;
 using runtime::Task;
 
-constexpr std::string_view kAll("\0", 1);  // as an end
-constexpr std::size_t kPartsMax = 1000;    // of one request
-constexpr std::uint32_t kPageMax = 1000;
-constexpr std::uint32_t kOfHead = 4;  // more than what a key is can have
-constexpr std::size_t kMore = 256;    // read on behind what was asked for
+constexpr std::string_view kAll("\0", 1);             // as an end
+constexpr Knob kPartsMax{"redis.range_parts", 1000};  // of one request
+constexpr Knob kPageMax{"redis.range_page", 1000, 2};
+constexpr std::uint32_t kOfHead = 4;                  // more than what a key is can have
+constexpr Knob kMore{"redis.range_read_ahead", 256};  // read on behind what was asked for
 
 std::string Behind(std::string name) { return std::move(name += '\0'); }
 
@@ -36,7 +38,9 @@ KeyReader::KeyReader(std::string_view begin, std::string_view end)
 
 Task<Result<std::vector<KeyReader::Record>>> KeyReader::Next(RangeTransaction* transaction,
                                                              std::uint32_t max) {
-  ScanPart part{.begin = next_, .end = end_, .limit = max};
+  ScanPart part{.begin = next_,
+                .end = end_,
+                .limit = max != 0 ? max : static_cast<std::uint32_t>(kPageMax.value())};
   COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(std::move(part)));
   std::vector<Record> records;
   next_ = std::move(page.next);
@@ -74,7 +78,7 @@ ReadRecords::Part ReadRecords::PartOf(std::string_view begin, std::string_view e
 
 void ReadRecords::Lack(const Part& part, KeyRange range, std::size_t max, std::size_t seen,
                        bool from_last) {
-  const std::size_t more = max > seen ? max - seen : kMore;
+  const std::size_t more = max > seen ? max - seen : kMore.value();
   throw NotRead{.keys = part.of_keys,
                 .range = std::move(range),
                 .max = max == 0 ? 0 : more,
@@ -153,8 +157,8 @@ Task<Status> ReadRecords::ReadKeys(RangeTransaction* transaction, NotRead missin
   }
   // One more than is wanted: the last one may not be whole.
   const std::size_t enough = missing.max == 0 ? SIZE_MAX : keys_.size() + missing.max + 1;
-  const auto page = missing.max == 0 || missing.max > kPageMax
-                        ? kPageMax
+  const auto page = missing.max == 0 || missing.max > static_cast<std::uint32_t>(kPageMax.value())
+                        ? static_cast<std::uint32_t>(kPageMax.value())
                         : static_cast<std::uint32_t>(2 * missing.max + 2);
   KeyReader reader(begin, end);
   while (!reader.done() && keys_.size() < enough) {
@@ -167,7 +171,47 @@ Task<Status> ReadRecords::ReadKeys(RangeTransaction* transaction, NotRead missin
   co_return Ok();
 }
 
+const SampleIndex* ReadRecords::IndexOf(const KeyRange& range, std::optional<std::size_t> count,
+                                        bool stale) const {
+  PinnedIndex& pinned = pinned_[range.begin];
+  if (pinned.built_here) return stale ? nullptr : pinned.index.get();
+  if (pinned.index == nullptr)
+    pinned.index = indexes_.Find(range.begin, count, DateMilliseconds(world_));
+  if (stale || pinned.index == nullptr)
+    throw NotRead{.keys = !count, .range = range, .index = true};
+  return pinned.index.get();
+}
+
+Task<Status> ReadRecords::BuildIndex(RangeTransaction* transaction, NotRead missing) {
+  const std::string& prefix = missing.range.begin;
+  const std::shared_ptr<SampleIndex> index = indexes_.Begin(prefix, DateMilliseconds(world_));
+  const std::string from = prefix + index->last().value_or("");
+  if (missing.keys) {
+    KeyReader reader(from, "");
+    while (!reader.done()) {
+      COT_CO_ASSIGN(const auto records, co_await reader.Next(transaction, 0));
+      for (const KeyReader::Record& one : records) index->Append(one.key);
+      index->scanned_at_ms = DateMilliseconds(world_);
+    }
+  } else {
+    const auto section = SectionOf(prefix);
+    if (!section) co_return Fail(ErrorCode::kUnimplemented, "drawing from these records");
+    ScanPart part{.begin = section->PlaceOf(from), .end = WithPrefix(section->PlaceOf(prefix)).end};
+    while (!part.begin.empty()) {
+      COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(part));
+      for (const txn::Item& item : page.items)
+        index->Append(section->RecordAt(item.key()).substr(prefix.size()));
+      index->scanned_at_ms = DateMilliseconds(world_);
+      part.begin = std::move(page.next);
+    }
+  }
+  index->complete = true;
+  pinned_[prefix] = {.index = index, .built_here = true};
+  co_return Ok();
+}
+
 Task<Status> ReadRecords::Read(RangeTransaction* transaction, NotRead missing) {
+  if (missing.index) co_return co_await BuildIndex(transaction, std::move(missing));
   if (missing.keys) co_return co_await ReadKeys(transaction, std::move(missing));
   const auto& [begin, end] = missing.range;
   const auto section = SectionOf(begin);
@@ -178,7 +222,9 @@ Task<Status> ReadRecords::Read(RangeTransaction* transaction, NotRead missing) {
                 .reverse = missing.from_last};
   for (std::size_t found = 0; missing.max == 0 || found < missing.max;) {
     part.limit = static_cast<std::uint32_t>(
-        missing.max == 0 ? 0 : std::min<std::size_t>(missing.max - found, kPageMax));
+        missing.max == 0 ? 0
+                         : std::min<std::size_t>(missing.max - found,
+                                                 static_cast<std::uint32_t>(kPageMax.value())));
     COT_CO_ASSIGN(node::ScanPage page, co_await transaction->ScanSome(part));
     found += page.items.size();
     for (txn::Item& item : page.items) {
@@ -213,7 +259,7 @@ Task<Status> ReadRecords::Expect(RangeTransaction* transaction, std::set<std::st
     wanted.push_back({std::move(record), false, {std::move(place), std::move(behind), 1}});
   }
   while (!wanted.empty()) {
-    const std::size_t n = std::min(wanted.size(), kPartsMax);
+    const std::size_t n = std::min(wanted.size(), kPartsMax.value());
     std::vector<ScanPart> parts;
     for (std::size_t i = 0; i < n; ++i) parts.push_back(wanted[i].part);
     COT_CO_ASSIGN(std::vector<node::ScanPage> pages,
