@@ -74,6 +74,7 @@ enum class Feature : std::uint8_t {
   kCommandOptions,         ///< kv::CommandOptions on a proposal
   kServiceHostNames,       ///< host names in the URLs of external services
   kReclaimingWrites,       ///< the mark of a deletion's puts, which a full disk admits
+  kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
   kCount,                  ///< not a feature
 };
 
@@ -149,6 +150,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kCommandOptions, 10},
     {Feature::kServiceHostNames, 10},
     {Feature::kReclaimingWrites, 11},
+    {Feature::kMeshRules, 11},
 };
 
 static_assert(

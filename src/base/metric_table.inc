@@ -132,6 +132,7 @@ COT_METRIC(kLaneRaftGroups, kGauge, "coterie_lane_raft_groups", "lane", "Raft gr
 COT_METRIC(kReactorMoves, kCounter, "coterie_reactor_moves_total", "", "Replicas that were moved between reactor threads to balance their load.")
 COT_METRIC(kMeshRequests, kCounter, "coterie_mesh_requests_total", "source,destination", "Requests between services, as reported to this node by the callers' proxies. A TCP connection counts as one request.")
 COT_METRIC(kMeshErrors, kCounter, "coterie_mesh_errors_total", "source,destination", "Requests between services that ended without a response, with a 5xx status, or with a gRPC error.")
+COT_METRIC(kMeshDenied, kCounter, "coterie_mesh_denied_total", "source,destination", "Requests and TCP connections that an access rule of the mesh refused, at the caller's Envoy or at the sidecar.")
 COT_METRIC(kMeshLatency, kHistogram, "coterie_mesh_request_duration_seconds", "source,destination", "Duration of HTTP requests between services, measured by the caller's Envoy.")
 COT_METRIC(kMeshProxies, kGauge, "coterie_mesh_proxies", "state", "xDS subscribers of this node whose configuration is current, pending or rejected.")
 COT_METRIC(kMeshChecks, kGauge, "coterie_mesh_checks", "", "Health checks that this node runs.")
