@@ -193,8 +193,11 @@ void Http1ServerConnection::Refuse(int status) {
   const std::size_t limit = status == 413   ? shared_.limits.body_bytes_max
                             : status == 431 ? shared_.limits.header_bytes_max
                                             : 0;
-  response.body = limit == 0 ? fmt::format("{}\n", ReasonOf(status))
-                             : fmt::format("{}: the limit is {} bytes\n", ReasonOf(status), limit);
+  // Consul's clients recognize "is too large", and then split the value.
+  const std::string_view cause = status == 413 ? "the body is too large; " : "";
+  response.body =
+      limit == 0 ? fmt::format("{}\n", ReasonOf(status))
+                 : fmt::format("{}: {}the limit is {} bytes\n", ReasonOf(status), cause, limit);
   out_ += EncodeHttp1Response(response, false, false);
   last_ = true;
 }
