@@ -34,12 +34,15 @@ std::string_view ConflictOf(const Registry& registry, const KeyOperation& operat
     case KeyOperation::CHECK_NOT_EXISTS:
       return exists ? "it exists" : "";
     case KeyOperation::CHECK_INDEX:
-      return exists && current ? "" : "index is stale";
+      if (!exists) return "it does not exist";
+      return current ? "" : "index is stale";
     case KeyOperation::CAS:
       return current ? "" : "index is stale";
     case KeyOperation::DELETE_CAS:
       return current || !exists ? "" : "index is stale";
     case KeyOperation::CHECK_SESSION:
+      if (!exists) return "it does not exist";
+      [[fallthrough]];
     case KeyOperation::UNLOCK:
       return holds ? "" : "the session does not hold its lock";
     case KeyOperation::LOCK:

@@ -47,6 +47,50 @@ void ReadHttpRequest(const Field& field, Probe& probe) {
   probe.set_no_redirects(field["DisableRedirects"].Bool());
 }
 
+/// A misspelled field would leave a check without its timeout or its threshold.
+void RefuseUnknownCheckFields(const Field& field) {
+  field.Only({"CheckID",
+              "ID",
+              "Name",
+              "Notes",
+              "Status",
+              "Output",
+              "ServiceID",
+              "Token",
+              "Namespace",
+              "Partition",
+              "TTL",
+              "HTTP",
+              "TCP",
+              "GRPC",
+              "Interval",
+              "Timeout",
+              "Method",
+              "Header",
+              "Body",
+              "DisableRedirects",
+              "GRPCUseTLS",
+              "TLSSkipVerify",
+              "TLSServerName",
+              "SuccessBeforePassing",
+              "FailuresBeforeWarning",
+              "FailuresBeforeCritical",
+              "DeregisterCriticalServiceAfter",
+              "OutputMaxSize",
+              "Args",
+              "ScriptArgs",
+              "Script",
+              "Shell",
+              "DockerContainerID",
+              "AliasService",
+              "AliasNode",
+              "UDP",
+              "H2PING",
+              "H2PingUseTLS",
+              "OSService",
+              "TCPUseTLS"});
+}
+
 Probe ReadProbe(const Field& field) {
   constexpr std::string_view kUnsupported = "is not supported; use an HTTP, TCP, gRPC or TTL check";
   for (const char* const name : {"Args", "ScriptArgs"}) {
@@ -68,6 +112,11 @@ Probe ReadProbe(const Field& field) {
     probe.set_type(type);
     probe.set_target(target);
   }
+  if (const std::uint64_t size = field["OutputMaxSize"].Number(0, UINT32_MAX);
+      size != 0 && size != kOutputBytesMax)
+    field["OutputMaxSize"].Refuse("is not supported; the output is cut at 4096 bytes");
+  if (probe.type() == Probe::TTL && ReadInterval(field["Interval"]) != 0)
+    field["Interval"].Refuse("cannot be combined with a TTL");
   if (!IsActive(probe)) return probe;
   const std::uint32_t interval = ReadInterval(field["Interval"]);
   if (interval == 0) field["Interval"].Refuse("is required");
@@ -77,8 +126,15 @@ Probe ReadProbe(const Field& field) {
   probe.set_skip_verify(field["TLSSkipVerify"].Bool());
   probe.set_successes_needed(field["SuccessBeforePassing"].Number(0, 1000));
   probe.set_failures_needed(field["FailuresBeforeCritical"].Number(0, 1000));
+  probe.set_failures_before_warning(field["FailuresBeforeWarning"].Number(0, 1000));
+  if (probe.failures_before_warning() > std::max(probe.failures_needed(), 1u))
+    field["FailuresBeforeWarning"].Refuse("cannot be above FailuresBeforeCritical");
   if (probe.type() == Probe::HTTP) ReadHttpRequest(field, probe);
-  if (const auto url = UrlOf(probe); !url)
+  const auto url = UrlOf(probe);
+  if (const std::string name = field["TLSServerName"].Text();
+      url && !name.empty() && name != url->address.host)
+    field["TLSServerName"].Refuse("is not supported, unless it is the host of the check's address");
+  if (!url)
     field[Probe::Type_Name(probe.type())].Refuse(
         fmt::format("is not valid ({})", url.error().message));
   return probe;
@@ -86,6 +142,7 @@ Probe ReadProbe(const Field& field) {
 
 Check ReadCheckFields(const Field& field, const Field& definition) {
   Check check;
+  RefuseOtherScopes(field);
   check.set_id(ReadName(field["CheckID"], ReadName(field["ID"])));
   check.set_name(ReadName(field["Name"]));
   check.set_notes(field["Notes"].Text());
@@ -113,6 +170,7 @@ void AddTaggedAddress(Instance& instance, const std::string& name, const std::st
 
 Instance ReadInstance(const Field& field, const Field& name) {
   Instance instance;
+  RefuseOtherScopes(field);
   instance.set_service(ReadName(name));
   if (instance.service().empty()) name.Refuse("is required");
   instance.set_id(ReadName(field["ID"], instance.service()));
@@ -125,9 +183,19 @@ Instance ReadInstance(const Field& field, const Field& name) {
   for (const auto& [tag, address] : field["TaggedAddresses"].Members())
     AddTaggedAddress(instance, tag, address["Address"].Text(),
                      address["Port"].Number(0, UINT16_MAX));
+  field["Weights"].Only({"Passing", "Warning"});
   const std::uint32_t passing = field["Weights"]["Passing"].Number(0, UINT16_MAX);
   instance.set_passing_weight(std::max(passing, 1u));
   instance.set_warning_weight(passing == 0 ? 1 : field["Weights"]["Warning"].Number(0, UINT16_MAX));
+  if (passing == 0 && field["Weights"]["Warning"].Number(0, UINT16_MAX) > 1)
+    field["Weights"]["Passing"].Refuse("must be above 0");
+  if (!field["SocketPath"].Text().empty()) field["SocketPath"].Refuse("is not supported");
+  if (!(field["Locality"]["Region"].Text() + field["Locality"]["Zone"].Text()).empty())
+    field["Locality"].Refuse("is not supported; use the metadata key 'site'");
+  const Field proxy = field["Proxy"];
+  if (!proxy["DestinationServiceName"].Text().empty() || !proxy["Upstreams"].Items().empty() ||
+      !proxy["Expose"]["Paths"].Items().empty())
+    proxy.Refuse("is not supported; use `coterie mesh proxy`");
   instance.set_tag_override(field["EnableTagOverride"].Bool());
   if (!field["Kind"].Text().empty() || field["Connect"]["SidecarService"].present() ||
       field["Connect"]["Native"].Bool())
@@ -136,6 +204,13 @@ Instance ReadInstance(const Field& field, const Field& name) {
 }
 
 }  // namespace
+
+void RefuseOtherScopes(const Field& field) {
+  for (const char* const scope : {"Namespace", "Partition", "PeerName"}) {
+    if (const std::string named = field[scope].Text(); !named.empty() && named != "default")
+      field[scope].Refuse("is not supported");
+  }
+}
 
 Health ReadHealth(const Field& status) {
   return static_cast<Health>(status.Choice({"passing", "warning", "critical"}, CRITICAL));
@@ -155,6 +230,7 @@ Registration ReadRegistration(const Field& body) {
   }
   const std::vector<Field> checks = CheckFields(body);
   for (const Field& field : checks) {
+    RefuseUnknownCheckFields(field);
     Check& check = *registration.add_checks() = ReadCheckFields(field, field);
     if (check.probe().type() == Probe::NONE) field.Refuse("needs one of HTTP, TCP, GRPC and TTL");
     check.set_instance(instance.id());
@@ -167,6 +243,7 @@ Registration ReadRegistration(const Field& body) {
 }
 
 Check ReadCheck(const Field& body) {
+  RefuseUnknownCheckFields(body);
   Check check = ReadCheckFields(body, body);
   if (check.name().empty()) body["Name"].Refuse("is required");
   if (check.probe().type() == Probe::NONE) body.Refuse("needs one of HTTP, TCP, GRPC and TTL");
@@ -175,6 +252,11 @@ Check ReadCheck(const Field& body) {
 }
 
 Command ReadCatalogRegistration(const Field& body) {
+  body.Only({"ID", "Node", "Address", "TaggedAddresses", "NodeMeta", "Datacenter", "Service",
+             "Check", "Checks", "SkipNodeUpdate", "Token", "WriteRequest", "Namespace", "Partition",
+             "PeerName", "Locality"});
+  if (!(body["Locality"]["Region"].Text() + body["Locality"]["Zone"].Text()).empty())
+    body["Locality"].Refuse("is not supported; use the metadata key 'site'");
   Command command;
   command.set_keep_host(body["SkipNodeUpdate"].Bool());
   Host& host = *command.mutable_host();
@@ -190,6 +272,9 @@ Command ReadCatalogRegistration(const Field& body) {
     *registration.mutable_instance() = ReadInstance(service, service["Service"]);
   for (const Field& field : CheckFields(body)) {
     Check& check = *registration.add_checks() = ReadCheckFields(field, field["Definition"]);
+    if (const std::string node = field["Node"].Text();
+        !node.empty() && HostKey(node) != HostKey(host.name()))
+      field["Node"].Refuse("must be the node of the registration");
     if (check.id().empty()) check.set_id(check.name());
     if (check.id().empty()) field["CheckID"].Refuse("is required");
   }

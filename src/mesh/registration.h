@@ -18,6 +18,8 @@ Registration ReadRegistration(const Field& body);
 Check ReadCheck(const Field& body);
 /// As for /v1/catalog/register.
 Command ReadCatalogRegistration(const Field& body);
+/// Refuses a namespace, partition or peer other than the default one.
+void RefuseOtherScopes(const Field& field);
 Health ReadHealth(const Field& status);
 
 /// Puts an instance into maintenance or takes it out; with an empty `instance`, the whole host.

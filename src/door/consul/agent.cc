@@ -54,7 +54,8 @@ Response ExecuteOnAgent(Request* request, mesh::Command command, KeyOnHost key_o
   }
   if (must_exist && !request->name.empty() &&
       registry.Find(key_of(command.host().name(), request->name)) == nullptr)
-    co_return net::HttpResponse{.status = 404, .body = "unknown service ID: " + request->name};
+    co_return net::HttpResponse{
+        .status = 404, .body = fmt::format("No service registered with ID \"{}\"", request->name)};
   COT_CO_TRY(co_await request->Execute(std::move(command)));
   co_return net::HttpResponse();
 }
@@ -83,6 +84,9 @@ Response LocalHealth(Request* request, bool by_id) {
     return Ok();
   };
   COT_CO_TRY(co_await request->ForEach(mesh::HostKey(request->agent.name()), add));
+  if (found.empty() && by_id)
+    co_return JsonResponse(
+        json::Object{{"AggregatedStatus", "critical"}, {"Service", {}}, {"Checks", {}}}, 404);
   if (found.empty()) co_return JsonResponse(json::Array(), 404);
   const int failure = worst == mesh::WARNING ? 429 : 503;
   const int status = worst == mesh::PASSING ? 200 : failure;
@@ -112,12 +116,15 @@ Response AgentSelf(Request* request) {
 }
 
 Response AgentMembers(Request* request) {
+  if (const std::string segment = request->Get("segment"); !segment.empty() && segment != "_all")
+    co_return BadRequest("The parameter 'segment' is not supported.");
   const std::set<std::string> live = request->host.mesh->LiveNodeNames();
   const placement::ClusterMapPtr map = request->host.control.map();
   json::Array members;
   for (const auto& [id, node] : map->nodes) {
     COT_CO_ASSIGN(const runtime::Address peer, runtime::ParseAddress(node.peer));
-    members.Add(MemberJson(*request, node.name, peer, live.contains(node.name)));
+    COT_CO_TRY(
+        request->Add(members, MemberJson(*request, node.name, peer, live.contains(node.name))));
   }
   co_return JsonResponse(members);
 }

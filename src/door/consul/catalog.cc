@@ -9,6 +9,7 @@ namespace {
 
 Status CheckDatacenter(const Request& request, const mesh::Field& body) {
   const std::string named = body["Datacenter"].Text();
+  mesh::RefuseOtherScopes(body);
   COT_TRY(body.Finish());
   if (named.empty() || named == request.datacenter()) return Ok();
   return Fail(ErrorCode::kKeyNotFound, "No path to datacenter");

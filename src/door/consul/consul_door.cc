@@ -100,16 +100,6 @@ net::HttpResponse ErrorResponse(const Error& error) {
   }
 }
 
-std::string AuthorizationOf(const Request& request) {
-  std::string token = request.Get("token");
-  std::string authorization;
-  for (const auto& [name, value] : request.http.headers) {
-    if (name == "x-consul-token" && token.empty()) token = value;
-    if (name == "authorization") authorization = value;
-  }
-  return token.empty() ? authorization : "Bearer " + token;
-}
-
 class ConsulDoor final : public Door {
  public:
   explicit ConsulDoor(const Host& host)
@@ -123,7 +113,7 @@ class ConsulDoor final : public Door {
 
  private:
   Task<net::HttpResponse> Handle(net::HttpRequest http) {
-    Request request{host_, agent_, std::move(http), {host_.access}};
+    Request request{host_, agent_, logins_, std::move(http), {host_.access}};
     for (std::string_view query = request.http.query; !query.empty();) {
       std::string_view value = text::Cut(query, '&');
       const std::string_view name = text::Cut(value, '=');
@@ -169,11 +159,7 @@ class ConsulDoor final : public Door {
                                       "session, status and txn endpoints."};
     }
     // Clients test a connection with this request, before they have a token.
-    if (host_.access.on() && &route->handler != StatusLeader) {
-      COT_CO_ASSIGN(
-          request->caller.identity,
-          co_await logins_.Identify(AuthorizationOf(*request), http.certificate, http.client));
-    }
+    if (&route->handler != StatusLeader) COT_CO_TRY(co_await request->Authenticate());
     request->name =
         text::PercentDecode(std::string_view(http.path).substr(route->path.size()), false);
     if (request->name.empty() && route->path.ends_with('/') && route->path != kKeysPath)
@@ -181,9 +167,13 @@ class ConsulDoor final : public Door {
     if (const std::string named = request->Get("dc");
         !named.empty() && named != request->datacenter())
       co_return Fail(ErrorCode::kKeyNotFound, "No path to datacenter");
-    for (const char* const scope : {"ns", "partition", "peer"}) {
+    for (const char* const scope : {"ns", "partition", "peer", "sameness-group"}) {
       if (const std::string named = request->Get(scope); !named.empty() && named != "default")
         co_return BadRequest(fmt::format("The parameter '{}' is not supported.", scope));
+    }
+    for (const char* const scope : {"x-consul-namespace", "x-consul-partition"}) {
+      if (const std::string named = request->Header(scope); !named.empty() && named != "default")
+        co_return BadRequest(fmt::format("The header '{}' is not supported.", scope));
     }
     if (const std::string filter = request->Get("filter"); !filter.empty()) {
       COT_CO_ASSIGN(request->filter, ParseFilter(filter));

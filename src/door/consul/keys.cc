@@ -3,7 +3,7 @@
 #include <fmt/ranges.h>
 #include <utility>
 #include "door/consul/request.h"
-#include "mesh/fields.h"
+#include "mesh/registration.h"
 #include "security/base64.h"
 
 namespace coterie::door::consul {
@@ -22,8 +22,13 @@ Status CheckOperation(const KeyOperation& operation) {
     return BadRequest("Missing key name");
   if (entry.session().empty() && (verb == KeyOperation::LOCK || verb == KeyOperation::UNLOCK))
     return BadRequest("Missing session");
-  if (entry.key().size() > kKeyBytesMax || entry.value().size() > kValueBytesMax)
-    return Fail(ErrorCode::kTooLarge, "A key has at most 4 KiB, and a value at most 512 KiB.");
+  if (entry.key().size() > kKeyBytesMax)
+    return Fail(ErrorCode::kTooLarge, "A key has at most 4 KiB.");
+  // Terraform and Vault recognize these words.
+  if (entry.value().size() > kValueBytesMax)
+    return Fail(ErrorCode::kTooLarge,
+                fmt::format("Value for key \"{}\" is too large ({} > {} bytes)", entry.key(),
+                            entry.value().size(), kValueBytesMax));
   return Ok();
 }
 
@@ -34,6 +39,7 @@ Response WriteKey(Request* request, KeyOperation::Verb plain,
   if (variants.size() > 1)
     co_return BadRequest(
         fmt::format("Conflicting flags: {}", fmt::join(variants | std::views::keys, ", ")));
+  if (request->Has("cas") && request->Get("cas").empty()) co_return BadRequest("Invalid cas");
   COT_CO_ASSIGN(const std::uint64_t index, request->Number("cas"));
   COT_CO_ASSIGN(const std::uint64_t flags, request->Number("flags"));
   mesh::Command command;
@@ -55,6 +61,7 @@ Response WriteKey(Request* request, KeyOperation::Verb plain,
 
 KeyOperation ReadOperation(const mesh::Field& field) {
   KeyOperation operation;
+  mesh::RefuseOtherScopes(field);
   if (field["Verb"].Text().empty())
     field["Verb"].Refuse("is required; only KV operations are supported");
   operation.set_verb(static_cast<KeyOperation::Verb>(field["Verb"].Choice(
@@ -69,6 +76,34 @@ KeyOperation ReadOperation(const mesh::Field& field) {
   entry.set_flags(field["Flags"].Number(0, UINT64_MAX));
   entry.set_session(field["Session"].Text());
   return operation;
+}
+
+/// In Consul's words, since clients have nothing else to tell the causes apart by.
+std::string ConflictText(const KeyOperation& operation, const std::string& conflict) {
+  const std::string key = fmt::format("key \"{}\"", operation.entry().key());
+  const bool absent = conflict == "it does not exist";
+  switch (operation.verb()) {
+    case KeyOperation::GET:
+      return key + " doesn't exist";
+    case KeyOperation::CHECK_NOT_EXISTS:
+      return key + " exists";
+    case KeyOperation::CHECK_INDEX:
+      return absent ? "failed to check index, " + key + " doesn't exist"
+                    : "failed index check for " + key + ", " + conflict;
+    case KeyOperation::CHECK_SESSION:
+      return absent ? "failed to check session, " + key + " doesn't exist"
+                    : "failed session check for " + key + ", " + conflict;
+    case KeyOperation::UNLOCK:
+      return "failed to unlock " + key + ", lock isn't held, or is held by another session";
+    case KeyOperation::LOCK:
+      if (conflict == mesh::kInvalidSession)
+        return fmt::format("{} \"{}\"", conflict, operation.entry().session());
+      return "failed to lock " + key + (conflict == "lock delay" ? " due to " : ", ") + conflict;
+    case KeyOperation::DELETE_CAS:
+      return "failed to delete " + key + ", " + conflict;
+    default:
+      return "failed to set " + key + ", " + conflict;
+  }
 }
 
 Response ListKeys(Request* request) {
@@ -127,8 +162,17 @@ Response Transact(Request* request) {
   COT_CO_ASSIGN(const mesh::Field body, mesh::Field::Parse(request->http.body));
   mesh::Command command;
   mesh::KeyTransaction& transaction = *command.mutable_keys();
-  for (const mesh::Field& item : body.Items(kOperationsMax))
+  const std::vector<mesh::Field> items = body.Items(SIZE_MAX);
+  if (items.size() > kOperationsMax)
+    co_return Fail(ErrorCode::kTooLarge,
+                   fmt::format("Transaction contains too many operations ({} > {})", items.size(),
+                               kOperationsMax));
+  for (const mesh::Field& item : items) {
+    for (const char* const other : {"Node", "Service", "Check"}) {
+      if (item[other].present()) item[other].Refuse("is not supported; only KV operations are");
+    }
     *transaction.add_operations() = ReadOperation(item["KV"]);
+  }
   COT_CO_TRY(body.Finish());
   for (const KeyOperation& operation : transaction.operations())
     COT_CO_TRY(CheckOperation(operation));
@@ -147,11 +191,9 @@ Response Transact(Request* request) {
     co_return JsonResponse(
         response.Add({{"Results", json::ArrayOf(reply.records(), render)}, {"Errors", {}}}));
   }
-  const std::string& key =
-      transaction.operations(static_cast<int>(reply.failed_operation())).entry().key();
-  const json::Object error{
-      {"OpIndex", reply.failed_operation()},
-      {"What", fmt::format("failed on key \"{}\": {}", key, reply.conflict())}};
+  const KeyOperation& failed = transaction.operations(static_cast<int>(reply.failed_operation()));
+  const json::Object error{{"OpIndex", reply.failed_operation()},
+                           {"What", ConflictText(failed, reply.conflict())}};
   co_return JsonResponse(response.Add({{"Results", {}}, {"Errors", json::Array().Add(error)}}),
                          409);
 }

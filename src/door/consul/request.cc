@@ -11,6 +11,7 @@ namespace {
 
 constexpr Duration kDefaultWait = std::chrono::minutes(5);
 constexpr Duration kWaitMax = std::chrono::minutes(10);
+constexpr Duration kRecheckInterval = 5s;
 constexpr std::size_t kBytesInOneTurn = 64u << 10;
 constexpr std::size_t kResponseBytesMax = 64u << 20;
 
@@ -20,6 +21,67 @@ Result<Duration> DurationParameter(const Request& request, std::string_view name
       text.empty() || text == "0" ? absent : node::ParseDuration(text);
   if (!duration) return BadRequest(fmt::format("Invalid {} time", name));
   return *duration == Duration() ? absent : *duration;
+}
+
+/// How old the registry may be for a read.
+struct Freshness {
+  bool stale = false;
+  Duration wanted = Duration::max();     ///< beyond it, the node asks the leader
+  Duration tolerated = Duration::max();  ///< if the leader is unreachable
+};
+
+Result<Freshness> FreshnessOf(const Request& request) {
+  Freshness freshness;
+  freshness.stale = request.Has("stale") || request.Has("cached") || request.Has("max_stale");
+  if (freshness.stale && request.Has("consistent"))
+    return BadRequest("A read cannot be both stale and consistent.");
+  COT_ASSIGN(const Duration age_max, DurationParameter(request, "max_stale", Duration::max()));
+  Duration if_error = Duration::zero();
+  const std::string directives =
+      request.Has("cached") ? user_text::Lowercase(request.Header("cache-control")) : "";
+  for (std::string_view rest = directives; !rest.empty();) {
+    std::string_view value = user_text::Trimmed(text::Cut(rest, ','));
+    const std::string_view name = text::Cut(value, '=');
+    if (name == "must-revalidate") freshness.wanted = Duration::zero();
+    if (name != "max-age" && name != "stale-if-error") continue;
+    const auto seconds = text::ParseUnsigned(value);
+    if (!seconds) return BadRequest("Invalid Cache-Control header.");
+    const Duration age =
+        1s * static_cast<std::int64_t>(std::min<std::uint64_t>(*seconds, UINT32_MAX));
+    if (name == "max-age") {
+      freshness.wanted = std::min(freshness.wanted, age);
+    } else {
+      if_error = age;
+    }
+  }
+  freshness.tolerated = std::min(age_max, std::max(freshness.wanted, if_error));
+  freshness.wanted = std::min(age_max, freshness.wanted);
+  return freshness;
+}
+
+Task<Status> Refresh(mesh::ControlPlane* plane, Freshness freshness) {
+  if (plane->mirror().age() <= freshness.wanted) co_return Ok();
+  Status synced = co_await plane->Sync();
+  if (plane->mirror().age() <= freshness.tolerated) co_return Ok();
+  co_return synced;
+}
+
+/// Returns after any change of the registry, or at `until`. The holder of a lock learns of its loss
+/// only by its blocking query, so that must not stay silent on a node that hears of no changes.
+Task<Status> AwaitChange(Request* request, Freshness freshness, Instant until) {
+  mesh::ControlPlane& plane = *request->host.mesh;
+  const Duration silence_max = freshness.stale
+                                   ? std::max(freshness.tolerated, mesh::kRegistryTimeout)
+                                   : mesh::kRegistryTimeout;
+  const Duration left = silence_max - plane.mirror().age();
+  if (left <= Duration::zero())
+    co_return Fail(ErrorCode::kNoLeader, "The service registry is unreachable from this node.");
+  const Instant wake = std::min(until, plane.world().Now() + std::min(left, kRecheckInterval));
+  const bool changed = co_await plane.mirror().changed().WaitUntil(wake);
+  if (changed) co_return Ok();
+  // Without a keyspace, the mirror has no age.
+  if (!freshness.stale && !plane.mirror().shard()) COT_CO_TRY(co_await plane.Sync());
+  co_return co_await request->Authenticate();
 }
 
 bool MatchesParameters(const Request& request, const mesh::Record& record) {
@@ -65,23 +127,43 @@ Result<bool> Request::Flag(std::string_view parameter) const {
   return BadRequest(fmt::format("Invalid value for ?{}", parameter));
 }
 
+std::string Request::Header(std::string_view header) const {
+  std::string found;
+  for (const auto& [key, value] : http.headers) {
+    if (key == header) found = value;
+  }
+  return found;
+}
+
+Task<Status> Request::Authenticate() {
+  if (!host.access.on()) co_return Ok();
+  const std::string token = Get("token").empty() ? Header("x-consul-token") : Get("token");
+  std::string authorization = token.empty() ? Header("authorization") : "Bearer " + token;
+  const bool by_token = authorization.starts_with("Bearer ");
+  Result<node::Identity> identity =
+      co_await logins.Identify(std::move(authorization), http.certificate, http.client);
+  // By these words, clients tell a token that must be replaced from one that lacks a permission.
+  if (!identity && by_token)
+    co_return Fail(ErrorCode::kPermissionDenied, "ACL not found: " + identity.error().message);
+  COT_CO_ASSIGN(caller.identity, std::move(identity));
+  co_return Ok();
+}
+
 Task<Status> Request::Read(std::string topic, bool one_key) {
   mesh::Mirror& mirror = host.mesh->mirror();
-  const bool stale = Has("stale") || Has("cached") || Has("max_stale");
-  if (stale && Has("consistent"))
-    co_return BadRequest("A read cannot be both stale and consistent.");
+  COT_CO_ASSIGN(const Freshness freshness, FreshnessOf(*this));
   COT_CO_ASSIGN(const std::uint64_t seen, Number("index"));
   COT_CO_ASSIGN(const Duration asked, DurationParameter(*this, "wait", kDefaultWait));
-  COT_CO_ASSIGN(const Duration age_max, DurationParameter(*this, "max_stale", Duration::max()));
   // The jitter keeps clients that started together from returning together.
   const Duration wait = std::min(asked, kWaitMax);
   const Instant until =
       host.world.Now() + wait + Duration(host.world.random().Between(0, wait.count() / 16));
   // Even a stale read is never older than what the client has seen on another node.
-  const auto must_sync = [&] {
-    return !stale || !mirror.ready() || mirror.age() > age_max || seen > registry().index();
-  };
-  if (must_sync()) COT_CO_TRY(co_await host.mesh->Sync());
+  if (!freshness.stale || !mirror.ready() || seen > registry().index()) {
+    COT_CO_TRY(co_await host.mesh->Sync());
+  } else {
+    COT_CO_TRY(co_await Refresh(host.mesh, freshness));
+  }
   std::uint64_t checked = seen;
   const auto has_changed = [&] {
     const Record* const record = one_key ? registry().Find(topic) : nullptr;
@@ -91,15 +173,22 @@ Task<Status> Request::Read(std::string topic, bool one_key) {
                              : index > seen || seen > checked;
   };
   const Instant began = host.world.Now();
-  while (!has_changed()) {
+  Status waited;
+  while (waited && !has_changed()) {
     if (host.world.Now() >= until) {
       index = seen;
       break;
     }
-    co_await mirror.changed().WaitUntil(until);
+    waited = co_await AwaitChange(this, freshness, until);
   }
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteLongPoll(waits, std::min(host.world.Now(), until) - began);
+  COT_CO_TRY(waited);
+  if (seen != 0) {
+    COT_CO_TRY(co_await Refresh(host.mesh, freshness));
+    // A user who has lost the login meanwhile must get an error, and not an empty list.
+    COT_CO_TRY(co_await Authenticate());
+  }
   if (!mirror.ready())
     co_return Fail(ErrorCode::kNoLeader, "The service registry is being loaded.");
   co_return Ok();
@@ -113,7 +202,13 @@ Task<Status> Request::ReadLocal() const {
 Task<Status> Request::ForEach(std::string prefix,
                               std::function<Status(const mesh::Record&)> visit) const {
   const auto range = registry().Scan(prefix);
-  const std::vector<mesh::RecordPtr> records(range.begin(), range.end());
+  std::vector<mesh::RecordPtr> records(range.begin(), range.end());
+  // Without coordinates, all that is known is that a node is nearest to itself.
+  if (const std::string nearest = Get("near"); !nearest.empty()) {
+    const std::string key = mesh::HostKey(nearest == "_agent" ? agent.name() : nearest);
+    std::ranges::stable_partition(
+        records, [&key](const mesh::RecordPtr& record) { return record->key().starts_with(key); });
+  }
   std::size_t bytes = 0;
   for (const mesh::RecordPtr& record : records) {
     if (caller.MayRead(*record) && MatchesParameters(*this, *record)) COT_CO_TRY(visit(*record));

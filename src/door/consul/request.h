@@ -9,6 +9,7 @@
 #include "door/consul/filter.h"
 #include "door/consul/render.h"
 #include "net/http.h"
+#include "node/access/logins.h"
 #include "node/mesh/control_plane.h"
 
 namespace coterie::door::consul {
@@ -26,6 +27,7 @@ inline std::unexpected<Error> BadRequest(std::string message) {
 struct Request {
   const Host& host;
   const mesh::Host& agent;  ///< this node
+  node::Logins& logins;
   net::HttpRequest http;
   mesh::Caller caller;
   std::string name{};  ///< the rest of the path after the route's, decoded
@@ -42,8 +44,14 @@ struct Request {
   /// A parameter without a value is true.
   Result<bool> Flag(std::string_view parameter) const;
 
+  /// The value of the last header with this name, which is in lower case; empty if there is none.
+  std::string Header(std::string_view header) const;
+  /// Sets the caller's identity while authentication is enabled. Error kPermissionDenied.
+  Task<Status> Authenticate();
+
   /// Waits until the registry is as current as the request demands. A blocking query then waits for
-  /// a change below `topic`, or with `one_key` of exactly that record. Sets `index`.
+  /// a change below `topic`, or with `one_key` of exactly that record. Sets `index`. Unless it
+  /// asks for stale data, it fails once the node has been cut off for kRegistryTimeout.
   Task<Status> Read(std::string topic, bool one_key = false);
   /// For the agent's endpoints, which also work on a node that is cut off.
   Task<Status> ReadLocal() const;

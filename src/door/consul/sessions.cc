@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 #include "door/consul/request.h"
-#include "mesh/fields.h"
+#include "mesh/registration.h"
 #include "security/scram.h"
 
 namespace coterie::door::consul {
@@ -22,14 +22,12 @@ std::uint64_t ReadLockDelay(const mesh::Field& field) {
 
 mesh::Session ReadSession(const mesh::Field& body, const std::string& agent) {
   mesh::Session session;
+  mesh::RefuseOtherScopes(body);
   session.set_id(UuidText(security::RandomBytes(16)));
   session.set_name(body["Name"].Text());
   session.set_host(body["Node"].Text().empty() ? agent : body["Node"].Text());
   session.set_ttl_text(body["TTL"].Text());
   session.set_ttl_ms(body["TTL"].Milliseconds());
-  if (session.ttl_ms() != 0 &&
-      (session.ttl_ms() < kSessionTtlMinMs || session.ttl_ms() > kSessionTtlMaxMs))
-    body["TTL"].Refuse("must be from 1s to 24h");
   session.set_lock_delay_ms(std::min(ReadLockDelay(body["LockDelay"]), kLockDelayMaxMs));
   session.set_deletes_keys(body["Behavior"].Choice({"release", "delete"}) == 1);
   if (!body["Checks"].present() && !body["NodeChecks"].present())
@@ -38,8 +36,10 @@ mesh::Session ReadSession(const mesh::Field& body, const std::string& agent) {
     for (std::string& id : body[name].Texts()) session.add_checks(std::move(id));
   }
   session.set_host_checks(session.checks_size());
-  for (const mesh::Field& check : body["ServiceChecks"].Items())
+  for (const mesh::Field& check : body["ServiceChecks"].Items()) {
+    mesh::RefuseOtherScopes(check);
     session.add_checks(check["ID"].Text());
+  }
   return session;
 }
 
@@ -51,6 +51,13 @@ Response CreateSession(Request* request) {
   *command.mutable_host() = request->agent;
   *command.mutable_create_session() = ReadSession(body, request->agent.name());
   COT_CO_TRY(body.Finish());
+  // Patroni recognizes the status and the first words.
+  if (const std::uint32_t ttl_ms = command.create_session().ttl_ms();
+      ttl_ms != 0 && (ttl_ms < kSessionTtlMinMs || ttl_ms > kSessionTtlMaxMs))
+    co_return net::HttpResponse{
+        .status = 500,
+        .body = fmt::format("Invalid Session TTL '{}', must be between [1s=24h0m0s]",
+                            ttl_ms * 1'000'000ULL)};
   COT_CO_TRY(co_await request->Execute(command));
   co_return JsonResponse(json::Object{{"ID", command.create_session().id()}});
 }
