@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <utility>
+#include "base/feature.h"
+#include "mesh/rules.h"
 #include "mesh/splits.h"
 
 namespace coterie::mesh {
@@ -12,12 +14,21 @@ constexpr std::size_t kStepOverheadBytes = 16;
 
 Status StorePolicy(Draft& draft, const PolicyVersion& next, Reply& reply) {
   const std::string& service = next.service();
-  if (!next.json().empty()) COT_TRY(ParsePolicy(next.json()));
+  Policy policy(service);
+  if (!next.json().empty()) {
+    COT_ASSIGN(policy, ParsePolicy(next.json()));
+  }
   Record record = draft.Copy(PolicyKey(service));
-  if (record.policy().json() != next.json()) {
+  if (record.policy().json() != next.json() ||
+      !std::ranges::equal(record.policy().foreign(), next.foreign())) {
     const std::uint64_t version = record.policy().version() + 1;
+    const bool narrows = !Admission::Of(policy, draft.registry().settings().default_deny())
+                              .Includes(AdmissionOf(draft.registry(), service));
+    const std::uint64_t narrowed = narrows ? version : record.policy().narrowed();
     *record.mutable_policy() = next;
     record.mutable_policy()->set_version(version);
+    if (HasFeature(draft.format(), Feature::kMeshRules))
+      record.mutable_policy()->set_narrowed(narrowed);
     draft.Put(record);
     record.set_key(HistoryKey(service, version));
     draft.Put(record);
@@ -27,6 +38,20 @@ Status StorePolicy(Draft& draft, const PolicyVersion& next, Reply& reply) {
   }
   *reply.add_records() = std::move(record);
   return Ok();
+}
+
+/// Callers beyond the limit share a filter chain, as unknown ones do.
+void NoteCalls(Draft& draft, const Calls& calls) {
+  for (const std::string& service : calls.services()) {
+    const std::string prefix = CallersPrefix(service);
+    Record record = draft.Copy(prefix + calls.caller());
+    if (record.known_caller() ||
+        std::cmp_greater_equal(std::ranges::distance(draft.registry().Scan(prefix)),
+                               kKnownCallersMax))
+      continue;
+    record.set_known_caller(true);
+    draft.Put(std::move(record));
+  }
 }
 
 Status StoreAuthority(Draft& draft, const Authority& authority) {
@@ -51,7 +76,8 @@ Result<Reply> Draft::Apply(const Command& command) {
     done = Fail(ErrorCode::kTooLarge, "One request may change at most 3 MiB of the registry.");
   // A full registry must still notice failures and issue certificates.
   const bool grows = command.has_registration() || command.has_keys() ||
-                     command.has_create_session() || command.has_policy();
+                     command.has_create_session() || command.has_policy() ||
+                     command.has_note_calls();
   if (grows && registry_.bytes() > std::max(memory, kRegistryBytesMax))
     done = Fail(ErrorCode::kQuota, "The service registry has reached its limit of 128 MiB.");
   if (!done || !reply.conflict().empty()) {
@@ -96,6 +122,12 @@ Status Draft::Run(const Command& command, Reply& reply) {
     }
     case Command::kAuthority:
       return StoreAuthority(*this, command.authority());
+    case Command::kNoteCalls:
+      NoteCalls(*this, command.note_calls());
+      return Ok();
+    case Command::kForgetCaller:
+      Remove(command.forget_caller());
+      return Ok();
     case Command::ACTION_NOT_SET:
       break;
   }

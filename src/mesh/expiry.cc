@@ -9,6 +9,8 @@ namespace {
 
 // Lets a node restart without its clients losing their locks.
 constexpr std::uint64_t kDeadAgentGraceMs = 10'000;
+// Proxies renew the record every hour.
+constexpr std::uint64_t kKnownCallerKeptMs = 86'400'000;
 
 }  // namespace
 
@@ -20,6 +22,8 @@ void Expiry::Renew(const Command& command) {
     timers_.erase("critical" + CheckKey(host, command.update_check().id()));
   for (const Check& check : command.registration().checks())
     timers_.erase(CheckKey(host, check.id()));
+  for (const std::string& service : command.note_calls().services())
+    timers_.erase(CallersPrefix(service) + command.note_calls().caller());
 }
 
 bool Expiry::Elapsed(const std::string& timer, std::uint64_t version, std::uint64_t ms) {
@@ -70,6 +74,10 @@ std::vector<Command> Expiry::Due(const Registry& registry, Instant now,
   for (const RecordPtr& record : registry.Scan(kLockDelays)) {
     if (Elapsed(record->key(), record->modify_index(), record->lock_delay_ms()))
       due.emplace_back().set_end_lock_delay(record->key().substr(LockDelayKey("").size()));
+  }
+  for (const RecordPtr& record : registry.Scan(kCallers)) {
+    if (Elapsed(record->key(), record->create_index(), kKnownCallerKeptMs))
+      due.emplace_back().set_forget_caller(record->key());
   }
   for (const RecordPtr& owner : registry.Scan(kCatalog)) AddDueChecks(*owner, due);
   std::erase_if(timers_, [now](const auto& timer) { return timer.second.seen != now; });

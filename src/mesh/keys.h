@@ -21,6 +21,7 @@ inline constexpr char kCatalog[] = "catalog/";
 inline constexpr char kSessions[] = "session/";
 inline constexpr char kLockDelays[] = "delay/";
 inline constexpr char kPolicies[] = "policy/";
+inline constexpr char kCallers[] = "caller/";
 inline constexpr char kSettingsKey[] = "settings";
 inline constexpr char kAuthorityKey[] = "authority";
 inline std::string HostKey(std::string_view host) {
@@ -36,6 +37,8 @@ inline std::string LockDelayKey(std::string_view key) {
   return std::string(kLockDelays).append(key);
 }
 inline std::string PolicyKey(std::string_view service) { return kPolicies + Segment(service); }
+/// The name of a caller follows.
+inline std::string CallersPrefix(std::string_view service) { return kCallers + Segment(service); }
 inline std::string HistoryPrefix(std::string_view service) { return "history/" + Segment(service); }
 inline std::string HistoryKey(std::string_view service, std::uint64_t version) {
   return fmt::format("{}{:020}", HistoryPrefix(service), version);

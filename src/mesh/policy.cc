@@ -185,7 +185,7 @@ Result<Policy> ParsePolicy(std::string_view json) {
   COT_ASSIGN(const Field root, Field::Parse(json));
   root.Only({"service", "protocol", "balancing", "split", "timeout", "retries", "retry_budget",
              "mirror", "fault", "routes", "circuit_breaker", "outlier_ejection", "drain", "allow",
-             "deny"});
+             "deny", "require_mtls"});
   Policy policy(ReadServiceName(root["service"]));
   policy.protocol =
       static_cast<Policy::Protocol>(root["protocol"].Choice({"http", "http1", "http2", "tcp"}));
@@ -203,6 +203,31 @@ Result<Policy> ParsePolicy(std::string_view json) {
   policy.drain = {drain["instances"].Texts(), drain["tags"].Texts(), drain["sites"].Texts()};
   if (root["allow"].present()) policy.allow = ReadCallers(root["allow"]);
   policy.deny = ReadCallers(root["deny"]);
+  policy.require_mtls = root["require_mtls"].Bool();
+  COT_TRY(root.Finish());
+  return policy;
+}
+
+Result<Policy> ParseNewPolicy(std::string_view json) {
+  COT_ASSIGN(Policy policy, ParsePolicy(json));
+  COT_ASSIGN(const Field root, Field::Parse(json));
+  if (policy.protocol == Policy::Protocol::kTcp && root["retry_budget"].present())
+    root["retry_budget"].Refuse("needs an HTTP protocol");
+  std::vector<Field> handlings = root["routes"].Items(kRoutesMax);
+  for (const Field& route : handlings) {
+    for (const char* const name : {"path", "prefix"}) {
+      const std::string path = route["match"][name].Text();
+      if (path.find_first_of("?#") != std::string::npos || path.contains("/./") ||
+          path.contains("/../"))
+        route["match"][name].Refuse("can never match: paths are normalized, and have no query");
+    }
+  }
+  handlings.push_back(root);
+  for (const Field& handling : handlings) {
+    const Field fault = handling["fault"];
+    if (fault["percent"].present() && !fault["delay"].present() && !fault["abort"].present())
+      fault["percent"].Refuse("needs a delay or an abort");
+  }
   COT_TRY(root.Finish());
   return policy;
 }

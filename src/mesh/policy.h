@@ -53,9 +53,9 @@ struct Policy {
     Handling handling;
   };
   struct CircuitBreaker {
-    std::uint32_t connections = 1024;
-    std::uint32_t pending = 1024;
-    std::uint32_t requests = 1024;
+    std::uint32_t connections = 1'000'000;
+    std::uint32_t pending = 1'000'000;
+    std::uint32_t requests = 1'000'000;
   };
   struct OutlierEjection {
     std::uint32_t consecutive_errors = 5;
@@ -82,6 +82,7 @@ struct Policy {
   Drain drain;
   std::optional<std::vector<std::string>> allow;  ///< nullopt: the mesh's default
   std::vector<std::string> deny;
+  bool require_mtls = false;
 };
 
 inline constexpr std::size_t kPolicyBytesMax = 64u << 10;
@@ -94,5 +95,7 @@ bool IsHttpToken(std::string_view text);
 bool HasControlCharacter(std::string_view text);
 /// Checks all that does not depend on other services. Error kInvalidArgument.
 Result<Policy> ParsePolicy(std::string_view json);
+/// Also refuses fields that could have no effect, which stored policies may have.
+Result<Policy> ParseNewPolicy(std::string_view json);
 
 }  // namespace coterie::mesh

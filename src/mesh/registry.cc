@@ -136,7 +136,8 @@ std::vector<Endpoint> Registry::Available(const Target& target) const {
     if (policy == policies_.end()) return false;
     const Policy::Drain& drain = policy->second->drain;
     return RangeContains(drain.instances, endpoint.instance().id()) ||
-           RangeContains(drain.sites, endpoint.site()) ||
+           RangeContains(drain.sites, user_text::Lowercase(endpoint.site()),
+                         user_text::Lowercase) ||
            std::ranges::any_of(drain.tags, [&](const auto& tag) { return endpoint.HasTag(tag); });
   });
   return endpoints;
@@ -144,6 +145,12 @@ std::vector<Endpoint> Registry::Available(const Target& target) const {
 
 bool Registry::HasService(std::string_view service) const {
   return !Scan(ServicePrefix(service)).empty() || policies_.contains(PolicyKey(service));
+}
+
+bool Registry::UsesMutualTls(std::string_view service) const {
+  const auto policy = policies_.find(PolicyKey(user_text::Lowercase(service)));
+  return (policy != policies_.end() && policy->second->require_mtls) ||
+         !Scan(MutualTlsPrefix(service)).empty();
 }
 
 std::shared_ptr<const Policy> Registry::PolicyOf(const std::string& service) const {

@@ -69,10 +69,8 @@ class Registry {
   std::vector<Endpoint> Available(const Target& target) const;
   /// Whether it has an instance or a policy.
   bool HasService(std::string_view service) const;
-  /// Once one instance requires mutual TLS, proxies call only such instances.
-  bool UsesMutualTls(std::string_view service) const {
-    return !Scan(MutualTlsPrefix(service)).empty();
-  }
+  /// If its policy or one instance requires mutual TLS, proxies call only such instances.
+  bool UsesMutualTls(std::string_view service) const;
   /// The default policy if it has none.
   std::shared_ptr<const Policy> PolicyOf(const std::string& service) const;
   /// With every field present.

@@ -6,12 +6,20 @@
 #include <cmath>
 #include <utility>
 #include "base/contains.h"
+#include "mesh/rules.h"
 
 namespace coterie::mesh {
 namespace {
 
 struct SplitWalk {
   static constexpr int kStepsMax = 256;
+
+  bool Permits(const Target& target) const {
+    if (caller == nullptr) return true;
+    std::vector<std::string> whole = path;
+    if (target.service != whole.back()) whole.push_back(target.service);
+    return MayFollow(registry, *caller, whole);
+  }
 
   Status Visit(const Split& split, double share) {
     double total = 0;
@@ -23,7 +31,8 @@ struct SplitWalk {
             fmt::format("A split of '{}' leads to over {} destinations.", path.front(), kStepsMax));
       const double part = share * weight / total;
       if (!target.tag.empty() || target.service == path.back()) {
-        resolved[target] += std::max(1L, std::lround(part));
+        resolved[Permits(target) ? target : Target{target.service, kRefusedTag}] +=
+            std::max(1L, std::lround(part));
         continue;
       }
       if (RangeContains(path, target.service))
@@ -39,6 +48,7 @@ struct SplitWalk {
 
   const Registry& registry;
   std::vector<std::string> path;
+  const std::string* caller = nullptr;
   Split resolved{};
   int steps = 0;
 };
@@ -52,18 +62,30 @@ Result<Split> ResolveSplit(const Registry& registry, const std::string& service,
   return std::move(walk.resolved);
 }
 
+Split ResolveSplitFor(const Registry& registry, const std::string& caller,
+                      const std::string& service, const Split& split) {
+  SplitWalk walk{registry, {service}, &caller};
+  if (walk.Visit(split, kSplitTotal)) return std::move(walk.resolved);
+  return Split{{Target{service, kRefusedTag}, kSplitTotal}};
+}
+
+bool MayMirror(const Registry& registry, const std::string& caller, const std::string& service,
+               const Target& mirror) {
+  return SplitWalk{registry, {service}, &caller}.Permits(mirror);
+}
+
 Status CheckReferences(const Registry& registry, const std::string& service) {
   const auto policy = registry.PolicyOf(service);
-  for (const Policy::Route& route : policy->routes) {
-    Split named = route.handling.split;
-    if (route.handling.mirror) named[*route.handling.mirror] = 1;
-    for (const auto& [target, weight] : named) {
-      if (target.service == service || registry.HasService(target.service)) continue;
+  for (const std::string& named : NamedServices(*policy)) {
+    if (!registry.HasService(named))
       return Fail(
           ErrorCode::kInvalidArgument,
           fmt::format("Service '{}' is unknown: register an instance or apply its policy first.",
-                      target.service));
-    }
+                      named));
+    if (Denies(*registry.PolicyOf(named), service))
+      return Fail(
+          ErrorCode::kInvalidArgument,
+          fmt::format("Service '{0}' denies '{1}', so '{1}' cannot route to it.", named, service));
   }
   // Other services may delegate to this one.
   for (const RecordPtr& record : registry.Scan(kPolicies)) {

@@ -14,6 +14,17 @@ inline constexpr std::uint32_t kSplitTotal = 1'000'000;
 Result<Split> ResolveSplit(const Registry& registry, const std::string& service,
                            const Split& split);
 
+/// The tag of a destination that stands for the requests which a rule refuses. No instance is in
+/// it.
+inline constexpr char kRefusedTag[] = "!refused";
+/// As ResolveSplit, for the requests of one caller. The shares that MayFollow does not permit go to
+/// kRefusedTag, and so does everything if the split cannot be resolved.
+Split ResolveSplitFor(const Registry& registry, const std::string& caller,
+                      const std::string& service, const Split& split);
+/// Whether requests of `caller` to `service` may be copied to `mirror`.
+bool MayMirror(const Registry& registry, const std::string& caller, const std::string& service,
+               const Target& mirror);
+
 /// Checks the policy that `service` has in the registry against the other services.
 /// Error kInvalidArgument.
 Status CheckReferences(const Registry& registry, const std::string& service);

@@ -16,6 +16,12 @@ TEST(MeshMutants, Subscriber) {
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kMissRemoval));
 }
 
+TEST(MeshMutants, Rules) {
+  const TestSelection tests{{"mesh/rules_test.cc"}};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRouteWithoutConsent));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCheckOnlyDestination));
+}
+
 TEST(MeshMutants, Cluster) {
   const TestSelection tests{{"server/mesh_sim_test.cc"}};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kWriteUnchecked));

@@ -20,9 +20,11 @@ Status ReportChange(MeshClient& client, const MeshOptions& options, const Json& 
 }
 
 Status ReportPolicy(MeshClient& client, const MeshOptions& options, const Json& change) {
-  return ReportChange(client, options, change,
-                      fmt::format("The policy of {} is at version {}.", change["service"].Text(),
-                                  change["version"].Int()));
+  const std::string service = change["service"].Text();
+  COT_TRY(ReportChange(
+      client, options, change,
+      fmt::format("The policy of {} is at version {}.", service, change["version"].Int())));
+  return options.wait ? client.CheckComplete(service) : Ok();
 }
 
 Status ChangeInstance(MeshClient& client, const MeshOptions& options, const std::string& method,

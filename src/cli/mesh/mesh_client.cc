@@ -60,18 +60,29 @@ Status MeshClient::AwaitProxies(const std::string& service, std::int64_t index, 
     }
     // A rejection may be of the version that this change corrects, so it gets time to clear.
     for (const Json& proxy : status["proxies"].items()) {
+      if (proxy["acknowledged"].Int() >= index) continue;
       if (proxy["rejection"].IsNull() || MonotonicNow() < start + std::min<Duration>(timeout, 3s))
         continue;
       return FailUnknown(
           ErrorCode::kInvalidConfig,
-          fmt::format("The change is stored, but proxy {} rejects its configuration: {}.",
-                      proxy["id"].ToText(), proxy["rejection"].ToText()));
+          fmt::format(
+              "The change is stored, but proxy {} rejects its configuration or is refused: {}.",
+              proxy["id"].ToText(), proxy["rejection"].ToText()));
     }
     if (MonotonicNow() >= start + timeout)
       return FailUnknown(ErrorCode::kTimedOut,
                          "The change is stored, but not all proxies have acknowledged it; see "
                          "`coterie mesh status`.");
   }
+}
+
+Status MeshClient::CheckComplete(const std::string& service) {
+  COT_ASSIGN(const Json status, Call("GET", "/proxies?service=" + text::PercentEncode(service)));
+  if (status["incomplete"].Int() == 0) return Ok();
+  return FailUnknown(ErrorCode::kInvalidConfig,
+                     fmt::format("The change is stored, but not all proxies may read '{}' and the "
+                                 "services that it routes to; see `coterie mesh status`.",
+                                 service));
 }
 
 void MeshClient::AddXdsAddress(const DoorsReport& listeners) {

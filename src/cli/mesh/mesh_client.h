@@ -20,6 +20,8 @@ class MeshClient {
   /// Returns when every proxy that uses `service` (or any, if that is empty) has accepted the
   /// registry's state at `index`. Errors: kTimedOut, kInvalidConfig (a proxy rejected it).
   Status AwaitProxies(const std::string& service, std::int64_t index, Duration timeout);
+  /// Error kInvalidConfig: a proxy may not read the service, or one that its policy routes to.
+  Status CheckComplete(const std::string& service);
   /// Where the nodes serve xDS, in random order.
   Result<std::vector<runtime::Address>> XdsAddresses();
   /// A token of the user for a bootstrap file; empty while authentication is disabled.

@@ -55,11 +55,13 @@ bool PrintedAsJson(const MeshOptions& options, const Json& response) {
 struct TrafficCounts {
   double requests = 0;
   double errors = 0;
+  double denied = 0;
   std::array<double, Histogram::kBounds + 1> latency{};
 
   void Add(const Json& row, double sign) {
     requests += sign * row["requests"].Double();
     errors += sign * row["errors"].Double();
+    denied += sign * row["denied"].Double();
     for (std::size_t i = 0; i < latency.size(); ++i)
       latency[i] += sign * row["latency"][i].Double();
   }
@@ -88,7 +90,9 @@ Json TrafficRates(const Json& before, const Json& after, double seconds) {
     TrafficCounts& counts = pairs[{row["source"].Text(), row["destination"].Text()}];
     counts.Add(row, 1);
     // The counts of a node that restarted began again at zero.
-    if (const Json& first = earlier[key_of(row)]; first["requests"].Int() <= row["requests"].Int())
+    if (const Json& first = earlier[key_of(row)];
+        first["requests"].Int() <= row["requests"].Int() &&
+        first["denied"].Int() <= row["denied"].Int())
       counts.Add(first, -1);
   }
   Json rates = Json::Array();
@@ -98,6 +102,7 @@ Json TrafficRates(const Json& before, const Json& after, double seconds) {
                    .Set("destination", pair.second)
                    .Set("requests_per_s", counts.requests / seconds)
                    .Set("error_percent", 100 * counts.errors / std::max(counts.requests, 1.0))
+                   .Set("denied_per_s", counts.denied / seconds)
                    .Set("p50_ms", counts.Quantile(0.5))
                    .Set("p99_ms", counts.Quantile(0.99)));
   }
@@ -174,8 +179,9 @@ Status MeshTop(MeshClient& client, const MeshOptions& options) {
         TrafficRates(before, after, std::chrono::duration<double>(MonotonicNow() - start).count());
     before = std::move(after);
     if (!PrintedAsJson(options, rates))
-      PrintMeshTable(rates["traffic"].items(), {"source", "destination", "requests_per_s",
-                                                "error_percent", "p50_ms", "p99_ms"});
+      PrintMeshTable(rates["traffic"].items(),
+                     {"source", "destination", "requests_per_s", "error_percent", "p50_ms",
+                      "p99_ms", "denied_per_s"});
     std::ignore = std::fflush(stdout);
   }
   return Ok();

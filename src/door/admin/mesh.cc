@@ -59,7 +59,9 @@ json::Array PolicyWarnings(const mesh::Registry& registry, const mesh::Policy& p
   }
   if ((policy.allow || !policy.deny.empty()) &&
       !std::ranges::all_of(registry.Endpoints(policy.service), &mesh::Endpoint::mutual_tls))
-    warnings.insert("Instances without mutual TLS do not enforce allow and deny rules.");
+    warnings.insert(
+        "Instances without mutual TLS do not enforce allow and deny rules; only their callers' "
+        "proxies do.");
   return json::ArrayOf(warnings);
 }
 
@@ -119,7 +121,7 @@ AsyncResponse DrainInstance(Call* call) {
 }
 
 AsyncResponse ApplyMeshPolicy(Call* call) {
-  COT_CO_ASSIGN(const mesh::Policy policy, mesh::ParsePolicy(call->request.body));
+  COT_CO_ASSIGN(const mesh::Policy policy, mesh::ParseNewPolicy(call->request.body));
   co_return co_await StoreMeshPolicy(call, policy.service, call->request.body);
 }
 
@@ -160,6 +162,8 @@ AsyncResponse GetMeshPolicies(Call* call) {
 AsyncResponse IssueIdentity(Call* call) {
   const std::string service = MeshService(*call);
   COT_CO_TRY(MeshCaller(*call).Require(access::kWrite, mesh::Object::kIdentity, service));
+  // A certificate is valid everywhere, and the grant may have been revoked on other nodes.
+  COT_CO_TRY(call->parts.access->Current());
   mesh::ControlPlane& plane = *call->parts.mesh;
   if (!plane.mirror().ready()) COT_CO_TRY(co_await plane.Sync());
   COT_CO_ASSIGN(const auto identity, co_await plane.ca().Issue(service));

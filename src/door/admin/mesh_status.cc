@@ -53,6 +53,17 @@ json::Array UnreachableNodes(const std::map<std::string, Result<mesh::Report>>& 
   return names;
 }
 
+std::set<std::string> ServedProxies(const std::map<std::string, Result<mesh::Report>>& reports) {
+  std::set<std::string> keys;
+  for (const auto& [node, report] : reports) {
+    if (!report) continue;
+    for (const mesh::Report::Proxy& proxy : report->proxies()) {
+      if (!proxy.refused() && proxy.acknowledged() > 0) keys.insert(mesh::ProxyKey(proxy));
+    }
+  }
+  return keys;
+}
+
 }  // namespace
 
 AsyncResponse ListMeshServices(Call* call) {
@@ -97,12 +108,17 @@ AsyncResponse ListMeshProxies(Call* call) {
   const auto reports = co_await call->parts.mesh->GatherReports();
   json::Array proxies;
   std::optional<std::uint64_t> acknowledged;
+  std::size_t incomplete = 0;
+  // A refused proxy is left out once it is served again, and is listed once for all nodes.
+  std::set<std::string> listed = ServedProxies(reports);
   for (const auto& [node, report] : reports) {
     if (!report) continue;
     for (const mesh::Report::Proxy& proxy : report->proxies()) {
       if (!service.empty() &&
           !RangeContains(proxy.policies(), service, &mesh::PolicyVersion::service))
         continue;
+      if (proxy.refused() && !listed.insert(mesh::ProxyKey(proxy)).second) continue;
+      if (RangeContains(proxy.incomplete(), service)) ++incomplete;
       acknowledged = std::min(acknowledged.value_or(UINT64_MAX), proxy.acknowledged());
       if (!MayReadService(*call, proxy.service())) continue;
       json::Array policies;
@@ -123,6 +139,7 @@ AsyncResponse ListMeshProxies(Call* call) {
   }
   co_return JsonReply({{"proxies", proxies},
                        {"acknowledged", acknowledged},
+                       {"incomplete", incomplete},
                        {"unreachable", UnreachableNodes(reports)}});
 }
 
@@ -139,6 +156,7 @@ AsyncResponse GetMeshTraffic(Call* call) {
                    {"destination", one.destination()},
                    {"requests", one.requests()},
                    {"errors", one.errors()},
+                   {"denied", one.denied()},
                    {"latency", json::ArrayOf(one.latency())}});
     }
   }

@@ -1,4 +1,6 @@
 // The aggregated discovery service.
+#include <algorithm>
+#include <set>
 #include <utility>
 #include "door/xds/streams.h"
 
@@ -8,6 +10,7 @@ namespace {
 constexpr Duration kPushInterval = 25ms;  // changes within it go out together
 constexpr Duration kIdlePollInterval = 10s;
 constexpr Duration kCutOffStreamLife = 10s;
+constexpr Duration kCallsRenewal = std::chrono::hours(1);
 
 class DiscoveryStream {
  public:
@@ -16,12 +19,14 @@ class DiscoveryStream {
         plane_(client.plane),
         world_(plane_.world()),
         proxy_(std::move(proxy)),
-        wake_(world_.executor()) {}
+        wake_(world_.executor()),
+        rerouted_(world_.executor()) {}
 
   Task<Status> Run() {
     runtime::Scope scope;
     scope.Spawn(ReadRequests());
     scope.Spawn(WatchRegistry());
+    scope.Spawn(NoteCalls());
     const Instant opened = world_.Now();
     for (Instant polled = opened; failure_;) {
       if (plane_.mirror().cut_off() && world_.Now() > opened + kCutOffStreamLife)
@@ -63,6 +68,51 @@ class DiscoveryStream {
     }
   }
 
+  /// Tells the sidecars of this Envoy's destinations about it (see mesh::KnownCallers). If that
+  /// fails or comes late, its connections only share their fate with those of unknown callers.
+  Task<void> NoteCalls() {
+    std::set<std::string> noted;
+    for (Instant renewal = world_.Now();;) {
+      if (destinations_.empty() ||
+          (world_.Now() < renewal && std::ranges::includes(noted, destinations_))) {
+        co_await rerouted_.WaitUntil(world_.Now() + kCallsRenewal);
+        continue;
+      }
+      mesh::Command command;
+      command.mutable_note_calls()->set_caller(client_.workload.service);
+      for (const std::string& service : destinations_)
+        command.mutable_note_calls()->add_services(service);
+      noted = destinations_;
+      renewal = world_.Now() + kCallsRenewal;
+      const Result<mesh::Reply> stored = co_await plane_.writer().Submit(std::move(command));
+      if (stored) continue;
+      noted.clear();
+      co_await runtime::Sleep(world_.executor(), kIdlePollInterval);
+    }
+  }
+
+  /// An empty registry is left alone, since a backup may be about to be restored into it.
+  bool MayNoteCalls() const {
+    return client_.workload.dialect == api::Dialect::kEnvoy && plane_.has_rules() &&
+           plane_.registry().index() != mesh::Registry::kEmptyIndex &&
+           client_.caller.May(access::kWrite, mesh::Object::kIdentity, client_.workload.service);
+  }
+
+  /// A missing grant withholds only its service. A new gRPC client that may read nothing of what it
+  /// asks for has no other updates to lose, and is better told.
+  Status CheckHidden() {
+    const api::Subscriber& subscriber = proxy_->subscriber;
+    proxy_->lacks.clear();
+    if (subscriber.hidden().empty()) return Ok();
+    Status lacks =
+        client_.caller.Require(access::kRead, mesh::Object::kService, *subscriber.hidden().begin());
+    if (!lacks) proxy_->lacks = lacks.error().message;
+    const bool is_new = client_.workload.dialect == api::Dialect::kGrpc && !served_ &&
+                        subscriber.resumed_from() == 0;
+    if (is_new && std::ranges::includes(subscriber.hidden(), subscriber.Services())) return lacks;
+    return Ok();
+  }
+
   /// A client must never get an older state than it has, or an empty one from a node that starts.
   /// It names a version for each type, in separate requests, and the first may not be the newest.
   /// So every resumed stream waits for the current state. If that is unreachable, the other
@@ -88,6 +138,8 @@ class DiscoveryStream {
     COT_CO_TRY(co_await CatchUp());
     const std::string& service = client_.workload.service;
     COT_CO_TRY(client_.caller.Require(access::kWrite, mesh::Object::kIdentity, service));
+    // A certificate is valid everywhere, and the grant may have been revoked on other nodes.
+    if (!client_.caller.access.Current()) co_return Ok();
     COT_CO_ASSIGN(auto identity, co_await plane_.ca().Issue(service));
     std::string roots = plane_.ca().Roots();
     if (identity == identity_ && roots == roots_) co_return Ok();
@@ -103,11 +155,19 @@ class DiscoveryStream {
   Task<Status> Push() {
     co_await client_.stream.Room();
     COT_CO_TRY(co_await CatchUp());
-    if (!client_.caller.May(access::kRead, mesh::Object::kService, "", true)) {
-      for (const std::string& service : proxy_->subscriber.Services())
-        COT_CO_TRY(client_.caller.Require(access::kRead, mesh::Object::kService, service));
-    }
-    COT_CO_ASSIGN(const auto responses, proxy_->subscriber.Poll(world_.Now()));
+    // The waits above may have outlasted the client's token, or its own grant.
+    COT_CO_TRY(co_await client_.Authenticate());
+    api::Subscriber::Readable readable;
+    if (!client_.caller.May(access::kRead, mesh::Object::kService, "", true))
+      readable = [this](const std::string& service) {
+        return client_.caller.May(access::kRead, mesh::Object::kService, service);
+      };
+    COT_CO_ASSIGN(const auto responses, proxy_->subscriber.Poll(world_.Now(), readable));
+    COT_CO_TRY(CheckHidden());
+    served_ = served_ || !responses.empty();
+    std::set<std::string> destinations;
+    if (MayNoteCalls()) destinations = proxy_->subscriber.Destinations();
+    if (std::exchange(destinations_, destinations) != destinations) rerouted_.NotifyAll();
     COT_CO_TRY(plane_.proxies().Account(*proxy_));
     for (const api::DiscoveryResponse& response : responses)
       co_await client_.stream.Send(response.SerializeAsString());
@@ -124,7 +184,10 @@ class DiscoveryStream {
   bool due_ = true;
   bool asked_ = false;
   bool synced_ = false;
+  bool served_ = false;
+  std::set<std::string> destinations_;
   runtime::Notification wake_;
+  runtime::Notification rerouted_;
 };
 
 /// Only the first request says who the client is.
@@ -132,12 +195,14 @@ Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
   api::DiscoveryRequest request;
   COT_CO_TRY(co_await client->Receive(&request));
   COT_CO_ASSIGN(client->workload, api::Workload::Parse(request.node()));
-  COT_CO_TRY(co_await client->Authenticate());
   mesh::Report::Proxy about;
   about.set_id(request.node().id().substr(0, 128));
   about.set_service(client->workload.service);
   about.set_agent(request.node().user_agent_name().substr(0, 128));
   about.set_address(std::string(client->stream.context().client));
+  const Status authenticated = co_await client->Authenticate();
+  if (!authenticated) client->plane.proxies().NoteRetry(about);
+  COT_CO_TRY(authenticated);
   COT_CO_ASSIGN(auto proxy, client->plane.proxies().Add(client->workload, std::move(about)));
   COT_CO_TRY(proxy->subscriber.OnRequest(request));
   co_return proxy;
@@ -147,8 +212,13 @@ Task<Result<std::shared_ptr<mesh::Proxies::Proxy>>> Admit(Client* client) {
 
 Task<Status> ServeDiscovery(Client* client) {
   COT_CO_ASSIGN(auto proxy, co_await Admit(client));
-  DiscoveryStream stream(*client, std::move(proxy));
-  co_return co_await stream.Run();
+  DiscoveryStream stream(*client, proxy);
+  Status ended = co_await stream.Run();
+  // Other nodes would refuse it too.
+  if (!ended && (ended.error().code == ErrorCode::kPermissionDenied ||
+                 ended.error().code == ErrorCode::kTooLarge))
+    client->plane.proxies().NoteRefusal(*proxy, ended.error().message);
+  co_return ended;
 }
 
 }  // namespace coterie::door::xds

@@ -1,6 +1,9 @@
 // The services by which proxies report their traffic: Envoy's access logs and gRPC's load reports.
 #include <algorithm>
 #include "door/xds/streams.h"
+#include "mesh/names.h"
+#include "mesh/rules.h"
+#include "mesh/splits.h"
 
 namespace coterie::door::xds {
 namespace {
@@ -15,12 +18,57 @@ bool HasFailed(const api::AccessLogs::Response& response) {
          std::ranges::any_of(response.response_trailers(), grpc_error);
 }
 
+/// A failed handshake leaves only the server name, which anyone can choose. So that counts only if
+/// the registry knows the caller.
+std::string RefusedCaller(const Client& client, const api::AccessLogs::Tls& tls) {
+  const std::string prefix = mesh::SpiffeId("");
+  for (const api::AccessLogs::Tls::Name& name :
+       tls.peer_certificate_properties().subject_alt_name()) {
+    if (name.uri().starts_with(prefix) && mesh::IsServiceName(name.uri().substr(prefix.size())))
+      return name.uri().substr(prefix.size());
+  }
+  const std::string& service = client.workload.service;
+  const mesh::Registry& registry = client.plane.registry();
+  std::string claimed =
+      tls.tls_sni_hostname().substr(0, tls.tls_sni_hostname().rfind(api::kCallerSuffix));
+  if (registry.Find(mesh::CallersPrefix(service) + claimed) != nullptr ||
+      mesh::Denies(*registry.PolicyOf(service), claimed))
+    return claimed;
+  return "(unknown)";
+}
+
+/// A sidecar's log also has the application's own refusals, and connections that it admitted.
+void CountDenials(const Client& client, const api::AccessLogs& logs) {
+  const auto count = [&client](const api::AccessLogs::Entry& entry) {
+    const std::string caller = RefusedCaller(client, entry.common_properties().tls_properties());
+    ++client.plane.proxies().TrafficOf(caller, client.workload.service).denied;
+  };
+  for (const api::AccessLogs::Entry& entry : logs.http_logs().log_entry()) {
+    if (entry.response().response_code_details().starts_with("rbac_access_denied")) count(entry);
+  }
+  for (const api::AccessLogs::Entry& entry : logs.tcp_logs().log_entry()) {
+    if (entry.common_properties().downstream_transport_failure_reason().contains(
+            "CERTIFICATE_VERIFY_FAILED"))
+      count(entry);
+  }
+}
+
+/// Of a caller's proxy.
+bool WasRefused(const api::AccessLogs::Entry& entry) {
+  return entry.common_properties().upstream_cluster().ends_with(mesh::kRefusedTag);
+}
+
 void CountLogs(const Client& client, const std::string& log_name, const api::AccessLogs& logs) {
+  if (log_name == api::kDenialLog) {
+    CountDenials(client, logs);
+    return;
+  }
   mesh::Proxies& proxies = client.plane.proxies();
   for (const api::AccessLogs::Entry& entry : logs.http_logs().log_entry()) {
     mesh::Proxies::Traffic& traffic =
         proxies.TrafficOf(client.workload.service, entry.common_properties().route_name());
     ++traffic.requests;
+    if (WasRefused(entry)) ++traffic.denied;
     if (HasFailed(entry.response())) ++traffic.errors;
     const api::TimeSpan& took = entry.common_properties().duration();
     traffic.latency.Observe(1s * std::clamp<std::int64_t>(took.seconds(), 0, 3600) +
@@ -29,6 +77,7 @@ void CountLogs(const Client& client, const std::string& log_name, const api::Acc
   for (const api::AccessLogs::Entry& entry : logs.tcp_logs().log_entry()) {
     mesh::Proxies::Traffic& traffic = proxies.TrafficOf(client.workload.service, log_name);
     ++traffic.requests;
+    if (WasRefused(entry)) ++traffic.denied;
     const api::AccessLogs::Flags& flags = entry.common_properties().response_flags();
     if (flags.no_healthy_upstream() || flags.upstream_connection_failure() ||
         flags.upstream_overflow())
@@ -68,6 +117,7 @@ Task<Status> ServeLoadReports(Client* client) {
   api::LoadStatsRequest report;
   COT_CO_TRY(co_await client->Receive(&report));
   COT_CO_ASSIGN(client->workload, api::Workload::Parse(report.node()));
+  COT_CO_TRY(co_await client->Authenticate());
   api::LoadStatsResponse wanted;
   wanted.set_send_all_clusters(true);
   wanted.mutable_load_reporting_interval()->set_seconds(1);

@@ -1,6 +1,7 @@
 // Clusters and their endpoints.
 #include <set>
 #include <utility>
+#include "mesh/splits.h"
 #include "mesh/xds/parts.h"
 #include "net/resolver.h"
 
@@ -71,9 +72,12 @@ void AddPriority(ClusterLoadAssignment& assignment, const std::vector<mesh::Endp
 
 }  // namespace
 
-Resource BuildCluster(const mesh::Registry& registry, Dialect dialect, const std::string& name) {
+Resource BuildCluster(const mesh::Registry& registry, const Workload& workload,
+                      const std::string& name) {
+  const Dialect dialect = workload.dialect;
   const auto policy = registry.PolicyOf(ServiceOf(name));
-  const bool mutual_tls = registry.UsesMutualTls(policy->service);
+  const bool mutual_tls =
+      registry.UsesMutualTls(policy->service) && !name.ends_with(mesh::kRefusedTag);
   const std::string endpoints = mutual_tls ? name + kMutualTlsSuffix : name;
   Cluster cluster;
   cluster.set_name(name);
@@ -88,7 +92,7 @@ Resource BuildCluster(const mesh::Registry& registry, Dialect dialect, const std
   budget.mutable_min_retry_concurrency()->set_value(policy->retry_budget_minimum);
   if (policy->outlier_ejection)
     SetOutlierDetection(*cluster.mutable_outlier_detection(), dialect, *policy->outlier_ejection);
-  if (mutual_tls) *cluster.mutable_transport_socket() = ClientTls(dialect, policy->service);
+  if (mutual_tls) *cluster.mutable_transport_socket() = ClientTls(workload, policy->service);
   if (dialect == Dialect::kGrpc) {
     cluster.mutable_lrs_server()->mutable_self();
   } else {
@@ -96,6 +100,8 @@ Resource BuildCluster(const mesh::Registry& registry, Dialect dialect, const std
     if (policy->balancing == Policy::Balancing::kLeastRequest)
       cluster.set_lb_policy(Cluster::LEAST_REQUEST);
     SetProtocol(cluster, policy->protocol);
+    // By default, Envoy uses ejected instances again once they are more than half.
+    cluster.mutable_common_lb_config()->mutable_healthy_panic_threshold();
   }
   return {.name = name, .bytes = cluster.SerializeAsString(), .endpoints = endpoints};
 }
@@ -106,7 +112,8 @@ Resource BuildEndpoints(const mesh::Registry& registry, const std::string& name,
                             mesh::Target::Parse(name.substr(0, name.find('@'))).tag};
   std::vector<mesh::Endpoint> endpoints = registry.Available(target);
   std::erase_if(endpoints, [&](const mesh::Endpoint& endpoint) {
-    return endpoint.mutual_tls() != name.ends_with(kMutualTlsSuffix);
+    return target.tag == mesh::kRefusedTag ||
+           endpoint.mutual_tls() != name.ends_with(kMutualTlsSuffix);
   });
   ClusterLoadAssignment assignment;
   assignment.set_cluster_name(name);

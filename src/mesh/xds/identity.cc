@@ -1,5 +1,6 @@
 // Certificates, TLS settings and access rules.
-#include "base/contains.h"
+#include <fmt/format.h>
+#include <map>
 #include "mesh/names.h"
 #include "mesh/xds/parts.h"
 
@@ -7,8 +8,7 @@ namespace coterie::xds {
 namespace {
 
 /// Names the workload's own certificate and the roots, and returns the checks of the peer's.
-ValidationContext& UseIdentity(TlsContext& context, Dialect dialect) {
-  TlsContext::Common& common = *context.mutable_common_tls_context();
+ValidationContext& UseIdentity(TlsContext::Common& common, Dialect dialect) {
   if (dialect == Dialect::kGrpc) {
     common.mutable_tls_certificate_provider_instance()->set_instance_name(kIdentitySecret);
     common.mutable_validation_context()
@@ -16,6 +16,8 @@ ValidationContext& UseIdentity(TlsContext& context, Dialect dialect) {
         ->set_instance_name(kIdentitySecret);
     return *common.mutable_validation_context();
   }
+  // Before TLS 1.3, certificates are sent in the clear.
+  common.mutable_tls_params()->set_tls_maximum_protocol_version(TlsParameters::TLS_1_3);
   TlsContext::Sds& own = *common.add_tls_certificate_sds_secret_configs();
   own.set_name(kIdentitySecret);
   UseAds(own.mutable_sds_config());
@@ -25,14 +27,14 @@ ValidationContext& UseIdentity(TlsContext& context, Dialect dialect) {
   return *combined.mutable_default_validation_context();
 }
 
-Extension TlsSocket(const std::string& type, const TlsContext& context) {
+Extension TlsSocket(const std::string& type, const google::protobuf::Message& context) {
   Extension socket;
   socket.set_name("envoy.transport_sockets.tls");
   Pack(socket.mutable_typed_config(), "transport_sockets.tls.v3." + type, context);
   return socket;
 }
 
-void MatchAnyOf(Principal* principal, const std::vector<std::string>& services) {
+void MatchAnyOf(Principal* principal, const std::set<std::string>& services) {
   for (const std::string& service : services)
     principal->mutable_or_ids()
         ->add_ids()
@@ -41,24 +43,58 @@ void MatchAnyOf(Principal* principal, const std::vector<std::string>& services) 
         ->set_exact(mesh::SpiffeId(service));
 }
 
+StringMatcher& AddUri(ValidationContext& peer) {
+  ValidationContext::TypedName& name = *peer.add_match_typed_subject_alt_names();
+  name.set_san_type(ValidationContext::TypedName::URI);
+  return *name.mutable_matcher();
+}
+
+/// The handshake cannot negate a match. A name is none of `denied` if it ends at an inner node of
+/// their trie, or leaves the trie. Each node has a pattern of its own, since Envoy limits their
+/// size.
+void AcceptAllExcept(ValidationContext& peer, const std::set<std::string>& denied) {
+  std::map<std::string, std::set<char>> trie;
+  for (const std::string& name : denied) {
+    trie.try_emplace(name);
+    for (std::size_t i = 0; i < name.size(); ++i) trie[name.substr(0, i)].insert(name[i]);
+  }
+  const auto escaped = [](const auto& characters) {
+    std::string text;
+    for (const char c : characters)
+      text += fmt::format("{}{}", c == '.' || c == '-' ? "\\" : "", c);
+    return text;
+  };
+  for (const auto& [prefix, next] : trie) {
+    if (!denied.contains(prefix)) AddUri(peer).set_exact(mesh::SpiffeId(prefix));
+    AddUri(peer).mutable_safe_regex()->set_regex(
+        fmt::format("^{}[^{}/].*", escaped(mesh::SpiffeId(prefix)), escaped(next)));
+  }
+}
+
 }  // namespace
 
-Extension ClientTls(Dialect dialect, const std::string& service) {
-  TlsContext context;
-  ValidationContext& peer = UseIdentity(context, dialect);
-  if (dialect == Dialect::kGrpc) {
+Extension ClientTls(const Workload& caller, const std::string& service) {
+  ClientTlsContext context;
+  ValidationContext& peer = UseIdentity(*context.mutable_common_tls_context(), caller.dialect);
+  if (caller.dialect == Dialect::kGrpc) {
     peer.add_match_subject_alt_names()->set_exact(mesh::SpiffeId(service));
   } else {
-    ValidationContext::TypedName& name = *peer.add_match_typed_subject_alt_names();
-    name.set_san_type(ValidationContext::TypedName::URI);
-    name.mutable_matcher()->set_exact(mesh::SpiffeId(service));
+    AddUri(peer).set_exact(mesh::SpiffeId(service));
+    context.set_sni(caller.service + kCallerSuffix);
   }
   return TlsSocket("UpstreamTlsContext", context);
 }
 
-Extension ServerTls(Dialect dialect) {
+Extension ServerTls(Dialect dialect, const mesh::Admission& callers) {
   TlsContext context;
-  UseIdentity(context, dialect);
+  ValidationContext& peer = UseIdentity(*context.mutable_common_tls_context(), dialect);
+  if (callers.all_except) {
+    AcceptAllExcept(peer, callers.names);
+  } else {
+    for (const std::string& caller : callers.names) AddUri(peer).set_exact(mesh::SpiffeId(caller));
+    // An empty list would accept everyone, and no service has an empty name.
+    if (callers.names.empty()) AddUri(peer).set_exact(mesh::SpiffeId(""));
+  }
   context.mutable_require_client_certificate()->set_value(1);
   if (dialect == Dialect::kEnvoy) {
     context.mutable_common_tls_context()->add_alpn_protocols("h2");
@@ -71,25 +107,20 @@ Extension ServerTls(Dialect dialect) {
 }
 
 Rbac AccessRules(const mesh::Registry& registry, const std::string& service) {
-  const auto policy = registry.PolicyOf(service);
-  std::vector<std::string> allowed = policy->allow.value_or(std::vector<std::string>());
-  if (!policy->allow && !registry.settings().default_deny()) allowed = {"*"};
-  std::erase_if(allowed, [&](const std::string& caller) {
-    return RangeContains(policy->deny, caller) || RangeContains(policy->deny, "*");
-  });
+  const mesh::Admission admission = mesh::AdmissionOf(registry, service);
   Rbac rbac;
   Rbac::Rules& rules = *rbac.mutable_rules();
-  if (allowed.empty()) return rbac;
+  if (!admission.all_except && admission.names.empty()) return rbac;
   Rbac::Named& rule = *rules.add_policies();
   rule.set_key("callers");
   rule.mutable_value()->add_permissions()->set_any(true);
   Principal* const principal = rule.mutable_value()->add_principals();
-  if (!RangeContains(allowed, "*")) {
-    MatchAnyOf(principal, allowed);
-  } else if (policy->deny.empty()) {
+  if (!admission.all_except) {
+    MatchAnyOf(principal, admission.names);
+  } else if (admission.names.empty()) {
     principal->set_any(true);
   } else {
-    MatchAnyOf(principal->mutable_not_id(), policy->deny);
+    MatchAnyOf(principal->mutable_not_id(), admission.names);
   }
   return rbac;
 }

@@ -1,4 +1,5 @@
 // Listeners and their filters.
+#include <fmt/format.h>
 #include <set>
 #include <utility>
 #include "mesh/splits.h"
@@ -51,66 +52,120 @@ GrpcAccessLog AccessLogTo(const std::string& name) {
   return log;
 }
 
+/// README.md compares these with Envoy's and Istio's defaults.
+void SetEnvoyOptions(HttpConnectionManager& manager) {
+  manager.mutable_normalize_path()->set_value(1);  // or "/a/../b" would pass by the route of "/b"
+  manager.set_proxy_100_continue(true);
+  manager.mutable_http_protocol_options()->set_accept_http_10(true);
+  manager.mutable_http_protocol_options()->add_ignore_http_11_upgrade()->set_prefix("TLS/");
+}
+
+void AddAccessLog(HttpConnectionManager& manager, bool only_denials) {
+  GrpcAccessLog log = AccessLogTo(only_denials ? kDenialLog : "@http");
+  log.add_additional_response_headers_to_log("grpc-status");
+  log.add_additional_response_trailers_to_log("grpc-status");
+  SetFilter(manager.add_access_log(), "envoy.access_loggers.http_grpc",
+            "access_loggers.grpc.v3.HttpGrpcAccessLogConfig", log);
+  if (!only_denials) return;
+  LogFilter::Number& status = *manager.mutable_access_log(0)
+                                   ->mutable_filter()
+                                   ->mutable_status_code_filter()
+                                   ->mutable_comparison()
+                                   ->mutable_value();
+  status.set_default_value(403);
+  status.set_runtime_key("coterie.denied_status");
+}
+
 class ListenerBuilder {
  public:
-  ListenerBuilder(const std::string& name, const runtime::Address& address)
-      : chain_(*listener_.add_filter_chains()) {
+  ListenerBuilder(const std::string& name, const runtime::Address& address) {
     listener_.set_name(name);
     SetAddress(listener_.mutable_address(), address);
     // A second proxy on the same address must fail, and not take half of the connections.
     listener_.mutable_enable_reuse_port();
-    chain_.set_name("main");
   }
 
-  void RequireMutualTls(Dialect dialect) {
-    listener_.set_traffic_direction(Listener::INBOUND);
-    *chain_.mutable_transport_socket() = ServerTls(dialect);
-  }
+  Listener& listener() { return listener_; }
 
-  void AddAccessRules(Rbac rules) {
-    rules.set_stat_prefix("inbound");
-    SetFilter(chain_.add_filters(), "envoy.filters.network.rbac", "filters.network.rbac.v3.RBAC",
-              rules);
-  }
-
-  Resource ServeHttp(const std::string& route) {
+  Listener::Chain& AddHttp(const std::string& route, Dialect dialect = Dialect::kEnvoy) {
     HttpConnectionManager manager = HttpManager(route);
-    if (route != kInboundRoute) {
-      GrpcAccessLog log = AccessLogTo("@http");
-      log.add_additional_response_headers_to_log("grpc-status");
-      log.add_additional_response_trailers_to_log("grpc-status");
-      SetFilter(manager.add_access_log(), "envoy.access_loggers.http_grpc",
-                "access_loggers.grpc.v3.HttpGrpcAccessLogConfig", log);
+    if (dialect == Dialect::kEnvoy) {
+      SetEnvoyOptions(manager);
+      AddAccessLog(manager, route == kInboundRoute);
     }
-    SetFilter(chain_.add_filters(), "envoy.filters.network.http_connection_manager",
-              kHttpManagerType, manager);
-    return {.name = listener_.name(), .bytes = listener_.SerializeAsString(), .route = route};
+    route_ = route;
+    return AddChain("envoy.filters.network.http_connection_manager", kHttpManagerType, manager);
   }
 
-  Resource ServeTcp(const std::string& destination, const mesh::Split& split) {
+  /// With an empty `log`, connections are not reported.
+  Listener::Chain& AddTcp(const std::string& destination, const mesh::Split& split,
+                          const std::string& log) {
     TcpProxy proxy;
     proxy.set_stat_prefix(destination);
-    std::set<std::string> clusters;
     for (const auto& [target, weight] : split) {
       TcpProxy::Weighted::Item& item = *proxy.mutable_weighted_clusters()->add_clusters();
       item.set_name(target.name());
       item.set_weight(weight);
-      clusters.insert(item.name());
+      clusters_.insert(item.name());
     }
-    if (destination != kApplicationCluster) {
-      proxy.mutable_max_connect_attempts()->set_value(3);
+    if (destination != kApplicationCluster) proxy.mutable_max_connect_attempts()->set_value(3);
+    if (!log.empty())
       SetFilter(proxy.add_access_log(), "envoy.access_loggers.tcp_grpc",
-                "access_loggers.grpc.v3.TcpGrpcAccessLogConfig", AccessLogTo(destination));
-    }
-    SetFilter(chain_.add_filters(), "envoy.filters.network.tcp_proxy",
-              "filters.network.tcp_proxy.v3.TcpProxy", proxy);
-    return {listener_.name(), listener_.SerializeAsString(), std::move(clusters)};
+                "access_loggers.grpc.v3.TcpGrpcAccessLogConfig", AccessLogTo(log));
+    return AddChain("envoy.filters.network.tcp_proxy", "filters.network.tcp_proxy.v3.TcpProxy",
+                    proxy);
+  }
+
+  Resource Finish() const {
+    return {listener_.name(), listener_.SerializeAsString(), clusters_, route_};
   }
 
  private:
+  Listener::Chain& AddChain(const std::string& filter, std::string_view type,
+                            const google::protobuf::Message& settings) {
+    Listener::Chain& chain = *listener_.add_filter_chains();
+    chain.set_name("main");
+    SetFilter(chain.add_filters(), filter, type, settings);
+    return chain;
+  }
+
   Listener listener_;
-  Listener::Chain& chain_;
+  std::set<std::string> clusters_;
+  std::string route_;
 };
+
+/// Envoy closes the connections of a filter chain that is changed or removed, and of no other. So
+/// each known caller has its own, which the server name selects and the certificate must fit.
+void AddSidecarChains(ListenerBuilder& builder, const mesh::Registry& registry,
+                      const std::string& service) {
+  Extension& inspector = *builder.listener().add_listener_filters();
+  inspector.set_name("envoy.filters.listener.tls_inspector");
+  Pack(inspector.mutable_typed_config(), "filters.listener.tls_inspector.v3.TlsInspector", Empty());
+  const auto policy = registry.PolicyOf(service);
+  const bool tcp = policy->protocol == mesh::Policy::Protocol::kTcp;
+  const mesh::Split application{{mesh::Target{kApplicationCluster}, 1}};
+  const auto add = [&](const std::string& name, const mesh::Admission& callers,
+                       const std::string& log) {
+    Listener::Chain& chain = tcp ? builder.AddTcp(kApplicationCluster, application, log)
+                                 : builder.AddHttp(kInboundRoute);
+    chain.set_name(name);
+    *chain.mutable_transport_socket() = ServerTls(Dialect::kEnvoy, callers);
+    return &chain;
+  };
+  for (const std::string& caller : mesh::KnownCallers(registry, service)) {
+    mesh::Admission only;
+    only.names.insert(caller);
+    add(caller, only, "")->mutable_filter_chain_match()->add_server_names(caller + kCallerSuffix);
+  }
+  // All other callers share a chain, whose name changes when one of them may have lost admission.
+  const mesh::Record* const record = registry.Find(mesh::PolicyKey(service));
+  const std::string others =
+      fmt::format("@others/{}/{}", record == nullptr ? 0 : record->policy().narrowed(),
+                  !policy->allow && registry.settings().default_deny());
+  // A TCP server may speak first, so the handshake must refuse. HTTP has its rules in the route.
+  add(others, tcp ? mesh::AdmissionOf(registry, service) : mesh::Admission{.all_except = true},
+      kDenialLog);
+}
 
 }  // namespace
 
@@ -125,25 +180,34 @@ Resource BuildClientListener(const std::string& name) {
 Resource BuildInboundListener(const mesh::Registry& registry, const Workload& workload,
                               const std::string& name, const runtime::Address& address) {
   ListenerBuilder builder(name, address);
-  builder.RequireMutualTls(workload.dialect);
-  if (workload.dialect == Dialect::kGrpc ||
-      registry.PolicyOf(workload.service)->protocol != mesh::Policy::Protocol::kTcp)
-    return builder.ServeHttp(kInboundRoute);
-  builder.AddAccessRules(AccessRules(registry, workload.service));
-  return builder.ServeTcp(kApplicationCluster, {{{kApplicationCluster}, 1}});
+  builder.listener().set_traffic_direction(Listener::INBOUND);
+  if (workload.dialect == Dialect::kEnvoy) {
+    AddSidecarChains(builder, registry, workload.service);
+  } else {
+    *builder.AddHttp(kInboundRoute, Dialect::kGrpc).mutable_transport_socket() =
+        ServerTls(Dialect::kGrpc, mesh::Admission{.all_except = true});
+  }
+  return builder.Finish();
 }
 
-Resource BuildUpstreamListener(const mesh::Registry& registry, const Workload::Upstream& upstream) {
-  ListenerBuilder builder(upstream.service + '@' + ToText(upstream.listen), upstream.listen);
-  const auto policy = registry.PolicyOf(upstream.service);
-  if (policy->protocol != mesh::Policy::Protocol::kTcp) return builder.ServeHttp(upstream.service);
-  const mesh::Split& split = policy->routes.back().handling.split;
-  return builder.ServeTcp(upstream.service,
-                          mesh::ResolveSplit(registry, upstream.service, split).value_or(split));
+Resource BuildUpstreamListener(const mesh::Registry& registry, const std::string& caller,
+                               const Workload::Upstream& upstream) {
+  const std::string& service = upstream.service;
+  ListenerBuilder builder(service + '@' + ToText(upstream.listen), upstream.listen);
+  const auto policy = registry.PolicyOf(service);
+  if (policy->protocol == mesh::Policy::Protocol::kTcp) {
+    const mesh::Split& split = policy->routes.back().handling.split;
+    builder.AddTcp(service, mesh::ResolveSplitFor(registry, caller, service, split), service);
+  } else {
+    builder.AddHttp(service);
+  }
+  return builder.Finish();
 }
 
 Resource BuildGatewayListener(const runtime::Address& address) {
-  return ListenerBuilder(kGatewayRoute, address).ServeHttp(kGatewayRoute);
+  ListenerBuilder builder(kGatewayRoute, address);
+  builder.AddHttp(kGatewayRoute);
+  return builder.Finish();
 }
 
 }  // namespace coterie::xds

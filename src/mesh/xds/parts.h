@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include "mesh/rules.h"
 #include "mesh/xds/resource.h"
 #include "xds/config.pb.h"
 
@@ -42,9 +43,10 @@ inline void UseAds(ConfigSource* source) {
 
 // identity.cc
 /// Accepts only servers with the identity of `service`.
-Extension ClientTls(Dialect dialect, const std::string& service);
-/// Accepts any client with an identity of this mesh.
-Extension ServerTls(Dialect dialect);
+Extension ClientTls(const Workload& caller, const std::string& service);
+/// Accepts the clients with an identity of this mesh that are among `callers`. For gRPC, those must
+/// be all.
+Extension ServerTls(Dialect dialect, const mesh::Admission& callers);
 /// Admits the callers that the policy of `service` allows.
 Rbac AccessRules(const mesh::Registry& registry, const std::string& service);
 

@@ -15,8 +15,11 @@ COT_FUZZER(mesh_policy_fuzz)(const std::uint8_t* data, std::size_t size) {
   if (!policy || !mesh::testing::Commit(registry, mesh::testing::Applying(policy->service, json)))
     return 0;
   for (const auto dialect : {xds::Dialect::kEnvoy, xds::Dialect::kGrpc}) {
-    for (const std::string& cluster : xds::BuildRoute(registry, dialect, policy->service).clusters)
-      xds::BuildCluster(registry, dialect, cluster);
+    xds::Workload workload;
+    workload.dialect = dialect;
+    workload.service = "caller";
+    for (const std::string& cluster : xds::BuildRoute(registry, workload, policy->service).clusters)
+      xds::BuildCluster(registry, workload, cluster);
   }
   return 0;
 }

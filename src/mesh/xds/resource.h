@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,6 +31,14 @@ inline constexpr char kIdentitySecret[] = "identity";
 inline constexpr char kTrustSecret[] = "trust";
 /// The listener of a gRPC server is named by this and its address.
 inline constexpr std::string_view kServerListener = "coterie/server/";
+
+/// The name of the access log in which a sidecar reports the callers that it refuses.
+inline constexpr char kDenialLog[] = "@denials";
+/// Follows the caller's service in the server name (SNI) that its Envoy sends.
+inline constexpr char kCallerSuffix[] = ".caller.coterie";
+
+/// The registry from which a subscriber gets the configuration of a service.
+using RegistryOf = std::function<const mesh::Registry&(const std::string& service)>;
 
 /// One serialized resource, with the names of those that it refers to.
 struct Resource {
@@ -73,20 +82,23 @@ Result<runtime::Address> ParseSocketAddress(std::string_view text);
 std::string ServiceOf(std::string_view resource);
 
 // clusters.cc
-Resource BuildCluster(const mesh::Registry& registry, Dialect dialect, const std::string& name);
+Resource BuildCluster(const mesh::Registry& registry, const Workload& workload,
+                      const std::string& name);
 Resource BuildEndpoints(const mesh::Registry& registry, const std::string& name,
                         const std::string& site);
 /// The cluster by which a sidecar reaches its application.
 Resource BuildApplicationCluster(const mesh::Registry& registry, const Workload& workload);
 // routes.cc
-Resource BuildRoute(const mesh::Registry& registry, Dialect dialect, const std::string& name);
+Resource BuildRoute(const mesh::Registry& registry, const Workload& workload,
+                    const std::string& name);
 Resource BuildInboundRoute(const mesh::Registry& registry, const Workload& workload);
-Resource BuildGatewayRoute(const mesh::Registry& registry, const Workload& workload);
+Resource BuildGatewayRoute(const RegistryOf& registry_of, const Workload& workload);
 // listeners.cc
 Resource BuildClientListener(const std::string& name);
 Resource BuildInboundListener(const mesh::Registry& registry, const Workload& workload,
                               const std::string& name, const runtime::Address& address);
-Resource BuildUpstreamListener(const mesh::Registry& registry, const Workload::Upstream& upstream);
+Resource BuildUpstreamListener(const mesh::Registry& registry, const std::string& caller,
+                               const Workload::Upstream& upstream);
 Resource BuildGatewayListener(const runtime::Address& address);
 // identity.cc
 Resource BuildIdentitySecret(const std::string& certificate, const std::string& key);

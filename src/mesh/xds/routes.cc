@@ -25,8 +25,18 @@ void SetMatch(Route::Match& match, Dialect dialect, const mesh::Policy::Route& r
   }
 }
 
+/// The cluster has no endpoints. The fault turns its 503 into the status of a sidecar's refusal.
+void AbortAsForbidden(RouteAction::Weighted::Item& item) {
+  HttpFault fault;
+  fault.mutable_abort()->set_http_status(403);
+  SetPercent(fault.mutable_abort()->mutable_percentage(), 100);
+  Override& entry = *item.add_typed_per_filter_config();
+  entry.set_key(kFaultFilter);
+  Pack(entry.mutable_value(), kFaultType, fault);
+}
+
 void SetDestinations(RouteAction& action, Dialect dialect, const mesh::Split& split) {
-  if (split.size() == 1) {
+  if (split.size() == 1 && split.begin()->first.tag != mesh::kRefusedTag) {
     action.set_cluster(split.begin()->first.name());
     return;
   }
@@ -35,6 +45,7 @@ void SetDestinations(RouteAction& action, Dialect dialect, const mesh::Split& sp
     RouteAction::Weighted::Item& item = *action.mutable_weighted_clusters()->add_clusters();
     item.set_name(target.name());
     item.mutable_weight()->set_value(weight);
+    if (target.tag == mesh::kRefusedTag) AbortAsForbidden(item);
     total += weight;
   }
   if (dialect == Dialect::kGrpc)
@@ -47,7 +58,8 @@ void SetRetries(RouteAction& action, Dialect dialect, mesh::Handling::Retries re
                                           "gateway-error", "5xx"};
     std::erase_if(retries.on, [&](const std::string& on) { return http_only.contains(on); });
   }
-  if (retries.attempts < 2 || retries.on.empty()) return;
+  const bool repeats = retries.attempts > 1 && !retries.on.empty();
+  if (!repeats && (dialect == Dialect::kGrpc || retries.per_try_timeout_ms == 0)) return;
   RetryPolicy& policy = *action.mutable_retry_policy();
   policy.set_retry_on(fmt::format("{}", fmt::join(retries.on, ",")));
   policy.mutable_num_retries()->set_value(retries.attempts - 1);
@@ -79,26 +91,27 @@ void SetFault(Route& route, const mesh::Handling::Fault& wanted) {
 
 class RouteBuilder {
  public:
-  RouteBuilder(const mesh::Registry& registry, Dialect dialect, const std::string& name)
-      : registry_(registry), dialect_(dialect) {
+  RouteBuilder(const Workload& workload, const std::string& name)
+      : caller_(workload.service), dialect_(workload.dialect) {
     configuration_.set_name(name);
-    configuration_.set_ignore_port_in_host_matching(dialect == Dialect::kEnvoy);
+    configuration_.set_ignore_port_in_host_matching(dialect_ == Dialect::kEnvoy);
   }
 
-  void AddService(const std::string& service, const std::string& domain) {
+  void AddService(const mesh::Registry& registry, const std::string& service,
+                  const std::string& domain) {
     VirtualHost& host = AddHost(service, domain);
-    const auto policy = registry_.PolicyOf(service);
+    const auto policy = registry.PolicyOf(service);
     for (const mesh::Policy::Route& rule : policy->routes) {
       Route& route = *host.add_routes();
       route.set_name(service);  // the destination in access logs
       SetMatch(*route.mutable_match(), dialect_, rule);
-      SetAction(*route.mutable_route(), service, rule.handling);
+      SetAction(registry, *route.mutable_route(), service, rule.handling);
       SetFault(route, rule.handling.fault);
     }
   }
 
   // The access rules are part of the route, so that a change applies to open connections.
-  void AddInbound(const std::string& service) {
+  void AddInbound(const mesh::Registry& registry, const std::string& service) {
     Route& route = *AddHost(service, "*").add_routes();
     route.mutable_match()->set_prefix("");
     if (dialect_ == Dialect::kGrpc) {
@@ -106,10 +119,13 @@ class RouteBuilder {
     } else {
       route.mutable_route()->set_cluster(kApplicationCluster);
       route.mutable_route()->mutable_timeout();
+      // The application may close an idle connection just as it is used again.
+      route.mutable_route()->mutable_retry_policy()->set_retry_on("reset-before-request");
+      route.mutable_route()->mutable_retry_policy()->mutable_num_retries()->set_value(2);
       clusters_.insert(kApplicationCluster);
     }
     RbacPerRoute rules;
-    *rules.mutable_rbac() = AccessRules(registry_, service);
+    *rules.mutable_rbac() = AccessRules(registry, service);
     Override& entry = *route.add_typed_per_filter_config();
     entry.set_key(kRbacFilter);
     Pack(entry.mutable_value(), "filters.http.rbac.v3.RBACPerRoute", rules);
@@ -127,14 +143,14 @@ class RouteBuilder {
     return host;
   }
 
-  void SetAction(RouteAction& action, const std::string& service, const mesh::Handling& handling) {
-    const mesh::Split split =
-        mesh::ResolveSplit(registry_, service, handling.split).value_or(handling.split);
+  void SetAction(const mesh::Registry& registry, RouteAction& action, const std::string& service,
+                 const mesh::Handling& handling) {
+    const mesh::Split split = mesh::ResolveSplitFor(registry, caller_, service, handling.split);
     SetDestinations(action, dialect_, split);
     std::set<std::string> hashed;
     for (const auto& [target, weight] : split) {
       clusters_.insert(target.name());
-      const std::string header = registry_.PolicyOf(target.service)->hash_header;
+      const std::string header = registry.PolicyOf(target.service)->hash_header;
       if (!header.empty() && hashed.insert(header).second)
         action.add_hash_policy()->mutable_header()->set_header_name(header);
     }
@@ -146,14 +162,14 @@ class RouteBuilder {
       return;
     }
     SetMilliseconds(action.mutable_timeout(), handling.timeout_ms);
-    if (!handling.mirror) return;
+    if (!handling.mirror || !mesh::MayMirror(registry, caller_, service, *handling.mirror)) return;
     RouteAction::Mirror& mirror = *action.add_request_mirror_policies();
     mirror.set_cluster(handling.mirror->name());
     SetPercent(mirror.mutable_runtime_fraction()->mutable_default_value(), handling.mirror_percent);
     clusters_.insert(mirror.cluster());
   }
 
-  const mesh::Registry& registry_;
+  std::string caller_;
   Dialect dialect_;
   RouteConfiguration configuration_;
   std::set<std::string> clusters_;
@@ -161,21 +177,23 @@ class RouteBuilder {
 
 }  // namespace
 
-Resource BuildRoute(const mesh::Registry& registry, Dialect dialect, const std::string& name) {
-  RouteBuilder builder(registry, dialect, name);
-  builder.AddService(ServiceOf(name), "*");
+Resource BuildRoute(const mesh::Registry& registry, const Workload& workload,
+                    const std::string& name) {
+  RouteBuilder builder(workload, name);
+  builder.AddService(registry, ServiceOf(name), "*");
   return builder.Finish();
 }
 
 Resource BuildInboundRoute(const mesh::Registry& registry, const Workload& workload) {
-  RouteBuilder builder(registry, workload.dialect, kInboundRoute);
-  builder.AddInbound(workload.service);
+  RouteBuilder builder(workload, kInboundRoute);
+  builder.AddInbound(registry, workload.service);
   return builder.Finish();
 }
 
-Resource BuildGatewayRoute(const mesh::Registry& registry, const Workload& workload) {
-  RouteBuilder builder(registry, workload.dialect, kGatewayRoute);
-  for (const auto& [domain, service] : workload.exposed) builder.AddService(service, domain);
+Resource BuildGatewayRoute(const RegistryOf& registry_of, const Workload& workload) {
+  RouteBuilder builder(workload, kGatewayRoute);
+  for (const auto& [domain, service] : workload.exposed)
+    builder.AddService(registry_of(service), service, domain);
   return builder.Finish();
 }
 

@@ -99,9 +99,23 @@ Status Subscriber::OnRequest(const DiscoveryRequest& request) {
 
 void Subscriber::SetSecret(Resource secret) { AddResource(own_[kSecret], std::move(secret)); }
 
+bool Subscriber::Hides(const std::string& service) {
+  if (!readable_ || !mesh::IsServiceName(service) || readable_(service)) return false;
+  hidden_.insert(service);
+  return true;
+}
+
 void Subscriber::RebuildOwn() {
   const mesh::Registry& registry = cache_.registry();
-  if (!registry.ChangedSince(std::exchange(own_index_, registry.index()), mesh::kConfigTopic))
+  const RegistryOf registry_of = [this](const std::string& service) -> const mesh::Registry& {
+    return Hides(service) ? cache_.empty_registry() : cache_.registry();
+  };
+  hidden_.clear();
+  for (const std::string& service : upstreams_) Hides(service);
+  const std::uint64_t built = std::exchange(own_index_, registry.index());
+  if (std::exchange(hidden_upstreams_, hidden_) == hidden_ &&
+      !registry.ChangedSince(built, mesh::kConfigTopic) &&
+      !(workload_.sidecar && registry.ChangedSince(built, mesh::CallersPrefix(workload_.service))))
     return;
   Resources& listeners = own_[kListener];
   if (!is_envoy()) listeners.clear();
@@ -118,17 +132,19 @@ void Subscriber::RebuildOwn() {
   if (workload_.sidecar || (!is_envoy() && !listeners.empty()))
     AddResource(own_[kRoute], BuildInboundRoute(registry, workload_));
   for (const Workload::Upstream& upstream : workload_.upstreams)
-    AddResource(listeners, BuildUpstreamListener(registry, upstream));
+    AddResource(listeners,
+                BuildUpstreamListener(registry_of(upstream.service), workload_.service, upstream));
   if (workload_.gateway) {
     AddResource(listeners, BuildGatewayListener(*workload_.gateway));
-    AddResource(own_[kRoute], BuildGatewayRoute(registry, workload_));
+    AddResource(own_[kRoute], BuildGatewayRoute(registry_of, workload_));
   }
 }
 
 ResourcePtr Subscriber::Find(Type type, const std::string& name) {
   if (const auto own = own_[type].find(name); own != own_[type].end()) return own->second;
-  return type == kSecret || name.starts_with(kServerListener) ? nullptr
-                                                              : cache_.Get(type, name, workload_);
+  if (type == kSecret || name.starts_with(kServerListener)) return nullptr;
+  return Hides(ServiceOf(name)) ? cache_.GetHidden(type, name, workload_)
+                                : cache_.Get(type, name, workload_);
 }
 
 Result<Resources> Subscriber::FindAll(Type type, const std::set<std::string>& names) {
@@ -226,7 +242,8 @@ void Subscriber::Respond(Type type, const Resources& wanted, Instant now,
   }
 }
 
-Result<std::vector<DiscoveryResponse>> Subscriber::Poll(Instant now) {
+Result<std::vector<DiscoveryResponse>> Subscriber::Poll(Instant now, const Readable& readable) {
+  readable_ = readable;
   const auto accepted = [this](Type type) { return HasAccepted(type, wanted_[type]); };
   // Under steady change a client is never current, but it still makes progress.
   if (std::ranges::all_of(kTypes, accepted)) acknowledged_ = polled_;
@@ -277,6 +294,30 @@ std::set<std::string> Subscriber::Services() const {
   if (workload_.sidecar) services.insert(workload_.service);
   std::erase_if(services, std::not_fn(mesh::IsServiceName));
   return services;
+}
+
+std::set<std::string> Subscriber::Destinations() const {
+  std::set<std::string> services;
+  for (const auto& [name, cluster] : wanted_[kCluster]) services.insert(ServiceOf(name));
+  std::erase_if(services, [this](const std::string& service) {
+    return !mesh::IsServiceName(service) || hidden_.contains(service);
+  });
+  return services;
+}
+
+std::set<std::string> Subscriber::Incomplete() const {
+  if (hidden_.empty()) return {};
+  std::set<std::string> incomplete;
+  for (const std::string& service : Services()) {
+    const Resource route = BuildRoute(cache_.registry(), workload_, service);
+    const auto is_hidden = [this](const std::string& name) {
+      return hidden_.contains(ServiceOf(name));
+    };
+    const bool calls = !is_envoy() || upstreams_.contains(service);
+    if (is_hidden(service) || (calls && std::ranges::any_of(route.clusters, is_hidden)))
+      incomplete.insert(service);
+  }
+  return incomplete;
 }
 
 std::string Subscriber::rejection() const {

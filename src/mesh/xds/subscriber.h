@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -29,8 +30,11 @@ class Subscriber {
   /// Errors, which end the stream: kInvalidArgument, kPermissionDenied.
   Status OnRequest(const DiscoveryRequest& request);
   void SetSecret(Resource secret);
-  /// The responses that are due, in the order to send them. Error kTooLarge.
-  Result<std::vector<DiscoveryResponse>> Poll(Instant now);
+  /// Whether the client may read a service. Empty: it may read all.
+  using Readable = std::function<bool(const std::string& service)>;
+  /// The responses that are due, in the order to send them. A service that the client may not read
+  /// appears to have no policy and no instances. Error kTooLarge.
+  Result<std::vector<DiscoveryResponse>> Poll(Instant now, const Readable& readable = {});
 
   const Workload& workload() const { return workload_; }
   bool wants_secrets() const { return !types_[kSecret].names.empty(); }
@@ -38,6 +42,12 @@ class Subscriber {
   std::size_t size() const;
   /// Those that the client has named in its bootstrap and its subscriptions.
   std::set<std::string> Services() const;
+  /// Those that it has clusters of, as of the last Poll.
+  std::set<std::string> Destinations() const;
+  /// Those that the last Poll withheld.
+  const std::set<std::string>& hidden() const { return hidden_; }
+  /// Those of Services that are hidden, or route to one that is.
+  std::set<std::string> Incomplete() const;
   /// The registry's index that the client had reached on an earlier stream.
   std::uint64_t resumed_from() const { return resumed_from_; }
   /// The client has accepted all that concerns it up to this index.
@@ -62,6 +72,7 @@ class Subscriber {
 
   bool is_envoy() const { return workload_.dialect == Dialect::kEnvoy; }
   void Resume(Type type, std::string_view version);
+  bool Hides(const std::string& service);
   void RebuildOwn();
   ResourcePtr Find(Type type, const std::string& name);
   Result<Resources> FindAll(Type type, const std::set<std::string>& names);
@@ -80,6 +91,9 @@ class Subscriber {
   std::array<Resources, kTypes.size()> own_;     // those that no other subscriber shares
   std::array<Resources, kTypes.size()> wanted_;  // as of the last Poll
   std::uint64_t own_index_ = 0;
+  Readable readable_;  // of the last Poll
+  std::set<std::string> hidden_;
+  std::set<std::string> hidden_upstreams_;    // when `own_` was built
   std::set<std::string> inherited_;           // clusters that routes of an earlier stream may name
   std::map<std::string, Instant> last_used_;  // by cluster
   std::uint64_t next_nonce_ = 1;

@@ -6,6 +6,7 @@
 #include <set>
 #include "access/denial.h"
 #include "mesh/registration.h"
+#include "mesh/rules.h"
 
 namespace coterie::mesh {
 namespace {
@@ -67,6 +68,25 @@ Status AuthorizeCatalog(const Caller& caller, const Registry& registry, Command&
   return Ok();
 }
 
+/// Notes the destinations whose consent the policy depends on, since they may withdraw it.
+Status AuthorizePolicy(const Caller& caller, const Registry& registry, PolicyVersion& next) {
+  COT_TRY(caller.Require(kWrite, Object::kPolicy, next.service()));
+  if (next.json().empty()) return Ok();
+  COT_ASSIGN(const Policy policy, ParsePolicy(next.json()));
+  for (const std::string& named : NamedServices(policy)) {
+    const Status owns = caller.Require(kWrite, Object::kPolicy, named);
+    if (owns) continue;
+    if (!Invites(*registry.PolicyOf(named), policy.service))
+      return Fail(
+          ErrorCode::kPermissionDenied,
+          fmt::format(
+              "{} Without it, '{}' can route to '{}' only if that service's `allow` includes it.",
+              owns.error().message, policy.service, named));
+    next.add_foreign(named);
+  }
+  return Ok();
+}
+
 }  // namespace
 
 bool Caller::May(access::Access wanted, Object object, std::string_view name, bool tree) const {
@@ -115,7 +135,7 @@ Status Caller::Authorize(const Registry& registry, Command& command) const {
     case Command::kKeys:
       return AuthorizeKeys(*this, command.keys());
     case Command::kPolicy:
-      return Require(kWrite, Object::kPolicy, command.policy().service());
+      return AuthorizePolicy(*this, registry, *command.mutable_policy());
     default:
       return Fail(ErrorCode::kPermissionDenied, "Clients cannot send this command.");
   }

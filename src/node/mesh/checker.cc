@@ -72,15 +72,21 @@ Task<void> Checker::Repeat(std::string host, Check check) {
     const Check* const stored = owner == nullptr ? nullptr : FindCheck(*owner, check.id());
     if (!finding || stored == nullptr) continue;
     streak = std::exchange(previous, finding->status) == finding->status ? streak + 1 : 1;
-    if (streak < (finding->status == CRITICAL ? probe.failures_needed() : probe.successes_needed()))
+    Health status = finding->status;
+    if (status == CRITICAL && streak < probe.failures_needed()) {
+      if (probe.failures_before_warning() == 0 || streak < probe.failures_before_warning())
+        continue;
+      status = std::max(stored->status(), WARNING);
+    } else if (status != CRITICAL && streak < probe.successes_needed()) {
       continue;
-    if (stored->status() == finding->status && !stored->output().empty()) continue;
+    }
+    if (stored->status() == status && !stored->output().empty()) continue;
     Command command;
     command.mutable_host()->set_name(host);
     Check& update = *command.mutable_update_check();
     update.set_id(check.id());
     update.set_probe_index(check.probe_index());
-    update.set_status(finding->status);
+    update.set_status(status);
     update.set_output(finding->output);
     std::ignore = co_await writer_.Submit(std::move(command));  // or after the next probe
   }

@@ -40,6 +40,9 @@ class ControlPlane {
   Proxies& proxies() { return proxies_; }
   std::set<std::string> LiveNodeNames() const;
 
+  /// Whether the cluster's format version has Feature::kMeshRules.
+  bool has_rules() const;
+
   Task<Status> Sync() { return mirror_.Sync(world().Now() + kRegistryTimeout); }
   /// Authorizes a client's command and submits it. `caller` outlives the task.
   Task<Result<Reply>> Execute(const Caller* caller, Command command);

@@ -60,6 +60,7 @@ bool MayAddData(const Command& command) {
     case Command::kRenewSession:
     case Command::kDestroySession:
     case Command::kEndLockDelay:
+    case Command::kForgetCaller:
       return false;
     case Command::kKeys:
       return std::ranges::any_of(command.keys().operations(), stores);
@@ -173,7 +174,7 @@ Writer::Batch Writer::Prepare() {
   Batch batch{.from = registry.index()};
   const bool takes_over = written_ != batch.from;
   if (takes_over) expiry_ = {};
-  Draft draft(registry);
+  Draft draft(registry, mirror_.shards().directory().map()->active_version);
   const bool full = !node::CheckDiskSpace(world_);
   for (; !queue_.empty() && draft.bytes() < kBatchBytes && batch.replies.size() < kBatchCommandsMax;
        queue_.pop_front()) {
