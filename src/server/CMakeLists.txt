@@ -16,5 +16,5 @@ coterie_test(server_tables_mutants_test SOURCES tables_mutants_test.cc
   DEPS coterie_server coterie_runtime_sim)
 coterie_test(server_files_mutants_test SOURCES files_mutants_test.cc files_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
-coterie_test(server_mesh_mutants_test SOURCES ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
+coterie_test(server_mesh_mutants_test SOURCES ../mesh/rules_test.cc ../mesh/xds/subscriber_test.cc mesh_mutants_test.cc mesh_sim_test.cc
   DEPS coterie_server coterie_runtime_sim)
