@@ -77,6 +77,7 @@ enum class Feature : std::uint8_t {
   kRestoreSteps,           ///< the mark of a keyspace's restore; restores of one table
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
+  kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
   kCount,                  ///< not a feature
 };
 
@@ -155,6 +156,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRestoreSteps, 11},
     {Feature::kRestoredAccessKeys, 11},
     {Feature::kSqlCommonTypes, 11},
+    {Feature::kMeshRules, 11},
 };
 
 static_assert(
