@@ -74,6 +74,10 @@ enum class Feature : std::uint8_t {
   kCommandOptions,         ///< kv::CommandOptions on a proposal
   kServiceHostNames,       ///< host names in the URLs of external services
   kReclaimingWrites,       ///< the mark of a deletion's puts, which a full disk admits
+  kDefaultReplicas,        ///< keyspaces and buckets with default redundancy follow the cluster
+  kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
+  kSharedBlobs,            ///< copies of an object share its blobs
+  kMarkedUploads,          ///< the garbage row of an upload differs from that of a deleted blob
   kCount,                  ///< not a feature
 };
 
@@ -149,6 +153,10 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kCommandOptions, 10},
     {Feature::kServiceHostNames, 10},
     {Feature::kReclaimingWrites, 11},
+    {Feature::kDefaultReplicas, 11},
+    {Feature::kChunkConversions, 11},
+    {Feature::kSharedBlobs, 11},
+    {Feature::kMarkedUploads, 11},
 };
 
 static_assert(

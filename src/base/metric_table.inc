@@ -88,7 +88,7 @@ COT_METRIC(kCqlLargePartition, kGauge, "coterie_cql_large_partition_bytes", "key
 COT_METRIC(kChunkFiles, kGauge, "coterie_chunk_fragments", "disk", "Replicas and erasure-coded fragments of chunks on this node.")
 COT_METRIC(kChunkBytes, kGauge, "coterie_chunk_stored_bytes", "disk", "Size of the fragments on this node.")
 COT_METRIC(kChunkIoBytes, kCounter, "coterie_chunk_io_bytes_total", "operation", "Bytes of fragments that this node read, wrote or scrubbed.")
-COT_METRIC(kChunkEvents, kCounter, "coterie_chunk_events_total", "event", "Fragments that this node found corrupt, rebuilt, moved or collected.")
+COT_METRIC(kChunkEvents, kCounter, "coterie_chunk_events_total", "event", "Fragments that this node found corrupt, rebuilt, moved or collected, and chunks that it converted.")
 COT_METRIC(kChunksDegraded, kGauge, "coterie_chunks_degraded", "state", "Chunks in this node's care that lacked fragments at the last check, and were readable or unreadable.")
 
 COT_METRIC(kLeaderlessWritten, kCounter, "coterie_leaderless_written_mutations_total", "", "Mutations that originated on this node.")
