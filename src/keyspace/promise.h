@@ -83,6 +83,8 @@ struct Promise {
   /// Of wide-column keyspaces: the replicas in each data center, whose sum is `replicas`. Empty:
   /// replicas may be in any.
   std::map<std::string, std::uint32_t, std::less<>> data_centers{};
+  /// No user has chosen `replicas`, so it follows the cluster (node/control/default_replicas.h).
+  bool default_replicas = false;
   friend bool operator==(const Promise&, const Promise&) = default;
 };
 

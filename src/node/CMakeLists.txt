@@ -2,7 +2,7 @@ coterie_library(coterie_node
   SOURCES control_keyspace.cc node.cc
   DEPS coterie_node_shards coterie_node_route coterie_node_settings coterie_node_host coterie_node_control)
 coterie_test(node_test
-  SOURCES control/apply_alter_test.cc control/apply_test.cc control/codec_test.cc control/needed_keyspace_test.cc
+  SOURCES control/apply_alter_test.cc control/apply_test.cc control/codec_test.cc control/default_replicas_test.cc control/needed_keyspace_test.cc
           control_machines_sim_test.cc control_moves_sim_test.cc control_sim_test.cc undrain_sim_test.cc
           host/descriptors_test.cc host/disk_watch_test.cc host/gossip_test.cc host/identity_test.cc host/journal_test.cc host/memory_test.cc host/shard_table_test.cc
           host/transport_restart_test.cc host/transport_test.cc kind/kind_test.cc

@@ -15,6 +15,7 @@
 #include "keyspace/traits.h"
 #include "node/control/apply.h"
 #include "node/control/apply_schema.h"
+#include "node/control/default_replicas.h"
 #include "node/control/founding.h"
 #include "node/control/users_codec.h"
 #include "node/host/advertised.h"
@@ -62,6 +63,18 @@ std::optional<std::uint32_t> MainEntryOf(const std::vector<keyspace::Promise>& k
     return promise.redis_database == keyspace::kNoRedisDatabase;
   });
   return unnumbered || number != kLegacyMainDatabase ? std::optional(number) : std::nullopt;
+}
+
+control::Command RaiseCommand(const placement::ClusterMap& map, std::uint32_t version,
+                              const NodeConfig& config) {
+  control::Command command;
+  command.set_raise_version(version);
+  if (HasFeature(version, Feature::kDefaultReplicas) &&
+      !HasFeature(map.active_version, Feature::kDefaultReplicas)) {
+    for (const std::string& name : FindUnmarkedDefaults(map, config.default_keyspaces))
+      command.add_default_replicas(name);
+  }
+  return command;
 }
 
 /// Whether a founder has reported a version that cannot apply AddMainEntry. One that is still down
@@ -141,6 +154,8 @@ runtime::Task<Status> ControlKeyspace::CreateKeyspace(keyspace::Promise promise,
       !HasFeature(state_.map()->active_version, Feature::kOptionalRedisDatabase)) {
     promise.redis_database = 0;  // older nodes need a number: the lowest free one
   }
+  if (!HasFeature(state_.map()->active_version, Feature::kDefaultReplicas))
+    promise.default_replicas = false;
   control::Command command;
   ToProto(promise, command.mutable_create_keyspace());
   auto done = co_await Propose(command.SerializeAsString(), deadline);
@@ -333,6 +348,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
     if (has_entry) AddMainEntry(*main_database, command.mutable_bootstrap());
     for (keyspace::Promise promise : config_.default_keyspaces) {
       if (promise.name == kMainKeyspace) continue;
+      promise.default_replicas = false;  // RaiseCommand marks it
       if (!has_entry && promise.redis_database == keyspace::kNoRedisDatabase) {
         promise.redis_database = 0;
       }
@@ -346,8 +362,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
     co_return Only(std::move(done));
   }
   if (const std::uint32_t known = known_by_all_(*map); known > map->active_version) {
-    control::Command command;
-    command.set_raise_version(known);
+    const control::Command command = RaiseCommand(*map, known, config_);
     auto raised = co_await Propose(command.SerializeAsString(), deadline);
     if (!raised) co_return Only(std::move(raised));
     world_.log().Info("control", "version {} is active", known);

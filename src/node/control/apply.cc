@@ -20,6 +20,7 @@
 #include "node/control/apply_policy.h"
 #include "node/control/apply_ranges.h"
 #include "node/control/apply_schema.h"
+#include "node/control/default_replicas.h"
 #include "node/control/expected.h"
 #include "node/control/founding.h"
 #include "node/control/users_codec.h"
@@ -221,9 +222,11 @@ ControlOutcome Announce(ClusterMap& map, NodeInfo info) {
   return Changed();
 }
 
-ControlOutcome RaiseVersion(ClusterMap& map, std::uint32_t version) {
+ControlOutcome RaiseVersion(ClusterMap& map, const control::Command& command) {
+  const std::uint32_t version = command.raise_version();
   if (map.version == 0 || version <= map.active_version) return Unchanged();
   map.active_version = version;
+  MarkDefaults(map, command);
   PlaceVoters(map);
   return Changed();
 }
@@ -285,11 +288,12 @@ Status CanSpare(const ClusterMap& map, const NodeInfo& node) {
                   fmt::format("keyspace '{}' needs {} nodes in data center '{}'", name,
                               local->second, local->first));
     }
-    const bool fits = keyspace::HasSites(keyspace.promise) || keyspace.promise.replicas <= left;
+    const bool fits =
+        keyspace::HasSites(keyspace.promise) || LeastReplicasOf(keyspace.promise) <= left;
     if (name == kMainKeyspace || fits) continue;
     return Fail(ErrorCode::kTooFewNodes,
                 fmt::format("{} would be left, keyspace '{}' needs {} replicas", left, name,
-                            keyspace.promise.replicas));
+                            LeastReplicasOf(keyspace.promise)));
   }
   return Ok();
 }
@@ -471,7 +475,7 @@ ControlOutcome Dispatch(ControlData& data, const control::Command& command) {
     case control::Command::kForgetNode:
       return ForgetNode(data, NodeId(command.forget_node()));
     case control::Command::kRaiseVersion:
-      return RaiseVersion(data.map, command.raise_version());
+      return RaiseVersion(data.map, command);
     case control::Command::kChangeLeadership:
       return Apply(data, command.change_leadership());
     case control::Command::kChangeUsers:
@@ -582,6 +586,8 @@ Status Understands(const control::Command& command, std::uint32_t version) {
             holds_tables(command.create_keyspace()) ||
             std::ranges::any_of(command.bootstrap().keyspaces(), holds_tables);
   }
+  if (!HasFeature(version, Feature::kDefaultReplicas))
+    newer = newer || command.create_keyspace().default_replicas();
   if (!HasFeature(version, Feature::kExpectations))
     newer = newer || IsExpectation(command.change_setting());
   if (!HasFeature(version, Feature::kAnyDoor)) {
@@ -598,6 +604,7 @@ ControlOutcome ApplyControl(ControlData& data, const control::Command& command) 
   ControlOutcome outcome = Dispatch(data, command);
   // The first map is made with its number.
   if (outcome.changed && command.operation_case() != control::Command::kBootstrap) {
+    FitDefaultReplicas(data.map);
     ++data.map.version;
   }
   return outcome;

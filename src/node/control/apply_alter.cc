@@ -53,6 +53,8 @@ constexpr Part kParts[] = {PartOf<&Promise::replicas>("replicas"),
 constexpr std::string_view kRevision = "as_of";
 /// Not among kParts, whose values are cut to a byte. Nodes before version 10 refuse the name.
 constexpr std::string_view kRedisDatabasePart = "redis_database";
+/// Clears Promise::default_replicas, which no keyspace has before version 11.
+constexpr std::string_view kChosenReplicasPart = "chosen_replicas";
 /// Followed by the name of a data center. No replicas remove it from the keyspace.
 constexpr std::string_view kDataCenterPart = "data_center:";
 
@@ -75,6 +77,8 @@ bool Change(std::string_view text, std::uint32_t version, Promise& promise,
     } else if (name == kRedisDatabasePart && HasFeature(version, Feature::kOptionalRedisDatabase) &&
                value <= keyspace::kNoRedisDatabase) {
       promise.redis_database = static_cast<std::uint32_t>(value);
+    } else if (name == kChosenReplicasPart && HasFeature(version, Feature::kDefaultReplicas)) {
+      promise.default_replicas = false;
     } else if (name.starts_with(kDataCenterPart) && keyspace::HoldsTables(promise) &&
                value <= keyspace::kReplicasMax) {
       const std::string data_center(name.substr(kDataCenterPart.size()));
@@ -123,6 +127,7 @@ std::string AlterationText(const Promise& from, const Promise& to, std::uint64_t
     if (part.get(from) != part.get(to)) add(part.name, part.get(to));
   }
   if (from.redis_database != to.redis_database) add(kRedisDatabasePart, to.redis_database);
+  if (from.default_replicas && !to.default_replicas) add(kChosenReplicasPart, 1);
   if (from.data_centers != to.data_centers) {
     auto all = to.data_centers;
     for (const auto& [name, replicas] : from.data_centers) all.try_emplace(name, 0);
@@ -164,6 +169,7 @@ ControlOutcome AlterPromise(ControlData& data, const control::Setting& command) 
   if (!Change(command.value(), data.map.active_version, wanted, revision)) {
     return Refused({ErrorCode::kMalformed, Outcome::kNotApplied, command.value()});
   }
+  if (wanted.replicas != keyspace.promise.replicas) wanted.default_replicas = false;
   auto to = keyspace::Altered(keyspace.promise, std::move(wanted));
   if (!to) return Refused(std::move(to.error()));
   if (*to == keyspace.promise) return {};

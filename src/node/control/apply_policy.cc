@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/feature.h"
 #include "node/control/apply_alter.h"
+#include "node/control/default_replicas.h"
 #include "node/control/expected.h"
 
 namespace coterie::node {
@@ -86,6 +88,10 @@ ControlOutcome Apply(ControlData& data, const control::Setting& command) {
   if (IsExpectation(command)) return ApplyExpectation(data, command);
   if (command.name() == kPromiseSetting) return AlterPromise(data, command);
   if (command.name() == kNameSetting) return RenameKeyspace(data, command);
+  if (command.name() == kRaiseReplicasSetting &&
+      HasFeature(data.map.active_version, Feature::kDefaultReplicas)) {
+    return RaiseDefaultReplicas(data.map, command);
+  }
   ControlOutcome outcome = Set(data, command);
   if (outcome.changed && command.name() == kWantedAck) PrepareAnew(data, command.keyspace());
   return outcome;

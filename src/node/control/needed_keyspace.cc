@@ -1,9 +1,9 @@
 #include "node/control/needed_keyspace.h"
 
-#include <algorithm>
 #include <cstdint>
 
 #include "node/control/default_database.h"
+#include "node/control/default_replicas.h"
 
 namespace coterie::node {
 namespace {
@@ -30,9 +30,8 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
       if (!notified) co_return Fail(ErrorCode::kNoLeader, "the cluster map is not there yet");
       continue;
     }
-    const auto stays = [](const auto& node) { return !node.second.draining; };
-    const auto nodes = static_cast<std::uint32_t>(std::ranges::count_if(map->nodes, stays));
-    promise.replicas = std::clamp(nodes, 1u, 3u);
+    promise.replicas = DefaultReplicasOf(*map);
+    promise.default_replicas = true;
     promise.redis_database = redis_database.value_or(DefaultRedisDatabase(*map));
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;

@@ -1,0 +1,36 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "node/control/apply.h"
+
+// Keyspaces whose number of replicas no user has chosen (Promise::default_replicas).
+namespace coterie::node {
+
+/// What such a keyspace gets once the cluster has that many nodes, and never falls below again.
+inline constexpr std::uint32_t kDefaultReplicas = 3;
+
+/// Raises such a keyspace to the setting's value, and leaves any other alone. It is not stored.
+/// Requires Feature::kDefaultReplicas.
+inline constexpr char kRaiseReplicasSetting[] = "raise_default_replicas";
+
+/// For a keyspace that is created now: one replica for each node that stays, up to the default.
+std::uint32_t DefaultReplicasOf(const placement::ClusterMap& map);
+/// The nodes that a keyspace needs; no drain or removal may leave fewer.
+std::uint32_t LeastReplicasOf(const keyspace::Promise& promise);
+
+/// Follows a change of the cluster's nodes.
+void FitDefaultReplicas(placement::ClusterMap& map);
+/// Applies kRaiseReplicasSetting. Errors: kNoKeyspace, kMalformed, kTooFewNodes.
+ControlOutcome RaiseDefaultReplicas(placement::ClusterMap& map, const control::Setting& command);
+
+/// Earlier versions did not record who chose the replicas. This names the keyspaces that Coterie
+/// creates by itself and that still have the default. `configured`: NodeConfig::default_keyspaces.
+std::vector<std::string> FindUnmarkedDefaults(const placement::ClusterMap& map,
+                                              const std::vector<keyspace::Promise>& configured);
+/// Marks those that exist.
+void MarkDefaults(placement::ClusterMap& map, const control::Command& command);
+
+}  // namespace coterie::node
