@@ -12,9 +12,11 @@
 #include "door/admin/cluster_json.h"
 #include "door/admin/default_keyspace.h"
 #include "keyspace/alteration.h"
+#include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "keyspace/traits.h"
 #include "node/control/alter_keyspace.h"
+#include "node/control/default_replicas.h"
 #include "node/kind/replica.h"
 #include "node/node.h"
 #include "node/route/directory.h"
@@ -72,6 +74,7 @@ AsyncResponse CreateKeyspace(Call* call) {
   const bool one_node = call->parts.control->map()->nodes.size() == 1;
   keyspace::Promise defaults;
   if (one_node) defaults.replicas = 1;
+  defaults.default_replicas = one_node;
   Result<Declaration> declared = ParseDeclaration(call->request.body, std::move(defaults));
   if (!declared) co_return Refuse(declared.error());
   if (one_node && declared->promise.replicas == 1 &&
@@ -79,6 +82,14 @@ AsyncResponse CreateKeyspace(Call* call) {
       keyspace::TraitsOf(declared->promise).appointed) {
     declared->promise.ack = keyspace::Ack::kAsync;  // there is no second replica to wait for
   }
+  // A restore repeats the number of replicas of the files' metadata, which no user has chosen.
+  if (declared->promise.name == keyspace::kFilesKeyspace &&
+      declared->promise.replicas == node::DefaultReplicasOf(*call->parts.control->map())) {
+    declared->promise.default_replicas = true;
+  }
+  // With other protocols, quorums and acknowledgements have to be chosen with the replicas.
+  if (declared->promise.replication != keyspace::Replication::kRaft)
+    declared->promise.default_replicas = false;
   if (declared->promise.name.empty()) {
     co_return Fail(ErrorCode::kInvalidArgument, "'name' is missing.");
   }

@@ -150,6 +150,7 @@ Result<Declaration> ParseDeclaration(std::string_view body, keyspace::Promise ba
       continue;
     }
     if (name == "redis_database") declared.names_database = true;
+    if (name == "replicas") declared.promise.default_replicas = false;
     COT_TRY(SetMember(name, value, declared.promise));
   }
   return declared;
