@@ -17,6 +17,17 @@ TEST(FilesMutants, Objects) {
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kListFilesLate));
 }
 
+TEST(FilesMutants, Copies) {
+  const TestSelection tests{{"server/files_sim_test.cc"}, "*Copies*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCopyUnchecked));
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kCollectShared));
+}
+
+TEST(FilesMutants, Conversion) {
+  const TestSelection tests{{"server/files_sim_test.cc"}, "*Conversion*"};
+  EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kConvertInPlace));
+}
+
 TEST(FilesMutants, Rename) {
   const TestSelection tests{{"server/files_sim_test.cc"}, "*Rename*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRenameInTwoSteps));

@@ -213,6 +213,122 @@ TEST(FilesSim, KeepsObjectsAndCollectsTheRest) {
   }
 }
 
+Task<void> AlterBuckets(World* world, std::string redundancy) {
+  for (const char* const path : {"/replicas-2", "/xor-2-1"}) {
+    const net::HttpRequest alter{
+        "PUT", path, "coterie-options", {{"x-amz-coterie-redundancy", redundancy}}};
+    const net::HttpAnswer answer = co_await CallS3(world, alter, 60);
+    EXPECT_EQ(answer.status, 200) << answer.body;
+  }
+}
+
+Task<void> WriteOrAlter(ObjectModel* model, World* world, int client) {
+  if (world->random().Below(20) != 0) co_return co_await model->Write(world, client);
+  const char* const choices[] = {"replicas-2", "replicas-3", "xor-2-1"};
+  const net::HttpRequest alter{"PUT",
+                               client < 2 ? "/replicas-2" : "/xor-2-1",
+                               "coterie-options",
+                               {{"x-amz-coterie-redundancy", choices[world->random().Below(3)]}}};
+  co_await CallS3(world, alter);
+}
+
+// Objects survive conversions during overwrites, faults and a power cut in the middle of a chunk,
+// and end with the redundancy of their bucket.
+TEST(FilesSim, ConversionLosesNothing) {
+  for (std::uint64_t seed = 1; seed <= FilesSeeds() && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    FilesRun run(seed);
+    testing::Cluster& cluster = run.cluster();
+    ObjectModel model;
+    const auto alter = [&](const char* redundancy) {
+      cluster.Ask([&](World& world) { return AlterBuckets(&world, redundancy); });
+    };
+    const auto written = [&] {
+      std::uint64_t bytes = 0;
+      for (const auto& [id, server] : cluster.servers())
+        bytes += server->node().world().metrics().counter(Metric::kChunkIoBytes, {"write"}).value();
+      return bytes;
+    };
+    run.Disturb(2, std::bind_front(WriteOrAlter, &model));
+    alter("xor-2-1");
+    cluster.sim().RunFor(40s);
+    alter("replicas-3");
+    const std::uint64_t before = written();
+    EXPECT_TRUE(cluster.sim().RunUntil([&] { return written() > before; }, 60s));
+    run.CutPower();
+    cluster.sim().RunFor(60s);
+    for (const int node : {1, 2}) run.VisitFragments(NodeId(node), FilesRun::Damage::kRemove);
+    cluster.Ask([&](World& world) { return model.Check(&world); });
+    EXPECT_GT(model.fragments, 50);
+  }
+}
+
+/// Each round copies a new object while another client replaces or deletes it.
+struct CopyModel {
+  static net::HttpRequest Copy(std::string from, std::string to) {
+    return {"PUT",
+            std::move(to),
+            "",
+            {{"x-amz-copy-source", std::move(from)}, {"x-amz-metadata-directive", "REPLACE"}}};
+  }
+
+  /// Sets `status` to the worst of the responses.
+  static Task<void> Replace(World* world, std::string source, std::string target, int* status) {
+    co_await runtime::Sleep(world->executor(), 1ms * world->random().Between(0, 4));
+    const net::HttpRequest first{world->random().Below(2) == 0 ? "PUT" : "DELETE", source};
+    net::HttpAnswer answer = co_await CallS3(world, first);
+    const net::HttpRequest second{"PUT", target};
+    if (answer.status / 100 == 2 && target != source) answer = co_await CallS3(world, second);
+    *status = answer.status;
+  }
+
+  Task<void> Round(World* world, int client) {
+    const std::size_t size = 200'000 + ++rounds;
+    const std::string source = fmt::format("/replicas-2/{}", size);
+    const net::HttpRequest put{.method = "PUT", .path = source, .body = ObjectModel::Content(size)};
+    net::HttpAnswer answer = co_await CallS3(world, put);
+    if (answer.status != 200) co_return;
+    if (size % 8 == 0) {
+      const net::HttpRequest keep = Copy(source, source + "-kept");
+      answer = co_await CallS3(world, keep);
+      if (answer.status == 200) kept.keys[keep.path].acknowledged = size;
+    }
+    // Onto itself it shares the chunks, and into the other bucket it stores the bytes again.
+    const std::string target = client == 0 ? source : fmt::format("/xor-2-1/{}", size);
+    int replaced = 0;
+    runtime::Scope scope;
+    scope.Spawn(Replace(world, source, target, &replaced));
+    const net::HttpRequest copy = Copy(source, target);
+    answer = co_await CallS3(world, copy);
+    while (!scope.empty()) co_await runtime::Sleep(world->executor(), 10ms);
+    if (answer.status != 200 || replaced / 100 != 2) co_return;
+    ++races;
+    // The copy came before the writes, or else it copied the empty object.
+    const net::HttpRequest get{"GET", target};
+    answer = co_await CallS3(world, get);
+    if (answer.status == 200 && !answer.body.empty() && !::testing::Test::HasFailure())
+      ADD_FAILURE() << "a copy brought the old bytes back to " << target;
+  }
+
+  ObjectModel kept;
+  std::size_t rounds = 0;
+  int races = 0;
+};
+
+// A copy undoes no later write, and keeps its bytes when its source goes.
+TEST(FilesSim, CopiesAreAtomicAndOutliveTheirSource) {
+  for (std::uint64_t seed = 1; seed <= FilesSeeds() && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    FilesRun run(seed);
+    CopyModel model;
+    run.Disturb(2, std::bind_front(&CopyModel::Round, &model));
+    run.CutPower();
+    run.cluster().Ask([&](World& world) { return model.kept.Check(&world); });
+    EXPECT_GT(model.kept.keys.size(), 5u);
+    EXPECT_GT(model.races, 30);
+  }
+}
+
 /// Some clients move a directory between three names, and the others must always see it once.
 Task<void> RenameOrList(int* renames, World* world, int client) {
   for (int i = 0; i < 8; ++i) {

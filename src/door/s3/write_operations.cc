@@ -6,21 +6,20 @@ namespace coterie::door::s3 {
 namespace {
 
 constexpr std::size_t kDeletionsMax = 1000;
-constexpr std::size_t kDeletionsPerTransaction = 50;
+constexpr Knob kDeletionsPerTransaction{"s3.deletions_per_transaction", 50};
 
-AsyncReply CopyObject(Request* request, Write write) {
-  COT_CO_ASSIGN(const Entry source, co_await FindCopySource(request));
-  const Object& object = *source.object;
-  if (request->Header("x-amz-metadata-directive") != "REPLACE")
-    *write.attributes.mutable_headers() = object.headers();
-  if (request->Header("x-amz-tagging-directive") != "REPLACE")
-    *write.attributes.mutable_tags() = object.tags();
-  CopiedBody body(*request->service, object, 0, object.size());
-  COT_CO_ASSIGN(body.checksum_algorithm, ReadAlgorithm(*request));
-  if (body.checksum_algorithm.empty()) body.checksum_algorithm = object.checksum_algorithm();
-  COT_CO_ASSIGN(const Object copy, co_await PutObject(request->service, &write, &body));
-  AddVersion(request->http, copy);
-  co_return Reply{Document("CopyObjectResult", CopyXml(copy))};
+AsyncReply CopyRequested(Request* request, Write write) {
+  COT_CO_ASSIGN(CopySource source, ReadCopySource(*request));
+  COT_CO_ASSIGN(std::string algorithm, ReadAlgorithm(*request));
+  const CopyRequest copy{.source = std::move(source),
+                         .write = std::move(write),
+                         .keep_headers = request->Header("x-amz-metadata-directive") != "REPLACE",
+                         .keep_tags = request->Header("x-amz-tagging-directive") != "REPLACE",
+                         .checksum_algorithm = std::move(algorithm)};
+  COT_CO_ASSIGN(const CopyResult result, co_await CopyObject(request->service, &copy));
+  AddSourceVersion(request->http, result.source);
+  AddVersion(request->http, result.copy);
+  co_return Reply{Document("CopyObjectResult", CopyXml(result.copy))};
 }
 
 /// What is empty is not compared.
@@ -74,7 +73,7 @@ AsyncReply EditRequested(Request* request, std::function<void(Object&)> edit) {
 
 AsyncReply OnPutObject(Request* request) {
   COT_CO_ASSIGN(const Write write, ReadWrite(*request));
-  if (request->http.Header("x-amz-copy-source")) co_return co_await CopyObject(request, write);
+  if (request->http.Header("x-amz-copy-source")) co_return co_await CopyRequested(request, write);
   COT_CO_ASSIGN(RequestBody body, RequestBody::Open(*request));
   COT_CO_ASSIGN(const Object object, co_await PutObject(request->service, &write, &body));
   request->http.Add("ETag", QuotedEtag(object));
@@ -109,7 +108,7 @@ AsyncReply OnDeleteObjects(Request* request) {
   const bool quiet = document.first_child().child("Quiet").text().as_bool();
   std::string result;
   for (std::span rest = items; !rest.empty();) {
-    const std::span some = rest.first(std::min(rest.size(), kDeletionsPerTransaction));
+    const std::span some = rest.first(std::min(rest.size(), kDeletionsPerTransaction.value()));
     rest = rest.subspan(some.size());
     COT_CO_ASSIGN(const std::string xml,
                   co_await Transact(request->service, DeleteSome, request, some, quiet));

@@ -52,6 +52,16 @@ TEST(FileRules, VersionsExpireAtMidnightAfterTheirPeriod) {
   EXPECT_TRUE(IsExpired(bucket, "logs/a", object, {.oldest = true}, 9 * kDay));
 }
 
+// The metadata survives as many losses as the bucket, as far as a majority of the nodes can.
+TEST(FileRedundancy, MetadataFollowsTheStrongestBucket) {
+  EXPECT_EQ(MetadataReplicasFor(2, 1), 1u);
+  EXPECT_EQ(MetadataReplicasFor(2, 4), 3u);
+  EXPECT_EQ(MetadataReplicasFor(2, 9), 5u);
+  EXPECT_EQ(MetadataReplicasFor(3, 9), 7u);
+  EXPECT_EQ(ToText(Stronger(MakeRedundancy(2, 1), MakeRedundancy(1, 2))), "replicas-3");
+  EXPECT_EQ(ToText(Stronger(MakeRedundancy(3, 2), MakeRedundancy(1, 2))), "rs-3-2");
+}
+
 TEST(FilePlacement, FragmentsAvoidSharedFailureDomains) {
   placement::ClusterMap map;
   std::vector<NodeId> all;

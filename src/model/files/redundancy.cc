@@ -13,6 +13,7 @@ namespace {
 
 constexpr std::pair<std::uint32_t, std::uint32_t> kSchemes[] = {{1, 0}, {1, 1}, {1, 2}, {1, 3},
                                                                 {1, 4}, {2, 1}, {3, 2}, {6, 3}};
+constexpr std::uint32_t kDefaultWidth = 3;
 
 }  // namespace
 
@@ -21,6 +22,24 @@ Redundancy MakeRedundancy(std::uint32_t data, std::uint32_t parity) {
   redundancy.set_data(data);
   redundancy.set_parity(parity);
   return redundancy;
+}
+
+Redundancy Stronger(const std::optional<Redundancy>& a, const Redundancy& b) {
+  return a && std::pair(a->parity(), a->data()) > std::pair(b.parity(), b.data()) ? *a : b;
+}
+
+Redundancy DefaultRedundancy(std::uint32_t nodes) {
+  return MakeRedundancy(1, std::clamp(nodes, 1u, kDefaultWidth) - 1);
+}
+
+bool CanGrow(const Bucket& bucket, std::uint32_t nodes) {
+  return bucket.default_redundancy() && nodes >= kDefaultWidth &&
+         WidthOf(bucket.redundancy()) < kDefaultWidth;
+}
+
+// An even number survives no more losses than the odd one below it.
+std::uint32_t MetadataReplicasFor(std::uint32_t parity, std::uint32_t nodes) {
+  return 2 * std::min(parity, (std::max(nodes, 1u) - 1) / 2) + 1;
 }
 
 std::string ToText(const Redundancy& redundancy) {
@@ -48,6 +67,14 @@ Result<Chunk> ParseChunk(const std::string& bytes) {
   };
   if (IsValid(chunk.redundancy()) && std::ranges::all_of(chunk.fragments(), fits)) return chunk;
   return Fail(ErrorCode::kCorruptState, "the row of a chunk");
+}
+
+Chunk AsRestored(const Chunk& chunk) {
+  Chunk restored;
+  restored.set_size(chunk.size());
+  *restored.mutable_redundancy() = chunk.redundancy();
+  restored.set_restored(true);
+  return restored;
 }
 
 std::uint32_t CountStripes(const Chunk& chunk) {

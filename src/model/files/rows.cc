@@ -40,6 +40,25 @@ std::string Numbered(std::string_view id, std::uint64_t number) {
   return numbered;
 }
 
+std::vector<std::string> ChunksOf(const Blob& blob) {
+  std::vector<std::string> ids;
+  while (blob.chunk_bytes() > 0 && ids.size() * blob.chunk_bytes() < blob.size())
+    ids.push_back(Numbered(blob.id(), ids.size()));
+  return ids;
+}
+
+std::string MakeReference(std::string_view bucket, std::uint64_t unique) {
+  return Numbered(std::string(bucket) + '/', unique);
+}
+
+std::string ReferenceKey(Table table, const Blob& blob) {
+  return RowKey(table, blob.id()) + blob.reference();
+}
+
+std::string ReferenceGroupOf(std::string_view key) {
+  return std::string(key.substr(0, key.size() - sizeof(std::uint64_t)));
+}
+
 FileStatus CheckBucketName(std::string_view name) {
   const auto only = [name](std::string_view allowed) {
     return name.find_first_not_of(allowed) == name.npos;

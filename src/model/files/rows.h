@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "files/files.pb.h"
 #include "model/files/error.h"
@@ -29,9 +30,11 @@ enum class Table : char {
   kObjects = 'o',
   kParts = 'p',
   kRestored = 'r',
+  kReferences = 's',
   kTrash = 't',
   kUploads = 'u',
   kVersions = 'v',
+  kReleased = 'x',  ///< after kReferences, so that a restore brings those back first
 };
 std::string RowKey(Table table, std::string_view rest = "");
 /// The `rest` of RowKey.
@@ -47,6 +50,14 @@ std::string SequenceId(std::uint64_t sequence);
 std::string VersionOf(const Object& object);
 /// `id` followed by a number, in their order: a blob's chunk, a chunk's frame, or an upload's part.
 std::string Numbered(std::string_view id, std::uint64_t number);
+/// The IDs of a blob's chunks.
+std::vector<std::string> ChunksOf(const Blob& blob);
+/// A value for Blob::reference. Those of one bucket are next to each other.
+std::string MakeReference(std::string_view bucket, std::uint64_t unique);
+/// The row of a shared blob's reference, in kReferences or kReleased.
+std::string ReferenceKey(Table table, const Blob& blob);
+/// What the keys of the references of the same blob and bucket begin with.
+std::string ReferenceGroupOf(std::string_view key);
 
 /// Errors: InvalidBucketName.
 FileStatus CheckBucketName(std::string_view name);

@@ -10,6 +10,7 @@
 #include "keyspace/files.h"
 #include "keyspace/redis_database.h"
 #include "model/files/redundancy.h"
+#include "node/control/default_replicas.h"
 #include "node/control/needed_keyspace.h"
 #include "node/files/listing.h"
 #include "node/files/uploads.h"
@@ -34,6 +35,15 @@ Task<FileStatus> InsertBucket(Metadata* metadata, Bucket bucket) {
 Task<FileStatus> CollectBucket(const txn::Item* row, std::vector<Bucket>* buckets) {
   COT_CO_ASSIGN(buckets->emplace_back(), ParseRow<Bucket>(row->value()));
   co_return FileStatus();
+}
+
+/// What the metadata keyspace is to be raised to for this bucket; 0: it stays as it is.
+std::uint32_t MissingMetadataReplicas(const placement::ClusterMap& map, const Bucket& bucket) {
+  const placement::Keyspace* const metadata = map.Find(keyspace::kFilesKeyspace);
+  if (metadata == nullptr || !metadata->promise.default_replicas) return 0;
+  const std::uint32_t wanted =
+      MetadataReplicasFor(bucket.redundancy().parity(), CountOpenNodes(map, ""));
+  return wanted > metadata->promise.replicas ? wanted : 0;
 }
 
 }  // namespace
@@ -61,12 +71,15 @@ Task<FileStatus> CreateBucket(Service* service, Bucket bucket, bool tree) {
                                   .partition = keyspace::Partition::kRange};
   COT_CO_TRY(co_await node::MakeNeededKeyspace(&service->world().executor(), &control, promise,
                                                deadline, keyspace::kNoRedisDatabase));
-  if (!bucket.has_redundancy())
-    *bucket.mutable_redundancy() =
-        MakeRedundancy(1, std::clamp(CountOpenNodes(*control.map(), ""), 1u, 3u) - 1);
+  if (!bucket.has_redundancy()) {
+    *bucket.mutable_redundancy() = DefaultRedundancy(CountOpenNodes(*control.map(), ""));
+    bucket.set_default_redundancy(service->Supports(Feature::kDefaultReplicas));
+  }
   COT_CO_TRY(CheckRedundancy(*service, bucket.redundancy()));
   if (tree) bucket.set_root(service->NewId());
-  co_return co_await Transact(service, InsertBucket, std::move(bucket));
+  FileStatus inserted = co_await Transact(service, InsertBucket, bucket);
+  if (inserted && NeedsGrowth(*service, bucket)) service->NoteAlteration();
+  co_return inserted;
 }
 
 Task<FileStatus> DeleteBucket(Metadata* metadata, const Path* path) {
@@ -104,6 +117,48 @@ Task<FileResult<std::vector<Bucket>>> ListBuckets(Service* service) {
                          [&buckets](const txn::Item* row) { return CollectBucket(row, &buckets); });
   if (!visited && visited.error().code != kNoSuchBucket) co_return std::unexpected(visited.error());
   co_return buckets;
+}
+
+bool NeedsGrowth(const Service& service, const Bucket& bucket) {
+  const placement::ClusterMapPtr map = service.directory().map();
+  return CanGrow(bucket, CountOpenNodes(*map, "")) || MissingMetadataReplicas(*map, bucket) > 0;
+}
+
+Task<FileStatus> GrowBuckets(Service* service, node::OperatorControl* operators) {
+  COT_CO_ASSIGN(std::vector<Bucket> buckets, co_await ListBuckets(service));
+  const std::uint32_t nodes = CountOpenNodes(*service->directory().map(), "");
+  const auto grow = [nodes](Bucket& bucket) {
+    if (CanGrow(bucket, nodes)) *bucket.mutable_redundancy() = DefaultRedundancy(nodes);
+    return FileStatus();
+  };
+  std::uint32_t replicas = 0;
+  for (Bucket& bucket : buckets) {
+    if (CanGrow(bucket, nodes)) {
+      const Path path{bucket.name()};
+      COT_CO_TRY(co_await Transact(service, EditBucket, &path, grow));
+      COT_CO_TRY(grow(bucket));
+    }
+    replicas = std::max(replicas, MissingMetadataReplicas(*service->directory().map(), bucket));
+  }
+  if (replicas == 0) co_return FileStatus();
+  const node::SettingName setting{keyspace::kFilesKeyspace, node::kRaiseReplicasSetting};
+  co_return co_await operators->Set(setting, std::to_string(replicas),
+                                    service->world().Now() + kCreateKeyspaceTimeout);
+}
+
+std::uint32_t CountMetadataReplicas(const Service& service) {
+  const placement::ClusterMapPtr map = service.directory().map();
+  const placement::Keyspace* const metadata = map->Find(keyspace::kFilesKeyspace);
+  if (metadata == nullptr) return 0;
+  const auto votes = [&map](const placement::ShardReplica& replica) {
+    return replica.phase != placement::Phase::kJoining && map->nodes.contains(replica.node);
+  };
+  std::uint32_t replicas = metadata->promise.replicas;
+  for (const placement::Shard& shard : metadata->shards) {
+    replicas = std::min(replicas,
+                        static_cast<std::uint32_t>(std::ranges::count_if(shard.replicas, votes)));
+  }
+  return replicas;
 }
 
 }  // namespace coterie::files

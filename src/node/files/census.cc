@@ -30,7 +30,9 @@ constexpr Duration kQuickPassMax = 200ms;
 constexpr Duration kDrainSettleTime = 5s;
 /// After that a pass goes on although it is outdated, so that a flapping node hides no counts.
 constexpr int kCensusRestartsMax = 8;
-constexpr std::uint32_t kCensusPageRows = 1024;
+/// Uploads may hold up a drain for this long, or for `chunk_repair_delay` if that is shorter.
+constexpr Duration kUploadGraceMax = 30s;
+constexpr Knob kInFlightMax{"files.evacuated_at_once", 65'536, 16};
 
 Membership MembershipOf(const Service& service) {
   Membership membership{.generation = service.generation()};
@@ -57,7 +59,7 @@ Task<FileResult<CensusPage>> ReadCensusPage(Metadata* metadata, txn::ScanPart pa
     return RowKey(Table::kGarbage, RestOf(row.key()).substr(0, kIdBytes));
   };
   RowCursor garbage(*metadata, garbage_key(rows.front()), garbage_key(rows.back()) + '\0',
-                    kCensusPageRows);
+                    PageRowsMax());
   for (const txn::Item& row : rows) {
     const std::string key = garbage_key(row);
     garbage.SkipTo(key);
@@ -70,7 +72,8 @@ Task<FileResult<CensusPage>> ReadCensusPage(Metadata* metadata, txn::ScanPart pa
 /// Adds the rows of chunks, in their order, to a census.
 class CensusPass {
  public:
-  CensusPass(Service& service, ChunkCensus& census) : service_(service), census_(census) {}
+  CensusPass(Service& service, ChunkCensus& census, ConversionCounts& conversions)
+      : service_(service), census_(census), conversions_(conversions) {}
 
   Task<FileStatus> Add(const txn::Item* row, bool committed) {
     COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row->value()));
@@ -80,18 +83,29 @@ class CensusPass {
     bool damaged = false;
     for (const Fragment& fragment : chunk.fragments()) {
       const bool complete = fragment.pending_since_ms() == 0;
-      if (!committed || !complete) ++census_.holders[NodeId(fragment.node())].uncommitted;
+      if (!committed || !complete) CountUncommitted(id, fragment);
       if (!complete || fragment.node() != service_.self().value) continue;
       const chunks::FragmentName name{
           .generation = census_.membership.generation, .chunk = id, .id = fragment.id()};
       const bool intact = co_await CountFile(name, chunk.size() / chunk.redundancy().data());
       damaged = !intact;
     }
+    for (const Fragment& fragment : chunk.converting()) CountUncommitted(id, fragment);
     if (committed) Judge(chunk, damaged);
     co_return FileStatus();
   }
 
  private:
+  void CountUncommitted(const std::string& id, const Fragment& fragment) {
+    const NodeId node(fragment.node());
+    ++census_.holders[node].uncommitted;
+    std::vector<std::string>& listed = census_.in_flight;
+    if (census_.membership.draining.contains(node) && listed.size() < kInFlightMax.value() &&
+        (listed.empty() || listed.back() != id)) {
+      listed.push_back(id);
+    }
+  }
+
   /// Returns whether the file exists and is not marked as corrupt.
   Task<bool> CountFile(chunks::FragmentName name, std::uint64_t bytes) {
     const unsigned partition = static_cast<unsigned char>(name.chunk.front()) >> 4;
@@ -122,7 +136,10 @@ class CensusPass {
     // The same rule as the repairer's: the first holder that is up, or else the first node.
     const NodeId carer = up.empty() ? *all_up.begin() : up.front();
     const bool unreadable = margin < (damaged ? 1 : 0) && !chunk.restored();
-    if (damaged || (lacking > 0 && carer == service_.self())) {
+    const std::optional<Redundancy> wanted = conversions_.Add(chunk, carer == service_.self());
+    const bool weak = wanted && wanted->parity() > chunk.redundancy().parity();
+    const bool degraded = lacking > 0 || weak;
+    if (damaged || (degraded && carer == service_.self())) {
       ++census_.in_care.degraded;
       if (unreadable) ++census_.in_care.unreadable;
     }
@@ -132,12 +149,18 @@ class CensusPass {
     }
     const std::uint64_t fragment_bytes = chunk.size() / chunk.redundancy().data();
     census_.can_lose = std::min(census_.can_lose, margin);
-    if (lacking > 0) ++census_.by_rows.degraded;
+    if (degraded) ++census_.by_rows.degraded;
     if (margin < 0) ++census_.by_rows.unreadable;
     census_.by_rows.repair_bytes += lacking * fragment_bytes;
+    if (weak) {
+      const bool adds_replicas = wanted->data() == chunk.redundancy().data();
+      const std::uint64_t fragments =
+          WidthOf(*wanted) - (adds_replicas ? WidthOf(chunk.redundancy()) : 0);
+      census_.by_rows.repair_bytes += fragments * chunk.size() / wanted->data();
+    }
     if (!damaged) return;
     ++census_.damaged;
-    if (lacking == 0) ++census_.by_files.degraded;
+    if (!degraded) ++census_.by_files.degraded;
     if (margin == 0) ++census_.by_files.unreadable;
     census_.by_files.repair_bytes += fragment_bytes;
   }
@@ -165,6 +188,7 @@ class CensusPass {
 
   Service& service_;
   ChunkCensus& census_;
+  ConversionCounts& conversions_;
   unsigned partition_ = chunks::kPartitions;
   chunks::Store::Listing files_;  // of that partition
 };
@@ -185,9 +209,6 @@ Census::Census(Service& service, runtime::Notification& map_changed, chunks::Own
 void Census::Start() {
   scope_.Spawn(Watch());
   scope_.Spawn(Run());
-  // Health waits for a bucket that was altered, so that must not queue behind a routine check.
-  scope_.Spawn(Convert(/*raised=*/true));
-  scope_.Spawn(Convert(/*raised=*/false));
 }
 
 void Census::CollectMetrics(MetricSamples& out) const {
@@ -215,7 +236,7 @@ void Census::Observe() {
   if (now.generation != membership_.generation) {
     last_.reset();
     for (const std::string& path : service_.store().disks())
-      service_.world().Clear(ConditionKind::kDiskNearlyFull, path);
+      service_.world().Clear(ConditionKind::kChunkDiskUnwritable, path);
   }
   std::erase_if(draining_since_,
                 [&now](const auto& one) { return !now.draining.contains(one.first); });
@@ -247,6 +268,17 @@ bool Census::Retains(NodeId node) const {
   return !last_ || last_->membership.generation != service_.generation() ||
          since == draining_since_.end() || last_->began < since->second + kDrainSettleTime ||
          last_->holders.contains(node);
+}
+
+Evacuation Census::PlanEvacuation() const {
+  Evacuation evacuation;
+  if (last_) evacuation.chunks = last_->in_flight;
+  const Duration grace = std::min(kUploadGraceMax, service_.config().chunk_repair_delay);
+  for (const auto& [node, since] : draining_since_) {
+    evacuation.draining.insert(node);
+    if (service_.world().Now() >= since + grace) evacuation.overdue.insert(node);
+  }
+  return evacuation;
 }
 
 void Census::NoteRepair() {
@@ -313,14 +345,11 @@ Task<void> Census::Run() {
 Task<FileResult<bool>> Census::Count(ChunkCensus* census) {
   if (census->membership.up.empty()) co_return Refuse(kUnavailable, "This node is no member.");
   co_await InspectDisks(census);
-  // Before the chunks, so that the pass sees all that was written under an earlier redundancy.
-  std::vector<Bucket> buckets;
-  if (service_.IsFirstReachable()) {
-    COT_CO_ASSIGN(buckets, co_await ListBuckets(&service_));
-  }
-  CensusPass pass(service_, *census);
+  COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(&service_));
+  ConversionCounts conversions(buckets);
+  CensusPass pass(service_, *census, conversions);
   const std::string all = RowKey(Table::kChunks);
-  for (txn::ScanPart part{all, PrefixEnd(all), kCensusPageRows};
+  for (txn::ScanPart part{all, PrefixEnd(all), PageRowsMax()};
        !part.begin.empty() && part.begin < part.end;) {
     COT_CO_ASSIGN(CensusPage page, co_await Transact<kReadOnly>(&service_, ReadCensusPage, part));
     Observe();
@@ -330,7 +359,7 @@ Task<FileResult<bool>> Census::Count(ChunkCensus* census) {
     part.begin = std::move(page.chunks.next);
     co_await runtime::Yield(service_.world().executor());
   }
-  converter_.Observe(buckets, census->parity_min);
+  census->new_conversions = converter_.Observe(buckets, conversions);
   restarts_ = 0;
   co_return true;
 }
@@ -349,12 +378,12 @@ Task<void> Census::InspectDisks(ChunkCensus* census) {
     const bool full = store.IsWritable(i) && space && space->free <= store.ReserveOf(space->total);
     if (!store.IsWritable(i)) disk.problem = "it is no longer in chunk_dirs";
     if (!usable) disk.problem = usable.error().message;
-    if (full) {
-      disk.problem = "it is full";
-      world.Raise(ConditionKind::kDiskNearlyFull, path,
-                  "This chunk directory takes no more fragments of files.");
+    if (full) disk.problem = "it is full";
+    if (full || !usable) {
+      world.Raise(ConditionKind::kChunkDiskUnwritable, path,
+                  "This chunk directory takes no new fragments: " + disk.problem);
     } else {
-      world.Clear(ConditionKind::kDiskNearlyFull, path);
+      world.Clear(ConditionKind::kChunkDiskUnwritable, path);
     }
   }
 }
@@ -367,25 +396,14 @@ void Census::Publish(ChunkCensus census) {
         census.in_care.degraded, census.in_care.unreadable);
   }
   const bool first = !last_ || last_->epoch != census.epoch;
-  const bool work = census.by_rows.degraded > 0 || !census.membership.draining.empty();
+  const bool work =
+      census.by_rows.degraded > 0 || !census.membership.draining.empty() || converter_.has_work();
   const bool newly_damaged = census.damaged > 0 && (!last_ || last_->damaged == 0);
-  if ((first && work) || newly_damaged) {
+  if ((first && work) || newly_damaged || census.new_conversions) {
     ++findings_;
     work_found_.NotifyAll();
   }
   last_ = std::move(census);
-}
-
-Task<void> Census::Convert(bool raised) {
-  const std::function<void()> on_changed = [this] { Invalidate(); };
-  for (;;) {
-    co_await counted_.Wait();
-    const FileStatus converted = co_await converter_.RunPass(raised, on_changed);
-    if (converted) continue;
-    service_.world().log().Warn("files", "conversion was interrupted: {}",
-                                converted.error().message);
-    co_await runtime::Sleep(service_.world().executor(), kIdleRestMin);
-  }
 }
 
 }  // namespace coterie::files

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "node/files/converter.h"
+#include "node/files/evacuation.h"
 #include "storage/chunks/directories.h"
 
 namespace coterie::files {
@@ -28,7 +29,7 @@ struct Membership {
 struct ChunkCensus {
   static constexpr int kUnlimited = std::numeric_limits<int>::max();
   struct Damage {
-    std::uint64_t degraded = 0;  ///< chunks that lack a fragment, including the unreadable ones
+    std::uint64_t degraded = 0;  ///< also unreadable ones, and those weaker than their bucket
     std::uint64_t unreadable = 0;
     std::uint64_t repair_bytes = 0;
   };
@@ -62,6 +63,9 @@ struct ChunkCensus {
   std::uint64_t damaged = 0;  ///< fragments of this node that are missing or marked as corrupt
   std::vector<Disk> disks;    ///< in the order of the store's
   std::map<NodeId, Holder> holders;
+  /// The IDs of the first chunks that have uncommitted fragments on draining nodes.
+  std::vector<std::string> in_flight;
+  bool new_conversions = false;  ///< it has found work for this node's converter
 };
 
 /// Keeps a ChunkCensus up to date. It reads no fragment and never waits for a repair. It counts at
@@ -86,21 +90,25 @@ class Census {
   /// Whether a draining node may still have fragments.
   bool Retains(NodeId node) const;
 
+  /// Outdates the last census, and starts the next.
+  void Invalidate();
+  /// What the last census has found on draining nodes, and the repairer does not move.
+  Evacuation PlanEvacuation() const;
+
   const Converter& converter() const { return converter_; }
-  /// How often a pass has found new fragments to rebuild or to move.
+  Converter& converter() { return converter_; }
+  /// How often a pass has found new fragments to rebuild, move or convert.
   std::uint64_t findings() const { return findings_; }
   /// Notified when findings() grows.
   runtime::Notification& work_found() { return work_found_; }
 
  private:
   void Observe();
-  void Invalidate();
   Duration RestOnRequest() const;
   Duration RestWhenIdle() const;
   Instant NextPassAt() const;
   Task<void> Watch();
   Task<void> Run();
-  Task<void> Convert(bool raised);
   /// False: it gave up, because the membership changed.
   Task<FileResult<bool>> Count(ChunkCensus* census);
   Task<void> InspectDisks(ChunkCensus* census);

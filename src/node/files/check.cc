@@ -1,5 +1,6 @@
 #include "node/files/check.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "model/files/redundancy.h"
@@ -39,10 +40,9 @@ Task<FileStatus> CheckObject(Service* service, Path path, std::string version, b
   CheckReport::Finding finding{path.key, version};
   bool whole = true;
   for (const Blob& blob : entry->object->blobs()) {
-    for (std::uint64_t number = 0;
-         blob.chunk_bytes() > 0 && number * blob.chunk_bytes() < blob.size(); ++number) {
-      COT_CO_ASSIGN(const bool complete,
-                    co_await CheckChunk(service, Numbered(blob.id(), number), deep, &finding));
+    const std::vector<std::string> ids = ChunksOf(blob);
+    for (const std::string& id : ids) {
+      COT_CO_ASSIGN(const bool complete, co_await CheckChunk(service, id, deep, &finding));
       whole &= complete;
     }
   }
@@ -54,6 +54,7 @@ Task<FileStatus> CheckObject(Service* service, Path path, std::string version, b
 
 Task<FileResult<CheckReport>> CheckObjects(Service* service, ListRequest request, bool deep) {
   request.table = Table::kVersions;
+  request.limit = std::min(request.limit, PageRowsMax());
   COT_CO_ASSIGN(const Listing listing, co_await Transact<kReadOnly>(service, List, &request));
   const Instant until = service->world().Now() + kCheckPageTime;
   CheckReport report;

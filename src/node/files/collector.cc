@@ -1,5 +1,6 @@
 #include "node/files/collector.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -8,20 +9,23 @@
 #include "model/files/rules.h"
 #include "node/files/buckets.h"
 #include "node/files/listing.h"
+#include "node/files/references.h"
 #include "node/files/uploads.h"
 #include "runtime/at_once.h"
 
 namespace coterie::files {
 namespace {
 
-constexpr std::uint32_t kRemovedAtOnce = 200;
-constexpr std::size_t kCollectionsAtOnce = 16;
+constexpr Knob kRemovedAtOnce{"files.removed_at_once", 200};
+constexpr Knob kCollectionsAtOnce{"files.collections_at_once", 16};
+
+std::uint32_t RemovedAtOnce() { return static_cast<std::uint32_t>(kRemovedAtOnce.value()); }
 
 /// Returns whether the directory is gone.
 Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
   metadata->rows.AllowWhenFull("");
   const std::string prefix = DirectoryPrefix(trash->value(), RestOf(trash->key()));
-  txn::ScanPart part{prefix, PrefixEnd(prefix), kRemovedAtOnce};
+  txn::ScanPart part{prefix, PrefixEnd(prefix), RemovedAtOnce()};
   txn::ScanPage page;
   do {
     COT_CO_ASSIGN(page, co_await metadata->rows.ScanSome(part));
@@ -44,7 +48,7 @@ Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) 
   const std::string_view blob = RestOf(listed->key());
   const std::string prefix = RowKey(Table::kChunks, blob);
   COT_CO_ASSIGN(const auto rows,
-                co_await metadata->rows.Scan(prefix, PrefixEnd(prefix), kRemovedAtOnce));
+                co_await metadata->rows.Scan(prefix, PrefixEnd(prefix), RemovedAtOnce()));
   for (const txn::Item& row : rows) {
     COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row.value()));
     COT_CO_TRY(metadata->RemoveRestored(RestOf(row.key()), chunk));
@@ -52,7 +56,7 @@ Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) 
   }
   if (rows.empty()) COT_CO_TRY(metadata->rows.Remove(RowKey(Table::kInline, blob)));
   garbage->set_collecting(true);
-  const bool ended = rows.size() < kRemovedAtOnce;
+  const bool ended = rows.size() < RemovedAtOnce();
   COT_CO_TRY(ended ? metadata->rows.Remove(listed->key()) : metadata->Put(listed->key(), *garbage));
   co_return ended;
 }
@@ -67,11 +71,12 @@ Task<void> RepeatStep(Service* service, Step step, const txn::Item* row, FileSta
 
 Task<FileStatus> WorkOff(Service* service, Table table, Step step) {
   FileStatus status;
-  for (txn::ScanPart part{RowKey(table), PrefixEnd(RowKey(table))};
+  for (txn::ScanPart part{RowKey(table), PrefixEnd(RowKey(table)), PageRowsMax()};
        status && !part.begin.empty();) {
     COT_CO_ASSIGN(txn::ScanPage page, co_await Transact<kReadOnly>(service, ReadPage, part));
     std::erase_if(page.items, [&](const txn::Item& row) {
-      return RestOf(row.key()).size() != kIdBytes ||
+      const std::size_t bytes = RestOf(row.key()).size();
+      return (table == Table::kReleased ? bytes <= kIdBytes : bytes != kIdBytes) ||
              (table == Table::kGarbage &&
               ParseRow<Garbage>(row.value()).value_or(Garbage()).due_ms() > service->NowMs());
     });
@@ -79,7 +84,7 @@ Task<FileStatus> WorkOff(Service* service, Table table, Step step) {
       return RepeatStep(service, step, &page.items[i], &status);
     };
     co_await runtime::ForEachAtOnce(&service->world().executor(), page.items.size(),
-                                    kCollectionsAtOnce, &work);
+                                    kCollectionsAtOnce.value(), &work);
     part.begin = std::move(page.next);
   }
   co_return status;
@@ -132,16 +137,34 @@ class RulePass {
     co_return FileStatus();
   }
 
-  /// Leaves the version alone if it has become current, or stopped being so, since it was listed.
+  /// Counts the versions that are newer than a noncurrent one, as far as any rule depends on it.
+  static Task<Result<std::uint32_t>> CountNewer(Metadata* metadata, const RulePass* pass,
+                                                const Object* newest) {
+    std::uint32_t kept = 0;
+    for (const LifecycleRule& rule : pass->bucket_.lifecycle())
+      kept = std::max(kept, rule.noncurrent_kept());
+    const std::string prefix = KeyPrefix(Table::kVersions, pass->bucket_.name(), pass->last_->key);
+    COT_CO_ASSIGN(const auto rows,
+                  co_await metadata->rows.Scan(
+                      prefix, prefix + SequenceId(pass->last_->object.sequence()), kept + 1));
+    co_return static_cast<std::uint32_t>(rows.size()) + (newest->delete_marker() ? 0 : 1);
+  }
+
+  /// Judges the version again, since it may have been replaced or have changed its rank.
   static Task<FileStatus> Expire(Metadata* metadata, const RulePass* pass) {
     const Listed& listed = *pass->last_;
     const Path path = pass->PathOf(listed.key);
     COT_CO_ASSIGN(const Entry newest, co_await FindVersion(metadata, &path, ""));
     if ((newest.object->sequence() == listed.object.sequence()) != listed.latest)
       co_return FileStatus();
+    VersionRank rank = pass->rank_;
+    if (!listed.latest) {
+      COT_CO_ASSIGN(rank.newer, co_await CountNewer(metadata, pass, &*newest.object));
+    }
     const Precondition still_due = [&](const Object* now) -> FileStatus {
-      if (now != nullptr &&
-          IsExpired(pass->bucket_, listed.key, *now, pass->rank_, metadata->now_ms))
+      // The ID "null" may by now be that of another version.
+      if (now != nullptr && now->sequence() == listed.object.sequence() &&
+          IsExpired(pass->bucket_, listed.key, *now, rank, metadata->now_ms))
         return {};
       return NoSuchKey();
     };
@@ -173,6 +196,10 @@ class RulePass {
 }  // namespace
 
 Task<FileStatus> EmptyTrash(Service* service) { return WorkOff(service, Table::kTrash, EmptySome); }
+
+Task<FileStatus> ReleaseReferences(Service* service) {
+  return WorkOff(service, Table::kReleased, RemoveReference);
+}
 
 Task<FileStatus> CollectBlobs(Service* service) {
   return WorkOff(service, Table::kGarbage, CollectSome);

@@ -17,9 +17,21 @@ std::string JsonOfObject(json::Object key, const std::string& row) {
       .text();
 }
 
+/// The first copy of an object adds references to its row, which changes nothing for clients.
+bool OnlyAddsReferences(const feed::Change& change) {
+  const auto stripped = [](const std::string& row) {
+    Object object = ParseRow<Object>(row).value_or(Object());
+    for (Blob& blob : *object.mutable_blobs()) blob.clear_reference();
+    return object.SerializeAsString();
+  };
+  return change.has_before() && change.has_after() && change.before() != change.after() &&
+         stripped(change.before()) == stripped(change.after());
+}
+
 /// False: the change is not of an object's current version.
 bool RenderEvent(feed::Change& change) {
-  if (!change.key().starts_with(RowKey(Table::kObjects))) return false;
+  if (!change.key().starts_with(RowKey(Table::kObjects)) || OnlyAddsReferences(change))
+    return false;
   const std::string_view row = RestOf(change.key());
   const std::size_t end = row.find_first_of("/:");
   if (end == row.npos || (row[end] == ':' && row.size() <= end + kIdBytes)) return false;

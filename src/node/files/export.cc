@@ -10,11 +10,9 @@ Task<Result<std::vector<txn::Item>>> ChunkExport::Next() {
   const std::string id(RestOf(row_.key()));
   std::vector<txn::Item> rows;
   if (!reader_) {
-    COT_CO_ASSIGN(Chunk chunk, ParseChunk(row_.value()));
+    COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row_.value()));
     reader_.emplace(service_, id, chunk, 0, CountStripes(chunk));
-    chunk.clear_fragments();
-    chunk.set_restored(true);
-    rows.emplace_back(row_).set_value(chunk.SerializeAsString());
+    rows.emplace_back(row_).set_value(AsRestored(chunk).SerializeAsString());
   } else if (!reader_->done()) {
     FileResult<std::vector<std::string>> cells = co_await reader_->Next();
     if (!cells) co_return Fail(ErrorCode::kTooFewReplicas, cells.error().message);

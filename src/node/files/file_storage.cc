@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "keyspace/files.h"
+#include "node/files/buckets.h"
 #include "node/files/collector.h"
 #include "node/settings/range_settings.h"
 #include "runtime/lane.h"
@@ -51,6 +52,7 @@ FileStorage::FileStorage(Host host)
       census_(first_, host.operators.changed(), {host.cluster_id, host.config.id}),
       repairer_(first_, census_) {
   first_.set_census(&census_);
+  first_.set_on_alteration([this] { census_.Invalidate(); });
   services_.front() = &first_;
   host.transport.OnStream(node::Method::kChunks,
                           [this](StreamPtr stream) { Accept(std::move(stream)); });
@@ -67,6 +69,8 @@ Service& FileStorage::On(std::size_t reactor) {
   };
   const auto service = std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(),
                                                  host_.former_directories, open);
+  service->set_on_alteration(
+      [this] { host_.reactors->front().lane->Post([this] { census_.Invalidate(); }); });
   own.lane->Keep(service);
   return *(services_[reactor] = service.get());
 }
@@ -87,6 +91,12 @@ void FileStorage::Start() {
   scope_.Spawn(RemoveDropped());
   scope_.Spawn(Repeat([this] { return repairer_.RunPass(); }, /*on_findings=*/true));
   scope_.Spawn(Repeat([this] { return Collect(); }, /*on_findings=*/false));
+  scope_.Spawn(Repeat([this] { return Grow(); }, /*on_findings=*/true));
+  scope_.Spawn(Repeat([this] { return FreeDrainingNodes(); }, /*on_findings=*/true));
+  const auto convert = [this] {
+    return census_.converter().RunPass([this] { census_.Invalidate(); });
+  };
+  scope_.Spawn(Repeat(convert, /*on_findings=*/true));
 }
 
 Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_findings) {
@@ -114,6 +124,7 @@ Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_f
 Task<FileStatus> FileStorage::Collect() {
   if (!first_.IsFirstReachable() || !host_.world.date().settled()) co_return FileStatus();
   COT_CO_TRY(co_await EmptyTrash(&first_));
+  COT_CO_TRY(co_await ReleaseReferences(&first_));
   // A backup holds the keyspace's history, and needs the chunks of that time too.
   const node::PolicyPtr policy = host_.operators.policy();
   const auto held =
@@ -121,6 +132,18 @@ Task<FileStatus> FileStorage::Collect() {
   if (held == policy->settings.end() || text::ParseUnsigned(held->second) < first_.NowMs())
     COT_CO_TRY(co_await CollectBlobs(&first_));
   co_return co_await EnforceBucketRules(&first_);
+}
+
+Task<FileStatus> FileStorage::Grow() {
+  if (!census_.converter().growth_due()) co_return FileStatus();
+  COT_CO_TRY(co_await GrowBuckets(&first_, &host_.operators));
+  census_.Invalidate();
+  co_return FileStatus();
+}
+
+Task<FileStatus> FileStorage::FreeDrainingNodes() {
+  if (!first_.IsFirstReachable()) co_return FileStatus();
+  co_return co_await Evacuate(&first_, census_.PlanEvacuation());
 }
 
 // Shard IDs are never used again, so an older generation than the map knows is of a dropped

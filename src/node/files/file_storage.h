@@ -38,6 +38,8 @@ class FileStorage {
   /// `on_findings`: the next pass begins as soon as the census finds work.
   Task<void> Repeat(std::function<Task<FileStatus>()> pass, bool on_findings);
   Task<FileStatus> Collect();
+  Task<FileStatus> Grow();
+  Task<FileStatus> FreeDrainingNodes();
   Task<void> RemoveDropped();
 
   const Host host_;

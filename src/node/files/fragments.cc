@@ -41,6 +41,9 @@ bool IsLocal(const Service& service, const FragmentRequest& request) {
 Task<Status> ServeWrite(Service* service, net::TimedStream* connection, FragmentRequest request) {
   Pipeline pipeline(*service, request);
   co_await pipeline.Open();
+  // Without an acknowledgement the sender learns of a full disk while it can still choose again.
+  if (pipeline.failed()) co_return Fail(ErrorCode::kIo);
+  COT_CO_TRY(co_await SendNumber(connection, 0));
   for (std::uint32_t number = 0; !pipeline.failed(); ++number) {
     COT_CO_ASSIGN(std::string frame, co_await ReceiveMessage(connection));
     if (frame.empty()) {
@@ -71,9 +74,9 @@ Task<Status> ServeRequest(Service* service, net::TimedStream* connection) {
       request.fragments(0).index() >= 32) {
     co_return Fail(ErrorCode::kMalformed, "a request for a fragment");
   }
-  COT_CO_TRY(co_await SendNumber(connection, 0));
   if (request.operation() == FragmentRequest::WRITE)
     co_return co_await ServeWrite(service, connection, std::move(request));
+  COT_CO_TRY(co_await SendNumber(connection, 0));
   if (request.operation() == FragmentRequest::READ)
     co_return co_await ServeRead(service, connection, std::move(request));
   COT_CO_TRY(co_await ServeRead(service, nullptr, std::move(request)));

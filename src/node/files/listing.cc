@@ -171,6 +171,7 @@ Task<FileResult<Listing>> ListDirectory(Metadata* metadata, const ListRequest* r
 
 Task<FileStatus> VisitListing(Service* service, ListRequest request,
                               std::function<Task<FileStatus>(const Listed*)> visit) {
+  request.limit = std::min(request.limit, PageRowsMax());
   for (;;) {
     COT_CO_ASSIGN(Listing listing, co_await Transact<kReadOnly>(service, List, &request));
     for (const Listed& entry : listing.entries) COT_CO_TRY(co_await visit(&entry));

@@ -11,7 +11,6 @@ namespace coterie::files {
 namespace {
 
 constexpr Duration kTransactionTimeout = 15s;
-constexpr std::uint32_t kPageRowsMax = 1024;
 
 Task<Status> RunAttempt(Metadata metadata, const TransactionBody* body, FileStatus* refusal) {
   *refusal = co_await (*body)(&metadata);
@@ -25,7 +24,6 @@ Task<Status> RunAttempt(Metadata metadata, const TransactionBody* body, FileStat
 }  // namespace
 
 Status Metadata::ScheduleCollection(std::string_view blob, Duration delay) {
-  // Also for an upload that has just filled the disk, whose chunks must go again.
   rows.AllowWhenFull(RowKey(Table::kGarbage));
   Garbage garbage;
   garbage.set_due_ms(now_ms + delay / 1ms);
@@ -34,8 +32,11 @@ Status Metadata::ScheduleCollection(std::string_view blob, Duration delay) {
 
 Status Metadata::Discard(std::string key, const Object& object) {
   for (const Blob& blob : object.blobs()) {
-    if (!blob.id().empty())
+    if (!blob.reference().empty()) {
+      COT_TRY(rows.Put(ReferenceKey(Table::kReleased, blob), "released"));
+    } else if (!blob.id().empty()) {
       COT_TRY(ScheduleCollection(blob.id(), service.config().chunk_delete_delay));
+    }
   }
   return rows.Remove(std::move(key));
 }
@@ -70,10 +71,10 @@ RowCursor::RowCursor(Metadata& metadata, const std::string& prefix)
 Task<Result<const txn::Item*>> RowCursor::Peek() {
   while (position_ == page_.items.size()) {
     if (page_.next.empty() || page_.next >= end_) co_return nullptr;
-    txn::ScanPart part{page_.next, end_, page_rows_};
+    txn::ScanPart part{page_.next, end_, std::min(page_rows_, PageRowsMax())};
     COT_CO_ASSIGN(page_, co_await rows_->ScanSome(std::move(part)));
     position_ = 0;
-    page_rows_ = std::min(page_rows_ * 8, kPageRowsMax);
+    page_rows_ = std::min(page_rows_ * 8, PageRowsMax());
   }
   co_return &page_.items[position_];
 }
@@ -98,7 +99,7 @@ Task<FileResult<txn::ScanPage>> ReadPage(Metadata* metadata, txn::ScanPart part)
 
 Task<FileStatus> VisitRows(Service* service, std::string begin, std::string end,
                            std::function<Task<FileStatus>(const txn::Item*)> visit) {
-  for (txn::ScanPart part{std::move(begin), std::move(end), kPageRowsMax};
+  for (txn::ScanPart part{std::move(begin), std::move(end), PageRowsMax()};
        !part.begin.empty() && part.begin < part.end;) {
     COT_CO_ASSIGN(txn::ScanPage page, co_await Transact<kReadOnly>(service, ReadPage, part));
     for (const txn::Item& row : page.items) COT_CO_TRY(co_await visit(&row));

@@ -5,10 +5,17 @@
 #include <string>
 #include <type_traits>
 
+#include "base/knob.h"
 #include "node/files/service.h"
 #include "node/kind/ranges.h"
 
 namespace coterie::files {
+
+/// The most rows of one scan.
+inline std::uint32_t PageRowsMax() {
+  constexpr Knob kPageRows{"files.page_rows", 1024};
+  return static_cast<std::uint32_t>(kPageRows.value());
+}
 
 /// One attempt of a transaction on the metadata keyspace.
 struct Metadata {
@@ -27,6 +34,7 @@ struct Metadata {
   /// Lists a blob for collection after `delay`.
   Status ScheduleCollection(std::string_view blob, Duration delay);
   /// Removes the row of an object or part. Its blobs stay for a while, for downloads in progress.
+  /// Of those that are shared, it releases the references.
   Status Discard(std::string key, const Object& object);
   /// Removes the rows with the bytes of a chunk that came from a backup, if it is one.
   Status RemoveRestored(std::string_view id, const Chunk& chunk);

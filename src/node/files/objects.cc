@@ -62,23 +62,6 @@ Task<FileResult<std::uint64_t>> RetireCurrent(Metadata* metadata, const Entry* e
   co_return newest ? newest->sequence() : 0;
 }
 
-Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, const Object* stored) {
-  COT_CO_ASSIGN(const Entry entry, co_await CheckWrite(metadata, write, true));
-  const bool extends = write->append && entry.object;
-  Object object = extends ? *entry.object : write->attributes;
-  if (extends && stored->size() == 0) co_return object;
-  object.MergeFrom(*stored);
-  COT_CO_TRY(co_await CommitBlob(metadata, &*object.mutable_blobs()->rbegin(), !extends));
-  if (!extends) co_return co_await Install(metadata, &entry, write->path.key, std::move(object));
-  object.set_size(entry.object->size() + stored->size());
-  object.set_etag(fmt::format(
-      "{}-{}", Hex(ChecksumOf("md5", entry.object->etag() + stored->etag())), object.blobs_size()));
-  object.set_modified_ms(metadata->now_ms);
-  object.clear_checksum_algorithm();
-  COT_CO_TRY(metadata->Put(entry.row, object));
-  co_return object;
-}
-
 /// After the newest version is removed, the one before it becomes current.
 Task<FileStatus> PromoteNewest(Metadata* metadata, const Path* path) {
   const Path unguarded{path->bucket, path->key};
@@ -137,13 +120,29 @@ Task<FileResult<Object>> Install(Metadata* metadata, const Entry* entry, std::st
   co_return object;
 }
 
+Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, const Object* stored) {
+  COT_CO_ASSIGN(const Entry entry, co_await CheckWrite(metadata, write, true));
+  const bool extends = write->append && entry.object;
+  Object object = extends ? *entry.object : write->attributes;
+  if (extends && stored->size() == 0) co_return object;
+  object.MergeFrom(*stored);
+  COT_CO_TRY(co_await CommitBlob(metadata, &*object.mutable_blobs()->rbegin(), !extends));
+  if (!extends) co_return co_await Install(metadata, &entry, write->path.key, std::move(object));
+  object.set_size(entry.object->size() + stored->size());
+  object.set_etag(fmt::format(
+      "{}-{}", Hex(ChecksumOf("md5", entry.object->etag() + stored->etag())), object.blobs_size()));
+  object.set_modified_ms(metadata->now_ms);
+  object.clear_checksum_algorithm();
+  COT_CO_TRY(metadata->Put(entry.row, object));
+  co_return object;
+}
+
 Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* body) {
   Entry checked;
   if (body->size.value_or(UINT64_MAX) > kInlineBytesMax) {
     COT_CO_ASSIGN(checked, co_await Transact<kReadOnly>(service, CheckWrite, write, false));
   }
-  COT_CO_ASSIGN(const Object stored,
-                co_await StoreBody(service, checked.bucket.redundancy(), body));
+  COT_CO_ASSIGN(const Object stored, co_await StoreBody(service, &checked.bucket, body));
   FileResult<Object> committed = co_await Transact(service, CommitWrite, write, &stored);
   if (!committed) co_await AbandonBlob(service, stored.blobs(0));
   co_return committed;

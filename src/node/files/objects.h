@@ -26,6 +26,8 @@ struct Write {
 /// Stores the body, and then makes it visible in one transaction. Errors: those of Locate,
 /// StoreBody and the condition; QuotaExceeded, KeyIsDirectory, TooManyParts.
 Task<FileResult<Object>> PutObject(Service* service, const Write* write, Body* body);
+/// That transaction. `stored` is as from StoreBody.
+Task<FileResult<Object>> CommitWrite(Metadata* metadata, const Write* write, const Object* stored);
 /// Whether the write would be accepted now.
 Task<FileResult<Entry>> CheckWrite(Metadata* metadata, const Write* write, bool create_parents);
 /// Makes `object`, whose blobs are committed, the newest version at `entry`.

@@ -86,21 +86,59 @@ Task<bool> ChunkReader::ReadRestored(std::vector<std::string>* cells) {
   co_return true;
 }
 
+void ChunkReader::SwitchTo(Chunk stored) {
+  if (stored.redundancy().data() == chunk_.redundancy().data()) {
+    chunk_ = std::move(stored);
+    OrderSources();
+    return;
+  }
+  const std::uint64_t own_bytes = chunk_.redundancy().data() * chunks::kFrameDataBytes;
+  const std::uint64_t stored_bytes = stored.redundancy().data() * chunks::kFrameDataBytes;
+  const std::uint64_t begin = stripe_ * own_bytes;
+  const std::uint64_t end = std::min<std::uint64_t>(end_ * own_bytes, stored.size());
+  sources_.clear();
+  skip_ = begin % stored_bytes;
+  converted_ = std::make_unique<ChunkReader>(
+      service_, id_, std::move(stored), static_cast<std::uint32_t>(begin / stored_bytes),
+      static_cast<std::uint32_t>((end + stored_bytes - 1) / stored_bytes));
+}
+
+Task<FileStatus> ChunkReader::ReadConverted(std::vector<std::string>* cells) {
+  const std::size_t data = chunk_.redundancy().data();
+  const std::size_t stripe_bytes = data * chunks::kFrameDataBytes;
+  const std::size_t bytes = std::min(stripe_bytes, chunk_.size() - stripe_ * stripe_bytes);
+  while (buffer_.size() < skip_ + bytes) {
+    if (converted_->done()) co_return Collected();
+    COT_CO_ASSIGN(const std::vector<std::string> stored, co_await converted_->Next());
+    for (const std::string& cell : stored) buffer_ += cell;
+  }
+  buffer_.erase(0, std::exchange(skip_, 0));
+  const std::size_t cell_bytes = CellBytes(chunk_, stripe_);
+  for (std::size_t i = 0; i < data; ++i) {
+    (*cells)[i] = buffer_.substr(std::min(i * cell_bytes, bytes), cell_bytes);
+    (*cells)[i].resize(cell_bytes);
+  }
+  buffer_.erase(0, bytes);
+  co_return FileStatus();
+}
+
 Task<FileResult<std::vector<std::string>>> ChunkReader::Next(std::size_t cells) {
   const std::uint32_t data = chunk_.redundancy().data();
   if (cells == 0) cells = data;
   for (const bool reload : {false, true}) {
-    // The fragments may have moved.
+    // The fragments may have been moved or converted.
     if (reload) {
       COT_CO_ASSIGN(std::optional<Chunk> now, co_await LoadChunk(&service_, id_));
-      // A conversion may have added replicas.
-      if (!now || now->redundancy().data() != data) co_return Collected();
-      chunk_ = std::move(*now);
-      OrderSources();
+      if (!now) co_return Collected();
+      SwitchTo(std::move(*now));
     }
     std::vector<std::string> stripe(WidthOf(chunk_.redundancy()));
-    Task<bool> reading = chunk_.restored() ? ReadRestored(&stripe) : ReadFragments(&stripe);
-    if (const bool read = co_await std::move(reading); !read) continue;
+    if (converted_ != nullptr) {
+      COT_CO_TRY(co_await ReadConverted(&stripe));
+    } else {
+      Task<bool> reading = chunk_.restored() ? ReadRestored(&stripe) : ReadFragments(&stripe);
+      if (const bool read = co_await std::move(reading); !read) continue;
+    }
     chunks::CompleteStripe(stripe, data, cells);
     stripe.resize(cells);
     ++stripe_;

@@ -2,6 +2,7 @@
 
 #include <deque>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,7 +15,8 @@ namespace coterie::files {
 Task<FileResult<std::optional<Chunk>>> LoadChunk(Service* service, std::string id);
 
 /// Reads stripes [first, end) of a chunk. Each stripe can come from other fragments, so damage in
-/// several of them is tolerated as long as it is in different frames.
+/// several of them is tolerated as long as it is in different frames. The stripes stay
+/// those of `chunk`, also if it is converted to another redundancy meanwhile.
 class ChunkReader {
  public:
   ChunkReader(Service& service, std::string id, Chunk chunk, std::uint32_t first,
@@ -22,6 +24,8 @@ class ChunkReader {
   bool done() const { return stripe_ >= end_; }
   /// The first `cells` of the next stripe; 0: its data cells. Error ServiceUnavailable.
   Task<FileResult<std::vector<std::string>>> Next(std::size_t cells = 0);
+  /// Reads on from the fragments of that row of the chunk.
+  void SwitchTo(Chunk stored);
 
  private:
   struct Source {
@@ -31,13 +35,17 @@ class ChunkReader {
   void OrderSources();
   Task<bool> ReadFragments(std::vector<std::string>* cells);
   Task<bool> ReadRestored(std::vector<std::string>* cells);
+  Task<FileStatus> ReadConverted(std::vector<std::string>* cells);
 
   Service& service_;
   const std::string id_;
   Chunk chunk_;
   std::uint32_t stripe_;
   const std::uint32_t end_;
-  std::list<Source> sources_;  // the best first
+  std::list<Source> sources_;               // the best first
+  std::unique_ptr<ChunkReader> converted_;  // of the stored stripes, if those differ
+  std::string buffer_;                      // what it has read beyond the last stripe
+  std::uint64_t skip_ = 0;                  // at the front of `buffer_`
 };
 
 /// Reads bytes [offset, offset + length) of an object, which must have them and outlive this.

@@ -31,29 +31,6 @@ Task<FileResult<Chunk>> EditChunk(Metadata* metadata, std::string id, const Chun
   co_return chunk;
 }
 
-/// Returns whether there was any.
-bool RemoveFragments(Chunk& chunk, const std::function<bool(const Fragment&)>& matches) {
-  auto& fragments = *chunk.mutable_fragments();
-  const int before = fragments.size();
-  fragments.erase(std::remove_if(fragments.begin(), fragments.end(), matches), fragments.end());
-  return fragments.size() < before;
-}
-
-Task<FileStatus> CopyFragment(Service* service, std::string id, Chunk chunk, Fragment fragment) {
-  const std::uint32_t role = RoleOf(chunk, fragment);
-  Pipeline pipeline(*service, RequestFor(*service, id, chunk, fragment));
-  co_await pipeline.Open();
-  ChunkReader reader(*service, id, chunk, 0, CountStripes(chunk));
-  for (std::uint32_t stripe = 0; !reader.done() && !pipeline.failed(); ++stripe) {
-    COT_CO_ASSIGN(std::vector<std::string> cells, co_await reader.Next(role + 1));
-    chunks::AppendChecksums(cells[role], {id, role, stripe});
-    co_await pipeline.Append(std::move(cells[role]));
-    co_await runtime::Yield(service->world().executor());
-  }
-  if (const std::uint32_t durable = co_await pipeline.Seal(); durable != 0) co_return FileStatus();
-  co_return Refuse(kUnavailable, "The node could not store the fragment.");
-}
-
 }  // namespace
 
 std::vector<NodeId> HoldersOf(const Chunk& chunk, std::uint32_t except) {
@@ -72,6 +49,67 @@ const Fragment* FindFragment(const Chunk& chunk, std::uint32_t index) {
   return nullptr;
 }
 
+const Fragment* FragmentOn(const Chunk& chunk, NodeId node) {
+  for (const Fragment& fragment : chunk.fragments()) {
+    if (fragment.node() == node.value && fragment.pending_since_ms() == 0) return &fragment;
+  }
+  return nullptr;
+}
+
+bool RemoveFragments(Chunk& chunk, const std::function<bool(const Fragment&)>& matches) {
+  auto& fragments = *chunk.mutable_fragments();
+  const int before = fragments.size();
+  fragments.erase(std::remove_if(fragments.begin(), fragments.end(), matches), fragments.end());
+  return fragments.size() < before;
+}
+
+bool IsInCare(const Service& service, const Chunk& chunk) {
+  for (const NodeId holder : HoldersOf(chunk)) {
+    if (service.IsReachable(holder)) return holder == service.self();
+  }
+  return service.IsFirstReachable();
+}
+
+Task<void> ThrottleRepair(Service* service, std::uint64_t bytes) {
+  co_await runtime::Sleep(
+      service->world().executor(),
+      std::chrono::microseconds(bytes * 1'000'000 / service->config().chunk_repair_rate));
+}
+
+Task<FileResult<std::vector<NodeId>>> WriteFragments(Service* service, std::string id, Chunk source,
+                                                     Chunk layout) {
+  std::vector<Pipeline> pipelines;
+  pipelines.reserve(layout.fragments_size());
+  std::uint32_t roles = 0;
+  for (const Fragment& fragment : layout.fragments()) {
+    roles = std::max(roles, RoleOf(layout, fragment) + 1);
+    co_await pipelines.emplace_back(*service, RequestFor(*service, id, layout, fragment)).Open();
+  }
+  ChunkReader reader(*service, id, layout, 0, CountStripes(layout));
+  reader.SwitchTo(std::move(source));
+  for (std::uint32_t stripe = 0;
+       !reader.done() && std::ranges::none_of(pipelines, &Pipeline::failed); ++stripe) {
+    COT_CO_ASSIGN(const std::vector<std::string> cells, co_await reader.Next(roles));
+    for (int i = 0; i < layout.fragments_size(); ++i) {
+      const std::uint32_t role = RoleOf(layout, layout.fragments(i));
+      std::string frame = cells[role];
+      chunks::AppendChecksums(frame, {id, role, stripe});
+      co_await pipelines[i].Append(std::move(frame));
+    }
+    co_await runtime::Yield(service->world().executor());
+  }
+  std::vector<NodeId> failed;
+  for (int i = 0; i < layout.fragments_size(); ++i) {
+    bool durable = !pipelines[i].failed();
+    if (durable && reader.done()) {
+      const std::uint32_t sealed = co_await pipelines[i].Seal();
+      durable = sealed != 0;
+    }
+    if (!durable) failed.emplace_back(layout.fragments(i).node());
+  }
+  co_return failed;
+}
+
 Task<FileResult<Chunk>> RebuildFragment(Service* service, std::string id, std::uint32_t index,
                                         NodeId target) {
   Fragment fresh;
@@ -88,7 +126,12 @@ Task<FileResult<Chunk>> RebuildFragment(Service* service, std::string id, std::u
     return index < WidthOf(chunk.redundancy()) && !RangeContains(HoldersOf(chunk, index), target);
   };
   COT_CO_ASSIGN(Chunk announced, co_await Transact(service, EditChunk, id, &announce));
-  const FileStatus copied = co_await CopyFragment(service, id, std::move(announced), fresh);
+  Chunk layout = announced;
+  layout.clear_fragments();
+  *layout.add_fragments() = fresh;
+  const FileResult<std::vector<NodeId>> failed =
+      co_await WriteFragments(service, id, std::move(announced), std::move(layout));
+  const bool copied = failed && failed->empty();
   const ChunkEdit finish = [&](Chunk& chunk, std::uint64_t) {
     if (!RemoveFragments(chunk, [&](const Fragment& other) { return other.id() == fresh.id(); }))
       return false;
@@ -98,7 +141,8 @@ Task<FileResult<Chunk>> RebuildFragment(Service* service, std::string id, std::u
     return true;
   };
   FileResult<Chunk> finished = co_await Transact(service, EditChunk, id, &finish);
-  COT_CO_TRY(copied);
+  if (!failed) co_return std::unexpected(failed.error());
+  if (!copied) co_return Refuse(kUnavailable, "The node could not store the fragment.");
   co_return finished;
 }
 

@@ -18,13 +18,6 @@ constexpr std::uint64_t kImbalanceShare = 10;
 
 std::uint64_t FragmentBytes(const Chunk& chunk) { return chunk.size() / chunk.redundancy().data(); }
 
-const Fragment* FragmentOn(const Chunk& chunk, NodeId node) {
-  for (const Fragment& fragment : chunk.fragments()) {
-    if (fragment.node() == node.value && fragment.pending_since_ms() == 0) return &fragment;
-  }
-  return nullptr;
-}
-
 }  // namespace
 
 Repairer::Repairer(Service& service, Census& census)
@@ -46,14 +39,6 @@ bool Repairer::IsLost(NodeId node) const {
           service_.world().Now() - silent->second >= service_.config().chunk_repair_delay);
 }
 
-/// A chunk is in the care of its first holder that is up, or else of the first node that is.
-bool Repairer::IsInCare(const Chunk& chunk) const {
-  for (const NodeId holder : HoldersOf(chunk)) {
-    if (service_.IsReachable(holder)) return holder == service_.self();
-  }
-  return service_.IsFirstReachable();
-}
-
 std::optional<Repairer::Job> Repairer::Plan(const Chunk& chunk, const Fragment* damaged,
                                             const std::vector<NodeId>& refused) const {
   if (COT_FILES_MUTANT(kNeverRebuild)) return std::nullopt;
@@ -61,7 +46,8 @@ std::optional<Repairer::Job> Repairer::Plan(const Chunk& chunk, const Fragment* 
   std::erase_if(candidates, [&](NodeId node) { return RangeContains(refused, node); });
   for (std::uint32_t index = 0; index < WidthOf(chunk.redundancy()); ++index) {
     const Fragment* const fragment = FindFragment(chunk, index);
-    const bool lost = (fragment == nullptr || IsLost(NodeId(fragment->node()))) && IsInCare(chunk);
+    const bool lost =
+        (fragment == nullptr || IsLost(NodeId(fragment->node()))) && IsInCare(service_, chunk);
     if (!lost && (damaged == nullptr || fragment != damaged)) continue;
     const NodeId target =
         ChooseNode(*service_.directory().map(), candidates, HoldersOf(chunk, index));
@@ -95,12 +81,6 @@ std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
   return std::nullopt;
 }
 
-Task<void> Repairer::Throttle(std::uint64_t bytes) {
-  co_await runtime::Sleep(
-      service_.world().executor(),
-      std::chrono::microseconds(bytes * 1'000'000 / service_.config().chunk_repair_rate));
-}
-
 Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
   // A blob without a garbage row is committed, so all its listed files were complete once.
   const std::vector keys{RowKey(Table::kChunks, id),
@@ -114,7 +94,7 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
     const Status intact = co_await VerifyFragment(&service_, RequestFor(service_, id, chunk, *own));
     damaged = !intact || marked;
     if (intact) metrics.counter(Metric::kChunkIoBytes, {"scrub"}).Add(FragmentBytes(chunk));
-    if (intact) co_await Throttle(FragmentBytes(chunk));
+    if (intact) co_await ThrottleRepair(&service_, FragmentBytes(chunk));
   }
   const auto count_usable = [&] {
     return std::ranges::count_if(HoldersOf(chunk),
@@ -141,7 +121,7 @@ Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
     census_.NoteRepair();
     chunk = std::move(*rebuilt);
     metrics.counter(Metric::kChunkEvents, {job->moves ? "moved" : "rebuilt"}).Add();
-    co_await Throttle(chunk.size());
+    co_await ThrottleRepair(&service_, chunk.size());
   }
   co_return FileStatus();
 }
@@ -167,7 +147,9 @@ Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listi
             (scrubbed_until_ms_ + phase) / interval_ms != (pass_began_ms_ + phase) / interval_ms;
     marked = file && file.mapped().corrupt;
   }
-  const bool degraded = reachable < WidthOf(chunk.redundancy()) && IsInCare(chunk);
+  for (const Fragment& fragment : chunk.converting())
+    files->erase(chunks::FragmentName{.chunk = id, .id = fragment.id()}.FileName());
+  const bool degraded = reachable < WidthOf(chunk.redundancy()) && IsInCare(service_, chunk);
   const bool own = FragmentOn(chunk, service_.self()) != nullptr;
   if (scrub || degraded || (own && Plan(chunk, nullptr, {})))
     co_return co_await Tend(id, scrub, marked);

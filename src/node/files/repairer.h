@@ -27,7 +27,6 @@ class Repairer {
   };
   void WatchNodes();
   bool IsLost(NodeId node) const;
-  bool IsInCare(const Chunk& chunk) const;
   std::optional<Job> Plan(const Chunk& chunk, const Fragment* damaged,
                           const std::vector<NodeId>& refused) const;
   std::optional<Job> PlanMove(const Chunk& chunk, const std::vector<NodeId>& candidates) const;
@@ -35,7 +34,6 @@ class Repairer {
   Task<FileStatus> VisitChunk(const txn::Item* row, chunks::Store::Listing* files);
   /// `marked`: a read has failed on this node's fragment.
   Task<FileStatus> Tend(std::string id, bool scrub, bool marked);
-  Task<void> Throttle(std::uint64_t bytes);
 
   Service& service_;
   Census& census_;

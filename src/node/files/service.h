@@ -4,8 +4,10 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "base/feature.h"
 #include "model/files/rows.h"
 #include "net/timed_stream.h"
 #include "node/host/config.h"
@@ -33,6 +35,13 @@ class Service {
   /// Null on all reactors but the first.
   Census* census() const { return census_; }
   void set_census(Census* census) { census_ = census; }
+  /// Outdates this node's census, since a bucket's redundancy has changed.
+  void NoteAlteration() const { on_alteration_(); }
+  void set_on_alteration(std::function<void()> action) { on_alteration_ = std::move(action); }
+  /// Whether the cluster's active version has it.
+  bool Supports(Feature feature) const {
+    return HasFeature(directory().map()->active_version, feature);
+  }
   /// As of the node's start.
   const node::NodeConfig& config() const { return config_; }
   NodeId self() const { return directory().self(); }
@@ -67,6 +76,7 @@ class Service {
   const Connect connect_;
   chunks::Store store_;
   Census* census_ = nullptr;
+  std::function<void()> on_alteration_ = [] {};
   runtime::Semaphore buffers_;  // in frames
   std::multimap<NodeId, std::unique_ptr<net::TimedStream>> idle_;
   runtime::Scope closing_;

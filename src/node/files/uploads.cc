@@ -99,7 +99,7 @@ Task<FileResult<Object>> UploadPart(Service* service, const Path* path, std::str
   if (open.bucket.full()) co_return Refuse(kQuotaExceeded, "The bucket has reached its quota.");
   if (!open.object->checksum_algorithm().empty())
     body->checksum_algorithm = open.object->checksum_algorithm();
-  COT_CO_ASSIGN(Object part, co_await StoreBody(service, open.bucket.redundancy(), body));
+  COT_CO_ASSIGN(Object part, co_await StoreBody(service, &open.bucket, body));
   part.mutable_blobs(0)->set_part(number);
   FileResult<Object> committed = co_await Transact(service, CommitPart, path, upload, part);
   if (!committed) co_await AbandonBlob(service, part.blobs(0));

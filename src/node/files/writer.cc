@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/contains.h"
 #include "model/files/checksum.h"
 #include "model/files/redundancy.h"
 #include "node/files/rebuild.h"
@@ -28,19 +29,43 @@ constexpr Duration kUploadLease = std::chrono::hours(6);
 Task<FileStatus> CheckLease(Metadata* metadata, std::string blob) {
   COT_CO_ASSIGN(const auto garbage, co_await metadata->Get<Garbage>(RowKey(Table::kGarbage, blob)));
   if (garbage && !garbage->collecting()) co_return FileStatus();
-  co_return Refuse({"RequestTimeout"}, "The upload took too long, and its data was collected.");
+  co_return Refuse({"RequestTimeout"},
+                   "The upload took too long, or held up the drain of a node, and was ended.");
+}
+
+/// Without a `lease`, the upload is over.
+Status PutLease(Metadata& metadata, std::string_view blob, std::optional<Duration> lease) {
+  // Also for an upload that has just filled the disk, whose chunks must go again.
+  metadata.rows.AllowWhenFull(RowKey(Table::kGarbage));
+  Garbage garbage;
+  garbage.set_due_ms(metadata.now_ms + lease.value_or(Duration()) / 1ms);
+  garbage.set_collecting(!lease);
+  garbage.set_uploading(metadata.service.Supports(Feature::kMarkedUploads));
+  return metadata.Put(RowKey(Table::kGarbage, blob), garbage);
 }
 
 Task<FileStatus> EndLease(Metadata* metadata, std::string blob) {
   COT_CO_TRY(co_await CheckLease(metadata, blob));
-  co_return metadata->ScheduleCollection(blob, 0s);
+  co_return PutLease(*metadata, blob, std::nullopt);
 }
 
 Task<FileStatus> RecordChunk(Metadata* metadata, std::string id, const Chunk* chunk, bool first) {
   const std::string blob = id.substr(0, kIdBytes);
   if (!first) COT_CO_TRY(co_await CheckLease(metadata, blob));
-  COT_CO_TRY(metadata->ScheduleCollection(blob, kUploadLease));
+  COT_CO_TRY(PutLease(*metadata, blob, kUploadLease));
   co_return metadata->Put(RowKey(Table::kChunks, id), *chunk);
+}
+
+/// Records the size, and unlists the fragments with these IDs. A drain may have changed the others.
+Task<FileResult<Chunk>> CorrectChunk(Metadata* metadata, std::string id, std::uint32_t size,
+                                     const std::vector<std::uint64_t>* failed) {
+  COT_CO_ASSIGN(const auto row, co_await metadata->Get<Chunk>(RowKey(Table::kChunks, id)));
+  Chunk chunk = row.value_or(Chunk());  // without a row, the lease is over too
+  chunk.set_size(size);
+  RemoveFragments(chunk,
+                  [failed](const Fragment& one) { return RangeContains(*failed, one.id()); });
+  COT_CO_TRY(co_await RecordChunk(metadata, id, &chunk, false));
+  co_return chunk;
 }
 
 /// Writes one chunk. Nothing is kept for a retry: a fragment that fails is rebuilt from the others.
@@ -50,32 +75,29 @@ class ChunkWriter {
   std::uint32_t data_cells() const { return chunk_.redundancy().data(); }
   bool full() const { return size_ == kChunkBytes; }
 
-  Task<FileStatus> Open(Redundancy redundancy, std::uint64_t expected, bool first) {
-    spare_ = service_.OpenNodes();
-    std::ranges::partition(spare_, [this](NodeId node) { return node == service_.self(); });
-    // Without a node for any parity, replicas tolerate as many losses as the code would.
-    if (spare_.size() <= redundancy.data()) redundancy.set_data(1);
-    *chunk_.mutable_redundancy() = redundancy;
+  /// Nodes that cannot create their fragment, as with full disks, are replaced by others.
+  Task<FileStatus> Open(const Bucket* bucket, std::uint64_t expected, bool first) {
     chunk_.set_size(static_cast<std::uint32_t>(std::min<std::uint64_t>(expected, kChunkBytes)));
-    std::vector<FragmentRequest> requests;
-    for (std::uint32_t index = 0; index < WidthOf(redundancy) && !spare_.empty(); ++index) {
-      const NodeId node = TakeSpare();
-      Fragment& fragment = *chunk_.add_fragments();
-      fragment.set_index(index);
-      fragment.set_node(node.value);
-      fragment.set_id(service_.world().random().Next());
-      if (index == 0 || data_cells() > 1) {
-        requests.push_back(RequestFor(service_, id_, chunk_, fragment));
-      } else {
-        *requests.front().add_fragments() = fragment;
+    if (service_.Supports(Feature::kChunkConversions)) chunk_.add_buckets(bucket->name());
+    std::vector<NodeId> usable = service_.OpenNodes();
+    std::ranges::partition(usable, [this](NodeId node) { return node == service_.self(); });
+    for (;; first = false) {
+      spare_ = usable;
+      const std::vector<FragmentRequest> requests = PlaceOnSpares(bucket->redundancy());
+      COT_CO_TRY(CheckEnough());
+      // The row comes before the files, so that no node takes them for garbage.
+      COT_CO_TRY(co_await Transact(&service_, RecordChunk, id_, &chunk_, first));
+      pipelines_.clear();
+      for (const FragmentRequest& request : requests) pipelines_.emplace_back(service_, request);
+      const auto open_one = [this](std::size_t i) { return pipelines_[i].Open(); };
+      co_await runtime::ForEachAtOnce(&service_.world().executor(), pipelines_.size(),
+                                      pipelines_.size(), &open_one);
+      if (std::ranges::none_of(pipelines_, &Pipeline::failed)) co_return FileStatus();
+      for (std::size_t i = 0; i < requests.size(); ++i) {
+        if (!pipelines_[i].failed()) continue;
+        for (const Fragment& one : requests[i].fragments()) std::erase(usable, NodeId(one.node()));
       }
     }
-    COT_CO_TRY(CheckEnough());
-    // The row comes before the files, so that no node takes them for garbage.
-    COT_CO_TRY(co_await Transact(&service_, RecordChunk, id_, &chunk_, first));
-    for (FragmentRequest& request : requests)
-      co_await pipelines_.emplace_back(service_, std::move(request)).Open();
-    co_return FileStatus();
   }
 
   /// `cells`: full frames, but for the chunk's last.
@@ -99,14 +121,14 @@ class ChunkWriter {
     co_await runtime::ForEachAtOnce(&service_.world().executor(), pipelines_.size(),
                                     pipelines_.size(), &seal);
     std::vector<std::uint32_t> failed;
+    std::vector<std::uint64_t> failed_ids;
     for (int index = chunk_.fragments_size() - 1; index >= 0; --index) {
       if ((durable_ >> index & 1) != 0) continue;
       failed.push_back(index);
-      chunk_.mutable_fragments()->DeleteSubrange(index, 1);
+      failed_ids.push_back(chunk_.fragments(index).id());
     }
     if (failed.empty() && chunk_.size() == size_) co_return FileStatus();
-    chunk_.set_size(size_);
-    COT_CO_TRY(co_await Transact(&service_, RecordChunk, id_, &chunk_, false));
+    COT_CO_ASSIGN(chunk_, co_await Transact(&service_, CorrectChunk, id_, size_, &failed_ids));
     // A node after the one that failed in a pipeline is tried again.
     spare_ = service_.OpenNodes();
     for (const NodeId holder : HoldersOf(chunk_)) std::erase(spare_, holder);
@@ -122,15 +144,36 @@ class ChunkWriter {
   }
 
  private:
+  /// Returns the request of each pipeline.
+  std::vector<FragmentRequest> PlaceOnSpares(Redundancy redundancy) {
+    // Without a node for any parity, replicas tolerate as many losses as the code would.
+    if (spare_.size() <= redundancy.data()) redundancy.set_data(1);
+    *chunk_.mutable_redundancy() = redundancy;
+    chunk_.clear_fragments();
+    std::vector<FragmentRequest> requests;
+    for (std::uint32_t index = 0; index < WidthOf(redundancy) && !spare_.empty(); ++index) {
+      const NodeId node = TakeSpare();
+      Fragment& fragment = *chunk_.add_fragments();
+      fragment.set_index(index);
+      fragment.set_node(node.value);
+      fragment.set_id(service_.world().random().Next());
+      if (index == 0 || data_cells() > 1) {
+        requests.push_back(RequestFor(service_, id_, chunk_, fragment));
+      } else {
+        *requests.front().add_fragments() = fragment;
+      }
+    }
+    return requests;
+  }
+
   NodeId TakeSpare() {
     const NodeId node = ChooseNode(*service_.directory().map(), spare_, HoldersOf(chunk_));
     std::erase(spare_, node);
     return node;
   }
 
-  /// An acknowledged chunk must survive one more loss, unless its bucket has no redundancy.
   FileStatus CheckEnough() const {
-    const std::uint32_t needed = data_cells() + std::min(chunk_.redundancy().parity(), 1u);
+    const std::uint32_t needed = FragmentsToAcknowledge(chunk_.redundancy());
     if (HoldersOf(chunk_).size() >= needed) return {};
     return Refuse(
         kUnavailable,
@@ -216,7 +259,7 @@ class Framer {
   std::uint64_t size_ = 0;
 };
 
-Task<FileStatus> WriteBlob(Service* service, Redundancy redundancy, Body* body, Blob* blob) {
+Task<FileStatus> WriteBlob(Service* service, const Bucket* bucket, Body* body, Blob* blob) {
   Framer framer(*service, *body);
   COT_CO_ASSIGN(std::string frame, co_await framer.Next());
   if (frame.size() <= kInlineBytesMax) blob->set_data(std::exchange(frame, {}));
@@ -224,8 +267,8 @@ Task<FileStatus> WriteBlob(Service* service, Redundancy redundancy, Body* body, 
     if (number == 0) blob->set_id(service->NewId());
     blob->set_chunk_bytes(kChunkBytes);
     ChunkWriter chunk(*service, Numbered(blob->id(), number));
-    COT_CO_TRY(co_await chunk.Open(
-        redundancy, body->size.value_or(INT64_MAX) - number * kChunkBytes, number == 0));
+    COT_CO_TRY(co_await chunk.Open(bucket, body->size.value_or(INT64_MAX) - number * kChunkBytes,
+                                   number == 0));
     std::vector<std::string> cells;
     while (!frame.empty() && !chunk.full()) {
       cells.push_back(std::move(frame));
@@ -237,6 +280,13 @@ Task<FileStatus> WriteBlob(Service* service, Redundancy redundancy, Body* body, 
   }
   blob->set_size(framer.size());
   co_return framer.Finish();
+}
+
+void SetDigests(Body& body, std::uint64_t size, Object& object) {
+  object.set_size(size);
+  object.set_etag(Hex(body.digests["md5"]));
+  object.set_checksum_algorithm(body.checksum_algorithm);
+  if (!body.checksum_algorithm.empty()) object.set_checksum(body.digests[body.checksum_algorithm]);
 }
 
 }  // namespace
@@ -251,7 +301,8 @@ Task<FileResult<std::size_t>> CopiedBody::Read(std::span<char> into) {
   co_return copied;
 }
 
-Task<FileResult<Object>> StoreBody(Service* service, Redundancy redundancy, Body* body) {
+Task<FileResult<Object>> StoreBody(Service* service, const Bucket* bucket, Body* body) {
+  const Redundancy& redundancy = bucket->redundancy();
   runtime::Semaphore::Permit permit;
   if (body->size.value_or(UINT64_MAX) > kInlineBytesMax) {
     if (!IsValid(redundancy)) co_return Refuse(kInternalError, "The bucket's metadata is damaged.");
@@ -259,15 +310,24 @@ Task<FileResult<Object>> StoreBody(Service* service, Redundancy redundancy, Body
   }
   Object object;
   Blob& blob = *object.add_blobs();
-  if (const FileStatus written = co_await WriteBlob(service, redundancy, body, &blob); !written) {
+  if (const FileStatus written = co_await WriteBlob(service, bucket, body, &blob); !written) {
     co_await AbandonBlob(service, blob);
     co_return std::unexpected(written.error());
   }
-  object.set_size(blob.size());
-  object.set_etag(Hex(body->digests["md5"]));
-  object.set_checksum_algorithm(body->checksum_algorithm);
-  if (!body->checksum_algorithm.empty())
-    object.set_checksum(body->digests[body->checksum_algorithm]);
+  SetDigests(*body, blob.size(), object);
+  co_return object;
+}
+
+Task<FileResult<Object>> DigestBody(Service* service, const Bucket* bucket, Body* body) {
+  COT_CO_ASSIGN(const auto permit, co_await service->AdmitTransfer(bucket->redundancy()));
+  Framer framer(*service, *body);
+  for (;;) {
+    COT_CO_ASSIGN(const std::string frame, co_await framer.Next());
+    if (frame.empty()) break;
+  }
+  COT_CO_TRY(framer.Finish());
+  Object object;
+  SetDigests(*body, framer.size(), object);
   co_return object;
 }
 

@@ -43,7 +43,9 @@ class CopiedBody final : public Body {
 /// Stores a body, and returns an object with its size, ETag, checksum and one blob. The blob is
 /// collected after some hours, unless a transaction calls CommitBlob. A small one is only held in
 /// the result. Errors: those of the body; ServiceUnavailable, SlowDown.
-Task<FileResult<Object>> StoreBody(Service* service, Redundancy redundancy, Body* body);
+Task<FileResult<Object>> StoreBody(Service* service, const Bucket* bucket, Body* body);
+/// The same, but it only reads the body, and the object has no blob.
+Task<FileResult<Object>> DigestBody(Service* service, const Bucket* bucket, Body* body);
 /// `embed`: a very small blob may stay in its object's row.
 Task<FileStatus> CommitBlob(Metadata* metadata, Blob* blob, bool embed);
 /// Has a blob collected soon, unless it was committed after all.

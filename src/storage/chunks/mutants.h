@@ -13,6 +13,9 @@ enum class Mutant {
   kKeepGarbageRow,    ///< a committed blob is still listed for collection
   kListFilesLate,     ///< files are listed after the rows that they are compared with
   kRenameInTwoSteps,  ///< a rename commits the new name before it removes the old one
+  kCopyUnchecked,     ///< a copy commits bytes that its source no longer has
+  kCollectShared,     ///< a shared blob is collected when the first of its objects goes
+  kConvertInPlace,    ///< a conversion replaces the old fragments before the new ones are written
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::chunks
