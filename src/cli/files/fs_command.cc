@@ -1,5 +1,7 @@
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/text.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/exit_code.h"
@@ -83,22 +85,35 @@ Status ExplainBucket(const FsOptions& options, const ObjectStore& store) {
   const std::uint64_t parity = number("ParityFragments");
   const std::uint64_t width = number("DataFragments") + parity;
   const std::uint64_t quota = number("Quota");
+  const std::uint64_t replicas = number("MetadataReplicas");  // 0: an older node does not say
+  const std::uint64_t spare = replicas == 0 ? 0 : (replicas - 1) / 2;
+  const std::uint64_t survives = std::min(parity, spare);
+  const std::string failures =
+      replicas == 0
+          ? fmt::format("The chunks can lose {}; `coterie status` shows what the metadata can.",
+                        parity)
+          : fmt::format(
+                "The bucket survives the loss of {} node{}: its chunks can lose {}, and "
+                "its metadata, with {} replica{}, can lose {}.",
+                survives, survives == 1 ? "" : "s", parity, replicas, replicas == 1 ? "" : "s",
+                spare);
   return options.Print(
       Json::Object()
           .Set("bucket", bucket)
           .Set("layout", layout)
           .Set("redundancy", redundancy)
+          .Set("can_lose", replicas == 0 ? Json() : Json(static_cast<std::int64_t>(survives)))
           .Set("quota_bytes", quota),
-      fmt::format("Bucket       s3://{}\nLayout       {}: {}.\n"
-                  "Redundancy   {}: a chunk is stored on {} nodes, survives the loss of {}, and "
-                  "takes {:.3g} times its size.\n"
-                  "Consistency  Reads, writes and listings are linearizable. They need a majority "
-                  "of the keyspace coterie-files.\nQuota        {}",
-                  bucket, layout,
-                  layout == "tree" ? "directories with atomic rename and append" : "keys as in S3",
-                  redundancy, width, parity,
-                  static_cast<double>(width) / static_cast<double>(width - parity),
-                  quota == 0 ? "none" : node::BytesText(quota)));
+      fmt::format(
+          "Bucket       s3://{}\nLayout       {}: {}.\n"
+          "Redundancy   {}: a chunk is stored on {} nodes, and takes {:.3g} times its size.\n"
+          "Failures     {} This holds while `coterie status` is healthy.\n"
+          "Consistency  Reads, writes and listings are linearizable. They need a majority "
+          "of the keyspace coterie-files.\nQuota        {}",
+          bucket, layout,
+          layout == "tree" ? "directories with atomic rename and append" : "keys as in S3",
+          redundancy, width, static_cast<double>(width) / static_cast<double>(width - parity),
+          failures, quota == 0 ? "none" : node::BytesText(quota)));
 }
 
 Status StatFile(const FsOptions& options, const ObjectStore& store) {

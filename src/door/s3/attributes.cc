@@ -86,29 +86,35 @@ FileResult<std::string> ReadAlgorithm(const Request& request) {
                 "The checksum algorithm must be CRC32, CRC32C, CRC64NVME, SHA1 or SHA256.");
 }
 
-Task<FileResult<Entry>> FindCopySource(Request* request) {
-  std::string_view header = request->http.Header("x-amz-copy-source").value_or("");
+FileResult<CopySource> ReadCopySource(const Request& request) {
+  std::string_view header = request.http.Header("x-amz-copy-source").value_or("");
   const std::string name = text::PercentDecode(text::Cut(header, '?'), false);
   const std::string version = net::ParseQuery(header)["versionId"];
   std::string_view key = std::string_view(name).substr(name.starts_with('/') ? 1 : 0);
   const std::string bucket(text::Cut(key, '/'));
-  if (key.empty()) co_return Refuse(kInvalidArgument, "The source of a copy must be BUCKET/KEY.");
-  const Path path = request->caller.PathFor(
+  if (key.empty()) return Refuse(kInvalidArgument, "The source of a copy must be BUCKET/KEY.");
+  const Path path = request.caller.PathFor(
       version.empty() ? kGetObject : Action{"GetObjectVersion"}, bucket, std::string(key));
-  COT_CO_ASSIGN(Entry source,
-                co_await Transact<kReadOnly>(request->service, FindVersion, &path, version));
-  if (source.object->delete_marker()) co_return NoSuchKey();
-  if (EvaluatePreconditions(*request, "x-amz-copy-source-", *source.object) != 200)
-    co_return PreconditionFailed();
-  const bool changes = request->query.contains("uploadId") ||
-                       request->Header("x-amz-metadata-directive") == "REPLACE" ||
-                       request->http.Header("x-amz-storage-class") ||
-                       request->http.Header("x-amz-checksum-algorithm");
-  if (bucket == request->path.bucket && key == request->path.key && version.empty() && !changes)
-    co_return Refuse(kInvalidRequest,
-                     "An object can be copied to itself only to replace its metadata.");
-  if (source.object->versioned())
-    request->http.Add("x-amz-copy-source-version-id", VersionOf(*source.object));
+  const bool changes = request.query.contains("uploadId") ||
+                       request.Header("x-amz-metadata-directive") == "REPLACE" ||
+                       request.http.Header("x-amz-storage-class") ||
+                       request.http.Header("x-amz-checksum-algorithm");
+  const bool pointless =
+      bucket == request.path.bucket && key == request.path.key && version.empty() && !changes;
+  const Precondition condition = [&request, pointless](const Object* source) -> FileStatus {
+    if (EvaluatePreconditions(request, "x-amz-copy-source-", *source) != 200)
+      return PreconditionFailed();
+    if (!pointless) return {};
+    return Refuse(kInvalidRequest,
+                  "An object can be copied to itself only to replace its metadata.");
+  };
+  return CopySource{path, version, condition};
+}
+
+Task<FileResult<Entry>> FindCopySource(Request* request) {
+  COT_CO_ASSIGN(const CopySource named, ReadCopySource(*request));
+  COT_CO_ASSIGN(Entry source, co_await Transact<kReadOnly>(request->service, FindSource, &named));
+  AddSourceVersion(request->http, *source.object);
   co_return source;
 }
 
@@ -161,6 +167,10 @@ void AddChecksum(net::HttpExchange& http, const Object& object, const Blob* part
 void AddVersion(net::HttpExchange& http, const Object& object) {
   if (object.versioned() || object.delete_marker()) http.Add("x-amz-version-id", VersionOf(object));
   if (object.delete_marker()) http.Add("x-amz-delete-marker", "true");
+}
+
+void AddSourceVersion(net::HttpExchange& http, const Object& source) {
+  if (source.versioned()) http.Add("x-amz-copy-source-version-id", VersionOf(source));
 }
 
 std::string CopyXml(const Object& object) {

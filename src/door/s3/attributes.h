@@ -2,6 +2,7 @@
 
 #include "door/s3/documents.h"
 #include "door/s3/request.h"
+#include "node/files/copy.h"
 #include "node/files/objects.h"
 
 namespace coterie::door::s3 {
@@ -16,7 +17,9 @@ inline constexpr std::string_view kStoredHeaders[] = {"cache-control",    "conte
 FileResult<Write> ReadWrite(const Request& request);
 /// What x-amz-checksum-algorithm names, or "". Error InvalidRequest.
 FileResult<std::string> ReadAlgorithm(const Request& request);
-/// The object that x-amz-copy-source names, if it meets the request's preconditions.
+/// What x-amz-copy-source names, with the request's preconditions. The request must outlive it.
+FileResult<CopySource> ReadCopySource(const Request& request);
+/// The object that it names now.
 Task<FileResult<Entry>> FindCopySource(Request* request);
 
 /// `list` is "*" or ETags, with or without quotes.
@@ -35,6 +38,7 @@ std::string AlgorithmName(std::string_view algorithm);
 std::string ChecksumXml(const Object& object, const Blob* part = nullptr);
 void AddChecksum(net::HttpExchange& http, const Object& object, const Blob* part = nullptr);
 void AddVersion(net::HttpExchange& http, const Object& object);
+void AddSourceVersion(net::HttpExchange& http, const Object& source);
 /// The content of a copy's result.
 std::string CopyXml(const Object& object);
 

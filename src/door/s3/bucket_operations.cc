@@ -19,6 +19,7 @@ AsyncReply Reconfigure(Request* request, int status, std::function<FileStatus(Bu
 FileStatus ApplyOptions(const Request& request, Bucket& bucket) {
   if (const auto text = request.http.Header("x-amz-coterie-redundancy")) {
     COT_ASSIGN(*bucket.mutable_redundancy(), ParseRedundancy(*text));
+    bucket.clear_default_redundancy();
     COT_TRY(CheckRedundancy(*request.service, bucket.redundancy()));
   }
   if (const auto text = request.http.Header("x-amz-coterie-quota")) {
@@ -113,17 +114,20 @@ AsyncReply OnHeadBucket(Request* request) {
 
 AsyncReply OnGetBucketOptions(Request* request) {
   COT_CO_ASSIGN(const Bucket bucket, co_await LoadRequested(request));
-  co_return Reply{
-      Document("BucketOptions", Element("Layout", bucket.root().empty() ? "flat" : "tree") +
-                                    Element("Redundancy", ToText(bucket.redundancy())) +
-                                    Element("DataFragments", bucket.redundancy().data()) +
-                                    Element("ParityFragments", bucket.redundancy().parity()) +
-                                    Element("Quota", bucket.bytes_max()))};
+  co_return Reply{Document(
+      "BucketOptions", Element("Layout", bucket.root().empty() ? "flat" : "tree") +
+                           Element("Redundancy", ToText(bucket.redundancy())) +
+                           Element("DataFragments", bucket.redundancy().data()) +
+                           Element("ParityFragments", bucket.redundancy().parity()) +
+                           Element("MetadataReplicas", CountMetadataReplicas(*request->service)) +
+                           Element("Quota", bucket.bytes_max()))};
 }
 
 AsyncReply OnPutBucketOptions(Request* request) {
-  return Reconfigure(request, 200,
-                     [request](Bucket& bucket) { return ApplyOptions(*request, bucket); });
+  const auto edit = [request](Bucket& bucket) { return ApplyOptions(*request, bucket); };
+  COT_CO_ASSIGN(Reply reply, co_await Reconfigure(request, 200, edit));
+  if (request->http.Header("x-amz-coterie-redundancy")) request->service->NoteAlteration();
+  co_return reply;
 }
 
 AsyncReply OnGetBucketLocation(Request* request) {
