@@ -135,7 +135,9 @@ class FileSalvage {
   Status NoteBlobs(const std::string& key, const std::string& value) {
     files::Object object;
     if (!IsObjectRow(key) || !object.ParseFromString(value)) return Ok();
-    for (const files::Blob& blob : object.blobs()) blobs_.insert(blob.id());
+    for (const files::Blob& blob : object.blobs()) {
+      if (!blobs_.insert(blob.id()).second && !blob.id().empty()) shared_.insert(blob.id());
+    }
     return Ok();
   }
 
@@ -144,9 +146,29 @@ class FileSalvage {
     return AddSalvagedRow(writer_, key, value);
   }
 
+  // Shards of different ages may disagree on references, so these are derived from the objects.
+  Status SaveObject(const std::string& key, const std::string& value) {
+    files::Object object;
+    if (!object.ParseFromString(value)) return Add(key, value);
+    // A part is also in its object if the upload was completed in a shard that is newer.
+    const std::string_view rest = files::RestOf(key);
+    const std::string bucket(key.starts_with(files::RowKey(files::Table::kParts))
+                                 ? ""
+                                 : rest.substr(0, rest.find_first_of("/:")));
+    for (files::Blob& blob : *object.mutable_blobs()) {
+      blob.clear_reference();
+      if (!shared_.contains(blob.id())) continue;
+      blob.set_reference(files::MakeReference(bucket, ++references_));
+      COT_TRY(Add(files::ReferenceKey(files::Table::kReferences, blob), bucket));
+    }
+    return Add(key, object.SerializeAsString());
+  }
+
   Status SaveRow(const std::string& key, const std::string& value) {
     const auto is = [&key](files::Table table) { return key.starts_with(files::RowKey(table)); };
-    if (is(files::Table::kGarbage)) return Ok();
+    if (is(files::Table::kGarbage) || is(files::Table::kReferences) || is(files::Table::kReleased))
+      return Ok();
+    if (IsObjectRow(key)) return SaveObject(key, value);
     if (!is(files::Table::kChunks) && !is(files::Table::kInline)) return Add(key, value);
     const std::string id(files::RestOf(key));
     if (!blobs_.contains(id.substr(0, files::kIdBytes))) return Ok();
@@ -157,9 +179,7 @@ class FileSalvage {
     std::vector<std::string> cells;
     COT_TRY(chunk->restored() ? ReadCellRows(id, cells) : ReadFragments(id, *chunk, cells));
     if (cells.size() != CountCells(*chunk)) return Ok();
-    chunk->clear_fragments();
-    chunk->set_restored(true);
-    COT_TRY(Add(key, chunk->SerializeAsString()));
+    COT_TRY(Add(key, files::AsRestored(*chunk).SerializeAsString()));
     for (std::size_t i = 0; i < cells.size(); ++i)
       COT_TRY(Add(files::RowKey(files::Table::kRestored, files::Numbered(id, i)), cells[i]));
     return Ok();
@@ -205,6 +225,8 @@ class FileSalvage {
   SurvivingRanges& ranges_;
   PartWriter& writer_;
   std::unordered_set<std::string> blobs_;
+  std::unordered_set<std::string> shared_;  // of these, those that several rows have
+  std::uint64_t references_ = 0;
   ObjectAudit audit_;
 };
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "model/files/redundancy.h"
 #include "node/files/census.h"
 
 namespace coterie::node::backup {
@@ -38,9 +39,13 @@ void AddConversions(const files::Converter& converter, DataStatus& status) {
     if (progress.checked_ms == 0) {
       status.pending.push_back(fmt::format("the redundancy of bucket {} is being checked", bucket));
     } else if (progress.unconverted > 0) {
-      status.pending.push_back(
-          fmt::format("{} chunks of bucket {} keep a lower redundancy until they are written again",
-                      progress.unconverted, bucket));
+      status.pending.push_back(fmt::format("{} chunks of bucket {} are being converted to {}",
+                                           progress.unconverted, bucket,
+                                           files::ToText(progress.redundancy)));
+    }
+    if (!progress.waits_for.empty()) {
+      status.pending.push_back(fmt::format("chunks of bucket {} cannot be converted yet: {}",
+                                           bucket, progress.waits_for));
     }
   }
 }
@@ -59,7 +64,7 @@ void AddDrain(const ChunkCensus* census, NodeId node, DataStatus& status) {
           ? "moving at chunk_repair_rate"
           : "the node is down: they are rebuilt after chunk_repair_delay");
   add(holder.immovable, "no other node can take them: add one, or `coterie node undrain`");
-  add(holder.uncommitted, "of unfinished uploads, or of deleted objects until chunk_delete_delay");
+  add(holder.uncommitted, "of unfinished uploads or deleted objects, which are moved or ended");
 }
 
 }  // namespace
