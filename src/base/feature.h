@@ -78,6 +78,10 @@ enum class Feature : std::uint8_t {
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
   kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
+  kDefaultReplicas,        ///< keyspaces and buckets with default redundancy follow the cluster
+  kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
+  kSharedBlobs,            ///< copies of an object share its blobs
+  kMarkedUploads,          ///< the garbage row of an upload differs from that of a deleted blob
   kCount,                  ///< not a feature
 };
 
@@ -157,6 +161,10 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRestoredAccessKeys, 11},
     {Feature::kSqlCommonTypes, 11},
     {Feature::kMeshRules, 11},
+    {Feature::kDefaultReplicas, 11},
+    {Feature::kChunkConversions, 11},
+    {Feature::kSharedBlobs, 11},
+    {Feature::kMarkedUploads, 11},
 };
 
 static_assert(
