@@ -87,9 +87,7 @@ AsyncResponse CreateKeyspace(Call* call) {
       declared->promise.replicas == node::DefaultReplicasOf(*call->parts.control->map())) {
     declared->promise.default_replicas = true;
   }
-  // With other protocols, quorums and acknowledgements have to be chosen with the replicas.
-  if (declared->promise.replication != keyspace::Replication::kRaft)
-    declared->promise.default_replicas = false;
+  if (!node::CanFollowCluster(declared->promise)) declared->promise.default_replicas = false;
   if (declared->promise.name.empty()) {
     co_return Fail(ErrorCode::kInvalidArgument, "'name' is missing.");
   }

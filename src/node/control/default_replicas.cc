@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "base/text.h"
+#include "keyspace/traits.h"
 #include "placement/data_centers.h"
 
 namespace coterie::node {
@@ -19,6 +20,11 @@ constexpr std::string_view kBuiltInKeyspaces[] = {"coterie-files", "coterie-mesh
 
 std::uint32_t DefaultReplicasOf(const placement::ClusterMap& map) {
   return std::clamp(placement::CountOpenNodes(map, ""), 1u, kDefaultReplicas);
+}
+
+bool CanFollowCluster(const keyspace::Promise& promise) {
+  const keyspace::Traits& traits = keyspace::TraitsOf(promise);
+  return traits.agreement == keyspace::Agreement::kLog && !traits.appointed;
 }
 
 std::uint32_t LeastReplicasOf(const keyspace::Promise& promise) {
@@ -57,7 +63,7 @@ std::vector<std::string> FindUnmarkedDefaults(const placement::ClusterMap& map,
   for (const std::string_view name : kBuiltInKeyspaces) {
     const placement::Keyspace* const found = map.Find(name);
     const auto listed = std::ranges::find(configured, name, &keyspace::Promise::name);
-    if (found != nullptr && found->promise.replication == keyspace::Replication::kRaft &&
+    if (found != nullptr && CanFollowCluster(found->promise) &&
         found->promise.replicas == DefaultReplicasOf(map) &&
         (listed == configured.end() || listed->default_replicas)) {
       names.emplace_back(name);

@@ -18,6 +18,9 @@ inline constexpr char kRaiseReplicasSetting[] = "raise_default_replicas";
 
 /// For a keyspace that is created now: one replica for each node that stays, up to the default.
 std::uint32_t DefaultReplicasOf(const placement::ClusterMap& map);
+/// Whether its protocol can gain replicas with no other choice, such as of quorums or of the
+/// acknowledgement mode.
+bool CanFollowCluster(const keyspace::Promise& promise);
 /// The nodes that a keyspace needs; no drain or removal may leave fewer.
 std::uint32_t LeastReplicasOf(const keyspace::Promise& promise);
 
