@@ -206,8 +206,9 @@ Task<Status> Request::ForEach(std::string prefix,
   // Without coordinates, all that is known is that a node is nearest to itself.
   if (const std::string nearest = Get("near"); !nearest.empty()) {
     const std::string key = mesh::HostKey(nearest == "_agent" ? agent.name() : nearest);
-    std::ranges::stable_partition(
-        records, [&key](const mesh::RecordPtr& record) { return record->key().starts_with(key); });
+    const auto near = [&key](const mesh::RecordPtr& one) { return one->key().starts_with(key); };
+    const auto first = std::ranges::find_if(records, near);  // the records are in key order
+    std::rotate(records.begin(), first, std::find_if_not(first, records.end(), near));
   }
   std::size_t bytes = 0;
   for (const mesh::RecordPtr& record : records) {
