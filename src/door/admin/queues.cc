@@ -144,6 +144,7 @@ AsyncResponse ReceiveMessages(Call* call) {
   COT_CO_ASSIGN(const auto messages,
                 co_await call->parts.queues->Receive(queue, wish, until, call->deadline));
   // The permission may have ended during the wait. The messages come again when their lock expires.
+  COT_CO_TRY(call->PermitOnStreams(access::kRead, "stream", queue.stream));
   COT_CO_TRY(PermittedQueue(*call));
   co_return MessagesReply(messages);
 }
