@@ -38,6 +38,15 @@ export interface KeyspaceHealth {
   served: boolean;
   can_lose: number;
   sentence: string;
+  healthy: boolean;
+  pending: string[];
+}
+
+/** What a keyspace stores outside its shards. */
+export interface DataHealth {
+  keyspace: string;
+  unreadable: number;
+  disks: { node: string; path: string; used_bytes: number; free_bytes: number; problem: string | null }[];
 }
 
 export interface Cluster {
@@ -47,6 +56,8 @@ export interface Cluster {
   nodes: ClusterNode[];
   sites: Record<string, string>;
   keyspaces: KeyspaceHealth[];
+  data: DataHealth[];
+  reclamation: { keyspaces: string[]; how: string; pending: string[] }[];
   conditions: { node: string; name: string; severity: string; text: string; meaning: string; hint: string }[];
 }
 

@@ -15,9 +15,13 @@ interface Sample {
 
 function Health({ cluster, session }: { cluster: Cluster; session: Session }) {
   const keyspaces = visibleKeyspaces(cluster, session);
-  const failing = cluster.critical || cluster.keyspaces.some((one) => !one.served);
+  const failing = cluster.critical || cluster.keyspaces.some((one) => !one.served) || cluster.data.some((one) => one.unreadable > 0);
   const spare = Math.min(...keyspaces.map((one) => one.can_lose));
-  const degraded = keyspaces.filter((one) => !one.served || one.reachable < one.replicas);
+  const degraded = keyspaces.filter((one) => !one.healthy);
+  const isVisible = (keyspace: string) => keyspaces.some(({ name }) => name === keyspace);
+  const pending = keyspaces.flatMap((one) => one.pending.map((work) => [one.name, work]));
+  const disks = cluster.data.filter((one) => isVisible(one.keyspace)).flatMap((one) => one.disks);
+  const reclamation = cluster.reclamation.filter((one) => one.keyspaces.some(isVisible));
   const conditions = [...new Set(cluster.conditions.map((one) => one.name))].map((name) =>
     cluster.conditions.filter((one) => one.name === name),
   );
@@ -54,6 +58,19 @@ function Health({ cluster, session }: { cluster: Cluster; session: Session }) {
             <li>{one.sentence}</li>
           ))}
         </ul>
+      )}
+      {pending.length > 0 && <Table columns={["Keyspace", "Pending work"]} rows={pending} />}
+      {disks.length > 0 && (
+        <Table
+          columns={["Node", "Chunk directory", "Used", "Free", "Problem"]}
+          rows={disks.map((disk) => [disk.node, disk.path, bytes(disk.used_bytes), bytes(disk.free_bytes), disk.problem])}
+        />
+      )}
+      {reclamation.length > 0 && (
+        <Table
+          columns={["Keyspaces", "To free disk space"]}
+          rows={reclamation.map((one) => [one.keyspaces.filter(isVisible).join(", "), one.how])}
+        />
       )}
       {conditions.map((same) => (
         <details open={same[0].severity !== "notice"}>
