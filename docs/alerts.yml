@@ -27,6 +27,34 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} Raft groups on {{ $labels.instance }} have no leader and refuse writes."
+      # Each node reports its own view of a keyspace. As in `coterie status`, the best connected one counts for the
+      # failures that are tolerated. A keyspace that was declared with one replica is healthy, and raises nothing.
+      - alert: CoterieNoFailureTolerated
+        expr: >
+          max by (job, keyspace) (coterie_keyspace_failures_tolerated) == 0
+          and min by (job, keyspace) (coterie_keyspace_healthy) == 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} lacks copies, and cannot lose another node."
+      - alert: CoterieRedundancyReduced
+        expr: min by (job, keyspace) (coterie_keyspace_healthy) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} lacks copies. Stop no node until coterie status --wait healthy returns."
+      - alert: CoterieChunksUnreadable
+        expr: min by (job, keyspace) (coterie_keyspace_unreadable_chunks) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} chunks of files cannot be read. Start the nodes that are down, and run coterie fs fsck."
+      - alert: CoterieChunkDiskNearlyFull
+        expr: coterie_chunk_disk_free_bytes / coterie_chunk_disk_size_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The chunk directory {{ $labels.disk }} of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
       - alert: CoterieDiskNearlyFull
         expr: coterie_disk_free_bytes / coterie_disk_size_bytes < 0.15
         for: 5m
@@ -54,6 +82,17 @@ groups:
           summary: >-
             {{ if $labels.keyspace }}The newest backup of keyspace {{ $labels.keyspace }} is more than 26 hours old.
             {{- else }}Cluster {{ $labels.job }} has no backup from the last 7 days.{{ end }}
+      # For a keyspace that the backups leave out. `backup create` cannot save pbft keyspaces.
+      - alert: CoterieKeyspaceNotBackedUp
+        expr: >
+          count by (job, keyspace) (coterie_keyspace_info{replication!="pbft"})
+          and on (job, keyspace) max_over_time(coterie_keyspace_info[7d] offset 26h)
+          and on (job) max_over_time(coterie_backup_last_success_timestamp_seconds[7d])
+          unless on (job, keyspace) max_over_time(coterie_backup_last_success_timestamp_seconds[7d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} is in no backup from the last 7 days."
       - alert: CoterieChunksDegraded
         expr: coterie_chunks_degraded > 0
         for: 30m

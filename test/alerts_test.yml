@@ -96,3 +96,52 @@ tests:
           - {labels: '{alertname="CoterieBehind",instance="n1"}', value: 1}
           - {labels: '{alertname="CoterieSlowRequests",instance="n1"}', value: 1}
           - {labels: '{alertname="CoterieSlowDisk",instance="n1"}', value: 1}
+
+  # "last" has lost its spare copies, "reduced" one of several, and "single" never had any. In "cut", only n2 is cut off.
+  - interval: 1m
+    input_series:
+      - {series: 'coterie_keyspace_failures_tolerated{job="c",instance="n1",keyspace="last"}', values: 0x60}
+      - {series: 'coterie_keyspace_healthy{job="c",instance="n1",keyspace="last"}', values: 0x60}
+      - {series: 'coterie_keyspace_failures_tolerated{job="c",instance="n1",keyspace="reduced"}', values: 1x60}
+      - {series: 'coterie_keyspace_healthy{job="c",instance="n1",keyspace="reduced"}', values: 0x60}
+      - {series: 'coterie_keyspace_failures_tolerated{job="c",instance="n1",keyspace="single"}', values: 0x60}
+      - {series: 'coterie_keyspace_healthy{job="c",instance="n1",keyspace="single"}', values: 1x60}
+      - {series: 'coterie_keyspace_failures_tolerated{job="c",instance="n1",keyspace="cut"}', values: 1x60}
+      - {series: 'coterie_keyspace_healthy{job="c",instance="n1",keyspace="cut"}', values: 0x60}
+      - {series: 'coterie_keyspace_failures_tolerated{job="c",instance="n2",keyspace="cut"}', values: 0x60}
+      - {series: 'coterie_keyspace_healthy{job="c",instance="n2",keyspace="cut"}', values: 0x60}
+      - {series: 'coterie_keyspace_unreadable_chunks{job="c",instance="n1",keyspace="lost"}', values: 2x60}
+      - {series: 'coterie_keyspace_unreadable_chunks{job="c",instance="n1",keyspace="cut"}', values: 0x60}
+      - {series: 'coterie_keyspace_unreadable_chunks{job="c",instance="n2",keyspace="cut"}', values: 9x60}
+      - {series: 'coterie_chunk_disk_free_bytes{job="c",instance="n1",disk="/a"}', values: 14x60}
+      - {series: 'coterie_chunk_disk_size_bytes{job="c",instance="n1",disk="/a"}', values: 100x60}
+      - {series: 'coterie_chunk_disk_free_bytes{job="c",instance="n1",disk="/b"}', values: 16x60}
+      - {series: 'coterie_chunk_disk_size_bytes{job="c",instance="n1",disk="/b"}', values: 100x60}
+    promql_expr_test:
+      - expr: count by (alertname, keyspace, disk) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="CoterieNoFailureTolerated",keyspace="last"}', value: 1}
+          - {labels: '{alertname="CoterieRedundancyReduced",keyspace="last"}', value: 1}
+          - {labels: '{alertname="CoterieRedundancyReduced",keyspace="reduced"}', value: 1}
+          - {labels: '{alertname="CoterieRedundancyReduced",keyspace="cut"}', value: 1}
+          - {labels: '{alertname="CoterieChunksUnreadable",keyspace="lost"}', value: 1}
+          - {labels: '{alertname="CoterieChunkDiskNearlyFull",disk="/a"}', value: 1}
+
+  # The backups of cluster "c" have only main. "young" is created after 20 hours. Cluster "never" has an alert of its own.
+  - interval: 5m
+    input_series:
+      - {series: 'coterie_backup_last_success_timestamp_seconds{job="c",instance="n1",keyspace="main"}', values: 0+300x330}
+      - {series: 'coterie_keyspace_info{job="c",instance="n1",keyspace="main",replication="raft"}', values: 1x330}
+      - {series: 'coterie_keyspace_info{job="c",instance="n1",keyspace="forgotten",replication="raft"}', values: 1x330}
+      - {series: 'coterie_keyspace_info{job="c",instance="n1",keyspace="young",replication="raft"}', values: _x240 1x90}
+      - {series: 'coterie_keyspace_info{job="c",instance="n1",keyspace="dropped",replication="raft"}', values: 1 1 stale}
+      - {series: 'coterie_keyspace_info{job="c",instance="n1",keyspace="ledger",replication="pbft"}', values: 1x330}
+      - {series: 'coterie_keyspace_info{job="never",instance="n1",keyspace="main",replication="raft"}', values: 1x330}
+    alert_rule_test:
+      - {alertname: CoterieKeyspaceNotBackedUp, eval_time: 25h, exp_alerts: []}
+      - alertname: CoterieKeyspaceNotBackedUp
+        eval_time: 27h
+        exp_alerts:
+          - exp_labels: {job: c, keyspace: forgotten, severity: warning}
+            exp_annotations: {summary: Keyspace forgotten is in no backup from the last 7 days.}
