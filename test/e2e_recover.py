@@ -98,6 +98,13 @@ def section(report, keyspace):
     return found[0]
 
 
+def incomplete(report):
+    """The keyspaces that lack more than their logs' tails, which background writes can leave at any time."""
+    claim(report.code == INCOMPLETE, "the exit code says that data is missing", report)
+    names = re.search(r"missing from: (.*?)\. ", report.err)[1].split(", ")
+    return [name for name in names if f"{name}: LOST" in report.out or re.search("MISSING|missing|Unreadable|Cannot", section(report, name))]
+
+
 def storage_key(number):
     return "\1t\0\0\0" + chr(number)
 
@@ -139,21 +146,21 @@ def every_model_survives_on_one_node():
                 report = recover("n1", "n2", **root)
 
         # One node has a third of each chunk in the bucket `coded`.
-        claim(report.code == INCOMPLETE and "missing from: coterie-files." in report.err, "only files are incomplete", report)
+        claim(incomplete(report) == ["coterie-files"], "only files are incomplete", report)
         unreadable = re.findall(r"Unreadable.*: (.*)", section(report, "coterie-files"))
         claim(unreadable == ["s3://coded/large", "s3://coded/parts"], "the unreadable objects are named", report)
         store = section(report, "store")
         claim("Undecided: prepared transaction 'transfer'" in store and "Undecided: transaction" in store, "both are listed", report)
-        claim("pg_dump store" in store and "lock: LOST" in report.out and "MISSING" not in report.out, "the doubts are reported", report)
+        claim("Indexes may be wrong" in store and "MISSING" not in report.out, "the doubts are reported", report)
 
         with cluster():
             restored = does("backup", "restore", BACKUP, "--everything")
-            claim("s3://coded/large" in restored.err and "pg_dump store" in restored.err, "the restore repeats the warnings", restored)
+            claim("s3://coded/large" in restored.err and "Checked store" in restored.err, "the restore warns and checks", restored)
             for user in ("root", "alice"):
                 does("user", "password", user, "--new-password-file", "-", stdin=f"{user}-password\n")
             claim(sql("ROLLBACK PREPARED 'transfer'", "store") == "", "the prepared transaction can be ended")
             does("auth", "enable")
-            lost = ("wrong replies of lock", "object coded/large", "object coded/parts", "fragments of coded")
+            lost = ("object coded/large", "object coded/parts", "fragments of coded")
             cases = [checks.keyspaces(checks.KEYSPACES | checks_v10.KEYSPACES), *checks.stored_values(restored=True),
                      *checks_v10.stored_values("root", "k1-raft"), *checks.continued_work(), *checks_v10.continued_work("root")]
             compare("recovered", [case for case in cases if case.name not in lost])
@@ -186,6 +193,7 @@ def lost_shards_are_reported_and_the_rest_is_saved():
             admin("keyspaces", {"name": "shop", **one, "split_at": [storage_key(1), storage_key(2), "\1u", "\1v"]})
             admin("keyspaces", {"name": "letters", **one, "split_at": ["h", "p"]})
             does("keyspace", "create", "cache", "--replication", "leaderless", "--replicas", 1, "--shards", 8, "--redis-database", 7)
+            does("keyspace", "create", "locks", "--replication", "paxos", "--replicas", 1, "--shards", 8, "--redis-database", 8)
             does("stream", "create", "first")
             does("keyspace", "create", "logs", "--model", "stream", "--replicas", 1, "--shards", 4)
             cql.execute("CREATE KEYSPACE wide WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -196,8 +204,14 @@ def lost_shards_are_reported_and_the_rest_is_saved():
                           "CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent);"
                           "INSERT INTO parent VALUES (1, 'Ann'); INSERT INTO child VALUES (1, 1), (2, NULL);", "shop")
             claim(created == "", "the tables are created", created)
+            # The index of `twins` loses an entry, as if its shard lagged, and so admits the same name again.
+            created = sql("CREATE TABLE twins (id int PRIMARY KEY, name text UNIQUE); INSERT INTO twins VALUES (1, 'Bo');"
+                          "CREATE INDEX \"By name\" ON twins (lower(name)) WHERE id > 0; COMMENT ON INDEX \"By name\" IS 'kept';", "shop")
+            removed = admin("keyspaces/shop/remove", {"prefix": storage_key(5)})["removed"]
+            claim((created, removed, sql("INSERT INTO twins VALUES (2, 'Bo')", "shop")) == ("", 1, ""), "a name is there twice", created)
             does("kv", "txn", "letters", "put a 1", "put i 2", "put q 3")
-            fill.redis(7, "".join(f"SET {key} {key}\n" for key in keys))
+            for database in (7, 8):
+                fill.redis(database, "".join(f"SET {key} {key}\n" for key in keys))
             for key in keys:
                 cql.execute(f"INSERT INTO wide.t (k) VALUES ('{key}')", consistency=1)
             for partition in range(4):
@@ -207,29 +221,32 @@ def lost_shards_are_reported_and_the_rest_is_saved():
             claim([node == victim for node in shop] == [False, True, False, False, True], "one node has `parent` and the version", shop)
             report = recover(victim)
 
-        claim(report.code == INCOMPLETE and "missing from: cache, letters, logs, shop, wide." in report.err, "they are incomplete", report)
+        claim(incomplete(report) == ["cache", "letters", "locks", "logs", "shop", "wide"], "they are incomplete", report)
         spans = ("the start to before 'h'", "'h' to before 'p'", "'p' to the end")
         for node, span in zip(letters, spans, strict=True):
             claim((f"MISSING: the keys from {span}" in section(report, "letters")) == (node == victim), "the lost range is named", report)
         claim("all or part of: table parent." in section(report, "shop"), "so is the lost table", report)
-        for keyspace in ("cache", "logs", "wide"):
+        for keyspace in ("cache", "locks", "logs", "wide"):
             claim("of these shards are missing" in section(report, keyspace), "and so are the lost shards", report)
 
         with cluster("--production-defaults"):
-            does("backup", "restore", BACKUP)
+            restored = coterie("backup", "restore", BACKUP)
             kept = [row for row, node in zip(("a 1", "i 2", "q 3"), letters, strict=True) if node != victim]
             claim(does("kv", "scan", "letters").out.splitlines() == kept, "the other ranges are there")
-            for found in (strings(7), cql_keys()):
+            for found in (strings(7), strings(8), cql_keys()):
                 claim(set() < found < set(keys), "so are the keys of the other shards", found)
             found = [records(partition) == [f"p{partition}"] for partition in range(4)]
             claim(found.count(False) == logs.count(victim) > 0, "and the other partitions", found)
 
-            command = re.search(r"`(.*)`", section(report, "shop"))[1]
-            copied = run("sh", "-c", command, environment={"PGHOST": "127.0.0.1", "PGUSER": "postgres"})
-            claim("child_parent_fkey" in copied.err and copied.err.count("ERROR") == 1, "the command names the violation", copied)
-            claim(sql("SELECT * FROM child ORDER BY id", "shop_checked") == "1|1\n2|", "the copy has the rows")
-            claim(sql("INSERT INTO parent VALUES (1, 'Ann')", "shop") == "ERROR:  23505", "the salvaged index has a lost row")
-            claim(sql("INSERT INTO parent VALUES (1, 'Ann')", "shop_checked") == "", "the rebuilt one does not")
+            violated = re.findall(r"VIOLATED: (.*?)\.", restored.err)
+            expected = ["unique constraint twins_name_key of table twins", "foreign key child_parent_fkey of table child"]
+            claim(restored.code == INCOMPLETE and violated == expected and "problems: 2." in restored.err, "violations are listed", restored)
+            claim(sql("SELECT * FROM child ORDER BY id", "shop") == "1|1\n2|", "the rows stay")
+            claim(sql("INSERT INTO child VALUES (3, 3)", "shop") == "ERROR:  23503", "the foreign key holds for new rows")
+            claim(sql("INSERT INTO parent VALUES (1, 'Ann')", "shop") == "", "the rebuilt index has no entry of a lost row")
+            claim(sql("INSERT INTO parent VALUES (2, 'Ann')", "shop") == "ERROR:  23505", "and is still unique")
+            claim(sql("SELECT id FROM twins WHERE name = 'Bo' ORDER BY id", "shop") == "1\n2", "the violated index has both rows")
+            claim(sql("""SELECT obj_description('"By name"'::regclass, 'pg_class')""", "shop") == "kept", "an index keeps its comment")
 
 
 def a_restarted_survivor_reports_its_unapplied_log():
@@ -242,12 +259,35 @@ def a_restarted_survivor_reports_its_unapplied_log():
             coterie("fault", "restart", "n3")
             wait_for("n3 runs", lambda: admin("keyspaces/postgres/backup?salvage=replicas", {}, 3)["replicas"])
             report = recover()
-        claim(report.code == 0 and "pg_dump" not in report.out, "one shard is one consistent state", report)
+        claim("Indexes may be wrong" not in report.out, "one shard is one consistent state", report)
         with cluster("--production-defaults"):
             does("backup", "restore", BACKUP)
             rows = sql("SELECT * FROM t ORDER BY n")
             warned = "not known to be committed" in section(report, "postgres")
-            claim(rows == "1\n2" or warned, "no acknowledged row is lost without a warning", rows, report)
+            claim(rows == "1\n2" or (warned and report.code == INCOMPLETE), "no acknowledged row is lost silently", rows, report)
+
+
+def registers_come_from_all_survivors_and_pbft_is_named():
+    def write(node, *commands):
+        replies = fill.run("redis-cli", "-h", f"127.0.0.{node}", "-n", "8", stdin="\n".join(commands) + "\n")
+        return all(reply in ("OK", "1", "0") for reply in replies.split())
+
+    with home():
+        with cluster("--production-defaults", nodes=4):
+            does("keyspace", "create", "locks", "--replication", "paxos", "--replicas", 4, "--shards", 2, "--redis-database", 8)
+            does("keyspace", "create", "ledger", "--replication", "pbft", "--replicas", 4)
+            wait_for("the keys are written", lambda: write(1, *(f"SET k{n} old" for n in range(20))))
+            for absent, commands in ((3, ("SET k0 new", "DEL k1")), (4, ("SET k2 new", "DEL k3"))):
+                does("fault", "kill", f"n{absent}")
+                wait_for("a survivor misses two writes", lambda commands=commands: write(1, *commands))
+                does("fault", "restart", f"n{absent}")
+                does("status", "--wait", "healthy", "--timeout", "100s")
+            report = recover("n1", "n2")
+        claim(incomplete(report) == ["ledger"] and "coterie bft load" in report.out, "the pbft keyspace is named", report)
+        with cluster("--production-defaults", nodes=1):
+            does("backup", "restore", BACKUP, "--keyspace", "locks", "--replicas", 1)
+            found = fill.run("redis-cli", "-n", "8", stdin="".join(f"GET k{n}\n" for n in range(20))).split("\n")
+            claim(found == ["new", "", "new", ""] + ["old"] * 16, "each key has its newest value", found)
 
 
 def check_invalid_requests_are_refused():
@@ -295,4 +335,4 @@ if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     fill.ENVIRONMENT["COTERIE_REACTORS"] = "2"
     main(every_model_survives_on_one_node, lost_shards_are_reported_and_the_rest_is_saved, a_restarted_survivor_reports_its_unapplied_log,
-         a_backup_names_a_lost_object)
+         registers_come_from_all_survivors_and_pbft_is_named, a_backup_names_a_lost_object)
