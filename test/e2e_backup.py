@@ -296,8 +296,9 @@ def what_is_left():
         silent = demo.coterie("recover", Path(home) / "left")
         claim(silent.code == 1 and "--yes" in silent.err, "nobody is there to be asked", silent)
         saved = demo.coterie("recover", Path(home) / "left", "--yes")
-        claim(saved.code == 0 and "n1, n2 did not answer" in saved.out and "lock: LOST" in saved.out,
-              "it says what is lost, and saves the rest", saved)
+        in_doubt = "not known to be committed" in saved.out  # a background write was under way
+        claim(saved.code == (8 if in_doubt else 0) and "n1, n2 did not answer" in saved.out and "Saved lock" in saved.out,
+              "it says what may be lost, and saves the rest", saved)
         claim("did not answer" in (Path(home) / "left/manifest.json").read_text(), "and keeps what it said")
         demo.coterie("demo", "--stop", "--dir", demo.directory)
         fresh = Path(home) / "fresh"

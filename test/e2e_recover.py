@@ -102,7 +102,8 @@ def incomplete(report):
     """The keyspaces that lack more than their logs' tails, which background writes can leave at any time."""
     claim(report.code == INCOMPLETE, "the exit code says that data is missing", report)
     names = re.search(r"missing from: (.*?)\. ", report.err)[1].split(", ")
-    return [name for name in names if f"{name}: LOST" in report.out or re.search("MISSING|missing|Unreadable|Cannot", section(report, name))]
+    losses = re.compile("MISSING|missing|Unreadable|Cannot")
+    return [name for name in names if f"{name}: LOST" in report.out or losses.search(section(report, name))]
 
 
 def storage_key(number):
@@ -154,11 +155,15 @@ def every_model_survives_on_one_node():
         claim("Indexes may be wrong" in store and "MISSING" not in report.out, "the doubts are reported", report)
 
         with cluster():
-            restored = does("backup", "restore", BACKUP, "--everything")
-            claim("s3://coded/large" in restored.err and "Checked store" in restored.err, "the restore warns and checks", restored)
+            restored = coterie("backup", "restore", BACKUP, "--everything")
+            claim("s3://coded/large" in restored.err and "problems: 0." in restored.err, "the restore warns and checks", restored)
+            unchecked = re.findall(r"NOT CHECKED: (\w+) .*Run in psql: (.*)", restored.err)
+            blocked = [name for name, _ in unchecked] == ["doc_lower_idx"]
+            claim(restored.code == INCOMPLETE and blocked, "the prepared transaction prevents one rebuild", restored)
             for user in ("root", "alice"):
                 does("user", "password", user, "--new-password-file", "-", stdin=f"{user}-password\n")
             claim(sql("ROLLBACK PREPARED 'transfer'", "store") == "", "the prepared transaction can be ended")
+            claim(sql(unchecked[0][1], "store") == "", "the printed statements then rebuild the index")
             does("auth", "enable")
             lost = ("object coded/large", "object coded/parts", "fragments of coded")
             cases = [checks.keyspaces(checks.KEYSPACES | checks_v10.KEYSPACES), *checks.stored_values(restored=True),
@@ -240,7 +245,7 @@ def lost_shards_are_reported_and_the_rest_is_saved():
 
             violated = re.findall(r"VIOLATED: (.*?)\.", restored.err)
             expected = ["unique constraint twins_name_key of table twins", "foreign key child_parent_fkey of table child"]
-            claim(restored.code == INCOMPLETE and violated == expected and "problems: 2." in restored.err, "violations are listed", restored)
+            claim(restored.code == INCOMPLETE and violated == expected and "problems: 2." in restored.err, "both are listed", restored)
             claim(sql("SELECT * FROM child ORDER BY id", "shop") == "1|1\n2|", "the rows stay")
             claim(sql("INSERT INTO child VALUES (3, 3)", "shop") == "ERROR:  23503", "the foreign key holds for new rows")
             claim(sql("INSERT INTO parent VALUES (1, 'Ann')", "shop") == "", "the rebuilt index has no entry of a lost row")

@@ -220,7 +220,9 @@ def the_worst_day(demo):
     guess = demo.coterie("status", *stranger, *root, stdin="guess\n")
     claim(guess.code != 0, "a guess is refused", guess)
     saved = demo.coterie("recover", demo.path / "by-root", "--yes", *stranger, *root, stdin="r00t\n")
-    claim(saved.code == 0 and "n1, n2 did not answer" in saved.out, "root saves it", saved)
+    # If n3 led, its log has the put that timed out.
+    complete = lambda found: found.code == (8 if "not known to be committed" in found.out else 0) and "FAILED" not in found.out
+    claim(complete(saved) and "n1, n2 did not answer" in saved.out, "root saves it", saved)
     file = demo.directory / "n3" / "owner"
     claim(file.stat().st_mode & 0o777 == 0o600, "what makes an owner is the owner's", oct(file.stat().st_mode))
     wait_for("who has the data directory looks without being a user", lambda: sees(status(*owner)), evidence=lambda: status(*owner))
@@ -229,7 +231,7 @@ def the_worst_day(demo):
     doctor = demo.coterie("doctor", "--config", demo.directory / "n3.toml")
     claim(":2379 is in use by this node" in doctor.out and "node n1" in doctor.out, "who is its owner by the configuration alone", doctor)
     saved = demo.coterie("recover", demo.path / "by-owner", "--yes", *owner)
-    claim(saved.code == 0 and "Wrote the backup" in saved.out and "Skipped" not in saved.err, "and saves the same", saved)
+    claim(complete(saved) and "Wrote the backup" in saved.out and "Skipped" not in saved.err, "and saves the same", saved)
     sealed = [demo.coterie("backup", "verify", demo.path / name) for name in ("by-root", "by-owner")]
     claim(all(one.code == 0 for one in sealed), "both are sound", *sealed)
     more = demo.coterie("user", "add", "eve", "--no-password", *owner)

@@ -81,6 +81,7 @@ class OperatedCluster {
     for (int step = 0; step < kOperatedSteps && !::testing::Test::HasFailure(); ++step) {
       RunClient(
           [this, step](runtime::World& world) { return WriteAll(&world, step == 0 ? 24 : 3); });
+      if (step % 2 == 1) WriteDuringOutage();
       TakeNodeAway(step);
     }
     if (!::testing::Test::HasFailure())
@@ -88,6 +89,18 @@ class OperatedCluster {
   }
 
  private:
+  /// The node that comes back lacks writes, of which the next one to go may have half the copies.
+  void WriteDuringOutage() {
+    RunClient([this](runtime::World& world) { return AwaitSafe(&world); });
+    if (::testing::Test::HasFailure()) return;
+    const NodeId absent = members_[1];
+    cluster_.Kill(absent);
+    members_.erase(members_.begin() + 1);
+    RunClient([this](runtime::World& world) { return WriteAll(&world, 6); });
+    cluster_.Start(absent);
+    members_.insert(members_.begin() + 1, absent);
+  }
+
   /// The new node joins before the old one is drained or destroyed, or only after its loss.
   void TakeNodeAway(int step) {
     const NodeId fresh(static_cast<std::uint64_t>(kOperatedNodes + step + 1));
