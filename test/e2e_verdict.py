@@ -77,6 +77,15 @@ def every_tool_gives_the_same_answers():
         wait_for("n4 is removed", lambda: remove().code == 0 or "n4" not in does(demo, "node", "list"), evidence=remove)
 
 
+def a_growing_group_is_not_healthy_yet():
+    with DemoCluster(nodes=3, options=["--production-defaults"], environment={"COTERIE_REACTORS": "1"}) as demo:
+        does(demo, "keyspace", "create", "grown", "--replication", "raft", "--replicas", 1)
+        does(demo, "keyspace", "alter", "grown", "--replicas", 3)
+        verdict = json.loads(does(demo, "status", "--wait", "healthy", "--timeout", "100s", "--output", "json"))
+        (grown,) = (one for one in verdict["keyspaces"] if one["name"] == "grown")
+        claim((grown["reachable"], grown["can_lose"]) == (3, 1), "healthy means that the new replicas vote", grown)
+
+
 def each_model_says_how_it_frees_space():
     with tempfile.TemporaryDirectory(prefix="coterie-space-") as home, small_disks(Path(home), ["n1"], 400) as disks:
         if disks is None:
@@ -100,4 +109,4 @@ def each_model_says_how_it_frees_space():
 
 
 if __name__ == "__main__":
-    main(every_tool_gives_the_same_answers, each_model_says_how_it_frees_space)
+    main(every_tool_gives_the_same_answers, a_growing_group_is_not_healthy_yet, each_model_says_how_it_frees_space)
