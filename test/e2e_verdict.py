@@ -10,15 +10,21 @@ import urllib.request
 from pathlib import Path
 
 from demo_cluster import DemoCluster, claim, does, main, skip, small_disks, wait_for
-from files_support import MIB, noise, send
 
 FILES = "coterie-files"
+MIB = 1 << 20
 SIZE = MIB // 4
 
 
 def get(demo, path):
     with urllib.request.urlopen(f"http://{demo.nodes['n1']['address']}:7070/{path}", timeout=60) as response:
         return response.read().decode()
+
+
+def s3(demo, node, method, path, body=None):
+    request = urllib.request.Request(f"http://{demo.nodes[node]['address']}:9000/{path}", body, method=method)
+    with urllib.request.urlopen(request, timeout=120) as response:
+        return response.status
 
 
 def metric(text, name):
@@ -58,7 +64,7 @@ def every_tool_gives_the_same_answers():
         does(demo, "keyspace", "create", "cache", "--replication", "leaderless", "--replicas", 4, "--read", 1, "--write", 1, "--shards", 2)
         for bucket in ("replicas-4", "replicas-1"):
             does(demo, "fs", "mb", bucket, "--redundancy", bucket)
-            wait_for("the upload succeeds", lambda bucket=bucket: send(demo, "PUT", f"/{bucket}/k", noise(SIZE), node="n4")[0] == 200)
+            wait_for("the upload succeeds", lambda bucket=bucket: s3(demo, "n4", "PUT", f"{bucket}/k", bytes(SIZE)) == 200)
         await_answers(demo, {"main": (1, True), "cache": (3, True), FILES: (0, True)}, (0, 0, 0))
         text = get(demo, "metrics")
         ((disk, free),) = metric(text, "chunk_disk_free_bytes").items()
@@ -72,7 +78,7 @@ def every_tool_gives_the_same_answers():
             return demo.etcdctl("member", "remove", "4", at=["n1"])
 
         wait_for("etcd's removal is refused", lambda: "n4 has the last copies of 1 chunk" in remove().err, evidence=remove)
-        wait_for("the object is deleted", lambda: send(demo, "DELETE", "/replicas-1/k")[0] == 204)
+        wait_for("the object is deleted", lambda: s3(demo, "n1", "DELETE", "replicas-1/k") == 204)
         does(demo, "keyspace", "drop", "cache", "--yes")
         wait_for("n4 is removed", lambda: remove().code == 0 or "n4" not in does(demo, "node", "list"), evidence=remove)
 
