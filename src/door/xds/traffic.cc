@@ -53,11 +53,6 @@ void CountDenials(const Client& client, const api::AccessLogs& logs) {
   }
 }
 
-/// Of a caller's proxy.
-bool WasRefused(const api::AccessLogs::Entry& entry) {
-  return entry.common_properties().upstream_cluster().ends_with(mesh::kRefusedTag);
-}
-
 void CountLogs(const Client& client, const std::string& log_name, const api::AccessLogs& logs) {
   if (log_name == api::kDenialLog) {
     CountDenials(client, logs);
@@ -65,20 +60,24 @@ void CountLogs(const Client& client, const std::string& log_name, const api::Acc
   }
   mesh::Proxies& proxies = client.plane.proxies();
   for (const api::AccessLogs::Entry& entry : logs.http_logs().log_entry()) {
+    const std::string& route = entry.common_properties().route_name();
     mesh::Proxies::Traffic& traffic =
-        proxies.TrafficOf(client.workload.service, entry.common_properties().route_name());
+        proxies.TrafficOf(client.workload.service, api::ServiceOf(route));
     ++traffic.requests;
-    if (WasRefused(entry)) ++traffic.denied;
+    if (route.ends_with(mesh::kRefusedTag) && entry.response().response_code().value() == 403 &&
+        entry.response().response_code_details() == "fault_filter_abort")
+      ++traffic.denied;
     if (HasFailed(entry.response())) ++traffic.errors;
     const api::TimeSpan& took = entry.common_properties().duration();
     traffic.latency.Observe(1s * std::clamp<std::int64_t>(took.seconds(), 0, 3600) +
                             Duration(std::max(took.nanos(), 0)));
   }
   for (const api::AccessLogs::Entry& entry : logs.tcp_logs().log_entry()) {
-    mesh::Proxies::Traffic& traffic = proxies.TrafficOf(client.workload.service, log_name);
+    mesh::Proxies::Traffic& traffic =
+        proxies.TrafficOf(client.workload.service, api::ServiceOf(log_name));
     ++traffic.requests;
-    if (WasRefused(entry)) ++traffic.denied;
     const api::AccessLogs::Flags& flags = entry.common_properties().response_flags();
+    if (log_name.ends_with(mesh::kRefusedTag) && flags.no_healthy_upstream()) ++traffic.denied;
     if (flags.no_healthy_upstream() || flags.upstream_connection_failure() ||
         flags.upstream_overflow())
       ++traffic.errors;

@@ -196,8 +196,9 @@ Resource BuildUpstreamListener(const mesh::Registry& registry, const std::string
   ListenerBuilder builder(service + '@' + ToText(upstream.listen), upstream.listen);
   const auto policy = registry.PolicyOf(service);
   if (policy->protocol == mesh::Policy::Protocol::kTcp) {
-    const mesh::Split& split = policy->routes.back().handling.split;
-    builder.AddTcp(service, mesh::ResolveSplitFor(registry, caller, service, split), service);
+    const mesh::Split split =
+        mesh::ResolveSplitFor(registry, caller, service, policy->routes.back().handling.split);
+    builder.AddTcp(service, split, LogName(service, split));
   } else {
     builder.AddHttp(service);
   }

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 #include "mesh/rules.h"
+#include "mesh/splits.h"
 #include "mesh/xds/resource.h"
 #include "xds/config.pb.h"
 
@@ -39,6 +40,15 @@ inline void UseAds(ConfigSource* source) {
   source->mutable_ads();
   source->mutable_initial_fetch_timeout();
   source->set_resource_api_version(V3);
+}
+
+/// The destination in access logs. Envoy logs no cluster for a request that reached no instance, so
+/// this name says whether the split refuses any.
+inline std::string LogName(const std::string& service, const mesh::Split& split) {
+  for (const auto& [target, weight] : split) {
+    if (target.tag == mesh::kRefusedTag) return mesh::Target{service, target.tag}.name();
+  }
+  return service;
 }
 
 // identity.cc

@@ -103,9 +103,11 @@ class RouteBuilder {
     const auto policy = registry.PolicyOf(service);
     for (const mesh::Policy::Route& rule : policy->routes) {
       Route& route = *host.add_routes();
-      route.set_name(service);  // the destination in access logs
       SetMatch(*route.mutable_match(), dialect_, rule);
-      SetAction(registry, *route.mutable_route(), service, rule.handling);
+      const mesh::Split split =
+          mesh::ResolveSplitFor(registry, caller_, service, rule.handling.split);
+      route.set_name(LogName(service, split));
+      SetAction(registry, *route.mutable_route(), service, rule.handling, split);
       SetFault(route, rule.handling.fault);
     }
   }
@@ -144,8 +146,7 @@ class RouteBuilder {
   }
 
   void SetAction(const mesh::Registry& registry, RouteAction& action, const std::string& service,
-                 const mesh::Handling& handling) {
-    const mesh::Split split = mesh::ResolveSplitFor(registry, caller_, service, handling.split);
+                 const mesh::Handling& handling, const mesh::Split& split) {
     SetDestinations(action, dialect_, split);
     std::set<std::string> hashed;
     for (const auto& [target, weight] : split) {
