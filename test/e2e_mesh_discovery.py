@@ -7,7 +7,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import NETWORK, DemoCluster, claim, does, main, wait_for
-from mesh_support import Backend, apply, at, consul, dig, hosts, mesh, register
+from mesh_support import Backend, apply, at, consul, dig, hosts, mesh, register, send
 
 
 def passing(service, node=1):
@@ -74,7 +74,18 @@ def queries_block_and_a_cut_off_node_is_stale(demo):
         claim(consul(f"health/service/db?index={index}&wait=50ms").header("x-consul-index") == index, "another service does not wake it")
         consul("agent/service/deregister/db-13", "PUT")
         claim(len(blocked.result().body) == 2 and int(blocked.result().header("x-consul-index")) > int(index), "a removal does")
-    does(demo, "fault", "partition", "n3")
+    index = consul("kv/lock", node=3).header("x-consul-index")
+    with ThreadPoolExecutor() as pool:
+        modes = ("", "&consistent", "&max_stale=1s")
+        monitors = [pool.submit(consul, f"kv/lock?index={index}&wait=10m{mode}", node=3) for mode in modes]
+        cached = {"cache-control": "max-age=1"}
+        monitors.append(pool.submit(consul, f"kv/lock?index={index}&wait=10m&cached", node=3, headers=cached))
+        consul(f"kv/lock?index={index}&wait=500ms", node=3)
+        does(demo, "fault", "partition", "n3")
+        ended = [monitor.result() for monitor in monitors]
+    claim(all(one.status == 500 and "No cluster leader" in one.body for one in ended), "a lock's holder learns of the partition", ended)
+    for query, headers in ((f"stale&index={index}&wait=50ms", {}), ("cached", {"cache-control": "max-age=1, stale-if-error=3600"})):
+        claim(consul(f"kv/lock?{query}", node=3, headers=headers).status == 200, f"{query} accepts old state")
     wait_for("the majority writes", lambda: consul("kv/new", "PUT").body is True)
     newer = consul("kv/new").header("x-consul-index")
     with ThreadPoolExecutor() as pool:
@@ -99,6 +110,54 @@ def a_saga_calls_a_service_by_name(demo):
     )
     wait_for("all nodes know it", lambda: all(passing("billing", node) for node in (1, 2, 3)))
     claim("completed" in does(demo, "saga", "start", "bill", "--wait", "100") and billing.seen, "the saga completes")
+    apply(demo, "billing", allow=["shop"])
+    wait_for("all nodes know the rule", lambda: all(passing("billing", node) for node in (1, 2, 3)))
+    billing.seen.clear()
+    does(demo, "saga", "start", "bill")
+    wait_for("a rule refuses the step", lambda: any(row["denied"] for row in send(at(1, 7070), "/mesh/traffic").body["traffic"]))
+    claim(not billing.seen, "which is not sent")
+    apply(demo, "billing", allow=["coterie"])
+    claim("completed" in does(demo, "saga", "start", "bill", "--wait", "100"), "until the rule names the nodes")
+
+
+def fields_have_their_effect(_demo):
+    failing = Backend(43, "")
+    check = {"HTTP": f"http://{at(43, 8080)}/", "Interval": "100ms", "FailuresBeforeWarning": 2, "FailuresBeforeCritical": 1000}
+    register("shaky", 43, Check=check)
+    wait_for("the check passes", lambda: passing("shaky"))
+    failing.status = 500
+    wait_for("failures are a warning first", lambda: consul("health/checks/shaky").body[0]["Status"] == "warning")
+    consul("agent/service/deregister/shaky-43", "PUT")
+    for node in (1, 2):
+        register("spread", node, node=node)
+    for near, first in (("n1", "n1"), ("n2", "n2"), ("_agent", "n2")):
+        claim(consul(f"catalog/service/spread?near={near}", node=2).body[0]["Node"] == first, f"near={near} puts {first} first")
+    claim([one["Name"] for one in consul("agent/members?filter=Name==n2").body] == ["n2"], "members are filtered")
+
+
+def fields_without_effect_are_refused(_demo):
+    probe = {"HTTP": f"https://{at(43, 8080)}/", "Interval": "1s"}
+    for path, body, named in (
+        ("agent/service/register", {"Name": "x", "Namespace": "team"}, "Namespace"),
+        ("agent/service/register", {"Name": "x", "Locality": {"Zone": "a"}}, "Locality"),
+        ("agent/service/register", {"Name": "x", "Proxy": {"DestinationServiceName": "y"}}, "Proxy"),
+        ("agent/service/register", {"Name": "x", "Check": {**probe, "Timeuot": "1s"}}, "Timeuot"),
+        ("agent/service/register", {"Name": "x", "Check": {**probe, "TLSServerName": "x.test"}}, "TLSServerName"),
+        ("agent/check/register", {"Name": "x", "TTL": "1s", "OutputMaxSize": 10}, "OutputMaxSize"),
+        ("catalog/register", {"Node": "x", "Address": "::1", "Service": {"Service": "x", "SocketPath": "/x"}}, "SocketPath"),
+        ("catalog/register", {"Node": "x", "Address": "::1", "Check": {"Name": "x", "Node": "y"}}, "Check.Node"),
+        ("catalog/deregister", {"Node": "x", "Partition": "other"}, "Partition"),
+        ("session/create", {"Namespace": "team"}, "Namespace"),
+        ("txn", [{"KV": {"Verb": "set", "Key": "x", "Namespace": "team"}}], "Namespace"),
+        ("txn", [{"KV": {"Verb": "set", "Key": "x"}, "Node": {"Verb": "delete"}}], "Node"),
+        ("kv/x?cas=", "x", "cas"),
+    ):
+        refused = consul(path, "PUT", body)
+        claim(refused.status == 400 and named in refused.body, f"{path} refuses {named}", refused)
+    claim(consul("kv/x", headers={"x-consul-namespace": "team"}).status == 400, "a namespace in a header is refused too")
+    for size in (600_000, 1_100_000):
+        refused = consul("kv/large", "PUT", bytes(size))
+        claim(refused.status == 413 and "is too large" in refused.body, "Terraform can tell that it must split its state", refused)
 
 
 def bad_input_is_refused(demo):
@@ -108,6 +167,7 @@ def bad_input_is_refused(demo):
         ("service: db\nmirror: {service: no}", "'no' is unknown"),
         ("service: db\ntimeuot: 1s", "'timeuot' is not a known"),
         ("service: db\ntimeout: 5", "duration"),
+        ("service: db\nroutes: [{match: {path: '/a?b'}}]", "can never match"),
         ("service: [", ":2"),
         ("", "service"),
     ):
@@ -151,6 +211,8 @@ main(
     timers_expire,
     queries_block_and_a_cut_off_node_is_stale,
     a_saga_calls_a_service_by_name,
+    fields_have_their_effect,
+    fields_without_effect_are_refused,
     bad_input_is_refused,
     a_backup_restores_the_registry,
     cluster=DemoCluster(options=["--sites", "3"]),

@@ -8,7 +8,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 from demo_cluster import HERE, DemoCluster, claim, does, main, wait_for
-from mesh_support import PACKAGES, apply, at, consul, mesh, register, require_clients, start
+from mesh_support import PACKAGES, apply, at, consul, mesh, register, require_clients, send, start
 
 require_clients("python", "java", "javascript")
 
@@ -114,6 +114,10 @@ def servers_use_mutual_tls_and_access_rules(demo):
     all_get(demo, clients, "vault spiffe://coterie/service/teller")
     apply(demo, "vault", deny=["teller"])
     all_get(demo, clients, "PERMISSION_DENIED")
+    files = [(demo.path / "teller" / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")]
+    channel = grpc.secure_channel(at(13, 8080), grpc.ssl_channel_credentials(*files), [("grpc.ssl_target_name_override", "vault")])
+    name = channel.unary_unary("/test.Who/Name")
+    wait_for("the server itself refuses too", lambda: name.future(b"", timeout=120).code() == grpc.StatusCode.PERMISSION_DENIED)
 
 
 def subscribe(first):
@@ -178,11 +182,28 @@ def a_proxy_gets_only_its_own_identity(demo):
     claim(demo.coterie("mesh", "identity", "vault", demo.path).code == 3, "nor as files")
 
 
+def a_cut_off_node_stops_issuing_certificates(demo):
+    def status():
+        return send(at(1, 7070), "/mesh/identities/teller", "POST", headers={"authorization": f"Bearer {token}"}).status
+
+    token = mesh(demo, "bootstrap", "teller")["node"]["metadata"]["token"]
+    demo.environment.update(COTERIE_USER="root")
+    does(demo, "auth", "enable", "--keep", "10s")
+    wait_for("a node with a majority issues one", lambda: status() == 200)
+    for other in ("n2", "n3"):
+        does(demo, "fault", "kill", other)
+    wait_for("it refuses once the grant may have been revoked", lambda: status() == 503)
+    request = {"node": {"cluster": "teller", "metadata": {"token": token}}, "type_url": SECRET, "resource_names": ["identity"]}
+    result = outcome(request)
+    claim("UNAVAILABLE" in result, "and sends a proxy to another node", result)
+
+
 main(
     clients_balance_split_and_fail_over,
     servers_use_mutual_tls_and_access_rules,
     bad_requests_are_refused,
     a_subscriber_that_does_not_read_is_sent_one_response,
     a_proxy_gets_only_its_own_identity,
+    a_cut_off_node_stops_issuing_certificates,
     cluster=DemoCluster(),
 )

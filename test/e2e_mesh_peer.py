@@ -51,10 +51,12 @@ class Side:
             unordered = name in SERVICES or any(isinstance(item, dict) and {"Behavior", "CheckID", "Checks"} & set(item) for item in items)
             return sorted(items, key=str) if unordered else items[: 1 if name == "Errors" else None]
         if isinstance(value, dict):
-            ignored = {"CreateIndex", "ModifyIndex", "ContentHash", "What", "consul"}
+            ignored = {"CreateIndex", "ModifyIndex", "ContentHash", "consul"}
             if "CheckID" in value:
                 ignored.add("ServiceTags")  # Consul keeps the tags from when the check was last written
             return {key: self.plain(item, key) for key, item in sorted(value.items()) if key not in ignored}
+        if name == "What":  # Consul goes on with the index or the session that it found
+            return re.sub(r'(failed \w+ check for key ".*?"),.*|(invalid session).*', r"\1\2", value)
         return self.sessions.index(value) if value in self.sessions else value
 
     def ask(self, method, path, body=None):
@@ -195,5 +197,31 @@ def responses_are_equal(demo):
         claim(got == expected, f"request {number}: {request}", f"Consul:  {expected}", f"Coterie: {got}")
 
 
+def refusals_have_the_words_that_clients_match(_demo):
+    absent = "00000000-0000-0000-0000-000000000000"
+    for method, path, body, words in (
+        ("PUT", "kv/large", bytes(600_000), "too large"),
+        ("PUT", "txn", [{"KV": {"Verb": "set", "Key": "large", "Value": "AAAA" * 180_000}}], "too large"),
+        ("PUT", "txn", [{"KV": {"Verb": "get", "Key": "a"}}] * 200, "Transaction contains too many operations"),
+        ("PUT", f"kv/a?acquire={absent}", None, "invalid session"),
+        ("PUT", "session/create", {"TTL": "500ms"}, "Invalid Session TTL '500000000', must be between"),
+        ("PUT", "session/create", {"Node": "absent"}, "Missing node registration"),
+        ("PUT", "session/create", {"Checks": ["absent"]}, "Missing check 'absent' registration"),
+        ("PUT", f"session/renew/{absent}", None, "not found"),
+        ("PUT", "agent/check/pass/absent", None, "does not have associated TTL"),
+        ("PUT", "agent/check/register", {"Name": "c", "TTL": "1h", "ServiceID": "absent"}, "does not exist"),
+        ("PUT", "agent/check/register", {"Name": "c", "TTL": "1h", "Bogus": 1}, "Bogus"),
+        ("PUT", "agent/service/register", {"Name": "x", "Check": {"TTL": "1h", "Interval": "1s"}}, "Interval"),
+        ("PUT", "agent/service/register", {"Name": "x", "Weights": {"Warning": 3}}, "Passing"),
+        ("PUT", "catalog/register", {"Node": "x", "Address": "::1", "Bogus": 1}, "Bogus"),
+        ("PUT", "agent/service/maintenance/absent?enable=true", None, "No service registered with ID"),
+        ("GET", "agent/service/absent", None, "unknown service ID"),
+        ("GET", "agent/health/service/id/absent", None, "'AggregatedStatus': 'critical'"),
+        ("GET", "kv/a?dc=absent", None, "No path to datacenter"),
+    ):
+        ours, theirs = (send(at(1, port), "/v1/" + path, method, body) for port in (8500, 18500))
+        claim(ours.status == theirs.status and words in str(ours.body) and words in str(theirs.body), f"{path}: {words}", ours, theirs)
+
+
 require_peers()
-main(responses_are_equal, cluster=DemoCluster(nodes=1))
+main(responses_are_equal, refusals_have_the_words_that_clients_match, cluster=DemoCluster(nodes=1))
