@@ -46,7 +46,7 @@ coterie_client_packages(kurrent_clients "^e2e_(events|production)")
 coterie_client_packages(cql_clients "^e2e_(cql|full_disk|production)")
 coterie_client_packages(cassandra "^e2e_cql_peer")
 coterie_client_packages(file_clients "^e2e_(files|production|s3)")
-coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|tls)|console|production)")
+coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|permissions|rules|tls)|console|production)")
 
 # `make test-peers`: the tests that start programs from conda-forge. Only these need micromamba.
 coterie_script_test(mesh_peers_packages redis_software/packages.py LABEL peers
