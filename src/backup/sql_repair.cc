@@ -120,9 +120,13 @@ class SqlRepair {
 
 void MarkForSqlRepair(BackedUpKeyspace& saved) { saved.declared.Set(kRepairMark, true); }
 
+bool NeedsSqlRepair(const BackedUpKeyspace& saved) {
+  return saved.declared[std::string_view(kRepairMark)].Bool();
+}
+
 bool RepairSalvagedSql(const ClusterChoice& cluster, const BackedUpKeyspace& from,
                        const std::string& name) {
-  return !from.declared[std::string_view(kRepairMark)].Bool() || SqlRepair(cluster, name).Run();
+  return !NeedsSqlRepair(from) || SqlRepair(cluster, name).Run();
 }
 
 }  // namespace coterie::cli

@@ -11,6 +11,7 @@ namespace coterie::cli {
 
 /// Records in the manifest that a restore must call RepairSalvagedSql.
 void MarkForSqlRepair(BackedUpKeyspace& saved);
+bool NeedsSqlRepair(const BackedUpKeyspace& saved);
 
 /// If `from` is marked, rebuilds the secondary indexes of the restored database `name`, checks its
 /// foreign keys, and prints each problem to standard error. A violated unique index becomes an
