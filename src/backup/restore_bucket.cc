@@ -87,7 +87,7 @@ class BucketRestore {
     };
     COT_TRY(VisitRecords(backup_, from_, take));
     if (bucket_.name().empty()) {
-      return Fail(ErrorCode::kNotFound,
+      return Fail(ErrorCode::kInvalidArgument,
                   fmt::format("The backup has no bucket '{}'. Buckets: {}.", old_name_,
                               buckets.empty() ? "none" : Listed(buckets)));
     }
@@ -105,7 +105,7 @@ class BucketRestore {
     if (name_ != old_name_) COT_TRY(RenameInPolicy(bucket_, name_));
     return VisitObjects([this](std::string_view, const files::Object& object) {
       for (const files::Blob& blob : object.blobs()) {
-        if (!blob.id().empty()) blobs_.insert(blob.id());
+        if (!blob.id().empty()) ++blobs_[blob.id()].uses;
       }
       return Ok();
     });
@@ -140,7 +140,8 @@ class BucketRestore {
       COT_TRY(target.WriteIf(batch));
       return Ok();
     });
-    for (const std::string& blob : blobs_) {
+    for (const auto& [blob, use] : blobs_) {
+      if (use.taken > 0) continue;
       ConditionalWrite write;
       write.expected.push_back({GarbageRow(blob), garbage_});
       write.writes.push_back({GarbageRow(blob), files::Garbage().SerializeAsString()});
@@ -153,6 +154,11 @@ class BucketRestore {
   struct Directory {
     std::string key;
     files::Object object;
+  };
+  struct BlobUse {
+    std::uint64_t uses = 0;   ///< with more than one, each has a reference
+    std::uint64_t taken = 0;  ///< how many of them are written, or in the current batch
+    std::uint64_t batch = 0;  ///< that has the first
   };
 
   static std::string TreePrefix(const std::string& bucket) {
@@ -205,7 +211,7 @@ class BucketRestore {
       if (!applied) return NameIsTaken();
       return Ok();
     });
-    for (const std::string& blob : blobs_) COT_TRY(batcher.Put(GarbageRow(blob), garbage_));
+    for (const auto& [blob, use] : blobs_) COT_TRY(batcher.Put(GarbageRow(blob), garbage_));
     const auto copy = [&](const storage::BackupRecord& record, const BlockPlace&) -> Result<bool> {
       COT_ASSIGN(const BackupRow row, ParseBackupRow(record.bytes));
       for (const auto table :
@@ -214,8 +220,15 @@ class BucketRestore {
         const std::string_view rest = files::RestOf(row.key);
         const std::string_view blob = rest.substr(0, files::kIdBytes);
         if (!blobs_.contains(blob)) break;
+        std::string value(row.value);
+        if (table == files::Table::kChunks) {
+          COT_ASSIGN(files::Chunk chunk, ParseFileRow<files::Chunk>(value));
+          chunk.clear_buckets();
+          chunk.add_buckets(name_);
+          value = chunk.SerializeAsString();
+        }
         COT_TRY(batcher.Put(files::RowKey(table, NewId(blob)).append(rest.substr(blob.size())),
-                            std::string(row.value)));
+                            std::move(value)));
       }
       return true;
     };
@@ -269,7 +282,29 @@ class BucketRestore {
     }
   }
 
-  ConditionalWrite WriteOf(std::string_view old_key, files::Object object) const {
+  /// Objects of this bucket that shared a blob still do. Those of other buckets keep the old one.
+  void TakeBlob(files::Blob& blob, ConditionalWrite& write) {
+    BlobUse& use = blobs_[blob.id()];
+    if (use.taken == 0) {
+      use.batch = batches_;
+      write.expected.push_back({GarbageRow(blob.id()), garbage_});
+      write.writes.push_back({GarbageRow(blob.id()), std::nullopt});
+    }
+    blob.set_id(NewId(blob.id()));
+    blob.clear_reference();
+    if (use.batch != batches_) {
+      // A client may have deleted the first object, and the blob with it.
+      blob.set_reference(files::MakeReference(name_, 0));
+      write.expected.push_back({files::ReferenceKey(files::Table::kReferences, blob), name_});
+    }
+    if (use.uses > 1) {
+      blob.set_reference(files::MakeReference(name_, use.taken));
+      write.writes.push_back({files::ReferenceKey(files::Table::kReferences, blob), name_});
+    }
+    ++use.taken;
+  }
+
+  ConditionalWrite WriteOf(std::string_view old_key, files::Object object) {
     const bool in_tree = old_key.starts_with(TreePrefix(old_name_));
     const std::string_view rest = files::RestOf(old_key).substr(old_name_.size());
     std::string key = std::string(old_key.substr(0, 2)) + name_;
@@ -278,10 +313,7 @@ class BucketRestore {
     if (!object.directory().empty()) object.set_directory(NewId(object.directory()));
     ConditionalWrite write;
     for (files::Blob& blob : *object.mutable_blobs()) {
-      if (blob.id().empty()) continue;
-      write.expected.push_back({GarbageRow(blob.id()), garbage_});
-      write.writes.push_back({GarbageRow(blob.id()), std::nullopt});
-      blob.set_id(NewId(blob.id()));
+      if (!blob.id().empty()) TakeBlob(blob, write);
     }
     write.expected.push_back({key, std::nullopt});
     write.writes.push_back({key, object.SerializeAsString()});
@@ -290,6 +322,7 @@ class BucketRestore {
 
   Status WriteObjects(RestoreTarget& target) {
     WriteBatcher batcher([&](const ConditionalWrite& batch) {
+      ++batches_;
       return WriteInBucket(target, [&batch]() -> Result<ConditionalWrite> { return batch; });
     });
     // Parents come first, so that removing an unfinished bucket finds every row.
@@ -327,9 +360,10 @@ class BucketRestore {
   std::vector<BlockPlace> blocks_;      // with rows of objects
   std::set<std::string> reachable_;     // IDs of directories
   std::vector<Directory> directories_;  // each after its parent
-  std::set<std::string, std::less<>> blobs_;
+  std::map<std::string, BlobUse, std::less<>> blobs_;
 
   std::string row_;  // of the new bucket
+  std::uint64_t batches_ = 0;
   std::uint64_t objects_ = 0;
   std::uint64_t bytes_ = 0;
 };

@@ -200,7 +200,7 @@ Result<std::string> RestoreCqlTable(const RestoreSpec& spec, AdminSession& sessi
     std::vector<std::string> names;
     names.reserve(source.tables.size());
     for (const auto& [each, table] : source.tables) names.push_back(each);
-    return Fail(ErrorCode::kNotFound,
+    return Fail(ErrorCode::kInvalidArgument,
                 fmt::format("The backup of '{}' has no table '{}'. Tables: {}.", from.name,
                             spec.table, names.empty() ? "none" : Listed(names)));
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "backup/selective_restore.h"
+#include "backup/sql_repair.h"
 #include "backup/sql_table_plan.h"
 #include "base/coding.h"
 #include "runtime/real/real_world.h"
@@ -82,7 +83,7 @@ Result<SqlTableRequest> FindSqlTable(const RestoreSpec& spec, OpenBackup& backup
   COT_ASSIGN(request.source, rows.Parse());
   request.table = request.source->Find(request.source->SchemaOf(wanted.first), wanted.second);
   if (request.table == nullptr || request.table->is_system()) {
-    return Fail(ErrorCode::kNotFound,
+    return Fail(ErrorCode::kInvalidArgument,
                 fmt::format("The backup of '{}' has no table {}.{}.", from.name,
                             sql::Quoted(wanted.first), sql::Quoted(wanted.second)));
   }
@@ -221,6 +222,11 @@ class SqlTableRestore {
 Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& session,
                                     OpenBackup& backup, const BackedUpKeyspace& from,
                                     const std::string& name) {
+  if (NeedsSqlRepair(from)) {
+    return Fail(ErrorCode::kInvalidArgument,
+                "The database was saved by `coterie recover`, so its indexes may differ from its "
+                "rows. Restore the whole keyspace, which rebuilds them.");
+  }
   COT_ASSIGN(SqlTableRequest request, FindSqlTable(spec, backup, from, name));
   request.identity = session.world().random().Next();
   COT_ASSIGN(Json declared, FindOrCreateKeyspace(spec, backup, from));

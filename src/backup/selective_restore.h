@@ -16,8 +16,8 @@
 // Everything here blocks.
 namespace coterie::cli {
 
-// As RestoreSelected. Errors: kNotFound: the backup has no such bucket or table; kNotEmpty: the
-// name is taken; kInvalidArgument: it would not work in this cluster; those of the cluster.
+// As RestoreSelected. Errors: kNotEmpty: the name is taken; kInvalidArgument: the backup has no
+// such bucket or table, or it would not work in this cluster; those of the cluster.
 Result<std::string> RestoreBucket(const RestoreSpec& spec, AdminSession& session,
                                   OpenBackup& backup, const BackedUpKeyspace& from,
                                   const std::string& name);
