@@ -43,9 +43,9 @@ coterie_client_packages(postgres_software "^e2e_postgres_software")
 coterie_client_packages(kafka_clients "^e2e_(kafka|sqs|defaults)")
 coterie_client_packages(s3_server "^e2e_backup_s3")
 coterie_client_packages(kurrent_clients "^e2e_(events|production)")
-coterie_client_packages(cql_clients "^e2e_(cql|full_disk|production)")
+coterie_client_packages(cql_clients "^e2e_(backup_live|cql|full_disk|production)")
 coterie_client_packages(cassandra "^e2e_cql_peer")
-coterie_client_packages(file_clients "^e2e_(files|production|s3)")
+coterie_client_packages(file_clients "^e2e_(backup_live|files|production|s3)")
 coterie_client_packages(mesh_clients "^e2e_(mesh_(envoy|grpc|tls)|console|production)")
 
 # `make test-peers`: the tests that start programs from conda-forge. Only these need micromamba.
