@@ -279,29 +279,29 @@ def has_records(demo, stream):
 def background_work_waits_for_a_restore():
     keyspaces = ("main", "postgres", "coterie-files", "coterie-mesh", "logs")
     with DemoCluster(nodes=1, environment=QUICK_FILES, options=["--production-defaults"]) as demo, contextlib.ExitStack() as restores:
-        s3, backup = connect(demo), demo.path / "backup"
+        s3, backup, padding = connect(demo), demo.path / "backup", noise(2500).hex()
         does(demo, "fs", "mb", "files")
-        s3.put_object(Bucket="files", Key="old", Body=noise(70_000))
-        s3.put_object(Bucket="files", Key="kept", Body=noise(70_001))
-        sql("CREATE TABLE doomed AS SELECT generate_series(1, 50) AS n")
-        demo.done("put", "key", "value")
-        claim(send(demo, "PUT", "/v1/kv/key", b"value", port=8500)[0] == 200, "the registry has a key")
-        does(demo, "stream", "create", "witness", "--set", "retention.ms=1")
+        s3.put_object(Bucket="files", Key="old", Body=b"old")
+        s3.put_object(Bucket="files", Key="kept", Body=noise(70_000))
+        sql("CREATE TABLE doomed AS SELECT generate_series(1, 50) AS n, repeat('x', 100) AS padding")
+        demo.done("put", "key", padding)
+        claim(send(demo, "PUT", "/v1/kv/key", padding, port=8500)[0] == 200, "the registry has a key")
         does(demo, "keyspace", "create", "logs", "--model", "stream", "--replicas", 1)
         does(demo, "stream", "create", "log", "--keyspace", "logs")
-        does(demo, "stream", "produce", "log", "entry")
+        does(demo, "stream", "produce", "log", padding)
         does(demo, "backup", "create", backup, "--keyspace", ",".join(keyspaces))
         does(demo, "demo", "--stop")
         demo.directory = demo.path / "second"
         does(demo, "demo", "--detach", "--nodes", 1, "--dir", demo.directory, "--first-address", HOST, "--production-defaults")
         does(demo, "stream", "create", "witness", "--set", "retention.ms=1")
 
-        # Each keyspace is one block, after which its command sleeps, before the comparison.
+        # Each keyspace has 5 to 128 KiB, which is one block. Its command then sleeps for a second a byte, before the comparison.
         for name in keyspaces:
             restores.enter_context(restoring(demo, backup, "--keyspace", name))
         log = demo.directory / "n1.log"
         wait_for("all are paused", lambda: all(f"{name}: background work is paused" in log.read_text() for name in keyspaces))
-        wait_for("the files are back", lambda: code_of(read, s3, "files", "old") is None)
+        wait_for("the files are back", lambda: code_of(read, s3, "files", "kept") is None and code_of(read, s3, "files", "old") is None)
+        wait_for("the keys are back", lambda: demo.get("key"))
         wait_for("the table is back", lambda: psql("DROP TABLE doomed").code == 0)
         wait_for("the stream is back", lambda: demo.coterie("stream", "consume", "log").out.strip())
         rule = {"Status": "Enabled", "Filter": {"Prefix": "old"}, "Expiration": {"Date": datetime.datetime(2020, 1, 1)}}
