@@ -203,9 +203,11 @@ Status CopyCut(const BackupCopy& copy, const Place& place, BackupWriter* to, std
     while (const auto record = storage::NextRecord(records)) {
       part.digest.Add(*record);
       if (copy.records != nullptr) copy.records->emplace_back(record->bytes);
-      if (audit == nullptr) continue;
+      if (keyspace.name != keyspace::kFilesKeyspace) continue;
       std::string_view value = record->bytes;
-      if (const auto key = GetLengthPrefixed(value)) audit->Add(*key, value);
+      const std::string_view key = GetLengthPrefixed(value).value_or("");
+      if (IsReferenceRow(key)) MarkSharedBlobs(keyspace.declared);
+      if (audit != nullptr) audit->Add(key, value);
     }
     part.bytes += bytes.size();
     if (to != nullptr) COT_TRY(to->Write(bytes));

@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <utility>
 
+#include "backup/object_audit.h"
 #include "backup/place.h"
 #include "base/coding.h"
 #include "client/hex.h"
@@ -18,8 +20,8 @@ namespace {
 
 constexpr int kFirstFormat = 1;  // blocks as nodes give them, one after another
 constexpr int kFormat = 2;       // frames (frame.h)
-/// The same with unreadable keyspaces. Older releases would restore the rest without a word, so
-/// they must refuse it.
+/// The same with unreadable keyspaces or shared blobs. Older releases would restore it wrongly
+/// without a word, so they must refuse it.
 constexpr int kFormatWithUnreadable = 3;
 constexpr std::string_view kManifest = "/manifest.json";
 // The last member: CRC32C of all before it.
@@ -64,7 +66,9 @@ BackupPart PartOf(const Json& item) {
 }
 
 int FormatOf(const BackupManifest& manifest) {
-  return manifest.unreadable.empty() ? kFormat : kFormatWithUnreadable;
+  const bool shares =
+      std::ranges::any_of(manifest.keyspaces, HasSharedBlobs, &BackedUpKeyspace::declared);
+  return manifest.unreadable.empty() && !shares ? kFormat : kFormatWithUnreadable;
 }
 
 Json ToJson(const BackupManifest& manifest) {

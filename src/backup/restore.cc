@@ -9,7 +9,9 @@
 #include <utility>
 
 #include "backup/copy.h"
+#include "backup/object_audit.h"
 #include "backup/selective_restore.h"
+#include "base/feature.h"
 #include "client/keyspace_view.h"
 #include "client/process.h"
 #include "keyspace/files.h"
@@ -136,6 +138,20 @@ Result<bool> Prepare(const RestoreSpec& spec, const BackupCopy& copy, OpenBackup
   return true;
 }
 
+/// It waits briefly, since the nodes of a new cluster have yet to report their versions.
+Status AwaitSharedBlobs(const RestoreSpec& spec) {
+  for (const Instant give_up = MonotonicNow() + 5s;; SleepFor(200ms)) {
+    COT_ASSIGN(const Json status,
+               AskCluster(spec.cluster, {.method = "GET", .path = "/status"}, kChangePatience));
+    const auto version = static_cast<std::uint32_t>(status["active_version"].Int());
+    if (HasFeature(version, Feature::kSharedBlobs)) return Ok();
+    if (MonotonicNow() < give_up) continue;
+    return Fail(ErrorCode::kUnimplemented,
+                "The backup has objects that share their bytes, which needs cluster version 11; "
+                "upgrade all nodes.");
+  }
+}
+
 std::function<void(const BackedUpKeyspace&)> KeepPaused(BackgroundPause& pause,
                                                         const std::string& name,
                                                         std::string_view doing) {
@@ -198,6 +214,7 @@ Result<std::string> RestoreKeyspace(const RestoreSpec& spec, AdminSession& sessi
   const bool keeps_number =
       before && (spec.replace || (RedisDatabaseOf(*before) != keyspace::kNoRedisDatabase &&
                                   name != keyspace::kRedisKeyspace));
+  if (HasSharedBlobs(from.declared)) COT_TRY(AwaitSharedBlobs(spec));
   COT_ASSIGN(const bool empty, Prepare(spec, copy, backup, from, name));
   // A keyspace that may be in use is paused only once it has accepted a block.
   if (empty) COT_TRY(spec.pause.Add(name));

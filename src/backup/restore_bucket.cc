@@ -105,7 +105,7 @@ class BucketRestore {
     if (name_ != old_name_) COT_TRY(RenameInPolicy(bucket_, name_));
     return VisitObjects([this](std::string_view, const files::Object& object) {
       for (const files::Blob& blob : object.blobs()) {
-        if (!blob.id().empty()) blobs_.insert(blob.id());
+        if (!blob.id().empty() && !blobs_.insert(blob.id()).second) shared_.emplace(blob.id(), 0);
       }
       return Ok();
     });
@@ -269,7 +269,28 @@ class BucketRestore {
     }
   }
 
-  ConditionalWrite WriteOf(std::string_view old_key, files::Object object) const {
+  /// The first object of a blob takes it off the garbage list. Later ones add their references only
+  /// while the first one's exists, since a client may have deleted that object.
+  void TakeBlob(files::Blob& blob, ConditionalWrite& write) {
+    const std::string old = blob.id();
+    blob.set_id(NewId(old));
+    blob.clear_reference();
+    const auto shared = shared_.find(old);
+    const std::uint64_t number = shared == shared_.end() ? 0 : shared->second++;
+    if (number == 0) {
+      write.expected.push_back({GarbageRow(old), garbage_});
+      write.writes.push_back({GarbageRow(old), std::nullopt});
+    }
+    if (shared == shared_.end()) return;
+    blob.set_reference(files::MakeReference(name_, 0));
+    if (number == 0) unsent_.insert(old);
+    if (!unsent_.contains(old))
+      write.expected.push_back({files::ReferenceKey(files::Table::kReferences, blob), name_});
+    blob.set_reference(files::MakeReference(name_, number));
+    write.writes.push_back({files::ReferenceKey(files::Table::kReferences, blob), name_});
+  }
+
+  ConditionalWrite WriteOf(std::string_view old_key, files::Object object) {
     const bool in_tree = old_key.starts_with(TreePrefix(old_name_));
     const std::string_view rest = files::RestOf(old_key).substr(old_name_.size());
     std::string key = std::string(old_key.substr(0, 2)) + name_;
@@ -278,10 +299,7 @@ class BucketRestore {
     if (!object.directory().empty()) object.set_directory(NewId(object.directory()));
     ConditionalWrite write;
     for (files::Blob& blob : *object.mutable_blobs()) {
-      if (blob.id().empty()) continue;
-      write.expected.push_back({GarbageRow(blob.id()), garbage_});
-      write.writes.push_back({GarbageRow(blob.id()), std::nullopt});
-      blob.set_id(NewId(blob.id()));
+      if (!blob.id().empty()) TakeBlob(blob, write);
     }
     write.expected.push_back({key, std::nullopt});
     write.writes.push_back({key, object.SerializeAsString()});
@@ -290,6 +308,7 @@ class BucketRestore {
 
   Status WriteObjects(RestoreTarget& target) {
     WriteBatcher batcher([&](const ConditionalWrite& batch) {
+      unsent_.clear();
       return WriteInBucket(target, [&batch]() -> Result<ConditionalWrite> { return batch; });
     });
     // Parents come first, so that removing an unfinished bucket finds every row.
@@ -328,6 +347,8 @@ class BucketRestore {
   std::set<std::string> reachable_;     // IDs of directories
   std::vector<Directory> directories_;  // each after its parent
   std::set<std::string, std::less<>> blobs_;
+  std::map<std::string, std::uint64_t> shared_;  // of these: the references written so far
+  std::set<std::string> unsent_;  // shared blobs whose first reference is in the current batch
 
   std::string row_;  // of the new bucket
   std::uint64_t objects_ = 0;

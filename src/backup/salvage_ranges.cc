@@ -131,6 +131,7 @@ class FileSalvage {
     COT_TRY(ranges_.Scan(PrefixEnd(cells), "", save));
     return audit_.Warnings();
   }
+  bool has_shared_blobs() const { return references_ > 0; }
 
  private:
   Status NoteBlobs(const std::string& key, const std::string& value) {
@@ -340,7 +341,9 @@ Result<BackedUpKeyspace> SalvageRanges(AdminSession& session, const SalvagePlan&
   COT_TRY(writer.Begin());
   SalvagedCatalog found;
   if (saved.name == keyspace::kFilesKeyspace) {
-    COT_ASSIGN(saved.warnings, FileSalvage(session, plan.survivors, ranges, writer).Run());
+    FileSalvage salvage(session, plan.survivors, ranges, writer);
+    COT_ASSIGN(saved.warnings, salvage.Run());
+    if (salvage.has_shared_blobs()) MarkSharedBlobs(saved.declared);
     saved.partial = !saved.warnings.empty();
   } else {
     COT_TRY(SaveRowsAndCatalog(ranges, writer, found));
