@@ -57,6 +57,17 @@ def too_much_damage_is_an_error(demo):
     wait_for("its file is collected", lambda: not path.exists())
 
 
+def one_code_becomes_another(demo):
+    s3 = connect(demo)
+    does(demo, "fs", "mb", "recoded", "--redundancy", "xor-2-1")
+    s3.put_object(Bucket="recoded", Key="k", Body=DATA)
+    does(demo, "fs", "alter", "recoded", "--redundancy", "rs-3-2")
+    (data,) = demo.coterie("status", "--wait", "healthy", "--timeout", "5m", "--output", "json", timeout=320).json()["data"]
+    claim(data["can_lose"] == 2 and read(s3, "recoded", "k") == DATA, "a healthy cluster has converted the object", data)
+    said = does(demo, "fs", "explain", "recoded")
+    claim("survives the loss of 2 nodes" in said and "with 5 replicas" in said, "the metadata is as strong as the bucket", said)
+
+
 def a_backup_goes_into_a_second_cluster(demo):
     with DemoCluster(nodes=1, first_address=f"{NETWORK}.101") as second:
         does(second, "fs", "mb", "backups")
@@ -91,6 +102,7 @@ if __name__ == "__main__":
     main(
         flipped_bytes_are_not_served_and_are_repaired,
         too_much_damage_is_an_error,
+        one_code_becomes_another,
         a_backup_goes_into_a_second_cluster,
         uploads_survive_a_killed_node,
         cluster=DemoCluster(nodes=5, environment={"COTERIE_CHUNK_REPAIR_DELAY": "5s", "COTERIE_CHUNK_DELETE_DELAY": "1s"}),

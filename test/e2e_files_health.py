@@ -107,9 +107,13 @@ def stored_objects_follow_their_bucket():
         fill(demo, "xor-2-1", 2)
         await_census(demo, total=5, can_lose=0)
         does(demo, "fs", "alter", "replicas-1", "--redundancy", "replicas-3")
-        await_census(demo, degraded=0, can_lose=1)
-        does(demo, "fs", "alter", "xor-2-1", "--redundancy", "replicas-3")
-        await_census(demo, pending=["2 chunks of bucket xor-2-1 keep a lower redundancy until they are written again"])
+        claim(await_healthy(demo)["can_lose"] == 1, "the cluster is healthy only once the objects have their copies")
+        does(demo, "fault", "kill", "n3")
+        does(demo, "fs", "alter", "replicas-1", "--redundancy", "xor-2-1")
+        blocked = "chunks of bucket replicas-1 cannot be converted yet: it needs 3 nodes that are up and have free disk space"
+        await_census(demo, pending=["3 chunks of bucket replicas-1 are being converted to xor-2-1", blocked])
+        does(demo, "fault", "restart", "n3")
+        await_census(demo, pending=[], degraded=0)
         shutil.rmtree(demo.directory / "n1/chunks")
         claim(readable(demo, "replicas-1", 3), "the objects survive the loss of the disk that they were written to")
 
