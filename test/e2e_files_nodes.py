@@ -105,8 +105,9 @@ def a_drain_ends_what_is_in_flight():
             s3.delete_object(Bucket=bucket, Key="deleted")
         upload = s3.create_multipart_upload(**at)["UploadId"]
         part = s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=noise(MIB))["ETag"]
+        before = set(fragments(demo.directory / "n4"))
         ended, spared = SlowUpload(demo, "n4", "/replicas-1/ended"), SlowUpload(demo, "n1", "/replicas-4/spared")
-        wait_for("both uploads write to n4", lambda: len(fragments(demo.directory / "n4")) == 5)
+        wait_for("both uploads write to n4", lambda: len(set(fragments(demo.directory / "n4")) - before) >= 2)
 
         def drained():
             for one in (spared, ended):

@@ -146,28 +146,27 @@ def restored_copies_stay_shared(demo):
     does(demo, "backup", "restore", demo.path / "backup")
     does(demo, "backup", "restore", demo.path / "backup", "--bucket", "saved", "--as", "alone")
     await_fragments(demo, 3 + 3)
-    restored = fragments(demo)
     for bucket in ("saved", "alone"):
         for key in "ab":
             s3.delete_object(Bucket=bucket, Key=key)
     # After a backup no file is collected for some minutes, but the count of chunks shows what will be.
-    s3.put_object(Bucket="saved", Key="canary", Body=DATA)
+    s3.put_object(Bucket="saved", Key="canary", Body=DATA * 2)
+    canary = {path for path in fragments(demo) if path.stat().st_size > 2 * MIB}
     s3.copy_object(Bucket="saved", Key="canary", CopySource="saved/canary", MetadataDirective="REPLACE")
     await_chunks(demo, 3)
     s3.delete_object(Bucket="saved", Key="canary")
     await_chunks(demo, 2)
     for bucket in ("saved", "alone"):
         does(demo, "fs", "alter", bucket, "--redundancy", "replicas-1")
-    wait_for("restored chunks are converted too", lambda: len(restored & fragments(demo)) == 1 + 1)
+    wait_for("restored chunks are converted too", lambda: len(fragments(demo) - canary) == 1 + 1)
     claim(read(s3, "saved", "c") == read(s3, "alone", "c") == DATA, "the last copies keep their bytes")
 
 
 def a_download_outlives_its_fragments(demo):
     data = noise(40 * MIB + 3)
     does(demo, "fs", "mb", "large", "--redundancy", "replicas-1")
-    before = fragments(demo)
     claim(send(demo, "PUT", "/large/k", data, node="n3")[0] == 200, "the object is stored")
-    (old,) = fragments(demo) - before
+    (old,) = wait_for("its file is found", lambda: [path for path in fragments(demo) if path.stat().st_size > len(data)])
     connection = http.client.HTTPConnection(demo.nodes["n1"]["address"], 9000, timeout=120)
     connection.request("GET", "/large/k", headers={"Range": f"bytes={MIB // 2 + 1}-"})
     response, received = connection.getresponse(), []
