@@ -116,6 +116,12 @@ def members(name, added, maybe_added, removed, maybe_removed, final):
     return violations
 
 
+def removals(removed, sightings):
+    """Of keys that are written once. removed: {key: when its removal was acknowledged}; sightings: [(start of a read, key, who)]."""
+    return [f"{key}: {who} saw it at {start:.6f}, after its removal was acknowledged at {removed[key]:.6f}"
+            for start, key, who in sightings if start > removed.get(key, INFINITY)]
+
+
 LATE_SECONDS = 2  # a write that was given up is made within so long after it was begun, or never
 
 
@@ -250,7 +256,7 @@ def path_to(came, each):
     return path[::-1]
 
 
-# A lock of a transaction that committed: from the answer that granted it until COMMIT was sent.
+# From the answer that granted a lock until its holder gave it up. Of a transaction, only one that committed: until COMMIT was sent.
 Hold = namedtuple("Hold", "start end key who")
 
 
@@ -260,7 +266,7 @@ def exclusion(holds):
     for hold in sorted(holds):
         before = latest.get(hold.key)
         if before and hold.start < before.end:
-            violations.append(f"{before.who} and {hold.who} both held {hold.key} at {hold.start:.6f}, and both committed")
+            violations.append(f"{before.who} and {hold.who} both held {hold.key} at {hold.start:.6f}")
         if not before or hold.end > before.end:
             latest[hold.key] = hold
     return violations
@@ -283,12 +289,14 @@ def self_test():
             [op(0, 1, "set", "a"), op(2, 4, "getdel", None, "a"), op(2, 4, "getdel", None, "a")],  # taken twice
             [op(0, 1, "set", "1"), op(2, 9, "cas", ("1", "2")), op(2, 9, "cas", ("1", "3"))],  # a lost update
             [op(0, 1, "set", "a"), op(2, 3, "get", None, None)],  # lost
+            [op(0, 1, "set", "a"), op(2, 3, "set", None), op(4, 5, "get", None, "a")],  # a copy undid a deletion
             [op(0, INFINITY, "set", "a"), op(1, 2, "get", None, "a"), op(3, 4, "get", None, None)]):
         assert linearizable(bad) not in (None, "undecided"), bad
     assert not counter("c", 5, [2], 7) and counter("c", 5, [2], 8) and counter("c", 5, [2], 4)
     assert not members("s", {"a", "b"}, {"c"}, {"b"}, set(), {"a"})
     assert members("s", {"a"}, set(), set(), set(), set()) and members("s", {"a"}, set(), {"a"}, set(), {"a"})
     assert members("s", set(), set(), set(), set(), {"z"})
+    assert not removals({"a": 2}, [(1, "a", "r"), (3, "b", "r")]) and removals({"a": 2}, [(3, "a", "r")])
     assert not single_writer("k", [(1, 1), (2, 2)], [(1.5, 1, "r"), (3, 2, "r"), (0, None, "r")])
     assert single_writer("k", [(1, 1), (2, 2)], [(3, 1, "r")])
     assert not single_writer("k", [(1, 1), (3, 3)], [(4, 2, "r"), (0, 2, "r")], {1: 1, 2: 2, 3: 3}, unknown={2})

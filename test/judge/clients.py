@@ -1,6 +1,7 @@
 """Clients of the judge, made of nothing that the product is made of: RESP over a socket, and etcd's gRPC with
 messages encoded by hand. Each operation ends in one of three ways: an answer, NotApplied, or Unknown."""
 
+import http.client
 import os
 import socket
 import threading
@@ -119,6 +120,22 @@ class Redis:
         if first:
             raise first
         return replies
+
+
+def http_call(host, port, method, path, body, headers, expected, timeout=None):
+    """(status, body, headers) of one request on a connection of its own. A status that is not expected is an unknown outcome."""
+    connection = http.client.HTTPConnection(host, port, timeout=timeout or TIMEOUT_SECONDS)
+    try:
+        connection.request(method, path, body, headers or {})
+        response = connection.getresponse()
+        answer = response.read()
+    except (OSError, http.client.HTTPException) as error:
+        raise (NotApplied if isinstance(error, ConnectionRefusedError) else Unknown)(repr(error)) from error
+    finally:
+        connection.close()
+    if response.status not in expected:
+        raise Unknown(f"{method} {path}: {response.status} {answer[:300]}")
+    return response.status, answer, response.headers
 
 
 class Sql:

@@ -13,6 +13,7 @@ import damage
 from demo_cluster import wait_for
 
 KINDS = ("kill", "kill all", "pause", "partition", "cut", "delay", "clock", "full", "damage", "nothing", "jump", "shards")
+ISOLATION_SECONDS = 35  # of the fault `isolate`, which only long runs have: longer than a Consul session and its lock-delay
 BORDERS = ("\x01t", "\x01u")  # in SQL's keyspace, before all rows
 REFUSALS = ("COT-2004", "COT-2005", "COT-2001")  # what a node with damaged files ends with
 START_SECONDS = 90
@@ -116,6 +117,10 @@ class Faults(threading.Thread):
         elif kind == "partition":
             self.fault("partition", victim)
             self.last()
+            self.fault("heal")
+        elif kind == "isolate":
+            self.fault("partition", victim)
+            time.sleep(ISOLATION_SECONDS)
             self.fault("heal")
         elif kind in ("cut", "delay"):
             self.fault(kind, victim, other, *(["80ms"] if kind == "delay" else []))

@@ -20,6 +20,10 @@ one trouble after another comes and goes; then the cluster is healed, the last s
   row-locks     SQL, read committed: no two transactions that held a row FOR UPDATE at the same time both commit
   foreign-keys  SQL, every isolation level: children are inserted while their parents are deleted; none is left an orphan
   backups       SQL: a backup taken during transfers between accounts restores, and holds each transfer whole or not at all
+  deletes       crdt and lww, R=W=2: a key that is written at one node and then removed at another is never seen again
+  copies        S3: a copy of an object onto itself never undoes an acknowledged PUT or DELETE
+  consul-locks  Consul: nobody acquires a lock within the TTL and the lock-delay of its holder's last renewal
+  consul-leaders  Consul: a holder's blocking query ends before another client acquires the lock
 
 Prints a JSON line for each class and exits with 8 if any was violated. It tests its checkers first."""
 
@@ -41,10 +45,11 @@ from checkers import INFINITY, Op
 from clients import Etcd, NotApplied, Redis, Sql, Unknown, grpc, psycopg2
 from demo_cluster import DemoCluster, small_disks, wait_for
 from faults import KINDS, Clocks, Faults
+from overlap_workloads import CRDT, LWW, ConsulLeaders, ConsulLocks, Copies, Deletes
 from sql_workloads import Backups, ForeignKeys, RowLocks
 from workload import Class, retry
 
-CART, MAIN, LOCK, LWW = 0, 1, 2, 5
+CART, MAIN, LOCK = 0, 1, 2
 ROUND_SECONDS = 9
 DISK_MEBIBYTES = 1024  # of each of the first nodes, where disks are filled
 LEASE_TTL = 3
@@ -380,7 +385,7 @@ class Sessions(Class):
 
     def judge(self):
         # What one replica alone had acknowledged (W = 1) may be out of reach with it: counted, and no violation.
-        lasts = {"kill": 10, "pause": 10, "partition": 10, "cut": 10, "damage": 90}  # seconds
+        lasts = {"kill": 10, "pause": 10, "partition": 10, "cut": 10, "isolate": 45, "damage": 90}  # seconds
 
         def excused(at):
             return any(at - lasts.get(text.split()[0], 0) < when < at for when, text in self.troubles)
@@ -483,7 +488,8 @@ class Transactions(Class):
 CLASSES = {"registers": Registers, "locks": Locks, "conditionals": Conditionals, "quorums": Quorums,
            "convergent": Convergent, "collections": Collections, "watches": Watches, "leases": Leases,
            "sessions": Sessions, "expiry": Expiry, "transactions": Transactions,
-           "row-locks": RowLocks, "foreign-keys": ForeignKeys, "backups": Backups}
+           "row-locks": RowLocks, "foreign-keys": ForeignKeys, "backups": Backups,
+           "deletes": Deletes, "copies": Copies, "consul-locks": ConsulLocks, "consul-leaders": ConsulLeaders}
 NEED_GRPC = {"watches", "leases"}
 NEED_PSYCOPG = {"transactions", "row-locks", "foreign-keys", "backups"}
 
@@ -491,7 +497,7 @@ NEED_PSYCOPG = {"transactions", "row-locks", "foreign-keys", "backups"}
 def serves(demo):
     """Every node takes a write in every keyspace."""
     for name, node in sorted(demo.nodes.items()):
-        for database in (CART, MAIN, LOCK, LWW):
+        for database in (CART, MAIN, LOCK, LWW, CRDT):
             connection = Redis(node["address"], database)
             retry(lambda: connection.call("SET", f"j/serves/{name}", "1"))
             connection.close()
@@ -554,9 +560,10 @@ def main():
     parser.add_argument("--churn", action="store_true", help="in every third round a machine comes and goes")
     parser.add_argument("--leases", action="store_true", help="Raft keyspaces use leader leases in every second round")
     parser.add_argument("--only", type=lambda text: text.split(","), default=list(CLASSES))
-    parser.add_argument("--faults", type=lambda text: text.split(","), default=list(KINDS))
+    parser.add_argument("--faults", type=lambda text: text.split(","), help="default: all; `isolate` from 300 seconds on")
     parser.add_argument("--tell", action="store_true", help="say what is done to the cluster")
     options = parser.parse_args()
+    options.faults = options.faults or [*KINDS, *(["isolate"] if options.seconds >= 300 else [])]
     demo_cluster.end_after(int(options.seconds) + 900)
     checkers.self_test()
     if grpc is None:
@@ -576,9 +583,10 @@ def main():
                 DemoCluster(nodes=options.nodes, directory=directory, environment=environment) as demo:
             if disks is None:
                 demo_cluster.skip("full disks, since this user cannot mount a file system")
-            made = demo.coterie("keyspace", "create", "judged", "--replication", "leaderless", "--conflict", "lww",
-                                "--read", 2, "--write", 2, "--redis-database", LWW)
-            demo_cluster.claim(made.code == 0, "the judged keyspace is made", made)
+            for name, conflict, database in (("judged", "lww", LWW), ("merged", "crdt", CRDT)):
+                made = demo.coterie("keyspace", "create", name, "--replication", "leaderless", "--conflict", conflict,
+                                    "--read", 2, "--write", 2, "--redis-database", database)
+                demo_cluster.claim(made.code == 0, f"the keyspace {name} is made", made)
             serves(demo)
             started = time.monotonic()
             while rounds == 0 or time.monotonic() - started < options.seconds:
