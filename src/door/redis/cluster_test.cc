@@ -101,7 +101,8 @@ TEST_F(ListsElsewhere, AreWaitedFor) {
   Client one(world, NodeId(1)), two(world, NodeId(2));
   EXPECT_EQ(one.Ask("BLPOP k l 0"), "(none)");
   one.Run(100s);
-  EXPECT_LT(machine(1).door.stats().forwarded, 15u);
+  // For each key, a long poll and a read that checks the replica, about every 20 s.
+  EXPECT_LT(machine(1).door.stats().forwarded, 25u);
   EXPECT_EQ(two.Ask("RPUSH l x"), ":1");
   one.Run();
   EXPECT_EQ(one.Take(), "*[\"l\" \"x\" ]");

@@ -296,10 +296,7 @@ const char* const kOddLines[] = {
 void OrderedPeer::CompareWithRedis(std::uint64_t first, std::uint64_t last) {
   RedisServer redis;
   ASSERT_TRUE(redis.connected());
-  // --gtest_shuffle --gtest_random_seed=N: others.
-  const auto from =
-      1000 * static_cast<std::uint64_t>(testing::UnitTest::GetInstance()->random_seed());
-  for (std::uint64_t seed = from + first; seed <= from + last; ++seed) {
+  for (std::uint64_t seed = first; seed <= last; ++seed) {
     Generator generator(seed);
     std::vector<OwnedWords> queued;
     bool multi = false;
@@ -333,7 +330,10 @@ namespace {
 // Redis 7.0 and such a keyspace cannot be told apart by what they answer.
 TEST_P(OrderedPeer, AnswersAsRedisDoes) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
-  CompareWithRedis(1, 20 * static_cast<std::uint64_t>(Rounds()));
+  // --gtest_shuffle --gtest_random_seed=N: others.
+  const auto from =
+      1000 * static_cast<std::uint64_t>(testing::UnitTest::GetInstance()->random_seed());
+  CompareWithRedis(from + 1, from + 20 * static_cast<std::uint64_t>(Rounds()));
 }
 
 // Nor when small collections cross every page size and threshold.
@@ -341,7 +341,8 @@ TEST_P(OrderedPeer, AnswersAsRedisDoesWithTinyKnobs) {
   if (::access("/usr/bin/redis-server", X_OK) != 0) GTEST_SKIP() << "redis-server is not installed";
   for (knob_seed = 1; knob_seed <= 5 * static_cast<std::uint64_t>(Rounds()); ++knob_seed) {
     SCOPED_TRACE(fmt::format("knob seed {}", knob_seed));
-    CompareWithRedis(500 + knob_seed, 500 + knob_seed);
+    self = ConnectHere();  // without a MULTI or WATCH, like the new server
+    CompareWithRedis(knob_seed, knob_seed);
   }
   knob_seed = 0;
 }
