@@ -63,15 +63,17 @@ void MakeKeyspaces(Cluster& cluster) {
 /// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
 /// have ended, and of consumers, queues, backups, wide columns, files and proxies.
 constexpr Metric kOfWhatMayNotBe[] = {
-    Metric::kReactorMoves,    Metric::kCondition,           Metric::kTlsRefused,
-    Metric::kCertificateLeft, Metric::kQuotaUsed,           Metric::kSiteLeads,
-    Metric::kSiteBehind,      Metric::kBreakerOpen,         Metric::kCallsOut,
-    Metric::kSagasEnded,      Metric::kSagasStuck,          Metric::kViewBehind,
-    Metric::kViewChanges,     Metric::kConsumerLag,         Metric::kQueueMessages,
-    Metric::kBackupTime,      Metric::kCqlFutureTimestamps, Metric::kCqlHotPartition,
-    Metric::kMeshRequests,    Metric::kMeshErrors,          Metric::kMeshLatency,
-    Metric::kMeshProxies,     Metric::kCqlLargePartition,   Metric::kChunkFiles,
-    Metric::kChunkBytes,      Metric::kChunkEvents,         Metric::kChunksDegraded};
+    Metric::kReactorMoves,       Metric::kCondition,           Metric::kTlsRefused,
+    Metric::kCertificateLeft,    Metric::kQuotaUsed,           Metric::kSiteLeads,
+    Metric::kSiteBehind,         Metric::kBreakerOpen,         Metric::kCallsOut,
+    Metric::kSagasEnded,         Metric::kSagasStuck,          Metric::kViewBehind,
+    Metric::kViewChanges,        Metric::kConsumerLag,         Metric::kQueueMessages,
+    Metric::kBackupTime,         Metric::kCqlFutureTimestamps, Metric::kCqlHotPartition,
+    Metric::kMeshRequests,       Metric::kMeshErrors,          Metric::kMeshLatency,
+    Metric::kMeshProxies,        Metric::kCqlLargePartition,   Metric::kChunkFiles,
+    Metric::kChunkBytes,         Metric::kChunkEvents,         Metric::kChunksDegraded,
+    Metric::kKeyspaceDegraded,   Metric::kKeyspaceUnreadable,  Metric::kKeyspaceRepairBytes,
+    Metric::kChunkDiskFreeBytes, Metric::kChunkDiskSizeBytes,  Metric::kMeshDenied};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.
