@@ -67,14 +67,18 @@ class Pair:
     def tell_logs(self):
         self.demo.tell_logs()
 
-    def compare(self, text, ordered=True):
-        """Runs the statement on both, notes a difference, and returns whether PostgreSQL ran it without an error."""
+    def compare(self, text, ordered=True, lenient=False):
+        """Runs the statement on both, notes a difference, and returns whether PostgreSQL ran it without an error.
+
+        `lenient`: Coterie may run what PostgreSQL refuses."""
         ours, theirs = answer(self.ours, text), answer(self.theirs, text)
         for one in (ours, theirs):
             if not ordered and isinstance(one, tuple):
                 one[2].sort(key=repr)
         self.count += 1
-        if ours != theirs:
+        # PostgreSQL has an internal error for a few lists whose types lack a cast. Any refusal is right for those.
+        excused = theirs == "XX000" if isinstance(ours, str) else lenient and isinstance(theirs, str)
+        if ours != theirs and not excused:
             self.differences.append(f"{text}\n    Coterie:    {str(ours)[:300]}\n    PostgreSQL: {str(theirs)[:300]}")
         return isinstance(theirs, tuple)
 

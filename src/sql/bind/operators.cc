@@ -233,9 +233,11 @@ Oid Binder::SplitInList(const ExprPtr& left, Exprs* list, Exprs* together) {
   typed.insert(common_types_ ? typed.begin() : typed.end(), left);
   const Oid type = Common(typed, "IN").value_or(0);
   if (type == 0 || type == type_oid::kRecord || ArrayTypeOf(type) == 0) return 0;
+  const bool takes_type = TypeOf(*left) == type ||
+                          (left->kind == Kind::kParameter && TypeOf(*left) == type_oid::kUnknown);
   for (ExprPtr& one : std::exchange(*list, {})) {
     const bool joins = !common_types_ || (several && !UsesOwnRow(*one)) ||
-                       (TypeOf(*one) == type_oid::kUnknown && TypeOf(*left) == type) ||
+                       (TypeOf(*one) == type_oid::kUnknown && takes_type) ||
                        ComparesAlike(TypeOf(*left), TypeOf(*one), type);
     (joins ? together : list)->push_back(std::move(one));
   }

@@ -84,7 +84,11 @@ SqlResult<Binder::Ordering> Binder::BindOrder(const PgQuery__SelectStmt& select,
   out.on = !distinct.empty() && distinct[0] != nullptr &&
            distinct[0]->node_case != PG_QUERY__NODE__NODE__NOT_SET;
   const auto type_of = [&](int column) {
-    return TypeOf(*(*targets)[static_cast<std::size_t>(column)].value);
+    const Expr& value = *(*targets)[static_cast<std::size_t>(column)].value;
+    // A key needs its type now, so a set operation around this query cannot choose it.
+    if (value.kind == Expr::Kind::kParameter && TypeOf(value) == type_oid::kUnknown)
+      parameters_[static_cast<std::size_t>(value.place.slot)] = type_oid::kText;
+    return TypeOf(value);
   };
   if (out.on) {
     for (const Node* node : distinct) {

@@ -21,6 +21,30 @@ int CountRecursiveReferences(const SharedScope* scope) {
   return count;
 }
 
+/// A parameter without a type that is a column of `branch` gets the type of that column in the set
+/// operation. The plan passes its value on unchanged, so only `query`'s description changes.
+void SettleParameters(const PgQuery__SelectStmt& branch, const std::vector<Oid>& types,
+                      Query* query, std::vector<Oid>* parameters) {
+  const auto is_star = [](const Node* target) {
+    const Node* const value = target->res_target->val;
+    return value->node_case == COT_NODE(COLUMN_REF) &&
+           LastWord(COT_NODES(value->column_ref, fields)).empty();
+  };
+  const auto settle = [&](const Node* target, std::size_t column) {
+    const Node* const value = target->res_target->val;
+    Oid& type = query->columns[column].type;
+    if (value->node_case != COT_NODE(PARAM_REF) || type != type_oid::kUnknown) return;
+    Oid& settled = (*parameters)[static_cast<std::size_t>(value->param_ref->number) - 1];
+    if (settled == 0 || settled == type_oid::kUnknown) settled = types[column];
+    type = settled;
+  };
+  // A star stands for any number of columns, so they are counted from both ends.
+  const Nodes targets = COT_NODES(&branch, target_list);
+  for (std::size_t i = 0; i < targets.size() && !is_star(targets[i]); ++i) settle(targets[i], i);
+  for (std::size_t i = 1; i <= targets.size() && !is_star(targets[targets.size() - i]); ++i)
+    settle(targets[targets.size() - i], types.size() - i);
+}
+
 }  // namespace
 
 SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
@@ -113,6 +137,13 @@ SqlResult<Query> Binder::Combine(const PgQuery__SelectStmt& select, Query left, 
     return Refuse("42601", fmt::format("each {} query must have the same number of columns", word));
   }
   plan->all = select.all;
+  const auto settle_parameters = [&](const std::vector<Oid>& types) {
+    if (in_function_) return;
+    SettleParameters(*select.larg, types, &left, &parameters_);
+    SettleParameters(*select.rarg, types, &right, &parameters_);
+  };
+  // Some have got a type since their columns were described, as from GROUP BY.
+  settle_parameters(std::vector<Oid>(left.columns.size(), type_oid::kUnknown));
   for (std::size_t i = 0; i < left.columns.size(); ++i) {
     COT_ASSIGN(Oid type,
                CommonType(std::vector<Oid>{left.columns[i].type, right.columns[i].type}, word));
@@ -120,6 +151,7 @@ SqlResult<Query> Binder::Combine(const PgQuery__SelectStmt& select, Query left, 
     if (!plan->all || plan->kind != SetOperation::Kind::kUnion) COT_TRY(EqualityOf(0, type));
     plan->types.push_back(type);
   }
+  settle_parameters(plan->types);
   COT_ASSIGN(left, CoerceQuery(std::move(left), plan->types, CastContext::kImplicit));
   COT_ASSIGN(right, CoerceQuery(std::move(right), plan->types, CastContext::kImplicit));
   Query out{.columns = std::move(left.columns), .captures = std::move(left.captures)};
