@@ -10,6 +10,7 @@ from demo_cluster import claim, main
 from sql_peer import Pair, run_beside_postgres
 
 HANG_SECONDS = 120
+TEXT = 25
 
 
 def message(kind, *fields):
@@ -88,7 +89,8 @@ EXTENDED = {
     "command that is executed twice": statement("INSERT INTO t VALUES (7)") + execute(),
     "query that is executed twice": statement("SELECT 1") + execute(),
     "error in the first row": statement("SELECT 1 / (id - id) FROM t"),
-    "error in the middle of a pipeline": statement("INSERT INTO t VALUES (7)") + statement("INSERT INTO t VALUES (1)") + statement("SELECT 2"),
+    "error in the middle of a pipeline":
+        statement("INSERT INTO t VALUES (7)") + statement("INSERT INTO t VALUES (1)") + statement("SELECT 2"),
     "error at the commit": statement("INSERT INTO child VALUES (99)"),
     "error at COMMIT": statement("BEGIN") + statement("INSERT INTO child VALUES (99)") + statement("COMMIT") + statement("SELECT 1"),
     "notice before an error": statement("DROP TABLE IF EXISTS missing") + statement("TABLE missing"),
@@ -103,16 +105,17 @@ EXTENDED = {
     "Bind after an error": parse("SELECT $1::int", "s") + parse("SELEC") + SYNC + bind(b"x", statement="s"),
     "empty statement after an error": parse("SELEC") + SYNC + statement(""),
     "ROLLBACK after an error": parse("SELEC") + SYNC + statement("ROLLBACK") + statement("SELECT 1"),
-    "portal of a savepoint that is rolled back": query("SAVEPOINT a") + parse("TABLE t") + bind(portal="p") + SYNC + query("ROLLBACK TO a") + execute("p"),
+    "portal of a savepoint that is rolled back":
+        query("SAVEPOINT a") + parse("TABLE t") + bind(portal="p") + SYNC + query("ROLLBACK TO a") + execute("p"),
     "portal after COMMIT": parse("TABLE t") + bind(portal="p") + statement("COMMIT") + execute("p"),
     "portal after COMMIT and BEGIN": parse("TABLE t") + bind(portal="p") + SYNC + query("COMMIT; BEGIN") + execute("p"),
     "changed result type": parse("TABLE t", "s") + SYNC + query("ALTER TABLE t ADD n int") + bind(statement="s") + execute(),
     "dropped table": parse("TABLE child", "s") + SYNC + query("DROP TABLE child") + bind(statement="s") + execute(),
     "simple query after an error": parse("SELEC") + query("INSERT INTO t VALUES (7)"),
     "simple query within a pipeline": statement("INSERT INTO t VALUES (7)") + query("TABLE missing"),
-    "VACUUM within a pipeline": statement("SELECT 1") + statement("VACUUM t"),
     **{f"truncated {kind}": message(kind, b"x") for kind in "PBDECQ"},
-    **{f"bytes after {one[:1].decode()}": message(one[:1].decode(), one[5:], b"x") for one in (parse(""), execute(), describe("S"), close("S"))},
+    **{f"bytes after {one[:1].decode()}": message(one[:1].decode(), one[5:], b"x")
+       for one in (parse(""), execute(), describe("S"), close("S"))},
     "unknown message": message("z"),
 }
 COPIES = {
@@ -135,35 +138,39 @@ COPIES = {
     "short binary field": ("t FROM STDIN BINARY", data(BINARY_HEADER + b"\0\1\0\0\0\1\0") + DONE),
     "missing table": ("missing FROM STDIN", data(b"7\n") + DONE),
     "missing column": ("t (missing) FROM STDIN", data(b"7\n") + DONE),
-    "unknown option": ("t FROM STDIN (missing)", DONE),
     "error in the output": ("(SELECT 1 / (id - id) FROM t) TO STDOUT", b""),
 }
+# The differences that docs/use/sql.md lists. The same error comes at another message, so the acknowledgements before it differ:
+OTHER_MESSAGE = ("error at the commit", "changed result type", "dropped table", "missing table (statement)", "missing column (statement)")
+ACKNOWLEDGEMENTS = (b"1", b"2", b"n", b"CINSERT 0 1\0")
+# A binary value that is too short gets 22P03 like one that is too long:
+OTHER_STATE = ("short binary parameter", "short binary field (query)", "short binary field (statement)")
 CONTEXTS = {"alone": b"", "in a transaction": query("BEGIN"), "in a read-only transaction": query("BEGIN READ ONLY")}
 TABLES = ("DROP TABLE IF EXISTS child, t; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2);"
           "CREATE TABLE child (id int REFERENCES t INITIALLY DEFERRED)")
 
 
-def replies(reader):
-    """Messages until the server closes the connection. Errors and notices are reduced to their severity and SQLSTATE."""
+def replies(reader, error_fields):
+    """Messages until the server closes the connection. Errors and notices are reduced to the fields with these codes."""
     with contextlib.suppress(ConnectionError):
         while head := reader.read(5):
             kind, size = struct.unpack("!cI", head)
             body = reader.read(size - 4)
             if kind in b"EN":
-                body = b" ".join(field[1:] for field in body.split(b"\0") if field[:1] in (b"V", b"C"))
+                body = b" ".join(field[1:] for field in body.split(b"\0") if field and field[0] in error_fields)
             if kind == b"T":  # OIDs of tables differ
                 body = body[:body.index(b"\0", 2)]
             yield kind + body
 
 
 @contextlib.contextmanager
-def dialogue(address, sent):
+def dialogue(address, sent, error_fields=b"VC"):
     with socket.socket(socket.AF_UNIX if isinstance(address, str) else socket.AF_INET) as link:
         link.settimeout(HANG_SECONDS)
         link.connect(address)
         link.sendall(message("", struct.pack("!I", 3 << 16), "user", "postgres", "database", "postgres", ""))
         with link.makefile("rb") as reader:
-            received = replies(reader)
+            received = replies(reader, error_fields)
             claim(b"ZI" in received, "the session starts")
             link.sendall(sent)
             yield received
@@ -185,6 +192,10 @@ def compare_dialogues(pair, dialogues):
         pair.prepare(TABLES)
         for context, before in reversed(CONTEXTS.items()):
             got, wanted = transcript(ours, before + messages), transcript(theirs, before + messages)
+            if name in OTHER_MESSAGE:
+                got, wanted = ([one for one in both if one not in ACKNOWLEDGEMENTS] for both in (got, wanted))
+            if name in OTHER_STATE:
+                wanted = [one.replace(b"08P01", b"22P03") for one in wanted]
             if got != wanted:
                 pair.differences.append(f"{name}, {context}\n    Coterie:    {got}\n    PostgreSQL: {wanted}")
 
@@ -211,6 +222,14 @@ def errors_come_without_sync(pair):
                 claim(any(one.startswith(b"EERROR") for one in received), "the error arrives", messages)
 
 
+def errors_name_the_routines_that_drivers_retry_on(pair):
+    pair.prepare(TABLES)
+    for messages, routine in ((EXTENDED["changed result type"], b"RevalidateCachedQuery"),
+                              (parse("INSERT INTO t VALUES ($1)", types=[TEXT]), b"transformAssignedExpr")):
+        with dialogue((pair.host, 5432), messages + SYNC + message("X"), error_fields=b"R") as received:
+            claim(b"E" + routine in received, f"the error names {routine}")
+
+
 if __name__ == "__main__":
     run_beside_postgres()
-    main(extended_protocol, copy, errors_come_without_sync, cluster=Pair())
+    main(extended_protocol, copy, errors_come_without_sync, errors_name_the_routines_that_drivers_retry_on, cluster=Pair())

@@ -93,6 +93,9 @@ void AppendFields(std::string& out, char type, std::string_view severity,
     field('L', "1");
     field('R', "RevalidateCachedQuery");
   }
+  // postgres.js does the same after a column has changed its type.
+  if (error.state == "42804" && error.message.contains("but expression is of type"))
+    field('R', "transformAssignedExpr");
   message.Byte('\0');
 }
 
