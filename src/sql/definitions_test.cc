@@ -290,6 +290,29 @@ TEST(DroppedDatabase, LeavesNoGrantToItsSuccessor) {
   after.database().host.access = nullptr;
 }
 
+// Claim: a definition from before format version 11 keeps the meaning of its IN, and a query with
+// the same text does not read by its keys.
+TEST(OldDefinitions, KeepTheirCommonTypes) {
+  Bed db;
+  for (const bool upgraded : {false, true}) {
+    db.database().host.knows_common_types = [upgraded] { return upgraded; };
+    db.Ask("DROP TABLE IF EXISTS t CASCADE");
+    db.Ask(
+        "CREATE TABLE t (id int PRIMARY KEY, r real, tenth bool GENERATED ALWAYS AS (r IN (0.1)) "
+        "STORED)");
+    db.Ask("CREATE UNIQUE INDEX ON t (r) WHERE r IN (0.2)");
+    db.Ask("ALTER TABLE t ADD CHECK (r NOT IN (0.3))");
+    db.Ask("CREATE MATERIALIZED VIEW v WITH (inline) AS SELECT id FROM t WHERE r IN (0.1)");
+    db.database().host.knows_common_types = [] { return true; };
+    db.Ask("INSERT INTO t VALUES (1, 0.1), (2, 0.2)");
+    EXPECT_EQ(db.Line("SELECT tenth FROM t WHERE id = 1"), upgraded ? "f" : "t");
+    EXPECT_EQ(db.Ask("INSERT INTO t VALUES (3, 0.2)").state, upgraded ? "" : "23505");
+    EXPECT_EQ(db.Ask("INSERT INTO t VALUES (4, 0.3)").state, upgraded ? "" : "23514");
+    EXPECT_EQ(db.Line("SELECT count(*) FROM v"), upgraded ? "0" : "1");
+    EXPECT_EQ(db.Line("SELECT count(*) FROM t WHERE r IN (0.2)"), "0");
+  }
+}
+
 // Claim: the char(n) default that version 9 stored gives its whole text.
 TEST(OldDefinitions, HaveWholeCharacterDefaults) {
   Bed db;
