@@ -78,6 +78,8 @@ set_tests_properties(cql_jaeger_long PROPERTIES FIXTURES_REQUIRED "cql_clients;j
 coterie_script_test(mesh_rotation_long e2e_mesh_envoy.py LABEL long ARGS ${binary} sidecars certificates ENVIRONMENT ROTATIONS=12)
 set_tests_properties(mesh_rotation_long PROPERTIES FIXTURES_REQUIRED mesh_clients)
 coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 1000000)
+coterie_script_test(sql_drawn_long e2e_sql_drawn.py LABEL long ARGS ${binary} ENVIRONMENT STATEMENTS=100000 SEED=3)
+set_tests_properties(sql_drawn_long PROPERTIES TIMEOUT 7200)
 coterie_script_test(kafka_kills_long kafka_kills.py LABEL long ARGS ${binary})
 coterie_script_test(franz_go_long franz_go_tests.py LABEL long ARGS ${binary})
 set_tests_properties(kafka_kills_long franz_go_long PROPERTIES FIXTURES_REQUIRED kafka_clients)
