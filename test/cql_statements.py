@@ -19,7 +19,7 @@ SCALARS = {
     "timestamp": ["0", "-1", "'2020-02-29 12:00:00+0100'", "'1999-12-31T23:59:59.123Z'", "'2024-01-01'"],
     "date": ["'1970-01-01'", "'1969-12-31'", "'2024-02-29'"],
     "time": ["'00:00:00'", "'12:30:15.5'", "'23:59:59.999999999'"],
-    "inet": ["'127.0.0.1'", "'::1'", "'200.1.2.3'"],
+    "inet": ["'127.0.0.1'", "'::1'", "'200.1.2.3'", "'::ffff:200.1.2.3'"],
     "uuid": [
         "00000000-0000-4000-8000-000000000000",
         "ffffffff-0000-1000-8000-000000000001",
@@ -68,9 +68,9 @@ def has_elements(kind):
 
 
 class Table:
-    """`serial`: it takes conditional statements, and so no timestamps."""
+    """`serial`: it takes conditional statements, and so no timestamps. `wide`: it has few partitions of many rows, and more indexes."""
 
-    def __init__(self, draw, name, serial=False, counters=False, indexed=False):
+    def __init__(self, draw, name, serial=False, counters=False, indexed=False, wide=False):
         self.name, self.serial, self.counters = name, serial, counters
         self.partition = [f"p{i}" for i in range(draw.choice([1, 1, 2]))]
         self.clustering = [f"c{i}" for i in range(draw.choice([0, 1, 2, 2, 3]))]
@@ -81,23 +81,25 @@ class Table:
         self.types |= {name: "counter" if counters else draw.choice(VALUE_TYPES) for name in self.statics + self.regular}
         if not counters:
             self.types |= {"v0": "int", "v1": draw.choice([kind for kind in VALUE_TYPES if has_elements(kind)])}
+        if wide:
+            self.clustering, self.statics = ["c0", "c1"], ["s0"]
+            self.types = dict.fromkeys([*self.partition, *self.clustering, "s0", *self.regular], "int") | {"v1": self.types["v1"]}
         self.descending = {name: draw.random() < 0.4 for name in self.clustering}
-        self.indexed = indexed
+        self.wide, self.indexed = wide, ["v0", "v1"] * (indexed or wide) + ["s0", "c1", *self.partition[1:]] * wide
 
     def create(self):
         columns = ", ".join(f"{name} {kind}{' static' * (name in self.statics)}" for name, kind in self.types.items())
         order = ", ".join(f"{name} {'DESC' if descending else 'ASC'}" for name, descending in self.descending.items())
         key = ", ".join([f"({', '.join(self.partition)})", *self.clustering])
         yield f"CREATE TABLE {self.name} ({columns}, PRIMARY KEY ({key}))" + (f" WITH CLUSTERING ORDER BY ({order})" if order else "")
-        if self.indexed:
-            yield f"CREATE INDEX ON {self.name} (v0)"
-            yield f"CREATE INDEX ON {self.name} (v1)"
+        for name in self.indexed:
+            yield f"CREATE INDEX ON {self.name} ({name})"
 
 
 class Statements:
     def __init__(self, seed, prefix):
         self.draw, self.count = random.Random(seed), 0
-        kinds = [{}, {}, {}, {"indexed": True}, {"serial": True}, {"serial": True}, {"counters": True}]
+        kinds = [{}, {}, {}, {"indexed": True}, {"serial": True}, {"serial": True}, {"counters": True}, *[{"wide": True}] * 2]
         self.tables = [Table(self.draw, f"{prefix}_{i}", **kind) for i, kind in enumerate(kinds)]
 
     def chance(self, probability):
@@ -156,14 +158,14 @@ class Statements:
             return f" USING TTL 1005000 AND TIMESTAMP {self.count * 1000 + 2 * self.draw.randint(1, 499)}"
         return f" USING TIMESTAMP {(self.count // 40 * 40 + 10 * self.draw.randint(0, 6)) * 1000}"
 
-    def assignment(self, table, name):
+    def assignment(self, table, name, edits=False):
         kind = table.types[name]
         family, inner = parts(kind)
         if kind == "counter":
             return f"{name} = {name} {self.draw.choice('+-')} {self.value('bigint')}"
         if kind == "point" and self.chance(0.5):
             return f"{name}.x = {self.nullable('int')}"
-        if not has_elements(kind) or self.chance(0.3):
+        if not has_elements(kind) or (not edits and self.chance(0.3)):
             return f"{name} = {self.nullable(kind)}"
         choices = [
             f"{name} = {name} + {self.value(kind)}",
@@ -173,7 +175,13 @@ class Statements:
             choices += [f"{name} = {self.value(kind)} + {name}", f"{name}[{self.draw.randint(0, 2)}] = {self.nullable(inner[0])}"]
         if family == "map":
             choices.append(f"{name}[{self.value(inner[0])}] = {self.nullable(inner[1])}")
-        return self.draw.choice(choices)
+        again = family == "list" and not edits and self.chance(0.3)
+        return self.draw.choice(choices) + (f", {self.assignment(table, name, True)}" if again else "")
+
+    def deleted(self, table, name):
+        if table.types[name].startswith("list") and self.chance(0.6):
+            return ", ".join(f"{name}[{self.draw.randint(0, 1)}]" for _ in range(self.draw.randint(1, 2)))
+        return name
 
     def test(self, table, name, condition):
         kind = table.types[name]
@@ -230,7 +238,8 @@ class Statements:
             changes = ", ".join(self.assignment(table, name) for name in names)
             return f"UPDATE {table.name}{self.using(table)} SET {changes} WHERE {where}{self.condition(table, tested)}"
         if roll < 0.88:
-            return f"DELETE {', '.join(names)} FROM {table.name}{self.using(table, False)} WHERE {where}{self.condition(table, tested)}"
+            targets = ", ".join(self.deleted(table, name) for name in names)
+            return f"DELETE {targets} FROM {table.name}{self.using(table, False)} WHERE {where}{self.condition(table, tested)}"
         if roll < 0.95:
             where = " AND ".join(key + self.exact(table, table.clustering, not table.serial))
             return f"DELETE FROM {table.name}{self.using(table, False)} WHERE {where}{self.condition(table, table.regular)}"
@@ -240,6 +249,14 @@ class Statements:
         key = self.exact(table, table.partition, False) if table.serial or self.chance(0.5) else None
         kind = "COUNTER " if table.counters else self.draw.choice(["", "UNLOGGED "])
         return f"BEGIN {kind}BATCH {'; '.join(self.write(table, key) for _ in range(self.draw.randint(1, 3)))} APPLY BATCH"
+
+    def fill(self, table):
+        """Many rows of one partition."""
+        key = [self.value("int", True) for _ in table.partition]
+        columns = ", ".join([*table.partition, *table.clustering, "s0", "v0", "v1"])
+        rows = ([*key, *(self.value("int", few) for few in (False, False, True, True)), self.value(table.types["v1"])] for _ in range(12))
+        inserts = "; ".join(f"INSERT INTO {table.name} ({columns}) VALUES ({', '.join(row)}){self.using(table, False)}" for row in rows)
+        return f"BEGIN UNLOGGED BATCH {inserts} APPLY BATCH"
 
     def selector(self, table, name):
         kind, choices = table.types[name], [name, name, f"toJson({name})", f'{name} AS "Other"']
@@ -273,12 +290,17 @@ class Statements:
         where = self.exact(table, table.partition) if by_key else []
         if not by_key and self.chance(0.3):
             where.append(f"token({', '.join(table.partition)}) {self.draw.choice(COMPARISONS)} {self.draw.randint(-(2**63), 2**63 - 1)}")
+        of_partitions = list(where)
         if self.chance(0.6 if by_key else 0.15):
             where += self.rows(table)
-        if self.chance(0.6 if table.indexed else 0.2):
-            where += [
-                self.test(table, name, False) for name in self.some(["v0", "v1"] if table.indexed else table.statics + table.regular)[:2]
-            ]
+        unfiltered = list(where)
+        if table.wide and self.chance(0.6):
+            name = self.draw.choice(table.indexed)
+            # Cassandra's index of a static column misses rows if the clustering columns are restricted.
+            where = (of_partitions if name == "s0" else where) * self.chance(0.3)
+            where += [self.test(table, name, False)] if name == "v1" else self.exact(table, [name], False)
+        elif self.chance(0.6 if table.indexed else 0.2):
+            where += [self.test(table, name, False) for name in self.some(table.indexed[:2] or table.statics + table.regular)[:2]]
         if roll < 0.07:
             selection = "DISTINCT " + ", ".join(table.partition + table.statics)
         elif roll < 0.2:
@@ -288,13 +310,13 @@ class Statements:
                 selection, tail = f"{groups}, {selection}", f" GROUP BY {groups}"
         elif roll < 0.27:
             selection = "JSON *"
-        elif roll < 0.5 and by_key and table.clustering:
+        # With an index on a restricted key column, Cassandra refuses ORDER BY beside any filter.
+        elif roll < 0.5 and by_key and table.clustering and (not table.wide or where == unfiltered):
             flip = self.chance(0.7)
             ordered = table.clustering[: self.draw.randint(1, len(table.clustering))]
             tail = " ORDER BY " + ", ".join(f"{name} {'DESC' if table.descending[name] != flip else 'ASC'}" for name in ordered)
-        tail += f" PER PARTITION LIMIT {self.draw.randint(1, 3)}" * self.chance(0.12) + f" LIMIT {self.draw.randint(1, 9)}" * self.chance(
-            0.3
-        )
+        tail += f" PER PARTITION LIMIT {self.draw.randint(1, 3)}" * self.chance(0.35 if table.wide else 0.12)
+        tail += f" LIMIT {self.draw.randint(1, 9)}" * self.chance(0.3)
         tail += " ALLOW FILTERING" * self.chance(0.6)
         return f"SELECT {selection} FROM {table.name}{' WHERE ' * bool(where)}{' AND '.join(where)}{tail}"
 
@@ -311,4 +333,4 @@ class Statements:
         self.count += 1
         table, roll = self.draw.choice(self.tables), self.draw.random()
         make = self.write if roll < 0.5 else self.batch if roll < 0.56 else self.insert_json if roll < 0.58 else self.select
-        return make(table), self.draw.choice([None, 5000, 2, 7])
+        return (self.fill if table.wide and roll < 0.1 else make)(table), self.draw.choice([None, 5000, 1, 2, 3, 7])

@@ -15,6 +15,7 @@ import urllib.request
 import zlib
 from pathlib import Path
 
+import cql_frames as frames
 from demo_cluster import BINARY, DemoCluster, claim, does, main, wait_for
 from software import fetched
 
@@ -282,6 +283,94 @@ def bad_input_gets_an_error(demo):
     claim(peak_mib < 512, "it has stayed within its memory", peak_mib)
 
 
+def an_error_leaves_the_connection_usable(demo):
+    """The codes are those of Cassandra 5.0."""
+    address, text = demo.nodes["n1"]["address"], b"SELECT key FROM system.local"
+    cases = [
+        (lambda to: to.query(text + b" " * 2**24), frames.INVALID),
+        (lambda to: to.send(0x55, b"body"), frames.PROTOCOL),
+        (lambda to: to.send(frames.RESULT, b""), frames.PROTOCOL),
+        (lambda to: to.send(frames.OPTIONS, b"body", version=to.version | 0x80), frames.PROTOCOL),
+        (lambda to: to.send(frames.OPTIONS, b"body", version=9 - to.version), frames.PROTOCOL),
+        (lambda to: to.send(frames.OPTIONS, b"", version=9), frames.PROTOCOL),
+        (lambda to: to.send(frames.STARTUP, frames.string_map(CQL_VERSION="3.0.0")), frames.PROTOCOL),
+        (lambda to: to.send(frames.QUERY, b"\0\0\1"), frames.PROTOCOL),
+        (lambda to: to.send(frames.QUERY, frames.long_string(text) + to.options(), flags=1), None),
+        (lambda to: to.query(text, level=77), frames.PROTOCOL),
+        (lambda to: to.query(text, flags=8, rest=frames.long_string(b"no paging state")), frames.PROTOCOL),
+        (lambda to: to.query(text, flags=32, rest=struct.pack(">q", -(2**63))), frames.PROTOCOL),
+        (lambda to: to.query(text, flags=1, rest=b"\0\1" + frames.long_string(b"surplus")), frames.INVALID),
+        (lambda to: to.query(b""), frames.SYNTAX),
+        (lambda to: to.send(frames.REGISTER, b"\0\1" + frames.string(b"NO_EVENT")), frames.PROTOCOL),
+        (lambda to: to.send(frames.EXECUTE, frames.string(bytes(16)) * (to.version - 3) + to.options()), frames.UNPREPARED),
+        (lambda to: to.send(frames.BATCH, b"\7\0\0" + to.options()), frames.PROTOCOL),
+        (lambda to: to.send(frames.BATCH, b"\0\0\1\2" + frames.string(bytes(16)) + b"\0\0" + to.options()), frames.PROTOCOL),
+        (lambda to: to.send(frames.BATCH, b"\0\0\1\0" + frames.long_string(text) + b"\0\0" + to.options()), frames.INVALID),
+    ]
+
+    def check(connection, what, send, expected):
+        send(connection)
+        connection.query(text, stream=2)
+        responses = {stream: (opcode, body) for stream, opcode, body in (connection.receive(), connection.receive())}
+        code = int.from_bytes(responses[1][1][:4], "big") if responses[1][0] == frames.ERROR else None
+        claim(code == expected and responses[2][0] == frames.RESULT, f"{what} gets {expected}, and the next request runs", responses)
+
+    for version in (4, 5):
+        with frames.RawConnection(address, version) as connection:
+            for options in ({}, {"CQL_VERSION": "2.0.0"}, {"CQL_VERSION": "3.0.0", "COMPRESSION": "zstd"}):
+                connection.send(frames.STARTUP, frames.string_map(**options))
+                claim(connection.error_code() == frames.PROTOCOL, f"STARTUP with {options} is refused")
+            connection.start()
+            for number, (send, expected) in enumerate(cases):
+                check(connection, f"case {number} of version {version}", send, expected)
+    with frames.RawConnection(address) as connection:
+        connection.start(COMPRESSION="lz4")
+        for size, expected in [(2**25, frames.INVALID), (100, frames.PROTOCOL)]:
+            connection.send(frames.QUERY, struct.pack(">I", size) + b"no block", flags=1)
+            connection.send(frames.REGISTER, b"\0\0", stream=2)
+            codes = [connection.error_code(), connection.error_code()]
+            claim(codes == [expected, None], f"a body that claims to expand to {size} bytes gets an error", codes)
+
+
+def dead_data_does_not_count_towards_a_row(demo):
+    session = connect(demo, keyspace=None)
+    session.execute("CREATE KEYSPACE dead WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
+    session.execute("USE dead")
+    session.execute("CREATE TYPE note (body text)")
+    session.execute("CREATE TABLE t (k int, c int, l list<text>, s set<text>, m map<int, text>, u note, PRIMARY KEY (k, c))")
+    # Each row gets more than the 28 MiB that a row may have.
+    large, prefixes = "x" * 60_000, range(16)
+    replace = {
+        "l": lambda n: [f"{n} {i} {large}" for i in prefixes],
+        "s": lambda n: {f"{n} {i} {large}" for i in prefixes},
+        "m": lambda n: {n * 16 + i: large for i in prefixes},
+        "u": lambda n: (f"{n} {large * 16}",),
+    }
+    for c, (column, value) in enumerate(replace.items()):
+        update = session.prepare(f"UPDATE t SET {column} = ? WHERE k = 0 AND c = {c}")
+        for n in range(33):
+            session.execute(update, (value(n),))
+    expiring = session.prepare("UPDATE t USING TTL 1 SET m = m + ? WHERE k = 0 AND c = 4")
+    for n in range(33):
+        session.execute(expiring, (replace["m"](n),))
+
+    def is_as_written():
+        return all(
+            [row[0] for row in rows] == order and all(rows[order.index(c)][1 + c] == value(32) for c, value in enumerate(replace.values()))
+            for direction, order in (("ASC", [0, 1, 2, 3]), ("DESC", [3, 2, 1, 0]))
+            for rows in [list(session.execute(f"SELECT c, l, s, m, u FROM t WHERE k = 0 ORDER BY c {direction}"))]
+        )
+
+    expired = "SELECT c FROM t WHERE k = 0 AND c = 4"
+    wait_for("the elements expire", lambda: not error_of(session, expired) and not list(session.execute(expired)))
+    claim(is_as_written(), "each row has its last value, in both directions")
+    does(demo, "backup", "create", demo.path / "dead", "--keyspace", "dead")
+    session.execute("DROP KEYSPACE dead")
+    does(demo, "backup", "restore", demo.path / "dead")
+    claim(is_as_written(), "so it has in a backup")
+    session.execute("DROP KEYSPACE dead")
+
+
 def a_backup_restores_rows_and_schema(demo):
     does(demo, "backup", "create", demo.path / "backup", "--keyspace", "app")
     session = connect(demo)
@@ -347,6 +436,37 @@ def levels_count_replicas(demo):
     wait_for("a replica repairs itself", lambda: list(returned.execute(alone)) == [("alone",)])
 
 
+def a_replica_that_is_behind_edits_the_current_row(demo):
+    session, behind = connect(demo), connect(demo, "n3")
+    session.execute("CREATE TABLE edited (k int PRIMARY KEY, v int, l list<int>)")
+    session.execute("CREATE INDEX ON edited (v)")
+    session.execute("CREATE TABLE counted (k int PRIMARY KEY, n counter)")
+    keys, increment = range(16), "UPDATE counted SET n = n + {} WHERE k = {}"
+    for k in keys:
+        for text in (f"INSERT INTO edited (k, v, l) VALUES ({k}, 0, [0, 1, 2])", increment.format(1, k)):
+            behind.execute(SimpleStatement(text, consistency_level=Level.ALL))
+    does(demo, "fault", "partition", "n3")
+    try:
+        wait_for("the majority works", lambda: not error_of(session, "SELECT * FROM edited"))
+        for k in keys:
+            session.execute(f"UPDATE edited SET v = 1, l = [5, 6, 7, 8] WHERE k = {k}")
+            session.execute(increment.format(10, k))
+            behind.execute(SimpleStatement(increment.format(100, k), consistency_level=Level.ONE))
+        alone = [list(behind.execute(SimpleStatement(f"SELECT k FROM edited WHERE v = {v}", consistency_level=Level.ONE))) for v in (0, 1)]
+        claim(list(map(len, alone)) == [len(keys), 0], "n3 is behind", alone)
+        error = error_of(behind, "DELETE l[0] FROM edited WHERE k = 0")
+        claim(isinstance(error, (cassandra.Unavailable, cassandra.ReadTimeout)), "it does not edit its own list at QUORUM", error)
+    finally:
+        does(demo, "fault", "heal")
+    wait_for("n3 reaches the others", lambda: not error_of(behind, "SELECT * FROM kv WHERE k = 0", Level.ALL))
+    for k in keys:
+        behind.execute(f"UPDATE edited SET l[3] = 9, l = l - [5] WHERE k = {k}")
+    rows = sorted(behind.execute("SELECT k, l FROM edited WHERE v = 1"))
+    claim(rows == [(k, [6, 7, 9]) for k in keys], "it has edited the current lists, and its index finds them", rows)
+    counts = list(behind.execute(SimpleStatement("SELECT n FROM counted", consistency_level=Level.ALL)))
+    claim(counts == [(111,)] * len(keys), "no increment of either side is lost", counts)
+
+
 def roles_limit_what_users_do(demo):
     session = connect(demo)
     does(demo, "user", "add", "root", "--new-password-file", "-", stdin="r00t\n")
@@ -401,7 +521,10 @@ if __name__ == "__main__":
         a_failed_condition_shows_only_what_it_read,
         a_future_timestamp_causes_a_warning,
         bad_input_gets_an_error,
+        an_error_leaves_the_connection_usable,
+        dead_data_does_not_count_towards_a_row,
         a_backup_restores_rows_and_schema,
+        a_replica_that_is_behind_edits_the_current_row,
         levels_count_replicas,
         nodes_come_and_go_under_load,
         roles_limit_what_users_do,
