@@ -68,9 +68,10 @@ def has_elements(kind):
 
 
 class Table:
-    """`serial`: it takes conditional statements, and so no timestamps. `wide`: it has few partitions of many rows, and more indexes."""
+    """`serial`: it takes conditional statements, and so no timestamps. `wide`: it has few partitions of many rows, and more indexes.
+    `key_indexes`: those are on its key columns."""
 
-    def __init__(self, draw, name, serial=False, counters=False, indexed=False, wide=False):
+    def __init__(self, draw, name, serial=False, counters=False, indexed=False, wide=False, key_indexes=False):
         self.name, self.serial, self.counters = name, serial, counters
         self.partition = [f"p{i}" for i in range(draw.choice([1, 1, 2]))]
         self.clustering = [f"c{i}" for i in range(draw.choice([0, 1, 2, 2, 3]))]
@@ -82,10 +83,12 @@ class Table:
         if not counters:
             self.types |= {"v0": "int", "v1": draw.choice([kind for kind in VALUE_TYPES if has_elements(kind)])}
         if wide:
-            self.clustering, self.statics = ["c0", "c1"], ["s0"]
-            self.types = dict.fromkeys([*self.partition, *self.clustering, "s0", *self.regular], "int") | {"v1": self.types["v1"]}
+            # Cassandra's index of a partition key column misses the partitions that have only static values.
+            self.clustering, self.statics = ["c0", "c1"], [] if key_indexes else ["s0"]
+            self.types = dict.fromkeys(self.partition + self.clustering + self.statics + self.regular, "int") | {"v1": self.types["v1"]}
         self.descending = {name: draw.random() < 0.4 for name in self.clustering}
-        self.wide, self.indexed = wide, ["v0", "v1"] * (indexed or wide) + ["s0", "c1", *self.partition[1:]] * wide
+        self.wide, self.key_indexes = wide, key_indexes
+        self.indexed = ["c1", *self.partition[1:]] if key_indexes else ["v0", "v1"] * (indexed or wide) + ["s0"] * wide
 
     def create(self):
         columns = ", ".join(f"{name} {kind}{' static' * (name in self.statics)}" for name, kind in self.types.items())
@@ -99,7 +102,8 @@ class Table:
 class Statements:
     def __init__(self, seed, prefix):
         self.draw, self.count = random.Random(seed), 0
-        kinds = [{}, {}, {}, {"indexed": True}, {"serial": True}, {"serial": True}, {"counters": True}, *[{"wide": True}] * 2]
+        kinds = [{}, {}, {}, {"indexed": True}, {"serial": True}, {"serial": True}, {"counters": True}, {"wide": True}]
+        kinds.append({"wide": True, "key_indexes": True})
         self.tables = [Table(self.draw, f"{prefix}_{i}", **kind) for i, kind in enumerate(kinds)]
 
     def chance(self, probability):
@@ -253,8 +257,9 @@ class Statements:
     def fill(self, table):
         """Many rows of one partition."""
         key = [self.value("int", True) for _ in table.partition]
-        columns = ", ".join([*table.partition, *table.clustering, "s0", "v0", "v1"])
-        rows = ([*key, *(self.value("int", few) for few in (False, False, True, True)), self.value(table.types["v1"])] for _ in range(12))
+        columns = ", ".join([*table.partition, *table.clustering, *table.statics, "v0", "v1"])
+        of_few = [False] * len(table.clustering) + [True] * (len(table.statics) + 1)
+        rows = ([*key, *(self.value("int", few) for few in of_few), self.value(table.types["v1"])] for _ in range(12))
         inserts = "; ".join(f"INSERT INTO {table.name} ({columns}) VALUES ({', '.join(row)}){self.using(table, False)}" for row in rows)
         return f"BEGIN UNLOGGED BATCH {inserts} APPLY BATCH"
 
@@ -286,18 +291,18 @@ class Statements:
     def select(self, table):
         keys, tail, roll = table.partition + table.clustering, "", self.draw.random()
         selection = "*" if self.chance(0.5) else ", ".join(self.selector(table, name) for name in self.some(list(table.types)))
-        by_key = self.chance(0.6)
+        by_key = not table.key_indexes and self.chance(0.6)
         where = self.exact(table, table.partition) if by_key else []
         if not by_key and self.chance(0.3):
             where.append(f"token({', '.join(table.partition)}) {self.draw.choice(COMPARISONS)} {self.draw.randint(-(2**63), 2**63 - 1)}")
         of_partitions = list(where)
         if self.chance(0.6 if by_key else 0.15):
             where += self.rows(table)
-        unfiltered = list(where)
-        if table.wide and self.chance(0.6):
+        if table.key_indexes or (table.wide and self.chance(0.6)):
             name = self.draw.choice(table.indexed)
             # Cassandra's index of a static column misses rows if the clustering columns are restricted.
-            where = (of_partitions if name == "s0" else where) * self.chance(0.3)
+            # With an index of a key column, it refuses some such restrictions that Coterie serves.
+            where = (where if name in table.regular else of_partitions) * self.chance(0.3)
             where += [self.test(table, name, False)] if name == "v1" else self.exact(table, [name], False)
         elif self.chance(0.6 if table.indexed else 0.2):
             where += [self.test(table, name, False) for name in self.some(table.indexed[:2] or table.statics + table.regular)[:2]]
@@ -310,8 +315,7 @@ class Statements:
                 selection, tail = f"{groups}, {selection}", f" GROUP BY {groups}"
         elif roll < 0.27:
             selection = "JSON *"
-        # With an index on a restricted key column, Cassandra refuses ORDER BY beside any filter.
-        elif roll < 0.5 and by_key and table.clustering and (not table.wide or where == unfiltered):
+        elif roll < 0.5 and by_key and table.clustering:
             flip = self.chance(0.7)
             ordered = table.clustering[: self.draw.randint(1, len(table.clustering))]
             tail = " ORDER BY " + ", ".join(f"{name} {'DESC' if table.descending[name] != flip else 'ASC'}" for name in ordered)

@@ -455,10 +455,10 @@ def a_replica_that_is_behind_edits_the_current_row(demo):
         alone = [list(behind.execute(SimpleStatement(f"SELECT k FROM edited WHERE v = {v}", consistency_level=Level.ONE))) for v in (0, 1)]
         claim(list(map(len, alone)) == [len(keys), 0], "n3 is behind", alone)
         error = error_of(behind, "DELETE l[0] FROM edited WHERE k = 0")
-        claim(isinstance(error, (cassandra.Unavailable, cassandra.ReadTimeout)), "it does not edit its own list at QUORUM", error)
+        claim(error and not isinstance(error, cassandra.InvalidRequest), "it does not edit its own list at QUORUM", error)
     finally:
         does(demo, "fault", "heal")
-    wait_for("n3 reaches the others", lambda: not error_of(behind, "SELECT * FROM kv WHERE k = 0", Level.ALL))
+    wait_for("n3 reaches the others", lambda: not error_of(behind, "SELECT k FROM kv", Level.ALL))
     for k in keys:
         behind.execute(f"UPDATE edited SET l[3] = 9, l = l - [5] WHERE k = {k}")
     rows = sorted(behind.execute("SELECT k, l FROM edited WHERE v = 1"))

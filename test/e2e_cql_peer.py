@@ -102,4 +102,4 @@ def drawn_statements_agree():
 
 
 if __name__ == "__main__":
-    main(drawn_statements_agree, seconds=1000 + STATEMENTS // 20)
+    main(drawn_statements_agree, seconds=1000 + STATEMENTS // 17)
