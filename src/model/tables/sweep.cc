@@ -138,7 +138,7 @@ class SweepStep {
 
   void EndRun() {
     if (run_.size() >= kRangeDeletionMin.value()) {
-      batch_.DeleteRange(std::move(run_.front()), run_.back() + '\0');
+      batch_.DeleteRange(run_.front(), run_.back() + '\0');
     } else {
       for (std::string& key : run_) batch_.Delete(std::move(key));
     }
