@@ -103,6 +103,9 @@ std::optional<std::string> KeyOfNode(const BftOptions& options) {
 int ChangeClient(const BftOptions& options, Op op) {
   auto key = FromHex(options.key);
   if (!key || key->size() != security::kPublicKeyBytes) key = KeyOfNode(options);
+  // The node may have got its replica since this client's last request. A proven response brings
+  // the remembered roster up to date.
+  if (!key && AskFor(options, Op::kRead, options.key)) key = KeyOfNode(options);
   if (!key || key->size() != security::kPublicKeyBytes) {
     return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
                           "Expected a client key (the output of `coterie bft key`) or the name of "
