@@ -27,6 +27,10 @@ from cassandra.cluster import Cluster  # noqa: E402
 MIB = 1 << 20
 DISK_MIB, RESERVE_MIB, LEFT_MIB, OBJECTS_MIB = 192, 48, 40, 48
 
+# A Redis command that creates a key, and one that removes a part of it. Keyspaces whose replicas merge have no lists.
+SET_REMOVALS = {"HSET fields a 1 b 2": "HDEL fields a", "SADD members a b": "SREM members a", "ZADD scores 1 a 2 b": "ZREM scores a"}
+LIST_REMOVALS = {"RPUSH jobs a b": "LPOP jobs", "RPUSH log a b": "LTRIM log 1 -1"}
+
 
 def host(demo):
     return demo.nodes["n1"]["address"]
@@ -195,7 +199,18 @@ def redis_on(database, replication, *options):
             client.set("hash", "x")
         else:
             client.hset("hash", mapping={field: "x" for field in range(3000)})
+        merges = replication in ("leaderless", "multi-leader")
+        removals = {} if replication == "paxos" else SET_REMOVALS if merges else SET_REMOVALS | LIST_REMOVALS
+        for creation in removals:
+            client.execute_command(*creation.split())
+        client.set("u", "x")
         yield
+        for removal in removals.values():
+            if merges:
+                claim(client.execute_command(*removal.split()) == 1, f"{removal} removes an element")
+            else:  # it rewrites the key's header
+                says_not_applied(removal, error_of(client.execute_command, *removal.split()))
+        claim(client.unlink("u") == 1, "UNLINK deletes")
         says_not_applied("SET", error_of(client.set, "new", "x"))
         if "range" in options:
             says_not_applied("MSET over two shards", error_of(client.mset, {"b": "x", "y": "x"}))
