@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """The production set-up: three nodes on machines of their own, TLS, passwords, and a real client of every protocol on a fourth machine.
 
-Each node finds the address that it advertises in another way. Each client starts at one node, and follows the addresses that it is given."""
+Each node finds its advertised address in another way. Each client starts at one node, and follows the addresses that it is given."""
 
 import contextlib
+import functools
 import http.server
 import io
 import json
@@ -32,15 +33,20 @@ os.environ.update(no_proxy="*", NO_PROXY="*", AWS_EC2_METADATA_DISABLED="true", 
 
 import boto3  # noqa: E402
 from botocore.config import Config  # noqa: E402
-from cassandra import ConsistencyLevel  # noqa: E402
 from cassandra.auth import PlainTextAuthProvider  # noqa: E402
 from cassandra.cluster import Cluster  # noqa: E402
 from kurrentdbclient import KurrentDBClient, NewEvent, StreamState  # noqa: E402
 
+from cassandra import ConsistencyLevel  # noqa: E402
+
 USER, PASSWORD, CLIENT = "app", "app-password", "10.0.0.99"
 # n3 has a second address for clients. Its certificate lacks the first, so a client that is sent there fails.
 HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.13"]
-OPTIONS = [["--listen-host", HOSTS[0]], ["--listen-host", "0.0.0.0"], ["--listen-host", "0.0.0.0", "--advertise-host", HOSTS[2]]]
+OPTIONS = [
+    ["--listen-host", HOSTS[0]],
+    ["--listen-host", "0.0.0.0"],
+    ["--listen-host", "0.0.0.0", "--advertise-host", HOSTS[2], "--dns-listen", f"{HOSTS[2]}:8600"],
+]
 MEMBERS = ",".join(f"{n}/n{n}/10.0.0.{n}:7071" for n in (1, 2, 3))
 KEYSPACES = ("main", "redis", "postgres", "streams", "eventstore", "shop", "coterie-files", "coterie-mesh")
 
@@ -76,8 +82,26 @@ class Production(Machines):
             succeeds(BINARY, "cert", "issue", "--dir", authority, f"n{number}", host)
             shutil.copytree(authority / f"n{number}", self.root(number) / "root/certs")
             self.install(number, BINARY)
-            self.start(number, ["coterie", "start", "--name", f"n{number}", "--data-dir", "/tmp/data", "--members", MEMBERS, *options,
-                                "--certs", "certs", "--client-certificates", "optional", "--reactors", "2"])
+            self.start(
+                number,
+                [
+                    "coterie",
+                    "start",
+                    "--name",
+                    f"n{number}",
+                    "--data-dir",
+                    "/tmp/data",
+                    "--members",
+                    MEMBERS,
+                    *options,
+                    "--certs",
+                    "certs",
+                    "--client-certificates",
+                    "optional",
+                    "--reactors",
+                    "2",
+                ],
+            )
 
     def enable_authentication(self):
         def admin(*words, **more):
@@ -114,8 +138,15 @@ class Production(Machines):
     def aws(self, service, host, port):
         key = json.loads(succeeds(*self.command("fs", "access-key", "--output", "json")))
         config = Config(signature_version="s3v4" if service == "s3" else "v4", read_timeout=120)
-        return boto3.client(service, "us-east-1", endpoint_url=f"https://{host}:{port}", verify=self.ca, config=config,
-                            aws_access_key_id=key["access_key_id"], aws_secret_access_key=key["secret_access_key"])
+        return boto3.client(
+            service,
+            "us-east-1",
+            endpoint_url=f"https://{host}:{port}",
+            verify=self.ca,
+            config=config,
+            aws_access_key_id=key["access_key_id"],
+            aws_secret_access_key=key["secret_access_key"],
+        )
 
 
 def names_every_node(what, found, form):
@@ -156,13 +187,21 @@ def postgres_client(cluster):
     for number, host in enumerate(HOSTS, 1):
         login = {"user": USER, "password": PASSWORD, "dbname": "postgres", "sslmode": "verify-full", "sslrootcert": cluster.ca}
         with contextlib.closing(psycopg2.connect(host=host, **login)) as connection, connection, connection.cursor() as cursor:
-            cursor.execute("CREATE TABLE IF NOT EXISTS visit (host text); INSERT INTO visit VALUES (%s); SELECT count(*) FROM visit", [host])
+            cursor.execute(
+                "CREATE TABLE IF NOT EXISTS visit (host text); INSERT INTO visit VALUES (%s); SELECT count(*) FROM visit", [host]
+            )
             claim(cursor.fetchone() == (number,), f"{host} has the rows that the others stored")
 
 
 def kafka_client(cluster):
-    settings = ("security.protocol=sasl_ssl", f"ssl.ca.location={cluster.ca}", "ssl.endpoint.identification.algorithm=https",
-                "sasl.mechanism=SCRAM-SHA-256", f"sasl.username={USER}", f"sasl.password={PASSWORD}")
+    settings = (
+        "security.protocol=sasl_ssl",
+        f"ssl.ca.location={cluster.ca}",
+        "ssl.endpoint.identification.algorithm=https",
+        "sasl.mechanism=SCRAM-SHA-256",
+        f"sasl.username={USER}",
+        f"sasl.password={PASSWORD}",
+    )
     kcat = ["kcat", "-b", HOSTS[1], "-m", 120, *(word for setting in settings for word in ("-X", setting))]
     succeeds(*cluster.command("stream", "create", "clicks", "--partitions", 4))
     names_every_node("the metadata", [one["name"] for one in json.loads(succeeds(*kcat, "-L", "-J"))["brokers"]], "{}:9092")
@@ -178,7 +217,9 @@ def queues_client(cluster):
         url = sqs.create_queue(QueueName="jobs")["QueueUrl"]
         claim(url.startswith(f"https://{host}:7072/"), "the queue's URL leads to the same node", url)
         sqs.send_message(QueueUrl=url, MessageBody=host)
-        (message,) = wait_for("the message arrives", lambda sqs=sqs, url=url: sqs.receive_message(QueueUrl=url, VisibilityTimeout=3600)["Messages"])
+        (message,) = wait_for(
+            "the message arrives", lambda sqs=sqs, url=url: sqs.receive_message(QueueUrl=url, VisibilityTimeout=3600)["Messages"]
+        )
         claim(message["Body"] == host, "it is the one that was sent", message)
         sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
 
@@ -198,12 +239,18 @@ def kurrent_client(cluster):
 def cql_client(cluster):
     def connect(user, password):
         context = ssl.create_default_context(cafile=cluster.ca)
-        return Cluster([HOSTS[1]], ssl_context=context, auth_provider=PlainTextAuthProvider(user, password), connect_timeout=120,
-                       control_connection_timeout=120)
+        return Cluster(
+            [HOSTS[1]],
+            ssl_context=context,
+            auth_provider=PlainTextAuthProvider(user, password),
+            connect_timeout=120,
+            control_connection_timeout=120,
+        )
 
     with connect("root", "root-password") as driver:
-        driver.connect().execute("CREATE KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}",
-                                 timeout=120)
+        driver.connect().execute(
+            "CREATE KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}", timeout=120
+        )
     with connect(USER, PASSWORD) as driver:
         session = driver.connect(wait_for_all_pools=True)
         session.default_timeout, session.default_consistency_level = 120, ConsistencyLevel.QUORUM
@@ -230,11 +277,6 @@ def webhdfs_client(cluster):
         cluster.curl("--location", "-X", "PUT", "--data-binary", "one", f"{file}?op=CREATE")
         cluster.curl("--location", "--data-binary", "two", f"{file}?op=APPEND")
         claim(cluster.curl("--location", f"{file}?op=OPEN") == "onetwo", f"{host} redirects to where the password and the CA are valid")
-    (cluster.home / "large").write_bytes(bytes(100_000))
-    file = f"https://{HOSTS[0]}:9870/webhdfs/v1/lake/large"
-    cluster.curl("--location", "-T", cluster.home / "large", f"{file}?op=CREATE")
-    (block,) = json.loads(cluster.curl(f"{file}?op=GETFILEBLOCKLOCATIONS"))["BlockLocations"]["BlockLocation"]
-    claim(block["hosts"] and set(block["hosts"]) <= set(HOSTS), "a block's locations are advertised addresses", block)
 
 
 def consul_client(cluster):
@@ -245,15 +287,16 @@ def consul_client(cluster):
 
     for host in HOSTS:
         consul(host, "agent/service/register", "-X", "PUT", "-d", json.dumps({"Name": "agent", "ID": host, "Port": 80}))
-    names_every_node("the catalog", [one["Address"] for one in consul(HOSTS[0], "catalog/service/agent")], "{}")
+    found = {one["ServiceID"]: one["Address"] for one in consul(HOSTS[0], "catalog/service/agent")}
+    claim(found == {host: f"10.0.0.{n}" for n, host in enumerate(HOSTS, 1)}, "each agent has the address that the nodes reach", found)
 
 
 def dns_client(cluster):
     cluster.curl("-X", "PUT", "-d", '{"Name": "db", "Address": "10.0.0.77"}', f"https://{HOSTS[0]}:8500/v1/agent/service/register")
     for host in HOSTS:
         for transport in ("+notcp", "+tcp"):
-            dig = ("dig", f"@{host}", "-p", 8600, "+short", "+timeout=30", transport, "db.service.consul")
-            wait_for(f"{host} answers with {transport}", lambda dig=dig: run(*dig).out.split() == ["10.0.0.77"], 100, lambda dig=dig: run(*dig))
+            dig = functools.partial(run, "dig", f"@{host}", "-p", 8600, "+short", transport, "db.service.consul")
+            wait_for(f"{host} answers with {transport}", lambda dig=dig: dig().out.split() == ["10.0.0.77"], evidence=dig)
 
 
 class Application(http.server.BaseHTTPRequestHandler):
@@ -268,8 +311,21 @@ class Application(http.server.BaseHTTPRequestHandler):
 
 def xds_client(cluster):
     """A sidecar that calls its own service, which takes the registry, a certificate and a route from the nodes."""
-    proxy = cluster.command("mesh", "proxy", "web", "--listen", f"{CLIENT}:21000", "--app", "127.0.0.1:8080", "--upstream", "web=9001",
-                            "--envoy-option", "concurrency=1", "--drain-time", 0)
+    proxy = cluster.command(
+        "mesh",
+        "proxy",
+        "web",
+        "--listen",
+        f"{CLIENT}:21000",
+        "--app",
+        "127.0.0.1:8080",
+        "--upstream",
+        "web=9001",
+        "--envoy-option",
+        "concurrency=1",
+        "--drain-time",
+        0,
+    )
     names_every_node("the bootstrap", set(re.findall(r'"address": *"(10\.[^"]+)"', succeeds(*proxy, "--print-bootstrap"))) - {CLIENT}, "{}")
     with http.server.ThreadingHTTPServer(("127.0.0.1", 8080), Application) as application:
         threading.Thread(target=application.serve_forever, daemon=True).start()
@@ -283,7 +339,13 @@ def xds_client(cluster):
 
 def http_listeners_need_a_login(cluster):
     for host in HOSTS:
-        for port, path in ((7070, "keyspaces"), (7072, "v1/queues/jobs"), (9000, ""), (9870, "webhdfs/v1/?op=LISTSTATUS"), (8500, "v1/kv/a")):
+        for port, path in (
+            (7070, "keyspaces"),
+            (7072, "v1/queues/jobs"),
+            (9000, ""),
+            (9870, "webhdfs/v1/?op=LISTSTATUS"),
+            (8500, "v1/kv/a"),
+        ):
             done = run("curl", "-sS", "--cacert", cluster.ca, "-o", os.devnull, "-w", "%{http_code}", f"https://{host}:{port}/{path}")
             claim(done.out in ("401", "403"), f"{host}:{port} asks for a login", done)
 

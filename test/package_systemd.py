@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The Debian package under a real systemd, in a container of systemd-nspawn.
 
-The container has this machine's /usr, with its own changes over it. It has nothing else of this machine, and no network but its loopback."""
+The container has this machine's /usr with its own changes over it, its own /etc and /var, and no network but its loopback."""
 
 import contextlib
 import os
@@ -61,6 +61,7 @@ class Container(contextlib.ExitStack):
 
     def make_cgroups(self):
         """The container gets cgroups below this process's own, in the hierarchies that systemd manages."""
+
         def remove(top):
             for directory, _, _ in os.walk(top, topdown=False):
                 os.rmdir(directory)
@@ -72,7 +73,8 @@ class Container(contextlib.ExitStack):
             for mount in {"": ("", "unified"), "name=systemd": ("systemd",)}.get(controllers, ()):
                 parent = Path("/sys/fs/cgroup", mount, path.lstrip("/"))
                 if (parent / "cgroup.procs").exists():
-                    self.cgroups.append(Path(tempfile.mkdtemp(prefix="coterie-", dir=parent)))
+                    self.cgroups.append(parent / self.root.parent.name)  # systemd expects the same name in each
+                    self.cgroups[-1].mkdir()
                     self.callback(wait_for, "the container's cgroup is removed", lambda top=self.cgroups[-1]: remove(top))
 
     def boot(self):
@@ -88,13 +90,31 @@ class Container(contextlib.ExitStack):
         out = self.enter_context(tempfile.TemporaryFile())
         # A container may not read the clock's state by default, but a machine may. It still lacks the capability to set the clock.
         self.nspawn = subprocess.Popen(
-            ["systemd-nspawn", f"--directory={self.root}", "--machine=coterie-test", "--private-network", "--register=no", "--keep-unit",
-             "--link-journal=no", "--console=read-only", "--system-call-filter=adjtimex clock_adjtime", "--boot", "systemd.unit=multi-user.target"],
-            stdin=subprocess.DEVNULL, stdout=out, stderr=out, env=ENVIRONMENT, preexec_fn=join_cgroups)
+            [
+                "systemd-nspawn",
+                f"--directory={self.root}",
+                "--machine=coterie-test",
+                "--private-network",
+                "--register=no",
+                "--keep-unit",
+                "--link-journal=no",
+                "--console=read-only",
+                "--system-call-filter=adjtimex clock_adjtime",
+                "--boot",
+                "systemd.unit=multi-user.target",
+            ],
+            stdin=subprocess.DEVNULL,
+            stdout=out,
+            stderr=out,
+            env=ENVIRONMENT,
+            preexec_fn=join_cgroups,
+        )
         self.callback(self.shut_down)
         console = Running(self.nspawn, out)
         self.pid = wait_for("systemd starts", first_process, evidence=console.output)
-        wait_for("the container has booted", lambda: self.attempt("systemctl is-active multi-user.target").code == 0, evidence=console.output)
+        wait_for(
+            "the container has booted", lambda: self.attempt("systemctl is-active multi-user.target").code == 0, evidence=console.output
+        )
 
     def shut_down(self):
         self.nspawn.terminate()  # systemd-nspawn has systemd stop its units
@@ -118,7 +138,9 @@ class Container(contextlib.ExitStack):
 
 def serves_its_data(container):
     container.run("coterie status --wait healthy --timeout 5m")
-    stored = container.run("redis-cli GET color; psql -h 127.0.0.1 -U postgres -Atc 'TABLE city'; curl -fsS 127.0.0.1:9000/photos/large | wc -c")
+    stored = container.run(
+        "redis-cli GET color; psql -h 127.0.0.1 -U postgres -Atc 'TABLE city'; curl -fsS 127.0.0.1:9000/photos/large | wc -c"
+    )
     claim(stored.split() == ["blue", "Bonn", "100000"], "the node has its data", stored)
 
 
@@ -128,8 +150,10 @@ def the_unit_starts_and_is_ready(container):
     claim(container.unit("ActiveState") == ["inactive"], "installing does not start the node")
     container.run("systemctl enable --now coterie")
     claim(container.unit("ActiveState", "SubState") == ["active", "running"], "the node has told systemd that it is ready")
-    container.run("redis-cli SET color blue; psql -h 127.0.0.1 -U postgres -c \"CREATE TABLE city AS SELECT 'Bonn' AS name\";"
-                  "coterie fs mb s3://photos; head -c 100000 /dev/urandom >/root/large; coterie fs cp /root/large s3://photos/")
+    container.run(
+        "redis-cli SET color blue; psql -h 127.0.0.1 -U postgres -c \"CREATE TABLE city AS SELECT 'Bonn' AS name\";"
+        "coterie fs mb s3://photos; head -c 100000 /dev/urandom >/root/large; coterie fs cp /root/large s3://photos/"
+    )
     serves_its_data(container)
     status = container.run(f"cat /proc/{container.unit('MainPID')[0]}/status")
     claim("CapEff:\t0000000000000000" in status and "NoNewPrivs:\t1" in status and "Uid:\t0" not in status, "it has no privileges", status)
@@ -137,10 +161,18 @@ def the_unit_starts_and_is_ready(container):
 
 def the_unit_may_read_the_clock(container):
     """The node's own verdict depends on whether this machine runs NTP, so a copy of the unit makes the node's system call."""
+
     def result(*settings):
         unit = (container.root / "lib/systemd/system/coterie.service").read_text()
-        changes = ["[Service]", "Type=oneshot", "Restart=no", "ExecStart=", "ExecStart=/usr/bin/python3 /etc/read-clock.py",
-                   "StandardOutput=truncate:/run/clock", *settings]
+        changes = [
+            "[Service]",
+            "Type=oneshot",
+            "Restart=no",
+            "ExecStart=",
+            "ExecStart=/usr/bin/python3 /etc/read-clock.py",
+            "StandardOutput=truncate:/run/clock",
+            *settings,
+        ]
         (container.root / "etc/systemd/system/read-clock.service").write_text(unit + "\n".join(changes) + "\n")
         return container.run("systemctl daemon-reload; systemctl start read-clock; cat /run/clock")
 
@@ -197,8 +229,15 @@ def needs_a_container():
 
 
 if Machines.can() and shutil.which("systemd-nspawn"):
-    main(the_unit_starts_and_is_ready, the_unit_may_read_the_clock, the_unit_restarts_and_stops, a_wrong_setting_is_not_retried,
-         a_disk_for_files_is_added_as_the_manual_says, the_node_returns_after_a_reboot, removing_the_package_keeps_the_data,
-         cluster=Container())
+    main(
+        the_unit_starts_and_is_ready,
+        the_unit_may_read_the_clock,
+        the_unit_restarts_and_stops,
+        a_wrong_setting_is_not_retried,
+        a_disk_for_files_is_added_as_the_manual_says,
+        the_node_returns_after_a_reboot,
+        removing_the_package_keeps_the_data,
+        cluster=Container(),
+    )
 else:
     main(needs_a_container)
