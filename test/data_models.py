@@ -5,6 +5,7 @@ node that it is given and is sent once. A request that fails raises an error wit
 
 import base64
 import contextlib
+import functools
 import http.client
 import json
 import random
@@ -77,8 +78,9 @@ class Client:
     nodes_min = 1
     delete = None  # or a method like `put`
     reads_lag = False  # whether a read may miss acknowledged writes for a while
-    loses_unsent_writes = False  # whether the writes that a node acknowledged may be lost with it
+    asynchronous = False  # whether a node acknowledges writes that no other has yet
     archived = False  # whether point-in-time recovery covers it
+    full_disk_error = "COT-2002"  # None: its writes go on, as docs/operate/troubleshooting.md says
 
     def value(self, number):
         return f"{self.keyspace}-{number}"
@@ -86,12 +88,16 @@ class Client:
     def create(self, cluster):
         """Creates what the first `put` needs."""
 
-    def admit(self, cluster, node):
-        """Does what the manual asks for before a new node serves this client."""
+    def admit_nodes(self, cluster):
+        """Does what the manual asks for before new nodes serve this client."""
+
+    def host(self, cluster):
+        return cluster.host()
 
 
 class Etcd(Client):
     name, keyspace, model, archived = "etcd keys", "main", "kKv", True
+    full_disk_error = "database space exceeded"
 
     def put(self, host, number):
         request(host, ETCD, "POST", "/v3/kv/put", {"key": encoded(f"key/{number}"), "value": encoded(self.value(number))})
@@ -109,11 +115,20 @@ class Redis(Client):
         self.database, self.replication, self.model, self.options = database, replication, model, options
         self.keyspace = keyspace or replication
         self.name, self.archived = f"Redis on {self.keyspace}", model in ("kKv", "kRanges")
-        self.reads_lag = self.loses_unsent_writes = replication == "multi-leader"
+        self.reads_lag = self.asynchronous = replication == "multi-leader"
 
     def create(self, cluster):
-        does(cluster, "keyspace", "create", self.keyspace, "--replication", self.replication, "--redis-database", self.database,
-             *self.options)
+        does(
+            cluster,
+            "keyspace",
+            "create",
+            self.keyspace,
+            "--replication",
+            self.replication,
+            "--redis-database",
+            self.database,
+            *self.options,
+        )
 
     def connect(self, host):
         return redis.Redis(host, db=self.database, socket_timeout=TIMEOUT_S, decode_responses=True)
@@ -124,7 +139,8 @@ class Redis(Client):
 
     def delete(self, host, number):
         with self.connect(host) as client:
-            client.delete(f"key/{number}")
+            if client.delete(f"key/{number}") == 0 and self.reads_lag:
+                raise LookupError("the key may not have reached this site yet")
 
     def read(self, host, numbers):
         with self.connect(host) as client:
@@ -135,7 +151,7 @@ class Redis(Client):
 
 
 class Pbft(Redis):
-    nodes_min = 4
+    nodes_min, full_disk_error = 4, None
 
     def __init__(self, database):
         super().__init__(database, "pbft", "kRegisters", "--replicas", 4)
@@ -146,12 +162,18 @@ class Pbft(Redis):
     def create(self, cluster):
         super().create(cluster)
         wait_for("the pbft keyspace has an owner", lambda: self.bft(cluster, "claim").code == 0)
-        for node in cluster.running:
-            self.admit(cluster, node)
+        self.allowed = frozenset()
+        self.admit_nodes(cluster)
 
-    def admit(self, cluster, node):
-        wait_for(f"{node} may sign for Redis clients", lambda: self.bft(cluster, "allow", node).code == 0,
-                 evidence=lambda: self.bft(cluster, "allow", node))
+    def admit_nodes(self, cluster):
+        """Only a node with a replica can sign for Redis clients."""
+        for node in {replica["name"] for replica in cluster.keyspaces()[self.keyspace]["shards"][0]["replicas"]} - self.allowed:
+            allow = functools.partial(self.bft, cluster, "allow", node)
+            wait_for(f"{node} may sign", lambda allow=allow: allow().code == 0, evidence=allow)
+            self.allowed |= {node}
+
+    def host(self, cluster):
+        return random.choice([address for node, address in list(cluster.running.items()) if node in self.allowed])
 
 
 class Sql(Client):
@@ -236,6 +258,7 @@ class ConsumerOffsets(Topic):
     """Each value is the metadata of one group's offset."""
 
     name, topic, partitions = "consumer offsets", "consumed", 1
+    full_disk_error = None
 
     def create(self, cluster):
         super().create(cluster)
@@ -280,8 +303,10 @@ class Queue(Client):
         retried("a message is sent", lambda: self.call(cluster.host(), "messages?id=first", "acknowledged-0"))
 
         def acknowledged():
-            receipt = self.call(cluster.host(), "receive?wait_ms=1000")["messages"][0]["receipt"]
-            return not self.call(cluster.host(), f"ack?receipt={receipt}").get("refused")
+            for message in self.call(cluster.host(), "receive?wait_ms=1000")["messages"]:
+                self.call(cluster.host(), f"ack?receipt={message['receipt']}")
+            counts = json.loads(request(cluster.host(), QUEUES, "GET", "/v1/queues/jobs"))
+            return counts["waiting"] == counts["given"] == 0
 
         wait_for("the first message is acknowledged", acknowledged)
 
@@ -361,16 +386,16 @@ class Registry(Client):
         return [(int(one["ServiceID"]), one["ServiceTags"][0]) for one in instances]
 
 
-# Few shards keep the cost of the table low.
+# Few shards keep the cost of the table low. The lower Redis database numbers go to the keyspaces that name none.
 CLIENTS = [
     Etcd(),
-    Redis(1, "raft", "kKv"),
-    Redis(2, "raft", "kRanges", "--partition", "range", "--split-at", "key/3", keyspace="ranges"),
-    Redis(3, "primary", "kKv"),
-    Redis(4, "paxos", "kRegisters", "--shards", 2),
-    Pbft(5),
-    Redis(6, "leaderless", "kCells", "--shards", 2),
-    Redis(7, "multi-leader", "kCells", "--replicas", 1),
+    Redis(9, "raft", "kKv"),
+    Redis(10, "raft", "kRanges", "--partition", "range", "--split-at", "key/3", keyspace="ranges"),
+    Redis(11, "primary", "kKv"),
+    Redis(12, "paxos", "kRegisters", "--shards", 2),
+    Pbft(13),
+    Redis(14, "leaderless", "kCells", "--shards", 2),
+    Redis(15, "multi-leader", "kCells", "--replicas", 1),
     Sql(),
     Cql(),
     Topic(),

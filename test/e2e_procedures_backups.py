@@ -2,6 +2,7 @@
 """The procedures of docs/operate/backup-and-restore.md and disaster-recovery.md against every data model; see procedures.py."""
 
 import contextlib
+import functools
 import os
 import re
 import subprocess
@@ -10,28 +11,34 @@ import time
 from datetime import UTC, datetime
 from pathlib import Path
 
-from data_models import Bucket, Pbft, retried
+from data_models import Bucket, ConsumerOffsets, Cql, Pbft, retried
 from demo_cluster import BINARY, Running, claim, does, main, wait_for
+from golden import cql
 from procedures import Cluster, Outcome, Table, Write
 
 NODES, INCOMPLETE = 4, 8
 LOST, SURVIVORS = ("n1", "n2"), ("n3", "n4")
 
 
-def pbft_row(table):
-    return next(row for row in table.rows if isinstance(row.client, Pbft))
+def row_of(table, kind):
+    return next(row for row in table.rows if isinstance(row.client, kind))
+
+
+def buckets_of(table):
+    return {row.client.bucket: row.client for row in table.rows if isinstance(row.client, Bucket)}
 
 
 def back_up(table, home):
     """A full backup and an incremental one. Returns the histories that a restore of the second must agree with."""
-    cluster, key, pbft = table.cluster, ("--key-file", home / "key"), pbft_row(table).client
+    cluster, key, pbft = table.cluster, ("--key-file", home / "key"), row_of(table, Pbft).client
     (home / "key").write_text(os.urandom(32).hex())
     table.step()
     full = cluster.coterie("backup", "create", home / "monday", *key, timeout=600)
     claim(full.code == 0 and f"bft save {pbft.keyspace}" in full.out + full.err, "the backup names what it leaves out", full)
     table.wait_for_writes()
+    replicated = table.now()
     table.compare("after the first backup")
-    start = table.now()
+    start = {row: replicated[row] if row.client.asynchronous else row.now() for row in table.rows}
     table.step()
     does(cluster, "backup", "create", home / "tuesday", "--since", home / "monday", *key, timeout=600)
     saved = pbft.bft(cluster, "save", home / "pbft")
@@ -71,7 +78,9 @@ def archive(table, backup):
         archiver.waits_for("Archiving writes", "the archiver starts")
         left_out = " ".join(re.findall(r"Not archived.*: (.*)\.", archiver.output())).replace(",", " ").split()
         for row in table.rows:
-            claim((row.client.keyspace in left_out) != row.client.archived, f"it says whether it covers {row.client.name}", archiver.output())
+            claim(
+                (row.client.keyspace in left_out) != row.client.archived, f"it says whether it covers {row.client.name}", archiver.output()
+            )
         with table.writing():
             table.wait_for_writes()
         histories = table.since(table.now())
@@ -118,7 +127,9 @@ def wait_until_survivors_have_everything(table):
 
     cluster.wait_until_healthy()
     for name, keyspace in cluster.keyspaces().items():
-        if keyspace["replication"] in ("leaderless", "multi-leader"):
+        if name == Cql.keyspace:  # a read repairs the replicas that it asks
+            retried("all CQL replicas are read", lambda: cql.execute("SELECT * FROM wide.item", consistency=cql.ALL, host=cluster.host()))
+        elif keyspace["replication"] in ("leaderless", "multi-leader"):
             wait_for(f"the replicas of {name} are equal", lambda name=name: cluster.coterie("keyspace", "digest", name).code == 0)
         elif keyspace["replication"] in ("raft", "primary"):
             wanted = [item for node in cluster.running for item in applied(name, node).items()]
@@ -148,14 +159,16 @@ def go_on_with(table, column):
     table.compare(f"right after: {column}")
     with table.writing():
         table.cluster.wait_until_healthy()
-        table.check_redundancy()
+    for bucket in buckets_of(table):  # restored chunks stay in the metadata until they are on disks
+        fsck = functools.partial(table.fsck, bucket)
+        wait_for(f"all fragments of {bucket} are written", lambda fsck=fsck: fsck().code == 0, evidence=fsck)
     table.fill(column)
 
 
 def restore(table, home, histories):
     with Cluster(NODES) as table.cluster:
         does(table.cluster, "backup", "restore", home / "tuesday", "--everything", "--key-file", home / "key", timeout=600)
-        pbft = pbft_row(table).client
+        pbft = row_of(table, Pbft).client
         pbft.create(table.cluster)
         loaded = pbft.bft(table.cluster, "load", home / "pbft")
         claim(loaded.code == 0, "the pbft keyspace is loaded by its own command", loaded)
@@ -165,19 +178,24 @@ def restore(table, home, histories):
 
 def restore_what_was_rescued(table, home, report, histories):
     unreadable = re.findall(r"Unreadable.*: s3://(\w+)/(\d+)", report.out)
-    claim(report.code == (INCOMPLETE if unreadable else 0), "nothing but objects is incomplete", report)
+    claim(report.code == INCOMPLETE and "MISSING" not in report.out and "FAILED" not in report.out, "no shard is missing", report)
     table.rewind(histories)
-    for row in [row for row in table.rows if row.client.model == "kRegisters"]:
-        claim(f"{row.client.keyspace}: LOST" in report.out, f"the report says that {row.client.name} is lost", report)
-        row.cells["recover"] = "reported lost"
-        table.rows.remove(row)
+    pbft = row_of(table, Pbft)
+    claim(f"{pbft.client.keyspace}: LOST" in report.out, "the report says that the pbft keyspace is lost", report)
+    pbft.cells["recover"] = "reported lost"
+    table.rows.remove(pbft)
+    offsets = row_of(table, ConsumerOffsets)
+    if "The offsets of some consumer groups may be missing" in report.out:  # one survivor saves those of its own shards
+        offsets.history = offsets.since(0)
+        offsets.cells["recover"] = "reported in part"
     with Cluster(NODES) as table.cluster:
         does(table.cluster, "backup", "restore", home / "rescued", "--everything", timeout=600)
         # Two of four nodes have a replica of every chunk, but not two fragments of every erasure-coded one.
-        buckets = {row.client.bucket: row.client for row in table.rows if isinstance(row.client, Bucket)}
         for bucket, key in unreadable:
             claim(bucket == "coded", "only erasure-coded objects are unreadable", report)
-            retried("a lost object is uploaded again", lambda bucket=bucket, key=key: buckets[bucket].put(table.cluster.host(), int(key)))
+            retried("a lost object is uploaded again", functools.partial(buckets_of(table)[bucket].put, table.cluster.host(), int(key)))
+        saved = retried("offsets are read", lambda: offsets.client.read(table.cluster.host(), range(len(offsets.history))))
+        claim(saved, "there are consumer offsets", report)
         go_on_with(table, "recover")
 
 

@@ -22,19 +22,20 @@ def rolling_restart(table):
         wait_for(f"{node['name']} stops", lambda node=node: cluster.process_gone(node["name"]))
         table.wait_for_writes()
         does(cluster, "fault", "restart", node["name"])
-    cluster.wait_until_healthy()
-    table.check_redundancy()
+    table.wait_until_healthy()
     table.wait_for_writes()
     table.fill("rolling restart")
 
 
 def full_disk(table, disks):
-    def refused(write):
-        return write.outcome is Outcome.NOT_APPLIED and "COT-2002" in write.error
+    def as_documented(client, write):
+        if client.full_disk_error is None:
+            return write.outcome is Outcome.ACKNOWLEDGED
+        return write.outcome is Outcome.NOT_APPLIED and client.full_disk_error in write.error
 
     table.step()
     fill_disks(table.cluster, disks, LEFT_MIB)
-    table.wait_for_outcome("every row has a write refused for space, as not applied", refused, table.rows)
+    table.wait_for_outcome("each row is refused as not applied, or is one that goes on", as_documented)
     table.compare("while the disks are full")
     for disk in disks:
         (disk / "filler").unlink()

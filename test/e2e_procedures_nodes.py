@@ -5,7 +5,9 @@ A cluster grows from one node to five, and then loses its first four nodes, one 
 
 import re
 
+from data_models import Cql, retried
 from demo_cluster import claim, does, main, wait_for
+from golden import cql
 from procedures import Cluster, Outcome, Table, every_model_has_a_row
 
 
@@ -14,8 +16,6 @@ def add(table):
     table.step()
     does(cluster, "node", "add", "--timeout", "5m", timeout=400)
     node = cluster.coterie_state()["nodes"][-1]
-    for row in table.rows:
-        row.client.admit(cluster, node["name"])
     cluster.running[node["name"]] = node["address"]
 
 
@@ -26,26 +26,26 @@ def kill(table, node):
     address = table.cluster.kill(node)
     table.wait_for_writes()
     for row in table.rows:
-        for write in row.history[before[row] :] if row.client.loses_unsent_writes else ():
+        for write in row.history[before[row] :] if row.client.asynchronous else ():
             if write.host == address:
                 write.outcome = Outcome.UNKNOWN
 
 
 def remove(table, node):
     def removed():
-        done = table.cluster.coterie("node", "remove", node)
-        claim(done.code in (0, 6), f"{node} is removed, or the command says to try again", done)
-        return done.code == 0
+        attempts.append(table.cluster.coterie("node", "remove", node))
+        return attempts[-1].code == 0 or node not in [one["name"] for one in table.cluster.admin("GET", "/nodes")["nodes"]]
 
+    attempts = []  # it refuses until it has counted the node's chunks
     table.step()
-    wait_for(f"{node} is removed", removed)
+    wait_for(f"{node} is removed", removed, evidence=lambda: attempts[-1])
 
 
 def settle(table, column):
     """The manual's last step. What it reports must be true at once."""
-    status = table.cluster.wait_until_healthy()
-    table.check_redundancy()
+    status = table.wait_until_healthy()
     for row in table.rows:
+        row.client.admit_nodes(table.cluster)
         tolerates = re.search(rf"^ *{row.client.keyspace} \({row.client.replication}\b.*can lose [1-9]", status, re.M)
         claim(tolerates, f"{row.client.keyspace} survives the loss of a node after: {column}", status)
     table.wait_for_writes()
@@ -59,11 +59,16 @@ def grow(table):
     with table.writing():
         add(table)
         add(table)
+        cluster.wait_until_healthy()
+        # Raft keyspaces and buckets grow by themselves. In a multi-leader keyspace each of these nodes is a site.
         table.step()
         for name, keyspace in cluster.keyspaces().items():
-            if name != "main" and keyspace["promise"]["replicas"] == 1 and keyspace["replication"] != "multi-leader":
-                does(cluster, "keyspace", "alter", name, "--replicas", 3)
-        does(cluster, "fs", "alter", "s3://copies", "--redundancy", "replicas-3")
+            if name == Cql.keyspace:
+                statement = f"ALTER KEYSPACE {name} WITH replication = {{'class': 'NetworkTopologyStrategy', 'datacenter1': 3}}"
+                retried(statement, lambda statement=statement: cql.execute(statement, host=cluster.host()))
+            elif keyspace["replication"] not in ("raft", "multi-leader"):
+                quorums = ("--read", 2, "--write", 2) if keyspace["replication"] == "leaderless" else ()  # they would stay at 1
+                does(cluster, "keyspace", "alter", name, "--replicas", 3, *quorums)
         settle(table, "grow")
         add(table)
 
@@ -86,7 +91,7 @@ def nodes_come_and_go():
                 kill(table, node)
                 add(table)
                 remove(table, node)
-                cluster.wait_until_healthy()
+                table.wait_until_healthy()
             settle(table, "replace")
 
             add(table)

@@ -11,10 +11,9 @@ import random
 import re
 import threading
 import time
-from pathlib import Path
 
 from claims import HERE, claim, reason, wait_for
-from data_models import ADMIN, CLIENTS, ERRORS, Bucket, request, retried
+from data_models import ADMIN, CLIENTS, ERRORS, Bucket, Etcd, request, retried
 from demo_cluster import TEST, DemoCluster, does
 
 COLUMNS = {
@@ -24,6 +23,7 @@ COLUMNS = {
 }
 # Repair is slow, as with a large store. A drain waits for the fragments of deleted objects, so they go early.
 SETTINGS = {"CHUNK_REPAIR_RATE": "1MiB", "CHUNK_DELETE_DELAY": "2s", "MEMORY": "512MiB", "WAL_SEGMENT_BYTES": "1MiB"}
+NEWEST_VERSION = int(re.search(r"kNewestVersion = (\d+)", (HERE.parent / "src/node/host/config.h").read_text())[1])
 
 
 def every_model_has_a_row():
@@ -46,6 +46,10 @@ class Cluster(DemoCluster):
     def __enter__(self):
         super().__enter__()
         self.running = {name: node["address"] for name, node in self.nodes.items()}
+        with contextlib.ExitStack() as on_failure:
+            on_failure.push(self)
+            wait_for("the newest format is active", lambda: {self.version(name) for name in self.running} == {NEWEST_VERSION})
+            on_failure.pop_all()
         return self
 
     def host(self):
@@ -53,6 +57,9 @@ class Cluster(DemoCluster):
 
     def admin(self, method, path, body=None, node=None):
         return json.loads(request(self.running[node] if node else self.host(), ADMIN, method, path, body))
+
+    def version(self, node):
+        return self.admin("GET", "/status", node=node)["active_version"]
 
     def keyspaces(self):
         return {one["name"]: one for one in retried("keyspaces are listed", lambda: self.admin("GET", "/keyspaces"))["keyspaces"]}
@@ -80,13 +87,11 @@ class Write:
 
 def possible_states(history):
     """For each number, whether it may be stored (True) and whether it may be absent (False) after these writes."""
-    states = {}
+    states = {write.number: {False} for write in history}
+    states.update({write.number: {write.stores} for write in history if write.outcome is Outcome.ACKNOWLEDGED})
     for write in history:
-        state = states.setdefault(write.number, {False})
-        if write.outcome is Outcome.ACKNOWLEDGED:
-            state.clear()
-        if write.outcome is not Outcome.NOT_APPLIED:
-            state.add(write.stores)
+        if write.outcome in (Outcome.PENDING, Outcome.UNKNOWN):  # it may take effect at any later time
+            states[write.number].add(write.stores)
     return states
 
 
@@ -107,7 +112,8 @@ class Row:
             write.outcome = Outcome.ACKNOWLEDGED
         except ERRORS as error:
             write.error = reason(error)
-            write.outcome = Outcome.NOT_APPLIED if "not applied" in write.error else Outcome.UNKNOWN
+            refused = "not applied" in write.error or Etcd.full_disk_error in write.error  # etcd's texts name no outcome
+            write.outcome = Outcome.NOT_APPLIED if refused else Outcome.UNKNOWN
 
     def now(self):
         """The number of writes that have ended."""
@@ -117,7 +123,9 @@ class Row:
     def since(self, start):
         """The history as a read or a copy that began at `start` and ends now may see it."""
         return [
-            dataclasses.replace(write, outcome=Outcome.UNKNOWN if position >= start and write.outcome is not Outcome.NOT_APPLIED else write.outcome)
+            dataclasses.replace(
+                write, outcome=Outcome.UNKNOWN if position >= start and write.outcome is not Outcome.NOT_APPLIED else write.outcome
+            )
             for position, write in enumerate(self.history)
         ]
 
@@ -132,12 +140,16 @@ class Row:
         return [f"{self.client.name}: {kind}: {wrong} of {len(states)}" for kind, wrong in kinds.items() if wrong]
 
     def compare(self, cluster):
-        """What the cluster has wrong, while the writes go on."""
+        """What the cluster has wrong, while the writes go on. If replication is asynchronous, every node must catch up."""
+        hosts = list(cluster.running.values()) if self.client.asynchronous else [None]
+        return [line for host in hosts for line in self.compare_at(cluster, host)]
+
+    def compare_at(self, cluster, host):
         wrong = []
 
         def read():
             start = self.now()
-            return start, self.client.read(cluster.host(), range(len(self.history)))
+            return start, self.client.read(host or self.client.host(cluster), range(len(self.history)))
 
         def settled():
             start, found = retried(f"{self.client.name} can be read", read)
@@ -152,8 +164,9 @@ class Table:
     def __init__(self):
         self.all_rows = [Row(client) for client in CLIENTS]
         self.rows = []  # those that the cluster has
-        self.cluster, self.threads, self.stopping = None, [], False
-        self.changed, self.step_began = threading.Condition(), time.monotonic()
+        self.cluster, self.stopping = None, False
+        self.changed = threading.Condition()
+        self.began = self.step_began = time.monotonic()
 
     def create_rows(self, cluster):
         """Adds the rows that have enough nodes by now."""
@@ -165,7 +178,7 @@ class Table:
 
     def keep_writing(self, row):
         while not self.stopping:
-            row.write(self.cluster.host())
+            row.write(row.client.host(self.cluster))
             # Writes thin out as a step goes on, so that a slow machine does not get much more data than a fast one.
             with self.changed:
                 if not self.stopping:
@@ -192,18 +205,18 @@ class Table:
         for thread in threads:
             thread.join()
 
-    def wait_for_outcome(self, what, matches, rows):
-        """Until each row has begun and ended a put that matches."""
-        begun = {row: len(row.history) for row in rows}
+    def wait_for_outcome(self, what, matches):
+        """Until each row has begun a put for which `matches(client, write)` holds."""
+        begun = {row: len(row.history) for row in self.rows}
 
         def lacking():
-            return [row for row in rows if not any(write.stores and matches(write) for write in row.history[begun[row] :])]
+            return [row for row in begun if not any(write.stores and matches(row.client, write) for write in row.history[begun[row] :])]
 
         self.step()
         wait_for(what, lambda: not lacking(), evidence=lambda: "\n".join(f"{row.client.name}: {row.history[-3:]}" for row in lacking()))
 
     def wait_for_writes(self):
-        self.wait_for_outcome("every row has a write acknowledged", lambda write: write.outcome is Outcome.ACKNOWLEDGED, self.rows)
+        self.wait_for_outcome("every row has a write acknowledged", lambda _, write: write.outcome is Outcome.ACKNOWLEDGED)
 
     def now(self):
         return {row: row.now() for row in self.rows}
@@ -220,22 +233,39 @@ class Table:
         wrong = [line for row in self.rows for line in row.compare(self.cluster)]
         claim(not wrong, f"every acknowledged write is there, and no other, {when}", *wrong)
 
-    def check_redundancy(self):
-        """What `status --wait healthy` has just promised."""
+    def wait_until_healthy(self):
+        """Returns the status. The objects from before must have their fragments at once; a later upload may be completed later."""
+        start, members = self.now(), {node.removeprefix("n") for node in self.cluster.running}
+        status = self.cluster.wait_until_healthy()
         for row in self.rows:
             if isinstance(row.client, Bucket):
-                does(self.cluster, "fs", "fsck", f"s3://{row.client.bucket}")
+                checked = retried("fsck reaches its end", lambda row=row: self.fsck(row.client.bucket))
+                states = possible_states(row.since(start[row]))
+                # A fragment on a running node can also fail the check by a timeout.
+                short = [
+                    key
+                    for key, nodes in re.findall(r"^\w+ (\d+) .* on nodes \[(.*)\]", checked.out, re.M)
+                    if states[int(key)] == {True} and not members & set(re.findall(r"\d+", nodes))
+                ]
+                claim(not short, f"when the cluster is healthy, {row.client.name} lack no fragments", checked, status)
+        return status
+
+    def fsck(self, bucket):
+        done = self.cluster.coterie("fs", "fsck", f"s3://{bucket}")
+        if "objects checked" not in done.out:
+            raise OSError(str(done))
+        return done
 
     def fill(self, column):
         """Compares all rows, and fills the cells that the procedure has not filled with a documented refusal."""
         self.compare(f"after: {column}")
         for row in self.rows:
             row.cells.setdefault(column, sum(state == {True} for state in possible_states(row.history).values()))
-        print(f"        {column}: compared", flush=True)
+        print(f"        {column}: compared after {time.monotonic() - self.began:.0f} s", flush=True)
 
     def finish(self):
         """Prints this script's columns, with the number of values that each cell required."""
-        columns = COLUMNS[Path(TEST).name]
+        columns = COLUMNS[TEST.name]
         for name, cells in [("", columns), *((row.client.name, [row.cells.get(one, "") for one in columns]) for row in self.all_rows)]:
             print(f"        {name:24}", *(f"{cell:>16}" for cell in cells))
         empty = [f"{row.client.name}, {column}" for row in self.all_rows for column in columns if not row.cells.get(column)]
