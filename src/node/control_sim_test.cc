@@ -154,6 +154,20 @@ TEST_P(ControlSim, KeyspacesComeAndGoWhileMachinesDie) {
   for (const NodeId id : nodes) EXPECT_EQ(cluster.crash(id), "");
 }
 
+// A leader that knows the newest version does not activate it while a member may be older.
+TEST_P(ControlSim, VersionWaitsForAnAbsentMember) {
+  NodeCluster cluster(GetParam(), 3);
+  cluster.config(NodeId(3)).version = 1;
+  for (const NodeId id : Ids({1, 2})) cluster.Start(id);
+  ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2}), [](const auto&) { return true; }));
+  cluster.sim().RunFor(10s);
+  EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, 1U);
+  cluster.Start(NodeId(3));
+  ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2, 3}), [](const auto&) { return true; }));
+  cluster.sim().RunFor(10s);
+  EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, 1U);
+}
+
 // Programs of two versions in one cluster: what the newer one may say waits until all know it; a
 // machine that stays behind, or goes back, is refused, and changes nothing.
 TEST_P(ControlSim, UpgradesNodeByNodeUnderLoad) {

@@ -16,7 +16,7 @@ TEST(FollowMutant, PowerLossDuringAMove) {
 }
 
 TEST(FollowMutant, VersionRaisedAlone) {
-  const TestSelection tests{{"node/control_sim_test.cc"}, "*UpgradesNodeByNodeUnderLoad*"};
+  const TestSelection tests{{"node/control_sim_test.cc"}, "*VersionWaitsForAnAbsentMember*"};
   EXPECT_TRUE(Detects(tests, active_mutant, Mutant::kRaiseVersionAlone));
 }
 
