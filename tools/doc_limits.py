@@ -38,7 +38,8 @@ def evaluate(expression: str) -> float:
 
 
 def constant(source: str, name: str) -> float:
-    definitions = re.findall(rf"\w {name} =\s+([^;,]+)[;,]", (ROOT / "src" / source).read_text())
+    """The value of a constant, or the normal value of a knob."""
+    definitions = re.findall(rf'\w {name}(?: =\s+|\("[^"]+",\s+)([^;,]+)[;,]', (ROOT / "src" / source).read_text())
     if len(definitions) != 1:
         raise ValueError(f"src/{source} has {len(definitions)} definitions of {name}")
     return evaluate(definitions[0])
