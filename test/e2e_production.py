@@ -260,6 +260,12 @@ def cql_client(cluster):
         for node in nodes:
             session.execute("INSERT INTO shop.visit (host) VALUES (%s)", [node.address], host=node)
         names_every_node("the table", [row.host for row in session.execute("SELECT host FROM shop.visit")], "{}")
+    cqlsh = [sys.executable, LIBRARIES["cql"] / "bin/cqlsh", "--ssl", "--connect-timeout=120", "--request-timeout=120"]
+    environment = {"PYTHONPATH": str(LIBRARIES["cql"]), "SSL_CERTFILE": cluster.ca, "HOME": str(cluster.home)}
+    shown = succeeds(
+        *cqlsh, "-u", USER, "-p", PASSWORD, HOSTS[2], "-e", "CONSISTENCY QUORUM; SELECT * FROM shop.visit", environment=environment
+    )
+    claim("(3 rows)" in shown, "cqlsh connects as the deployment guide says", shown)
 
 
 def s3_client(cluster):
