@@ -3,9 +3,11 @@
 
 A cluster grows from one node to five, and then loses its first four nodes, one after the other."""
 
+import functools
+import os
 import re
 
-from data_models import Cql, retried
+from data_models import S3, Cql, request, retried
 from demo_cluster import claim, does, main, wait_for
 from golden import cql
 from procedures import Cluster, Outcome, Table, every_model_has_a_row
@@ -52,6 +54,22 @@ def settle(table, column):
     table.fill(column)
 
 
+def remove_a_node_with_many_chunks(table):
+    """At the lowest repair rate, these objects take longer to repair than all other data, so a verdict that overlooks chunks is early."""
+    cluster, content = table.cluster, os.urandom(4 << 20)
+    does(cluster, "fs", "mb", "s3://large")
+    for key in range(64):
+        retried("a large object is stored", functools.partial(request, cluster.host(), S3, "PUT", f"/large/{key}", content))
+    cluster.wait_until_healthy()
+    kill(table, "n1")
+    remove(table, "n1")
+    table.wait_until_healthy()
+    checked = retried("fsck reaches its end", lambda: table.fsck("large"))
+    claim(not re.search(r'on nodes \[("#1")?\]', checked.out), "the cluster is healthy only after the repair", checked)
+    for key in range(64):
+        retried("a large object is deleted", functools.partial(request, cluster.host(), S3, "DELETE", f"/large/{key}"))
+
+
 def grow(table):
     cluster = table.cluster
     for row in set(table.all_rows) - set(table.rows):
@@ -83,8 +101,7 @@ def nodes_come_and_go():
             add(table)
             settle(table, "add")
 
-            kill(table, "n1")
-            remove(table, "n1")
+            remove_a_node_with_many_chunks(table)
             settle(table, "remove")
 
             for node in ("n2", "n3"):
