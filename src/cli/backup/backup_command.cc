@@ -522,8 +522,6 @@ Examples:
   coterie backup archive /backups/tuesday
   coterie backup verify /backups/tuesday
   coterie backup restore /backups/monday --keyspace main --as main-of-monday
-  coterie backup restore /backups/monday --keyspace postgres --table orders --as orders_of_monday
-  coterie backup restore /backups/monday --bucket photos
   coterie backup restore /backups/monday --users --settings)");
   AddBackupAction(
       *command, run, "create",
