@@ -154,16 +154,13 @@ TEST_P(ControlSim, KeyspacesComeAndGoWhileMachinesDie) {
   for (const NodeId id : nodes) EXPECT_EQ(cluster.crash(id), "");
 }
 
-// A leader that knows the newest version does not activate it while a member may be older.
+// A leader that knows the newest version does not activate it while an older member is down.
 TEST_P(ControlSim, VersionWaitsForAnAbsentMember) {
   NodeCluster cluster(GetParam(), 3);
   cluster.config(NodeId(3)).version = 1;
-  for (const NodeId id : Ids({1, 2})) cluster.Start(id);
-  ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2}), [](const auto&) { return true; }));
-  cluster.sim().RunFor(10s);
-  EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, 1U);
-  cluster.Start(NodeId(3));
+  cluster.StartAll();
   ASSERT_TRUE(AwaitMap(cluster, Ids({1, 2, 3}), [](const auto&) { return true; }));
+  cluster.Kill(NodeId(3));
   cluster.sim().RunFor(10s);
   EXPECT_EQ(MapOf(cluster, NodeId(1))->active_version, 1U);
 }
