@@ -67,7 +67,7 @@ class OperatedCluster {
       : seed_(seed), cluster_(seed, kOperatedNodes, [](node::NodeConfig& config) {
           config.security.insecure = true;
           config.reactors = 1;
-          config.chunk_repair_rate = 32u << 10;
+          config.chunk_repair_rate = 6u << 10;  // so that chunks take far longer than shards
           config.chunk_delete_delay = 1s;
         }) {
     for (const auto& [id, handle] : cluster_.handles()) members_.push_back(id);
