@@ -137,15 +137,12 @@ Task<DescribeGroupsResponse> Handle(Call* call, DescribeGroupsRequest request) {
       if (view && view->consumers.together()) *view = {.state = "Dead", .consumers = Consumers()};
       if (view) {
         group.group_state = view->state;
-        group.protocol_type = std::move(view->protocol_type);
-        // During a rebalance, the protocol and the assignments may be those of the last generation.
+        if (view->state != "Dead") group.protocol_type = std::move(view->protocol_type);
+        // During a rebalance, no protocol is settled, and so neither is the members' metadata.
         const bool rebalances = !view->members.empty() && view->state != "Stable";
         if (!rebalances) group.protocol_data = std::move(view->protocol);
         for (auto& [member, metadata] : view->members) {
-          if (rebalances) {
-            metadata.clear();
-            member.assignment.clear();
-          }
+          if (rebalances) metadata.clear();
           group.members.push_back({member.name.id, member.name.instance, member.client_id,
                                    member.client_host, std::move(metadata), member.assignment});
         }
