@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Sends the same drawn requests to Coterie and to a real Kafka broker, and compares the responses: produce, fetch, list-offsets,
-delete-records, transactions, consumer groups with their offsets, and the administration of topics and their settings. Records use every codec and request version.
+delete-records, transactions, consumer groups with their offsets, and the administration of topics and their settings.
+Records use every codec and request version.
 
 usage: [PEER_SEED=1] [PEER_TOPICS=40] kafka_peer.py BINARY"""
 

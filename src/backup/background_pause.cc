@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdio>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -55,7 +56,7 @@ void BackgroundPause::Renew() {
   renew_at_ = MonotonicNow() + kRenewMarksEvery;
   // A mark outlasts several renewals that fail.
   for (const std::string& keyspace : keyspaces_)
-    (void)AskCluster(cluster_, MarkRequest(keyspace, "begin"), kChangePatience);
+    std::ignore = AskCluster(cluster_, MarkRequest(keyspace, "begin"), kChangePatience);
 }
 
 void BackgroundPause::End() {

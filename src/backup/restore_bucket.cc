@@ -7,6 +7,7 @@
 #include <chrono>
 #include <map>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "backup/selective_restore.h"
@@ -147,7 +148,7 @@ class BucketRestore {
       write.writes.push_back({GarbageRow(blob), files::Garbage().SerializeAsString()});
       if (!batcher.Add(std::move(write))) return;
     }
-    (void)batcher.Flush();
+    std::ignore = batcher.Flush();
   }
 
  private:

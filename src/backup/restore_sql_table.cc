@@ -5,6 +5,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "backup/selective_restore.h"
@@ -197,7 +198,7 @@ class SqlTableRestore {
 
   /// Leaves the storages to be swept, unless the table was published after all.
   void Abandon() {
-    (void)target_.WriteIf(
+    std::ignore = target_.WriteIf(
         {.expected = Notes(note_), .writes = Notes(sql::EncodeGarbage({.ended = true}))});
   }
 
