@@ -52,6 +52,8 @@ class Machines:
     def __init__(self, home):
         self.home, self.running, self.down = Path(home), {}, set()
         self.hosts = {name: f"{NETWORK}.{i + 1}" for i, name in enumerate(NAMES)}
+        # From format version 10 on, which added listen_host, `main` has a Redis database only if it is given one.
+        keyspaces = KEYSPACES + ",main:redis-database=1" * ("listen_host" in run(OLD, "start", "--show-config").out)
         members = "".join(
             f'[[members]]\nid = {i + 1}\nname = "{name}"\npeer = "{host}:7071"\netcd = "{host}:2379"\n'
             f'redis = "{host}:6379"\nadmin = "{host}:7070"\n' for i, (name, host) in enumerate(self.hosts.items()))
@@ -59,7 +61,7 @@ class Machines:
             (self.home / f"{name}.toml").write_text(
                 f'id = {i + 1}\nname = "{name}"\ncluster = "upgraded"\ndata_dir = "{self.home}/{name}"\n'
                 f'etcd_listen = "{host}:2379"\nredis_listen = "{host}:6379"\nadmin_listen = "{host}:7070"\n'
-                f'peer_listen = "{host}:7071"\ndefault_keyspaces = "{KEYSPACES}"\n\n{members}')
+                f'peer_listen = "{host}:7071"\ndefault_keyspaces = "{keyspaces}"\n\n{members}')
 
     def __enter__(self):
         return self
