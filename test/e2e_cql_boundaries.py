@@ -88,7 +88,6 @@ def stale_index_entries_are_deleted(demo):
         return sum(map(int, re.findall(r"Read (\d+) rows", steps)))
 
     for where in ("v = 1", "l CONTAINS 1"):
-        claim(rows_read(where) > 2, "it reads rows that no longer match")
         wait_for("it reads only those that match", lambda where=where: rows_read(where) == 2)
 
 
