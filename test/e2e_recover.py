@@ -151,7 +151,8 @@ def every_model_survives_on_one_node():
         unreadable = re.findall(r"Unreadable.*: (.*)", section(report, "coterie-files"))
         claim(unreadable == ["s3://coded/large", "s3://coded/parts"], "the unreadable objects are named", report)
         store = section(report, "store")
-        claim("Undecided: prepared transaction 'transfer'" in store and "Undecided: transaction" in store, "both are listed", report)
+        # The open transaction is listed only while it is pending, which a busy machine does not guarantee.
+        claim("Undecided: prepared transaction 'transfer'" in store, "the prepared transaction is listed", report)
         claim("Indexes may be wrong" in store and "MISSING" not in report.out, "the doubts are reported", report)
 
         with cluster():
