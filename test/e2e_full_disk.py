@@ -229,7 +229,7 @@ def space_comes_back(demo):
     yield
     for key in range(OBJECTS_MIB // 4):
         succeeds(demo, S3, "DELETE", f"/large/{key}")
-    wait_for("deleted objects make room for a new one", lambda: send(demo, S3, "PUT", "/large/new", bytes(MIB))[0] == 200)
+    wait_for("deleting objects frees space for a new one", lambda: send(demo, S3, "PUT", "/large/new", bytes(MIB))[0] == 200)
 
 
 CASES = [

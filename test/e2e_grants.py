@@ -10,7 +10,7 @@ import struct
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from kafka_wire import KEYS, MESSAGES, TOPIC, Codec, batch, table
 
-GRANTS = {"nobody": None, "reader": "read", "writer": "write", "manager": "admin"}
+GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "admin"}
 ALL, READ, WRITE, ADMIN = set(GRANTS), {"reader"}, {"writer"}, {"manager"}
 # Who gets no authorization error. Listings leave out what their user may not see, and the requests about ACLs are refused for all.
 KAFKA = [

@@ -145,7 +145,7 @@ def a_sidecar_refuses_and_counts(demo):
         claim(not through_proxy("cart", service), "its own proxy refuses it too")
         wait_for("which is counted too", lambda service=service, before=before: denials("cart", service) > before + 1)
         apply(demo, service, allow=[], **fields)
-        wait_for("an empty list admits nobody", lambda service=service: not directly(demo, "car", service))
+        wait_for("an empty list admits no caller", lambda service=service: not directly(demo, "car", service))
     claim('coterie_mesh_denied_total{source="cart",destination="db"}' in send(at(1, 7070), "/metrics").body, "the metric has it")
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Redis clients at a node that is behind or cut off: writes see what a quorum acknowledged, and nobody waits in silence."""
+"""Redis clients at a node that is behind or cut off: writes see what a quorum acknowledged, and waiting clients get an error."""
 
 from demo_cluster import DemoCluster, claim, does, main, wait_for
 from e2e_redis_limits import Client, Error

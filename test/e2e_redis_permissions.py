@@ -12,7 +12,7 @@ from e2e_redis_limits import Client, Error
 
 # For each user: its grant, what that amounts to, and the same keys in Redis's ACL.
 USERS = {
-    "nobody": (None, set(), []),
+    "ungranted": (None, set(), []),
     "reader": (["read", "redis"], {"subscribe", "read all"}, ["%R~*"]),
     "writer": (["write", "redis"], {"publish", "write all"}, ["%W~*"]),
     "prefix-reader": (["read", "redis", "--prefix", "other:"], {"subscribe"}, ["%R~other:*"]),

@@ -9,7 +9,7 @@ from demo_cluster import DemoCluster, claim, does, main, wait_for
 from files_support import code_of, connect, keys_of, send
 
 KEYS = {}
-GRANTS = {"nobody": None, "reader": "read", "writer": "write", "manager": "admin", "bob": "read,write"}
+GRANTS = {"ungranted": None, "reader": "read", "writer": "write", "manager": "admin", "bob": "read,write"}
 
 
 def error_of(demo, *request):
@@ -170,7 +170,7 @@ def each_operation_needs_its_grant(demo):
             codes = {user: code_of(getattr(clients[user], name), Bucket="grants", **more) for user in GRANTS if user != "bob"}
             allowed = {user for user, code in codes.items() if code not in ("AccessDenied", "403")}
             claim(allowed == {holder} - {None}, f"{name} is allowed for {holder}", codes)
-    claim(clients["nobody"].list_buckets()["Buckets"] == [], "a user without grants sees no bucket")
+    claim(clients["ungranted"].list_buckets()["Buckets"] == [], "a user without grants sees no bucket")
 
 
 if __name__ == "__main__":

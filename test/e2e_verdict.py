@@ -101,7 +101,7 @@ def each_model_says_how_it_frees_space():
             does(demo, "fs", "mb", "bucket")
             for value in range(3):
                 demo.done("put", "k", value)
-            claim("To free disk space" not in does(demo, "status"), "a disk with room needs no advice")
+            claim("To free disk space" not in does(demo, "status"), "a disk with free space needs no advice")
             with (disks["n1"] / "filler").open("wb") as filler:
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disks["n1"]).free - 12 * MIB)
             wait_for("the disk is full", lambda: "disk_full" in demo.conditions("n1"))

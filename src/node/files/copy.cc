@@ -14,8 +14,8 @@ namespace coterie::files {
 namespace {
 
 constexpr int kSourceReadsMax = 5;
-/// A copy of an object with more blobs or chunks is written anew, as one blob. That keeps the
-/// transaction small, and makes room for further appends.
+/// A copy of an object with more blobs or chunks is rewritten as one blob. That keeps the
+/// transaction small, and resets the count of blobs that limits appends.
 constexpr int kSharedRowsMax = 1000;
 
 /// What a copy has computed from the bytes of its source, outside any transaction.
