@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "backup/selective_restore.h"
 #include "base/coding.h"
 #include "client/process.h"
 #include "etcd/kv.pb.h"
@@ -100,23 +101,9 @@ class Merged {
 /// Hands out the records of a part until `take` answers false.
 template <class Take>
 Status ReadPart(OpenBackup& backup, const BackupPart& part, Take take) {
-  BackupReader reader(backup, part.file);
-  bool last = false;
-  for (std::uint64_t number = 0; !last; ++number) {
-    COT_ASSIGN(const StoredBlock stored, reader.Next());
-    const auto block = storage::ReadBackupBlock(stored.bytes);
-    if (!block || block->number != number) {
-      return Fail(ErrorCode::kDamagedBackup,
-                  fmt::format("{}/{} lacks a block", backup.dir(), part.file));
-    }
-    std::string_view records = block->records;
-    while (const auto record = storage::NextRecord(records)) {
-      COT_ASSIGN(const bool more, take(*record));
-      if (!more) return Ok();
-    }
-    last = block->last;
-  }
-  return Ok();
+  return VisitRecords(
+      backup, std::span(&part, 1),
+      [&take](const storage::BackupRecord& record, const BlockPlace&) { return take(record); });
 }
 
 /// Error kInvalidArgument: that moment is not in the archive.

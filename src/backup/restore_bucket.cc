@@ -86,7 +86,7 @@ class BucketRestore {
         children.emplace(ParentId(row.key), Directory{std::string(row.key), std::move(object)});
       return true;
     };
-    COT_TRY(VisitRecords(backup_, from_, take));
+    COT_TRY(VisitRecords(backup_, from_.parts, take));
     if (bucket_.name().empty()) {
       return Fail(ErrorCode::kInvalidArgument,
                   fmt::format("The backup has no bucket '{}'. Buckets: {}.", old_name_,
@@ -233,7 +233,7 @@ class BucketRestore {
       }
       return true;
     };
-    if (!blobs_.empty()) COT_TRY(VisitRecords(backup_, from_, copy));
+    if (!blobs_.empty()) COT_TRY(VisitRecords(backup_, from_.parts, copy));
     return batcher.Flush();
   }
 

@@ -109,7 +109,7 @@ class CqlTableRestore {
       if (blocks.full()) COT_TRY(target.WriteBlock(blocks.Finish(0, /*ended=*/false)));
       return true;
     };
-    COT_TRY(VisitRecords(backup, from, copy));
+    COT_TRY(VisitRecords(backup, from.parts, copy));
     while (!blocks.empty()) COT_TRY(target.WriteBlock(blocks.Finish(0, /*ended=*/false)));
     std::vector<std::string> prefixes;
     prefixes.reserve(ids_.size());
@@ -185,7 +185,7 @@ Result<cql::Keyspace> ReadCqlSchema(OpenBackup& backup, const BackedUpKeyspace& 
     if (one.kind == storage::BackupKind::kTableSchema) record.emplace(one.bytes);
     return false;
   };
-  COT_TRY(VisitRecords(backup, from, first));
+  COT_TRY(VisitRecords(backup, from.parts, first));
   return DecodeCqlSchema(from.declared, record);
 }
 

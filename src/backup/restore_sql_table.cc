@@ -78,7 +78,7 @@ Result<SqlTableRequest> FindSqlTable(const RestoreSpec& spec, OpenBackup& backup
     rows.Add(row);
     return rows.entries.empty() || row.key.starts_with(CatalogPrefix());
   };
-  COT_TRY(VisitRecords(backup, from, take));
+  COT_TRY(VisitRecords(backup, from.parts, take));
   SqlTableRequest request{
       .schema = wanted.first, .name = wanted.second, .skip_foreign_keys = spec.skip_foreign_keys};
   COT_ASSIGN(request.source, rows.Parse());
@@ -166,7 +166,7 @@ class SqlTableRestore {
       COT_TRY(batcher.Put(std::move(key), std::move(value)));
       return true;
     };
-    COT_TRY(VisitRecords(backup, from, copy));
+    COT_TRY(VisitRecords(backup, from.parts, copy));
     COT_TRY(batcher.Flush());
     std::vector<std::string> written;
     written.reserve(moves.size());

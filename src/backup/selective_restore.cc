@@ -28,8 +28,9 @@ Result<bool> VisitBlock(const storage::BackupBlock& block, const BlockPlace& pla
 
 }  // namespace
 
-Status VisitRecords(OpenBackup& backup, const BackedUpKeyspace& from, const RecordVisitor& visit) {
-  for (const BackupPart& part : from.parts) {
+Status VisitRecords(OpenBackup& backup, std::span<const BackupPart> parts,
+                    const RecordVisitor& visit) {
+  for (const BackupPart& part : parts) {
     BackupReader reader(backup, part.file);
     bool last = false;
     for (std::uint64_t number = 0; !last; ++number) {

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,9 +37,10 @@ inline constexpr int kSchemaChangeAttemptsMax = 50;
 /// Takes a record and the place of its block. False: no more are wanted.
 using RecordVisitor =
     std::function<Result<bool>(const storage::BackupRecord& record, const BlockPlace& place)>;
-/// Visits the records of a keyspace in a backup, in order. Errors: kDamagedBackup, those of
+/// Visits the records of these parts of a backup, in order. Errors: kDamagedBackup, those of
 /// `visit`.
-Status VisitRecords(OpenBackup& backup, const BackedUpKeyspace& from, const RecordVisitor& visit);
+Status VisitRecords(OpenBackup& backup, std::span<const BackupPart> parts,
+                    const RecordVisitor& visit);
 /// The same for blocks that VisitRecords has found.
 Status VisitRecordsAt(OpenBackup& backup, const std::vector<BlockPlace>& places,
                       const RecordVisitor& visit);
