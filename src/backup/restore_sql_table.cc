@@ -1,5 +1,5 @@
 // The rows go into new storages, which no client sees until one transaction adds the table to the
-// catalog. CREATE TABLE AS works in the same way (sql/run/work.h).
+// catalog. CREATE TABLE AS works in the same way (sql/state/work.h).
 #include <fmt/format.h>
 
 #include <chrono>

@@ -5,13 +5,13 @@ coterie_library(coterie_sql
           plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
           bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
-          run/advisory_locks.cc run/catalog_functions.cc run/channels.cc run/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
-          run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/locking.cc run/modify.cc run/prepared.cc run/rights.cc
-          run/pushed_fold.cc run/rows.cc run/scan.cc run/sequences.cc run/session_functions.cc run/session_state.cc run/set_operation.cc run/settings.cc run/shared.cc
-          run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/system_roles.cc run/system_tables.cc run/table_stream.cc run/table_writer.cc
-          run/system_dependencies.cc run/system_descriptions.cc run/system_functions.cc run/system_scan.cc run/view_definitions.cc
-          run/costly_calls.cc run/fiber.cc run/large_rows.cc run/offloader.cc run/privilege_functions.cc run/row_store.cc run/sorter.cc run/value_set.cc
-          run/spill_file.cc run/uniqueness.cc run/window.cc run/work.cc
+          state/advisory_locks.cc system/catalog_functions.cc state/channels.cc state/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
+          run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/locking.cc run/modify.cc state/prepared.cc state/rights.cc
+          run/pushed_fold.cc run/rows.cc run/scan.cc state/sequences.cc run/session_functions.cc state/session_state.cc run/set_operation.cc state/settings.cc run/shared.cc
+          run/shared_functions.cc run/sort.cc run/sort_prefix.cc system/system_roles.cc system/system_tables.cc run/table_stream.cc run/table_writer.cc
+          system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc system/system_scan.cc system/view_definitions.cc
+          run/costly_calls.cc state/fiber.cc run/large_rows.cc state/offloader.cc system/privilege_functions.cc run/row_store.cc run/sorter.cc run/value_set.cc
+          run/spill_file.cc run/uniqueness.cc run/window.cc state/work.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
           define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
           follow/row_feed.cc

@@ -4,7 +4,7 @@
 
 #include "runtime/scope.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/fiber.h"
+#include "sql/state/fiber.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {

@@ -7,9 +7,9 @@
 
 #include "access/rights.h"
 #include "door/common/testing/fake_access.h"
-#include "sql/run/advisory_locks.h"
 #include "sql/serve/notifier.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/advisory_locks.h"
 #include "sql/testing/bed.h"
 
 namespace coterie::sql {

@@ -10,7 +10,7 @@
 #include "door/postgres/log_in.h"
 #include "door/postgres/start_up.h"
 #include "security/scram.h"
-#include "sql/run/settings.h"
+#include "sql/state/settings.h"
 
 namespace coterie::door::postgres {
 

@@ -1,7 +1,7 @@
 #include "door/postgres/session_style.h"
 
-#include "sql/run/context.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/context.h"
 
 namespace coterie::door::postgres {
 

@@ -14,7 +14,7 @@
 #include "sql/catalog/privileges.h"
 #include "sql/parse/tree.h"
 #include "sql/plan/write.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 
@@ -350,7 +350,7 @@ class Binder {
                               int location);
   SqlResult<std::vector<Column>> BindReturning(Nodes list, Exprs* out);
 
-  /// Counts a step of work, so that a large statement is bound in turns (run/fiber.h).
+  /// Counts a step of work, so that a large statement is bound in turns (state/fiber.h).
   SqlStatus Step();
   /// Reads a literal; a long one off the reactor.
   SqlResult<Datum> ReadLiteral(const Datum& text, Oid type, std::int32_t modifier);

@@ -5,8 +5,8 @@
 
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
-#include "sql/run/fiber.h"
-#include "sql/run/offloader.h"
+#include "sql/state/fiber.h"
+#include "sql/state/offloader.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type.h"

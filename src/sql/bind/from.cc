@@ -9,8 +9,8 @@
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
-#include "sql/run/binding_scope.h"
-#include "sql/run/sequences.h"
+#include "sql/state/binding_scope.h"
+#include "sql/state/sequences.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -12,8 +12,8 @@
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/ascii_case.h"
-#include "sql/run/binding_scope.h"
 #include "sql/run/session_functions.h"
+#include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "sql/bind/scope.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

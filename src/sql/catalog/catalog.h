@@ -127,7 +127,8 @@ class Catalog {
 };
 using CatalogPtr = std::shared_ptr<const Catalog>;
 
-/// The tables of pg_catalog, by name: their columns. What is in them run/system_tables.cc computes.
+/// The tables of pg_catalog, by name: their columns. What is in them system/system_tables.cc
+/// computes.
 const std::map<std::string, TablePtr, std::less<>>& SystemTables();
 /// Those of information_schema, which are queries over them.
 const std::map<std::string, TablePtr, std::less<>>& InformationViews();

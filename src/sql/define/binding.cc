@@ -7,7 +7,7 @@
 #include "sql/bind/index_entry.h"
 #include "sql/define/definer.h"
 #include "sql/parse/columns.h"
-#include "sql/run/binding_scope.h"
+#include "sql/state/binding_scope.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

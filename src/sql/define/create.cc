@@ -11,7 +11,7 @@
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/inserter.h"
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

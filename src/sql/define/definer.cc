@@ -8,8 +8,8 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/parse/parser.h"
-#include "sql/run/prepared.h"
-#include "sql/run/rights.h"
+#include "sql/state/prepared.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 namespace {

@@ -12,7 +12,7 @@
 #include "sql/bind/binder.h"
 #include "sql/catalog/layout.h"
 #include "sql/define/violations.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

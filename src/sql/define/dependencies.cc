@@ -6,7 +6,7 @@
 
 #include "sql/define/definer.h"
 #include "sql/parse/parser.h"
-#include "sql/run/binding_scope.h"
+#include "sql/state/binding_scope.h"
 #include "sql/types/enums.h"
 
 namespace coterie::sql {

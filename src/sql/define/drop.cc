@@ -7,7 +7,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

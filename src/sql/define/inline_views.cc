@@ -8,7 +8,7 @@
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

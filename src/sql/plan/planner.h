@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "sql/bind/scope.h"
-#include "sql/run/database.h"
+#include "sql/state/database.h"
 
 namespace coterie::sql {
 

@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "runtime/scope.h"
-#include "sql/run/offloader.h"
-#include "sql/run/session_state.h"
+#include "sql/state/offloader.h"
+#include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -1,8 +1,8 @@
 #pragma once
 
 #include "sql/parse/tree.h"
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

@@ -4,8 +4,8 @@
 
 #include "sql/guard.h"
 #include "sql/run/costly_calls.h"
-#include "sql/run/session_state.h"
 #include "sql/run/value_set.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -13,7 +13,7 @@
 #include "base/knob.h"
 #include "runtime/world.h"
 #include "sql/plan/plan.h"
-#include "sql/run/context.h"
+#include "sql/state/context.h"
 
 namespace coterie::sql {
 

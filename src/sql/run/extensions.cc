@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sql/run/execution.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -9,9 +9,9 @@
 #include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/run/locking.h"
-#include "sql/run/session_state.h"
 #include "sql/run/table_writer.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

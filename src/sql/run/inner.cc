@@ -4,7 +4,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

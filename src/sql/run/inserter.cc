@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

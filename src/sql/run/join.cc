@@ -11,7 +11,7 @@
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
 #include "sql/run/spill_file.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

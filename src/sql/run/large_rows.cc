@@ -6,8 +6,8 @@
 
 #include "base/coding.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

@@ -14,7 +14,7 @@
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
 #include "sql/run/large_rows.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -9,7 +9,7 @@
 #include "sql/catalog/catalog.h"
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 #include "txn/options.h"
 
 namespace coterie::sql {

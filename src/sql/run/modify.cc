@@ -12,7 +12,7 @@
 #include "sql/run/locking.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

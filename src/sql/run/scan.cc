@@ -9,9 +9,9 @@
 #include "sql/run/key_spans.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
-#include "sql/run/session_state.h"
 #include "sql/run/table_stream.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql {

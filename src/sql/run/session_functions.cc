@@ -9,8 +9,8 @@
 #include "runtime/waits.h"
 #include "sql/catalog/names.h"
 #include "sql/run/execution.h"
-#include "sql/run/privilege_functions.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
+#include "sql/system/privilege_functions.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 

@@ -6,7 +6,7 @@
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
 #include "sql/run/row_store.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

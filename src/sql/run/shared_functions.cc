@@ -3,12 +3,12 @@
 #include <vector>
 
 #include "node/kind/key_commands.h"
-#include "sql/run/advisory_locks.h"
 #include "sql/run/execution.h"
-#include "sql/run/rights.h"
 #include "sql/run/session_functions.h"
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
+#include "sql/state/advisory_locks.h"
+#include "sql/state/rights.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
 

@@ -10,8 +10,8 @@
 
 #include "base/coding.h"
 #include "base/knob.h"
-#include "sql/run/database.h"
-#include "sql/run/session_state.h"
+#include "sql/state/database.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -8,8 +8,8 @@
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/large_rows.h"
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/stored_row.h"
 #include "txn/only_values.h"
 

@@ -10,10 +10,10 @@
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
-#include "sql/run/session_state.h"
 #include "sql/run/sorter.h"
 #include "sql/run/spill_file.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 #include "sql/types/type.h"
 #include "sql/views/inline_views.h"
 

@@ -7,9 +7,9 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/locking.h"
-#include "sql/run/session_state.h"
 #include "sql/run/table_writer.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

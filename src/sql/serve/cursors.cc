@@ -7,8 +7,8 @@
 #include <optional>
 #include <utility>
 
-#include "sql/run/rights.h"
 #include "sql/serve/portal.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

@@ -8,7 +8,7 @@
 
 #include "access/rights.h"
 #include "node/access/access_control.h"
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 #include "sql/types/texts.h"
 
 namespace coterie::sql {

@@ -9,8 +9,8 @@
 
 #include "access/public_role.h"
 #include "access/rights.h"
-#include "sql/run/rights.h"
 #include "sql/serve/roles.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

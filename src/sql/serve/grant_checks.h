@@ -6,7 +6,7 @@
 #include "access/users.h"
 #include "sql/catalog/privileges.h"
 #include "sql/parse/tree.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

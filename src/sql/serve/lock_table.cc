@@ -8,7 +8,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

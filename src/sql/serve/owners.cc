@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "access/rights.h"
-#include "sql/run/rights.h"
 #include "sql/serve/roles.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

@@ -7,11 +7,11 @@
 
 #include "base/knob.h"
 #include "sql/define/materialized_views.h"
-#include "sql/run/rights.h"
-#include "sql/run/sequences.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/online_index.h"
+#include "sql/state/rights.h"
+#include "sql/state/sequences.h"
 
 namespace coterie::sql {
 

@@ -1,6 +1,6 @@
 // PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED.
 
-#include "sql/run/prepared.h"
+#include "sql/state/prepared.h"
 
 #include <fmt/format.h>
 
@@ -9,11 +9,11 @@
 
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/advisory_locks.h"
 #include "sql/run/deferred_keys.h"
-#include "sql/run/rights.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/sql_session.h"
+#include "sql/state/advisory_locks.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

@@ -14,8 +14,8 @@
 #include "security/saslprep.h"
 #include "security/scram.h"
 #include "sql/bind/binder.h"
-#include "sql/run/rights.h"
 #include "sql/serve/grant_checks.h"
+#include "sql/state/rights.h"
 
 namespace coterie::sql {
 

@@ -10,10 +10,10 @@
 #include "node/control/control.h"
 #include "node/route/directory.h"
 #include "runtime/world.h"
-#include "sql/run/database.h"
-#include "sql/run/offloader.h"
 #include "sql/serve/notifier.h"
 #include "sql/session.h"
+#include "sql/state/database.h"
+#include "sql/state/offloader.h"
 
 namespace coterie::sql {
 

@@ -12,13 +12,13 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/plan/by_key.h"
-#include "sql/run/advisory_locks.h"
 #include "sql/run/deferred_keys.h"
-#include "sql/run/fiber.h"
-#include "sql/run/offloader.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/portal.h"
 #include "sql/serve/roles.h"
+#include "sql/state/advisory_locks.h"
+#include "sql/state/fiber.h"
+#include "sql/state/offloader.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "access/change.h"
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
 #include "sql/serve/plan_cache.h"
 #include "sql/serve/table_locks.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

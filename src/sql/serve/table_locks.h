@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "sql/run/session_state.h"
-#include "sql/run/work.h"
 #include "sql/serve/statement.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

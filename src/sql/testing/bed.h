@@ -8,8 +8,8 @@
 
 #include "runtime/scope.h"
 #include "runtime/sim/simulation.h"
-#include "sql/run/database.h"
 #include "sql/session.h"
+#include "sql/state/database.h"
 #include "sql/testing/memory_ranges.h"
 
 namespace coterie::sql::testing {

@@ -11,9 +11,9 @@
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
 #include "sql/run/locking.h"
-#include "sql/run/session_state.h"
 #include "sql/run/table_writer.h"
-#include "sql/run/work.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

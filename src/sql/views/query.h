@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "sql/run/execution.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 #include "sql/views/select.h"
 
 namespace coterie::sql {

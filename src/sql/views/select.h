@@ -7,7 +7,7 @@
 
 #include "coterie/view.pb.h"
 #include "sql/plan/nodes.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -1,4 +1,4 @@
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "sql/run/offloader.h"
+#include "sql/state/offloader.h"
 
 namespace coterie::sql {
 

@@ -6,7 +6,7 @@
 
 #include "sql/catalog/function_definitions.h"
 #include "sql/run/execution.h"
-#include "sql/run/system_rows.h"
+#include "sql/system/system_rows.h"
 #include "sql/types/arrays.h"
 #include "sql/types/names.h"
 #include "sql/types/type_io.h"

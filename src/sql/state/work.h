@@ -15,7 +15,7 @@
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
 #include "sql/error.h"
-#include "sql/run/database.h"
+#include "sql/state/database.h"
 
 namespace coterie::sql {
 

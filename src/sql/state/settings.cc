@@ -1,4 +1,4 @@
-#include "sql/run/settings.h"
+#include "sql/state/settings.h"
 
 #include <fmt/format.h>
 

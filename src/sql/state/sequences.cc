@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "sql/run/execution.h"
-#include "sql/run/rights.h"
-#include "sql/run/sequences.h"
 #include "sql/run/session_functions.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_tables.h"
-#include "sql/run/work.h"
+#include "sql/state/rights.h"
+#include "sql/state/sequences.h"
+#include "sql/state/session_state.h"
+#include "sql/state/work.h"
+#include "sql/system/system_tables.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -1,4 +1,4 @@
-#include "sql/run/database.h"
+#include "sql/state/database.h"
 
 #include <algorithm>
 #include <bit>
@@ -10,9 +10,9 @@
 #include "node/kind/ranges.h"
 #include "runtime/executor.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/advisory_locks.h"
-#include "sql/run/offloader.h"
-#include "sql/run/work.h"
+#include "sql/state/advisory_locks.h"
+#include "sql/state/offloader.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

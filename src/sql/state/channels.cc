@@ -1,10 +1,10 @@
-#include "sql/run/channels.h"
+#include "sql/state/channels.h"
 
 #include <algorithm>
 #include <utility>
 #include <vector>
 
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

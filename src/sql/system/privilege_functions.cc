@@ -1,4 +1,4 @@
-#include "sql/run/privilege_functions.h"
+#include "sql/system/privilege_functions.h"
 
 #include <fmt/format.h>
 
@@ -11,8 +11,8 @@
 #include "access/rights.h"
 #include "node/access/access_control.h"
 #include "sql/run/execution.h"
-#include "sql/run/rights.h"
-#include "sql/run/system_rows.h"
+#include "sql/state/rights.h"
+#include "sql/system/system_rows.h"
 #include "sql/types/reals.h"
 #include "sql/types/texts.h"
 

@@ -1,4 +1,4 @@
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 
 #include <algorithm>
 #include <functional>

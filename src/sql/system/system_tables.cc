@@ -1,4 +1,4 @@
-#include "sql/run/system_tables.h"
+#include "sql/system/system_tables.h"
 
 #include <fmt/format.h>
 
@@ -14,9 +14,9 @@
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/columns.h"
 #include "sql/run/execution.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_rows.h"
-#include "sql/run/view_definitions.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
+#include "sql/system/view_definitions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/enums.h"
 #include "sql/types/type.h"

@@ -1,4 +1,4 @@
-#include "sql/run/prepared.h"
+#include "sql/state/prepared.h"
 
 #include <array>
 #include <utility>
@@ -7,8 +7,8 @@
 #include "node/kind/two_steps.h"
 #include "sql/catalog/layout.h"
 #include "sql/run/execution.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_rows.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

@@ -10,7 +10,7 @@
 #include "access/rights.h"
 #include "access/users.h"
 #include "sql/catalog/privileges.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

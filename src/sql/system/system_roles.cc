@@ -8,9 +8,9 @@
 #include "access/public_role.h"
 #include "node/access/access_control.h"
 #include "sql/run/execution.h"
-#include "sql/run/rights.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_rows.h"
+#include "sql/state/rights.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

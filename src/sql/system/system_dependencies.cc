@@ -5,9 +5,9 @@
 #include "sql/catalog/definitions.h"
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/run/execution.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_rows.h"
-#include "sql/run/view_definitions.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
+#include "sql/system/view_definitions.h"
 #include "sql/types/enums.h"
 
 namespace coterie::sql {

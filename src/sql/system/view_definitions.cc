@@ -1,4 +1,4 @@
-#include "sql/run/view_definitions.h"
+#include "sql/system/view_definitions.h"
 
 #include <fmt/format.h>
 
@@ -12,7 +12,7 @@
 #include "sql/catalog/inferred_bindings.h"
 #include "sql/catalog/shown_text.h"
 #include "sql/parse/parser.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

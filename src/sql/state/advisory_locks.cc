@@ -1,11 +1,11 @@
-#include "sql/run/advisory_locks.h"
+#include "sql/state/advisory_locks.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "runtime/waits.h"
 #include "sql/catalog/layout.h"
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -1,11 +1,11 @@
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>
 
-#include "sql/run/rights.h"
+#include "sql/state/rights.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

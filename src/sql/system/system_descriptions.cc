@@ -1,7 +1,7 @@
 // Comments, as pg_description and obj_description show them.
 #include <string_view>
 
-#include "sql/run/system_rows.h"
+#include "sql/system/system_rows.h"
 
 namespace coterie::sql {
 

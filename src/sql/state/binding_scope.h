@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "sql/run/session_state.h"
+#include "sql/state/session_state.h"
 
 namespace coterie::sql {
 

@@ -12,7 +12,7 @@
 #include "runtime/scope.h"
 #include "runtime/world.h"
 #include "sql/catalog/catalog.h"
-#include "sql/run/channels.h"
+#include "sql/state/channels.h"
 
 namespace coterie::node {
 class AccessControl;

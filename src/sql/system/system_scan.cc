@@ -5,9 +5,9 @@
 #include "sql/plan/nodes.h"
 #include "sql/plan/planner.h"
 #include "sql/run/execution.h"
-#include "sql/run/prepared.h"
-#include "sql/run/sequences.h"
-#include "sql/run/system_tables.h"
+#include "sql/state/prepared.h"
+#include "sql/state/sequences.h"
+#include "sql/system/system_tables.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {

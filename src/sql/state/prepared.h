@@ -7,7 +7,7 @@
 
 #include "sql/catalog/catalog.h"
 #include "sql/plan/plan.h"
-#include "sql/run/work.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 

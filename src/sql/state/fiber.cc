@@ -1,4 +1,4 @@
-#include "sql/run/fiber.h"
+#include "sql/state/fiber.h"
 
 #include <algorithm>
 

@@ -10,9 +10,9 @@
 #include "sql/catalog/shown_text.h"
 #include "sql/run/execution.h"
 #include "sql/run/session_functions.h"
-#include "sql/run/session_state.h"
-#include "sql/run/system_rows.h"
-#include "sql/run/view_definitions.h"
+#include "sql/state/session_state.h"
+#include "sql/system/system_rows.h"
+#include "sql/system/view_definitions.h"
 #include "sql/types/arrays.h"
 #include "sql/types/type.h"
 

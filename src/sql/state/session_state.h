@@ -13,10 +13,10 @@
 #include <utility>
 #include <vector>
 
-#include "sql/run/context.h"
-#include "sql/run/database.h"
-#include "sql/run/settings.h"
 #include "sql/session.h"
+#include "sql/state/context.h"
+#include "sql/state/database.h"
+#include "sql/state/settings.h"
 
 namespace coterie::sql {
 
