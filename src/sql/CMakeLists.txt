@@ -1,23 +1,29 @@
 coterie_library(coterie_sql
-  SOURCES guard.cc parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
-          catalog/bindings.cc catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/function_definitions.cc
-          catalog/inferred_bindings.cc catalog/large_row.cc catalog/layout.cc catalog/names.cc catalog/set_functions.cc catalog/shown_text.cc catalog/system_tables.cc
-          plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/ordered.cc plan/planner.cc
-          bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc
-          bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
-          state/advisory_locks.cc system/catalog_functions.cc state/channels.cc state/database.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc
-          run/function_scan.cc run/group.cc run/inner.cc run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/locking.cc run/modify.cc state/prepared.cc state/rights.cc
-          run/pushed_fold.cc run/rows.cc run/scan.cc state/sequences.cc run/session_functions.cc state/session_state.cc run/set_operation.cc state/settings.cc run/shared.cc
-          run/shared_functions.cc run/sort.cc run/sort_prefix.cc system/system_roles.cc system/system_tables.cc run/table_stream.cc run/table_writer.cc
-          system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc system/system_scan.cc system/view_definitions.cc
-          run/costly_calls.cc state/fiber.cc run/large_rows.cc state/offloader.cc system/privilege_functions.cc run/row_store.cc run/sorter.cc run/value_set.cc
-          run/spill_file.cc run/uniqueness.cc run/window.cc state/work.cc
-          define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc
-          define/functions.cc define/indexes.cc define/inline_views.cc define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
+  SOURCES guard.cc
+          parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
+          catalog/bindings.cc catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/function_definitions.cc catalog/inferred_bindings.cc
+          catalog/large_row.cc catalog/layout.cc catalog/names.cc catalog/set_functions.cc catalog/shown_text.cc catalog/system_tables.cc
+          plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/planner.cc
+          bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc
+          bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc
+          bind/windows.cc bind/with.cc bind/write.cc
+          state/advisory_locks.cc state/channels.cc state/database.cc state/fiber.cc state/offloader.cc state/prepared.cc state/rights.cc state/sequences.cc
+          state/session_state.cc state/settings.cc state/work.cc
+          system/catalog_functions.cc system/privilege_functions.cc system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc
+          system/system_roles.cc system/system_scan.cc system/system_tables.cc system/view_definitions.cc
+          run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc run/inner.cc
+          run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/large_rows.cc run/locking.cc run/modify.cc run/pushed_fold.cc run/row_store.cc run/rows.cc
+          run/scan.cc run/session_functions.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorter.cc run/spill_file.cc
+          run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
+          define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
+          define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc define/functions.cc define/indexes.cc define/inline_views.cc
+          define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
           follow/row_feed.cc
-          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/owners.cc serve/grant_checks.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc
-          serve/table_locks.cc serve/temporary.cc serve/transact.cc
-          views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc views/source.cc views/worker.cc views/workers.cc
+          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/grant_checks.cc serve/lock_table.cc serve/notifier.cc
+          serve/online_index.cc serve/owners.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc serve/table_locks.cc
+          serve/temporary.cc serve/transact.cc
+          views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc
+          views/source.cc views/worker.cc views/workers.cc
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_test(sql_test

@@ -14,6 +14,9 @@ namespace coterie::sql {
 
 class Execution;
 struct Plan;
+namespace logical {
+struct Query;
+}
 
 /// The row that an expression is about, and those of the queries around its own. All that a query
 /// joins has places in one wide row: a column is where it is whatever the order of the joins.
@@ -31,7 +34,8 @@ enum class Comparison : std::uint8_t {
   kGreaterEqual,
 };
 
-/// A place in the row of the query that is `depth` further out.
+/// A place in the row of the query that is `depth` further out. Until its statement is planned,
+/// `slot` is a ColumnId (logical/column_set.h).
 struct Place {
   int depth;
   int slot;
@@ -108,7 +112,8 @@ struct Expr {
   bool joined = false;
 
   // Of a subquery.
-  std::shared_ptr<const Plan> plan{};
+  std::shared_ptr<const logical::Query> query{};  ///< until it is planned
+  std::shared_ptr<const Plan> plan{};             ///< from then on
   Subquery subquery{};
   std::vector<Place> captures{};  ///< what it looks at of the rows around it
   bool constant = false;          ///< it has one answer for the whole statement
@@ -146,6 +151,10 @@ class Let {
 
 /// Text that is the same for expressions that mean the same, and that people can read.
 std::string TextOf(const Expr& expression);
+/// Whether they mean the same, whatever their columns are called.
+bool IsSame(const Expr& a, const Expr& b);
+/// The comparison with its sides exchanged.
+Comparison Commuted(Comparison comparison);
 /// Calls `visit` with every place that it looks at, depth 0 being its own query's row.
 void ForEachPlace(const Expr& expression, const std::function<void(Place)>& visit);
 /// Whether its value is the same for all rows of a statement: no column, nothing volatile.

@@ -13,10 +13,10 @@
 namespace coterie::sql {
 
 /// What every step says of itself.
-#define COT_PLAN_STEP                                                                    \
-  std::unique_ptr<Cursor> Open(Execution& execution, const Frame& frame) const override; \
-  std::string Title() const override;                                                    \
-  std::vector<std::string> Details() const override;                                     \
+#define COT_PLAN_STEP                                                                          \
+  std::unique_ptr<Cursor> OpenCursor(Execution& execution, const Frame& frame) const override; \
+  std::string Title() const override;                                                          \
+  std::vector<std::string> Details() const override;                                           \
   std::vector<const Plan*> Inner() const override
 
 /// None, or one that all conditions are joined to.
@@ -33,35 +33,6 @@ struct Places {
 /// The row that it is opened with.
 struct OneRow final : Plan {
   Condition condition{};
-  COT_PLAN_STEP;
-};
-
-/// Which part of an index is read: its first columns equal values, and the next one equals any of
-/// an array's elements or is between two values.
-struct Bounds {
-  std::vector<ExprPtr> equal{};
-  ExprPtr any{};
-  ExprPtr low{};
-  ExprPtr high{};
-  bool low_open = false;  ///< the value itself is not in it
-  bool high_open = false;
-};
-
-struct TableScan final : Plan {
-  TablePtr table;
-  const catalog::Index* index = nullptr;  ///< null: in the order of its own keys
-  std::vector<Oid> part_types{};          ///< of the index's parts
-  bool reverse = false;                   ///< from its end on
-  Places places{};                        ///< of its columns
-  int columns = 0;                        ///< so many of the first are looked at
-  int key_place = -1;                     ///< for the row's own key, if that is wanted
-  Bounds bounds{};
-  bool unique = false;   ///< at most one row equals the bounds
-  bool covered = false;  ///< all that is looked at is in the index
-  /// The same without its index, if that may select many rows; for ORDER BY with LIMIT.
-  std::shared_ptr<const TableScan> sequential;
-  Condition condition{};
-  std::string alias{};
   COT_PLAN_STEP;
 };
 
@@ -93,11 +64,25 @@ struct FunctionScan final : Plan {
   COT_PLAN_STEP;
 };
 
-/// Opens `right` anew for each row of `left`, which it may look at.
+/// Which rows a join gives. Those of kSemi and kAnti have only the left side's values, and those of
+/// kRightSemi and kRightAnti only the right side's.
+enum class JoinKind : std::uint8_t {
+  kInner,
+  kLeft,  ///< also the rows of the left side that match none
+  kFull,
+  kSemi,  ///< each row of the left side that matches any, once
+  kAnti,  ///< each that matches none
+  // The same with the sides exchanged. Only a HashJoin has these.
+  kRight,
+  kRightSemi,
+  kRightAnti,
+};
+
+/// Opens `right` anew for each row of `left`, which it may look at. Keeps the order of `left`.
 struct LoopJoin final : Plan {
   PlanPtr left;
   PlanPtr right;
-  bool outer = false;  ///< rows of `left` that find nothing stay
+  JoinKind kind = JoinKind::kInner;  ///< kInner, kLeft, kSemi or kAnti
   Condition condition{};
   COT_PLAN_STEP;
 };
@@ -106,12 +91,15 @@ struct LoopJoin final : Plan {
 struct HashJoin final : Plan {
   PlanPtr left;
   PlanPtr right;
-  enum class Kind : std::uint8_t { kInner, kLeft, kFull } kind = Kind::kInner;
+  JoinKind kind = JoinKind::kInner;
   std::vector<ExprPtr> left_keys{};
   std::vector<ExprPtr> right_keys{};
   std::vector<Oid> key_types{};
-  std::vector<Places> right_places{};  ///< what `right` fills in
+  /// What `right` fills in and `condition` or a step above looks at. Only that is kept.
+  std::vector<int> right_places{};
   Condition condition{};
+  /// Rows come in the order of `left` even if `right` spills. For kInner, kLeft, kSemi and kAnti.
+  bool keeps_order = false;
   COT_PLAN_STEP;
 };
 
@@ -157,6 +145,10 @@ struct Group final : Plan {
   };
   std::vector<Grouping> groupings{};
   std::vector<AggregateCall> aggregates{};
+  /// The places of the first row that a step above looks at. The others may be NULL.
+  std::vector<int> passed_places{};
+  /// The rows of a group come one after the other, and groups are given in that order. One set.
+  bool sorted = false;
   COT_PLAN_STEP;
 };
 
@@ -200,6 +192,7 @@ struct Extend final : Plan {
   PlanPtr inner;
   std::vector<ExprPtr> values{};
   int first_place = 0;
+  bool lazy = false;  ///< computes no more rows than are wanted
   COT_PLAN_STEP;
 };
 
@@ -233,6 +226,8 @@ struct Sort final : Plan {
   std::vector<SortKey> keys{};
   ExprPtr limit{};  ///< no more than this and `offset` are looked at; null: all
   ExprPtr offset{};
+  /// `inner` is already sorted by so many of the keys, so with a limit not all of it is read.
+  std::size_t presorted = 0;
   COT_PLAN_STEP;
 };
 
@@ -240,6 +235,7 @@ struct Sort final : Plan {
 struct Distinct final : Plan {
   PlanPtr inner;
   std::vector<SortKey> keys{};
+  bool sorted = false;  ///< equal rows come one after the other, and their order is kept
   COT_PLAN_STEP;
 };
 

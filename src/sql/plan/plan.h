@@ -28,9 +28,14 @@ class Cursor {
 struct Plan {
   virtual ~Plan() = default;
   /// All outlive the cursor; `frame` keeps its row until the cursor is gone.
-  virtual std::unique_ptr<Cursor> Open(Execution& execution, const Frame& frame) const = 0;
+  std::unique_ptr<Cursor> Open(Execution& execution, const Frame& frame) const;
+  /// What Open does for this kind of step. Open adds the counting for EXPLAIN ANALYZE.
+  virtual std::unique_ptr<Cursor> OpenCursor(Execution& execution, const Frame& frame) const = 0;
 
   // For EXPLAIN.
+  /// What the planner expects each time that it is opened, with the steps below it.
+  double estimated_rows = 0;
+  double estimated_cost = 0;  ///< see costs.h
   virtual std::string Title() const = 0;
   virtual std::vector<std::string> Details() const { return {}; }
   virtual std::vector<const Plan*> Inner() const { return {}; }

@@ -1,20 +1,16 @@
 #pragma once
 
-#include <vector>
-
-#include "sql/bind/scope.h"
-#include "sql/state/database.h"
+#include "sql/logical/node.h"
+#include "sql/stats/estimator.h"
 
 namespace coterie::sql {
 
-/// How FROM is read: which index of each table, in which order tables are joined, and where each
-/// condition is checked. `conditions`: of WHERE; null `from`: one row. Gives wide rows of `level`.
-PlanPtr PlanFrom(const QueryLevel& level, FromItemPtr from, std::vector<ExprPtr> conditions,
-                 const Database& database);
-
-/// All of which must hold, taken apart at AND.
-std::vector<ExprPtr> Conjuncts(std::vector<ExprPtr> conditions);
-/// The other way round.
-Condition Joined(std::vector<ExprPtr> conjuncts);
+/// Rewrites a bound statement and chooses how to run it, as the session's settings allow. The query
+/// is not changed, so it can be planned again. `ids`: Binder::column_ids(). The plan is opened with
+/// an empty row. Errors: 54001, 57014.
+SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session,
+                             Estimator& estimator);
+/// The same without the values of parameters, for a plan that is used once.
+SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session);
 
 }  // namespace coterie::sql

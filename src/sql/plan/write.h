@@ -50,20 +50,24 @@ struct Assignment {
   ExprPtr value;
 };
 
-/// Inserts what `source` gives. Its own wide row has the table's columns and behind them, for ON
-/// CONFLICT, those that were to be inserted.
-struct Insert final : Plan {
+/// What an INSERT does, apart from where its rows come from and from its expressions over them.
+struct InsertTarget {
   TableRulesPtr rules;
-  PlanPtr source;                   ///< opened with the row around the statement
-  std::vector<int> columns{};       ///< of the table, by those of `source`
-  std::vector<ExprPtr> defaults{};  ///< by column of the table; null: `source` has it, or NULL
+  std::vector<int> columns{};       ///< of the table, by those of the source
+  std::vector<ExprPtr> defaults{};  ///< by column of the table; null: the source has it, or NULL
   enum class Conflict : std::uint8_t { kError, kNothing, kUpdate } conflict = Conflict::kError;
   const catalog::Index* arbiter = nullptr;  ///< null: any unique index
+  bool counts = false;                      ///< its rows are what the statement's tag tells
+  bool gather = false;  ///< the source may read the table: all of it is taken before the first row
+};
+
+/// Inserts what `source` gives. Its own wide row has the table's columns and behind them, for ON
+/// CONFLICT, those that were to be inserted.
+struct Insert final : Plan, InsertTarget {
+  PlanPtr source;  ///< opened with the row around the statement
   std::vector<Assignment> assignments{};
   Condition condition{};  ///< of DO UPDATE
   std::vector<ExprPtr> returning{};
-  bool counts = false;  ///< its rows are what the statement's tag tells
-  bool gather = false;  ///< `source` may read the table: all of it is taken before the first row
   COT_PLAN_STEP;
 };
 
@@ -85,17 +89,22 @@ struct LockRows final : Plan {
   COT_PLAN_STEP;
 };
 
-/// UPDATE and DELETE of the rows that `inner` finds. All are found before the first is changed.
-struct Modify final : Plan {
+/// What an UPDATE or DELETE does, apart from which rows it finds and from its expressions over
+/// them.
+struct ModifyTarget {
   TableRulesPtr rules;
+  bool remove = false;
+  bool counts = false;
+  bool calls_writers = false;  ///< a function of its expressions may change the rows that it found
+};
+
+/// UPDATE and DELETE of the rows that `inner` finds. All are found before the first is changed.
+struct Modify final : Plan, ModifyTarget {
   PlanPtr inner;
   Places places{};    ///< of the table's columns
   int key_place = 0;  ///< of the row's own key
-  bool remove = false;
   std::vector<Assignment> assignments{};
   std::vector<ExprPtr> returning{};
-  bool counts = false;
-  bool calls_writers = false;  ///< a function of its expressions may change the rows that it found
   COT_PLAN_STEP;
 };
 

@@ -137,7 +137,7 @@ class FunctionCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> FunctionScan::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> FunctionScan::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<FunctionCursor>(*this, x, frame);
 }
 

@@ -574,7 +574,7 @@ class GroupCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Group::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Group::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<GroupCursor>(*this, x, frame);
 }
 

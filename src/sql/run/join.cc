@@ -397,12 +397,12 @@ class HashCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> LoopJoin::Open(Execution& execution, const Frame& frame) const {
+std::unique_ptr<Cursor> LoopJoin::OpenCursor(Execution& execution, const Frame& frame) const {
   if (const TableScan* const scan = LookupCursor::ScanOf(*this))
     return std::make_unique<LookupCursor>(*this, *scan, execution, frame);
   return std::make_unique<LoopCursor>(*this, execution, frame);
 }
-std::unique_ptr<Cursor> HashJoin::Open(Execution& execution, const Frame& frame) const {
+std::unique_ptr<Cursor> HashJoin::OpenCursor(Execution& execution, const Frame& frame) const {
   return std::make_unique<HashCursor>(*this, execution, frame);
 }
 

@@ -248,7 +248,7 @@ class LockCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> LockRows::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> LockRows::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<LockCursor>(*this, x, frame);
 }
 

@@ -349,10 +349,10 @@ class ModifyCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Insert::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Insert::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<InsertCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Modify::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Modify::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ModifyCursor>(*this, x, frame);
 }
 

@@ -262,30 +262,30 @@ class TrimCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> OneRow::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> OneRow::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<OneRowCursor>(condition, x, frame);
 }
-std::unique_ptr<Cursor> QueryScan::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> QueryScan::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<QueryCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Filter::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Filter::OpenCursor(Execution& x, const Frame& frame) const {
   if (lazy) return std::make_unique<LazyFilterCursor>(*this, x, frame);
   return std::make_unique<FilterCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Level::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Level::OpenCursor(Execution& x, const Frame& frame) const {
   if (call_depth != 0) x.BeginCall(call_depth);
   return std::make_unique<LevelCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Project::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Project::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ProjectCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Values::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Values::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ValuesCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Limit::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Limit::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<LimitCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Trim::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Trim::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<TrimCursor>(*this, x, frame);
 }
 

@@ -236,7 +236,7 @@ class TableCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> TableScan::Open(Execution& execution, const Frame& frame) const {
+std::unique_ptr<Cursor> TableScan::OpenCursor(Execution& execution, const Frame& frame) const {
   if (TableStream::Takes(*this)) return std::make_unique<StreamCursor>(*this, execution, frame);
   return std::make_unique<TableCursor>(*this, execution, frame);
 }

@@ -216,10 +216,10 @@ class SetCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Distinct::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Distinct::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<SetCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> SetOperation::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> SetOperation::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<SetCursor>(*this, x, frame);
 }
 

@@ -148,10 +148,10 @@ class SharedCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> With::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> With::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<WithCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> SharedScan::Open(Execution& x, const Frame&) const {
+std::unique_ptr<Cursor> SharedScan::OpenCursor(Execution& x, const Frame&) const {
   return std::make_unique<SharedCursor>(*this, x);
 }
 

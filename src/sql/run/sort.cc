@@ -96,7 +96,7 @@ class SortCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Sort::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Sort::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<SortCursor>(*this, x, frame);
 }
 

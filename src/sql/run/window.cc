@@ -361,10 +361,10 @@ class ExtendCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> Window::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Window::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<WindowCursor>(*this, x, frame);
 }
-std::unique_ptr<Cursor> Extend::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> Extend::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ExtendCursor>(*this, x, frame);
 }
 

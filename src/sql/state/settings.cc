@@ -49,6 +49,7 @@ constexpr SettingInfo kSettings[] = {
     {"client_min_messages", "notice", Kind::kEnum, false,
      "debug5,debug4,debug3,debug2,debug1,debug,log,info,notice,warning,error"},
     {"coterie.as_of", "", Kind::kText},
+    {"coterie.disabled_rules", "", Kind::kText},
     {"coterie.max_staleness", "0", Kind::kMilliseconds},
     {"coterie.token", "", Kind::kText},
     {"cpu_index_tuple_cost", "0.005", Kind::kText},

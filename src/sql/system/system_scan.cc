@@ -103,7 +103,7 @@ class SystemCursor final : public Cursor {
 
 }  // namespace
 
-std::unique_ptr<Cursor> SystemScan::Open(Execution& x, const Frame& frame) const {
+std::unique_ptr<Cursor> SystemScan::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<SystemCursor>(*this, x, frame);
 }
 
