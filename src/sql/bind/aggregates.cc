@@ -128,7 +128,7 @@ SqlResult<ExprPtr> Binder::AddAggregate(const PgQuery__FuncCall& call, Aggregate
                          : std::ranges::find(level_->aggregate_texts, text);
   const auto at = static_cast<std::size_t>(known - level_->aggregate_texts.begin());
   if (known == level_->aggregate_texts.end()) {
-    aggregate.place = level_->NewPlace(Computed::kAggregate);
+    aggregate.place = NewPlace(Computed::kAggregate);
     level_->aggregates.push_back(std::move(aggregate));
     level_->aggregate_texts.push_back(std::move(text));
   }

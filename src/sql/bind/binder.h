@@ -19,17 +19,23 @@
 namespace coterie::sql {
 
 /// Finds out what a statement means: which tables and columns its names are, which types its
-/// expressions have, which functions are called; and plans it on the way. One for each statement.
-/// Errors have PostgreSQL's states; their positions are in characters of `text`.
+/// expressions have, which functions are called. The result is a logical plan, for PlanQuery. One
+/// for each statement. Errors have PostgreSQL's states; their positions are in characters of
+/// `text`.
 class Binder {
  public:
   /// All outlive it. `parameters`: types that are known; 0: to be found out.
   Binder(SessionState& session, std::string_view text, std::vector<Oid> parameters);
+  Binder(const Binder&) = delete;
+  Binder& operator=(const Binder&) = delete;
 
   /// SELECT, VALUES, INSERT, UPDATE, DELETE. `outer`: the query whose rows it may look at.
   SqlResult<Query> BindStatement(const Node* statement, QueryLevel* outer = nullptr);
   /// Of all parameters, once the statement is bound. Error: 42P18.
   SqlResult<std::vector<Oid>> Parameters() const;
+
+  /// Those that the statement has taken.
+  const ColumnIds& column_ids() const { return *ids_; }
 
   /// Whether it changes a table, be it within WITH.
   bool writes() const { return writes_; }
@@ -63,7 +69,7 @@ class Binder {
   /// What COPY FROM puts into columns of a table.
   SqlResult<std::shared_ptr<Insert>> BindCopy(const TablePtr& table, std::vector<int> columns);
   /// All rows of a table, by some of its columns.
-  SqlResult<PlanPtr> BindReading(const TablePtr& table, std::vector<int> columns);
+  SqlResult<Query> BindReading(const TablePtr& table, std::vector<int> columns);
   /// A table that may be changed. Errors: 42P01, 42501, 42809.
   SqlResult<TablePtr> FindWritten(const PgQuery__RangeVar& name,
                                   Privileges needed = privilege::kInsert);
@@ -80,6 +86,7 @@ class Binder {
 
  private:
   using Exprs = std::vector<ExprPtr>;
+  using NodePtr = logical::NodePtr;
   struct Target {
     std::string name;
     ExprPtr value;
@@ -104,6 +111,7 @@ class Binder {
 
   // subqueries.cc
   SqlResult<ExprPtr> BindSubquery(const PgQuery__SubLink& link);
+  std::shared_ptr<const logical::Query> AsSubquery(logical::Query query);
   /// Binds the query into `*query`, and returns a kSubquery of it whose type is still to be set.
   SqlResult<ExprPtr> BindInnerQuery(const PgQuery__SubLink& link, Query* query);
   /// (a, b) IN (SELECT ...): what `subquery` gives is compared field by field.
@@ -138,7 +146,7 @@ class Binder {
   /// Error: 0A000, one of the values has a set-returning function in it.
   SqlStatus CheckNoSets(std::span<const ExprPtr> values, std::string_view construct) const;
   /// Runs the set-returning functions that `needed` use (null: all) for each row of `plan`.
-  SqlResult<PlanPtr> PlanSets(PlanPtr plan, const Exprs* needed);
+  SqlResult<NodePtr> PlanSets(NodePtr plan, const Exprs* needed);
 
   // aggregates.cc
   /// `captures`: of this query and those around it, before the arguments were bound.
@@ -168,7 +176,7 @@ class Binder {
   /// is the frame's lower limit, whichever way the rows are sorted.
   SqlResult<ExprPtr> BindRangeLimit(const Node* offset, const ExprPtr& key, bool subtract,
                                     bool lowest, int location);
-  PlanPtr PlanWindows(PlanPtr plan);
+  NodePtr PlanWindows(NodePtr plan);
   SqlResult<ExprPtr> BindGrouping(const PgQuery__GroupingFunc& grouping);
 
   // functions.cc
@@ -177,8 +185,12 @@ class Binder {
                                          int location);
   /// What another text does that is run as a part of this one: a view's, or a function's.
   void AddNeeds(const Binder& other);
-  /// A call as the query that it stands for, opened with the row around it.
+  /// A call as the query that it stands for.
   SqlResult<Query> BindOwnQuery(const catalog::Function& function, Exprs arguments);
+  /// What a function gives: the rows of its body for the row of its arguments.
+  Query ResultOf(const catalog::Function& function, NodePtr arguments, Query body, int call_depth);
+  /// In FROM, a function without SETOF has exactly one row: the first of its body, or NULLs.
+  Query OneRowOf(Query query);
   /// For a SETOF function, a call of a built-in set-returning function that gives its rows.
   SqlResult<ExprPtr> BindOwnCall(const catalog::Function& function, Exprs arguments, int location);
   /// Null: the item of FROM is no such call.
@@ -218,6 +230,9 @@ class Binder {
   SqlResult<FromItemPtr> BindRangeQuery(const PgQuery__RangeSubselect& range);
   SqlResult<FromItemPtr> BindRangeFunction(
       const PgQuery__RangeFunction& range);  // function_rows.cc
+  /// What FROM gives; null `item`: one row.
+  NodePtr RowsOf(const FromItem* item) const;
+  std::shared_ptr<const logical::Scan> ScanOf(const FromItem& table) const;
   SqlResult<FromItemPtr> AddQuery(Query query, const PgQuery__Alias* alias, std::string name);
   FromItemPtr AddTable(const TablePtr& table, std::string name);
   SqlStatus Rename(Source* source, const PgQuery__Alias* alias);
@@ -239,7 +254,7 @@ class Binder {
   /// Error: 42P19, the query uses its working table in a way that recursion does not allow.
   SqlStatus CheckRecursion() const;
   /// Groups and windows, with the set-returning functions that their keys use.
-  SqlResult<PlanPtr> PlanComputed(PlanPtr plan, Groups groups, ExprPtr having,
+  SqlResult<NodePtr> PlanComputed(NodePtr plan, Groups groups, ExprPtr having,
                                   std::vector<Target>* targets);
   SqlResult<std::vector<Target>> BindTargets(Nodes list);
   SqlResult<Target> BindTarget(const PgQuery__ResTarget& target);
@@ -248,11 +263,11 @@ class Binder {
 
   // locking.cc
   struct Ordering;
-  /// Null: it locks nothing. `from`, `conditions`: as they were bound.
-  SqlResult<std::shared_ptr<LockRows>> BindLocking(const PgQuery__SelectStmt& select,
-                                                   FromItem* from, const Exprs& conditions);
+  /// A kLock without its input; null: it locks nothing. `from`, `conditions`: as they were bound.
+  SqlResult<std::unique_ptr<logical::Node>> BindLocking(const PgQuery__SelectStmt& select,
+                                                        FromItem* from, const Exprs& conditions);
   SqlStatus AddLocked(const PgQuery__LockingClause& clause, FromItem& item, bool nullable,
-                      std::set<std::string_view>* found, LockRows* out);
+                      std::set<std::string_view>* found, logical::Node* out);
 
   // order.cc
   struct Ordering {
@@ -266,24 +281,21 @@ class Binder {
   SqlResult<int> BindSortTarget(const Node* node, std::vector<Target>* targets, std::size_t shown);
   SqlResult<SortKey> KeyOf(const PgQuery__SortBy& sort, int column, Oid type);
   SqlResult<SortKey> EqualityOf(int column, Oid type) const;
-  /// Has a table's rows come as they are wanted, if an index has them so: then `order` is none.
-  PlanPtr ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
-                      const std::vector<Target>& targets, Ordering* order) const;
   /// Binds LIMIT and OFFSET into `order`.
   /// `captures`: not null if the plan is opened with the row of the query around it, which is then
   /// the current one; gets what LIMIT and OFFSET look at.
   SqlStatus BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
                       std::set<Place>* captures = nullptr);
-  /// ORDER BY and DISTINCT. `top`: no row beyond LIMIT will be read.
-  static PlanPtr PlanSort(PlanPtr plan, const Ordering& order, bool top);
-  static PlanPtr PlanLimit(PlanPtr plan, const Ordering& order);
-  /// The same as PlanSort for wide rows, before the select list is computed. Clears the keys of
-  /// `order`. A volatile target that is a key is replaced by the value that was sorted.
-  PlanPtr SortWide(PlanPtr plan, std::vector<Target>* targets, Ordering* order, bool top);
+  /// ORDER BY and DISTINCT, whose keys are numbers of `columns`.
+  static NodePtr PlanSort(NodePtr plan, const Ordering& order, const Exprs& columns);
+  static NodePtr PlanLimit(NodePtr plan, const Ordering& order);
+  /// The same as PlanSort before the select list is computed. Clears the keys of `order`. A
+  /// volatile target that is a key is replaced by the value that was sorted.
+  NodePtr SortWide(NodePtr plan, std::vector<Target>* targets, Ordering* order);
   /// The select list with its set-returning functions, ORDER BY, DISTINCT and LIMIT. The targets
   /// behind the first `shown` are only sort keys.
-  SqlResult<PlanPtr> PlanOutput(PlanPtr plan, std::vector<Target> targets, std::size_t shown,
-                                Ordering order);
+  SqlResult<logical::Query> PlanOutput(NodePtr plan, std::vector<Target> targets, std::size_t shown,
+                                       Ordering order);
   SqlResult<ExprPtr> BindCount(const Node* node, std::string_view clause,
                                std::set<Place>* captures);
   /// ORDER BY and LIMIT over a query whose columns are all that can be named.
@@ -293,7 +305,12 @@ class Binder {
   SqlResult<Query> BindValues(const PgQuery__SelectStmt& select, QueryLevel* outer,
                               std::span<const Oid> wanted);
   SqlResult<Query> BindSetOperation(const PgQuery__SelectStmt& select, QueryLevel* outer);
-  SqlResult<Query> Combine(const PgQuery__SelectStmt& select, Query left, Query right);
+  /// Adds a branch to `*node`, which has `columns` so far. If that is another operation or has
+  /// other types, it becomes the first branch of a new one.
+  SqlStatus Combine(const PgQuery__SelectStmt& select, Query right, Query* left,
+                    logical::Node* node);
+  /// Makes `*query` the set operation, if that has branches.
+  void Close(logical::Node* node, Query* query);
 
   // groups.cc
   struct Groups {
@@ -309,7 +326,7 @@ class Binder {
   SqlResult<std::size_t> BindGroupKey(const Node* node, std::vector<Target>& targets, Exprs* keys);
   using KeySets = std::vector<std::vector<std::size_t>>;
   SqlResult<KeySets> BindGroupingSet(const Node* node, std::vector<Target>& targets, Exprs* keys);
-  SqlResult<PlanPtr> PlanGroups(Groups groups, PlanPtr plan, ExprPtr having,
+  SqlResult<NodePtr> PlanGroups(Groups groups, NodePtr plan, ExprPtr having,
                                 std::vector<Target>* targets);
   SqlStatus Regroup(ExprPtr& expression, const Groups& groups);
   SqlResult<std::vector<Group::Grouping>> PlanGroupings(const Groups& groups);
@@ -325,30 +342,43 @@ class Binder {
 
   // write.cc
   SqlResult<Query> BindInsert(const PgQuery__InsertStmt& insert, QueryLevel* outer);
-  SqlStatus BindSource(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer);
-  SqlStatus BindRows(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer);
+  SqlResult<logical::Query> BindSource(const PgQuery__InsertStmt& insert, InsertTarget* plan,
+                                       QueryLevel* outer);
+  SqlResult<logical::Query> BindRows(const PgQuery__InsertStmt& insert, InsertTarget* plan,
+                                     QueryLevel* outer);
   /// What DEFAULT stands for in a column.
   SqlResult<ExprPtr> DefaultValue(const Table& table, int column);
   /// What INSERT stores in a column for which it is given `value`. Errors: 428C9, 42804.
   SqlResult<ExprPtr> InsertedValue(const PgQuery__InsertStmt& insert, const Table& table,
                                    int column, ExprPtr value);
-  SqlStatus FillDefaults(Insert* plan);
+  SqlStatus FillDefaults(InsertTarget* plan);
   // conflict.cc
-  SqlStatus BindConflict(const PgQuery__OnConflictClause& clause, Insert* plan);
+  SqlStatus BindConflict(const PgQuery__OnConflictClause& clause, InsertTarget* plan,
+                         logical::Node* node);
   SqlResult<const catalog::Index*> FindArbiter(const PgQuery__InferClause& infer,
                                                const Table& table);
   SqlResult<Query> BindUpdate(const PgQuery__UpdateStmt& update, QueryLevel* outer);
   SqlResult<Query> BindDelete(const PgQuery__DeleteStmt& remove, QueryLevel* outer);
   /// The rest of both: `others` is FROM or USING.
-  SqlResult<Query> BindModify(std::shared_ptr<Modify> plan, const PgQuery__RangeVar& name,
-                              Nodes others, const Node* where, Nodes targets, Nodes returning,
-                              QueryLevel* outer);
+  SqlResult<Query> BindModify(bool remove, const PgQuery__RangeVar& name, Nodes others,
+                              const Node* where, Nodes targets, Nodes returning, QueryLevel* outer);
   /// Makes the table the first source of the level.
   SqlResult<FromItemPtr> EnterWritten(const TablePtr& table, const PgQuery__RangeVar& name);
-  SqlResult<std::vector<Assignment>> BindAssignments(Nodes targets, const Table& table);
+  SqlStatus BindAssignments(Nodes targets, const Table& table, logical::Node* out);
   SqlResult<ExprPtr> BindPart(const Node& source, std::size_t at, std::size_t count, ExprPtr* row,
                               int location);
-  SqlResult<std::vector<Column>> BindReturning(Nodes list, Exprs* out);
+  /// Gives `*node` its RETURNING list, and returns that as a query whose root is still to be set.
+  SqlResult<Query> BindReturning(Nodes list, logical::Node* node);
+
+  // columns.cc
+  int NewPlace() { return ids_->Take(); }
+  int NewPlace(QueryLevel::Computed what);
+  /// Gives `*node` a new column for each of these, and returns them.
+  Exprs AddColumns(const std::vector<Column>& columns, logical::Node* node);
+  /// The values as columns: those that are none of `rows` yet are computed.
+  logical::Query WithValues(NodePtr rows, Exprs values);
+  /// Rows of values. Requires: there is one, and all have the same types.
+  logical::Query ValuesOf(std::vector<Exprs> rows);
 
   /// Counts a step of work, so that a large statement is bound in turns (state/fiber.h).
   SqlStatus Step();
@@ -364,6 +394,8 @@ class Binder {
   const std::shared_ptr<const Context> context_;
   const std::string_view text_;
   std::vector<Oid> parameters_;
+  ColumnIds own_ids_;
+  ColumnIds* ids_ = &own_ids_;  // that of the statement, if this binds a view or a function of it
   QueryLevel* level_ = nullptr;
   const SharedScope* shared_ = nullptr;
   std::map<Oid, int> reads_;  // how often the statement names each table

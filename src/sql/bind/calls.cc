@@ -172,7 +172,7 @@ SqlResult<ExprPtr> Binder::AddSetCall(ExprPtr call) {
       const auto inner = std::ranges::find(sets, place.slot, &QueryLevel::SetCall::place);
       if (place.depth == 0 && inner != sets.end()) rank = std::max(rank, inner->rank + 1);
     });
-    const int place = level_->NewPlace(QueryLevel::Computed::kSet);
+    const int place = NewPlace(QueryLevel::Computed::kSet);
     known = sets.insert(known, {std::move(text), call, place, rank});
   }
   return Expr::Slot(known->place, call->type, call->modifier, name);
@@ -188,13 +188,13 @@ SqlStatus Binder::CheckNoSets(std::span<const ExprPtr> values, std::string_view 
 }
 
 /// [PG15 §38.5.9]: as if they were in a LATERAL ROWS FROM, one for each level of nesting.
-SqlResult<PlanPtr> Binder::PlanSets(PlanPtr plan, const Exprs* needed) {
+SqlResult<logical::NodePtr> Binder::PlanSets(NodePtr plan, const Exprs* needed) {
   if (level_->sets.empty()) return plan;
   std::set<Place> wanted;
   const auto want = [&](Place place) { wanted.insert(place); };
   for (std::size_t i = 0; needed != nullptr && i < needed->size(); ++i)
     ForEachPlace(*(*needed)[i], want);
-  std::map<int, std::shared_ptr<FunctionScan>> ranks;
+  std::map<int, logical::Node> ranks;
   // A call comes after those in its arguments.
   for (auto set = level_->sets.rbegin(); set != level_->sets.rend(); ++set) {
     if (set->call == nullptr) continue;
@@ -202,16 +202,15 @@ SqlResult<PlanPtr> Binder::PlanSets(PlanPtr plan, const Exprs* needed) {
     if (needed != nullptr && level_->Has(*set->call, QueryLevel::Computed::kWindow))
       return Refuse("42P20", "window functions are not allowed here", set->call->location);
     ForEachPlace(*set->call, want);
-    std::shared_ptr<FunctionScan>& scan = ranks[set->rank];
-    if (scan == nullptr) scan = std::make_shared<FunctionScan>();
-    scan->calls.push_back(std::exchange(set->call, nullptr));
-    scan->slots.push_back(set->place);
+    logical::Node& calls = ranks[set->rank];
+    calls.values.push_back(std::exchange(set->call, nullptr));
+    calls.columns.push_back(set->place);
   }
-  for (auto& [rank, scan] : ranks) {
-    auto join = std::make_shared<LoopJoin>();
-    join->left = std::move(plan);
-    join->right = std::move(scan);
-    plan = std::move(join);
+  for (auto& [rank, calls] : ranks) {
+    calls.kind = logical::Kind::kFunction;
+    calls.whole_records = true;
+    plan = logical::Make(
+        {.kind = logical::Kind::kJoin, .inputs = {plan, Make(std::move(calls))}, .fixed = true});
   }
   return plan;
 }

@@ -150,17 +150,17 @@ std::int32_t Binder::CommonModifier(std::span<const ExprPtr> values) {
 SqlResult<Query> Binder::CoerceQuery(Query query, std::span<const Oid> types, CastContext context) {
   const auto same = [](const Column& column, Oid type) { return column.type == type; };
   if (std::ranges::equal(query.columns, types, same)) return query;
-  auto project = std::make_shared<Project>();
+  Exprs values;
   for (std::size_t i = 0; i < types.size(); ++i) {
     Column& column = query.columns[i];
-    ExprPtr value = Expr::Slot(static_cast<int>(i), column.type, column.modifier, column.name);
+    ExprPtr value =
+        Expr::Slot(query.outputs[i]->place.slot, column.type, column.modifier, column.name);
     COT_ASSIGN(value, Coerce(std::move(value), types[i], -1, context));
     if (column.type != types[i]) column.modifier = -1;
     column.type = types[i];
-    project->targets.push_back(std::move(value));
+    values.push_back(std::move(value));
   }
-  project->inner = std::move(query.plan);
-  query.plan = std::move(project);
+  static_cast<logical::Query&>(query) = WithValues(std::move(query.root), std::move(values));
   return query;
 }
 

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/plan/access.h"
+#include "sql/logical/expressions.h"
 #include "sql/plan/ascii_case.h"
-#include "sql/plan/planner.h"
+#include "sql/plan/implication.h"
 
 namespace coterie::sql {
 
@@ -42,11 +42,11 @@ SqlResult<const catalog::Index*> Binder::FindArbiter(const PgQuery__InferClause&
   Exprs rows;
   if (infer.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr which, BindBool(infer.where_clause, "WHERE"));
-    rows = Conjuncts({std::move(which)});
+    rows = Conjuncts({&which, 1});
   }
   Exprs rows_in_ascii = rows;
   UseAsciiCase(rows_in_ascii);
-  const std::map<Oid, IndexForm>& forms = level_->sources[0].forms;
+  const std::map<Oid, logical::IndexForm>& forms = level_->sources[0].forms;
   for (const catalog::Index& index : table.stored.indexes()) {
     const auto form = forms.find(index.oid());
     Parts has;
@@ -70,7 +70,8 @@ SqlResult<const catalog::Index*> Binder::FindArbiter(const PgQuery__InferClause&
       "42P10", "there is no unique or exclusion constraint matching the ON CONFLICT specification");
 }
 
-SqlStatus Binder::BindConflict(const PgQuery__OnConflictClause& clause, Insert* plan) {
+SqlStatus Binder::BindConflict(const PgQuery__OnConflictClause& clause, InsertTarget* plan,
+                               logical::Node* node) {
   const TablePtr table = plan->rules->table;
   if (clause.infer != nullptr) {
     COT_ASSIGN(plan->arbiter, FindArbiter(*clause.infer, *table));
@@ -88,12 +89,13 @@ SqlStatus Binder::BindConflict(const PgQuery__OnConflictClause& clause, Insert* 
   AddTable(table, "excluded");
   Source excluded = std::move(level_->sources.back());
   level_->sources.pop_back();
+  node->excluded = excluded.places.first;
   COT_TRY(Enter(std::move(excluded)));
   --reads_[table->oid()];
-  COT_ASSIGN(plan->assignments, BindAssignments(COT_NODES(&clause, target_list), *table));
+  COT_TRY(BindAssignments(COT_NODES(&clause, target_list), *table, node));
   if (clause.where_clause != nullptr) {
     COT_ASSIGN(ExprPtr condition, BindBool(clause.where_clause, "WHERE"));
-    plan->condition.push_back(std::move(condition));
+    node->conditions = Conjuncts({&condition, 1});
   }
   level_->sources.back().hidden = true;
   level_->visible = visible;

@@ -7,8 +7,8 @@
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/building.h"
 #include "sql/guard.h"
+#include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
-#include "sql/plan/planner.h"
 #include "sql/state/binding_scope.h"
 #include "sql/state/sequences.h"
 #include "sql/types/type.h"
@@ -39,8 +39,31 @@ SqlStatus CheckUsedColumns(const Table& view, const Catalog& catalog) {
 bool RefersTo(const FromItem& item, Places places) {
   if (item.kind == FromItem::Kind::kJoin)
     return RefersTo(*item.left, places) || RefersTo(*item.right, places);
-  const auto need = item.needs.lower_bound(places.first);
-  return need != item.needs.end() && *need < places.first + places.count;
+  bool refers = false;
+  if (item.rows != nullptr) {
+    item.rows->outer.ForEach([&](ColumnId column) {
+      refers = refers || (column >= places.first && column < places.first + places.count);
+    });
+  }
+  return refers;
+}
+
+std::shared_ptr<const logical::Scan> Binder::ScanOf(const FromItem& table) const {
+  const Source& source = level_->sources[static_cast<std::size_t>(table.source)];
+  return std::make_shared<const logical::Scan>(logical::Scan{.table = source.table,
+                                                             .alias = source.name,
+                                                             .first = source.places.first,
+                                                             .key = table.key_place,
+                                                             .forms = source.forms});
+}
+
+logical::NodePtr Binder::RowsOf(const FromItem* item) const {
+  if (item == nullptr) return logical::Make({.kind = logical::Kind::kOneRow});
+  if (item->kind == FromItem::Kind::kJoin)
+    return MakeJoin(item->join, RowsOf(item->left.get()), RowsOf(item->right.get()),
+                    item->conditions);
+  if (item->kind != FromItem::Kind::kTable) return item->rows;
+  return logical::Make({.kind = logical::Kind::kScan, .scan = ScanOf(*item)});
 }
 
 SqlResult<FromItemPtr> Binder::BindFrom(Nodes items) {
@@ -142,8 +165,8 @@ SqlStatus Binder::Enter(Source source) {
 
 FromItemPtr Binder::AddTable(const TablePtr& table, std::string name) {
   Source source{.name = std::move(name), .table = table};
-  source.places = {.first = level_->width, .count = static_cast<int>(table->types.size())};
-  level_->width += source.places.count;
+  source.places.count = static_cast<int>(table->types.size());
+  source.places.first = ids_->Take(source.places.count + 1);  // the last is for the rows' keys
   for (int i = 0; i < source.places.count; ++i) {
     const catalog::Column& column = table->stored.columns(i);
     const std::string_view called = context_->names->ColumnName(*table, i);
@@ -187,7 +210,7 @@ void Binder::AddForms(Source* source) {
     const BindingScope scope(session_, BindingsOf(index));
     const auto entry = EntryOf(*this, source->table, index);
     if (!entry) continue;
-    IndexForm form;
+    logical::IndexForm form;
     const int first = source->places.first;
     for (int i = 0; i < index.parts_size(); ++i) {
       const ExprPtr& value = entry->parts[static_cast<std::size_t>(i)];
@@ -214,6 +237,7 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   COT_ASSIGN(const Parsed parsed, Parse(view.stored.query()));
   const BindingScope scope(session_, BindingsOf(view.stored));
   Binder inner(session_, view.stored.query(), {});
+  inner.ids_ = ids_;
   inner.depth_ = depth_ + 1;
   inner.call_depth_ = call_depth_;
   // Any user can create a temporary view, so it gives no rights to the tables that it reads.
@@ -227,17 +251,15 @@ SqlResult<Query> Binder::BindView(const Table& view) {
                   fmt::format("along this search_path, view \"{}\" lacks columns", view.name()));
   }
   if (view.stored.schema() == kInformationSchema) return query;  // it has no stored columns
+  if (view.oid() >= kFirstUserOid && !view.stored.mergeable())
+    query.root = logical::Make({.kind = logical::Kind::kBarrier, .inputs = {query.root}});
   std::size_t shown = 0;
   for (int i = 0; i < view.stored.columns_size(); ++i) {
     const std::string_view called = context_->names->ColumnName(view, i);
     if (!called.empty()) query.columns[shown++].name = called;
   }
-  if (shown == query.columns.size()) return query;
-  // The last ones were added later.
-  auto trim = std::make_shared<Trim>();
-  trim->inner = std::move(query.plan);
-  trim->columns = shown;
-  query.plan = std::move(trim);
+  // The last ones may have been added later.
+  query.outputs.resize(shown);
   query.columns.resize(shown);
   return query;
 }
@@ -245,24 +267,22 @@ SqlResult<Query> Binder::BindView(const Table& view) {
 SqlResult<FromItemPtr> Binder::AddQuery(Query query, const PgQuery__Alias* alias,
                                         std::string name) {
   Source source{.name = std::move(name)};
-  source.places = {.first = level_->width, .count = static_cast<int>(query.columns.size())};
-  level_->width += source.places.count;
+  source.places.count = static_cast<int>(query.columns.size());
+  source.places.first = ids_->Take(source.places.count);
+  std::vector<ColumnId> columns;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& column = query.columns[i];
     const Oid type = column.type == type_oid::kUnknown ? Oid{type_oid::kText} : column.type;
-    source.columns.push_back({.name = column.name,
-                              .value = Expr::Slot(source.places.first + static_cast<int>(i), type,
-                                                  column.modifier, column.name)});
+    columns.push_back(source.places.first + static_cast<int>(i));
+    source.columns.push_back(
+        {.name = column.name,
+         .value = Expr::Slot(columns.back(), type, column.modifier, column.name)});
   }
   COT_TRY(Rename(&source, alias));
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kQuery;
   item->source = static_cast<int>(level_->sources.size());
-  item->query = std::move(query.plan);
-  for (const Place place : query.captures) {
-    // What it looks at beside it must come before it.
-    if (place.depth == 0) item->needs.insert(place.slot);
-  }
+  item->rows = MakeCompute(std::move(query.root), std::move(columns), std::move(query.outputs));
   COT_TRY(Enter(std::move(source)));
   return item;
 }
@@ -285,9 +305,9 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   const std::size_t first_source = level_->sources.size();
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kJoin;
-  Places left_places{.first = level_->width};
+  Places left_places{.first = ids_->size()};
   COT_ASSIGN(item->left, BindItem(join.larg));
-  left_places.count = level_->width - left_places.first;
+  left_places.count = ids_->size() - left_places.first;
   const std::size_t middle = level_->visible.size();
   const std::size_t middle_source = level_->sources.size();
   COT_ASSIGN(item->right, BindItem(join.rarg));
@@ -303,9 +323,9 @@ SqlResult<FromItemPtr> Binder::BindJoin(const PgQuery__JoinExpr& join) {
   }
   if (join.jointype == PG_QUERY__JOIN_TYPE__JOIN_LEFT ||
       join.jointype == PG_QUERY__JOIN_TYPE__JOIN_RIGHT) {
-    item->join = HashJoin::Kind::kLeft;
+    item->join = JoinKind::kLeft;
   } else if (join.jointype == PG_QUERY__JOIN_TYPE__JOIN_FULL) {
-    item->join = HashJoin::Kind::kFull;
+    item->join = JoinKind::kFull;
   }
   std::vector<std::string> names;
   for (const Node* node : COT_NODES(&join, using_clause)) names.emplace_back(WordOf(node));
@@ -375,7 +395,7 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
                Operate("=", std::make_shared<Expr>(*a), std::make_shared<Expr>(*b), -1));
     item->conditions.push_back(std::move(equal));
     ExprPtr value = right_join ? b : a;
-    if (item->join == HashJoin::Kind::kFull || a->type != b->type || a->modifier != b->modifier) {
+    if (item->join == JoinKind::kFull || a->type != b->type || a->modifier != b->modifier) {
       COT_ASSIGN(ExprPtr x, Coerce(std::make_shared<Expr>(*a), type, -1, CastContext::kImplicit));
       COT_ASSIGN(ExprPtr y, Coerce(std::make_shared<Expr>(*b), type, -1, CastContext::kImplicit));
       const std::int32_t modifier = CommonModifier(std::vector<ExprPtr>{x, y});
@@ -383,9 +403,9 @@ SqlStatus Binder::BindUsing(std::vector<std::string> names, std::size_t left, st
       const auto fits = [&](const Expr& side) {
         return side.type == type && side.modifier == modifier;
       };
-      const bool inner = common_types_ && item->join == HashJoin::Kind::kInner;
+      const bool inner = common_types_ && item->join == JoinKind::kInner;
       value = right_join || (inner && !fits(*a) && fits(*b)) ? y : x;
-      if (item->join == HashJoin::Kind::kFull)
+      if (item->join == JoinKind::kFull)
         value = Expr::Make(Expr::Kind::kCoalesce, type, {std::move(x), std::move(y)});
       value->modifier = modifier;
     }

@@ -57,49 +57,50 @@ SqlResult<FromItemPtr> Binder::BindRangeFunction(const PgQuery__RangeFunction& r
   if (own != nullptr) return own;
   auto item = std::make_unique<FromItem>();
   item->kind = FromItem::Kind::kFunction;
-  item->ordinality = range.ordinality;
+  logical::Node rows{.kind = logical::Kind::kFunction, .ordinality = range.ordinality != 0};
   Source source;
-  source.places.first = level_->width;
   const std::string_view clause = std::exchange(level_->clause, "functions in FROM");
   CallsInFrom calls(range);
   for (const Node* const call : calls.all()) {
     takes_sets_ = true;
     COT_ASSIGN(ExprPtr value, Bind(call));
-    COT_ASSIGN(value, Settle(std::move(value)));
+    COT_ASSIGN(rows.values.emplace_back(), Settle(std::move(value)));
+  }
+  source.places.first = ids_->size();
+  for (std::size_t i = 0; i < rows.values.size(); ++i) {
+    const ExprPtr& value = rows.values[i];
     const std::vector<RecordField> fields = RecordFieldsOf(value->type, value->modifier);
     if (value->type == type_oid::kRecord && fields.empty()) {
       return Refuse("0A000", "a record is not supported in FROM: write its fields");
     }
-    const std::string name = NameFor(call);
+    const std::string name = NameFor(calls.all()[i]);
     if (source.name.empty()) source.name = name;
     for (const RecordField& field : fields) {
       const std::string column(field.name);
       source.columns.push_back(
-          {.name = column, .value = Expr::Slot(level_->NewPlace(), field.type, -1, column)});
+          {.name = column, .value = Expr::Slot(NewPlace(), field.type, -1, column)});
     }
     if (fields.empty()) {
       const std::string out = OutParameterOf(*value);
       source.columns.push_back({.name = out.empty() ? name : out,
-                                .value = Expr::Slot(level_->NewPlace(), value->type, -1, name)});
+                                .value = Expr::Slot(NewPlace(), value->type, -1, name)});
     }
-    ForEachPlace(*value, [&](Place place) {
-      if (place.depth == 0) item->needs.insert(place.slot);
-    });
-    item->calls.push_back(std::move(value));
   }
   level_->clause = clause;
   if (range.ordinality) {
     source.columns.push_back(
-        {.name = "ordinality",
-         .value = Expr::Slot(level_->NewPlace(), type_oid::kInt8, -1, "ordinality")});
+        {.name = "ordinality", .value = Expr::Slot(NewPlace(), type_oid::kInt8, -1, "ordinality")});
   }
-  source.places.count = level_->width - source.places.first;
+  source.places.count = ids_->size() - source.places.first;
+  for (const VisibleColumn& column : source.columns)
+    rows.columns.push_back(column.value->place.slot);
   // A function of one column has it under the alias.
-  const bool one = item->calls.size() == 1 && item->calls[0]->type != type_oid::kRecord;
-  if (range.alias != nullptr && one && OutParameterOf(*item->calls[0]).empty())
+  const bool one = rows.values.size() == 1 && rows.values[0]->type != type_oid::kRecord;
+  if (range.alias != nullptr && one && OutParameterOf(*rows.values[0]).empty())
     source.columns[0].name = range.alias->aliasname;
   source.scalar = one && !range.ordinality;
   COT_TRY(Rename(&source, range.alias));
+  item->rows = Make(std::move(rows));
   item->source = static_cast<int>(level_->sources.size());
   COT_TRY(Enter(std::move(source)));
   return item;

@@ -8,8 +8,8 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/bind/unbound_body.h"
+#include "sql/logical/expressions.h"
 #include "sql/parse/parser.h"
-#include "sql/plan/planner.h"
 #include "sql/run/extensions.h"
 #include "sql/state/binding_scope.h"
 #include "sql/types/arrays.h"
@@ -55,74 +55,56 @@ SqlResult<FunctionPtr> Binder::FindOwnFunction(Nodes name, std::span<const ExprP
   return Refuse("42725", fmt::format("function {}() is not unique", LastWord(name)), location);
 }
 
-namespace {
-
-/// The body of a void function runs to its end, and its rows are discarded. The result is NULL, or
-/// an empty set.
-PlanPtr Drained(const catalog::Function& f, PlanPtr rows) {
-  auto all = std::make_shared<Group>();
-  all->inner = std::move(rows);
-  all->sets.emplace_back();
-  if (!f.set()) return all;
-  auto none = std::make_shared<Filter>();
-  none->inner = std::move(all);
-  none->condition = {Expr::Constant(type_oid::kBool, Datum(false))};
-  return none;
-}
-
-/// What a function gives: the rows of its body for each row of arguments, which is `width` wide.
-Query RowsOf(const catalog::Function& f, int width, PlanPtr arguments, Query body, int call_depth) {
-  auto scan = std::make_shared<QueryScan>();
-  scan->query = std::move(body.plan);
-  scan->places = {.first = width, .count = static_cast<int>(body.columns.size())};
-  scan->alias = f.name();
-  auto join = std::make_shared<LoopJoin>();
-  join->left = std::move(arguments);
-  join->right = std::move(scan);
-  auto project = std::make_shared<Project>();
-  project->inner = std::move(join);
+Query Binder::ResultOf(const catalog::Function& f, NodePtr arguments, Query body, int call_depth) {
+  using enum logical::Kind;
+  const bool nothing = f.result() == type_oid::kVoid;
+  // The body of a void function runs to its end, and its rows are discarded.
+  if (nothing)
+    body.root = logical::Make(
+        {.kind = kBarrier, .inputs = {body.root}, .values = body.outputs, .fixed = true});
+  NodePtr rows =
+      logical::Make({.kind = kJoin, .inputs = {std::move(arguments), body.root}, .fixed = true});
   Query out;
-  if (f.result() == type_oid::kVoid) {
-    project->inner = Drained(f, std::move(project->inner));
-    project->targets.push_back(Expr::Constant(type_oid::kVoid, Datum()));
+  if (nothing) {
+    // The result is NULL, or an empty set.
+    rows = logical::Make({.kind = kGroup, .inputs = {rows}, .sets = {{}}});
+    const ExprPtr never = Expr::Constant(type_oid::kBool, Datum());
+    if (f.set())
+      rows = logical::Make(
+          {.kind = logical::Kind::kFilter, .inputs = {rows}, .conditions = {never}, .fixed = true});
+    body.outputs = {Expr::Constant(type_oid::kVoid, Datum())};
     out.columns.push_back({.name = f.name(), .type = type_oid::kVoid});
-  } else {
-    for (int i = 0; i < static_cast<int>(body.columns.size()); ++i) {
-      const Oid type = body.columns[static_cast<std::size_t>(i)].type;
-      project->targets.push_back(Expr::Slot(width + i, type));
-      std::string name = f.columns().empty() ? "" : f.columns(i).name();
-      if (name.empty()) name = f.columns_size() > 1 ? fmt::format("column{}", i + 1) : f.name();
-      out.columns.push_back({.name = std::move(name), .type = type});
-    }
   }
-  auto whole = std::make_shared<Level>();
-  whole->inner = std::move(project);
-  whole->width = width + static_cast<int>(body.columns.size());
-  whole->call_depth = call_depth;
-  out.plan = std::move(whole);
+  for (int i = 0; !nothing && std::cmp_less(i, body.columns.size()); ++i) {
+    std::string name = f.columns().empty() ? "" : f.columns(i).name();
+    if (name.empty()) name = f.columns_size() > 1 ? fmt::format("column{}", i + 1) : f.name();
+    out.columns.push_back(
+        {.name = std::move(name), .type = body.columns[static_cast<std::size_t>(i)].type});
+  }
+  static_cast<logical::Query&>(out) = WithValues(std::move(rows), std::move(body.outputs));
+  if (call_depth == 0) return out;
+  out.root = logical::Make({.kind = kBarrier,
+                            .inputs = {out.root},
+                            .values = out.outputs,
+                            .fixed = true,
+                            .call_depth = call_depth});
   return out;
 }
 
-PlanPtr FirstRowOf(PlanPtr rows) {
-  auto first = std::make_shared<Limit>();
-  first->inner = std::move(rows);
-  first->count = Expr::Constant(type_oid::kInt8, Datum(std::int64_t{1}));
-  return first;
+Query Binder::OneRowOf(Query query) {
+  logical::Node both{.kind = logical::Kind::kSetOperation, .all = true};
+  Exprs row;
+  for (const Column& column : query.columns) {
+    row.push_back(Expr::Constant(column.type, Datum()));
+    both.types.push_back(column.type);
+  }
+  const logical::Query nulls = ValuesOf({row});
+  both.inputs = {query.root, nulls.root};
+  both.rows = {query.outputs, nulls.outputs};
+  query.outputs = AddColumns(query.columns, &both);
+  query.root = MakeLimit(Make(std::move(both)), 1);
+  return query;
 }
-
-/// In FROM, a function without SETOF has exactly one row: the first of its body, or NULLs.
-PlanPtr OneRowOf(const Query& query) {
-  auto nulls = std::make_shared<Values>();
-  std::vector<ExprPtr>& row = nulls->rows.emplace_back();
-  for (const Column& column : query.columns) row.push_back(Expr::Constant(column.type, Datum()));
-  auto both = std::make_shared<SetOperation>();
-  both->all = true;
-  both->left = query.plan;
-  both->right = std::move(nulls);
-  return FirstRowOf(std::move(both));
-}
-
-}  // namespace
 
 void Binder::AddNeeds(const Binder& other) {
   writes_ = writes_ || other.writes_;
@@ -142,9 +124,8 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   const BindingScope scope(session_, nullptr);  // a body is resolved at each call, as in PostgreSQL
   QueryLevel around{.arguments = true};
   Source source{.name = f.name()};
-  auto given = std::make_shared<Extend>();
-  given->inner = PlanFrom(around, nullptr, {}, session_.database);
-  Exprs there;
+  std::vector<ColumnId> columns;
+  Exprs given, there;
   std::set<Place> captures;
   for (int i = 0; i < f.arguments_size(); ++i) {
     const catalog::Argument& argument = f.arguments(i);
@@ -154,14 +135,16 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
     } else {
       COT_ASSIGN(const Parsed parsed, ParseExpression(argument.default_text()));
       Binder alone(session_, argument.default_text(), {});
+      alone.ids_ = ids_;
       alone.depth_ = depth_ + 1;  // it may call functions, this one too
       COT_ASSIGN(value, alone.BindAlone(parsed.statement, argument.type()));
       AddNeeds(alone);
     }
     COT_ASSIGN(value, Coerce(std::move(value), argument.type(), -1, CastContext::kImplicit));
     ForEachPlace(*value, [&](Place place) { captures.insert(place); });
-    given->values.push_back(Deepened(value, 1));
-    const ExprPtr slot = Expr::Slot(around.NewPlace(), argument.type(), -1, argument.name());
+    given.push_back(std::move(value));
+    columns.push_back(NewPlace());
+    const ExprPtr slot = Expr::Slot(columns.back(), argument.type(), -1, argument.name());
     source.columns.push_back({.name = argument.name(), .value = slot});
     source.columns.push_back({.name = fmt::format("${}", i + 1), .value = slot});
     there.push_back(Expr::Make(Kind::kIsNotNull, type_oid::kBool, {slot}));
@@ -169,6 +152,7 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
 
   COT_ASSIGN(const Parsed parsed, Parse(f.body()));
   Binder inner(session_, f.body(), {});
+  inner.ids_ = ids_;
   inner.depth_ = depth_ + 1;
   const int call_depth = f.volatility() == "v" ? inner.depth_ : 0;
   inner.call_depth_ = std::max(call_depth, call_depth_);
@@ -177,7 +161,7 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
   inner.level_ = &around;
   COT_TRY(inner.Enter(std::move(source)));
   SqlResult<Query> bound = inner.BindStatement(parsed.statement, &around);
-  if (!bound) bound = DeferBodyError(f, std::move(bound.error()), session_);
+  if (!bound) bound = DeferBodyError(f, std::move(bound.error()), session_, ids_);
   COT_ASSIGN(Query body, std::move(bound));
   AddNeeds(inner);
 
@@ -193,14 +177,9 @@ SqlResult<Query> Binder::BindOwnQuery(const catalog::Function& f, Exprs argument
     COT_ASSIGN(body, CoerceQuery(std::move(body), types, CastContext::kAssignment));
   }
 
-  PlanPtr row = std::move(given);
-  if (f.strict()) {
-    auto strict = std::make_shared<Filter>();
-    strict->inner = std::move(row);
-    strict->condition = Joined(std::move(there));
-    row = std::move(strict);
-  }
-  Query out = RowsOf(f, around.width, std::move(row), std::move(body), call_depth);
+  NodePtr row = MakeCompute(RowsOf(nullptr), std::move(columns), std::move(given));
+  if (f.strict()) row = MakeFilter(std::move(row), there);
+  Query out = ResultOf(f, std::move(row), std::move(body), call_depth);
   out.captures = std::move(captures);
   return out;
 }
@@ -253,7 +232,7 @@ SqlResult<ExprPtr> Binder::BindOwnCall(const catalog::Function& function, Exprs 
   }
   out->names = std::make_shared<const std::vector<std::string>>(std::move(names));
   if (!function.set()) {
-    out->plan = FirstRowOf(std::move(query.plan));
+    out->query = AsSubquery({.root = MakeLimit(query.root, 1), .outputs = query.outputs});
     return out;
   }
   if (type != function.result() || ArrayTypeOf(type) == 0) {
@@ -262,7 +241,7 @@ SqlResult<ExprPtr> Binder::BindOwnCall(const catalog::Function& function, Exprs 
                               function.name()),
                   location);
   }
-  out->plan = std::move(query.plan);
+  out->query = AsSubquery(query);
   out->subquery = Expr::Subquery::kArray;
   out->compared = type;
   out->type = ArrayTypeOf(type);
@@ -283,7 +262,7 @@ SqlResult<FromItemPtr> Binder::BindOwnRows(const PgQuery__RangeFunction& range) 
   COT_ASSIGN(const FunctionPtr own, FindOwnFunction(name, arguments, call.location));
   if (own == nullptr || own->extension() != 0) return FromItemPtr();
   COT_ASSIGN(Query query, BindOwnQuery(*own, std::move(arguments)));
-  if (!own->set()) query.plan = OneRowOf(query);
+  if (!own->set()) query = OneRowOf(std::move(query));
   // A function of one column has it under the alias, unless an OUT parameter names it.
   const bool unnamed = own->columns().empty() || own->columns(0).name().empty();
   if (range.alias != nullptr && query.columns.size() == 1 && unnamed)

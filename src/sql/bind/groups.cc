@@ -5,7 +5,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/guard.h"
-#include "sql/plan/planner.h"
+#include "sql/logical/expressions.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -212,11 +212,10 @@ SqlStatus Binder::Regroup(ExprPtr& e, const Groups& groups) {
   return {};
 }
 
-SqlResult<PlanPtr> Binder::PlanGroups(Groups groups, PlanPtr plan, ExprPtr having,
-                                      std::vector<Target>* targets) {
+SqlResult<logical::NodePtr> Binder::PlanGroups(Groups groups, NodePtr plan, ExprPtr having,
+                                               std::vector<Target>* targets) {
   if (groups.sets.empty()) return plan;
-  groups.first_place = level_->width;
-  level_->width += static_cast<int>(groups.keys.size());
+  groups.first_place = ids_->Take(static_cast<int>(groups.keys.size()));
   for (const ExprPtr& key : groups.keys) {
     groups.texts.push_back(TextOf(*key));
     ForEachPlace(*key, [&](Place place) {
@@ -259,18 +258,14 @@ SqlResult<PlanPtr> Binder::PlanGroups(Groups groups, PlanPtr plan, ExprPtr havin
       }
     }
   }
-  auto group = std::make_shared<Group>();
-  COT_ASSIGN(group->groupings, PlanGroupings(groups));
-  group->inner = std::move(plan);
-  group->keys = std::move(groups.keys);
-  group->first_key_place = groups.first_place;
-  group->sets = std::move(groups.sets);
-  group->aggregates = std::move(level_->aggregates);
-  if (having == nullptr) return group;
-  auto filter = std::make_shared<Filter>();
-  filter->inner = std::move(group);
-  filter->condition = {std::move(having)};
-  return filter;
+  logical::Node group{.kind = logical::Kind::kGroup, .inputs = {std::move(plan)}};
+  COT_ASSIGN(group.groupings, PlanGroupings(groups));
+  for (std::size_t i = 0; i < groups.keys.size(); ++i)
+    group.columns.push_back(groups.first_place + static_cast<int>(i));
+  group.values = std::move(groups.keys);
+  group.sets = std::move(groups.sets);
+  group.aggregates = std::move(level_->aggregates);
+  return MakeFilter(Make(std::move(group)), having == nullptr ? Exprs() : Exprs{having});
 }
 
 SqlResult<ExprPtr> Binder::BindGrouping(const PgQuery__GroupingFunc& grouping) {
@@ -285,7 +280,7 @@ SqlResult<ExprPtr> Binder::BindGrouping(const PgQuery__GroupingFunc& grouping) {
   for (const ExprPtr& argument : out.arguments) out.text += TextOf(*argument) + ",";
   auto known = std::ranges::find(level_->groupings, out.text, &QueryLevel::Grouping::text);
   if (known == level_->groupings.end()) {
-    out.place = level_->NewPlace(QueryLevel::Computed::kAggregate);
+    out.place = NewPlace(QueryLevel::Computed::kAggregate);
     known = level_->groupings.insert(known, std::move(out));
   }
   return Expr::Slot(known->place, type_oid::kInt4, -1, "grouping");

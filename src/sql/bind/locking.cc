@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
-#include "sql/plan/planner.h"
+#include "sql/logical/expressions.h"
 
 namespace coterie::sql {
 
@@ -53,7 +53,7 @@ bool IsReferredTo(const Catalog& catalog, Oid table) {
 /// What inner joins say of their rows.
 void AddJoined(const FromItem& item, std::vector<ExprPtr>* out) {
   if (item.kind != FromItem::Kind::kJoin) return;
-  if (item.join == HashJoin::Kind::kInner)
+  if (item.join == JoinKind::kInner)
     out->insert(out->end(), item.conditions.begin(), item.conditions.end());
   AddJoined(*item.left, out);
   AddJoined(*item.right, out);
@@ -61,8 +61,9 @@ void AddJoined(const FromItem& item, std::vector<ExprPtr>* out) {
 
 }  // namespace
 
-SqlResult<std::shared_ptr<LockRows>> Binder::BindLocking(const PgQuery__SelectStmt& select,
-                                                         FromItem* from, const Exprs& conditions) {
+SqlResult<std::unique_ptr<logical::Node>> Binder::BindLocking(const PgQuery__SelectStmt& select,
+                                                              FromItem* from,
+                                                              const Exprs& conditions) {
   const Nodes clauses = COT_NODES(&select, locking_clause);
   if (clauses.empty()) return nullptr;
   locks_ = true;
@@ -78,7 +79,7 @@ SqlResult<std::shared_ptr<LockRows>> Binder::BindLocking(const PgQuery__SelectSt
     if (there) return Refuse("0A000", fmt::format("{} is not allowed with {}", words, what));
   }
   if (from == nullptr) return nullptr;
-  auto out = std::make_shared<LockRows>();
+  auto out = std::make_unique<logical::Node>(logical::Kind::kLock);
   out->words = words;
   for (const Node* node : clauses) {
     std::set<std::string_view> found;
@@ -94,13 +95,13 @@ SqlResult<std::shared_ptr<LockRows>> Binder::BindLocking(const PgQuery__SelectSt
   }
   Exprs all = conditions;
   AddJoined(*from, &all);
-  out->condition = Joined(Conjuncts(std::move(all)));
+  out->conditions = Conjuncts(all);
   return out;
 }
 
 SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item, bool nullable,
-                            std::set<std::string_view>* found, LockRows* out) {
-  using Join = HashJoin::Kind;
+                            std::set<std::string_view>* found, logical::Node* out) {
+  using Join = JoinKind;
   if (item.kind == FromItem::Kind::kJoin) {
     COT_TRY(AddLocked(clause, *item.left, nullable || item.join == Join::kFull, found, out));
     return AddLocked(clause, *item.right, nullable || item.join != Join::kInner, found, out);
@@ -115,8 +116,7 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
   const bool table = item.kind == FromItem::Kind::kTable && !source.table->is_system();
   if (!table) {
     // What WITH has is locked there, and a function has no rows of its own.
-    const bool shared = dynamic_cast<const SharedScan*>(item.query.get()) != nullptr;
-    if (names.empty() && (shared || item.kind != FromItem::Kind::kQuery)) return {};
+    if (names.empty() && (item.shared || item.kind != FromItem::Kind::kQuery)) return {};
     return Refuse("0A000", fmt::format("{} is supported for tables only, and \"{}\" is none", words,
                                        source.name));
   }
@@ -124,16 +124,15 @@ SqlStatus Binder::AddLocked(const PgQuery__LockingClause& clause, FromItem& item
     return Refuse("0A000",
                   fmt::format("{} cannot be applied to the nullable side of an outer join", words));
   }
-  for (int i = 0; i < source.places.count; ++i) source.used.insert(i);
-  if (item.key_place < 0) item.key_place = level_->NewPlace();
-  auto target = std::ranges::find(out->targets, item.key_place, &LockRows::Target::key_place);
-  const bool fresh = target == out->targets.end();
+  item.key_place = source.places.first + source.places.count;
+  auto target = std::ranges::find(out->locks, item.key_place, &LockRows::Target::key_place);
+  const bool fresh = target == out->locks.end();
   if (fresh) {
-    out->targets.push_back({.table = source.table,
-                            .places = source.places,
-                            .key_place = item.key_place,
-                            .mode = txn::LockMode::kKeyShare});
-    target = std::prev(out->targets.end());
+    out->locks.push_back({.table = source.table,
+                          .places = source.places,
+                          .key_place = item.key_place,
+                          .mode = txn::LockMode::kKeyShare});
+    target = std::prev(out->locks.end());
   }
   // The strongest counts.
   target->mode = std::max(target->mode, ModeOf(clause.strength));

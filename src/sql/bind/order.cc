@@ -1,12 +1,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
-#include "sql/plan/ordered.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -144,36 +142,6 @@ SqlResult<ExprPtr> Binder::BindCount(const Node* node, std::string_view clause,
   return Coerce(std::move(count), type_oid::kInt8, -1, CastContext::kAssignment);
 }
 
-// Without LIMIT rows are sorted, and so are those of one moment, however slowly a client takes
-// them.
-PlanPtr Binder::ReadInOrder(PlanPtr plan, const PgQuery__SelectStmt& select,
-                            const std::vector<Target>& targets, Ordering* order) const {
-  constexpr double kSome = 100;  // where a parameter says how many
-  const Node* const limit = select.limit_count;
-  const auto* const scan = dynamic_cast<const TableScan*>(plan.get());
-  if (limit == nullptr || scan == nullptr || order->keys.empty() || !order->distinct.empty())
-    return plan;
-  double wanted = kSome;
-  if (limit->node_case == COT_NODE(A_CONST)) {
-    if (limit->a_const->val_case != PG_QUERY__A__CONST__VAL_IVAL) return plan;
-    wanted = std::max(limit->a_const->ival->ival, 1);
-  }
-  std::vector<OrderKey> keys;
-  for (const SortKey& key : order->keys) {
-    const Target& target = targets[static_cast<std::size_t>(key.column)];
-    keys.push_back({target.value.get(), key.descending, key.nulls_first});
-  }
-  const auto source = std::ranges::find_if(level_->sources, [&](const Source& one) {
-    return one.table == scan->table && one.places.first == scan->places.first;
-  });
-  const double rows = static_cast<double>(session_.database.RowsOf(scan->table->stored.storage()));
-  std::shared_ptr<const TableScan> out = InOrder(*scan, *source, keys, rows, wanted);
-  // Nodes of older versions do not read from the end on.
-  if (out == nullptr || (out->reverse && !session_.database.host.knows_types())) return plan;
-  order->keys.clear();
-  return out;
-}
-
 SqlStatus Binder::BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
                             std::set<Place>* captures) {
   if (select.limit_option == PG_QUERY__LIMIT_OPTION__LIMIT_OPTION_WITH_TIES) {
@@ -184,57 +152,44 @@ SqlStatus Binder::BindLimit(const PgQuery__SelectStmt& select, Ordering* order,
   return {};
 }
 
-PlanPtr Binder::PlanSort(PlanPtr plan, const Ordering& order, bool top) {
-  const auto make_distinct = [&] {
-    auto distinct = std::make_shared<Distinct>();
-    distinct->inner = std::move(plan);
-    distinct->keys = order.distinct;
-    plan = std::move(distinct);
+logical::NodePtr Binder::PlanSort(NodePtr plan, const Ordering& order, const Exprs& columns) {
+  const auto add = [&](logical::Kind kind, std::vector<SortKey> keys, bool fixed) {
+    if (keys.empty()) return;
+    for (SortKey& key : keys)
+      key.column = columns[static_cast<std::size_t>(key.column)]->place.slot;
+    plan = logical::Make({.kind = kind, .inputs = {plan}, .fixed = fixed, .keys = std::move(keys)});
   };
-  if (!order.distinct.empty() && !order.on) make_distinct();
-  if (!order.keys.empty()) {
-    auto sort = std::make_shared<Sort>();
-    sort->inner = std::move(plan);
-    sort->keys = order.keys;
-    // Sort and Limit each compute the counts, and must agree on them.
-    const auto varies = [](const ExprPtr& e) { return e != nullptr && IsVolatile(*e); };
-    if (top && !order.on && !varies(order.count) && !varies(order.offset)) {
-      sort->limit = order.count;
-      sort->offset = order.offset;
-    }
-    plan = std::move(sort);
-  }
-  if (order.on) make_distinct();
+  if (!order.on) add(logical::Kind::kDistinct, order.distinct, false);
+  add(logical::Kind::kSort, order.keys, false);
+  if (order.on) add(logical::Kind::kDistinct, order.distinct, true);
   return plan;
 }
 
-PlanPtr Binder::PlanLimit(PlanPtr plan, const Ordering& order) {
+logical::NodePtr Binder::PlanLimit(NodePtr plan, const Ordering& order) {
   if (order.count == nullptr && order.offset == nullptr) return plan;
-  auto limit = std::make_shared<Limit>();
-  limit->inner = std::move(plan);
-  limit->count = order.count;
-  limit->offset = order.offset;
-  return limit;
+  return logical::Make({.kind = logical::Kind::kLimit,
+                        .inputs = {std::move(plan)},
+                        .count = order.count,
+                        .offset = order.offset});
 }
 
-PlanPtr Binder::SortWide(PlanPtr plan, std::vector<Target>* targets, Ordering* order, bool top) {
+logical::NodePtr Binder::SortWide(NodePtr plan, std::vector<Target>* targets, Ordering* order) {
   if (order->keys.empty()) return plan;
-  auto extend = std::make_shared<Extend>();
-  extend->inner = std::move(plan);
-  extend->first_place = level_->width;
-  std::map<int, int> places;  // by target
-  for (std::vector<SortKey>* const keys : {&order->keys, &order->distinct}) {
-    for (SortKey& key : *keys) {
-      if (places.try_emplace(key.column, level_->width).second) {
-        const int place = level_->NewPlace();
-        ExprPtr& value = (*targets)[static_cast<std::size_t>(key.column)].value;
-        extend->values.push_back(value);
-        if (IsVolatile(*value)) value = Expr::Slot(place, value->type, value->modifier);
-      }
-      key.column = places[key.column];
+  std::vector<ColumnId> computed;
+  Exprs values, columns(targets->size());
+  for (const std::vector<SortKey>* const keys : {&order->keys, &order->distinct}) {
+    for (const SortKey& key : *keys) {
+      ExprPtr& column = columns[static_cast<std::size_t>(key.column)];
+      if (column != nullptr) continue;
+      ExprPtr& value = (*targets)[static_cast<std::size_t>(key.column)].value;
+      computed.push_back(NewPlace());
+      values.push_back(value);
+      column = Expr::Slot(computed.back(), value->type, value->modifier);
+      if (IsVolatile(*value)) value = column;
     }
   }
-  plan = PlanSort(std::move(extend), *order, top);
+  plan = PlanSort(MakeCompute(std::move(plan), std::move(computed), std::move(values)), *order,
+                  columns);
   *order = {.count = order->count, .offset = order->offset};
   return plan;
 }
@@ -242,8 +197,8 @@ PlanPtr Binder::SortWide(PlanPtr plan, std::vector<Target>* targets, Ordering* o
 /// [PG15 SELECT, SELECT List]: output expressions that are no sort keys are computed after sorting,
 /// and only for the rows that LIMIT reads. Where that cannot be observed and saves nothing, the
 /// output rows are sorted instead, since they are narrower.
-SqlResult<PlanPtr> Binder::PlanOutput(PlanPtr plan, std::vector<Target> targets, std::size_t shown,
-                                      Ordering order) {
+SqlResult<logical::Query> Binder::PlanOutput(NodePtr plan, std::vector<Target> targets,
+                                             std::size_t shown, Ordering order) {
   std::vector<bool> is_key(targets.size());
   for (const std::vector<SortKey>* const keys : {&order.keys, &order.distinct}) {
     for (const SortKey& key : *keys) is_key[static_cast<std::size_t>(key.column)] = true;
@@ -264,25 +219,17 @@ SqlResult<PlanPtr> Binder::PlanOutput(PlanPtr plan, std::vector<Target> targets,
   const bool sets_later = std::ranges::any_of(
       level_->sets, [](const QueryLevel::SetCall& set) { return set.call != nullptr; });
   if (postpone || sets_later) {
-    // A set may be empty, so LIMIT does not tell how many sorted rows are needed.
-    plan = SortWide(std::move(plan), &targets, &order, !sets_later);
+    plan = SortWide(std::move(plan), &targets, &order);
     COT_ASSIGN(plan, PlanSets(std::move(plan), nullptr));
   }
   const bool streams = order.keys.empty() && order.distinct.empty();
   if (streams) targets.resize(shown);
-  auto project = std::make_shared<Project>();
-  project->inner = std::move(plan);
-  project->lazy = streams && order.count != nullptr;
-  for (Target& target : targets) {
-    project->lazy = project->lazy || IsVolatile(*target.value);
-    project->targets.push_back(std::move(target.value));
-  }
-  plan = PlanLimit(PlanSort(std::move(project), order, true), order);
-  if (targets.size() == shown) return plan;
-  auto trim = std::make_shared<Trim>();
-  trim->inner = std::move(plan);
-  trim->columns = shown;
-  return trim;
+  Exprs values;
+  for (Target& target : targets) values.push_back(std::move(target.value));
+  logical::Query out = WithValues(std::move(plan), std::move(values));
+  out.root = PlanLimit(PlanSort(std::move(out.root), order, out.outputs), order);
+  out.outputs.resize(shown);
+  return out;
 }
 
 SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& select,
@@ -310,7 +257,7 @@ SqlResult<Query> Binder::OrderOutput(Query query, const PgQuery__SelectStmt& sel
   }
   if (outer != nullptr) level_ = outer;
   COT_TRY(BindLimit(select, &order, &query.captures));
-  query.plan = PlanLimit(PlanSort(std::move(query.plan), order, true), order);
+  query.root = PlanLimit(PlanSort(std::move(query.root), order, query.outputs), order);
   return query;
 }
 

@@ -43,34 +43,22 @@ SqlResult<ExprPtr> Binder::BindAlone(const Node* expression, Oid type) {
   return Coerce(std::move(value), type, -1, CastContext::kAssignment);
 }
 
-SqlResult<PlanPtr> Binder::BindReading(const TablePtr& table, std::vector<int> columns) {
+SqlResult<Query> Binder::BindReading(const TablePtr& table, std::vector<int> columns) {
   if (!table->is_table()) {
     SqlError error{.state = "42809",
                    .message = fmt::format("cannot copy from \"{}\"", table->name())};
     error.hint = "Try the COPY (SELECT ...) TO variant.";
     return std::unexpected(std::move(error));
   }
-  auto project = std::make_shared<Project>();
-  for (const int column : columns) {
-    project->targets.push_back(Expr::Slot(column, table->types[static_cast<std::size_t>(column)]));
-  }
-  const Places places{.first = 0, .count = static_cast<int>(table->types.size())};
-  if (table->is_system()) {
-    auto scan = std::make_shared<SystemScan>();
-    scan->table = table;
-    scan->places = places;
-    project->inner = std::move(scan);
-  } else {
-    auto scan = std::make_shared<TableScan>();
-    scan->table = table;
-    scan->places = places;
-    scan->columns = places.count;
-    project->inner = std::move(scan);
-  }
-  auto level = std::make_shared<Level>();
-  level->inner = std::move(project);
-  level->width = places.count;
-  return level;
+  const int first = ids_->Take(static_cast<int>(table->types.size()));
+  Query out;
+  out.root = logical::Make({.kind = logical::Kind::kScan,
+                            .scan = std::make_shared<const logical::Scan>(logical::Scan{
+                                .table = table, .alias = table->name(), .first = first})});
+  for (const int column : columns)
+    out.outputs.push_back(
+        Expr::Slot(first + column, table->types[static_cast<std::size_t>(column)]));
+  return out;
 }
 
 SqlResult<ExprPtr> Binder::BindDefault(const Node* expression, const catalog::Column& column) {

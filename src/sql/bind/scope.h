@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "sql/logical/node.h"
 #include "sql/parse/tree.h"
-#include "sql/plan/nodes.h"
 #include "sql/session.h"
 
 namespace coterie::sql {
@@ -20,38 +20,31 @@ struct VisibleColumn {
   int source = -1;  ///< of QueryLevel::sources; -1: JOIN USING made one of two
 };
 
-/// What an index has in the places of a wide row that is over expressions, or has some rows only.
-struct IndexForm {
-  std::vector<ExprPtr> parts{};      ///< null: a column
-  std::vector<ExprPtr> predicate{};  ///< all hold for the rows that it has
-};
-
 /// What FROM has under one name.
 struct Source {
   std::string name;
   std::vector<VisibleColumn> columns{};
   TablePtr table{};           ///< null: it is no table
   std::string_view schema{};  ///< of a table that was given no other name
-  Places places{};
-  std::set<int> used{};              ///< columns that are looked at, from 0
-  std::map<Oid, IndexForm> forms{};  ///< of a table, by index; none of those that are plain
-  bool hidden = false;               ///< a JOIN around it has a name of its own
-  bool nullable = false;             ///< an outer join may find no row of it
-  bool scalar = false;               ///< a function whose only column is also its whole row
-  bool recursive = false;            ///< the working table of a recursive query
+  Places places{};            ///< the ids of its columns
+  std::set<int> used{};       ///< columns that the statement names, from 0
+  std::map<Oid, logical::IndexForm>
+      forms{};             ///< of a table, by index; none of those that are plain
+  bool hidden = false;     ///< a JOIN around it has a name of its own
+  bool nullable = false;   ///< an outer join may find no row of it
+  bool scalar = false;     ///< a function whose only column is also its whole row
+  bool recursive = false;  ///< the working table of a recursive query
 };
 
 /// FROM as it was written: tables and the like, and how they are joined.
 struct FromItem {
   enum class Kind : std::uint8_t { kTable, kQuery, kFunction, kJoin } kind = Kind::kTable;
   int source = 0;
-  PlanPtr query{};
-  std::vector<ExprPtr> calls{};  ///< functions
-  bool ordinality = false;
-  int key_place = -1;     ///< of a table: where the keys of its rows are wanted
-  std::set<int> needs{};  ///< places of others that it looks at: they come before it
+  logical::NodePtr rows{};  ///< of a query or of functions
+  bool shared = false;      ///< it is a query of WITH
+  int key_place = -1;       ///< of a table: the column of its rows' keys, if they are wanted
   // Of a join.
-  HashJoin::Kind join = HashJoin::Kind::kInner;
+  JoinKind join = JoinKind::kInner;
   std::unique_ptr<FromItem> left{};
   std::unique_ptr<FromItem> right{};
   std::vector<ExprPtr> conditions{};  ///< all of which must hold
@@ -62,10 +55,9 @@ bool RefersTo(const FromItem& item, Places places);
 
 struct SharedScope;
 
-/// One query while it is bound, and the places of its wide row.
+/// One query while it is bound. Its places are the ids of columns.
 struct QueryLevel {
   QueryLevel* outer = nullptr;
-  int width = 0;
   std::vector<Source> sources{};
   std::vector<VisibleColumn> visible{};  ///< SELECT *, and what names without a table find
   bool hidden = false;                   ///< what is bound now stands beside it, not inside
@@ -109,18 +101,12 @@ struct QueryLevel {
   const SharedScope* shared = nullptr;  ///< the WITH queries that it sees
   bool arguments = false;               ///< no query: its row has a function's arguments
 
-  int NewPlace() { return width++; }
-  int NewPlace(Computed what) {
-    computed[width] = what;
-    return width++;
-  }
   /// Whether an expression of this query has a call of that kind in it.
   bool Has(const Expr& expression, Computed what) const;
 };
 
-/// A bound query: opened with the row of the query around it.
-struct Query {
-  PlanPtr plan;
+/// A bound query.
+struct Query : logical::Query {
   std::vector<Column> columns{};
   std::set<Place> captures{};
 };
@@ -128,7 +114,8 @@ struct Query {
 /// A query of WITH, and those around that can be seen, too.
 struct SharedName {
   std::string name;
-  std::shared_ptr<SharedQuery> query;  ///< null: of WITH RECURSIVE, and not bound yet
+  std::shared_ptr<logical::Shared> query;  ///< null: of WITH RECURSIVE, and not bound yet
+  logical::Query body{};
   std::vector<Column> columns{};
   bool in_step = false;               ///< bound now is the part of it that refers to itself
   Oid changes = 0;                    ///< the table that it changes; 0: none

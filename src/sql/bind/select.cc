@@ -7,9 +7,8 @@
 #include "sql/bind/column_name.h"
 #include "sql/bind/scoped_assign.h"
 #include "sql/guard.h"
+#include "sql/logical/expressions.h"
 #include "sql/parse/fields.h"
-#include "sql/plan/access.h"
-#include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -52,30 +51,29 @@ std::string NameForQuery(const PgQuery__SubLink& link) {
 
 /// Takes the volatile conditions out of WHERE that must be tested for each row of the whole FROM
 /// clause. In a join, those that use columns are tested where the columns are read.
-std::vector<ExprPtr> TakeVolatile(const QueryLevel& level, std::vector<ExprPtr>* conditions) {
+std::vector<ExprPtr> TakeVolatile(const QueryLevel& level, const ColumnSet& own,
+                                  std::vector<ExprPtr>* conditions) {
   std::vector<ExprPtr> taken;
   for (ExprPtr& one : Conjuncts(std::exchange(*conditions, {}))) {
-    const bool last = IsVolatile(*one) && (level.sources.size() == 1 || RestsOn(*one, {}));
+    const bool last =
+        IsVolatile(*one) && (level.sources.size() == 1 || !ColumnsOf(*one).Intersects(own));
     (last ? taken : *conditions).push_back(std::move(one));
   }
   return taken;
 }
 
 /// Reads all rows first, so that a scan does not meet what a function writes for its earlier rows.
-PlanPtr ReadAhead(PlanPtr plan) {
-  auto unsorted = std::make_shared<Sort>();
-  unsorted->inner = std::move(plan);
-  return unsorted;
+logical::NodePtr ReadAhead(logical::NodePtr plan) {
+  return logical::Make({.kind = logical::Kind::kSort, .inputs = {std::move(plan)}});
 }
 
 /// So `WHERE pg_try_advisory_lock(id) LIMIT 1` takes one lock, not one for each row of a batch.
-PlanPtr FilteredLazily(PlanPtr plan, std::vector<ExprPtr> conditions) {
+logical::NodePtr FilteredLazily(logical::NodePtr plan, std::vector<ExprPtr> conditions) {
   if (conditions.empty()) return plan;
-  auto filter = std::make_shared<Filter>();
-  filter->inner = std::move(plan);
-  filter->condition = Joined(std::move(conditions));
-  filter->lazy = true;
-  return filter;
+  return logical::Make({.kind = logical::Kind::kFilter,
+                        .inputs = {std::move(plan)},
+                        .conditions = std::move(conditions),
+                        .fixed = true});
 }
 
 }  // namespace
@@ -228,35 +226,30 @@ SqlResult<Query> Binder::BindSimple(const PgQuery__SelectStmt& select, QueryLeve
   level.takes_sets = false;
   COT_TRY(CheckRecursion());
   COT_TRY(Heighten(6 + 2 * level.sources.size() + 3 * level.windows.size() + level.sets.size()));
-  COT_ASSIGN(const std::shared_ptr<LockRows> lock, BindLocking(select, from.get(), conditions));
-  Exprs volatiles = TakeVolatile(level, &conditions);
-  PlanPtr plan = PlanFrom(level, std::move(from), std::move(conditions), session_.database);
-  if (groups.sets.empty() && level.computed.empty())
-    plan = ReadInOrder(std::move(plan), select, targets, &order);
+  COT_ASSIGN(std::unique_ptr<logical::Node> lock, BindLocking(select, from.get(), conditions));
+  NodePtr plan = RowsOf(from.get());
+  Exprs volatiles = TakeVolatile(level, plan->outputs, &conditions);
+  plan = MakeFilter(std::move(plan), conditions);
   const auto is_read_too = [&](const auto& use) {
     return (use.second & privilege::kChanges) != 0 && reads_[use.first] > 1;
   };
   if (writes_ && std::ranges::any_of(uses_, is_read_too)) plan = ReadAhead(std::move(plan));
   writes_ = writes_ || wrote;
   plan = FilteredLazily(std::move(plan), std::move(volatiles));
-  if (lock != nullptr) {
+  if (lock) {
     // Rows are locked in the order in which they are wanted, and locking may drop some.
-    lock->inner = SortWide(std::move(plan), &targets, &order, false);
-    plan = lock;
+    lock->inputs = {SortWide(std::move(plan), &targets, &order)};
+    plan = Make(std::move(*lock));
   }
   COT_ASSIGN(plan, PlanComputed(std::move(plan), std::move(groups), std::move(having), &targets));
   COT_TRY(BindLimit(select, &order));
-  COT_ASSIGN(plan, PlanOutput(std::move(plan), std::move(targets), shown, std::move(order)));
-  auto whole = std::make_shared<Level>();
-  whole->inner = std::move(plan);
-  whole->width = level.width;
-  return Query{.plan = std::move(whole),
-               .columns = std::move(columns),
-               .captures = std::move(level.captures)};
+  COT_ASSIGN(logical::Query out,
+             PlanOutput(std::move(plan), std::move(targets), shown, std::move(order)));
+  return Query{std::move(out), std::move(columns), std::move(level.captures)};
 }
 
-SqlResult<PlanPtr> Binder::PlanComputed(PlanPtr plan, Groups groups, ExprPtr having,
-                                        std::vector<Target>* targets) {
+SqlResult<logical::NodePtr> Binder::PlanComputed(NodePtr plan, Groups groups, ExprPtr having,
+                                                 std::vector<Target>* targets) {
   COT_ASSIGN(plan, PlanSets(std::move(plan), &groups.keys));
   COT_ASSIGN(plan, PlanGroups(std::move(groups), std::move(plan), std::move(having), targets));
   Exprs keys;

@@ -52,7 +52,7 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
   keeps_unknown_ = false;
   QueryLevel level{.outer = outer, .clause = "VALUES", .shared = shared_};
   const ScopedAssign current(level_, &level);
-  auto values = std::make_shared<Values>();
+  std::vector<Exprs> rows;
   for (const Node* node : COT_NODES(&select, values_lists)) {
     Exprs row;
     for (const Node* item : COT_NODES(node->list, items)) {
@@ -65,30 +65,27 @@ SqlResult<Query> Binder::BindValues(const PgQuery__SelectStmt& select, QueryLeve
         row.push_back(std::move(value));
       }
     }
-    if (!values->rows.empty() && row.size() != values->rows[0].size()) {
+    if (!rows.empty() && row.size() != rows[0].size()) {
       return Refuse("42601", "VALUES lists must all be the same length");
     }
-    values->rows.push_back(std::move(row));
+    rows.push_back(std::move(row));
   }
   Query out;
-  for (std::size_t i = 0; i < values->rows[0].size(); ++i) {
+  for (std::size_t i = 0; i < rows[0].size(); ++i) {
     Exprs column;
-    for (const std::vector<ExprPtr>& row : values->rows) column.push_back(row[i]);
+    for (const std::vector<ExprPtr>& row : rows) column.push_back(row[i]);
     COT_ASSIGN(Oid type, Common(column, "VALUES"));
     const bool free = std::ranges::all_of(
         column, [&](const ExprPtr& e) { return TypeOf(*e) == type_oid::kUnknown; });
     if (free && i < wanted.size()) type = wanted[i];
     for (std::size_t n = 0; n < column.size(); ++n) {
       COT_ASSIGN(column[n], Coerce(std::move(column[n]), type, -1, CastContext::kImplicit));
-      values->rows[n][i] = column[n];
+      rows[n][i] = column[n];
     }
     out.columns.push_back(
         {.name = fmt::format("column{}", i + 1), .type = type, .modifier = CommonModifier(column)});
   }
-  auto whole = std::make_shared<Level>();
-  whole->inner = std::move(values);
-  whole->width = level.width;
-  out.plan = std::move(whole);
+  static_cast<logical::Query&>(out) = ValuesOf(std::move(rows));
   out.captures = std::move(level.captures);
   return OrderOutput(std::move(out), select, outer);
 }
@@ -104,6 +101,7 @@ SqlResult<Query> Binder::BindSetOperation(const PgQuery__SelectStmt& select, Que
   const int references = CountRecursiveReferences(shared_);
   keeps_unknown_ = true;
   COT_ASSIGN(Query out, BindSelect(*chain.back()->larg, outer));
+  const auto node = std::make_unique<logical::Node>(logical::Kind::kSetOperation);
   for (; !chain.empty(); chain.pop_back()) {
     const PgQuery__SelectStmt& one = *chain.back();
     const int on_left = CountRecursiveReferences(shared_);
@@ -117,62 +115,73 @@ SqlResult<Query> Binder::BindSetOperation(const PgQuery__SelectStmt& select, Que
       return Refuse("42P19",
                     "a recursive reference must not appear within EXCEPT or INTERSECT ALL");
     }
-    COT_ASSIGN(out, Combine(one, std::move(out), std::move(right)));
+    COT_TRY(Combine(one, std::move(right), &out, node.get()));
     COT_TRY(Heighten(1));
   }
+  Close(node.get(), &out);
   return OrderOutput(std::move(out), select, outer);
 }
 
-SqlResult<Query> Binder::Combine(const PgQuery__SelectStmt& select, Query left, Query right) {
-  auto plan = std::make_shared<SetOperation>();
+void Binder::Close(logical::Node* node, Query* query) {
+  if (node->inputs.empty()) return;
+  query->outputs = AddColumns(query->columns, node);
+  query->root = Make(std::exchange(*node, {.kind = logical::Kind::kSetOperation}));
+}
+
+SqlStatus Binder::Combine(const PgQuery__SelectStmt& select, Query right, Query* left,
+                          logical::Node* node) {
+  SetOperation::Kind operation = SetOperation::Kind::kUnion;
   std::string_view word = "UNION";
   if (select.op == PG_QUERY__SET_OPERATION__SETOP_INTERSECT) {
-    plan->kind = SetOperation::Kind::kIntersect;
+    operation = SetOperation::Kind::kIntersect;
     word = "INTERSECT";
   } else if (select.op == PG_QUERY__SET_OPERATION__SETOP_EXCEPT) {
-    plan->kind = SetOperation::Kind::kExcept;
+    operation = SetOperation::Kind::kExcept;
     word = "EXCEPT";
   }
-  if (left.columns.size() != right.columns.size()) {
+  if (left->columns.size() != right.columns.size()) {
     return Refuse("42601", fmt::format("each {} query must have the same number of columns", word));
   }
-  plan->all = select.all;
   const auto settle_parameters = [&](const std::vector<Oid>& types) {
     if (in_function_) return;
-    SettleParameters(*select.larg, types, &left, &parameters_);
+    SettleParameters(*select.larg, types, left, &parameters_);
     SettleParameters(*select.rarg, types, &right, &parameters_);
   };
   // Some have got a type since their columns were described, as from GROUP BY.
-  settle_parameters(std::vector<Oid>(left.columns.size(), type_oid::kUnknown));
-  for (std::size_t i = 0; i < left.columns.size(); ++i) {
+  settle_parameters(std::vector<Oid>(left->columns.size(), type_oid::kUnknown));
+  const bool adds = operation == SetOperation::Kind::kUnion;
+  std::vector<Oid> types;
+  for (std::size_t i = 0; i < left->columns.size(); ++i) {
     COT_ASSIGN(Oid type,
-               CommonType(std::vector<Oid>{left.columns[i].type, right.columns[i].type}, word));
+               CommonType(std::vector<Oid>{left->columns[i].type, right.columns[i].type}, word));
     if (type == type_oid::kUnknown) type = type_oid::kText;
-    if (!plan->all || plan->kind != SetOperation::Kind::kUnion) COT_TRY(EqualityOf(0, type));
-    plan->types.push_back(type);
+    if (!select.all || !adds) COT_TRY(EqualityOf(0, type));
+    types.push_back(type);
   }
-  settle_parameters(plan->types);
-  COT_ASSIGN(left, CoerceQuery(std::move(left), plan->types, CastContext::kImplicit));
-  COT_ASSIGN(right, CoerceQuery(std::move(right), plan->types, CastContext::kImplicit));
-  Query out{.columns = std::move(left.columns), .captures = std::move(left.captures)};
-  out.captures.merge(right.captures);
-  for (std::size_t i = 0; i < out.columns.size(); ++i) {
-    if (out.columns[i].modifier != right.columns[i].modifier) out.columns[i].modifier = -1;
-    out.columns[i].table = 0;
-    out.columns[i].attribute = 0;
-  }
+  settle_parameters(types);
   // Of a chain of UNIONs only the last needs to remember the rows that it has seen.
-  const auto* const before = dynamic_cast<const SetOperation*>(left.plan.get());
-  if (plan->kind == SetOperation::Kind::kUnion && !plan->all && before != nullptr &&
-      before->kind == SetOperation::Kind::kUnion) {
-    auto all = std::make_shared<SetOperation>(*before);
-    all->all = true;
-    left.plan = std::move(all);
+  const bool extends =
+      adds && node->operation == operation && node->types == types && (node->all || !select.all);
+  if (!extends || node->inputs.empty()) {
+    Close(node, left);
+    COT_ASSIGN(*left, CoerceQuery(std::move(*left), types, CastContext::kImplicit));
+    node->inputs = {left->root};
+    node->rows = {left->outputs};
   }
-  plan->left = std::move(left.plan);
-  plan->right = std::move(right.plan);
-  out.plan = std::move(plan);
-  return out;
+  COT_ASSIGN(right, CoerceQuery(std::move(right), types, CastContext::kImplicit));
+  node->inputs.push_back(right.root);
+  node->rows.push_back(right.outputs);
+  node->operation = operation;
+  node->all = select.all != 0;
+  node->types = std::move(types);
+  left->captures.merge(right.captures);
+  for (std::size_t i = 0; i < left->columns.size(); ++i) {
+    Column& column = left->columns[i];
+    if (column.modifier != right.columns[i].modifier) column.modifier = -1;
+    column.table = 0;
+    column.attribute = 0;
+  }
+  return {};
 }
 
 }  // namespace coterie::sql

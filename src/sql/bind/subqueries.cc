@@ -13,6 +13,11 @@ namespace coterie::sql {
 
 using Kind = Expr::Kind;
 
+std::shared_ptr<const logical::Query> Binder::AsSubquery(logical::Query query) {
+  query.id = NewPlace();
+  return std::make_shared<const logical::Query>(std::move(query));
+}
+
 SqlResult<ExprPtr> Binder::BindInnerQuery(const PgQuery__SubLink& link, Query* query) {
   const std::size_t volatiles = volatiles_;
   ++sublinks_;
@@ -20,7 +25,7 @@ SqlResult<ExprPtr> Binder::BindInnerQuery(const PgQuery__SubLink& link, Query* q
   --sublinks_;
   ExprPtr out = Expr::Make(Kind::kSubquery, type_oid::kBool);
   out->location = link.location;
-  out->plan = query->plan;
+  out->query = AsSubquery(*query);
   out->captures.assign(query->captures.begin(), query->captures.end());
   out->constant = query->captures.empty() && !in_step_;
   out->is_volatile = volatiles_ != volatiles;
@@ -38,6 +43,7 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
   COT_ASSIGN(ExprPtr out, BindInnerQuery(link, &query));
   if (link.sub_link_type == PG_QUERY__SUB_LINK_TYPE__EXISTS_SUBLINK) {
     out->subquery = Expr::Subquery::kExists;
+    out->query = AsSubquery({.root = query.root});
     return out;
   }
   // There are no arrays of arrays, so an array is compared as a row of one field.
@@ -79,7 +85,7 @@ SqlResult<ExprPtr> Binder::BindSubquery(const PgQuery__SubLink& link) {
     out->compared = ElementOf(list->type);
     out->call.arguments = {out->compared};
     COT_ASSIGN(query, CoerceQuery(std::move(query), out->call.arguments, CastContext::kImplicit));
-    out->plan = std::move(query.plan);
+    out->query = AsSubquery(query);
     list = out;
   }
   out->lookup_type = test->compared;
@@ -112,7 +118,7 @@ SqlResult<ExprPtr> Binder::CompareWithRows(const PgQuery__SubLink& link, ExprPtr
     types.push_back(type);
   }
   COT_ASSIGN(query, CoerceQuery(std::move(query), types, CastContext::kImplicit));
-  subquery->plan = std::move(query.plan);
+  subquery->query = AsSubquery(query);
   subquery->call.arguments = std::move(types);
   subquery->subquery = Expr::Subquery::kArray;
   subquery->type = subquery->compared = type_oid::kRecord;

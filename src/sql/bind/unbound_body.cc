@@ -21,7 +21,7 @@ SqlResult<Datum> RaiseMissing(std::span<const Datum> arguments, Execution&) {
 }  // namespace
 
 SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError error,
-                                const SessionState& session) {
+                                const SessionState& session, ColumnIds* ids) {
   static const SessionFunction raise_missing = {.name = "raise",
                                                 .arguments = {type_oid::kInt4, type_oid::kText},
                                                 .result = type_oid::kVoid,
@@ -32,8 +32,8 @@ SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError erro
   std::vector<Oid> types;
   for (const catalog::Argument& column : function.columns()) types.push_back(column.type());
   if (types.empty()) types.push_back(function.result());
-  auto values = std::make_shared<Values>();
-  std::vector<ExprPtr>& row = values->rows.emplace_back();
+  logical::Node values{.kind = logical::Kind::kValues};
+  std::vector<ExprPtr>& row = values.rows.emplace_back();
   Query out;
   for (const Oid type : types) {
     const std::int64_t position = state - std::begin(kMissingStates);
@@ -41,9 +41,11 @@ SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError erro
                              {Expr::Constant(type_oid::kInt4, Datum(position)),
                               Expr::Constant(type_oid::kText, Datum(error.message))}));
     row.back()->session = &raise_missing;
+    values.columns.push_back(ids->Take());
+    out.outputs.push_back(Expr::Slot(values.columns.back(), type));
     out.columns.push_back({.name = function.name(), .type = type});
   }
-  out.plan = std::move(values);
+  out.root = Make(std::move(values));
   return out;
 }
 

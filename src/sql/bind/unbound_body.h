@@ -10,6 +10,6 @@ namespace coterie::sql {
 /// call them, in that state. Returns a query of the function's result types that fails with
 /// `error` when it runs. Error: `error`, if it is to be reported now.
 SqlResult<Query> DeferBodyError(const catalog::Function& function, SqlError error,
-                                const SessionState& session);
+                                const SessionState& session, ColumnIds* ids);
 
 }  // namespace coterie::sql

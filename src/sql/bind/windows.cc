@@ -206,7 +206,7 @@ SqlResult<ExprPtr> Binder::BindWindowed(const PgQuery__FuncCall& call, WindowCal
   if (std::ranges::any_of(what.arguments, has_window) || std::ranges::any_of(set.keys, has_window))
     return Refuse("42P20", "window function calls cannot be nested", call.location);
   COT_ASSIGN(what.frame, BindFrame(*definition, set));
-  what.place = level_->NewPlace(QueryLevel::Computed::kWindow);
+  what.place = NewPlace(QueryLevel::Computed::kWindow);
   const int place = what.place;
   auto known = std::ranges::find(level_->windows, set.text, &QueryLevel::WindowSet::text);
   if (known == level_->windows.end()) {
@@ -353,28 +353,21 @@ SqlResult<WindowFrame> Binder::BindFrame(const PgQuery__WindowDef& definition,
   return out;
 }
 
-PlanPtr Binder::PlanWindows(PlanPtr plan) {
+logical::NodePtr Binder::PlanWindows(NodePtr plan) {
   for (QueryLevel::WindowSet& set : level_->windows) {
-    const int first = level_->width;
-    level_->width += static_cast<int>(set.keys.size());
-    auto window = std::make_shared<Window>();
-    auto sort = std::make_shared<Sort>();
+    logical::Query keyed = WithValues(std::move(plan), std::move(set.keys));
+    logical::Node sort{.kind = logical::Kind::kSort, .inputs = {std::move(keyed.root)}};
     for (std::vector<SortKey>* const keys : {&set.partition, &set.order}) {
       for (SortKey& key : *keys) {
-        key.column += first;
-        sort->keys.push_back(key);
+        key.column = keyed.outputs[static_cast<std::size_t>(key.column)]->place.slot;
+        sort.keys.push_back(key);
       }
     }
-    auto extend = std::make_shared<Extend>();
-    extend->inner = std::move(plan);
-    extend->first_place = first;
-    extend->values = std::move(set.keys);
-    sort->inner = std::move(extend);
-    window->inner = std::move(sort);
-    window->partition = std::move(set.partition);
-    window->order = std::move(set.order);
-    window->calls = std::move(set.calls);
-    plan = std::move(window);
+    plan = logical::Make({.kind = logical::Kind::kWindow,
+                          .inputs = {Make(std::move(sort))},
+                          .partition = std::move(set.partition),
+                          .keys = std::move(set.order),
+                          .calls = std::move(set.calls)});
   }
   return plan;
 }

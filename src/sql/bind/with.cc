@@ -26,6 +26,16 @@ SqlStatus NameColumns(const PgQuery__CommonTableExpr& query, std::vector<Column>
   return {};
 }
 
+std::shared_ptr<logical::Shared> SharedOf(const PgQuery__CommonTableExpr& query) {
+  using enum logical::Shared::Materialized;
+  auto out = std::make_shared<logical::Shared>(logical::Shared{.name = query.ctename});
+  if (query.ctematerialized == PG_QUERY__CTEMATERIALIZE__CTEMaterializeAlways)
+    out->materialized = kAlways;
+  if (query.ctematerialized == PG_QUERY__CTEMATERIALIZE__CTEMaterializeNever)
+    out->materialized = kNever;
+  return out;
+}
+
 using QueriesByName = std::map<std::string_view, const PgQuery__CommonTableExpr*>;
 
 /// Under RECURSIVE a query may read later ones. Moves it from `left` to `out`, after those.
@@ -66,7 +76,8 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
   const bool keeps_unknown = std::exchange(keeps_unknown_, false);
   SharedScope scope{.outer = shared_};
   const ScopedAssign current(shared_, &scope);
-  auto plan = std::make_shared<With>();
+  const auto plan = std::make_unique<logical::Node>(logical::Kind::kWith);
+  plan->inputs.emplace_back();
   std::set<Place> captures;
   QueriesByName by_name;
   std::vector<const PgQuery__CommonTableExpr*> ordered;
@@ -93,7 +104,9 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
     height_ = std::max(height_, height);
     captures.insert(own.begin(), own.end());
     shared.captures = std::move(own);
-    plan->queries.push_back(shared.query);
+    plan->shared.push_back(shared.query);
+    plan->inputs.push_back(shared.body.root);
+    plan->rows.push_back(shared.body.outputs);
     scope.names.push_back(std::move(shared));
   }
   keeps_unknown_ = keeps_unknown;
@@ -106,8 +119,8 @@ SqlResult<Query> Binder::BindWith(const PgQuery__WithClause* with, QueryLevel* o
                               shared.name));
   }
   out.captures.merge(captures);
-  plan->inner = std::move(out.plan);
-  out.plan = std::move(plan);
+  plan->inputs[0] = std::move(out.root);
+  out.root = Make(std::move(*plan));
   return out;
 }
 
@@ -141,11 +154,12 @@ SqlResult<FromItemPtr> Binder::BindSharedScan(const SharedName& shared,
       readers[i]->captures.insert({.depth = place.depth + between, .slot = place.slot});
   }
   height_ = std::max(height_, shared.height);
-  auto scan = std::make_shared<SharedScan>();
-  scan->query = shared.query.get();
-  scan->step = shared.in_step;
-  COT_ASSIGN(FromItemPtr item, AddQuery({.plan = std::move(scan), .columns = shared.columns},
-                                        name.alias, name.relname));
+  logical::Node scan{
+      .kind = logical::Kind::kSharedScan, .shared = {shared.query}, .step = shared.in_step};
+  Exprs outputs = AddColumns(shared.columns, &scan);
+  Query query{{.root = Make(std::move(scan)), .outputs = std::move(outputs)}, shared.columns};
+  COT_ASSIGN(FromItemPtr item, AddQuery(std::move(query), name.alias, name.relname));
+  item->shared = true;
   level_->sources.back().recursive = shared.in_step;
   return item;
 }
@@ -165,8 +179,7 @@ SqlStatus Binder::CheckRecursion() const {
 
 SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, QueryLevel* outer,
                                          std::set<Place>* captures) {
-  SharedName out{.name = query.ctename, .query = std::make_shared<SharedQuery>()};
-  out.query->name = out.name;
+  SharedName out{.name = query.ctename, .query = SharedOf(query)};
   const Node* const body = query.ctequery;
   Query bound;
   if (body->node_case == COT_NODE(SELECT_STMT)) {
@@ -190,7 +203,7 @@ SqlResult<SharedName> Binder::BindShared(const PgQuery__CommonTableExpr& query, 
   }
   out.columns = std::move(bound.columns);
   COT_TRY(NameColumns(query, &out.columns));
-  out.query->query = std::move(bound.plan);
+  out.body = {.root = bound.root, .outputs = bound.outputs};
   captures->merge(bound.captures);
   return out;
 }
@@ -208,11 +221,12 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
     return Refuse("0A000", "WITH before the UNION of a recursive query is not supported",
                   query.location);
   }
-  SharedName out{.name = query.ctename, .query = std::make_shared<SharedQuery>()};
+  SharedName out{.name = query.ctename, .query = SharedOf(query)};
   COT_ASSIGN(Query base, BindSelect(*select.larg, outer));
   out.columns = std::move(base.columns);
   COT_TRY(NameColumns(query, &out.columns));
-  for (const Column& column : out.columns) out.query->types.push_back(column.type);
+  std::vector<Oid> types;
+  for (const Column& column : out.columns) types.push_back(column.type);
 
   // Seen from the second part, the name stands for what the step before gave.
   SharedScope step{.outer = shared_, .names = {out}};
@@ -221,7 +235,7 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   const auto bind_step = [&] {
     const ScopedAssign current(shared_, &step);
     const ScopedAssign in_step(in_step_, true);
-    return BindSelect(*select.rarg, outer, out.query->types);
+    return BindSelect(*select.rarg, outer, types);
   };
   COT_ASSIGN(Query next, bind_step());
   if (step.names[0].references == 0) return BindShared(query, outer, captures);  // a plain union
@@ -234,18 +248,21 @@ SqlResult<SharedName> Binder::BindRecursive(const PgQuery__CommonTableExpr& quer
   if (next.columns.size() != out.columns.size()) {
     return Refuse("42601", "each UNION query must have the same number of columns");
   }
-  for (const Oid type : out.query->types) {
+  for (const Oid type : types) {
     if (!select.all) COT_TRY(EqualityOf(0, type));
   }
-  COT_TRY(CheckRecursiveTypes(out.name, out.query->types, next.columns));
-  COT_ASSIGN(next, CoerceQuery(std::move(next), out.query->types, CastContext::kImplicit));
+  COT_TRY(CheckRecursiveTypes(out.name, types, next.columns));
+  COT_ASSIGN(next, CoerceQuery(std::move(next), types, CastContext::kImplicit));
   for (std::size_t i = 0; i < out.columns.size(); ++i) {
     if (out.columns[i].modifier != next.columns[i].modifier) out.columns[i].modifier = -1;
   }
-  out.query->name = out.name;
-  out.query->query = std::move(base.plan);
-  out.query->step = std::move(next.plan);
-  out.query->unique = !select.all;
+  const auto both = std::make_unique<logical::Node>(logical::Kind::kRecursion);
+  both->inputs = {base.root, next.root};
+  both->rows = {base.outputs, next.outputs};
+  both->all = select.all != 0;
+  both->types = std::move(types);
+  out.body.outputs = AddColumns(out.columns, both.get());
+  out.body.root = Make(std::move(*both));
   captures->merge(base.captures);
   captures->merge(next.captures);
   return out;

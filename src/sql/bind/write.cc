@@ -5,7 +5,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/bind/scoped_assign.h"
-#include "sql/plan/planner.h"
+#include "sql/logical/expressions.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -20,13 +20,6 @@ bool IsDefault(const Node& source) {
   return part.source->node_case == COT_NODE(ROW_EXPR) &&
          std::cmp_equal(part.source->row_expr->n_args, part.ncolumns) &&
          IsDefault(*part.source->row_expr->args[part.colno - 1]);
-}
-
-/// A written row is read whole. Returns whether the statement itself has named any of its columns.
-bool UseAllColumns(Source* written) {
-  const bool named = !written->used.empty();
-  for (int i = 0; i < written->places.count; ++i) written->used.insert(i);
-  return named;
 }
 
 /// What ON CONFLICT needs beside INSERT [PG15 INSERT].
@@ -64,7 +57,6 @@ SqlResult<FromItemPtr> Binder::EnterWritten(const TablePtr& table, const PgQuery
   Source source = std::move(level_->sources.back());
   level_->sources.pop_back();
   AddForms(&source);
-  source.used.clear();  // until UseAllColumns, it tells whether the statement reads a column
   COT_TRY(Rename(&source, name.alias));
   COT_TRY(Enter(std::move(source)));
   return item;
@@ -101,38 +93,37 @@ SqlResult<Query> Binder::BindInsert(const PgQuery__InsertStmt& insert, QueryLeve
   return BindWith(insert.with_clause, outer, [&]() -> SqlResult<Query> {
     COT_ASSIGN(const TablePtr table, FindWritten(*insert.relation));
     uses_[table->oid()] |= PrivilegesFor(insert.on_conflict_clause);
-    auto plan = std::make_shared<Insert>();
+    auto plan = std::make_shared<InsertTarget>();
     COT_ASSIGN(plan->rules, RulesOf(table));
     plan->counts = counts_;
     COT_ASSIGN(plan->columns, ColumnsOf(COT_NODES(&insert, cols), *table));
-    COT_TRY(BindSource(insert, plan.get(), outer));
+    COT_ASSIGN(logical::Query source, BindSource(insert, plan.get(), outer));
     plan->gather = reads_.contains(table->oid());
     COT_TRY(FillDefaults(plan.get()));
 
     QueryLevel level{.outer = outer};
     const ScopedAssign current(level_, &level);
-    COT_TRY(EnterWritten(table, *insert.relation));
+    COT_ASSIGN(const FromItemPtr written, EnterWritten(table, *insert.relation));
+    logical::Node node{.kind = logical::Kind::kInsert,
+                       .inputs = {std::move(source.root)},
+                       .rows = {std::move(source.outputs)},
+                       .scan = ScanOf(*written),
+                       .insert = plan};
     if (insert.on_conflict_clause != nullptr)
-      COT_TRY(BindConflict(*insert.on_conflict_clause, plan.get()));
-    Query out;
-    COT_ASSIGN(out.columns, BindReturning(COT_NODES(&insert, returning_list), &plan->returning));
-    if (UseAllColumns(&level.sources[0])) uses_[table->oid()] |= privilege::kSelect;
-    auto whole = std::make_shared<Level>();
-    whole->inner = std::move(plan);
-    whole->width = level.width;
-    out.plan = std::move(whole);
+      COT_TRY(BindConflict(*insert.on_conflict_clause, plan.get(), &node));
+    COT_ASSIGN(Query out, BindReturning(COT_NODES(&insert, returning_list), &node));
+    if (!level.sources[0].used.empty()) uses_[table->oid()] |= privilege::kSelect;
+    out.root = Make(std::move(node));
     return out;
   });
 }
 
-SqlStatus Binder::BindSource(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer) {
+SqlResult<logical::Query> Binder::BindSource(const PgQuery__InsertStmt& insert, InsertTarget* plan,
+                                             QueryLevel* outer) {
   const Table& table = *plan->rules->table;
   if (insert.select_stmt == nullptr) {  // DEFAULT VALUES
     plan->columns.clear();
-    auto one = std::make_shared<Values>();
-    one->rows.emplace_back();
-    plan->source = std::move(one);
-    return {};
+    return ValuesOf({Exprs()});
   }
   const PgQuery__SelectStmt& select = *insert.select_stmt->select_stmt;
   const bool plain = select.n_values_lists > 0 && select.with_clause == nullptr &&
@@ -151,36 +142,35 @@ SqlStatus Binder::BindSource(const PgQuery__InsertStmt& insert, Insert* plan, Qu
       return Refuse("42601", "INSERT has more target columns than expressions");
     plan->columns.resize(query.columns.size());
   }
-  auto project = std::make_shared<Project>();
+  Exprs values;
   for (std::size_t i = 0; i < query.columns.size(); ++i) {
     const Column& from = query.columns[i];
-    ExprPtr value = Expr::Slot(static_cast<int>(i), from.type, from.modifier, from.name);
+    ExprPtr value = Expr::Slot(query.outputs[i]->place.slot, from.type, from.modifier, from.name);
     COT_ASSIGN(value, InsertedValue(insert, table, plan->columns[i], std::move(value)));
-    project->targets.push_back(std::move(value));
+    values.push_back(std::move(value));
   }
-  project->inner = std::move(query.plan);
-  plan->source = std::move(project);
-  return {};
+  return WithValues(std::move(query.root), std::move(values));
 }
 
-SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, QueryLevel* outer) {
+SqlResult<logical::Query> Binder::BindRows(const PgQuery__InsertStmt& insert, InsertTarget* plan,
+                                           QueryLevel* outer) {
   const Table& table = *plan->rules->table;
   QueryLevel level{.outer = outer, .clause = "VALUES"};
   const ScopedAssign current(level_, &level);
-  auto values = std::make_shared<Values>();
+  std::vector<Exprs> rows;
   for (const Node* node : COT_NODES(insert.select_stmt->select_stmt, values_lists)) {
     const Nodes items = COT_NODES(node->list, items);
     if (items.size() > plan->columns.size())
       return Refuse("42601", "INSERT has more expressions than target columns");
     if (items.size() < plan->columns.size()) {
-      const bool first = values->rows.empty() && insert.n_cols == 0;
+      const bool first = rows.empty() && insert.n_cols == 0;
       if (!first) {
         return Refuse("42601", insert.n_cols > 0 ? "INSERT has more target columns than expressions"
                                                  : "VALUES lists must all be the same length");
       }
       plan->columns.resize(items.size());
     }
-    Exprs& row = values->rows.emplace_back();
+    Exprs& row = rows.emplace_back();
     for (std::size_t i = 0; i < items.size(); ++i) {
       const int column = plan->columns[i];
       ExprPtr value;
@@ -193,11 +183,7 @@ SqlStatus Binder::BindRows(const PgQuery__InsertStmt& insert, Insert* plan, Quer
       row.push_back(std::move(value));
     }
   }
-  auto whole = std::make_shared<Level>();
-  whole->inner = std::move(values);
-  whole->width = level.width;
-  plan->source = std::move(whole);
-  return {};
+  return ValuesOf(std::move(rows));
 }
 
 SqlResult<ExprPtr> Binder::DefaultValue(const Table& table, int column) {
@@ -223,7 +209,7 @@ SqlResult<ExprPtr> Binder::InsertedValue(const PgQuery__InsertStmt& insert, cons
   return value;
 }
 
-SqlStatus Binder::FillDefaults(Insert* plan) {
+SqlStatus Binder::FillDefaults(InsertTarget* plan) {
   const Table& table = *plan->rules->table;
   plan->defaults.resize(table.types.size());
   for (int i = 0; i < table.stored.columns_size(); ++i) {
@@ -269,8 +255,7 @@ SqlResult<ExprPtr> Binder::BindPart(const Node& source, std::size_t at, std::siz
   return Bind(fields[at]);
 }
 
-SqlResult<std::vector<Assignment>> Binder::BindAssignments(Nodes targets, const Table& table) {
-  std::vector<Assignment> out;
+SqlStatus Binder::BindAssignments(Nodes targets, const Table& table, logical::Node* out) {
   ExprPtr row;  // that a subquery gives several columns
   const std::string_view clause = std::exchange(level_->clause, "UPDATE");
   for (const Node* node : targets) {
@@ -282,7 +267,7 @@ SqlResult<std::vector<Assignment>> Binder::BindAssignments(Nodes targets, const 
           fmt::format("column \"{}\" of relation \"{}\" does not exist", target.name, table.name()),
           target.location);
     }
-    if (std::ranges::find(out, column, &Assignment::column) != out.end()) {
+    if (std::ranges::contains(out->assigned, column)) {
       return Refuse("42601", fmt::format("multiple assignments to same column \"{}\"", target.name),
                     target.location);
     }
@@ -304,15 +289,16 @@ SqlResult<std::vector<Assignment>> Binder::BindAssignments(Nodes targets, const 
       COT_ASSIGN(value, Bind(source));
       COT_ASSIGN(value, CoerceColumn(std::move(value), to));
     }
-    out.push_back({.column = column, .value = std::move(value)});
+    out->assigned.push_back(column);
+    out->values.push_back(std::move(value));
   }
   level_->clause = clause;
-  return out;
+  return {};
 }
 
 SqlResult<Query> Binder::BindUpdate(const PgQuery__UpdateStmt& update, QueryLevel* outer) {
   return BindWith(update.with_clause, outer, [&]() -> SqlResult<Query> {
-    return BindModify(std::make_shared<Modify>(), *update.relation, COT_NODES(&update, from_clause),
+    return BindModify(/*remove=*/false, *update.relation, COT_NODES(&update, from_clause),
                       update.where_clause, COT_NODES(&update, target_list),
                       COT_NODES(&update, returning_list), outer);
   });
@@ -320,16 +306,17 @@ SqlResult<Query> Binder::BindUpdate(const PgQuery__UpdateStmt& update, QueryLeve
 
 SqlResult<Query> Binder::BindDelete(const PgQuery__DeleteStmt& remove, QueryLevel* outer) {
   return BindWith(remove.with_clause, outer, [&]() -> SqlResult<Query> {
-    auto plan = std::make_shared<Modify>();
-    plan->remove = true;
-    return BindModify(std::move(plan), *remove.relation, COT_NODES(&remove, using_clause),
+    return BindModify(/*remove=*/true, *remove.relation, COT_NODES(&remove, using_clause),
                       remove.where_clause, {}, COT_NODES(&remove, returning_list), outer);
   });
 }
 
-SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery__RangeVar& name,
-                                    Nodes others, const Node* where, Nodes targets, Nodes returning,
+SqlResult<Query> Binder::BindModify(bool remove, const PgQuery__RangeVar& name, Nodes others,
+                                    const Node* where, Nodes targets, Nodes returning,
                                     QueryLevel* outer) {
+  const auto plan = std::make_shared<ModifyTarget>();
+  plan->remove = remove;
+  plan->joins = !others.empty();
   COT_ASSIGN(const TablePtr table,
              FindWritten(name, plan->remove ? privilege::kDelete : privilege::kUpdate));
   COT_ASSIGN(plan->rules, RulesOf(table));
@@ -338,14 +325,15 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
   QueryLevel level{.outer = outer};
   const ScopedAssign current(level_, &level);
   COT_ASSIGN(FromItemPtr from, EnterWritten(table, name));
-  plan->places = level.sources[0].places;
-  plan->key_place = from->key_place = level.NewPlace();
+  const Places places = level.sources[0].places;
+  from->key_place = places.first + places.count;
+  logical::Node node{.kind = logical::Kind::kModify, .scan = ScanOf(*from), .modify = plan};
   if (!others.empty()) {
     auto join = std::make_unique<FromItem>();
     join->kind = FromItem::Kind::kJoin;
     join->left = std::move(from);
     COT_ASSIGN(join->right, BindFrom(others));
-    if (RefersTo(*join->right, plan->places)) {
+    if (RefersTo(*join->right, places)) {
       return Refuse("42P10", fmt::format("invalid reference to FROM-clause entry for table \"{}\"",
                                          level.sources[0].name));
     }
@@ -356,39 +344,35 @@ SqlResult<Query> Binder::BindModify(std::shared_ptr<Modify> plan, const PgQuery_
     COT_ASSIGN(ExprPtr condition, BindBool(where, "WHERE"));
     conditions.push_back(std::move(condition));
   }
-  COT_ASSIGN(plan->assignments, BindAssignments(targets, *table));
-  Query out;
-  COT_ASSIGN(out.columns, BindReturning(returning, &plan->returning));
-  if (UseAllColumns(&level.sources[0])) uses_[table->oid()] |= privilege::kSelect;
+  COT_TRY(BindAssignments(targets, *table, &node));
+  COT_ASSIGN(Query out, BindReturning(returning, &node));
+  if (!level.sources[0].used.empty()) uses_[table->oid()] |= privilege::kSelect;
   plan->calls_writers = std::exchange(writes_, true);
-  auto lock = std::make_shared<LockRows>();
-  lock->targets.push_back(
-      {.table = table,
-       .places = plan->places,
-       .key_place = plan->key_place,
-       .mode = plan->remove ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate,
-       .whole = plan->remove && !plan->rules->children.empty()});
-  lock->condition = Joined(Conjuncts(conditions));
-  lock->inner = PlanFrom(level, std::move(from), std::move(conditions), session_.database);
-  plan->inner = std::move(lock);
-  auto whole = std::make_shared<Level>();
-  whole->inner = std::move(plan);
-  whole->width = level.width;
-  out.plan = std::move(whole);
+  node.inputs = {logical::Make(
+      {.kind = logical::Kind::kLock,
+       .inputs = {MakeFilter(RowsOf(from.get()), conditions)},
+       .conditions = Conjuncts(conditions),
+       .locks = {{.table = table,
+                  .places = places,
+                  .key_place = node.scan->key,
+                  .mode = remove ? txn::LockMode::kExclusive : txn::LockMode::kNoKeyUpdate,
+                  .whole = remove && !plan->rules->children.empty()}}})};
+  out.root = Make(std::move(node));
   return out;
 }
 
-SqlResult<std::vector<Column>> Binder::BindReturning(Nodes list, Exprs* out) {
+SqlResult<Query> Binder::BindReturning(Nodes list, logical::Node* node) {
   const std::string_view clause = std::exchange(level_->clause, "RETURNING");
   COT_ASSIGN(std::vector<Target> targets, BindTargets(list));
   COT_TRY(SettleTargets(&targets, {}));
   level_->clause = clause;
-  std::vector<Column> columns;
+  Query out;
   for (Target& target : targets) {
-    columns.push_back(Describe(target));
-    out->push_back(std::move(target.value));
+    out.columns.push_back(Describe(target));
+    node->returning.push_back(std::move(target.value));
   }
-  return columns;
+  out.outputs = AddColumns(out.columns, node);
+  return out;
 }
 
 }  // namespace coterie::sql

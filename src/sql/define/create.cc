@@ -10,6 +10,7 @@
 #include "sql/define/materialized_views.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
+#include "sql/plan/planner.h"
 #include "sql/run/inserter.h"
 #include "sql/state/rights.h"
 #include "sql/types/type.h"
@@ -166,7 +167,7 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   COT_CO_TRY(fresh);
   Relation table = std::move(*fresh);
   Binder binder = NewBinder();
-  COT_CO_ASSIGN(Query query, binder.BindStatement(s->query));
+  COT_CO_ASSIGN(const Query query, binder.BindStatement(s->query));
   COT_CO_TRY(CheckRights(session_, binder.uses(), binder.locks()));
   COT_CO_TRY(RefuseParameters(binder));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s->into, col_names), &table));
@@ -176,7 +177,8 @@ Task<SqlStatus> Definer::CreateTableAs(const PgQuery__CreateTableAsStmt* s) {
   tag_ = "CREATE TABLE AS";
   if (s->into->skip_data) co_return SqlStatus();
   COT_CO_TRY(CheckPopulated(*catalog_, binder.uses()));
-  COT_CO_ASSIGN(const std::uint64_t count, co_await InsertAll(std::move(query.plan), oid));
+  COT_CO_ASSIGN(PlanPtr rows, PlanQuery(query, binder.column_ids(), session_));
+  COT_CO_ASSIGN(const std::uint64_t count, co_await InsertAll(std::move(rows), oid));
   tag_ = fmt::format("SELECT {}", count);
   co_return SqlStatus();
 }

@@ -10,6 +10,7 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/parse/fields.h"
+#include "sql/plan/planner.h"
 
 namespace coterie::sql {
 
@@ -103,9 +104,10 @@ Task<SqlResult<std::uint64_t>> Definer::Populate(Oid oid) {
   Show();
   const TablePtr view = catalog_->Find(oid);
   Binder binder = NewBinder();
-  COT_CO_ASSIGN(Query query, binder.BindView(*view));
+  COT_CO_ASSIGN(const Query query, binder.BindView(*view));
   COT_CO_TRY(CheckPopulated(*catalog_, binder.uses()));
-  co_return co_await InsertAll(std::move(query.plan), oid);
+  COT_CO_ASSIGN(PlanPtr rows, PlanQuery(query, binder.column_ids(), session_));
+  co_return co_await InsertAll(std::move(rows), oid);
 }
 
 }  // namespace coterie::sql

@@ -28,11 +28,17 @@ ColumnSet ColumnsOf(std::span<const ExprPtr> expressions);
 /// none.
 ColumnId ColumnOf(const Expr& expression);
 
+/// Whether it is NULL whenever all of the columns are.
+bool PropagatesNulls(const Expr& expression, const ColumnSet& columns);
 /// Whether it is NULL or false whenever all of the columns are NULL.
 bool RejectsNulls(const Expr& condition, const ColumnSet& columns);
 /// Whether nothing but its result tells anything of the columns' values: no error and no effect.
 bool IsLeakproof(const Expr& expression, const ColumnSet& columns);
 
+/// The same with the values in place of the columns. Null: that would repeat a subquery or a
+/// volatile call, reach into a subquery, or make it very large.
+ExprPtr Substitute(const ExprPtr& expression, std::span<const ColumnId> columns,
+                   std::span<const ExprPtr> values);
 /// The same with each argument replaced; `expression` itself if none changes.
 ExprPtr MapArguments(const ExprPtr& expression, const std::function<ExprPtr(const ExprPtr&)>& map);
 

@@ -25,6 +25,8 @@ using NodePtr = std::shared_ptr<const Node>;
 struct Query {
   NodePtr root;
   Exprs outputs{};  ///< each is a column of `root`; one may be there twice
+  /// Of a subquery. Its copies have the same, so that a constant one is still run only once.
+  int id = -1;
 };
 
 /// The parts and the predicate of an index that is over expressions, or has some rows only.
@@ -38,8 +40,8 @@ struct Scan {
   TablePtr table;
   std::string alias{};
   ColumnId first = 0;  ///< of its columns, which have consecutive ids, dropped ones too
-  /// Of the rows' own keys; -1: they are not wanted. Such rows are locked or changed, so all their
-  /// columns are read, into consecutive places.
+  /// Of the rows' own keys, the id after those; -1: they are not wanted. Such rows are locked or
+  /// changed, so all their columns are read, into consecutive places.
   ColumnId key = -1;
   std::map<Oid, IndexForm> forms{};  ///< by index; none of those that are plain
 
@@ -73,7 +75,7 @@ enum class Kind : std::uint8_t {
   kLimit,     ///< count, offset
   /// columns, types, operation, all; rows: the outputs of each input. UNION may have more than two.
   kSetOperation,
-  /// columns, types, all, shared; rows: the outputs of its first input, and of the step.
+  /// columns, types, all; rows: the outputs of its first input, and of the step.
   kRecursion,
   /// The first input may read the others: shared, and rows with their outputs, for each of those.
   kWith,
@@ -82,7 +84,7 @@ enum class Kind : std::uint8_t {
   kBarrier,
   kLock,  ///< locks, words; conditions: those that are tested again if a row has changed
   /// insert; rows: the input's outputs; assigned, values and conditions: of ON CONFLICT, over the
-  /// columns of scan and, directly behind them, the excluded row; columns, returning.
+  /// columns of scan and of the excluded row; columns, returning.
   kInsert,
   kModify,  ///< modify, scan, assigned, values, columns, returning
 };
@@ -123,6 +125,7 @@ struct Node {
   std::string_view words{};
   std::shared_ptr<const InsertTarget> insert{};
   std::shared_ptr<const ModifyTarget> modify{};
+  ColumnId excluded = -1;       ///< the first column of that row; -1: there is none
   std::vector<int> assigned{};  ///< columns of the table, from 0
   Exprs returning{};
 
@@ -133,14 +136,39 @@ struct Node {
   bool is_volatile = false;  ///< the tree has a volatile call, locks rows or writes
   std::uint32_t kinds = 0;   ///< a bit for each Kind in the tree
   bool has_subquery = false;
-  std::size_t height = 1;
 
   const NodePtr& input() const { return inputs.front(); }
   bool Has(Kind wanted) const { return (kinds >> static_cast<int>(wanted) & 1U) != 0; }
 };
 
+/// Calls `visit` with each expression of the node itself, or a null one.
+template <class AnyNode, class Visit>
+void ForEachExpression(AnyNode& node, Visit visit) {
+  const auto each = [&](auto& list) {
+    for (auto& expression : list) visit(expression);
+  };
+  each(node.values);
+  each(node.conditions);
+  each(node.returning);
+  for (auto& row : node.rows) each(row);
+  for (auto& aggregate : node.aggregates) each(aggregate.arguments), each(aggregate.filter);
+  for (auto& call : node.calls) {
+    each(call.arguments);
+    each(call.filter);
+    visit(call.frame.begin_offset), visit(call.frame.end_offset), visit(call.frame.value);
+  }
+  visit(node.count);
+  visit(node.offset);
+}
+
+/// Adds the columns that the node itself looks at.
+void AddUsedColumns(const Node& node, ColumnSet* out);
+/// Adds those that it makes.
+void AddOwnColumns(const Node& node, ColumnSet* out);
+
 NodePtr Make(Node node);
-/// `input` itself if there are no conditions. They are split at AND.
+/// `input` itself if there are no conditions. They are split at AND, and tested after those of a
+/// kFilter that `input` is.
 NodePtr MakeFilter(NodePtr input, const Exprs& conditions);
 /// `input` itself if there are no values.
 NodePtr MakeCompute(NodePtr input, std::vector<ColumnId> columns, Exprs values);

@@ -7,6 +7,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/no_parameters.h"
 #include "sql/parse/fields.h"
+#include "sql/plan/planner.h"
 #include "sql/serve/commands.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"
@@ -179,7 +180,7 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     COT_TRY(RefuseParameters(binder));
     statement->locks = binder.locks();
     statement->calls_redis = binder.calls_redis();
-    statement->plan = std::move(query.plan);
+    COT_ASSIGN(statement->plan, PlanQuery(query, binder.column_ids(), session.state()));
     order->columns = std::move(query.columns);
   } else {
     COT_ASSIGN(const TablePtr table,
@@ -201,7 +202,8 @@ SqlStatus PrepareCopy(SqlSession& session, Statement* statement) {
     if (s.is_from) {
       COT_ASSIGN(statement->copy_plan, binder.BindCopy(table, std::move(columns)));
     } else {
-      COT_ASSIGN(statement->plan, binder.BindReading(table, std::move(columns)));
+      COT_ASSIGN(const Query query, binder.BindReading(table, std::move(columns)));
+      COT_ASSIGN(statement->plan, PlanQuery(query, binder.column_ids(), session.state()));
     }
   }
   statement->uses = binder.uses();

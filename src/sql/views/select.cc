@@ -7,8 +7,9 @@
 #include <utility>
 
 #include "sql/bind/binder.h"
+#include "sql/logical/expressions.h"
+#include "sql/logical/properties.h"
 #include "sql/parse/parser.h"
-#include "sql/plan/planner.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -145,15 +146,15 @@ SqlResult<KeptAggregate> Keep(const AggregateCall& call) {
   return out;
 }
 
-SqlStatus TakeGroups(const Group& group, ViewSelect* out) {
+SqlStatus TakeGroups(const logical::Node& group, ViewSelect* out) {
   if (group.sets.size() != 1 || std::ranges::count(group.sets[0], false) > 0) {
     return Cannot("GROUPING SETS, ROLLUP or CUBE");
   }
   if (group.aggregates.size() > kAggregatesMax) return Cannot("more than 100 aggregates");
   out->grouped = true;
-  out->keys = group.keys;
-  out->first_key_place = group.first_key_place;
-  COT_TRY(CheckSteady(group.keys));
+  out->keys = group.values;
+  out->first_key_place = group.columns.empty() ? 0 : group.columns[0];
+  COT_TRY(CheckSteady(group.values));
   for (const AggregateCall& call : group.aggregates) {
     COT_TRY(CheckSteady(call.arguments));
     COT_TRY(CheckSteady(call.filter));
@@ -168,47 +169,42 @@ SqlStatus TakeGroups(const Group& group, ViewSelect* out) {
   return {};
 }
 
-/// What a join asks of its rows beside their keys is asked of all rows that it gives.
-SqlStatus TakeJoin(const HashJoin& plan, Condition* all, ViewSelect* out) {
-  const auto* const left = dynamic_cast<const TableScan*>(plan.left.get());
-  const auto* const right = dynamic_cast<const TableScan*>(plan.right.get());
-  if (left == nullptr || right == nullptr || left->places.first != 0) return Cannot("such joins");
+/// What a join asks of its rows beside their keys is asked of all rows that it gives: `*all`, which
+/// has the conditions of WHERE.
+SqlStatus TakeJoin(const logical::Node& plan, Condition* all, ViewSelect* out) {
+  const logical::Node& right = *plan.inputs[1];
+  if (right.kind == logical::Kind::kFunction) return Cannot("functions that give rows");
+  if (plan.input()->kind != logical::Kind::kScan || right.kind != logical::Kind::kScan)
+    return Cannot("such joins");
   ViewJoin& join = out->join.emplace();
-  join = {.outer = plan.kind == HashJoin::Kind::kLeft,
-          .first_place = right->places.first,
-          .refers = plan.left_keys,
-          .types = plan.key_types};
-  COT_TRY(CheckSteady(join.refers));
-  for (const ExprPtr& key : plan.right_keys) {
-    if (key->kind != Kind::kSlot) {
+  join = {.outer = plan.join == JoinKind::kLeft, .first_place = right.scan->first};
+  Condition on = join.outer ? Condition() : std::exchange(*all, {});
+  on.insert(on.end(), plan.conditions.begin(), plan.conditions.end());
+  for (const ExprPtr& condition : on) {
+    const auto key = logical::SplitEquality(*condition, right.outputs);
+    if (!key || ColumnsOf(*key->outer).empty()) {
+      if (join.outer) return Cannot("more than the key in ON of a LEFT JOIN");
+      all->push_back(condition);
+      continue;
+    }
+    if (key->inner->kind != Kind::kSlot) {
       return Cannot("joins but by columns of the second table as they are: cast the first one's");
     }
-    join.key.push_back(static_cast<std::size_t>(key->place.slot - join.first_place));
+    join.refers.push_back(key->outer);
+    join.key.push_back(static_cast<std::size_t>(key->inner->place.slot - join.first_place));
+    join.types.push_back(key->type);
   }
-  if (join.outer && !(right->condition.empty() && plan.condition.empty())) {
-    return Cannot("more than the key in ON of a LEFT JOIN");
-  }
-  for (const Condition* const some : {&left->condition, &right->condition, &plan.condition}) {
-    all->insert(all->end(), some->begin(), some->end());
-  }
-  return {};
+  return CheckSteady(join.refers);
 }
 
 /// FROM and WHERE.
-SqlStatus TakeRows(const Plan* plan, ViewSelect* out) {
+SqlStatus TakeRows(const logical::Node* plan, ViewSelect* out) {
   Condition all;
-  while (const auto* const filter = dynamic_cast<const Filter*>(plan)) {
-    all.insert(all.end(), filter->condition.begin(), filter->condition.end());
-    plan = filter->inner.get();
-  }
-  if (const auto* const join = dynamic_cast<const HashJoin*>(plan)) {
-    COT_TRY(TakeJoin(*join, &all, out));
-  } else if (const auto* const scan = dynamic_cast<const TableScan*>(plan)) {
-    all.insert(all.end(), scan->condition.begin(), scan->condition.end());
-  } else if (const auto* const loop = dynamic_cast<const LoopJoin*>(plan);
-             loop != nullptr && dynamic_cast<const FunctionScan*>(loop->right.get()) != nullptr) {
-    return Cannot("functions that give rows");
-  } else {
+  for (; plan->kind == logical::Kind::kFilter; plan = plan->input().get())
+    all.insert(all.end(), plan->conditions.begin(), plan->conditions.end());
+  if (plan->kind == logical::Kind::kJoin) {
+    COT_TRY(TakeJoin(*plan, &all, out));
+  } else if (plan->kind != logical::Kind::kScan) {
     return Cannot("window functions");
   }
   out->condition = Joined(std::move(all));
@@ -231,21 +227,27 @@ SqlResult<ViewSelect> TakeApart(SessionState& session, const std::string& text, 
   COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
   COT_ASSIGN(const std::vector<Oid> parameters, binder.Parameters());
   if (!parameters.empty()) return Cannot("parameters");
-  ViewSelect out{.columns = std::move(query.columns)};
-  const auto* const level = dynamic_cast<const Level*>(query.plan.get());
-  const auto* const project =
-      level == nullptr ? nullptr : dynamic_cast<const Project*>(level->inner.get());
-  if (project == nullptr) return Cannot("this kind of query");
-  out.width = level->width;
-  out.targets = project->targets;
+  // The ids of its columns serve as places: those of its first table begin at 0.
+  ViewSelect out{.width = binder.column_ids().size(),
+                 .targets = query.outputs,
+                 .columns = std::move(query.columns)};
+  const logical::Node* inner = query.root.get();
+  if (inner->kind == logical::Kind::kCompute) {
+    for (ExprPtr& target : out.targets) {
+      const auto found = std::ranges::find(inner->columns, target->place.slot);
+      if (found != inner->columns.end())
+        target = inner->values[static_cast<std::size_t>(found - inner->columns.begin())];
+    }
+    inner = inner->input().get();
+  }
   COT_TRY(CheckSteady(out.targets));
-  const Plan* inner = project->inner.get();
-  const auto* const having = dynamic_cast<const Filter*>(inner);
-  if (const auto* const group = dynamic_cast<const Group*>(having ? having->inner.get() : inner)) {
-    if (having != nullptr) out.having = having->condition;
+  const bool having = inner->kind == logical::Kind::kFilter;
+  if (const logical::Node& group = having ? *inner->input() : *inner;
+      group.kind == logical::Kind::kGroup) {
+    if (having) out.having = Joined(inner->conditions);
     COT_TRY(CheckSteady(out.having));
-    COT_TRY(TakeGroups(*group, &out));
-    inner = group->inner.get();
+    COT_TRY(TakeGroups(group, &out));
+    inner = group.input().get();
   }
   COT_TRY(TakeRows(inner, &out));
   return out;
