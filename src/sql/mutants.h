@@ -26,6 +26,13 @@ enum class Mutant {
   kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
+  kComputesAboveOuterJoin,  ///< a view's constant is not NULL where an outer join finds no row of
+                            ///< it
+  kNotInIsAntiJoin,         ///< NOT IN ignores NULLs as NOT EXISTS does
+  kBarrierLeaks,            ///< any condition is tested on the rows that a barrier view hides
+  kOnFiltersPreservedSide,  ///< ON of a left join removes rows of the left side
+  kCountOfNoGroupIsNull,    ///< a decorrelated count(*) is NULL instead of 0
+  kRemovesAnyLeftJoin,      ///< a left join is dropped although it repeats rows
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

@@ -1,0 +1,35 @@
+#include <utility>
+
+#include "sql/logical/equivalence.h"
+#include "sql/logical/expressions.h"
+#include "sql/logical/properties.h"
+#include "sql/rewrite/rules.h"
+
+namespace coterie::sql {
+
+logical::Exprs ImpliedConstants(const logical::Exprs& known, const ColumnSet& columns,
+                                const ColumnSet& targets) {
+  std::vector<logical::Equality> constants;
+  ColumnSet settled;
+  for (const ExprPtr& condition : known) {
+    auto equality = logical::SplitEquality(*condition, columns);
+    if (!equality || ColumnOf(*equality->inner) < 0 || HasSubquery(*equality->outer)) continue;
+    settled.Add(ColumnOf(*equality->inner));
+    constants.push_back(std::move(*equality));
+  }
+  logical::Exprs out;
+  if (constants.empty()) return out;
+  logical::Equivalences classes;
+  for (const ExprPtr& condition : known) classes.Add(*condition, columns);
+  for (const logical::Equality& constant : constants) {
+    for (const ExprPtr& member : classes.ClassOf(*constant.inner, constant.type)) {
+      const ColumnId column = ColumnOf(*member);
+      if (settled.Contains(column) || !targets.Contains(column)) continue;
+      settled.Add(column);
+      out.push_back(MakeComparison(Comparison::kEqual, constant.type, member, constant.outer));
+    }
+  }
+  return out;
+}
+
+}  // namespace coterie::sql
