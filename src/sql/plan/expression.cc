@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "sql/types/type.h"
@@ -29,6 +30,12 @@ std::string TextOfConstant(const Expr& e) {
   const std::string text = ToText(e.type, e.value, {});
   const bool plain = e.type == type_oid::kInt4 || e.type == type_oid::kBool;
   return plain ? text : fmt::format("'{}'::{}", text, FormatType(e.type, e.modifier));
+}
+
+/// Of a constant; nullopt: it is NULL.
+std::optional<std::string> TextOfValue(const Expr& e) {
+  if (e.value.is_null()) return std::nullopt;
+  return e.value.is_text() ? e.value.text() : ToText(e.type, e.value, {});
 }
 
 std::string TextOfCall(const Expr& e) {
@@ -179,13 +186,34 @@ std::string TextOf(const Expr& e) {
     // Two subqueries are never taken for the same, but two calls of a user's function may be.
     case Kind::kSubquery:
       if (!e.call_text.empty()) return e.call_text;
-      return fmt::format("(SubPlan {})", static_cast<const void*>(e.plan.get()));
+      return fmt::format("(SubPlan {})", static_cast<const void*>(e.query.get()));
     default:
       break;
   }
   if (!Suffix(e.kind).empty())
     return fmt::format("({}{})", TextOf(*e.arguments[0]), Suffix(e.kind));
   return fmt::format("{}({})", Word(e.kind), List(e.arguments, ", "));
+}
+
+bool IsSame(const Expr& a, const Expr& b) {
+  if (&a == &b) return true;
+  if (a.kind != b.kind || a.kind == Kind::kSubquery || a.place != b.place) return false;
+  if (a.kind == Kind::kSlot) return true;
+  const bool alike = a.type == b.type && a.call.function == b.call.function &&
+                     a.session == b.session && a.comparison == b.comparison &&
+                     a.compared == b.compared && a.joined == b.joined &&
+                     (a.kind != Kind::kCast || a.modifier == b.modifier);
+  if (!alike) return false;
+  if (a.kind == Kind::kConstant) return TextOfValue(a) == TextOfValue(b);
+  return std::ranges::equal(a.arguments, b.arguments,
+                            [](const ExprPtr& x, const ExprPtr& y) { return IsSame(*x, *y); });
+}
+
+Comparison Commuted(Comparison comparison) {
+  using enum Comparison;
+  constexpr Comparison kCommuted[] = {kEqual,        kNotEqual, kGreater,
+                                      kGreaterEqual, kLess,     kLessEqual};
+  return kCommuted[static_cast<std::size_t>(comparison)];
 }
 
 void ForEachPlace(const Expr& e, const std::function<void(Place)>& visit) {

@@ -40,6 +40,7 @@ class Layout {
 
  private:
   Place Find(ColumnId column) const;
+  ExprPtr LowerSubquery(const ExprPtr& subquery);
 
   Layout* const outer_;
   const PlanSubquery& plan_subquery_;
@@ -47,6 +48,7 @@ class Layout {
   std::unordered_map<ColumnId, int> places_;  // only of a row that is too wide to be searched
   // A subquery that several expressions share is run once for a row, if it stays one expression.
   std::unordered_map<ExprPtr, ExprPtr> subqueries_;
+  std::unordered_map<int, ExprPtr> constants_;  // by logical::Query::id
 };
 
 }  // namespace coterie::sql

@@ -23,9 +23,12 @@ struct Goal {
   ColumnSet needed{};             ///< the columns that steps above look at; it may have others too
   std::vector<OrderKey> order{};  ///< none: any
   double wanted = kAll;           ///< about so many rows are taken
+  /// The kLimit that takes exactly its first rows; null: none does.
+  const logical::Node* limit = nullptr;
 };
 
 /// One way to run a part of a logical plan.
+/// If the goal has an order and `sorted` is 0, there is no such way, and the rest means nothing.
 struct Path {
   double rows = 1;         ///< that it would give in all; at least 1
   double cost = 0;         ///< of giving those that are wanted

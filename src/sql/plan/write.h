@@ -94,6 +94,7 @@ struct LockRows final : Plan {
 struct ModifyTarget {
   TableRulesPtr rules;
   bool remove = false;
+  bool joins = false;  ///< it has FROM or USING, so a row may be found several times
   bool counts = false;
   bool calls_writers = false;  ///< a function of its expressions may change the rows that it found
 };

@@ -1,0 +1,89 @@
+// Paths of the operators that lock and change rows.
+#include <algorithm>
+#include <utility>
+
+#include "sql/logical/expressions.h"
+#include "sql/plan/costs.h"
+#include "sql/plan/search.h"
+
+namespace coterie::sql {
+
+namespace {
+
+/// A locked table's columns lie directly before the place of its key (plan/table_scan.h).
+Places PlacesBefore(int key_place, int count) {
+  return {.first = key_place - count, .count = count};
+}
+
+std::vector<Assignment> AssignmentsOf(const logical::Node& node, Layout& layout) {
+  std::vector<Assignment> out;
+  for (std::size_t i = 0; i < node.assigned.size(); ++i)
+    out.push_back({.column = node.assigned[i], .value = layout.Lower(node.values[i])});
+  return out;
+}
+
+}  // namespace
+
+Path Search::LockPath(const NodePtr& node, const Goal& goal) {
+  Goal below{.needed = goal.needed, .wanted = goal.wanted};
+  AddUsedColumns(*node, &below.needed);
+  const auto input = std::make_shared<Path>(PathOf(node->input(), below));
+  Path out{
+      .rows = input->rows,
+      .cost = input->cost + cost::kRequest + std::min(input->rows, goal.wanted) * cost::kLookup};
+  out.build = [node, input, total = out.cost](Layout& layout) {
+    auto lock = MakeStep<LockRows>(input->rows, total);
+    lock->inner = input->build(layout);
+    lock->targets = node->locks;
+    for (LockRows::Target& target : lock->targets) {
+      target.key_place = layout.PlaceOf(target.key_place);
+      target.places = PlacesBefore(target.key_place, target.places.count);
+    }
+    lock->condition = layout.LowerCondition(node->conditions);
+    lock->words = node->words;
+    return lock;
+  };
+  return out;
+}
+
+// It needs the places from 0 on, which `build_narrow` has: that is called for a Level's top steps.
+Path Search::InsertPath(const NodePtr& node, const Goal& goal) {
+  const auto source =
+      std::make_shared<Path>(PathOf(node->input(), {.needed = ColumnsOf(node->rows[0])}));
+  Path out{.rows = source->rows, .cost = source->cost + source->rows * cost::kLookup};
+  out.build_narrow = [this, node, source, total = out.cost](Layout& layout, const Exprs& outputs) {
+    auto insert = MakeStep<Insert>(source->rows, total);
+    static_cast<InsertTarget&>(*insert) = *node->insert;
+    insert->source = AsLevel(*source, node->rows[0], layout.outer());
+    for (const ColumnId first : {node->scan->first, node->excluded}) {
+      for (int i = 0; first >= 0 && i < node->scan->width(); ++i) layout.Add(first + i);
+    }
+    insert->assignments = AssignmentsOf(*node, layout);
+    insert->condition = layout.LowerCondition(node->conditions);
+    insert->returning = layout.Lower(node->returning);
+    return Selected(std::move(insert), node->columns, outputs);
+  };
+  out.build = Boxed(out, *node, goal).build;
+  return out;
+}
+
+Path Search::ModifyPath(const NodePtr& node, const Goal& goal) {
+  Goal below;
+  AddUsedColumns(*node, &below.needed);
+  const auto input = std::make_shared<Path>(PathOf(node->input(), below));
+  Path out{.rows = input->rows, .cost = input->cost + input->rows * cost::kLookup};
+  out.build_narrow = [node, input, total = out.cost](Layout& layout, const Exprs& outputs) {
+    auto modify = MakeStep<Modify>(input->rows, total);
+    static_cast<ModifyTarget&>(*modify) = *node->modify;
+    modify->inner = input->build(layout);
+    modify->key_place = layout.PlaceOf(node->scan->key);
+    modify->places = PlacesBefore(modify->key_place, node->scan->width());
+    modify->assignments = AssignmentsOf(*node, layout);
+    modify->returning = layout.Lower(node->returning);
+    return Selected(std::move(modify), node->columns, outputs);
+  };
+  out.build = Boxed(out, *node, goal).build;
+  return out;
+}
+
+}  // namespace coterie::sql
