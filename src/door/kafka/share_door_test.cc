@@ -79,6 +79,7 @@ class ShareDoorTest : public DoorTest {
             if (!head) return "(damaged)";
             const auto record = streams::RecordReader(left).Next();
             if (head->base + record->offset_delta != offset) return "(another)";
+            if (head->base != offset || head->next() != offset + 1) return "(overlapping)";
             given += fmt::format("{}{}{}{}", given.empty() ? "" : " ", offset, *record->value,
                                  range.delivery_count);
             left.remove_prefix(head->bytes);

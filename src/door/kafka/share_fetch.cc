@@ -5,8 +5,11 @@
 #include <map>
 #include <utility>
 
+#include "base/coding.h"
 #include "door/kafka/leaders.h"
 #include "door/kafka/share_requests.h"
+#include "model/streams/batch.h"
+#include "model/streams/records.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -86,6 +89,36 @@ Task<std::vector<Source>> SourcesOf(Call* call, const ShareSession* session, Loo
   co_return sources;
 }
 
+/// The record of a message in a batch that spans only its offset. Queues deliver it under the
+/// header of the batch that it was produced in. After such a batch franz-go skips the rest of that
+/// range, and acknowledges the skipped records as gaps.
+std::string OwnBatch(const Queues::Message& message) {
+  const auto head = streams::ReadHead(message.record);
+  const auto record = head ? streams::RecordReader(message.record).Next() : std::nullopt;
+  if (!record) return {};
+  std::string_view fields = record->bytes;
+  (void)GetVarint(fields);  // length
+  fields.remove_prefix(1);  // attributes
+  (void)GetVarint(fields);  // timestamp delta
+  (void)GetVarint(fields);  // offset delta
+  constexpr std::string_view kNoDeltas("\0\0\0", 3);
+  std::string rebased;
+  PutVarint(rebased, 2 * (kNoDeltas.size() + fields.size()));  // zigzag
+  rebased.append(kNoDeltas).append(fields);
+
+  const streams::NewRecord timed{.time_ms = head->stamped() ? head->newest_ms
+                                                            : head->TimeAt(record->time_delta)};
+  const std::int64_t sequence = (std::int64_t{head->sequence} + record->offset_delta) & INT32_MAX;
+  const streams::Writer writer{
+      .producer = head->producer,
+      .epoch = head->producer_epoch,
+      .sequence = head->sequence < 0 ? -1 : static_cast<std::int32_t>(sequence),
+      .attributes = head->attributes};
+  std::string batch = streams::WithRecords(streams::MakeBatch({&timed, 1}, writer), rebased, 1, 0);
+  streams::PlaceBatch(batch, message.offset, head->epoch);
+  return batch;
+}
+
 /// Neighbours that were given equally often are told of together.
 void Show(Answered& answer, Queues::Message& message) {
   const auto deliveries =
@@ -97,7 +130,7 @@ void Show(Answered& answer, Queues::Message& message) {
   } else {
     ranges.push_back({message.offset, message.offset, deliveries});
   }
-  answer.records += message.record;
+  answer.records += OwnBatch(message);
 }
 
 /// Up to `max` records of a stream, as soon as there are some.
