@@ -284,6 +284,19 @@ Task<Consumers::Answer> Coordinator::Beat(std::string name, Consumers::Beat beat
   co_return answer;
 }
 
+Task<KafkaError> Coordinator::AddSharedTopics(std::string name,
+                                              std::map<std::string, Consumers::Topic> topics) {
+  const auto found = co_await Find(std::move(name));
+  if (!found) co_return found.error();
+  const LedPtr led = *found;
+  const KafkaError error =
+      led->group.idle() ? led->consumers.AddSharedTopics(topics) : KafkaError::kGroupIdNotFound;
+  const std::uint64_t changes = led->consumers.changes();
+  Settle(led);
+  while (led->lost == KafkaError::kNone && led->stored < changes) co_await led->loaded.Wait();
+  co_return led->lost == KafkaError::kNone ? error : led->lost;
+}
+
 Task<Coordinator::Answer<std::vector<KafkaError>>> Coordinator::Leave(
     std::string name, std::vector<MemberName> members) {
   const auto led = co_await Find(std::move(name));

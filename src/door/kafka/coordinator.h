@@ -45,6 +45,10 @@ class Coordinator {
   /// together.
   runtime::Task<Consumers::Answer> Beat(std::string group, Consumers::Beat beat,
                                         Consumers::Topics topics);
+  /// Records that a share group has offsets in these topics, and creates the group if there is
+  /// none. Errors: kGroupIdNotFound if it has classic members; those of Consumers::AddSharedTopics.
+  runtime::Task<KafkaError> AddSharedTopics(std::string group,
+                                            std::map<std::string, Consumers::Topic> topics);
   /// An error for each, or one for all.
   runtime::Task<Answer<std::vector<KafkaError>>> Leave(std::string group,
                                                        std::vector<MemberName> members);

@@ -3,10 +3,12 @@
 #include "door/kafka/share_offsets.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 #include <vector>
 
 #include "door/kafka/epochs.h"
+#include "door/kafka/heartbeats.h"
 #include "node/kind/queues.h"
 
 namespace coterie::door::kafka {
@@ -46,6 +48,23 @@ KafkaError ErrorOfMove(const Status& moved) {
   if (moved.error().code == ErrorCode::kUnimplemented) return KafkaError::kInvalidRequest;
   if (moved.error().code == ErrorCode::kNoStream) return KafkaError::kUnknownTopicOrPartition;
   return CoordinatorErrorOf(moved.error());
+}
+
+/// Creates the share group if there is no group of that name, as Kafka does, so that its start can
+/// be set before its first member joins. The group lists the request's topics from then on.
+Task<KafkaError> PrepareAlter(Call* call, const AlterShareGroupOffsetsRequest* request) {
+  const std::string group(request->group_id);
+  const KafkaError refused = call->CheckGroup(group);
+  if (refused != KafkaError::kNone) co_return refused;
+  const auto view = co_await call->door.coordinator.Describe(group, call->Until());
+  if (!view) co_return view.error();
+  if (!view->consumers.together() && view->state != "Dead") co_return KafkaError::kGroupIdNotFound;
+  std::map<std::string, Consumers::Topic> topics;
+  for (const auto& topic : request->topics) {
+    if (CheckTopic(*call, topic.topic_name) != KafkaError::kNone) continue;
+    topics.emplace(topic.topic_name, TopicOf(*call, topic.topic_name).value_or(Consumers::Topic()));
+  }
+  co_return co_await call->door.coordinator.AddSharedTopics(group, std::move(topics));
 }
 
 using DescribedTopic = DescribeShareGroupOffsetsResponse::DescribeShareGroupOffsetsResponseTopic;
@@ -126,10 +145,10 @@ Task<DescribeShareGroupOffsetsResponse> Handle(Call* call,
 Task<AlterShareGroupOffsetsResponse> Handle(Call* call, AlterShareGroupOffsetsRequest request) {
   AlterShareGroupOffsetsResponse response;
   const std::string group(request.group_id);
-  const auto view = co_await FindGroup(call, group, /*changes=*/true);
-  if (!view) {
-    response.error_code = call->Tell(view.error());
-    response.error_message = NameOf(view.error());
+  const KafkaError refused = co_await PrepareAlter(call, &request);
+  if (refused != KafkaError::kNone) {
+    response.error_code = call->Tell(refused);
+    response.error_message = NameOf(refused);
     co_return response;
   }
   for (const auto& topic : request.topics) {

@@ -115,6 +115,19 @@ KafkaError Consumers::Remove(const MemberName& member) {
   return KafkaError::kNone;
 }
 
+KafkaError Consumers::AddSharedTopics(const std::map<std::string, Topic>& topics) {
+  if (!members_.empty()) return KafkaError::kNonEmptyGroup;
+  std::map<std::string, Topic> all = topics;
+  if (together_) all.insert(topics_.begin(), topics_.end());
+  std::size_t bytes = 0;
+  for (const auto& [name, topic] : all) bytes += name.size() + 1;
+  if (bytes > limits_.bytes_max) return KafkaError::kGroupMaxSizeReached;
+  topics_ = std::move(all);
+  together_ = true;
+  ++changes_;
+  return KafkaError::kNone;
+}
+
 bool Consumers::Subscribe(Member& member, const Beat& beat) {
   Member wanted{.topics = beat.topics.value_or(member.topics),
                 .pattern = beat.pattern.value_or(member.pattern),

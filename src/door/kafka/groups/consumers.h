@@ -73,6 +73,9 @@ class Consumers {
   KafkaError MayCommit(const std::string& member, std::int32_t epoch) const;
   /// Has a member leave that may not be there to say so.
   KafkaError Remove(const MemberName& member);
+  /// Makes it a share group that has offsets in these topics. Errors: kNonEmptyGroup; and
+  /// kGroupMaxSizeReached if their names would exceed the group's size limit.
+  KafkaError AddSharedTopics(const std::map<std::string, Topic>& topics);
   /// Removes who was silent for too long, or does not give up what it should. To be called at
   /// next(), or later.
   void Expire(Instant now);
