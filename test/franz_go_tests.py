@@ -25,8 +25,12 @@ from demo_cluster import BINARY, DemoCluster, claim, main, run  # noqa: E402 (it
 MODULE = BINARY.parent / "kafka_clients/go"
 PACKAGE = "github.com/twmb/franz-go/pkg/kgo"
 OTHER_PARTS = "^(TestGroupETL|TestTxnEtl|TestShareGroup.*)$"
-# They wait for __consumer_offsets, the topic in which Kafka keeps its groups.
-OF_KAFKA_ONLY = "^(Test848RegexBrokerResolves|TestConsumeRegexShareSkipsInternal)$"
+# Each needs something that docs/use/kafka.md lists as a difference from Kafka.
+OF_KAFKA_ONLY = "|".join(f"^{name}$" for name in (
+    "Test848RegexBrokerResolves", "TestConsumeRegex", "TestConsumeRegexShareSkipsInternal",  # the topic __consumer_offsets
+    "TestIssueFetchLargerThanBrokerMaxReadBytes",  # a batch of 5 MiB
+    "TestShareGroupETL",  # the group setting share.record.lock.duration.ms
+))
 
 
 def all_pass(demo, *which):
@@ -52,7 +56,7 @@ def reported(demo):
 
 
 def shares(demo):
-    all_pass(demo, "-test.run=^TestShareGroup")
+    all_pass(demo, "-test.run=^TestShareGroup", f"-test.skip={OF_KAFKA_ONLY}")
 
 
 def groups(demo):
