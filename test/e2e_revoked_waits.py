@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""A request that waits does not return what is written after its user has lost the permission to read it."""
+"""A request that waits does not return what is written after its user has lost the permission to read it, nor acquire a lock."""
 
 import base64
 import contextlib
 import http.client
 import json
 
-from demo_cluster import DemoCluster, claim, does, main
+from demo_cluster import DemoCluster, claim, does, main, wait_for
 
 ADMIN, QUEUES, ETCD = 7070, 7072, 2379
 SECRET = "written-later"
@@ -71,6 +71,26 @@ def election_observers_end(demo):
         as_root(demo, ETCD, "POST", "/v3/election/campaign", name | {"lease": lease, "value": encoded(SECRET)})
 
 
+def lock_waiters_are_refused(demo):
+    def contenders(name):
+        keys = {"key": encoded(name + "/"), "range_end": encoded(name + "0")}
+        return len(as_root(demo, ETCD, "POST", "/v3/kv/range", keys).get("kvs", []))
+
+    does(demo, "user", "grant", "alice", "read", "main")
+    for name, path in (("lock", "/v3/lock/lock"), ("office", "/v3/election/campaign")):
+        held, waiting = (as_root(demo, ETCD, "POST", "/v3/lease/grant", {"TTL": 3600})["ID"] for _ in range(2))
+        as_root(demo, ETCD, "POST", path, {"name": encoded(name), "lease": held})
+        does(demo, "user", "grant", "alice", "write", "main", "--prefix", name)
+        with contextlib.closing(begin(demo, "alice", ETCD, "POST", path, {"name": encoded(name), "lease": waiting})) as connection:
+            wait_for("alice waits", lambda name=name: contenders(name) == 2)
+            does(demo, "user", "revoke", "alice", "write", "main", "--prefix", name)
+            as_root(demo, ETCD, "POST", "/v3/lease/revoke", {"ID": held})
+            response = connection.getresponse()
+            claim(response.status == 403, f"{path} is refused after its wait", response.read())
+        wait_for("her key is deleted, so that the next client need not wait", lambda name=name: contenders(name) == 0)
+    does(demo, "user", "revoke", "alice", "read", "main")
+
+
 def streams_and_queues_end(demo):
     sqs = {"X-Amz-Target": "AmazonSQS.ReceiveMessage", "Content-Type": "application/x-amz-json-1.0"}
     for stream, *request in [
@@ -92,4 +112,5 @@ def event_readers_end(demo):
 
 
 if __name__ == "__main__":
-    main(users_are_made, feeds_end, election_observers_end, streams_and_queues_end, event_readers_end, cluster=DemoCluster(nodes=1))
+    main(users_are_made, feeds_end, election_observers_end, lock_waiters_are_refused, streams_and_queues_end, event_readers_end,
+         cluster=DemoCluster(nodes=1))

@@ -24,12 +24,15 @@ constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
 constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
 constexpr std::size_t kPolledBytes = 64u << 10;
 
-Task<GrpcReply> Campaign(Shared& shared, const GrpcContext&, std::string bytes) {
+Task<GrpcReply> Campaign(Shared& shared, const GrpcContext& context, std::string bytes) {
   v3electionpb::CampaignRequest request;
   if (!Decode(bytes, request)) co_return std::unexpected(MalformedRequest("CampaignRequest"));
+  const WaitingCaller caller(shared, context);
   Contender contender(shared, request.name(), request.lease());
   auto won = co_await contender.Win(request.value(), EtcdError::kElectionNotLeader);
   if (!won) co_return std::unexpected(std::move(won.error()));
+  if (auto denied = caller.RefusalOfQueue(request.name(), /*writes=*/true))
+    co_return std::unexpected(std::move(*denied));
   contender.Keep();
   v3electionpb::CampaignResponse response;
   *response.mutable_header() = std::move(*won);
@@ -107,26 +110,16 @@ struct Observer {
   net::GrpcStream& stream;
   etcdserverpb::RangeRequest oldest;  ///< finds the leader
   runtime::Slot<GrpcStatus> done;
-  std::optional<node::Identity> identity{};  ///< kept, since the call outlives its token
-};
+  std::string name;
+  WaitingCaller caller;
 
-/// Why the observer may not read the election's keys now; nullopt: it may.
-std::optional<GrpcStatus> RefusalOfObserver(Observer& observer) {
-  if (!IsGuarded(observer.shared)) return std::nullopt;
-  if (!observer.identity) {
-    auto known = Identify(observer.shared, observer.stream.context());
-    if (!known) return std::move(known.error());
-    observer.identity = std::move(*known);
-  }
-  Touched touched;
-  touched.Read(observer.oldest.key(), observer.oldest.range_end());
-  return RefusalOf(observer.shared, *observer.identity, touched);
-}
+  std::optional<GrpcStatus> Denial() const { return caller.RefusalOfQueue(name, /*writes=*/false); }
+};
 
 /// Sends a response, or ends the call.
 Task<void> Tell(Observer* observer, std::string response) {
   if (observer->done.set()) co_return;
-  if (auto refusal = RefusalOfObserver(*observer)) {
+  if (auto refusal = observer->Denial()) {
     observer->done.Set(std::move(*refusal));
     co_return;
   }
@@ -207,9 +200,13 @@ Task<GrpcStatus> Observe(Shared& shared, net::GrpcStream& stream) {
   const auto message = co_await stream.Receive();
   v3electionpb::LeaderRequest request;
   if (!message || !Decode(*message, request)) co_return MalformedRequest("LeaderRequest");
-  Observer observer{shared, stream, ContenderOf(request.name(), /*oldest=*/true),
-                    runtime::Slot<GrpcStatus>(shared.keyspace.world().executor())};
-  if (auto denied = RefusalOfObserver(observer)) co_return std::move(*denied);
+  Observer observer{shared,
+                    stream,
+                    ContenderOf(request.name(), /*oldest=*/true),
+                    runtime::Slot<GrpcStatus>(shared.keyspace.world().executor()),
+                    request.name(),
+                    WaitingCaller(shared, stream.context())};
+  if (auto denied = observer.Denial()) co_return std::move(*denied);
   runtime::Scope scope;
   if (AsksForLeader(stream.context())) scope.Spawn(EndWithoutLeader(&shared, &observer.done));
   scope.Spawn(ObserveLoop(&observer));

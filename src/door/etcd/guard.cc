@@ -406,6 +406,22 @@ std::optional<GrpcStatus> RefusalOf(Shared& shared, const node::Identity& identi
   return StatusOf(EtcdError::kPermissionDenied);
 }
 
+WaitingCaller::WaitingCaller(Shared& shared, const GrpcContext& context)
+    : shared_(shared), context_(context) {
+  if (!IsGuarded(shared)) return;
+  if (auto known = Identify(shared, context)) identity_ = std::move(*known);
+}
+
+std::optional<GrpcStatus> WaitingCaller::RefusalOfQueue(const std::string& name,
+                                                        bool writes) const {
+  if (!IsGuarded(shared_)) return std::nullopt;
+  Touched touched;
+  StandInLine(name, writes ? 0 : kOnlyLooks, touched);
+  if (identity_) return RefusalOf(shared_, *identity_, touched);
+  const auto known = Identify(shared_, context_);  // authentication was enabled during the call
+  return known ? RefusalOf(shared_, *known, touched) : known.error();
+}
+
 net::GrpcMethods Guarded(Shared& shared, const net::GrpcMethods& methods) {
   net::GrpcMethods guarded;
   for (const Rule& rule : kRules) {

@@ -24,6 +24,22 @@ std::expected<node::Identity, net::GrpcStatus> Identify(const Shared& shared,
 std::optional<net::GrpcStatus> RefusalOf(Shared& shared, const node::Identity& identity,
                                          const Touched& touched);
 
+/// The user of a call that waits, whose permissions are checked again afterwards. Both arguments
+/// outlive it.
+class WaitingCaller {
+ public:
+  WaitingCaller(Shared& shared, const net::GrpcContext& context);
+
+  /// Why the user may not read the keys of that lock or election now, or with `writes` not write
+  /// them; nullopt: it may.
+  std::optional<net::GrpcStatus> RefusalOfQueue(const std::string& name, bool writes) const;
+
+ private:
+  Shared& shared_;
+  const net::GrpcContext& context_;
+  std::optional<node::Identity> identity_;  // kept, since the call outlives its token
+};
+
 /// All of the door's methods, for clients: while users are asked for, none is run for who may not
 /// do what it does. What is not in the table of guard.cc is served to nobody.
 net::GrpcMethods Guarded(Shared& shared, const net::GrpcMethods& methods);

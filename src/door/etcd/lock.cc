@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "door/etcd/contender.h"
+#include "door/etcd/guard.h"
 #include "door/etcd/services.h"
 #include "etcd/lock.pb.h"
 
@@ -18,9 +19,12 @@ Task<GrpcReply> Lock(Shared& shared, const GrpcContext& context, std::string byt
   if (refusal) co_return std::unexpected(std::move(*refusal));
   v3lockpb::LockRequest request;
   if (!Decode(bytes, request)) co_return std::unexpected(MalformedRequest("LockRequest"));
+  const WaitingCaller caller(shared, context);
   Contender contender(shared, request.name(), request.lease());
   auto won = co_await contender.Win("", EtcdError::kSessionExpired);
   if (!won) co_return std::unexpected(std::move(won.error()));
+  if (auto denied = caller.RefusalOfQueue(request.name(), /*writes=*/true))
+    co_return std::unexpected(std::move(*denied));
   contender.Keep();
   v3lockpb::LockResponse response;
   *response.mutable_header() = std::move(*won);
