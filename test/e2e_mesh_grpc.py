@@ -112,10 +112,13 @@ def servers_use_mutual_tls_and_access_rules(demo):
     mesh(demo, "register", "vault", at(13, 8080), "--mtls")
     clients = {language: launch(demo, language, "teller", "xds:///vault") for language in ("python", "java")}
     all_get(demo, clients, "vault spiffe://coterie/service/teller")
-    apply(demo, "vault", deny=["teller"])
-    all_get(demo, clients, "PERMISSION_DENIED")
     files = [(demo.path / "teller" / name).read_bytes() for name in ("ca.crt", "tls.key", "tls.crt")]
     channel = grpc.secure_channel(at(13, 8080), grpc.ssl_channel_credentials(*files), [("grpc.ssl_target_name_override", "vault")])
+    stream = channel.unary_stream("/test.Who/Hold")(b"", wait_for_ready=True)
+    next(stream)
+    apply(demo, "vault", deny=["teller"])
+    all_get(demo, clients, "PERMISSION_DENIED")
+    wait_for("the server ends a stream that began before", stream.done)
     name = channel.unary_unary("/test.Who/Name")
     wait_for("the server itself refuses too", lambda: name.future(b"", timeout=120).code() == grpc.StatusCode.PERMISSION_DENIED)
 

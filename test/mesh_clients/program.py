@@ -1,10 +1,12 @@
 """A gRPC program that is configured by xDS.
 
 program.py TARGET         for each line of input, makes one call and prints the response or the error's code
-program.py ADDRESS NAME   serves with mutual TLS, and responds with its name and the caller's identity
+program.py ADDRESS NAME   serves with mutual TLS, and responds with its name and the caller's identity; the method Hold streams that
+                          response and then stays open
 """
 
 import sys
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -15,9 +17,17 @@ def respond(_request, context):
     return sys.argv[2].encode() + b" " + next(iter(context.peer_identities()))
 
 
+def hold(request, context):
+    ended = threading.Event()
+    if context.add_callback(ended.set):
+        yield respond(request, context)
+        ended.wait()
+
+
 if len(sys.argv) == 3:
-    service = grpc.method_handlers_generic_handler("test.Who", {"Name": grpc.unary_unary_rpc_method_handler(respond)})
-    server = grpc.server(ThreadPoolExecutor(2), [service], xds=True)
+    methods = {"Name": grpc.unary_unary_rpc_method_handler(respond), "Hold": grpc.unary_stream_rpc_method_handler(hold)}
+    options = [("grpc.experimental.server_config_change_drain_grace_time_ms", 1000)]
+    server = grpc.server(ThreadPoolExecutor(4), [grpc.method_handlers_generic_handler("test.Who", methods)], options=options, xds=True)
     server.add_secure_port(sys.argv[1], grpc.xds_server_credentials(grpc.insecure_server_credentials()))
     server.start()
     server.wait_for_termination()

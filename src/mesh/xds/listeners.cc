@@ -8,6 +8,7 @@
 namespace coterie::xds {
 namespace {
 
+constexpr char kHttpManagerFilter[] = "envoy.filters.network.http_connection_manager";
 constexpr char kHttpManagerType[] =
     "filters.network.http_connection_manager.v3.HttpConnectionManager";
 
@@ -87,14 +88,21 @@ class ListenerBuilder {
 
   Listener& listener() { return listener_; }
 
-  Listener::Chain& AddHttp(const std::string& route, Dialect dialect = Dialect::kEnvoy) {
+  Listener::Chain& AddHttp(const std::string& route) {
     HttpConnectionManager manager = HttpManager(route);
-    if (dialect == Dialect::kEnvoy) {
-      SetEnvoyOptions(manager);
-      AddAccessLog(manager, route == kInboundRoute);
-    }
+    SetEnvoyOptions(manager);
+    AddAccessLog(manager, route == kInboundRoute);
     route_ = route;
-    return AddChain("envoy.filters.network.http_connection_manager", kHttpManagerType, manager);
+    return AddChain(kHttpManagerFilter, kHttpManagerType, manager);
+  }
+
+  /// A gRPC server drains its connections when its listener changes [gRFC A36]. It compares only
+  /// the fields that it uses, so `rules_epoch` goes into the name of a filter, not of the chain.
+  Listener::Chain& AddGrpcServer(const std::string& rules_epoch) {
+    HttpConnectionManager manager = HttpManager(kInboundRoute);
+    *manager.mutable_http_filters()->rbegin()->mutable_name() += rules_epoch;
+    route_ = kInboundRoute;
+    return AddChain(kHttpManagerFilter, kHttpManagerType, manager);
   }
 
   /// With an empty `log`, connections are not reported.
@@ -134,6 +142,13 @@ class ListenerBuilder {
   std::string route_;
 };
 
+/// A suffix that changes whenever a caller of the service may have lost its admission.
+std::string RulesEpoch(const mesh::Registry& registry, const std::string& service) {
+  const mesh::Record* const record = registry.Find(mesh::PolicyKey(service));
+  return fmt::format("/{}/{}", record == nullptr ? 0 : record->policy().narrowed(),
+                     !registry.PolicyOf(service)->allow && registry.settings().default_deny());
+}
+
 /// Envoy closes the connections of a filter chain that is changed or removed, and of no other. So
 /// each known caller has its own, which the server name selects and the certificate must fit.
 void AddSidecarChains(ListenerBuilder& builder, const mesh::Registry& registry,
@@ -158,10 +173,7 @@ void AddSidecarChains(ListenerBuilder& builder, const mesh::Registry& registry,
     add(caller, only, "")->mutable_filter_chain_match()->add_server_names(caller + kCallerSuffix);
   }
   // All other callers share a chain, whose name changes when one of them may have lost admission.
-  const mesh::Record* const record = registry.Find(mesh::PolicyKey(service));
-  const std::string others =
-      fmt::format("@others/{}/{}", record == nullptr ? 0 : record->policy().narrowed(),
-                  !policy->allow && registry.settings().default_deny());
+  const std::string others = "@others" + RulesEpoch(registry, service);
   // A TCP server may speak first, so the handshake must refuse. HTTP has its rules in the route.
   add(others, tcp ? mesh::AdmissionOf(registry, service) : mesh::Admission{.all_except = true},
       kDenialLog);
@@ -184,7 +196,7 @@ Resource BuildInboundListener(const mesh::Registry& registry, const Workload& wo
   if (workload.dialect == Dialect::kEnvoy) {
     AddSidecarChains(builder, registry, workload.service);
   } else {
-    *builder.AddHttp(kInboundRoute, Dialect::kGrpc).mutable_transport_socket() =
+    *builder.AddGrpcServer(RulesEpoch(registry, workload.service)).mutable_transport_socket() =
         ServerTls(Dialect::kGrpc, mesh::Admission{.all_except = true});
   }
   return builder.Finish();
