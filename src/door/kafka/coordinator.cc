@@ -288,7 +288,7 @@ Task<KafkaError> Coordinator::AddSharedTopics(std::string name,
                                               std::map<std::string, Consumers::Topic> topics) {
   const auto found = co_await Find(std::move(name));
   if (!found) co_return found.error();
-  const LedPtr led = *found;
+  const LedPtr& led = *found;
   const KafkaError error =
       led->group.idle() ? led->consumers.AddSharedTopics(topics) : KafkaError::kGroupIdNotFound;
   const std::uint64_t changes = led->consumers.changes();
