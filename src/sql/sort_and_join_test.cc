@@ -2,11 +2,13 @@
 
 #include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/random.h"
 #include "sql/run/join_table.h"
 #include "sql/run/sort_prefix.h"
+#include "sql/run/spill_file.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -47,29 +49,59 @@ TEST(SortPrefix, AgreesWithTheFullComparison) {
   EXPECT_GT(decided, 5000);
 }
 
-// Claim: a key finds the rows that a multimap has for it, in the order in which they were added.
+Datum DrawKeptValue(Random& random) {
+  const std::vector<Datum> values = {Datum(),
+                                     Datum(true),
+                                     Datum(false),
+                                     Datum(std::int64_t{-7}),
+                                     Datum(std::int64_t{INT64_MIN}),
+                                     Datum(-0.0),
+                                     Datum(DrawText(random)),
+                                     Datum(std::string(Datum::kSharedBytesMin, 'x')),
+                                     Datum(Interval{1, 2, 3})};
+  return values[random.Below(values.size())];
+}
+
+std::string ExactBytesOf(const Row& row) {
+  std::string bytes;
+  for (const Datum& value : row) AppendSpilled(value, bytes);
+  return bytes;
+}
+
+// Claim: a key finds the rows that a multimap has for it, in the order in which they were added,
+// and all rows can be visited in that order, over several blocks.
 TEST(JoinTable, FindsWhatAMultimapFinds) {
   Random random(1);
-  JoinTable table(1);
-  std::map<std::string, std::vector<std::int64_t>> expected;
-  for (std::int64_t n = 0; n < 3000; ++n) {
-    Row values = {Datum(n)};
-    const std::string key = DrawText(random);
+  const std::vector<int> places = {1, 0};
+  JoinTable table(places.size(), false);
+  std::map<std::string, std::vector<std::string>> expected;
+  std::vector<std::pair<std::string, std::string>> added;
+  for (std::int64_t n = 0; n < 9000; ++n) {
+    Row row = {Datum(n), DrawKeptValue(random)};
+    const std::string key = random.Chance(0.5) ? DrawText(random) : "1234567" + DrawText(random);
     const bool has_key = random.Chance(0.9);
-    table.Add(values, has_key ? std::optional<std::string_view>(key) : std::nullopt);
-    ASSERT_EQ(table.KeyOf(table.size() - 1).value_or("none"), has_key ? key : "none");
-    if (has_key) expected[key].push_back(n);
+    added.emplace_back(has_key ? key : "none", ExactBytesOf(row));
+    if (has_key) expected[key].push_back(ExactBytesOf(row));
+    table.Add(row, places, has_key ? JoinTable::Key(key) : std::nullopt);
   }
-  for (const auto& [key, numbers] : expected) {
-    std::vector<std::int64_t> found;
-    for (auto row = table.First(key); row != JoinTable::kNone; row = table.Next(row)) {
-      found.push_back(table.ValuesOf(row).front().integer());
-    }
-    EXPECT_EQ(found, numbers);
+  const auto bytes_of = [&](JoinTable::RowId id) {
+    Row row(2);
+    table.Load(id, places, row);
+    return ExactBytesOf(row);
+  };
+  for (const auto& [key, rows] : expected) {
+    std::vector<std::string> found;
+    for (auto matches = table.Find(key); !matches.empty();)
+      found.push_back(bytes_of(table.Pop(matches)));
+    EXPECT_EQ(found, rows);
   }
-  EXPECT_EQ(table.First("absent"), JoinTable::kNone);
+  std::vector<std::pair<std::string, std::string>> visited;
+  for (auto id = table.First(); id != JoinTable::kNone; id = table.After(id))
+    visited.emplace_back(table.KeyOf(id).value_or("none"), bytes_of(id));
+  EXPECT_EQ(visited, added);
+  EXPECT_TRUE(table.Find("absent").empty());
   table.Clear();
-  EXPECT_EQ(table.First(""), JoinTable::kNone);
+  EXPECT_TRUE(table.Find("").empty());
 }
 
 }  // namespace

@@ -12,50 +12,77 @@
 
 namespace coterie::sql {
 
-/// The build side of a hash join: rows of equal width, numbered as they are added, and found by an
-/// encoded key. Rows and keys lie in a few arrays, so a row needs no allocation of its own.
+/// The build side of a hash join: rows of equal width, found by an encoded key. They are encoded
+/// into a few blocks, so a row needs no allocation of its own, and a small integer takes 5 bytes.
+/// Requires: bytes() stays below 512 MiB.
 class JoinTable {
  public:
-  static constexpr std::uint32_t kNone = UINT32_MAX;
-  /// The memory that a row takes beside its values and its key.
-  static constexpr std::size_t kRowOverheadBytes = 32;
+  using Key = std::optional<std::string_view>;  ///< nullopt: it equals none
+  /// Names a row until Clear.
+  using RowId = std::uint32_t;
+  static constexpr RowId kNone = UINT32_MAX;
 
-  explicit JoinTable(std::size_t width) : width_(width) {}
+  /// The rows with one key that are still to be visited, in the order in which they were added.
+  struct Matches {
+    RowId next = kNone;
+    RowId last = kNone;
+    [[nodiscard]] bool empty() const { return next == kNone; }
+  };
 
-  /// Moves `width` values in. A row without a key is never found.
-  void Add(std::span<Datum> values, std::optional<std::string_view> key);
-  void Clear();
+  /// `width`: the number of `places` in all calls. `unique`: of the rows with one key, only the
+  /// first is added.
+  JoinTable(std::size_t width, bool unique) : width_(width), unique_(unique) {}
 
-  /// The first row with that key, and the next one after `row`, in the order of their numbers.
-  [[nodiscard]] std::uint32_t First(std::string_view key) const;
-  [[nodiscard]] std::uint32_t Next(std::uint32_t row) const { return rows_[row].next; }
+  /// Takes the row's values at those places. Those that are shared (Datum::sharers) stay so.
+  void Add(Row& row, std::span<const int> places, Key key);
+  void Clear() { *this = JoinTable(width_, unique_); }
 
-  [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(rows_.size()); }
-  [[nodiscard]] std::span<const Datum> ValuesOf(std::uint32_t row) const;
-  [[nodiscard]] std::optional<std::string_view> KeyOf(std::uint32_t row) const;
+  [[nodiscard]] Matches Find(std::string_view key) const;
+  /// Requires: they are not empty.
+  RowId Pop(Matches& matches) const;
+  /// All rows in the order in which they were added; kNone: there are no more.
+  [[nodiscard]] RowId First() const { return blocks_.empty() ? kNone : 0; }
+  [[nodiscard]] RowId After(RowId id) const;
+
+  /// Copies its values to those places.
+  void Load(RowId id, std::span<const int> places, Row& row) const;
+  /// Valid until the next Add.
+  [[nodiscard]] Key KeyOf(RowId id) const;
+
+  /// Requires: it is not marked.
+  void Mark(RowId id);
+  [[nodiscard]] bool IsMarked(RowId id) const;
+  /// Whether no row is left that has a key and is not marked.
+  [[nodiscard]] bool is_all_marked() const { return unmarked_ == 0; }
+
+  [[nodiscard]] bool empty() const { return blocks_.empty(); }
+  /// Its memory, without the long texts and arrays that it shares.
+  [[nodiscard]] std::size_t bytes() const {
+    return block_bytes_ + slots_.size() * sizeof(Slot) + shared_.size() * sizeof(Datum);
+  }
 
  private:
-  struct Entry {
-    std::uint32_t key_begin = kNone;  // in keys_; rows with equal keys share the bytes
-    std::uint32_t key_bytes = 0;
-    std::uint32_t next = kNone;
-    std::uint32_t last = kNone;  // of the rows with its key; set in the first one
-  };
+  /// The rows with one key form a ring, so that the last one leads to the first.
   struct Slot {
     std::uint32_t hash = 0;
-    std::uint32_t first = kNone;
+    RowId last = kNone;
   };
 
+  [[nodiscard]] const char* At(RowId id) const;
+  char* At(RowId id);
   /// The slot of the key, or the empty one where it belongs. Requires: some slot is empty.
   [[nodiscard]] std::size_t SlotOf(std::string_view key, std::uint32_t hash) const;
   void Grow();
+  void AppendValueTo(std::string& block, Datum& value);
 
   std::size_t width_;
-  std::vector<Row> blocks_;  // of values; growing one array would move all of them in one turn
-  std::vector<Entry> rows_;
-  std::string keys_;
-  std::vector<Slot> slots_;  // open addressing; none, or a power of two of them
+  bool unique_;
+  std::vector<std::string> blocks_;  // growing one array would move all of it in one turn
+  std::size_t block_bytes_ = 0;
+  std::vector<Datum> shared_;  // values that are not encoded
+  std::vector<Slot> slots_;    // open addressing; none, or a power of two of them
   std::size_t used_slots_ = 0;
+  std::size_t unmarked_ = 0;
 };
 
 }  // namespace coterie::sql

@@ -167,6 +167,44 @@ class ProjectCursor final : public Cursor {
   std::size_t at_ = 0;
 };
 
+class ExtendCursor final : public Cursor {
+ public:
+  ExtendCursor(const Extend& plan, Execution& x, const Frame& frame)
+      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
+
+  Task<SqlResult<Batch>> Next(std::size_t want) override {
+    memory_.GiveAll();
+    if (at_ == rows_.size()) {
+      at_ = 0;
+      rows_.clear();
+      COT_CO_ASSIGN(rows_, co_await inner_->Next(want));
+    }
+    const std::size_t count = std::min(rows_.size() - at_, plan_.lazy ? want : rows_.size());
+    Batch out;
+    out.reserve(count);
+    while (out.size() < count && (out.empty() || memory_.bytes() < kBatchBytes.value())) {
+      Row& row = out.emplace_back(std::move(rows_[at_++]));
+      const Frame frame{.row = &row, .outer = outer_};
+      if (!x_.TryInTurn(plan_.values, frame, &values_)) {
+        COT_CO_TRY(co_await x_.Compute(&plan_.values, frame, &values_));
+      }
+      if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(values_));
+      std::ranges::move(values_, row.begin() + plan_.first_place);
+    }
+    co_return out;
+  }
+
+ private:
+  const Extend& plan_;
+  Execution& x_;
+  const Frame* const outer_;
+  const std::unique_ptr<Cursor> inner_;
+  Memory memory_;  // of the last batch
+  Batch rows_;
+  std::size_t at_ = 0;
+  Row values_;
+};
+
 class ValuesCursor final : public Cursor {
  public:
   ValuesCursor(const Values& plan, Execution& x, const Frame& frame)
@@ -278,6 +316,9 @@ std::unique_ptr<Cursor> Level::OpenCursor(Execution& x, const Frame& frame) cons
 }
 std::unique_ptr<Cursor> Project::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ProjectCursor>(*this, x, frame);
+}
+std::unique_ptr<Cursor> Extend::OpenCursor(Execution& x, const Frame& frame) const {
+  return std::make_unique<ExtendCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> Values::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<ValuesCursor>(*this, x, frame);

@@ -6,6 +6,7 @@
 
 #include "sql/plan/nodes.h"
 #include "sql/run/execution.h"
+#include "sql/run/input_demand.h"
 #include "sql/run/sorter.h"
 #include "sql/types/type.h"
 
@@ -214,9 +215,41 @@ class SetCursor final : public Cursor {
   std::optional<RowMatcher> matcher_;  // empty: UNION ALL
 };
 
+/// Gives the first of each run of equal rows.
+class SortedDistinctCursor final : public Cursor {
+ public:
+  SortedDistinctCursor(const Distinct& plan, Execution& x, const Frame& frame)
+      : keys_(plan.keys), x_(x), inner_(plan.inner->Open(x, frame)) {}
+
+  Task<SqlResult<Batch>> Next(std::size_t want) override {
+    Batch out;
+    while (out.empty()) {
+      COT_CO_ASSIGN(Batch rows, co_await inner_->Next(demand_.For(want)));
+      if (rows.empty()) co_return rows;
+      if (x_.Count(rows.size())) COT_CO_TRY(co_await x_.Rest());
+      const Row* before = last_ ? &*last_ : nullptr;
+      for (Row& row : rows) {
+        if (before == nullptr || CompareRows(keys_, *before, row) != 0)
+          before = &out.emplace_back(std::move(row));
+      }
+      demand_.Note(rows.size(), out.size());
+    }
+    last_ = out.back();
+    co_return out;
+  }
+
+ private:
+  const std::vector<SortKey>& keys_;
+  Execution& x_;
+  const std::unique_ptr<Cursor> inner_;
+  InputDemand demand_;
+  std::optional<Row> last_;  // that was given
+};
+
 }  // namespace
 
 std::unique_ptr<Cursor> Distinct::OpenCursor(Execution& x, const Frame& frame) const {
+  if (sorted) return std::make_unique<SortedDistinctCursor>(*this, x, frame);
   return std::make_unique<SetCursor>(*this, x, frame);
 }
 std::unique_ptr<Cursor> SetOperation::OpenCursor(Execution& x, const Frame& frame) const {

@@ -46,33 +46,8 @@ void PutSpilled(const Array& array, std::string& out) {
 }
 
 void PutSpilled(const Row& row, std::string& out) {
-  const auto tag = [&out](SpillTag one) { out.push_back(static_cast<char>(one)); };
   PutVarint(out, row.size());
-  for (const Datum& value : row) {
-    if (value.is_null()) {
-      tag(SpillTag::kNull);
-    } else if (value.is_integer()) {
-      tag(SpillTag::kInteger);
-      PutVarint(out, static_cast<std::uint64_t>(value.integer()));
-    } else if (value.is_text()) {
-      tag(SpillTag::kText);
-      PutLengthPrefixed(out, value.text());
-    } else if (value.is_boolean()) {
-      tag(SpillTag::kBoolean);
-      PutVarint(out, value.boolean() ? 1 : 0);
-    } else if (value.is_real()) {
-      tag(SpillTag::kReal);
-      PutVarint(out, std::bit_cast<std::uint64_t>(value.real()));
-    } else if (value.is_array()) {
-      tag(SpillTag::kArray);
-      PutSpilled(value.array(), out);
-    } else {
-      tag(SpillTag::kInterval);
-      PutVarint(out, static_cast<std::uint64_t>(value.interval().microseconds));
-      PutVarint(out, static_cast<std::uint32_t>(value.interval().days));
-      PutVarint(out, static_cast<std::uint32_t>(value.interval().months));
-    }
-  }
+  for (const Datum& value : row) AppendSpilled(value, out);
 }
 
 /// Reads what PutSpilled wrote. Requires: the block's checksum is right.
@@ -140,6 +115,33 @@ std::unexpected<SqlError> SpillFailure(const Error& error) {
 }
 
 }  // namespace
+
+void AppendSpilled(const Datum& value, std::string& out) {
+  const auto tag = [&out](SpillTag one) { out.push_back(static_cast<char>(one)); };
+  if (value.is_null()) {
+    tag(SpillTag::kNull);
+  } else if (value.is_integer()) {
+    tag(SpillTag::kInteger);
+    PutVarint(out, static_cast<std::uint64_t>(value.integer()));
+  } else if (value.is_text()) {
+    tag(SpillTag::kText);
+    PutLengthPrefixed(out, value.text());
+  } else if (value.is_boolean()) {
+    tag(SpillTag::kBoolean);
+    PutVarint(out, value.boolean() ? 1 : 0);
+  } else if (value.is_real()) {
+    tag(SpillTag::kReal);
+    PutVarint(out, std::bit_cast<std::uint64_t>(value.real()));
+  } else if (value.is_array()) {
+    tag(SpillTag::kArray);
+    PutSpilled(value.array(), out);
+  } else {
+    tag(SpillTag::kInterval);
+    PutVarint(out, static_cast<std::uint64_t>(value.interval().microseconds));
+    PutVarint(out, static_cast<std::uint32_t>(value.interval().days));
+    PutVarint(out, static_cast<std::uint32_t>(value.interval().months));
+  }
+}
 
 std::size_t WorkMemory(const SessionState& session) {
   const std::string& text = session.settings.Get("work_mem");  // a number and kB, MB, GB or TB

@@ -13,6 +13,10 @@
 
 namespace coterie::sql {
 
+/// Appends the value as a spill file holds it. Only values that are the same in every detail give
+/// the same bytes, and none gives the beginning of another's.
+void AppendSpilled(const Datum& value, std::string& out);
+
 /// The session's work_mem, in bytes.
 std::size_t WorkMemory(const SessionState& session);
 

@@ -331,41 +331,10 @@ class WindowCursor final : public Cursor {
   std::size_t ahead_at_ = 0;
 };
 
-class ExtendCursor final : public Cursor {
- public:
-  ExtendCursor(const Extend& plan, Execution& x, const Frame& frame)
-      : plan_(plan), x_(x), outer_(frame.outer), inner_(plan.inner->Open(x, frame)), memory_(x) {}
-
-  Task<SqlResult<Batch>> Next(std::size_t want) override {
-    memory_.GiveAll();
-    COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
-    Row values;
-    for (Row& row : rows) {
-      const Frame frame{.row = &row, .outer = outer_};
-      if (!x_.TryInTurn(plan_.values, frame, &values)) {
-        COT_CO_TRY(co_await x_.Compute(&plan_.values, frame, &values));
-      }
-      if (x_.computed_bytes() > 0) COT_CO_TRY(memory_.Take(values));
-      std::ranges::move(values, row.begin() + plan_.first_place);
-    }
-    co_return rows;
-  }
-
- private:
-  const Extend& plan_;
-  Execution& x_;
-  const Frame* const outer_;
-  const std::unique_ptr<Cursor> inner_;
-  Memory memory_;  // of the last batch
-};
-
 }  // namespace
 
 std::unique_ptr<Cursor> Window::OpenCursor(Execution& x, const Frame& frame) const {
   return std::make_unique<WindowCursor>(*this, x, frame);
-}
-std::unique_ptr<Cursor> Extend::OpenCursor(Execution& x, const Frame& frame) const {
-  return std::make_unique<ExtendCursor>(*this, x, frame);
 }
 
 }  // namespace coterie::sql
