@@ -26,6 +26,7 @@ enum class Mutant {
   kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
+  kStaleSubqueries,  ///< a correlated subquery's answers outlast a change of what it reads
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

@@ -122,6 +122,13 @@ const Story kOwnBoss = {
     {0, "UPDATE t SET id = 2", ""},
     {0, "TABLE v", "2,2"}};
 
+const Story kStepped = {
+    {0,
+     "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL (WITH s AS MATERIALIZED (TABLE r) "
+     "SELECT (SELECT n + g FROM s) FROM generate_series(1, 1) g, s WHERE n < 4)) "
+     "SELECT n FROM r LIMIT 5",
+     "1;2;3;4"}};
+
 struct Case {
   const char* name;
   Mutant mutant;
@@ -156,6 +163,7 @@ INSTANTIATE_TEST_SUITE_P(
                       Case{"KeepsLocks", Mutant::kKeepsLocks, &kBriefLocks},
                       Case{"TestsTurned", Mutant::kTestsTurned, &kFolded},
                       Case{"OldGroups", Mutant::kOldGroups, &kCounted},
+                      Case{"StaleSubqueries", Mutant::kStaleSubqueries, &kStepped},
                       Case{"ViewsLast", Mutant::kViewsLast, &kOwnBoss}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });
 

@@ -6,6 +6,7 @@
 #include "sql/run/costly_calls.h"
 #include "sql/run/value_set.h"
 #include "sql/state/session_state.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 
@@ -103,6 +104,7 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
     Forget();
     if (error) co_return std::unexpected(std::move(*error));
     if (question.expression == nullptr) continue;  // it paused
+    const std::uint64_t epoch = subqueries.epoch();
     COT_CO_ASSIGN(Datum answer, co_await Resolve(question.expression, question.frame,
                                                  std::move(question.arguments)));
     const Expr::Kind kind = question.expression->kind;
@@ -117,6 +119,8 @@ Task<SqlStatus> Execution::Compute(const std::vector<ExprPtr>* expressions, Fram
       resumed[question.expression] = std::move(answer);
       continue;
     }
+    if (IsCached(*question.expression) && subqueries.epoch() == epoch)
+      subqueries.Add(*question.expression, question.frame, answer);
     const std::size_t answer_bytes = BytesOf(answer);
     (question.expression->constant ? memory_ : bytes) += answer_bytes;
     if (memory_ + bytes > kStatementMemoryMax) co_return std::unexpected(OverBudget());
@@ -185,6 +189,7 @@ Task<SqlStatus> Execution::Filter(const std::vector<ExprPtr>* condition, const F
 }
 
 void Execution::BeginCall(int depth) {
+  subqueries.Invalidate();
   std::erase_if(lists,
                 [&](const auto& list) { return list.first->arguments[1]->call_depth >= depth; });
   std::erase_if(value_sets, [&](const auto& set) { return set.first->call_depth >= depth; });
@@ -201,11 +206,17 @@ Task<SqlStatus> Execution::Rest() {
   co_return session.CheckRunning();
 }
 
-const Datum* Execution::Answer(const Expr& expression, const Frame&) {
+bool Execution::IsCached(const Expr& e) const {
+  // A subquery may see what its own statement writes.
+  return e.kind == Expr::Kind::kSubquery && !e.constant && !e.is_volatile && !work.has_written();
+}
+
+const Datum* Execution::Answer(const Expr& expression, const Frame& frame) {
   const auto kept = kept_.find(&expression);
   if (kept != kept_.end()) return &kept->second;
   const auto found = answers_.find(&expression);
-  return found == answers_.end() ? nullptr : &found->second;
+  if (found != answers_.end()) return &found->second;
+  return IsCached(expression) ? subqueries.Find(expression, frame) : nullptr;
 }
 
 void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
@@ -214,7 +225,10 @@ void Execution::Ask(const Expr& expression, const Frame& frame, Row arguments) {
 }
 
 Task<SqlResult<Datum>> Execution::Resolve(const Expr* e, Frame frame, Row arguments) {
-  if (e->session != nullptr) co_return co_await e->session->ask(std::move(arguments), this);
+  if (e->session != nullptr) {
+    subqueries.Invalidate();  // nextval changes what currval gives
+    co_return co_await e->session->ask(std::move(arguments), this);
+  }
   if (e->kind == Expr::Kind::kCall || e->kind == Expr::Kind::kCast)
     co_return co_await ApplyOffReactor(e, std::move(arguments), this);
   if (e->kind != Expr::Kind::kSubquery) {  // a key of IN whose block is on disk

@@ -13,10 +13,12 @@
 #include "base/knob.h"
 #include "runtime/world.h"
 #include "sql/plan/plan.h"
+#include "sql/run/subquery_cache.h"
 #include "sql/state/context.h"
 
 namespace coterie::sql {
 
+class Profile;
 class ValueSet;
 class Work;
 struct SessionState;
@@ -67,6 +69,8 @@ class Execution {
   std::uint64_t changed = 0;   ///< rows, as the statement's tag tells them
   bool yields = true;          ///< false: Compute suspends only for what it must ask for
   std::size_t row_bytes = 32;  ///< of the largest row that was read lately, as it is stored
+  Profile* profile = nullptr;  ///< of EXPLAIN ANALYZE, which outlives the cursors; null: none
+  SubqueryCache subqueries;
 
   // For cursors.
 
@@ -148,6 +152,8 @@ class Execution {
                     std::size_t* next, std::size_t* bytes);
   void Forget();
   runtime::Task<SqlResult<Datum>> Resolve(const Expr* expression, Frame frame, Row arguments);
+  /// Whether the expression is a subquery whose answers may be taken from `subqueries`.
+  bool IsCached(const Expr& expression) const;
   runtime::Task<SqlResult<Datum>> Collect(const Expr* subquery, Cursor* cursor);
 
   std::optional<SqlError> error_;

@@ -55,6 +55,7 @@ class SharedRows {
     cursor_.reset();
     step_begin_ = std::exchange(step_end_, rows_.size());
     if (query_.step != nullptr && step_begin_ < step_end_) {
+      x_.subqueries.Invalidate();
       cursor_ = query_.step->Open(x_, frame_);
     }
   }
@@ -84,6 +85,7 @@ class SharedRows {
 class WithCursor final : public Cursor {
  public:
   WithCursor(const With& plan, Execution& x, const Frame& frame) : plan_(plan), x_(x) {
+    x.subqueries.Invalidate();  // its queries may look at `frame`
     for (const auto& query : plan.queries) {
       shared_.push_back(std::make_unique<SharedRows>(*query, x, frame));
       before_.push_back(std::exchange(x.shared[query.get()], shared_.back().get()));
@@ -92,6 +94,7 @@ class WithCursor final : public Cursor {
   }
   ~WithCursor() override {
     inner_.reset();
+    x_.subqueries.Invalidate();
     for (std::size_t i = shared_.size(); i-- > 0;) {
       x_.shared[plan_.queries[i].get()] = before_[i];
       shared_[i].reset();
