@@ -9,12 +9,12 @@
 #include "sql/bind/binder.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
-#include "sql/plan/explain.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/run/inner.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/databases.h"
 #include "sql/serve/do_block.h"
+#include "sql/serve/explain.h"
 #include "sql/serve/lock_table.h"
 #include "sql/serve/online_index.h"
 #include "sql/serve/owners.h"
@@ -133,68 +133,6 @@ CommandAnswer RunShow(SqlSession& session, std::string_view name) {
   return out;
 }
 
-/// Whether the statement is to be run. The other options choose details that no plan here has.
-SqlResult<bool> ReadExplainOptions(Nodes options) {
-  constexpr std::string_view kSwitches[] = {"analyze", "verbose", "costs",  "settings",
-                                            "buffers", "wal",     "timing", "summary"};
-  bool analyze = false;
-  for (const Node* node : options) {
-    const std::string_view name = node->def_elem->defname;
-    if (name == "format") {
-      if (WordOf(node->def_elem->arg) == "text") continue;
-      return Refuse("0A000", "EXPLAIN has no other formats than text");
-    }
-    if (std::ranges::count(kSwitches, name) == 0)
-      return Refuse("42601", fmt::format("unrecognized EXPLAIN option \"{}\"", name));
-    COT_ASSIGN(const bool on, IsOptionOn(*node->def_elem));
-    if (name == "analyze") analyze = on;
-  }
-  return analyze;
-}
-
-Answer RunExplain(SqlSession* session, StatementPtr statement, Row parameters) {
-  const PgQuery__ExplainStmt& s = *statement->node()->explain_stmt;
-  COT_CO_ASSIGN(const bool analyze, ReadExplainOptions(COT_NODES(&s, options)));
-  COT_CO_TRY(co_await session->Enter());
-  SessionState& state = session->state();
-  Binder binder(state, statement->text, statement->parameters);
-  COT_CO_ASSIGN(const Query query, binder.BindStatement(s.query));
-  COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));
-  CommandAnswer out{.tag = "EXPLAIN"};
-  const auto context = state.MakeContext();
-  for (const std::string& line : Explain(*query.plan))
-    out.rows.push_back({Datum(context->names->WithNames(line))});
-  if (!analyze) co_return out;
-  COT_CO_TRY(CheckPopulated(*state.catalog, binder.uses()));
-  COT_CO_ASSIGN(Work* const work, co_await session->Enter());
-  runtime::World& world = state.database.world();
-  Execution x({.world = world, .work = *work, .session = state}, parameters, state.MakeContext());
-  const Row nothing;
-  runtime::Waits* const waits = co_await runtime::CurrentWaits();
-  const runtime::Waits before = waits == nullptr ? runtime::Waits() : *waits;
-  const std::size_t rounds = work->rounds();
-  const Instant begin = world.Now();
-  const std::unique_ptr<Cursor> cursor = query.plan->Open(x, Frame{.row = &nothing});
-  std::size_t rows = 0;
-  for (;;) {
-    COT_CO_ASSIGN(const Batch some, co_await cursor->Next(kBatchRows.value()));
-    if (some.empty()) break;
-    rows += some.size();
-  }
-  const auto in_ms = [](Duration took) { return static_cast<double>(took.count()) / 1e6; };
-  const auto say = [&out](const std::string& line) { out.rows.push_back({Datum::Text(line)}); };
-  say(fmt::format("Rows: {}", rows));
-  say(fmt::format("Rounds: {}", work->rounds() - rounds));
-  for (std::size_t i = 1; waits != nullptr && i < runtime::Waits::kKinds; ++i) {
-    const auto what = static_cast<runtime::Waits::For>(i);
-    const Duration spent = waits->SpentOn(what) - before.SpentOn(what);
-    if (spent > Duration())
-      say(fmt::format("Waited for {}: {:.3f} ms", runtime::NameOf(what), in_ms(spent)));
-  }
-  say(fmt::format("Execution Time: {:.3f} ms", in_ms(world.Now() - begin)));
-  co_return out;
-}
-
 Answer RunPrepare(SqlSession* session, StatementPtr statement) {
   const PgQuery__PrepareStmt& s = *statement->node()->prepare_stmt;
   if (session->prepared.contains(std::string_view(s.name))) {
@@ -215,34 +153,11 @@ Answer RunPrepare(SqlSession* session, StatementPtr statement) {
   co_return CommandAnswer{.tag = "PREPARE"};
 }
 
-SqlResult<StatementPtr> FindPrepared(const SqlSession& session, std::string_view name) {
-  const auto found = session.prepared.find(name);
-  if (found != session.prepared.end()) return found->second;
-  return Refuse("26000", fmt::format("prepared statement \"{}\" does not exist", name));
-}
-
 Answer RunExecute(SqlSession* session, StatementPtr statement) {
   const PgQuery__ExecuteStmt& s = *statement->node()->execute_stmt;
   COT_CO_ASSIGN(const StatementPtr inner, FindPrepared(*session, s.name));
   COT_CO_TRY(CheckResultTypes(*statement, inner->columns));
-  if (s.n_params != inner->parameters.size()) {
-    co_return Refuse(
-        "42601", fmt::format("wrong number of parameters for prepared statement \"{}\"", s.name));
-  }
-  COT_CO_ASSIGN(Work* const work, co_await session->Enter());
-  SessionState& state = session->state();
-  const Row none;
-  Execution x({.world = state.database.world(), .work = *work, .session = state}, none,
-              state.MakeContext());
-  Binder binder(state, statement->text, {});
-  std::vector<ExprPtr> values;
-  for (std::size_t i = 0; i < s.n_params; ++i) {
-    COT_CO_ASSIGN(ExprPtr value, binder.BindAlone(s.params[i], inner->parameters[i]));
-    values.push_back(std::move(value));
-  }
-  COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));
-  Row parameters;
-  COT_CO_TRY(co_await x.Compute(&values, Frame{.row = &none}, &parameters));
+  COT_CO_ASSIGN(Row parameters, co_await ArgumentsOfExecute(session, statement, &s, inner));
   StatementPortal portal(*session, inner, std::move(parameters));
   co_return co_await RunWhole(&portal, ~std::size_t{0});
 }
@@ -447,6 +362,36 @@ Answer RunClusterCommand(SqlSession* session, StatementPtr statement) {
 
 }  // namespace
 
+SqlResult<StatementPtr> FindPrepared(const SqlSession& session, std::string_view name) {
+  const auto found = session.prepared.find(name);
+  if (found != session.prepared.end()) return found->second;
+  return Refuse("26000", fmt::format("prepared statement \"{}\" does not exist", name));
+}
+
+Task<SqlResult<Row>> ArgumentsOfExecute(SqlSession* session, StatementPtr statement,
+                                        const PgQuery__ExecuteStmt* execute, StatementPtr inner) {
+  const PgQuery__ExecuteStmt& s = *execute;
+  if (s.n_params != inner->parameters.size()) {
+    co_return Refuse(
+        "42601", fmt::format("wrong number of parameters for prepared statement \"{}\"", s.name));
+  }
+  COT_CO_ASSIGN(Work* const work, co_await session->Enter());
+  SessionState& state = session->state();
+  const Row none;
+  Execution x({.world = state.database.world(), .work = *work, .session = state}, none,
+              state.MakeContext());
+  Binder binder(state, statement->text, {});
+  std::vector<ExprPtr> values;
+  for (std::size_t i = 0; i < s.n_params; ++i) {
+    COT_CO_ASSIGN(ExprPtr value, binder.BindAlone(s.params[i], inner->parameters[i]));
+    values.push_back(std::move(value));
+  }
+  COT_CO_TRY(CheckRights(state, binder.uses(), binder.locks()));
+  Row parameters;
+  COT_CO_TRY(co_await x.Compute(&values, Frame{.row = &none}, &parameters));
+  co_return parameters;
+}
+
 bool EndsTransaction(const Node* statement) {
   if (statement->node_case != COT_NODE(TRANSACTION_STMT)) return false;
   const PgQuery__TransactionStmtKind kind = statement->transaction_stmt->kind;
@@ -468,15 +413,11 @@ SqlStatus PrepareCommand(SqlSession& session, Statement* statement) {
     COT_ASSIGN(const StatementPtr inner, FindPrepared(session, node->execute_stmt->name));
     statement->selects = inner->selects;
   }
-  const bool explains = kind == COT_NODE(EXPLAIN_STMT);
-  if (!explains && kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
+  if (kind == COT_NODE(EXPLAIN_STMT)) return PrepareExplain(session, statement);
+  if (kind != COT_NODE(DECLARE_CURSOR_STMT)) return {};
   Binder binder(session.state(), statement->text, statement->parameters);
-  COT_TRY(binder.BindStatement(explains ? node->explain_stmt->query
-                                        : node->declare_cursor_stmt->query));
+  COT_TRY(binder.BindStatement(node->declare_cursor_stmt->query));
   COT_ASSIGN(statement->parameters, binder.Parameters());
-  if (!explains) return {};
-  COT_ASSIGN(const bool analyze, ReadExplainOptions(COT_NODES(node->explain_stmt, options)));
-  statement->writes = analyze && (binder.writes() || binder.calls_redis());
   return {};
 }
 
@@ -495,7 +436,7 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
       return Refuse("42704", fmt::format("unrecognized configuration parameter \"{}\"", name));
     }
     case COT_NODE(EXPLAIN_STMT):
-      return std::vector<Column>{TextColumn("QUERY PLAN")};
+      return ColumnsOfExplain(*statement->explain_stmt);
     case COT_NODE(EXECUTE_STMT): {
       COT_ASSIGN(const StatementPtr inner, FindPrepared(session, statement->execute_stmt->name));
       return inner->columns;

@@ -20,6 +20,13 @@ SqlResult<std::vector<Column>> ColumnsOfCommand(SqlSession& session, const Node*
 /// not.
 runtime::Task<SqlResult<CommandAnswer>> RunCommand(SqlSession* session, StatementPtr statement,
                                                    Row parameters);
+/// What PREPARE has given that name. Error: 26000.
+SqlResult<StatementPtr> FindPrepared(const SqlSession& session, std::string_view name);
+/// Enters the transaction, and computes the parameters that `execute`, a part of `statement`, gives
+/// to the prepared statement `inner`. Errors: 42601, and those of the expressions.
+runtime::Task<SqlResult<Row>> ArgumentsOfExecute(SqlSession* session, StatementPtr statement,
+                                                 const PgQuery__ExecuteStmt* execute,
+                                                 StatementPtr inner);
 /// Whether it needs no transaction, and runs in a failed one, too.
 bool EndsTransaction(const Node* statement);
 

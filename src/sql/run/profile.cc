@@ -1,0 +1,78 @@
+#include "sql/run/profile.h"
+
+#include <memory>
+#include <utility>
+
+#include "sql/state/work.h"
+
+namespace coterie::sql {
+namespace {
+
+class MeteredCursor final : public Cursor {
+ public:
+  MeteredCursor(const Plan& plan, Execution& x, const Frame& frame)
+      : plan_(plan), x_(x), inner_(plan.OpenCursor(x, frame)) {}
+
+  runtime::Task<SqlResult<Batch>> Next(std::size_t want) override {
+    const StepMeter meter(x_, plan_);
+    COT_CO_ASSIGN(Batch rows, co_await inner_->Next(want));
+    meter.AddRows(rows.size());
+    if (!std::exchange(begun_, true)) {
+      meter.AddLoops(1);
+      meter.NoteStartup();
+    }
+    co_return rows;
+  }
+
+ private:
+  const Plan& plan_;
+  Execution& x_;
+  const std::unique_ptr<Cursor> inner_;
+  bool begun_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Cursor> Plan::Open(Execution& execution, const Frame& frame) const {
+  if (execution.profile == nullptr) return OpenCursor(execution, frame);
+  return std::make_unique<MeteredCursor>(*this, execution, frame);
+}
+
+StepCounts Profile::CountsOf(const Plan& step) const {
+  const auto found = steps_.find(&step);
+  return found == steps_.end() ? StepCounts() : found->second;
+}
+
+void Profile::Settle(const Work& work) {
+  if (current_ != nullptr) {
+    current_->rows_read += work.rows_read() - rows_read_;
+    current_->requests += work.rounds() - requests_;
+  }
+  rows_read_ = work.rows_read();
+  requests_ = work.rounds();
+}
+
+// World::Now stands still within one iteration of the event loop.
+Instant StepMeter::Now() const { return x_.profile->timing_ ? x_.world.BootNow() : Instant(); }
+
+void StepMeter::Begin(const Plan& step) {
+  Profile& profile = *x_.profile;
+  profile.Settle(x_.work);
+  counts_ = &profile.steps_[&step];
+  outer_ = std::exchange(profile.current_, counts_);
+  begin_ = Now();
+}
+
+void StepMeter::NoteStartup() const {
+  if (counts_ != nullptr)
+    counts_->startup = counts_->startup.value_or(Duration()) + (Now() - begin_);
+}
+
+void StepMeter::End() {
+  // A step may be metered again by the code that runs within its cursor.
+  if (outer_ != counts_) counts_->time += Now() - begin_;
+  x_.profile->Settle(x_.work);
+  x_.profile->current_ = outer_;
+}
+
+}  // namespace coterie::sql
