@@ -6,6 +6,7 @@
 #include "sql/bind/binder.h"
 #include "sql/bind/index_entry.h"
 #include "sql/catalog/building.h"
+#include "sql/catalog/view_options.h"
 #include "sql/guard.h"
 #include "sql/parse/parser.h"
 #include "sql/plan/planner.h"
@@ -217,7 +218,8 @@ SqlResult<Query> Binder::BindView(const Table& view) {
   inner.depth_ = depth_ + 1;
   inner.call_depth_ = call_depth_;
   // Any user can create a temporary view, so it gives no rights to the tables that it reads.
-  inner.view_schema_ = view.is_temporary() ? 0 : view.stored.schema();
+  const bool invoker = view.is_temporary() || IsViewOptionOn(view.stored, kSecurityInvoker);
+  inner.view_schema_ = invoker ? 0 : view.stored.schema();
   if (view.is_temporary()) COT_TRY(CheckUsedColumns(view, *session_.catalog));
   // A view means what it meant when it was made, whatever stands around it.
   COT_ASSIGN(Query query, inner.BindStatement(parsed.statement));
