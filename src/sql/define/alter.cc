@@ -9,6 +9,7 @@
 #include "sql/catalog/shown_text.h"
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
+#include "sql/define/view_options.h"
 #include "sql/define/violations.h"
 #include "sql/parse/columns.h"
 #include "sql/parse/fields.h"
@@ -217,10 +218,15 @@ SqlStatus Definer::Alter(const PgQuery__AlterTableCmd& c, const TablePtr& old, R
       return Refuse("42703", fmt::format("column \"{}\" of relation \"{}\" does not exist", c.name,
                                          old->name()));
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ChangeOwner:
+      return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ResetRelOptions:
+      if (old->kind() == 'v')
+        ResetViewOptions(COT_NODES(c.def->list, items), session_.database, table);
       return {};
     case PG_QUERY__ALTER_TABLE_TYPE__AT_SetRelOptions:
-      return CheckStorageOptions(COT_NODES(c.def->list, items), old->kind());
+      COT_TRY(CheckStorageOptions(COT_NODES(c.def->list, items), old->kind()));
+      if (old->kind() != 'v') return {};
+      return SetViewOptions(COT_NODES(c.def->list, items), session_.database, table);
     case PG_QUERY__ALTER_TABLE_TYPE__AT_ValidateConstraint:
       return Validate(c.name, table, todo);
     default:

@@ -50,17 +50,13 @@ SqlStatus CheckStorageOption(const PgQuery__DefElem& option, char kind) {
   }
   if (kind == 'r' && name == "oids")
     return SaysFalse(value) ? SqlStatus() : Refuse("0A000", "tables WITH OIDS are not supported");
-  if (kind == 'v' && (name == "check_option" || (name == "security_invoker" && !SaysFalse(value))))
+  if (kind == 'v' && name == "check_option")
     return Refuse("0A000", fmt::format("the view option {} is not supported", name));
   const std::string_view space = option.defnamespace;
   if (!space.empty() && (space != "toast" || kind != 'r'))
     return Refuse("22023", fmt::format("unrecognized parameter namespace \"{}\"", space));
   if (!IsTuning(name, kind))
     return Refuse("22023", fmt::format("unrecognized parameter \"{}\"", name));
-  if (kind == 'v' && value != nullptr && value->node_case == COT_NODE(INTEGER) &&
-      value->integer->ival != 0 && value->integer->ival != 1) {
-    return Refuse("22023", fmt::format("invalid value for boolean option \"{}\"", name));
-  }
   if (name == "fillfactor" && value != nullptr && value->node_case == COT_NODE(INTEGER) &&
       (value->integer->ival < 10 || value->integer->ival > 100)) {
     return Refuse("22023", fmt::format("value {} out of bounds for option \"fillfactor\"",

@@ -8,6 +8,7 @@
 #include "sql/define/clauses.h"
 #include "sql/define/definer.h"
 #include "sql/define/materialized_views.h"
+#include "sql/define/view_options.h"
 #include "sql/parse/fields.h"
 #include "sql/parse/parser.h"
 #include "sql/run/inserter.h"
@@ -250,6 +251,7 @@ Task<SqlStatus> Definer::CreateView(const PgQuery__ViewStmt* s) {
   } else {
     COT_CO_ASSIGN(view, NewRelation(*s->view, "v"));
   }
+  COT_CO_TRY(ReplaceViewOptions(COT_NODES(s, options), session_.database, &view));
   COT_CO_TRY(SetQuery(s->query, &view));
   COT_CO_TRY(AddColumns(query.columns, COT_NODES(s, aliases), &view));
   if (old != nullptr) {

@@ -56,9 +56,11 @@ std::vector<TablePtr> AllTables(const Catalog& catalog) {
 }
 
 Datum OptionsOf(const Table& table) {
-  if (!table.is_inline_view()) return {};
-  Array options{.element = type_oid::kText, .elements = {Text("inline=true")}};
-  options.dimensions.push_back({.length = 1});
+  Array options{.element = type_oid::kText};
+  if (table.is_inline_view()) options.elements.push_back(Text("inline=true"));
+  for (const std::string& option : table.stored.options()) options.elements.push_back(Text(option));
+  if (options.elements.empty()) return {};
+  options.dimensions.push_back({.length = static_cast<std::int32_t>(options.elements.size())});
   return Datum(std::move(options));
 }
 

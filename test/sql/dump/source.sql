@@ -82,7 +82,7 @@ CREATE VIEW totals (who, total) AS
     SELECT c.name, sum(o.amount) FROM customer c LEFT JOIN sales.orders o ON o.customer = c.id
     WHERE c.feels <> 'sad'::mood GROUP BY c.name;
 CREATE VIEW big_totals AS SELECT *, twice(total::integer) AS more FROM totals WHERE total > 5;
-CREATE VIEW a_grouped AS SELECT id, name, count(*) AS n FROM customer GROUP BY id;
+CREATE VIEW a_grouped WITH (security_barrier) AS SELECT id, name, count(*) AS n FROM customer GROUP BY id;
 CREATE VIEW a_union (k) AS SELECT id FROM customer UNION SELECT 99 ORDER BY 1;
 COMMENT ON VIEW totals IS 'per customer';
 CREATE FUNCTION halves(n integer, OUT low integer, OUT high integer)

@@ -1,0 +1,76 @@
+#include "sql/define/view_options.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+
+#include "sql/catalog/view_options.h"
+#include "sql/types/type.h"
+
+namespace coterie::sql {
+namespace {
+
+/// Format version 11 is active, or no other node sees the view.
+bool HonorsViewOptions(const Database& database, const catalog::Relation& view) {
+  return view.schema() == kTemporary || database.host.knows_common_types();
+}
+
+void NoteWhetherBarrier(const Database& database, catalog::Relation* view) {
+  view->set_mergeable(HonorsViewOptions(database, *view) &&
+                      !IsViewOptionOn(*view, kSecurityBarrier));
+}
+
+std::string ViewOptionValue(const Node* value) {
+  if (value == nullptr) return "true";
+  if (value->node_case == COT_NODE(INTEGER)) return std::to_string(value->integer->ival);
+  if (value->node_case == COT_NODE(TYPE_NAME))
+    return std::string(LastWord(COT_NODES(value->type_name, names)));
+  return std::string(WordOf(value));
+}
+
+void EraseViewOption(std::string_view name, catalog::Relation* view) {
+  auto& all = *view->mutable_options();
+  const std::string prefix = fmt::format("{}=", name);
+  const auto found = std::find_if(all.begin(), all.end(),
+                                  [&](const std::string& one) { return one.starts_with(prefix); });
+  if (found != all.end()) all.erase(found);
+}
+
+}  // namespace
+
+SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+  for (const Node* node : options) {
+    const std::string_view name = node->def_elem->defname;
+    const std::string value = ViewOptionValue(node->def_elem->arg);
+    const SqlResult<Datum> on = FromText(type_oid::kBool, -1, value, {});
+    if (!on) {
+      return Refuse("22023",
+                    fmt::format("invalid value for boolean option \"{}\": {}", name, value));
+    }
+    if (name == kSecurityInvoker && on->boolean() && !HonorsViewOptions(database, *view))
+      return Refuse("0A000", "the view option security_invoker needs format version 11");
+    EraseViewOption(name, view);
+    view->add_options(fmt::format("{}={}", name, value));
+    if (name == kSecurityBarrier) NoteWhetherBarrier(database, view);
+  }
+  return {};
+}
+
+SqlStatus ReplaceViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+  view->clear_options();
+  NoteWhetherBarrier(database, view);
+  return SetViewOptions(options, database, view);
+}
+
+void ResetViewOptions(Nodes options, const Database& database, catalog::Relation* view) {
+  for (const Node* node : options) {
+    const std::string_view name = node->def_elem->defname;
+    if (*node->def_elem->defnamespace != '\0') continue;
+    EraseViewOption(name, view);
+    if (name == kSecurityBarrier) NoteWhetherBarrier(database, view);
+  }
+}
+
+}  // namespace coterie::sql

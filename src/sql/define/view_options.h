@@ -1,0 +1,21 @@
+#pragma once
+
+#include "sql/catalog/catalog.h"
+#include "sql/error.h"
+#include "sql/parse/tree.h"
+#include "sql/state/database.h"
+
+namespace coterie::sql {
+
+// The options of a view, as pg_class.reloptions shows them. Each function also sets
+// Relation.mergeable, if the statement tells whether the view is a security barrier.
+
+/// ALTER VIEW ... SET. Requires: CheckStorageOptions accepts them. Errors: 22023, a value is not
+/// Boolean; 0A000, security_invoker while some node would ignore it.
+SqlStatus SetViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+/// CREATE [OR REPLACE] VIEW: the same, and it has no others.
+SqlStatus ReplaceViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+/// ALTER VIEW ... RESET.
+void ResetViewOptions(Nodes options, const Database& database, catalog::Relation* view);
+
+}  // namespace coterie::sql
