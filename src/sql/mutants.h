@@ -33,6 +33,7 @@ enum class Mutant {
   kOnFiltersPreservedSide,  ///< ON of a left join removes rows of the left side
   kCountOfNoGroupIsNull,    ///< a decorrelated count(*) is NULL instead of 0
   kRemovesAnyLeftJoin,      ///< a left join is dropped although it repeats rows
+  kStaleSubqueries,  ///< a correlated subquery's answers outlast a change of what it reads
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
