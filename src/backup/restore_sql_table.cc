@@ -16,6 +16,7 @@
 #include "sql/catalog/large_row.h"
 #include "sql/catalog/layout.h"
 #include "sql/catalog/names.h"
+#include "sql/stats/record.h"
 
 namespace coterie::cli {
 namespace {
@@ -176,7 +177,7 @@ class SqlTableRestore {
   }
 
   /// Adds the table to the catalog. Returns the notes of the plan.
-  Result<std::string> Publish() {
+  Result<std::string> Publish(std::uint64_t count) {
     std::string notes;
     for (int attempt = 0; attempt < kSchemaChangeAttemptsMax; ++attempt) {
       COT_ASSIGN(const CatalogRows rows, ReadTargetCatalog(target_));
@@ -188,6 +189,9 @@ class SqlTableRestore {
       notes = std::move(plan.notes);
       ConditionalWrite write{.expected = Notes(note_), .writes = Notes(std::nullopt)};
       write.expected.push_back({sql::VersionKey(), rows.version});
+      // The planner knows the table's size at once, and analyzes it when it is first used.
+      const sql::StatisticsRecord size{.revision = 1, .rows = static_cast<std::int64_t>(count)};
+      write.writes.push_back({sql::StatisticsKey(first_), sql::EncodeStatistics(plan.table, size)});
       for (auto& [key, value] : plan.rows)
         write.writes.push_back({std::move(key), std::move(value)});
       COT_ASSIGN(const bool applied, target_.WriteIf(write));
@@ -237,7 +241,7 @@ Result<std::string> RestoreSqlTable(const RestoreSpec& spec, AdminSession& sessi
   COT_TRY(restore.Reserve());
   const auto finish = [&]() -> Result<std::string> {
     COT_ASSIGN(const std::uint64_t rows, restore.Fill(backup, from));
-    COT_ASSIGN(const std::string notes, restore.Publish());
+    COT_ASSIGN(const std::string notes, restore.Publish(rows));
     return fmt::format("Restored table {}.{} in {}: {} rows, equal to the backup.\n{}",
                        sql::Quoted(request.schema), sql::Quoted(request.name), from.name, rows,
                        notes);

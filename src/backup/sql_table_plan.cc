@@ -43,6 +43,7 @@ class SqlTablePlanner {
     names_.insert(request_.name);
     catalog::Relation table = old_.stored;
     Renumber(old_, request_.name, &table);
+    plan_.table = table.oid();
     table.set_row_type(target_.NewOid());
     table.clear_inline_views();
     for (const sql::TablePtr& own : sql::SequencesOf(source_, old_.oid())) {

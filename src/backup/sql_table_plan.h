@@ -24,6 +24,7 @@ struct SqlTablePlan {
   /// The rows of the catalog to write, with its next version.
   std::vector<std::pair<std::string, std::string>> rows;
   std::string notes;  ///< lines for the operator
+  sql::Oid table = 0;
 };
 
 /// The key prefixes of the table's rows, then of its indexes and its own sequences.

@@ -77,6 +77,7 @@ enum class Feature : std::uint8_t {
   kRestoreSteps,           ///< the mark of a keyspace's restore; restores of one table
   kRestoredAccessKeys,     ///< users keep the access keys of a backup
   kSqlCommonTypes,         ///< SQL definitions that resolve mixed types as PostgreSQL does
+  kSqlStatistics,          ///< stored statistics of SQL tables, and the RPC that announces them
   kMeshRules,              ///< known callers, consent to routes, and further fields of the mesh
   kDefaultReplicas,        ///< keyspaces and buckets with default redundancy follow the cluster
   kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
@@ -160,6 +161,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kRestoreSteps, 11},
     {Feature::kRestoredAccessKeys, 11},
     {Feature::kSqlCommonTypes, 11},
+    {Feature::kSqlStatistics, 11},
     {Feature::kMeshRules, 11},
     {Feature::kDefaultReplicas, 11},
     {Feature::kChunkConversions, 11},

@@ -27,7 +27,7 @@ coterie_library(coterie_sql
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
 coterie_library(coterie_sql_testing SOURCES testing/bed.cc testing/memory_ranges.cc DEPS coterie_sql coterie_runtime_sim)
 coterie_test(sql_test
-  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sort_and_join_test.cc sql_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
+  SOURCES definitions_test.cc folding_test.cc large_work_test.cc locking_test.cc mutants_test.cc request_test.cc script_test.cc sharing_test.cc sort_and_join_test.cc sql_test.cc stats/statistics_test.cc views/inline_views_test.cc views/live_test.cc views/views_test.cc
   DEPS coterie_sql coterie_sql_testing)
 add_test(NAME sql_scripts_peer_test COMMAND ${CMAKE_SOURCE_DIR}/test/sql/peer)
 set_tests_properties(sql_scripts_peer_test PROPERTIES TIMEOUT 600)

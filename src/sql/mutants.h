@@ -24,8 +24,11 @@ enum class Mutant {
   kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
   kPositionApart,    ///< how far a view has come is written after its rows, by itself
   kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
-  kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
-  kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
+  kOldGroups,       ///< who has waited for a row of an inline view reads its group as it was before
+  kViewsLast,       ///< what a cascade does to an inline view comes before what has caused it
+  kDecidedForEver,  ///< a plan is used with parameters that decide a condition otherwise
+  kIgnoresClaim,    ///< a node analyzes a table that another one is analyzing
+  kChangesCountTwice,  ///< changes that a sample has seen are added to its row count
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql

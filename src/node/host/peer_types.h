@@ -53,6 +53,7 @@ enum class Method : std::uint32_t {
   kFeedPage = 53,           ///< a feed::Ask, to a node that has a replica of the keyspace
   kCellChanges = 54,        ///< a leaderless::ChangesRequest, to any replica
   kNotify = 56,             ///< SQL's NOTIFY
+  kStatistics = 57,         ///< an SQL table has new statistics; since version 11
   kQuotaUse = 60,           ///< what a node's replicas hold of a keyspace
   kLogEntries = 62,         ///< archived entries for a replica that catches up; since version 10
   kBulkSnapshotChunk = 63,  ///< kSnapshotChunk on a bulk connection; since version 10
@@ -94,6 +95,7 @@ constexpr bool IsShardMethod(Method method) {
     case Method::kFeedPage:
     case Method::kCellChanges:
     case Method::kNotify:
+    case Method::kStatistics:
     case Method::kQuotaUse:
     case Method::kTables:
     case Method::kChunks:

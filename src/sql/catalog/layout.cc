@@ -55,6 +55,12 @@ std::string TenureKey(std::uint64_t tenure) {
 std::string EntryKey(Oid oid) { return Numbered('c', oid); }
 std::string SequenceKey(Oid oid) { return Numbered('s', oid); }
 std::string GarbageKey(std::uint32_t storage) { return Numbered('g', storage); }
+std::string StatisticsKey(std::uint32_t storage) { return Numbered('m', storage); }
+std::uint32_t StorageOfStatistics(std::string_view key) {
+  std::uint32_t storage = 0;
+  for (const char c : key.substr(2, 4)) storage = storage << 8 | static_cast<unsigned char>(c);
+  return storage;
+}
 std::string PreparedKey(std::string_view gid) {
   return std::string{kLayout, 'p'}.append(gid).append(1, '\0');
 }

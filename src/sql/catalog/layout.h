@@ -31,6 +31,10 @@ std::string StoragesKey();
 /// Of a storage that no object of the catalog has any more, or none has yet: what is in it can go,
 /// unless the transaction that began it may still be under way.
 std::string GarbageKey(std::uint32_t storage);
+/// Of the statistics of the table that has a storage: catalog::Statistics. From version 11 on.
+std::string StatisticsKey(std::uint32_t storage);
+/// The inverse.
+std::uint32_t StorageOfStatistics(std::string_view key);
 struct Garbage {
   bool ended = false;       ///< it was an object's
   std::int64_t noted_ns{};  ///< since 1970

@@ -187,7 +187,6 @@ COT_SYSTEM_TABLE(pg_stat_activity, 12222,
 COT_SYSTEM_TABLE(pg_statistic_ext, 3381,
   "oid:26! stxrelid:26! stxname:19! stxnamespace:26! stxowner:26! stxstattarget:23! "
   "stxkeys:22! stxkind:1002! stxexprs:194")
-// Empty, as in PostgreSQL before ANALYZE. ADBC reads it.
 COT_SYSTEM_TABLE(pg_stats, 12053,
   "schemaname:19 tablename:19 attname:19 inherited:16 null_frac:700 avg_width:23 n_distinct:700 "
   "most_common_vals:2277 most_common_freqs:1021 histogram_bounds:2277 correlation:700 "

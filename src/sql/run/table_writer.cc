@@ -173,6 +173,8 @@ Task<SqlStatus> TableWriter::Insert(Batch* rows, std::string key) {
       COT_CO_TRY(Put((*rows)[i], records[i]));
     }
   }
+  const auto inserted = static_cast<std::int64_t>(rows->size());
+  x_.session.statistics.NoteWrite(rules_.table, inserted, inserted);
   for (const Row& row : *rows) NeedParents(row, nullptr);
   for (std::size_t i = 0; views_ != nullptr && i < records.size(); ++i) {
     RowChange came{.key = records[i].key.substr(table_.prefix.size()), .after = (*rows)[i]};
@@ -294,6 +296,7 @@ Task<SqlStatus> TableWriter::Update(std::string key, Row before, Row* after) {
   } else {
     COT_CO_TRY(Put(*after, now));
   }
+  x_.session.statistics.NoteWrite(rules_.table, 1, 0);
   NeedParents(*after, &before);
   if (views_ != nullptr) {
     RowChange went{.key = std::move(key), .before = before};
@@ -328,6 +331,7 @@ Task<SqlStatus> TableWriter::Remove(std::string key, Row row, Sorter* later) {
     RowChange went{.key = std::move(key), .before = row};
     COT_CO_TRY(co_await views_->Take(std::move(went)));
   }
+  x_.session.statistics.NoteWrite(rules_.table, 1, -1);
   NoteLostKeys(row, nullptr);
   COT_CO_TRY(CheckPendingKeys(lost_keys_.size()));
   if (x_.work.IsFull()) COT_CO_TRY(co_await x_.work.Flush());

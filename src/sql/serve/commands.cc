@@ -11,7 +11,7 @@
 #include "sql/define/materialized_views.h"
 #include "sql/plan/explain.h"
 #include "sql/run/deferred_keys.h"
-#include "sql/run/inner.h"
+#include "sql/serve/analyze.h"
 #include "sql/serve/cursors.h"
 #include "sql/serve/databases.h"
 #include "sql/serve/do_block.h"
@@ -287,71 +287,6 @@ Answer RunDiscard(SqlSession* session, PgQuery__DiscardMode what) {
                                      : "DISCARD SEQUENCES"};
 }
 
-/// Whether it is to analyze. The other options tune work that is not done here.
-SqlResult<bool> ReadVacuumOptions(const PgQuery__VacuumStmt& s) {
-  constexpr std::string_view kOfVacuum[] = {
-      "analyze",  "freeze",        "full",          "disable_page_skipping",
-      "truncate", "index_cleanup", "process_toast", "parallel"};
-  bool analyze = !s.is_vacuumcmd;
-  for (const Node* node : COT_NODES(&s, options)) {
-    const std::string_view name = node->def_elem->defname;
-    if (name != "verbose" && name != "skip_locked" &&
-        (!s.is_vacuumcmd || std::ranges::count(kOfVacuum, name) == 0)) {
-      return Refuse("42601", fmt::format("unrecognized {} option \"{}\"",
-                                         s.is_vacuumcmd ? "VACUUM" : "ANALYZE", name));
-    }
-    if (name == "parallel" || name == "index_cleanup") continue;
-    COT_ASSIGN(const bool on, IsOptionOn(*node->def_elem));
-    if (name == "analyze") analyze = on;
-  }
-  return analyze;
-}
-
-SqlStatus CheckAnalyzedColumns(Nodes columns, const Table& table, bool analyze) {
-  if (!columns.empty() && !analyze)
-    return Refuse("0A000", "ANALYZE option must be specified when a column list is provided");
-  std::set<int> seen;
-  for (const Node* node : columns) {
-    const int column = table.ColumnOf(WordOf(node));
-    if (column >= 0 && seen.insert(column).second) continue;
-    return Refuse(column < 0 ? "42703" : "42701",
-                  fmt::format("column \"{}\" of relation \"{}\" {}", WordOf(node), table.name(),
-                              column < 0 ? "does not exist" : "appears more than once"));
-  }
-  return {};
-}
-
-/// Old versions go by themselves. What ANALYZE wants to know is how many rows there are.
-Answer RunVacuum(SqlSession* session, StatementPtr statement) {
-  const PgQuery__VacuumStmt& s = *statement->node()->vacuum_stmt;
-  COT_CO_ASSIGN(const bool analyze, ReadVacuumOptions(s));
-  if (s.is_vacuumcmd && session->transaction() != Session::Transaction::kIdle) {
-    co_return Refuse("25001", "VACUUM cannot run inside a transaction block");
-  }
-  COT_CO_ASSIGN(Work* const work, co_await session->Enter());
-  SessionState& state = session->state();
-  const Row none;
-  Execution x({.world = state.database.world(), .work = *work, .session = state}, none,
-              state.MakeContext());
-  for (const Node* node : COT_NODES(&s, rels)) {
-    COT_CO_ASSIGN(const TablePtr table,
-                  Binder(state, statement->text, {}).FindTable(*node->vacuum_relation->relation));
-    COT_CO_TRY(CheckAnalyzedColumns(COT_NODES(node->vacuum_relation, va_cols), *table, analyze));
-    if (!table->is_temporary() && !CheckMayDefine(state)) {
-      state.Notice(
-          "WARNING",
-          {.state = "01000",
-           .message = fmt::format("skipping \"{}\": it needs ALL on the database", table->name())});
-      continue;
-    }
-    if (!analyze || !table->is_table()) continue;
-    const std::string name =
-        Quoted(state.catalog->SchemaName(table->stored.schema())) + "." + Quoted(table->name());
-    COT_CO_TRY(co_await RunInner(&x, fmt::format("SELECT count(*) FROM {}", name), {}, {}));
-  }
-  co_return CommandAnswer{.tag = s.is_vacuumcmd ? "VACUUM" : "ANALYZE"};
-}
-
 std::unexpected<SqlError> NotThere(PgQuery__Node__NodeCase kind) {
   switch (kind) {
     case COT_NODE(ALTER_ROLE_SET_STMT):
@@ -417,8 +352,10 @@ Answer RunDefinition(SqlSession* session, StatementPtr statement) {
   COT_CO_ASSIGN(std::string tag, co_await definer.Run(node));
   COT_CO_TRY(ApplyOwners(session, node));
   COT_CO_TRY(CheckCursorTables(session->state(), *before));
-  if (node->node_case == COT_NODE(ALTER_TABLE_STMT))
+  if (node->node_case == COT_NODE(ALTER_TABLE_STMT)) {
     COT_CO_TRY(CheckPendingKeys(session->state(), *before));
+    session->state().statistics.InheritAcrossRewrite(*before, *session->state().catalog);
+  }
   co_return CommandAnswer{.tag = std::move(tag)};
 }
 

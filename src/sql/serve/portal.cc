@@ -103,12 +103,26 @@ Task<SqlStatus> StatementPortal::Start() {
   const bool waits = statement_->locks || table_locks || (contended_ && statement_->writes);
   const bool at_once = session_.is_alone() && statement_->copy_plan == nullptr &&
                        (!waits || statement_->calls_redis);  // which needs it to be serializable
+  // The plan decides how the catalog's version is checked, so it is chosen first if it can be.
+  variant_ = nullptr;
+  if (statement_->plans != nullptr && session_.IsCurrent(*statement_)) {
+    variant_ = statement_->plans->Find(state, values_);
+    if (variant_ == nullptr) {
+      COT_CO_ASSIGN(variant_, co_await statement_->plans->Make(&state, &values_));
+    }
+  }
   COT_CO_ASSIGN(Work* const work, co_await session_.Enter(at_once ? SqlSession::Manner::kAtOnce
                                                                   : SqlSession::Manner::kAsTold,
-                                                          statement_.get()));
+                                                          variant_.get()));
   generation_ = session_.generation();
-  COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
+  if (!session_.IsCurrent(*statement_)) {
+    variant_ = nullptr;
+    COT_CO_ASSIGN(statement_, co_await session_.Renew(statement_));
+  }
   COT_CO_TRY(CheckAllowed());
+  if (statement_->plans != nullptr && variant_ == nullptr) {
+    COT_CO_ASSIGN(variant_, co_await statement_->plans->Choose(&state, &values_));
+  }
   rights_revision_ = RightsRevision(state);
   COT_CO_TRY(CheckPopulated(*state.catalog, statement_->uses));
   // Enter may have found a newer catalog.
@@ -120,8 +134,8 @@ Task<SqlStatus> StatementPortal::Start() {
   const Frame frame{.row = &nothing_};
   if (statement_->copy_plan != nullptr) {
     inserter_ = std::make_unique<Inserter>(*statement_->copy_plan, *execution_, frame);
-  } else if (statement_->plan != nullptr) {
-    cursor_ = statement_->plan->Open(*execution_, frame);
+  } else if (statement_->has_plan()) {
+    cursor_ = (variant_ != nullptr ? variant_->plan : statement_->plan)->Open(*execution_, frame);
   }
   co_return SqlStatus();
 }
@@ -163,7 +177,7 @@ Task<SqlStatus> StatementPortal::Gather(std::size_t count) {
 }
 
 Task<SqlStatus> StatementPortal::RunOnce() {
-  if (statement_->plan == nullptr) co_return co_await RunCommandOnce();
+  if (!statement_->has_plan()) co_return co_await RunCommandOnce();
   for (;;) {
     COT_CO_TRY(co_await Start());
     // What writes has done so when its first row comes; what only reads sees one moment.
@@ -181,7 +195,7 @@ Task<SqlStatus> StatementPortal::RunAlone() {
   for (Duration pause = kFirstPause;; pause = std::min(pause * 2, kLongestPause)) {
     SqlStatus done = co_await RunOnce();
     if (done && statement_->writes) {
-      if (statement_->plan != nullptr) done = co_await Gather(kAllRows);
+      if (statement_->has_plan()) done = co_await Gather(kAllRows);
       if (done) done = co_await session_.Commit();
     }
     if (done || done.error().state != "40001" || world.Now() > until) co_return done;
@@ -252,7 +266,7 @@ Task<SqlResult<Portal::Rows>> StatementPortal::Fetch(std::size_t limit) {
 }
 
 std::string StatementPortal::Tag() const {
-  if (statement_->plan == nullptr && statement_->copy_plan == nullptr) return command_tag_;
+  if (!statement_->has_plan() && statement_->copy_plan == nullptr) return command_tag_;
   if (inserter_ != nullptr) return fmt::format("COPY {}", inserter_->count());
   const bool counted = statement_->tag == "SELECT" || statement_->tag == "COPY";
   return fmt::format("{} {}", statement_->tag, counted ? given_ : execution_->changed);

@@ -51,6 +51,7 @@ class StatementPortal final : public Portal {
   SqlSession& session_;
   const StatementPtr bound_;  // whoever asked keeps looking at its columns
   StatementPtr statement_;    // the same as it is planned now
+  PlanVariantPtr variant_;    // of statement_, for values_
   Row values_;
   const std::uint64_t number_;
   std::uint64_t rights_revision_ = 0;  // of the users, when its rights were last checked

@@ -6,9 +6,11 @@
 #include <tuple>
 #include <utility>
 
+#include "base/coding.h"
 #include "base/feature.h"
 #include "node/control/needed_keyspace.h"
 #include "sql/serve/sql_session.h"
+#include "sql/stats/statistics_cache.h"
 
 namespace coterie::sql {
 
@@ -52,8 +54,13 @@ Task<void> AwaitPosted(runtime::Lane* lane) {
 
 Server::Server(runtime::World& world, const node::Directory& directory, node::Control& control,
                node::Peers* peers, node::AccessControl* access)
-    : world_(world), directory_(directory), control_(control), access_(access) {
+    : world_(world), directory_(directory), control_(control), peers_(peers), access_(access) {
   if (peers == nullptr) return;
+  peers->OnCall(node::Method::kStatistics, [this](NodeId, std::string message, Instant) {
+    ReloadStatistics(message);
+    TellSiblings([message](Server& other) { other.ReloadStatistics(message); });
+    return runtime::Ready<std::string>(std::string());
+  });
   const auto others = [this] {
     std::vector<NodeId> out;
     const placement::ClusterMapPtr map = directory_.map();
@@ -136,6 +143,57 @@ void Server::Notify(const std::string& database, std::span<const Notifier::Notif
   });
 }
 
+void Server::ShareStatistics(Database* database, const std::string& name) {
+  database->host.knows_statistics = [this] {
+    return HasFeature(directory_.map()->active_version, Feature::kSqlStatistics);
+  };
+  database->host.refreshes_statistics = true;
+  if (siblings_ != nullptr) database->host.flush_siblings = [this] { return FlushSiblings(); };
+  database->host.announce_statistics = [this, name](Oid table, std::uint32_t storage) {
+    std::string message;
+    PutLengthPrefixed(message, name);
+    PutVarint(message, table);
+    PutVarint(message, storage);
+    AnnounceStatistics(message);
+    TellSiblings([message](Server& other) { other.AnnounceStatistics(message); });
+  };
+}
+
+Task<void> Server::FlushSiblings() {
+  for (std::size_t i = 0; i < siblings_->servers.size(); ++i) {
+    if (i == index_) continue;
+    std::ignore =
+        co_await runtime::Ask<void>(siblings_->reactors[index_].lane, siblings_->reactors[i].lane,
+                                    world_.Now() + kPatience, [] { return runtime::Ready(Ok()); });
+  }
+}
+
+void Server::AnnounceStatistics(const std::string& message) {
+  constexpr std::size_t kCallsMax = 4096;
+  if (peers_ == nullptr) return;
+  const placement::ClusterMapPtr map = directory_.map();
+  for (const auto& [id, node] : map->nodes) {
+    if (id != directory_.self() && announcing_.size() < kCallsMax)
+      announcing_.Spawn(SendStatisticsNews(id, message));
+  }
+}
+
+Task<void> Server::SendStatisticsNews(NodeId to, std::string message) {
+  std::ignore = co_await peers_->Call(to, node::Method::kStatistics, std::move(message),
+                                      world_.Now() + kPatience);
+}
+
+void Server::ReloadStatistics(std::string_view message) {
+  const auto name = GetLengthPrefixed(message);
+  const auto table = GetVarint(message);
+  const auto storage = GetVarint(message);
+  if (!name || !table || !storage) return;
+  const auto found = databases_.find(*name);
+  if (found == databases_.end()) return;
+  found->second->statistics().Reload(static_cast<Oid>(*table),
+                                     static_cast<std::uint32_t>(*storage));
+}
+
 bool Server::HasSessions(const std::string& name) {
   ForgetDropped();
   const auto found = databases_.find(name);
@@ -196,6 +254,7 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
     return Drop(std::move(other), force);
   };
   database->host.temp_dir = temp_dir_;
+  ShareStatistics(database.get(), name);
   database->channels().OnNotify(
       [this, name](std::span<const Notifier::Notification> all) { Notify(name, all); });
   database->channels().OnListen([this] {
@@ -277,6 +336,7 @@ Task<SqlResult<std::unique_ptr<Session>>> Server::Connect(SessionStart start) {
   }
   std::shared_ptr<Database> database = DatabaseOf(name, keyspace->shards.front().id, *ranges);
   database->host.key_commands = key_commands_;
+  co_await database->statistics().Preload();
   auto session = std::make_unique<SqlSession>(std::move(database), std::move(start));
   SessionState& state = session->state();
   for (const auto& [setting, value] : state.start.settings)

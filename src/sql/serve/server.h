@@ -32,7 +32,7 @@ class Server {
     std::vector<Server*> servers;
   };
   /// Makes this the server of one of several reactors, before its first session. They share
-  /// notifications, catalogs and row counts. Only the first has `peers`.
+  /// notifications, catalogs and statistics. Only the first has `peers`.
   void Join(std::shared_ptr<Siblings> siblings, std::size_t index);
 
   /// What redis() does in databases that are connected to from now on; it outlives all statements.
@@ -65,6 +65,14 @@ class Server {
   runtime::Task<void> WatchListeners();
   /// Passes on what a transaction of this reactor has notified.
   void Notify(const std::string& database, std::span<const Notifier::Notification> all);
+  /// Connects a new database to the other reactors and nodes, and has it refresh its statistics.
+  void ShareStatistics(Database* database, const std::string& name);
+  /// Returns once the other reactors have run what this one has told them.
+  runtime::Task<void> FlushSiblings();
+  /// Tells the other nodes, once: one that misses it reads the record again within a minute of use.
+  void AnnounceStatistics(const std::string& message);
+  runtime::Task<void> SendStatisticsNews(NodeId to, std::string message);
+  void ReloadStatistics(std::string_view message);
   bool HasSessions(const std::string& name);
   /// On any reactor.
   runtime::Task<bool> IsInUse(std::string name);
@@ -72,6 +80,7 @@ class Server {
   runtime::World& world_;
   const node::Directory& directory_;
   node::Control& control_;
+  node::Peers* const peers_;
   node::AccessControl* const access_;
   node::KeyCommands* key_commands_ = nullptr;
   std::string temp_dir_;
@@ -82,6 +91,7 @@ class Server {
   // Last: they use the databases.
   std::optional<Notifier> notifier_;
   runtime::Scope watching_;
+  runtime::Scope announcing_;
 };
 
 }  // namespace coterie::sql

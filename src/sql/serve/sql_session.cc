@@ -11,7 +11,6 @@
 #include "sql/catalog/building.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
-#include "sql/plan/by_key.h"
 #include "sql/run/deferred_keys.h"
 #include "sql/serve/commands.h"
 #include "sql/serve/portal.h"
@@ -19,6 +18,7 @@
 #include "sql/state/advisory_locks.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
+#include "sql/stats/statistics_cache.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -164,15 +164,14 @@ SqlStatus SqlSession::Plan(Statement* statement, std::vector<Oid> parameters) {
   Binder binder(state_, statement->text, std::move(parameters));
   COT_ASSIGN(Query query, binder.BindStatement(node));
   COT_ASSIGN(statement->parameters, binder.Parameters());
-  statement->plan = std::move(query.plan);
   statement->columns = std::move(query.columns);
+  statement->plans = std::make_shared<PlanVariants>(std::move(static_cast<logical::Query&>(query)),
+                                                    binder.column_ids(), statement->text.size());
   statement->locks = binder.locks();
   statement->uses = binder.uses();
   statement->calls_redis = binder.calls_redis();
   statement->writes =
       node->node_case != COT_NODE(SELECT_STMT) || binder.writes() || binder.calls_redis();
-  statement->begins_by_key = BeginsByKey(*statement->plan);
-  statement->changes_one_table = ChangesOneTable(*statement->plan);
   return {};
 }
 
@@ -221,7 +220,7 @@ Task<SqlResult<StatementPtr>> SqlSession::PlanOrFind(std::string text,
 void SqlSession::KeepPlan(std::string key, const StatementPtr& statement) {
   const Node* const node = statement->node();
   const bool timeless = !HasQuotes(statement->text) || COT_SQL_MUTANT(kNowForEver);
-  const bool lasts = statement->plan != nullptr
+  const bool lasts = statement->plans != nullptr
                          ? timeless && !state_.catalog_changed
                          : node != nullptr && node->node_case == COT_NODE(TRANSACTION_STMT);
   if (lasts && !key.empty()) plans_.Keep(std::move(key), statement);
@@ -229,7 +228,7 @@ void SqlSession::KeepPlan(std::string key, const StatementPtr& statement) {
 
 /// Whether it would be planned so now. What has no plan means the same always.
 bool SqlSession::IsCurrent(const Statement& statement) const {
-  if (statement.plan == nullptr && statement.copy == nullptr) return true;
+  if (!statement.has_plan() && statement.copy == nullptr) return true;
   return statement.catalog == state_.catalog && statement.user == state_.CurrentUser() &&
          (statement.search_path == state_.settings.Get("search_path") ||
           COT_SQL_MUTANT(kOneSearchPath));
@@ -315,12 +314,10 @@ SqlResult<clock::HybridTime> SqlSession::AsOf() const {
   return clock::PhysicalMs(least) < now_ms ? least : clock::HybridTime();
 }
 
-Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const Statement* statement) {
+Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const PlanVariant* plan) {
   COT_CO_ASSIGN(const clock::HybridTime as_of, AsOf());
   auto work = std::make_unique<Work>(state_.database, isolation, as_of);
-  if (statement != nullptr && statement->begins_by_key &&
-      statement->catalog == state_.database.catalog()) {
-    state_.catalog = statement->catalog;
+  if (plan != nullptr && plan->begins_by_key && state_.catalog == state_.database.catalog()) {
     work->Assume(state_.catalog);
   } else {
     COT_CO_TRY(co_await SeeCatalog(work.get()));
@@ -338,17 +335,16 @@ Task<SqlStatus> SqlSession::Begin(txn::Isolation isolation, const Statement* sta
 
 /// At read committed it sees what the tables are now, too. At other levels they are as they were,
 /// unless all before it asked for nothing, and so never found out whether its catalog is old.
-Task<SqlStatus> SqlSession::BeginStatement(const Statement* statement) {
+Task<SqlStatus> SqlSession::BeginStatement(const PlanVariant* plan) {
   if (work_->isolation() != txn::Isolation::kReadCommitted && work_->has_catalog())
     co_return SqlStatus();
   COT_CO_TRY(work_->BeginStatement());
   if (state_.catalog_changed) co_return SqlStatus();
-  const bool planned = statement != nullptr && statement->catalog == state_.catalog;
-  if (planned && statement->changes_one_table && work_->has_catalog()) {
+  if (plan != nullptr && plan->changes_one_table && work_->has_catalog()) {
     work_->Trust();
     co_return SqlStatus();
   }
-  if (planned && statement->begins_by_key) {
+  if (plan != nullptr && plan->begins_by_key) {
     work_->Assume(state_.catalog);
     co_return SqlStatus();
   }
@@ -387,7 +383,7 @@ Task<SqlStatus> SqlSession::EnterToPlan() {
   co_return SqlStatus();
 }
 
-Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const Statement* statement) {
+Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const PlanVariant* plan) {
   COT_CO_TRY(CheckFailed(nullptr));
   if (manner == Manner::kDefines && turn_ == nullptr && !COT_SQL_MUTANT(kNoTurns))
     COT_CO_TRY(co_await AwaitTurn());
@@ -400,9 +396,9 @@ Task<SqlResult<Work*>> SqlSession::Enter(Manner manner, const Statement* stateme
                      work_->isolation() == txn::Isolation::kReadCommitted &&
                      !work_->has_written() && !work_->has_locked();
   if (work_ == nullptr || (work_->isolation() != wanted && (untouched || loose))) {
-    COT_CO_TRY(co_await Begin(wanted, statement));
+    COT_CO_TRY(co_await Begin(wanted, plan));
   } else if (!planned) {
-    COT_CO_TRY(co_await BeginStatement(statement));
+    COT_CO_TRY(co_await BeginStatement(plan));
   }
   work_->StandAlone(manner == Manner::kAtOnce);
   work_->PassPrepared(true);
@@ -445,6 +441,20 @@ Task<SqlStatus> SqlSession::CheckTables(Work* work) {
   co_return SqlStatus();
 }
 
+void SqlSession::NoteDefinitions(const Catalog& before) {
+  StatisticsCache& cache = state_.database.statistics();
+  auto old = before.tables().begin();
+  for (const auto& [oid, table] : state_.catalog->tables()) {
+    while (old != before.tables().end() && old->first < oid) ++old;
+    const Table* const was =
+        old != before.tables().end() && old->first == oid ? old->second.get() : nullptr;
+    if (table.get() == was || !table->is_table() || table->is_system()) continue;
+    const std::uint32_t storage = table->stored.storage();
+    cache.NoteDefinition(
+        table, was != nullptr ? was->stored.storage() != storage : cache.Find(storage) == nullptr);
+  }
+}
+
 void SqlSession::Close(bool committed) {
   std::erase_if(state_.cursors, [&](const auto& cursor) {
     return !committed && cursor.second.generation == generation_;
@@ -466,12 +476,19 @@ void SqlSession::Close(bool committed) {
   const bool own = state_.temporary_changed;
   if (own && !committed) state_.ChangeTemporary(std::exchange(temporary_before_, {}));
   if (own && committed) KeepStorages();
+  const bool defined = state_.catalog_changed || own;
+  const CatalogPtr before = defined ? state_.database.catalog() : nullptr;
   if (state_.catalog_changed && committed) {
     const bool mixed = own || !state_.temporary.empty();
     state_.database.NoteCatalog(mixed ? state_.catalog->With({}) : state_.catalog);
   }
-  if (state_.catalog_changed || own)
-    state_.catalog = state_.WithTemporary(state_.database.catalog());
+  if (defined) state_.catalog = state_.WithTemporary(state_.database.catalog());
+  if (defined && committed) NoteDefinitions(*before);
+  if (committed) {
+    state_.statistics.Commit(defined ? state_.catalog.get() : nullptr);
+  } else {
+    state_.statistics.RollBack();
+  }
   state_.catalog_changed = state_.temporary_changed = untouched_ = planned_ = false;
 }
 

@@ -65,7 +65,7 @@ class SqlSession final : public Session {
   // For portals and commands.
 
   SessionState& state() { return state_; }
-  /// Plans a statement in the catalog that the session sees.
+  /// Binds a statement in the catalog that the session sees. Each execution chooses its plan.
   SqlStatus Plan(Statement* statement, std::vector<Oid> parameters);
   /// The statement as it is planned now. Error: 0A000, its rows would be of other types.
   runtime::Task<SqlResult<StatementPtr>> Renew(StatementPtr statement);
@@ -76,11 +76,13 @@ class SqlSession final : public Session {
     kDefines,  ///< it changes the catalog: in its turn; serializable, if that can still be chosen
   };
   /// The transaction that a statement which begins now is part of; begins one if there is none.
-  /// Outlives the call. `statement`: if it is planned already, it may turn out to be planned in an
+  /// Outlives the call. `plan`: of a statement that IsCurrent, which may turn out to be bound in an
   /// old catalog only when it runs (Work::kOldCatalog): then ReadCatalog, and Enter again. Null:
   /// its catalog is certain.
   runtime::Task<SqlResult<Work*>> Enter(Manner manner = Manner::kAsTold,
-                                        const Statement* statement = nullptr);
+                                        const PlanVariant* plan = nullptr);
+  /// Whether it would be bound so in the catalog that the session has last seen.
+  bool IsCurrent(const Statement& statement) const;
   TableLocks& table_locks() { return table_locks_; }
   /// Takes the table locks of a statement, best before Enter.
   runtime::Task<SqlStatus> LockTablesOf(const Statement* statement);
@@ -112,8 +114,8 @@ class SqlSession final : public Session {
 
  private:
   /// Begins the transaction, or begins it anew at another level: nothing was done in it.
-  runtime::Task<SqlStatus> Begin(txn::Isolation isolation, const Statement* statement = nullptr);
-  runtime::Task<SqlStatus> BeginStatement(const Statement* statement = nullptr);
+  runtime::Task<SqlStatus> Begin(txn::Isolation isolation, const PlanVariant* plan = nullptr);
+  runtime::Task<SqlStatus> BeginStatement(const PlanVariant* plan = nullptr);
   /// What coterie.as_of means now, or coterie.max_staleness; 0: what is there now is read. Error:
   /// 22023.
   SqlResult<clock::HybridTime> AsOf() const;
@@ -127,6 +129,8 @@ class SqlSession final : public Session {
   runtime::Task<SqlStatus> CheckTables(Work* work);
   /// It is over, whoever began it.
   void Close(bool committed);
+  /// Tells the statistics of the tables that the committed transaction has defined.
+  void NoteDefinitions(const Catalog& before);
   /// The catalog as it is now, with the session's own tables.
   runtime::Task<SqlStatus> SeeCatalog(Work* work);
   /// Gives back what was locked until the transaction ends, which it has.
@@ -143,7 +147,6 @@ class SqlSession final : public Session {
   /// Those with a number above `last_kept`.
   void EndPortals(std::uint64_t last_kept);
   SqlStatus CheckFailed(const Node* statement);
-  bool IsCurrent(const Statement& statement) const;
   /// The same as it was planned since, if that is current and gives the same columns.
   StatementPtr Latest(StatementPtr statement);
   void KeepPlan(std::string key, const StatementPtr& statement);

@@ -1,7 +1,6 @@
 #include "sql/state/database.h"
 
 #include <algorithm>
-#include <bit>
 #include <chrono>
 #include <utility>
 
@@ -13,6 +12,8 @@
 #include "sql/state/advisory_locks.h"
 #include "sql/state/offloader.h"
 #include "sql/state/work.h"
+#include "sql/stats/refresher.h"
+#include "sql/stats/statistics_cache.h"
 
 namespace coterie::sql {
 
@@ -62,7 +63,11 @@ Task<Status> PutNote(RangeTransaction* transaction, std::string key, std::string
   co_return transaction->Put(std::move(key), std::move(note));
 }
 
-Task<Status> RemoveNote(RangeTransaction* transaction, std::uint32_t storage) {
+Task<Status> RemoveNote(RangeTransaction* transaction, std::uint32_t storage, bool statistics) {
+  if (statistics) {
+    COT_CO_ASSIGN(const auto record, co_await transaction->Get(StatisticsKey(storage)));
+    if (record) COT_CO_TRY(transaction->Remove(StatisticsKey(storage)));
+  }
   co_return transaction->Remove(GarbageKey(storage));
 }
 
@@ -117,9 +122,14 @@ Database::Database(runtime::World& world, node::Ranges& ranges, std::string keys
       world_(world),
       ranges_(ranges),
       keyspace_(std::move(keyspace)),
-      locks_(std::make_unique<AdvisoryLocks>(*this)) {}
+      locks_(std::make_unique<AdvisoryLocks>(*this)),
+      statistics_(std::make_unique<StatisticsCache>(*this, [this] { refresher_->Wake(); })),
+      refresher_(std::make_unique<StatisticsRefresher>(*this)) {}
 
-Database::~Database() { scope_.Cancel(); }
+Database::~Database() {
+  refresher_.reset();
+  scope_.Cancel();
+}
 
 const std::string& Database::keyspace() const {
   static const std::string kNone;
@@ -203,7 +213,10 @@ Task<void> Database::NoteKept() {
 }
 
 void Database::Sweep(std::vector<std::uint32_t> storages) {
-  for (const std::uint32_t storage : storages) kept_.erase(storage);
+  for (const std::uint32_t storage : storages) {
+    kept_.erase(storage);
+    statistics_->Forget(storage);
+  }
   if (!storages.empty()) scope_.Spawn(SweepAll(std::move(storages)));
 }
 
@@ -246,25 +259,12 @@ Task<Status> Database::SweepOne(std::uint32_t storage) {
   COT_CO_ASSIGN(const auto reader, ranges_.Begin(keyspace(), {}, world_.Now() + kPatience));
   const auto first = co_await reader->Scan(chunks, PrefixEnd(chunks), 1);
   if (!first || !first->empty()) COT_CO_TRY(co_await SweepPrefix(chunks));
+  const bool stored = host.knows_statistics();
   const auto removed = co_await ranges_.Run(
-      keyspace(), [storage](RangeTransaction& t) { return RemoveNote(&t, storage); },
+      keyspace(), [=](RangeTransaction& t) { return RemoveNote(&t, storage, stored); },
       world_.Now() + kPatience);
   if (!removed) co_return std::unexpected(removed.error());
-  rows_.erase(storage);
   co_return Ok();
-}
-
-std::uint64_t Database::RowsOf(std::uint32_t storage) const {
-  const auto found = rows_.find(storage);
-  return found == rows_.end() ? 1000 : found->second;
-}
-
-void Database::NoteRows(std::uint32_t storage, std::uint64_t rows) {
-  const std::uint64_t before = RowsOf(storage);
-  rows_[storage] = rows;
-  // A plan should not depend on the reactor that a client was given. Small changes affect none.
-  if (!host.tell_siblings || std::bit_width(rows) == std::bit_width(before)) return;
-  host.tell_siblings([storage, rows](Database& at) { at.rows_[storage] = rows; });
 }
 
 }  // namespace coterie::sql

@@ -23,6 +23,8 @@ namespace coterie::sql {
 
 class AdvisoryLocks;
 class Offloader;
+class StatisticsCache;
+class StatisticsRefresher;
 class Work;
 
 /// A storage failure as a client is told of it: 40001 others were faster, 40003 it may have
@@ -44,6 +46,8 @@ class Database {
   SqlStatus CheckExists() const;
   Channels& channels() { return channels_; }
   AdvisoryLocks& locks() { return *locks_; }
+  StatisticsCache& statistics() { return *statistics_; }
+  StatisticsRefresher& refresher() { return *refresher_; }
 
   /// What the node has beside the keyspace; as it is, it has none of that.
   struct Host {
@@ -74,6 +78,13 @@ class Database {
     std::function<void(std::function<void(Database&)>)> tell_siblings{};
     /// Returns once the work that they have sent so far has run here; empty: as above.
     std::function<runtime::Task<void>()> await_siblings{};
+    /// Returns once they have run the work that this one has sent so far; empty: as above.
+    std::function<runtime::Task<void>()> flush_siblings{};
+    /// Whether statistics are stored, as they are from version 11 on.
+    std::function<bool()> knows_statistics = [] { return false; };
+    bool refreshes_statistics = false;  ///< in the background
+    /// Has the other nodes read a table's statistics again; empty: there are none.
+    std::function<void(Oid table, std::uint32_t storage)> announce_statistics{};
   };
   Host host;
   /// Never null. The databases of a reactor share one.
@@ -99,10 +110,6 @@ class Database {
   /// would be taken for lost. Until it is swept.
   void Keep(std::uint32_t storage);
 
-  /// How many rows a storage had when somebody last read all of it; 1,000 if nobody has.
-  std::uint64_t RowsOf(std::uint32_t storage) const;
-  void NoteRows(std::uint32_t storage, std::uint64_t rows);
-
  private:
   /// What others left behind: see GarbageKey.
   runtime::Task<void> SweepLost();
@@ -117,12 +124,13 @@ class Database {
   const std::string keyspace_;
   CatalogPtr catalog_ = std::make_shared<Catalog>();
   std::vector<std::uint32_t> storages_;  // reserved, and not used yet
-  std::map<std::uint32_t, std::uint64_t> rows_;
   std::set<std::uint32_t> kept_;
   bool keeps_ = false;
   bool swept_ = false;
   Channels channels_;
   std::unique_ptr<AdvisoryLocks> locks_;
+  std::unique_ptr<StatisticsCache> statistics_;
+  std::unique_ptr<StatisticsRefresher> refresher_;
   runtime::Scope scope_;
 };
 

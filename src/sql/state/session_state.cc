@@ -22,13 +22,23 @@ std::int64_t TimestampNow(runtime::World& world) {
 }
 
 SessionState::SessionState(Database& its_database, SessionStart how)
-    : database(its_database), start(std::move(how)) {
+    : database(its_database), start(std::move(how)), statistics(its_database.statistics()) {
   settings.check_role = [this](std::string_view role) { return CheckMaySetRole(*this, role); };
 }
 
 const std::string& SessionState::CurrentUser() const {
   const std::string& role = settings.Get("role");
   return role == "none" ? start.user : role;
+}
+
+const SessionState::Planning& SessionState::planning() const {
+  if (std::exchange(planning_revision_, settings.revision()) != settings.revision()) {
+    const std::string& mode = settings.Get("plan_cache_mode");
+    planning_ = {.options = PlannerOptionsOf(settings),
+                 .always_generic = mode == "force_generic_plan",
+                 .always_custom = mode == "force_custom_plan"};
+  }
+  return planning_;
 }
 
 std::shared_ptr<const Context> SessionState::MakeContext() const {

@@ -13,15 +13,17 @@
 #include <utility>
 #include <vector>
 
+#include "sql/plan/options.h"
 #include "sql/session.h"
 #include "sql/state/context.h"
 #include "sql/state/database.h"
 #include "sql/state/settings.h"
+#include "sql/stats/transaction_statistics.h"
 
 namespace coterie::sql {
 
 class Fiber;
-struct Plan;
+class PlanVariants;
 
 /// What the statements of a session share.
 struct SessionState {
@@ -32,6 +34,7 @@ struct SessionState {
   Database& database;
   const SessionStart start;
   Settings settings;
+  TransactionStatistics statistics;
   /// The rights of the role that SET ROLE chose, as of one revision of the users (rights.h).
   struct RoleRights {
     std::string role;
@@ -122,7 +125,7 @@ struct SessionState {
   Fiber* fiber = nullptr;
 
   /// Plans of statements of our own (inner.h), as long as the catalog is the one they are of.
-  std::map<std::string, std::shared_ptr<const Plan>> inner_plans;
+  std::map<std::string, std::shared_ptr<PlanVariants>> inner_plans;
   CatalogPtr inner_catalog;
 
   /// When it last wrote something: what coterie.token says, for other sessions to see that, too.
@@ -146,6 +149,16 @@ struct SessionState {
 
   /// The role that SET ROLE chose, or else the user who logged in.
   const std::string& CurrentUser() const;
+
+  /// What the settings say of planning.
+  struct Planning {
+    PlannerOptions options{};
+    // By plan_cache_mode.
+    bool always_generic = false;
+    bool always_custom = false;
+  };
+  const Planning& planning() const;
+  const PlannerOptions& planner_options() const { return planning().options; }
 
   /// As of now; it stays as it is.
   std::shared_ptr<const Context> MakeContext() const;
@@ -176,7 +189,9 @@ struct SessionState {
   const Path& PathNow() const;
 
   mutable Path path_;
-  CatalogPtr seen_from_, seen_;  // of WithTemporary
+  mutable Planning planning_;
+  mutable std::uint64_t planning_revision_ = 0;  // of the settings
+  CatalogPtr seen_from_, seen_;                  // of WithTemporary
 };
 
 /// Now, as timestamptz has it.

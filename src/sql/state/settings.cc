@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/status.h"
+#include "sql/plan/options.h"
 #include "sql/types/reals.h"
 #include "sql/types/text_cursor.h"
 #include "sql/types/type.h"
@@ -32,8 +33,8 @@ constexpr std::pair<std::string_view, std::int64_t> kTimes[] = {
 constexpr std::pair<std::string_view, std::int64_t> kSizes[] = {
     {"TB", 1 << 30}, {"GB", 1 << 20}, {"MB", 1 << 10}, {"kB", 1}};
 
-/// In the order of their names. Those that say how PostgreSQL plans and what it may use are taken
-/// and told, and mean nothing here.
+/// In the order of their names. Most of those that say how PostgreSQL plans and what it may use are
+/// taken and told, and mean nothing here; plan/options.h has the others.
 constexpr SettingInfo kSettings[] = {
     {"DateStyle", "ISO, MDY", Kind::kText, true},
     {"IntervalStyle", "postgres", Kind::kEnum, true,
@@ -283,6 +284,8 @@ std::optional<std::string> Normal(const SettingInfo& info, const std::string& va
     case Kind::kInteger: {
       const auto number = Number(value);
       if (info.name == "extra_float_digits" && (number < -15 || number > 3)) return std::nullopt;
+      if (info.name == "default_statistics_target" && (number < 1 || number > 10'000))
+        return std::nullopt;
       return number ? std::optional(std::to_string(*number)) : std::nullopt;
     }
     case Kind::kMilliseconds: {
@@ -388,6 +391,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     value = *normal;
     if (auto checked = CheckHonored(*info, value); !checked) return checked;
     if (key == "role" && value != "none" && check_role) COT_TRY(check_role(value));
+    if (key == "coterie.disabled_rules") COT_TRY(ParseRules(value));
     if (key == "client_encoding") value = "UTF8";
     if (key == "coterie.as_of" && !value.empty() && !IsPointInTime(value, Get("TimeZone"))) {
       return Refuse("22023",
@@ -406,6 +410,7 @@ SqlStatus Settings::Set(std::string_view name, std::string value, bool local) {
     reported_[std::string(info->name)] = value;
   }
   values_[key] = std::move(value);
+  ++revision_;
   return {};
 }
 
@@ -457,6 +462,7 @@ void Settings::GoBackTo(const Settings& then) {
 
 void Settings::Replace(Values now) {
   const Values was = std::exchange(values_, std::move(now));
+  ++revision_;
   for (const SettingInfo& info : kSettings) {
     if (!info.reported) continue;
     const std::string key = Lower(info.name);

@@ -40,6 +40,9 @@ class Settings {
   /// What the session starts with becomes what Reset gives.
   void Settle() { initial_ = values_; }
 
+  /// Grows whenever a value may have changed.
+  std::uint64_t revision() const { return revision_; }
+
   /// Decides whether `role` may be set to a name, by whichever statement or function.
   std::function<SqlStatus(std::string_view)> check_role;
 
@@ -58,6 +61,7 @@ class Settings {
 
   Values values_;  // of those that differ from what everybody has
   Values initial_;
+  std::uint64_t revision_ = 1;
   bool in_transaction_ = false;
   std::optional<Values> before_;  // the transaction's first change
   std::map<std::string, std::optional<std::string>, std::less<>> after_;  // it, where set locally

@@ -1,9 +1,15 @@
 #pragma once
 
+#include <map>
 #include <optional>
 #include <span>
+#include <tuple>
+#include <unordered_map>
+#include <utility>
+#include <vector>
 
 #include "sql/logical/node.h"
+#include "sql/stats/assumptions.h"
 
 namespace coterie::sql {
 
@@ -39,6 +45,52 @@ class Estimator {
   /// The value (true, false or NULL) of an immutable condition of constants and parameters;
   /// nullopt: not known. The plan is then used only with parameters for which it has that value.
   std::optional<Datum> Decide(const ExprPtr& condition);
+
+  /// What its answers have assumed. It is not to be asked any more.
+  Assumptions TakeAssumptions() { return std::move(assumptions_); }
+
+ private:
+  class Conditions;  // selectivity.h
+
+  struct Source {
+    ColumnId first;
+    TablePtr table;
+    struct IndexExpression {
+      ExprPtr value;
+      Oid index;
+      int part;
+    };
+    std::vector<IndexExpression> expressions{};
+  };
+  /// What an expression is a value of: a table's column or an index expression.
+  struct Subject {
+    Distribution distribution;
+    const Table* table;
+    ColumnId source;   // the first column of its scan
+    int column;        // of the table; -1: it is an expression
+    const Expr* bare;  // the part of the expression that is within casts
+  };
+
+  /// Null: it is no table's.
+  const Source* SourceOf(ColumnId column) const;
+  /// Valid until the next call. Requires: it is a stored table.
+  const TableEstimate& EstimateOf(const Table& table);
+  std::optional<Subject> SubjectOf(const Expr& value);
+  std::optional<Subject> SubjectOfColumn(const Source& source, const Expr& column);
+  std::optional<Subject> SubjectOfExpression(const Expr& value);
+  Distribution DistributionOf(const Table& table, Oid type, const ColumnStatistics* statistics);
+  /// Notes the result as an assumption if it may be another one next time. `identity`: the
+  /// expression that it is about, if the probe's own is made for it.
+  double Measure(const Probe& probe, const ExprPtr& identity = nullptr);
+
+  SessionState& session_;
+  ConstantEvaluator evaluator_;
+  std::vector<Source> sources_;  // by their first columns
+  std::unordered_map<ColumnId, ExprPtr> computed_;
+  // The join search asks the same again and again.
+  using ProbeKey = std::tuple<Probe::Kind, const ColumnStatistics*, double, ExprPtr, ExprPtr, int>;
+  std::map<ProbeKey, double> measured_;
+  Assumptions assumptions_;
 };
 
 }  // namespace coterie::sql

@@ -66,6 +66,11 @@ Datum DescriptionOf(const Catalog& catalog, Oid object);
 // system_functions.cc
 void FillProc(const Catalog& catalog, Execution& execution, Rows& rows);
 
+// system_statistics.cc
+void FillStats(const Catalog& catalog, Execution& execution, Rows& rows);
+/// pg_class.reltuples: the rows at the last analysis; -1: there has been none.
+double ShownRowCount(const Table& table, const Execution& execution);
+
 // system_roles.cc
 /// "": no role has that OID.
 std::string NameOfRole(Oid role, const Execution& execution);
