@@ -4,6 +4,7 @@
 
 #include "sql/bind/binder.h"
 #include "sql/parse/parser.h"
+#include "sql/plan/plan_variants.h"
 #include "sql/state/session_state.h"
 
 namespace coterie::sql {
@@ -12,27 +13,32 @@ using runtime::Task;
 
 namespace {
 
-SqlResult<PlanPtr> PlanOf(SessionState& session, const std::string& text, std::vector<Oid> types) {
-  if (session.inner_catalog != session.catalog) {
-    session.inner_plans.clear();
-    session.inner_catalog = session.catalog;
+Task<SqlResult<PlanPtr>> PlanOf(SessionState* session, std::string text, std::vector<Oid> types,
+                                const Row* parameters) {
+  if (session->inner_catalog != session->catalog) {
+    session->inner_plans.clear();
+    session->inner_catalog = session->catalog;
   }
   std::string key = text;
   for (const Oid type : types) key += "," + std::to_string(type);
-  PlanPtr& known = session.inner_plans[key];
-  if (known != nullptr) return known;
-  COT_ASSIGN(const Parsed parsed, Parse(text));
-  Binder binder(session, text, std::move(types));
-  COT_ASSIGN(Query query, binder.BindStatement(parsed.statement));
-  known = std::move(query.plan);
-  return known;
+  std::shared_ptr<PlanVariants> plans = session->inner_plans[key];
+  if (plans == nullptr) {
+    COT_CO_ASSIGN(const Parsed parsed, Parse(text));
+    Binder binder(*session, text, std::move(types));
+    COT_CO_ASSIGN(const Query query, binder.BindStatement(parsed.statement));
+    plans = std::make_shared<PlanVariants>(query, binder.column_ids(), /*text_bytes=*/0);
+    session->inner_plans[key] = plans;
+  }
+  COT_CO_ASSIGN(const PlanVariantPtr variant, co_await plans->Choose(session, parameters));
+  co_return variant->plan;
 }
 
 }  // namespace
 
 Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<Oid> types,
                                Row parameters) {
-  COT_CO_ASSIGN(const PlanPtr plan, PlanOf(around->session, text, std::move(types)));
+  COT_CO_ASSIGN(const PlanPtr plan,
+                co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
   Execution x({.world = around->world, .work = around->work, .session = around->session},
               parameters, around->context());
   const Row nothing;
@@ -47,7 +53,8 @@ Task<SqlResult<bool>> RunInner(Execution* around, std::string text, std::vector<
 
 Task<SqlResult<std::vector<std::string>>> FindRowKeys(Execution* around, std::string text,
                                                       std::vector<Oid> types, Row parameters) {
-  COT_CO_ASSIGN(const PlanPtr plan, PlanOf(around->session, text, std::move(types)));
+  COT_CO_ASSIGN(const PlanPtr plan,
+                co_await PlanOf(&around->session, std::move(text), std::move(types), &parameters));
   Level finds = dynamic_cast<const Level&>(*plan);
   const auto& removes = dynamic_cast<const Modify&>(*finds.inner);
   finds.inner = dynamic_cast<const LockRows&>(*removes.inner).inner;
