@@ -93,7 +93,7 @@ double MeasureLike(const Probe& probe, ConstantEvaluator& evaluator) {
 
 double MagnitudeOfValue(const Datum& value) {
   if (value.is_array()) return static_cast<double>(value.array().elements.size());
-  if (value.is_integer()) return std::max(0.0, static_cast<double>(value.integer()));
+  if (value.is_integer()) return static_cast<double>(value.integer());
   return std::numeric_limits<double>::infinity();
 }
 
