@@ -26,14 +26,18 @@ enum class Mutant {
   kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
-  kComputesAboveOuterJoin,  ///< a view's constant is not NULL where an outer join finds no row of
-                            ///< it
+
+  kComputesAboveOuterJoin,  ///< a view's constant stays where an outer join finds no row
   kNotInIsAntiJoin,         ///< NOT IN ignores NULLs as NOT EXISTS does
   kBarrierLeaks,            ///< any condition is tested on the rows that a barrier view hides
   kOnFiltersPreservedSide,  ///< ON of a left join removes rows of the left side
   kCountOfNoGroupIsNull,    ///< a decorrelated count(*) is NULL instead of 0
   kRemovesAnyLeftJoin,      ///< a left join is dropped although it repeats rows
-  kStaleSubqueries,  ///< a correlated subquery's answers outlast a change of what it reads
+  kStaleSubqueries,         ///< a correlated subquery's answers outlast a change of what it reads
+
+  kDecidedForEver,     ///< a plan is used with parameters that decide a condition otherwise
+  kIgnoresClaim,       ///< a node analyzes a table that another one is analyzing
+  kChangesCountTwice,  ///< changes that a sample has seen are added to its row count
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::sql
