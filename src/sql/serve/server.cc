@@ -183,6 +183,9 @@ std::shared_ptr<Database> Server::DatabaseOf(const std::string& name, ShardId id
   database->host.knows_common_types = [this] {
     return HasFeature(directory_.map()->active_version, Feature::kSqlCommonTypes);
   };
+  database->host.knows_scan_programs = [this] {
+    return HasFeature(directory_.map()->active_version, Feature::kScanPrograms);
+  };
   database->offloader = offloader_;
   database->host.dropped = [this, name, identity] {
     const placement::ClusterMapPtr map = directory_.map();

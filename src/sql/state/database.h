@@ -58,6 +58,8 @@ class Database {
     std::function<bool()> knows_large_rows = [] { return true; };
     /// The same of definitions with `common_types`, from version 11 on.
     std::function<bool()> knows_common_types = [] { return true; };
+    /// The same of programs that filter and aggregate rows at the shards, from version 11 on.
+    std::function<bool()> knows_scan_programs = [] { return true; };
     /// Whether its keyspace is gone, whether or not another one has the name by now.
     std::function<bool()> dropped = [] { return false; };
     /// Whether its keyspace is being restored from a backup.
