@@ -44,4 +44,23 @@ std::vector<ReactorMove> PlanReactorMoves(std::vector<ReplicaLoad> replicas, std
   return moves;
 }
 
+std::vector<ReactorMove> PlanSpreadMoves(std::vector<ReplicaLoad> replicas, std::size_t reactors,
+                                         std::size_t moves_max) {
+  std::erase_if(replicas, [](const ReplicaLoad& one) { return one.bytes < kSpreadBytesMin; });
+  std::vector<ReactorMove> moves;
+  for (std::size_t n = replicas.size(); n-- > 0 && moves.size() < moves_max;) {
+    if (!replicas[n].movable || replicas[n].load >= kReactorGapMin) continue;
+    std::vector<std::size_t> neighbours(reactors);
+    const std::size_t end = std::min(replicas.size(), n + reactors);
+    for (std::size_t other = n - std::min(n, reactors - 1); other < end; ++other) {
+      if (other != n) ++neighbours[replicas[other].reactor];
+    }
+    const auto fewest = std::ranges::min_element(neighbours);
+    if (*fewest == neighbours[replicas[n].reactor]) continue;
+    replicas[n].reactor = static_cast<std::size_t>(fewest - neighbours.begin());
+    moves.push_back({replicas[n].shard, replicas[n].reactor});
+  }
+  return moves;
+}
+
 }  // namespace coterie::placement

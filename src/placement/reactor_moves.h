@@ -14,6 +14,7 @@ struct ReplicaLoad {
   std::size_t reactor = 0;
   std::uint64_t load = 0;
   bool movable = true;
+  std::uint64_t bytes = 0;  ///< of a range shard that is worth spreading; else 0
 };
 
 struct ReactorMove {
@@ -30,5 +31,15 @@ inline constexpr std::uint64_t kReactorGapMin = 200;
 /// Requires: every replica's reactor is below `reactors`.
 std::vector<ReactorMove> PlanReactorMoves(std::vector<ReplicaLoad> replicas, std::size_t reactors,
                                           std::size_t moves_max);
+
+/// A smaller shard is read so quickly that its reactor does not matter.
+inline constexpr std::uint64_t kSpreadBytesMin = 8U << 20;
+
+/// At most `moves_max` moves that put large neighbours on different reactors, so that a scan of
+/// them uses all. A split leaves both halves on one. `replicas`: of one keyspace, in key order.
+/// Busy ones are left to PlanReactorMoves. Repeating it comes to an end, since each move lessens
+/// the pairs of neighbours that share a reactor. Requires: as PlanReactorMoves.
+std::vector<ReactorMove> PlanSpreadMoves(std::vector<ReplicaLoad> replicas, std::size_t reactors,
+                                         std::size_t moves_max);
 
 }  // namespace coterie::placement

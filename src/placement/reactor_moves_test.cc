@@ -25,6 +25,21 @@ std::vector<std::uint64_t> Totals(const std::vector<ReplicaLoad>& replicas, std:
   return totals;
 }
 
+// Claim: large idle neighbours end up on different reactors, and then stay there.
+TEST(ReactorMoves, LargeNeighboursAreSpread) {
+  for (const std::size_t reactors : {2U, 3U, 4U}) {
+    std::vector<ReplicaLoad> replicas = OnFirstReactor(std::vector<std::uint64_t>(24, 1));
+    EXPECT_TRUE(PlanSpreadMoves(replicas, reactors, 8).empty());
+    for (ReplicaLoad& replica : replicas) replica.bytes = kSpreadBytesMin;
+    for (int round = 0; round < 10; ++round) {
+      for (const ReactorMove& move : PlanSpreadMoves(replicas, reactors, 8))
+        replicas[move.shard.value].reactor = move.to;
+    }
+    EXPECT_TRUE(PlanSpreadMoves(replicas, reactors, 8).empty());
+    EXPECT_LE(std::ranges::max(Totals(replicas, reactors)), 24 / reactors + 2) << reactors;
+  }
+}
+
 TEST(ReactorMoves, EqualShardsAreSharedEqually) {
   std::vector<ReplicaLoad> replicas = OnFirstReactor({900, 900, 900, 900, 900, 900});
   for (const ReactorMove& move : PlanReactorMoves(replicas, 3, 8)) {

@@ -23,6 +23,27 @@ constexpr Duration kStayAfterFailure = std::chrono::minutes(5);
 constexpr Duration kCopyChunkPause = 1ms;  // clients come first
 // The steps of a move end by themselves. One that seemed to fail while it went on would be unsafe.
 constexpr Instant kNoDeadline = Instant::max();
+
+/// Those of the first keyspace that needs any.
+std::vector<placement::ReactorMove> SpreadMovesOf(const placement::ClusterMap& map,
+                                                  const std::vector<placement::ReplicaLoad>& loads,
+                                                  std::size_t reactors) {
+  std::map<ShardId, placement::ReplicaLoad> large;
+  for (const placement::ReplicaLoad& load : loads) {
+    if (load.bytes > 0) large.emplace(load.shard, load);
+  }
+  if (large.size() < 2) return {};
+  for (const auto& [name, keyspace] : map.keyspaces) {
+    std::vector<placement::ReplicaLoad> in_order;
+    for (const placement::Shard& shard : keyspace.shards) {
+      if (const auto found = large.find(shard.id); found != large.end())
+        in_order.push_back(found->second);
+    }
+    auto moves = placement::PlanSpreadMoves(std::move(in_order), reactors, kMovesInRound);
+    if (!moves.empty()) return moves;
+  }
+  return {};
+}
 }  // namespace
 
 /// Requires: AwaitExclusive has returned in this turn.
@@ -216,8 +237,10 @@ Task<void> ReactorBalancer::BalanceLoop() {
   bool uneven_before = false;
   while (!paused_) {
     co_await runtime::Sleep(host_.world.executor(), kBalanceInterval);
-    const std::vector<placement::ReactorMove> moves =
-        placement::PlanReactorMoves(co_await MeasureLoads(), host_.active, kMovesInRound);
+    const std::vector<placement::ReplicaLoad> loads = co_await MeasureLoads();
+    std::vector<placement::ReactorMove> moves =
+        placement::PlanReactorMoves(loads, host_.active, kMovesInRound);
+    if (moves.empty()) moves = SpreadMovesOf(*host_.state.map(), loads, host_.active);
     // A short burst is not worth a move.
     if (!std::exchange(uneven_before, !moves.empty()) || moves.empty()) continue;
     for (const placement::ReactorMove& move : moves) {

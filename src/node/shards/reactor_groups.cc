@@ -63,11 +63,14 @@ std::vector<placement::ReplicaLoad> RaftGroups::TotalLoads() const {
   loads.reserve(groups_.size());
   for (const auto& [shard, group] : groups_) {
     RaftReplica& replica = group->group().replica();
-    const bool movable = !replica.core().quiesced() && CanMove(shard);
+    const bool idle = replica.core().quiesced();
+    const bool spreads = group->range() != nullptr && group->bytes() >= placement::kSpreadBytesMin;
+    const bool movable = (!idle || spreads) && CanMove(shard) && group->bytes() <= kMovedBytesMax;
     loads.push_back({.shard = shard,
                      .reactor = locator_.index(),
                      .load = replica.work(),
-                     .movable = movable && group->bytes() <= kMovedBytesMax});
+                     .movable = movable,
+                     .bytes = spreads ? group->bytes() : 0});
   }
   return loads;
 }
