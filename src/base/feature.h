@@ -82,6 +82,7 @@ enum class Feature : std::uint8_t {
   kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
   kSharedBlobs,            ///< copies of an object share its blobs
   kMarkedUploads,          ///< the garbage row of an upload differs from that of a deleted blob
+  kScanPrograms,           ///< reads that filter and aggregate SQL rows at the shard
   kCount,                  ///< not a feature
 };
 
@@ -165,6 +166,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kChunkConversions, 11},
     {Feature::kSharedBlobs, 11},
     {Feature::kMarkedUploads, 11},
+    {Feature::kScanPrograms, 11},
 };
 
 static_assert(

@@ -138,6 +138,8 @@ COT_METRIC(kQueueMessages, kGauge, "coterie_queue_messages", "stream,queue,state
 COT_METRIC(kBackupTime, kGauge, "coterie_backup_last_success_timestamp_seconds", "keyspace", "When the newest complete backup of the keyspace began. Absent until a backup completes after this node's start.")
 COT_METRIC(kLaneRaftGroups, kGauge, "coterie_lane_raft_groups", "lane", "Raft groups on each reactor thread.")
 COT_METRIC(kReactorMoves, kCounter, "coterie_reactor_moves_total", "", "Replicas that were moved between reactor threads to balance their load.")
+COT_METRIC(kSqlRowsRead, kCounter, "coterie_sql_rows_read_total", "", "Table rows and index entries that shards read for the SQL sessions of this node.")
+COT_METRIC(kSqlRowsSent, kCounter, "coterie_sql_rows_sent_total", "", "Rows, index entries and partial aggregates that shards sent to the SQL sessions of this node.")
 COT_METRIC(kMeshRequests, kCounter, "coterie_mesh_requests_total", "source,destination", "Requests between services, as reported to this node by the callers' proxies. A TCP connection counts as one request.")
 COT_METRIC(kMeshErrors, kCounter, "coterie_mesh_errors_total", "source,destination", "Requests between services that ended without a response, with a 5xx status, or with a gRPC error.")
 COT_METRIC(kMeshDenied, kCounter, "coterie_mesh_denied_total", "source,destination", "Requests and TCP connections that an access rule of the mesh refused, at the caller's Envoy or at the sidecar.")

@@ -3,6 +3,9 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/coding.h"
+#include "coterie/txn.pb.h"
+
 namespace coterie::txn {
 
 /// A limit of items by which who reads says that it wants what the keys hold, and not which those
@@ -11,8 +14,25 @@ namespace coterie::txn {
 /// that has written there itself. Not in reverse.
 inline constexpr std::uint32_t kOnlyValues = UINT32_MAX;
 
-/// The key of the item that has what a Read's `fold` made of the values, as RowFold::Take says it.
-/// No table's row has such a key.
-inline constexpr std::string_view kFolded("\0", 1);
+/// The key of the item that has what a Read's `program` made of the values (sql/types/scan_page.h).
+/// No table's row has such a key. There is no such item where the transaction has written itself.
+inline constexpr std::string_view kScanned("\0", 1);
+
+struct RowCounts {
+  std::uint64_t read = 0;  ///< by the leader
+  std::uint64_t sent = 0;
+};
+/// What an item of any of these kinds stands for.
+inline RowCounts CountRows(const Item& item) {
+  std::string_view rest = item.value();
+  if (item.key() == kScanned) {
+    const std::uint64_t read = GetVarint(rest).value_or(0);
+    return {.read = read, .sent = GetVarint(rest).value_or(0)};
+  }
+  if (!item.key().empty()) return {.read = 1, .sent = 1};
+  std::uint64_t values = 0;
+  while (GetLengthPrefixed(rest)) ++values;
+  return {.read = values, .sent = values};
+}
 
 }  // namespace coterie::txn

@@ -53,9 +53,12 @@ struct ScanPart {
   std::string end;
   std::uint32_t limit = 0;  ///< items; 0: as many as fit, and the rest will be asked for
   bool reverse = false;     ///< from the end on, the last key first
-  /// With kOnlyValues: what is wanted of them instead. Null: they themselves. They may come all the
-  /// same (only_values.h).
-  std::shared_ptr<const Fold> fold{};
+  /// A pushdown.Program for the leader to run; `limit` then counts what it sends. Null: none. Items
+  /// may come all the same (only_values.h). It needs Feature::kScanPrograms.
+  std::shared_ptr<const std::string> program{};
+  /// The rest of the part will be asked for in the same way, so its next page may be fetched early.
+  /// Not in reverse.
+  bool read_ahead = false;
 };
 struct ScanPage {
   std::vector<Item> items;

@@ -146,12 +146,17 @@ void Transaction::AskFor(std::size_t part) {
   *read.mutable_id() = id_;
   read.set_limit(wanted.limit);
   read.set_own(streams());
-  const bool own = streams() || OwnWalk(writes_.all(), span, wanted.reverse).Get() != nullptr;
-  if (own && wanted.limit == kOnlyValues) {
-    read.set_limit(0);
-  } else if (wanted.fold != nullptr) {
-    *read.mutable_fold() = *wanted.fold;
+  const auto* const written = OwnWalk(writes_.all(), span, wanted.reverse).Get();
+  bool own = streams() || written != nullptr;
+  // A few writes do not keep a long scan's program from the rows before them.
+  const bool is_long = wanted.program != nullptr && wanted.limit == kOnlyValues && !wanted.reverse;
+  if (is_long && !streams() && written != nullptr && written->first > span.begin()) {
+    span.set_end(written->first);
+    own = false;
   }
+  if (own && wanted.limit == kOnlyValues) read.set_limit(0);
+  if (!own && wanted.program != nullptr) read.set_program(*wanted.program);
+  job.read_ahead = wanted.read_ahead && !own;
   read.set_at(at_);
   const auto seen = seen_.find(job.shard);
   if (seen != seen_.end()) read.set_seen(seen->second);

@@ -61,7 +61,7 @@ std::vector<Transaction::Call> Transaction::TakeCalls() { return std::exchange(c
 
 void Transaction::Send(Job job) {
   const std::uint64_t number = next_call_++;
-  calls_.push_back({number, job.shard, job.coordinator, job.request});
+  calls_.push_back({number, job.shard, job.coordinator, job.request, job.read_ahead});
   jobs_.emplace(number, std::move(job));
 }
 

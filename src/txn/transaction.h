@@ -161,6 +161,7 @@ class Transaction {
     ShardId shard;              ///< whose leader is asked,
     std::uint64_t coordinator;  ///< unless it is not 0: then that node is
     Request request;
+    bool read_ahead = false;  ///< a Read whose next page will be asked for in the same way
   };
   std::vector<Call> TakeCalls();
   /// What a call asks for, as long as its answer is waited for; else null.
@@ -252,6 +253,7 @@ class Transaction {
     /// It looks for the anchor of this one, which is prepared, or was.
     std::optional<Owner> prepared{};
     bool over = false;  // the anchor is gone
+    bool read_ahead = false;
   };
   /// What was found in a key when it was locked: when that was written, and whether it is a value.
   struct Found {

@@ -1,6 +1,7 @@
 // What a transaction reads at a time: pages of a span, up to the first intent that it cannot pass.
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -8,7 +9,7 @@
 #include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "model/ranges/store.h"
-#include "sql/types/row_fold.h"
+#include "sql/types/row_scan.h"
 #include "txn/mutants.h"
 #include "txn/only_values.h"
 #include "txn/routes.h"
@@ -24,6 +25,8 @@ constexpr Knob kBytesMax("ranges.page_bytes", 256u << 10, 128);
 constexpr std::size_t kRecordsMax = 5000;
 constexpr Knob kPageRecordsMax("ranges.page_records", 5000, 4);
 constexpr Knob kValuesMax("ranges.page_values", 10'000, 4);  // where only those are wanted
+// What a program reads for one page of a long scan. It sends no more than kBytesMax.
+constexpr Knob kScannedBytesMax("ranges.scanned_bytes", 1u << 20, 128);
 constexpr Knob kStepsBeforeSeek("ranges.steps_before_seek",
                                 8);  // over older versions: a seek looks into every file
 constexpr Knob kBlockedKeysMax("ranges.blocked_keys", 100, 2);
@@ -197,47 +200,58 @@ void OverlayOwn(KeyedIntents own, bool reverse, Reply& reply) {
 /// What is found of what a Read asks for, up to as much as one answer has.
 class Page {
  public:
-  Page(const txn::Read& read, std::size_t scan_bytes_max)
-      : only_values_(read.limit() == txn::kOnlyValues && !read.reverse()),
-        items_max_(std::min<std::size_t>(read.limit() == 0 ? kItemsMax.value() : read.limit(),
-                                         only_values_ ? kValuesMax.value() : kItemsMax.value())),
-        bytes_max_(only_values_ ? std::min(scan_bytes_max, kBytesMax.value()) : kBytesMax.value()),
-        fold_(only_values_ && read.has_fold() ? sql::RowFold::Open(read.fold()) : nullptr) {}
+  /// `walk` outlives it.
+  Page(const txn::Read& read, const Walk& walk, std::size_t scan_bytes_max)
+      : walk_(walk),
+        scan_(read.program().empty() || read.own() ? nullptr : sql::RowScan::Open(read.program())),
+        is_long_(read.limit() == txn::kOnlyValues && !read.reverse() &&
+                 (scan_ != nullptr || read.program().empty())),
+        limit_(read.limit() == 0 ? kItemsMax.value() : read.limit()),
+        items_max_(is_long_ ? kValuesMax.value() : kItemsMax.value()),
+        bytes_max_(!is_long_ ? kBytesMax.value()
+                             : std::min(scan_bytes_max, scan_ != nullptr ? kScannedBytesMax.value()
+                                                                         : kBytesMax.value())),
+        work_max_(is_long_ ? kValuesMax.value() : kPageRecordsMax.value()) {}
 
-  /// False: they cannot be folded.
-  bool Add(const Walk& walk, const layout::Version& version, Reply& reply) {
-    bytes_ += (only_values_ ? 0 : walk.key_bytes()) + version.value.size();
-    if (version.removed) return true;
+  void Add(const layout::Version& version, Reply& reply) {
+    bytes_ += (is_long_ ? 0 : walk_.key_bytes()) + version.value.size();
+    if (version.removed) {
+      ++removed_;
+      return;
+    }
     ++items_;
-    if (fold_ != nullptr) return fold_->Add(version.value);
-    if (only_values_) {
+    if (scan_ != nullptr) return scan_->Add(version.value, key_);
+    if (is_long_) {
       if (reply.items().empty()) reply.add_items();
-      PutLengthPrefixed(*reply.mutable_items(0)->mutable_value(), version.value);
-      return true;
+      return PutLengthPrefixed(*reply.mutable_items(0)->mutable_value(), version.value);
     }
     txn::Item& item = *reply.add_items();
-    item.set_key(walk.key());
+    item.set_key(walk_.key());
     item.set_value(std::string(version.value));
-    return true;
   }
-  bool IsFull(const Walk& walk) const {
-    return items_ >= items_max_ || bytes_ >= bytes_max_ ||
-           walk.work() >= (only_values_ ? kValuesMax.value() : kPageRecordsMax.value());
+  bool IsFull() const {
+    if (items_ >= items_max_ || bytes_ >= bytes_max_) return true;
+    if (walk_.work() + (is_long_ ? removed_ : 0) >= work_max_) return true;
+    return scan_ != nullptr ? scan_->IsFull(limit_, kBytesMax.value()) : items_ >= limit_;
   }
-  void Finish(Reply& reply) const {
-    std::string folded = fold_ == nullptr ? std::string() : fold_->Take();
-    if (folded.empty()) return;
+  /// A program answers even if no row has passed, so that its session can count and be cancelled.
+  void Finish(Reply& reply) {
+    if (scan_ == nullptr || items_ == 0) return;
     txn::Item& item = *reply.add_items();
-    item.set_key(std::string(txn::kFolded));
-    item.set_value(std::move(folded));
+    item.set_key(std::string(txn::kScanned));
+    item.set_value(scan_->Take());
   }
 
  private:
-  const bool only_values_;
-  const std::size_t items_max_;
+  const Walk& walk_;
+  const std::function<std::string()> key_ = [this] { return walk_.key(); };
+  const std::unique_ptr<sql::RowScan> scan_;  // null: rows are sent as they are
+  const bool is_long_;                        // without a program, only values are sent
+  const std::size_t limit_;                   // of what is sent
+  const std::size_t items_max_;               // of what is read
   const std::size_t bytes_max_;
-  const std::unique_ptr<sql::RowFold> fold_;  // null: rows are wanted as they are
-  std::size_t bytes_ = 0, items_ = 0;
+  const std::size_t work_max_;
+  std::size_t bytes_ = 0, items_ = 0, removed_ = 0;
 };
 
 }  // namespace
@@ -356,7 +370,7 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
     answer.set_seen(read.seen());
     return answer;
   };
-  Page page(read, scan_page_bytes_);
+  Page page(read, walk, scan_page_bytes_);
   for (; walk.Valid(); walk.Next()) {
     auto version = layout::ParseVersion(walk.value());
     while (version && walk.time().value > read.at()) {
@@ -373,12 +387,8 @@ Result<Reply> Store::ReadVersions(const txn::Read& read, OwnIntents* own) const 
       if (removed.value > read.at()) return later(removed.value);
       if (removed > walk.time()) version = layout::Version{.removed = true};
     }
-    if (!page.Add(walk, *version, reply)) {
-      txn::Read rows = read;
-      rows.clear_fold();
-      return Read(rows);
-    }
-    if (!page.IsFull(walk)) continue;
+    page.Add(*version, reply);
+    if (!page.IsFull()) continue;
     page.Finish(reply);
     std::string key = walk.key();
     if (!reverse) key.push_back('\0');

@@ -223,6 +223,12 @@ bool RangeGroup::PutOff(const txn::Request& one, std::size_t bytes, txn::Reply& 
   return true;
 }
 
+// A program may work for some milliseconds, however little it sends.
+bool RangeGroup::YieldsBefore(const txn::Request& one, const txn::Reply& all) {
+  if (!one.read().program().empty()) return all.replies_size() > 0;
+  return all.replies_size() % kManyAtOnce == kManyAtOnce - 1;
+}
+
 runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Term term,
                                                        Instant deadline) {
   const Instant came = world_.Now();
@@ -241,7 +247,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::LeadMany(txn::Request together, Te
   txn::Reply all;
   std::size_t bytes = 0;
   for (txn::Request& one : *together.mutable_many()->mutable_requests()) {
-    if (all.replies_size() % kManyAtOnce == kManyAtOnce - 1) {
+    if (YieldsBefore(one, all)) {
       co_await runtime::Yield(world_.executor());
     }
     if (PutOff(one, bytes, all)) continue;

@@ -95,6 +95,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<Result<txn::Reply>> LeadMany(txn::Request together, Term term, Instant deadline);
   /// Of what is asked together: after so many bytes of answers it is to be asked for again.
   static bool PutOff(const txn::Request& one, std::size_t bytes, txn::Reply& all);
+  /// Of the same: whether others get the reactor before it is answered.
+  static bool YieldsBefore(const txn::Request& one, const txn::Reply& all);
   /// The part of Lead that follows once it is known to lead still. `came`: the request.
   runtime::Task<Result<txn::Reply>> Answer(txn::Request request, Term term, Instant came,
                                            Instant deadline);

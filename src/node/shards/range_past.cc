@@ -44,7 +44,7 @@ runtime::Task<Result<txn::Reply>> RangeGroup::ReadPast(txn::Request request, Ins
     txn::Reply all;
     std::size_t bytes = 0;
     for (txn::Request& one : *request.mutable_many()->mutable_requests()) {
-      if (all.replies_size() % kManyAtOnce == kManyAtOnce - 1) {
+      if (YieldsBefore(one, all)) {
         co_await runtime::Yield(world_.executor());
       }
       if (PutOff(one, bytes, all)) continue;

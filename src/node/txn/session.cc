@@ -214,6 +214,7 @@ runtime::Task<Status> Session::LockAhead(std::vector<std::string> keys) {
 }
 
 void Session::BeginStatement() {
+  early_pages_.clear();
   if (Usable()) core_.BeginStatement();
 }
 
@@ -291,7 +292,9 @@ void Session::Dispatch() {
   for (txn::Transaction::Call& call : core_.TakeCalls()) {
     const txn::Request& request = call.request;
     const bool reads = request.has_read() || request.has_refresh() || request.has_check();
-    if (reads && owner_.AllKnowLocks()) {
+    if (call.read_ahead) {
+      scope_.Spawn(DeliverEarly(std::move(call)));
+    } else if (reads && owner_.AllKnowLocks()) {
       together[call.shard].push_back(std::move(call));
     } else {
       scope_.Spawn(Deliver(std::move(call)));
@@ -379,6 +382,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
     backoff_.Reset();
     if (reads && IsEmptyPage(*reply))
       deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
+    if (call.read_ahead) ReadAheadOf(number, call.shard, *reply);
     core_.Step(number, *reply);
   } else if (once && IsRefusedForSpace(reply.error())) {
     // Waiting would not help. A retry cut off by the deadline would have no known outcome.

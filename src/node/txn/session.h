@@ -110,6 +110,23 @@ class Session final : public RangeTransaction {
   runtime::Task<void> Deliver(txn::Transaction::Call call);
   /// Reads of one shard, in one request.
   runtime::Task<void> DeliverTogether(std::vector<txn::Transaction::Call> calls);
+
+  // read_ahead.cc
+  /// The answer to a Read that was sent before the core asked for it.
+  struct EarlyPage {
+    explicit EarlyPage(runtime::Executor& executor) : arrived(executor) {}
+    ShardId shard{};
+    txn::Read read{};
+    bool done = false;
+    std::optional<txn::Reply> reply{};  // nullopt: it is to be asked for again
+    runtime::Notification arrived;
+  };
+  /// As Deliver, but takes the page that was fetched early if there is one.
+  runtime::Task<void> DeliverEarly(txn::Transaction::Call call);
+  /// Sends the Read that will follow the call's, if `reply` says that there is more.
+  void ReadAheadOf(std::uint64_t call, ShardId shard, const txn::Reply& reply);
+  runtime::Task<void> FetchEarly(std::shared_ptr<EarlyPage> page);
+
   /// Has its intents become values, once its client has its answer.
   runtime::Task<void> SettleSoon();
   runtime::Task<void> BeatLoop();
@@ -129,6 +146,7 @@ class Session final : public RangeTransaction {
   std::vector<std::string> written_;
   std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;
+  std::vector<std::shared_ptr<EarlyPage>> early_pages_;  // the oldest first
   runtime::Notification changed_;
   Backoff backoff_;
   std::optional<Error> last_error_;

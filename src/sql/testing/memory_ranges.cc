@@ -6,7 +6,7 @@
 
 #include "base/coding.h"
 #include "node/kind/ranges.h"
-#include "sql/types/row_fold.h"
+#include "sql/types/row_scan.h"
 #include "txn/only_values.h"
 
 namespace coterie::sql::testing {
@@ -101,18 +101,18 @@ class MemoryRanges::Open final : public node::OpenTransaction {
     if (more) all.resize(part.limit);
     node::ScanPage page{.items = std::move(all)};
     if (more) page.next = part.reverse ? page.items.back().key() : page.items.back().key() + '\0';
-    if (part.limit != txn::kOnlyValues || !writes_.empty() || page.items.empty()) co_return page;
-    const auto fold = part.fold == nullptr || !all_.folds ? nullptr : RowFold::Open(*part.fold);
-    const auto adds = [&](const txn::Item& item) { return fold->Add(item.value()); };
-    if (fold != nullptr && std::ranges::all_of(page.items, adds)) {
-      ++all_.folded;
-      std::string groups = fold->Take();
-      page.items.resize(groups.empty() ? 0 : 1);
-      if (groups.empty()) co_return page;
-      page.items[0].set_key(std::string(txn::kFolded));
-      page.items[0].set_value(std::move(groups));
+    if (!writes_.empty() || page.items.empty()) co_return page;
+    if (part.program != nullptr) {
+      const auto scan = all_.runs_programs ? RowScan::Open(*part.program) : nullptr;
+      if (scan == nullptr) co_return page;
+      for (const txn::Item& item : page.items) scan->Add(item.value(), [&] { return item.key(); });
+      ++all_.programs;
+      page.items.resize(1);
+      page.items[0].set_key(std::string(txn::kScanned));
+      page.items[0].set_value(scan->Take());
       co_return page;
     }
+    if (part.limit != txn::kOnlyValues) co_return page;
     txn::Item together;
     for (const txn::Item& item : page.items)
       PutLengthPrefixed(*together.mutable_value(), item.value());

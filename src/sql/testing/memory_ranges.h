@@ -43,8 +43,8 @@ class MemoryRanges final : public node::Ranges {
   Duration next_scan_delay{};
   bool down = false;                   ///< nobody answers what Run asks
   std::vector<std::string> borders{};  ///< where shards would begin
-  bool folds = true;                   ///< as nodes from version 8 on do
-  std::size_t folded = 0;              ///< pages that were answered so
+  bool runs_programs = true;           ///< as nodes from version 11 on do
+  std::size_t programs = 0;            ///< pages that were answered so
   std::size_t scans = 0;
   std::size_t locks = 0;   ///< requests
   std::size_t passed = 0;  ///< keys that scans came by, and that held nothing any more

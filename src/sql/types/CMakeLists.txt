@@ -11,9 +11,11 @@ set(sql_types_sources
     time_making.cc time_parts.cc time_scan.cc time_template.cc time_truncation.cc type_names.cc type_table.cc values.cc zones.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}
   DEPS coterie_base fmt::fmt cctz mpfr gmpxx gmp icuuc icui18n re2 xxhash OpenSSL::Crypto)
-coterie_library(coterie_sql_fold SOURCES row_fold.cc DEPS coterie_sql_types coterie_proto_coterie)
+coterie_library(coterie_sql_fold SOURCES bloom_filter.cc key_index.cc row_fold.cc row_scan.cc scan_compile.cc scan_expression.cc scan_functions.cc scan_page.cc scan_value.cc
+  DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)
 coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc types_test.cc ${sql_types_testing} DEPS coterie_sql_types)
 coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testing} DEPS coterie_sql_types)
 coterie_fuzz(sql_types_forms_fuzz SOURCES forms_fuzz.cc DEPS coterie_sql_types)
+coterie_fuzz(sql_types_row_scan_fuzz SOURCES row_scan_fuzz.cc DEPS coterie_sql_fold)

@@ -107,6 +107,7 @@ struct NumericSum {
   }
   SqlResult<Datum> Finish() const {
     if (count == 0) return Datum();
+    if (!mean && total.is_small()) return Datum(total.Packed());
     return mean ? Then(Quotient(total.Value(), Numeric(count)), ToDatum) : ToDatum(total.Value());
   }
 };

@@ -6,7 +6,7 @@
 
 namespace coterie::sql {
 
-/// What RowFold::Take says of one aggregate.
+/// What a RowFold says of one aggregate.
 struct Folded {
   std::int64_t values = 0;  ///< that were not NULL
   Datum value{};

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <cmath>
+#include <cstring>
 
 #include "sql/types/numeric_total.h"
 
@@ -24,53 +26,16 @@ int ScaleAt(std::string_view packed) {
   return static_cast<std::uint8_t>(packed[1]) | static_cast<std::uint8_t>(packed[2]) << 8;
 }
 
-/// Most numbers are small: these are added and compared without the library.
-struct Small {
-  std::int64_t units;
-  int scale;
-};
-constexpr std::size_t kSmallBytes = 7;
-constexpr int kSmallScale = 18;
-
-std::optional<Small> SmallAt(std::string_view packed) {
-  if (packed.size() > kHead + kSmallBytes) return std::nullopt;
-  if (packed[0] != kPackedPositive && packed[0] != kPackedNegative) return std::nullopt;
-  const int scale = ScaleAt(packed);
-  if (scale > kSmallScale) return std::nullopt;
-  std::uint64_t units = 0;
-  std::memcpy(&units, packed.data() + kHead, packed.size() - kHead);
-  const auto value = static_cast<std::int64_t>(units);
-  return Small{packed[0] == kPackedNegative ? -value : value, scale};
-}
-
-std::string PackWide(Wide value, int scale) {
-  std::string out;
-  PutHead(value < 0 ? kPackedNegative : kPackedPositive, scale, out);
-  auto left = static_cast<unsigned __int128>(value < 0 ? -value : value);
-  for (; left != 0; left >>= 8) out += static_cast<char>(left & 0xff);
-  return out;
-}
-
-constexpr auto kSmallPowers = [] {
-  std::array<std::int64_t, kSmallScale + 1> powers{1};
-  for (std::size_t i = 1; i < powers.size(); ++i) powers[i] = powers[i - 1] * 10;
-  return powers;
-}();
-
 /// Both with the greater scale.
 struct Aligned {
   Wide a, b;
   int scale;
 };
 std::optional<Aligned> AlignSmall(std::string_view a, std::string_view b) {
-  const auto left = SmallAt(a), right = SmallAt(b);
+  const auto left = SmallNumericAt(a), right = SmallNumericAt(b);
   if (!left || !right) return std::nullopt;
   const int scale = std::max(left->scale, right->scale);
-  return Aligned{
-      static_cast<Wide>(left->units) * kSmallPowers[static_cast<std::size_t>(scale - left->scale)],
-      static_cast<Wide>(right->units) *
-          kSmallPowers[static_cast<std::size_t>(scale - right->scale)],
-      scale};
+  return Aligned{UnitsAtScale(*left, scale), UnitsAtScale(*right, scale), scale};
 }
 
 mpz_class UnitsAt(const Numeric& value, int scale) {
@@ -92,6 +57,18 @@ Kind Opposite(Kind kind) {
 }
 
 }  // namespace
+
+std::string PackUnits(__int128 units, int scale) {
+  const auto magnitude = static_cast<unsigned __int128>(units < 0 ? -units : units);
+  std::array<char, kHead + sizeof(magnitude)> bytes{units < 0 ? kPackedNegative : kPackedPositive,
+                                                    static_cast<char>(scale & 0xff),
+                                                    static_cast<char>(scale >> 8)};
+  std::memcpy(bytes.data() + kHead, &magnitude, sizeof(magnitude));
+  const auto high = static_cast<std::uint64_t>(magnitude >> 64);
+  const int bits = high != 0 ? 128 - std::countl_zero(high)
+                             : 64 - std::countl_zero(static_cast<std::uint64_t>(magnitude));
+  return {bytes.data(), kHead + static_cast<std::size_t>((bits + 7) / 8)};
+}
 
 std::string Pack(const Numeric& value) {
   std::string out;
@@ -143,30 +120,36 @@ SqlResult<Datum> ToDatum(Numeric value) {
   return Datum(Pack(value));
 }
 
-Datum NumericOf(std::int64_t value) { return Datum(PackWide(value, 0)); }
+Datum NumericOf(std::int64_t value) { return Datum(PackUnits(value, 0)); }
 
 void NumericTotal::AddSmall(std::int64_t units, int scale) {
   constexpr int kAlignedMax = 9;  // digits: the sum has room for 2^33 such numbers
   if (scale > scale_) {
-    rest_ = Value();
+    if (small_ != 0) rest_ = Value();
     small_ = 0;
     scale_ = scale;
   }
   if (scale_ - scale > kAlignedMax) {
     rest_ = Sum(rest_, Numeric(mpz_class(static_cast<long>(units)), scale));
   } else {
-    small_ += Wide{units} * kSmallPowers[static_cast<std::size_t>(scale_ - scale)];
+    small_ += Wide{units} * kSmallPowersOfTen[static_cast<std::size_t>(scale_ - scale)];
   }
 }
 
 void NumericTotal::Add(std::string_view packed) {
-  if (const auto small = SmallAt(packed)) return AddSmall(small->units, small->scale);
+  if (const auto small = SmallNumericAt(packed)) return AddSmall(small->units, small->scale);
   rest_ = Sum(rest_, Unpack(packed));
 }
 
 void NumericTotal::Add(const NumericTotal& other) { rest_ = Sum(rest_, other.Value()); }
 
-Numeric NumericTotal::Value() const { return Sum(rest_, Unpack(PackWide(small_, scale_))); }
+bool NumericTotal::is_small() const { return rest_.is_zero() && rest_.scale <= scale_; }
+
+std::string NumericTotal::Packed() const {
+  return is_small() ? PackUnits(small_, scale_) : Pack(Value());
+}
+
+Numeric NumericTotal::Value() const { return Sum(rest_, Unpack(PackUnits(small_, scale_))); }
 
 mpz_class PowerOfTen(int exponent) {
   mpz_class power;
@@ -226,21 +209,21 @@ namespace functions {
 
 COT_SQL(AddNumerics, "numeric_add") {
   if (const auto small = AlignSmall(a[0].text(), a[1].text())) {
-    return Datum(PackWide(small->a + small->b, small->scale));
+    return Datum(PackUnits(small->a + small->b, small->scale));
   }
   return ToDatum(Sum(Unpack(a[0].text()), Unpack(a[1].text())));
 }
 COT_SQL(SubtractNumerics, "numeric_sub") {
   if (const auto small = AlignSmall(a[0].text(), a[1].text())) {
-    return Datum(PackWide(small->a - small->b, small->scale));
+    return Datum(PackUnits(small->a - small->b, small->scale));
   }
   return ToDatum(Difference(Unpack(a[0].text()), Unpack(a[1].text())));
 }
 COT_SQL(MultiplyNumerics, "numeric_mul") {
-  const auto left = SmallAt(a[0].text()), right = SmallAt(a[1].text());
+  const auto left = SmallNumericAt(a[0].text()), right = SmallNumericAt(a[1].text());
   if (left && right) {
     return Datum(
-        PackWide(static_cast<Wide>(left->units) * right->units, left->scale + right->scale));
+        PackUnits(static_cast<Wide>(left->units) * right->units, left->scale + right->scale));
   }
   return ToDatum(Product(Unpack(a[0].text()), Unpack(a[1].text())));
 }

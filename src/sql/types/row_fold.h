@@ -6,109 +6,84 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
-#include "coterie/txn.pb.h"
+#include "coterie/pushdown.pb.h"
 #include "sql/types/folded.h"
+#include "sql/types/key_index.h"
 #include "sql/types/numeric_total.h"
-#include "sql/types/stored_row.h"
+#include "sql/types/scan_expression.h"
 
 namespace coterie::sql {
 
-/// How rows can be folded for an aggregate of a column (0: of none); nullopt: it must see them.
-std::optional<txn::Fold::What> FoldingOf(const Aggregate& aggregate, Oid column);
-/// What such a fold gives: a sum has the type that SQL's has.
-Oid FoldedType(txn::Fold::What what, Oid column);
+using FoldKind = pushdown::Aggregate::Kind;
 
-/// Folds stored rows into groups, in place: no row becomes values. So whoever has the rows can
-/// answer what they come to, and Accumulator::Take joins such answers.
+/// How rows can be folded for an aggregate of a type (0: of none); nullopt: it must see them.
+std::optional<FoldKind> FoldingOf(const Aggregate& aggregate, Oid type);
+/// Takes the next one off the front of what a RowFold made of a group. Error: XX001.
+SqlResult<Folded> TakeFolded(FoldKind kind, Oid type, std::string_view& bytes);
+
+/// The partial aggregates of one page of stored rows. Keys are equal here if they are stored alike,
+/// so one group of SQL's may be several: the session merges them, as it does those of other pages.
 class RowFold {
  public:
-  /// Null: it asks for what this version does not know, or for too much.
-  static std::unique_ptr<RowFold> Open(const txn::Fold& fold);
+  /// Null: it is not valid. Both outlive the result.
+  static std::unique_ptr<RowFold> Open(const pushdown::Fold& fold, ScanEvaluator& evaluator);
 
-  /// False: the rows are wanted after all. There are hardly fewer groups, one has a value that only
-  /// SQL's own arithmetic does justice to, or is no row.
-  bool Add(std::string_view row);
-  /// For each group, behind their lengths: its first row, and what its aggregates have come to.
-  std::string Take() const;
+  /// Computes the keys and arguments of the evaluator's row. False: that has failed.
+  bool Compute();
+  /// Adds the row to its group. False: there is none yet.
+  bool AddToGroup();
+  /// Whether more groups are worth it: otherwise there are hardly fewer of them than rows.
+  bool HasRoom() const;
+  /// Adds the row to a new group, whose record begins with `record`.
+  void BeginGroup(std::string_view record);
+  /// Appends the records of all groups (scan_page.h), and forgets them.
+  void Flush(std::string& out);
+
+  bool sorted() const { return sorted_; }
+  /// What the groups take in memory and in the answer, about.
+  std::size_t bytes() const { return bytes_; }
 
  private:
-  struct Column {
-    Oid type;
-    Form form;
-    bool number = false;  // its integer is wanted
-    std::string missing{};
+  struct Call {
+    FoldKind kind;
+    ScanExpression* argument = nullptr;
+    ScanExpression* filter = nullptr;
+    ScanValue value{};  // of the current row; NULL: it does not count
   };
-  struct Cell {
-    std::string_view stored;  // empty: NULL
-    std::int64_t integer = 0;
-  };
-  struct Test {
-    std::size_t column;
-    bool passes[3];  // less, equal, greater
-    Datum value;
-  };
-  /// What an aggregate does with a row.
-  enum class Way : std::uint8_t {
-    kRows,
-    kValues,
-    kAddInteger,  // to one of 64 bits
-    kAddLarge,    // integers, to a numeric
-    kAddReal,
-    kAddNumeric,
-    kRankInteger,
-    kRankReal,
-    kRankLong,  // numerics and texts
-  };
-  struct Aggregated {
-    Way way = Way::kRows;
-    bool least = false;  // of what is ranked
-    std::size_t column = 0;
-    Form form{};
-    Oid result = 0;
-  };
-  /// Of one aggregate over one group. Small, since rows of all groups come mixed.
+  /// Of one aggregate over one group.
   struct State {
     std::int64_t values = 0;
-    std::int64_t integer = 0;
-    double real = 0;
-    struct Long {
-      NumericTotal total{};
-      std::string extreme{};
-    };
-    std::unique_ptr<Long> longer{};  // where a word does not do
+    ScanValue value{};    // the extreme, or a sum of narrow integers or of reals
+    std::string bytes{};  // of the extreme
+    NumericTotal total{};
   };
-  struct BytesHash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view bytes) const;
+  struct GroupRecord {
+    std::size_t end;  // in records_
+    std::uint64_t rows = 0;
   };
 
-  RowFold() = default;
-  bool Read(std::string_view row);
-  bool Passes(const Test& test) const;
-  std::string_view KeyOfRow();
-  static Way WayOf(txn::Fold::What what, Form form, Oid result);
-  void BeginGroup(std::string_view row);
-  static bool AddTo(State& state, const Aggregated& aggregate, const Cell& cell);
-  static Datum ValueOf(const State& state, const Aggregated& aggregate);
+  explicit RowFold(ScanEvaluator& evaluator) : evaluator_(evaluator) {}
+  void AddTo(std::size_t group);
+  void Rank(State& state, const Call& call);
+  static void Sum(State& state, const Call& call);
+  static void AppendState(const State& state, const Call& call, std::string& out);
 
-  std::size_t table_columns_ = 0;
-  std::vector<Column> columns_;
-  std::vector<Test> tests_;
-  std::vector<std::size_t> keys_;
-  std::vector<Aggregated> aggregates_;
+  ScanEvaluator& evaluator_;
+  std::vector<ScanExpression*> keys_;
+  std::vector<Call> calls_;
+  bool sorted_ = false;
 
-  std::vector<Cell> cells_;  // of the row that is added
-  std::string key_;
+  std::string key_;       // of the current row
+  std::string last_key_;  // of last_group_
+  std::size_t last_group_ = KeyIndex::kAbsent;
+  KeyIndex index_;  // empty if it is sorted
+  std::string records_;
+  std::vector<GroupRecord> groups_;
+  std::vector<State> states_;  // of each group, its aggregates
   std::size_t rows_ = 0;
-  std::unordered_map<std::string, std::size_t, BytesHash, std::equal_to<>> index_;
-  std::vector<std::string> first_rows_;  // of each group
-  std::vector<State> states_;            // of each group, its aggregates
+  std::size_t bytes_ = 0;
 };
-
-/// Takes the next one off the front. Error: XX001.
-SqlResult<Folded> TakeFolded(txn::Fold::What what, Oid column, std::string_view& bytes);
 
 }  // namespace coterie::sql

@@ -63,18 +63,12 @@ inline bool TakeStoredInteger(std::string_view& bytes, std::int64_t* out) {
 bool PassOverAny(Oid type, Form form, std::string_view& bytes);
 inline bool PassOverStored(Oid type, Form form, std::string_view& bytes) {
   const std::size_t head = bytes.empty() ? 0 : static_cast<unsigned char>(bytes[0]);
-  const bool plain = form == Form::kInteger || form == Form::kText || form == Form::kNumeric;
+  const bool plain = form == Form::kInteger || form == Form::kText || form == Form::kNumeric ||
+                     form == Form::kPaddedText;
   if (!plain || head == 0 || head >= 0x80 || head > bytes.size())
     return PassOverAny(type, form, bytes);
   bytes.remove_prefix(head);
   return true;
-}
-
-/// Whether equal values of the type are stored alike.
-inline bool IsStoredAlike(Oid type) {
-  const Form form = FormOf(type);
-  return form == Form::kBoolean || form == Form::kInteger || form == Form::kByte ||
-         form == Form::kText;
 }
 
 }  // namespace coterie::sql
