@@ -12,6 +12,7 @@
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
+#include "txn/only_values.h"
 
 namespace coterie::sql {
 
@@ -32,6 +33,11 @@ Task<Status> WriteAll(RangeTransaction* transaction, std::shared_ptr<const Porti
     COT_CO_TRY(value ? transaction->Put(key, *value) : transaction->Remove(key));
   }
   co_return Ok();
+}
+
+/// The storage of a row or an index entry; 0 for other keys, such as a large row's chunks.
+std::uint32_t RowStorageOf(std::string_view key) {
+  return key.size() > 1 && key[1] == 't' ? StorageOf(key) : 0;
 }
 
 }  // namespace
@@ -67,6 +73,38 @@ SqlResult<node::OpenTransaction*> Work::Open() {
   }
   transaction_->SetDeadline(deadline);
   return transaction_.get();
+}
+
+void Work::AddToCounts(std::uint64_t read, std::uint64_t sent) {
+  if (read_metric_ == nullptr) {
+    read_metric_ = &database_.world().metrics().counter(Metric::kSqlRowsRead);
+    sent_metric_ = &database_.world().metrics().counter(Metric::kSqlRowsSent);
+  }
+  rows_read_ += read;
+  rows_sent_ += sent;
+  read_metric_->Add(read);
+  sent_metric_->Add(sent);
+}
+
+void Work::CountRead(std::uint32_t storage, std::uint64_t read, std::uint64_t sent) {
+  if (storage == 0 || read == 0) return;
+  AddToCounts(read, sent);
+  for (auto& [known, rows] : unlocked_rows_) {
+    if (known != storage) continue;
+    rows += sent;
+    return;
+  }
+  unlocked_rows_.emplace_back(storage, sent);
+}
+
+void Work::CountLocked(std::uint32_t storage) {
+  if (storage == 0) return;
+  for (auto& [known, rows] : unlocked_rows_) {
+    if (known != storage || rows == 0) continue;
+    --rows;
+    return;
+  }
+  AddToCounts(1, 1);
 }
 
 void Work::Assume(CatalogPtr catalog) {
@@ -148,8 +186,10 @@ Task<SqlResult<std::vector<txn::Item>>> Work::Scan(std::string begin, std::strin
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(begin));
   ++rounds_;
   const std::uint32_t storage = StorageOf(begin);
+  const std::uint32_t counted = RowStorageOf(begin);
   auto items = co_await from->Scan(std::move(begin), std::move(end), limit);
   if (!items) co_return std::unexpected(ErrorOf(items.error()));
+  CountRead(counted, items->size(), items->size());
   COT_CO_TRY(co_await CheckNotRetired(storage));
   co_return std::move(*items);
 }
@@ -159,8 +199,15 @@ Task<SqlResult<std::vector<txn::ScanPage>>> Work::ScanMany(std::vector<txn::Scan
   COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(parts.front().begin));
   ++rounds_;
   const std::uint32_t storage = StorageOf(parts.front().begin);
+  const std::uint32_t counted = RowStorageOf(parts.front().begin);
   auto pages = co_await from->ScanMany(std::move(parts));
   if (!pages) co_return std::unexpected(ErrorOf(pages.error()));
+  for (const txn::ScanPage& page : *pages) {
+    for (const txn::Item& item : page.items) {
+      const txn::RowCounts counts = txn::CountRows(item);
+      CountRead(counted, counts.read, counts.sent);
+    }
+  }
   COT_CO_TRY(co_await CheckNotRetired(storage));
   co_return std::move(*pages);
 }
@@ -199,13 +246,19 @@ Task<SqlResult<std::vector<std::optional<std::string>>>> Work::GetMany(
     COT_CO_ASSIGN(node::OpenTransaction* const from, co_await ReaderOf(ask.back()));
     ++rounds_;
     const std::uint32_t storage = StorageOf(ask.back());
+    const std::uint32_t counted = RowStorageOf(ask.back());
     auto found = co_await from->GetMany(std::move(ask));
     if (!found) co_return std::unexpected(ErrorOf(found.error()));
     if (judges) COT_CO_TRY(JudgeCatalog(found->front()));
     if (std::ranges::any_of(*found, std::logical_not()))
       COT_CO_TRY(co_await CheckNotRetired(storage));
     auto value = found->begin() + (judges ? 1 : 0);
-    for (std::size_t n = first; n < next; ++n) values[places[n]] = std::move(*value++);
+    std::uint64_t rows = 0;
+    for (std::size_t n = first; n < next; ++n, ++value) {
+      rows += value->has_value() ? 1U : 0U;
+      values[places[n]] = std::move(*value);
+    }
+    CountRead(counted, rows, rows);
   }
   co_return values;
 }
@@ -221,6 +274,7 @@ Task<SqlResult<RangeTransaction*>> Work::Lend() {
 SqlStatus Work::BeginStatement() {
   assumed_.reset();
   statement_trusts_ = false;
+  unlocked_rows_.clear();
   COT_ASSIGN(node::OpenTransaction* const transaction, Open());
   transaction->BeginStatement();
   return {};
@@ -265,6 +319,7 @@ Task<SqlResult<Work::Held>> Work::Lock(std::vector<std::string> keys, txn::LockM
     for (RangeTransaction::Locked& one : *locked) {
       // ALTER TABLE may have moved the row meanwhile: the commit checks, even without a write.
       if (!one.value && !written_.empty()) Trust();
+      if (one.value) CountLocked(RowStorageOf(one.key));
       if (mode >= txn::LockMode::kNoKeyUpdate) Know(one.key, one.value, mode);
       out.emplace_hint(out.end(), std::move(one.key), std::move(one.value));
     }

@@ -7,10 +7,12 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/finger_map.h"
 #include "base/knob.h"
+#include "base/metrics.h"
 #include "clock/hybrid.h"
 #include "node/kind/large_transaction.h"
 #include "node/kind/ranges.h"
@@ -158,6 +160,11 @@ class Work {
   }
   /// How often it has asked the keyspace for something, and waited for the answer.
   std::size_t rounds() const { return rounds_; }
+  /// How many table rows and index entries shards have read for it, also those that they filtered
+  /// out or aggregated. A row that a statement reads and then locks counts once.
+  std::uint64_t rows_read() const { return rows_read_; }
+  /// How many rows, index entries and partial aggregates they have sent of those.
+  std::uint64_t rows_sent() const { return rows_sent_; }
   bool has_written() const { return has_written_; }
   bool has_locked() const { return locks_ > 0; }
   /// Its client has locked rows only for others to leave them as they are.
@@ -182,6 +189,10 @@ class Work {
   /// Whether the catalog is as it was assumed: by its version, which LookUpCatalog reads.
   SqlStatus JudgeCatalog(const std::optional<std::string>& version);
   runtime::Task<SqlStatus> LookUpCatalog();
+  /// Count rows of a table or an index; `storage` 0: they are neither.
+  void CountRead(std::uint32_t storage, std::uint64_t read, std::uint64_t sent);
+  void CountLocked(std::uint32_t storage);
+  void AddToCounts(std::uint64_t read, std::uint64_t sent);
   /// To be awaited after a read. Error 40001: the storage may have been swept before it.
   runtime::Task<SqlStatus> CheckNotRetired(std::uint32_t storage);
 
@@ -200,6 +211,12 @@ class Work {
   bool streams_ = false;
   std::size_t locks_ = 0;
   std::size_t rounds_ = 0;
+  std::uint64_t rows_read_ = 0;
+  std::uint64_t rows_sent_ = 0;
+  Counter* read_metric_ = nullptr;  // both null until the first row
+  Counter* sent_metric_ = nullptr;
+  // By storage: rows that the statement was sent and has not locked. Their keys are not kept.
+  std::vector<std::pair<std::uint32_t, std::uint64_t>> unlocked_rows_;
   struct Known {
     std::optional<std::string> value;
     txn::LockMode mode;
