@@ -1,4 +1,4 @@
-// GROUP BY where the rows are: what leaders of shards fold, and what comes of it.
+// Scans where the rows are: what leaders of shards filter and fold, and what comes of it.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/knob.h"
 #include "base/random.h"
 #include "sql/catalog/layout.h"
 #include "sql/testing/bed.h"
@@ -39,7 +40,74 @@ std::string Draw(std::string_view column, Random& random) {
   return fmt::format("'2026-01-{:02}'", n + 10);
 }
 
+std::string_view OneOf(Random& random, std::initializer_list<std::string_view> choices) {
+  return choices.begin()[random.Below(choices.size())];
+}
+
+std::string DrawCondition(Random& random, int depth);
+
+/// Some of them overflow or divide by zero.
+std::string DrawNumber(Random& random, int depth) {
+  if (depth == 0)
+    return std::string(
+        OneOf(random, {"id", "small", "whole", "large", "exact", "later", "3", "0.5"}));
+  const std::string a = DrawNumber(random, depth - 1);
+  const std::string b = DrawNumber(random, 0);
+  switch (random.Below(6)) {
+    case 0:
+      return fmt::format("CASE WHEN {} THEN {} ELSE {} END", DrawCondition(random, 0), a, b);
+    case 1:
+      return fmt::format("{}({}, {})", OneOf(random, {"coalesce", "nullif"}), a, b);
+    case 2:
+      return fmt::format("({})::{}", a, OneOf(random, {"numeric", "numeric(30, 2)", "int8"}));
+    case 3:
+      return std::string(OneOf(random, {"length(name)", "extract(day FROM day)", "abs(exact)"}));
+    default:
+      return fmt::format("({} {} {})", a, OneOf(random, {"+", "-", "-", "*", "/", "%"}), b);
+  }
+}
+
+std::string DrawCondition(Random& random, int depth) {
+  const std::string_view column = kColumns[random.Below(std::size(kColumns))];
+  const std::string_view sign =
+      OneOf(random, {"=", "<>", "<", "<=", ">", ">=", "IS DISTINCT FROM"});
+  const std::string value = Draw(column, random);
+  const std::string_view negation = OneOf(random, {"", "NOT"});
+  switch (random.Below(depth == 0 ? 6 : 10)) {
+    case 0:
+      return fmt::format("{} {} {}", column, sign, value);
+    case 1:
+      return fmt::format("{} {} {}", value, sign, column);
+    case 2:
+      return fmt::format("{} {} IN ({}, {})", column, negation, value, Draw(column, random));
+    case 3:
+      return fmt::format("name {} LIKE '{}'", negation,
+                         OneOf(random, {"x", "x%", "%xx", "x%x", "%x%x%", "_x%", "%", ""}));
+    case 4:
+      return fmt::format("{} IS {} NULL", column, negation);
+    case 5:
+      return fmt::format("day {} date '2026-01-09' + interval '{} hours'", sign,
+                         12 * random.Below(5));
+    case 6:
+    case 7: {
+      const std::string left = DrawNumber(random, depth);
+      return fmt::format("{} {} {}", left, sign, DrawNumber(random, 0));
+    }
+    case 8:
+      return fmt::format("({}) IS {} {}", DrawCondition(random, depth - 1), negation,
+                         random.Chance(0.5) ? "TRUE" : "FALSE");
+    default: {
+      const std::string left = DrawCondition(random, depth - 1);
+      return fmt::format("({} OR {} {})", left, negation, DrawCondition(random, depth - 1));
+    }
+  }
+}
+
 std::string DrawAggregate(Random& random) {
+  if (random.Chance(0.2)) {
+    const std::string argument = DrawNumber(random, 1);
+    return fmt::format("sum({}) FILTER (WHERE {})", argument, DrawCondition(random, 0));
+  }
   const std::string_view column = kColumns[random.Below(std::size(kColumns))];
   const bool number = column != "name" && column != "flag" && column != "day";
   switch (random.Below(6)) {
@@ -62,19 +130,16 @@ std::string DrawAggregate(Random& random) {
 
 std::string DrawQuery(Random& random) {
   std::string keys, aggregates, tests;
-  for (const std::string_view key : {"name", "later", "flag", "day", "exact"}) {
+  for (const std::string_view key : {"name", "later", "flag", "day", "exact", "id / 7"}) {
     if (random.Chance(0.2)) keys += (keys.empty() ? "" : ", ") + std::string(key);
   }
   for (std::size_t n = random.Below(4) + 1; n > 0; --n)
     aggregates += (aggregates.empty() ? "" : ", ") + DrawAggregate(random);
-  for (std::size_t n = random.Below(3); n > 0; --n) {
-    constexpr std::string_view kSigns[] = {"=", "<>", "<", "<=", ">", ">="};
-    const std::string_view column = kColumns[random.Below(std::size(kColumns))];
-    const std::string_view sign = kSigns[random.Below(std::size(kSigns))];
-    const std::string value = Draw(column, random);
-    tests += tests.empty() ? " WHERE " : " AND ";
-    tests += random.Chance(0.5) ? fmt::format("{} {} {}", column, sign, value)
-                                : fmt::format("{} {} {}", value, sign, column);
+  for (std::size_t n = random.Below(3); n > 0; --n)
+    tests += (tests.empty() ? " WHERE " : " AND ") + DrawCondition(random, 2);
+  if (random.Chance(0.3)) {
+    return fmt::format("SELECT id, {} FROM t{}{}", kColumns[random.Below(std::size(kColumns))],
+                       tests, random.Chance(0.5) ? " ORDER BY id DESC LIMIT 5" : "");
   }
   return fmt::format("SELECT {}{}{} FROM t{}{}{}", keys, keys.empty() ? "" : ", ", aggregates,
                      tests, keys.empty() ? "" : " GROUP BY ", keys);
@@ -102,45 +167,60 @@ class Folding : public ::testing::Test {
     }
   }
 
+  /// Both ways give the same rows, or the same error.
+  void CompareDrawn(std::uint64_t seed, int queries) {
+    Random random(seed);
+    Fill(random, 300);
+    const std::vector<std::string> keys = db_.ranges().Keys();
+    int refused = 0;
+    for (int n = 0; n < queries; ++n) {
+      db_.ranges().borders.clear();
+      for (std::size_t i = random.Below(5); i > 0; --i)
+        db_.ranges().borders.push_back(keys[random.Below(keys.size())]);
+      std::ranges::sort(db_.ranges().borders);
+      const std::string query = DrawQuery(random);
+      // As before an upgrade, or with leaders that do not know the program.
+      db_.database().host.knows_scan_programs = [n] { return n % 2 == 0; };
+      db_.ranges().runs_programs = false;
+      const Seen rows = db_.Ask(query);
+      db_.database().host.knows_scan_programs = [] { return true; };
+      db_.ranges().runs_programs = true;
+      ASSERT_EQ(Sorted(db_.Ask(query)), Sorted(rows)) << query;
+      refused += rows.state.empty() ? 0 : 1;
+    }
+    EXPECT_GT(refused, 0);
+    EXPECT_LT(refused, queries / 3);
+    EXPECT_GT(db_.ranges().programs, static_cast<std::size_t>(queries / 2));
+  }
+
+  void TearDown() override { knob_seed = 0; }
+
   Bed db_;
 };
 
-// Claim: whatever leaders fold comes to what the rows do, wherever shards begin.
-TEST_F(Folding, ComesToWhatRowsDo) {
-  Random random(14);
-  Fill(random, 300);
-  const std::vector<std::string> keys = db_.ranges().Keys();
-  std::size_t refused = 0;
-  for (int n = 0; n < 600; ++n) {
-    db_.ranges().borders.clear();
-    for (std::size_t i = random.Below(5); i > 0; --i)
-      db_.ranges().borders.push_back(keys[random.Below(keys.size())]);
-    std::ranges::sort(db_.ranges().borders);
-    const std::string query = DrawQuery(random);
-    db_.ranges().folds = false;
-    const Seen rows = db_.Ask(query);
-    db_.ranges().folds = true;
-    ASSERT_EQ(Sorted(db_.Ask(query)), Sorted(rows)) << query;
-    refused += rows.state.empty() ? 0 : 1;
-  }
-  EXPECT_LT(refused, 60u);
-  EXPECT_GT(db_.ranges().folded, 400u);
+// Claim: whatever leaders filter and fold comes to what the rows do, errors included.
+TEST_F(Folding, ComesToWhatRowsDo) { CompareDrawn(14, 600); }
+
+// Claim: the same across the ends of pages and shards.
+TEST_F(Folding, ComesToWhatRowsDoInTinyPages) {
+  knob_seed = 3;
+  CompareDrawn(15, 200);
 }
 
-// Claim: a table is read in all its shards at once, and its rows are counted with that.
+// Claim: after its first page, a table is read in all its shards at once.
 TEST_F(Folding, AsksShardsTogether) {
-  db_.Ask("CREATE TABLE t AS SELECT g AS id, g % 3 AS part FROM generate_series(1, 900) g");
+  db_.Ask("CREATE TABLE t AS SELECT g AS id, g % 3 AS part FROM generate_series(1, 3000) g");
   const std::vector<std::string> keys = db_.ranges().Keys();
   for (const std::size_t rows : {100u, 300u, 700u})
     db_.ranges().borders.push_back(keys[keys.size() - rows]);
   std::ranges::sort(db_.ranges().borders);
-  db_.ranges().folded = 0;
+  db_.ranges().programs = 0;
   const std::size_t before = db_.ranges().scans;
   EXPECT_EQ(
       db_.Line("SELECT part, count(*), max(id) FROM t WHERE id > 3 GROUP BY part ORDER BY part"),
-      "0,299,900;1,299,898;2,299,899");
-  EXPECT_LE(db_.ranges().scans, before + 2);  // and the catalog
-  EXPECT_EQ(db_.ranges().folded, 4u);
+      "0,999,3000;1,999,2998;2,999,2999");
+  EXPECT_LE(db_.ranges().scans, before + 4);  // with the catalog and the statistics
+  EXPECT_GE(db_.ranges().programs, 5u);
 }
 
 // Claim: what the transaction itself has written counts, and where nothing is, there is a group.

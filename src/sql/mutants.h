@@ -8,22 +8,24 @@
 namespace coterie::sql {
 enum class Mutant {
   kNone,
-  kOldCatalog,       ///< a prepared statement runs although the tables have changed
-  kTablesChange,     ///< nobody looks at a commit whether written tables are still the same
-  kNoTurns,          ///< who changes the catalog does not wait for another who does
-  kNoSecondLook,     ///< who has waited for a row changes it as it was found
-  kNoRowLocks,       ///< rows that UPDATE and DELETE find are not locked
-  kKnowsTooMuch,     ///< what a savepoint takes back is still taken for the value of a locked row
-  kSweepsWhatStays,  ///< rows go with a table whose DROP was taken back by a savepoint
-  kOneSearchPath,    ///< a plan is found again along another search path
-  kNowForEver,       ///< a plan is kept though it has the time in it
-  kTwins,            ///< a statement may insert the same key twice
-  kNullsAreEqual,    ///< a unique index takes one NULL only
-  kOrphans,          ///< nobody keeps a row while another begins to refer to it
-  kKeepsLocks,       ///< advisory locks of a transaction outlast it
-  kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
-  kPositionApart,    ///< how far a view has come is written after its rows, by itself
-  kJoinsOnlyKept,    ///< a view joins a row with those that referred to it before its step began
+  kOldCatalog,         ///< a prepared statement runs although the tables have changed
+  kTablesChange,       ///< nobody looks at a commit whether written tables are still the same
+  kNoTurns,            ///< who changes the catalog does not wait for another who does
+  kNoSecondLook,       ///< who has waited for a row changes it as it was found
+  kNoRowLocks,         ///< rows that UPDATE and DELETE find are not locked
+  kKnowsTooMuch,       ///< what a savepoint takes back is still taken for the value of a locked row
+  kSweepsWhatStays,    ///< rows go with a table whose DROP was taken back by a savepoint
+  kOneSearchPath,      ///< a plan is found again along another search path
+  kNowForEver,         ///< a plan is kept though it has the time in it
+  kTwins,              ///< a statement may insert the same key twice
+  kNullsAreEqual,      ///< a unique index takes one NULL only
+  kOrphans,            ///< nobody keeps a row while another begins to refer to it
+  kKeepsLocks,         ///< advisory locks of a transaction outlast it
+  kTestsTurned,        ///< leaders test a value against a column as if it were the other way round
+  kTrustsWholeRows,    ///< a row that a leader could not test counts as one that has passed
+  kFiltersOuterJoins,  ///< a runtime filter drops rows that an outer join keeps
+  kPositionApart,      ///< how far a view has come is written after its rows, by itself
+  kJoinsOnlyKept,      ///< a view joins a row with those that referred to it before its step began
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
 };

@@ -102,6 +102,13 @@ const Story kParents = {{0, "CREATE TABLE t (id int PRIMARY KEY)", ""},
 
 const Story kFolded = {{0, "CREATE TABLE t AS SELECT g AS n FROM generate_series(1, 9) g", ""},
                        {0, "SELECT count(*), max(n) FROM t WHERE 3 > n", "2,2"}};
+const Story kUntested = {{0, "CREATE TABLE t AS SELECT 1e300 AS n", ""},
+                         {0, "SELECT count(*) FROM t WHERE n < 0", "0"}};
+const Story kUnmatched = {
+    {0, "CREATE TABLE t AS SELECT g AS n FROM generate_series(1, 900) g", ""},
+    {0, "CREATE TABLE few AS SELECT g AS n FROM generate_series(1, 9) g", ""},
+    {0, "ANALYZE; SET enable_nestloop = off", ""},
+    {0, "SELECT count(t.n), count(few.n) FROM t LEFT JOIN few ON few.n = t.n", "900,9"}};
 const Story kBriefLocks = {{0, "BEGIN", ""},
                            {0, "SELECT pg_advisory_xact_lock(7)", ""},
                            {1, "SELECT pg_try_advisory_lock(7)", "f"},
@@ -155,6 +162,8 @@ INSTANTIATE_TEST_SUITE_P(
                       Case{"Orphans", Mutant::kOrphans, &kParents},
                       Case{"KeepsLocks", Mutant::kKeepsLocks, &kBriefLocks},
                       Case{"TestsTurned", Mutant::kTestsTurned, &kFolded},
+                      Case{"TrustsWholeRows", Mutant::kTrustsWholeRows, &kUntested},
+                      Case{"FiltersOuterJoins", Mutant::kFiltersOuterJoins, &kUnmatched},
                       Case{"OldGroups", Mutant::kOldGroups, &kCounted},
                       Case{"ViewsLast", Mutant::kViewsLast, &kOwnBoss}),
     [](const ::testing::TestParamInfo<Case>& info) { return info.param.name; });

@@ -9,6 +9,7 @@
 #include "sql/run/execution.h"
 #include "sql/run/value_set.h"
 #include "sql/types/names.h"
+#include "sql/types/small_numeric.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -63,7 +64,24 @@ Datum ApplyOrAsk(const Expr& e, std::span<const Datum> arguments, const Frame& f
   return {};
 }
 
+/// A sum, difference or product of numerics. Short ones are neither copied nor checked for cost.
+Datum EvaluateArithmetic(const Expr& e, Arithmetic arithmetic, const Frame& frame, Execution& x) {
+  Datum left_scratch, right_scratch;
+  const Datum& left = Look(*e.arguments[0], frame, x, left_scratch);
+  if (x.stopped() || left.is_null()) return {};
+  const Datum& right = Look(*e.arguments[1], frame, x, right_scratch);
+  if (x.stopped() || right.is_null()) return {};
+  const auto a = SmallNumericAt(left.text()), b = SmallNumericAt(right.text());
+  if (const auto out = a && b ? CombineSmall(arithmetic, *a, *b) : std::nullopt)
+    return Datum(PackUnits(out->units, out->scale));
+  return ApplyOrAsk(e, std::array{left, right}, frame, x);
+}
+
 Datum EvaluateCall(const Expr& e, const Frame& frame, Execution& x) {
+  if (e.type == type_oid::kNumeric && e.session == nullptr) {
+    const Arithmetic arithmetic = NumericArithmeticOf(e.call.function->oid);
+    if (arithmetic != Arithmetic::kNone) return EvaluateArithmetic(e, arithmetic, frame, x);
+  }
   std::array<Datum, 4> few;
   Row many;
   if (e.arguments.size() > few.size()) many.resize(e.arguments.size());
@@ -91,6 +109,10 @@ Datum EvaluateComparison(const Expr& e, const Frame& frame, Execution& x) {
   if (x.stopped()) return {};
   if (e.kind == Kind::kCompare) {
     if (left.is_null() || right.is_null()) return {};
+    if (left.is_integer() && e.compared != type_oid::kChar) {
+      const std::int64_t a = left.integer(), b = right.integer();
+      return Datum(Holds(e.comparison, a < b ? -1 : static_cast<int>(a > b)));
+    }
     return Datum(Holds(e.comparison, Compare(e.compared, left, right)));
   }
   const bool distinct = left.is_null() || right.is_null() ? left.is_null() != right.is_null()

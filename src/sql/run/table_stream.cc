@@ -1,15 +1,15 @@
 #include "sql/run/table_stream.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "base/coding.h"
 #include "base/knob.h"
 #include "sql/catalog/layout.h"
+#include "sql/mutants.h"
 #include "sql/run/large_rows.h"
-#include "sql/state/session_state.h"
-#include "sql/state/work.h"
+#include "sql/types/scan_page.h"
+#include "sql/types/small_numeric.h"
 #include "sql/types/stored_row.h"
 #include "txn/only_values.h"
 
@@ -17,162 +17,186 @@ namespace coterie::sql {
 
 using runtime::Task;
 
-namespace {
-
-constexpr std::string_view kNull("\0", 1);
-constexpr Knob kSpansAtOnce("sql.folded_spans",
-                            16);  // that are folded: each answers 256 KiB at most
-
-std::unexpected<SqlError> Unreadable() {
-  return Refuse("XX001", "a page of a table cannot be read");
-}
-
-}  // namespace
-
 bool TableStream::Takes(const TableScan& plan) {
   const bool by_key = plan.index == nullptr || plan.index->primary();
-  return by_key && !plan.unique && !plan.covered && !plan.reverse && plan.key_place < 0;
+  return by_key && !plan.unique && !plan.covered;
 }
 
-TableStream::TableStream(const TableScan& plan, Execution& x, const Frame& frame,
-                         std::vector<bool> wanted)
-    : plan_(plan), x_(x), frame_(frame), read_(wanted.size()), row_(*frame.row) {
-  wanted.resize(static_cast<std::size_t>(plan.columns));
-  for (std::size_t i = 0; i < wanted.size(); ++i) {
+TableStream::TableStream(const TableScan& plan, const Group* group, Execution& x,
+                         const Frame& frame)
+    : plan_(plan), group_(group), x_(x), frame_(frame), row_(*frame.row) {
+  columns_.reserve(plan.places.size());
+  for (std::size_t i = 0; i < plan.places.size(); ++i) {
     const Oid type = plan.table->types[i];
-    Column& column = columns_.emplace_back(
-        Column{.type = type, .form = FormOf(type), .wanted = wanted[i], .missing = {}});
-    AppendValue(type, plan.table->missing[i], column.missing);
+    columns_.push_back({.type = type, .form = FormOf(type), .place = plan.places[i]});
   }
 }
 
-/// Finds out where the rows are; those that are folded in each shard by itself.
-Task<SqlStatus> TableStream::Begin() {
-  COT_CO_ASSIGN(spans_, co_await SpansOf(&plan_, &x_, frame_));
-  if (fold_ == nullptr) co_return SqlStatus();
-  std::vector<KeySpan> parts;
-  for (KeySpan& span : spans_) {
-    COT_CO_ASSIGN(std::vector<std::string> borders, x_.work.BordersIn(span.begin, span.end));
-    for (std::string& border : borders) {
-      parts.push_back({.begin = std::exchange(span.begin, border), .end = std::move(border)});
-    }
-    parts.push_back(std::move(span));
+void TableStream::Push() {
+  // Runtime filters that let most rows through cost more than they save.
+  static constexpr Knob kTrialRows("sql.runtime_filter_trial_rows", 20'000, 16);
+  const std::uint64_t read = pager_->rows_read() - read_before_filters_;
+  const std::uint64_t sent = pager_->rows_sent() - sent_before_filters_;
+  if (filters_ != nullptr && read >= kTrialRows.value() && sent > read / 4 * 3)
+    drops_filters_ = true;
+  const auto* const filters = drops_filters_ ? nullptr : RuntimeFilter::PublishedFor(plan_, x_);
+  if (pushed_ != nullptr && !pushed_->provisional && filters == filters_) return;
+  if (std::exchange(filters_, filters) != filters) {
+    read_before_filters_ = pager_->rows_read();
+    sent_before_filters_ = pager_->rows_sent();
   }
-  spans_ = std::move(parts);
-  co_return SqlStatus();
+  pushed_ = PushScan(plan_, group_, filters, x_, frame_);
 }
 
-Task<SqlResult<bool>> TableStream::Fill(std::uint32_t limit) {
-  if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Begin());
+Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
+  if (!pager_) {
+    COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
+    // Hash aggregation reads all, whatever becomes of its groups.
+    const bool sorted = group_ != nullptr && group_->sorted;
+    pager_.emplace(x_, std::move(spans),
+                   TablePager::Options{.reverse = plan_.reverse,
+                                       .ordered = plan_.ordered || sorted,
+                                       .limited = plan_.limited && (group_ == nullptr || sorted),
+                                       .keys = plan_.key_place >= 0});
+  }
   if (large_ == Large::kFound) {
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &large_row_, columns_.size()));
-    large_ = exists ? Large::kLoaded : Large::kRead;
+    large_ = exists ? Large::kLoaded : Large::kNone;
     co_return true;
   }
-  items_.clear();
-  item_ = 0;
-  while (at_ < spans_.size()) {
-    const std::size_t most = fold_ == nullptr ? 1 : kSpansAtOnce.value();
-    std::vector<txn::ScanPart> parts;
-    std::vector<std::size_t> places;
-    for (std::size_t i = at_; i < spans_.size() && parts.size() < most; ++i) {
-      const KeySpan& span = spans_[i];
-      if (span.begin.empty()) continue;  // it was read
-      parts.push_back({.begin = span.begin, .end = span.end, .limit = limit, .fold = fold_});
-      places.push_back(i);
+  // Pages that are at hand, or empty, must not keep the reactor or delay a cancellation.
+  constexpr std::size_t kRowsPerPage = 100;
+  for (;;) {
+    if (x_.Count(kRowsPerPage)) COT_CO_TRY(co_await x_.Rest());
+    if (std::optional<TablePager::Page> page = pager_->Take()) {
+      page_ = std::move(*page);
+      item_ = 0;
+      co_return true;
     }
-    COT_CO_ASSIGN(std::vector<txn::ScanPage> pages, co_await x_.work.ScanMany(std::move(parts)));
-    for (std::size_t i = 0; i < pages.size(); ++i) {
-      spans_[places[i]].begin = std::move(pages[i].next);
-      std::ranges::move(pages[i].items, std::back_inserter(items_));
-    }
-    while (at_ < spans_.size() && spans_[at_].begin.empty()) ++at_;
-    if (!items_.empty()) co_return true;
+    if (pager_->done()) co_return false;
+    Push();
+    COT_CO_TRY(co_await pager_->Read(want, pushed_));
   }
-  const Bounds& bounds = plan_.bounds;
-  const bool whole = plan_.index == nullptr && bounds.equal.empty() && bounds.any == nullptr &&
-                     bounds.low == nullptr && bounds.high == nullptr &&
-                     (fold_ == nullptr || fold_->tests().empty());
-  if (whole) x_.session.database.NoteRows(plan_.table->stored.storage(), seen_);
-  co_return false;
 }
 
 SqlResult<bool> TableStream::Next() {
-  if (large_ == Large::kLoaded) {
-    large_ = Large::kRead;
-    value_ = large_row_;
-    COT_TRY(Read(/*all=*/false));
+  tested_ = false;
+  folded_.reset();
+  rows_ = 1;
+  if (large_ == Large::kFound) return false;
+  if (std::exchange(large_, Large::kNone) == Large::kLoaded) {
+    COT_TRY(ReadStored(std::exchange(large_row_, {})));
     return true;
   }
-  if (large_ == Large::kRead) {
-    large_ = Large::kNone;
-    std::string().swap(large_row_);
+  while (rest_.empty()) {
+    if (item_ == page_.items.size()) return false;
+    const txn::Item& item = page_.items[item_++];
+    if (item.key().size() > txn::kScanned.size()) {
+      COT_TRY(SetKey(item.key()));
+      return ReadWhole(item.value());
+    }
+    COT_TRY(BeginItem());
   }
-  if (values_.empty()) {
-    if (item_ == items_.size()) return false;
-    const txn::Item& item = items_[item_++];
-    folds_ = item.key() == txn::kFolded;
-    folded_ = {};
-    (item.key().empty() || folds_ ? values_ : value_) = item.value();
+  if (has_records_) return ReadRecord();
+  const auto stored = GetLengthPrefixed(rest_);
+  if (!stored) return UnreadablePage();
+  return ReadWhole(*stored);
+}
+
+SqlStatus TableStream::BeginItem() {
+  const txn::Item& item = page_.items[item_ - 1];
+  rest_ = item.value();
+  has_records_ = !item.key().empty();
+  if (!has_records_) return {};
+  COT_ASSIGN(const ScanPageHead head, TakeScanPageHead(rest_));
+  x_.row_bytes = std::max<std::size_t>(head.row_bytes_max, x_.row_bytes / 2);
+  return {};
+}
+
+SqlResult<bool> TableStream::ReadRecord() {
+  const auto kind = static_cast<ScanRecord>(rest_.front());
+  rest_.remove_prefix(1);
+  if (plan_.key_place >= 0) COT_TRY(SetKey(GetLengthPrefixed(rest_).value_or("")));
+  if (kind == ScanRecord::kWhole) {
+    const auto stored = GetLengthPrefixed(rest_);
+    if (!stored) return UnreadablePage();
+    tested_ = COT_SQL_MUTANT(kTrustsWholeRows);
+    return ReadWhole(*stored);
   }
-  if (!values_.empty()) {
-    const auto value = GetLengthPrefixed(values_);
-    const auto folded = folds_ ? GetLengthPrefixed(values_) : std::string_view();
-    if (!value || !folded) return Unreadable();
-    value_ = *value;
-    folded_ = *folded;
+  tested_ = true;
+  for (const std::size_t column : page_.pushed->columns) {
+    if (!ReadValue(columns_[column], rest_)) return UnreadablePage();
   }
-  const std::uint64_t rows = folded_.empty() ? 1 : GetVarint(folded_).value_or(1);
-  seen_ += rows;
-  if (IsLargeRow(value_)) {
-    std::optional<std::string> head = HeadOfLargeRow(value_, columns_.size());
-    large_ = head ? Large::kRead : Large::kFound;
-    large_row_ = head ? std::move(*head) : std::string(value_);
-    if (!head) return false;
-    value_ = large_row_;
-  }
-  COT_TRY(Read(/*all=*/false));
+  if (kind == ScanRecord::kPassed) return true;
+  std::string_view folded = GetLengthPrefixed(rest_).value_or("");
+  const auto rows = GetVarint(folded);
+  if (kind != ScanRecord::kGroup || group_ == nullptr || !rows) return UnreadablePage();
+  rows_ = *rows;
+  folded_ = folded;
   return true;
 }
 
-SqlStatus TableStream::Complete() {
-  x_.row_bytes = std::max(value_.size(), x_.row_bytes - x_.row_bytes / 16);
-  return Read(/*all=*/true);
+SqlResult<bool> TableStream::ReadWhole(std::string_view stored) {
+  if (!IsLargeRow(stored)) {
+    COT_TRY(ReadStored(stored));
+    return true;
+  }
+  if (const std::optional<std::string> head = HeadOfLargeRow(stored, columns_.size())) {
+    COT_TRY(ReadStored(*head));
+    return true;
+  }
+  large_ = Large::kFound;
+  large_row_ = stored;
+  return false;
 }
 
-Row TableStream::Take() {
-  x_.row_bytes = std::max(value_.size(), x_.row_bytes - x_.row_bytes / 16);
-  return std::exchange(row_, *frame_.row);
-}
-
-SqlStatus TableStream::Read(bool all) {
-  COT_ASSIGN(StoredValues stored, OpenValues(plan_.table->types.size(), value_));
-  std::string_view& bytes = stored.bytes;
-  const std::size_t end = all ? columns_.size() : read_;
-  Datum* out = row_.data() + plan_.places.first;
-  for (std::size_t i = 0; i < end; ++i, ++out) {
-    Column& column = columns_[i];
-    const bool wanted = all || column.wanted;
-    if (i >= stored.count) {
-      if (wanted) *out = plan_.table->missing[i];
-      column.stored = column.missing;
-    } else if (stored.IsNull(i)) {
-      if (wanted) *out = Datum();
-      column.stored = kNull;
-    } else {
-      const char* const begin = bytes.data();
-      std::int64_t integer = 0;
-      if (!wanted) {
-        if (!PassOverStored(column.type, column.form, bytes)) return Unreadable();
-      } else if (column.form == Form::kInteger && TakeStoredInteger(bytes, &integer)) {
-        *out = Datum(integer);
-      } else {
-        COT_ASSIGN(*out, TakeValue(column.type, bytes));
-      }
-      column.stored = {begin, static_cast<std::size_t>(bytes.data() - begin)};
+SqlStatus TableStream::ReadStored(std::string_view stored) {
+  x_.row_bytes = std::max(stored.size(), x_.row_bytes - x_.row_bytes / 16);
+  COT_ASSIGN(StoredValues values, OpenValues(plan_.table->types.size(), stored));
+  for (std::size_t i = 0; i < columns_.size(); ++i) {
+    const Column& column = columns_[i];
+    if (i < values.count && !values.IsNull(i)) {
+      const bool sound = column.place < 0 ? PassOverStored(column.type, column.form, values.bytes)
+                                          : ReadValue(column, values.bytes);
+      if (!sound) return UnreadablePage();
+    } else if (column.place >= 0) {
+      row_[static_cast<std::size_t>(column.place)] =
+          i < values.count ? Datum() : plan_.table->missing[i];
     }
   }
   return {};
 }
+
+bool TableStream::ReadValue(const Column& column, std::string_view& bytes) {
+  Datum& out = row_[static_cast<std::size_t>(column.place)];
+  std::int64_t integer = 0;
+  if (column.form == Form::kInteger && TakeStoredInteger(bytes, &integer)) {
+    out = Datum(integer);
+    return true;
+  }
+  const std::size_t head = bytes.empty() ? 0 : static_cast<unsigned char>(bytes[0]);
+  if (head > 0 && head < 0x80 && head <= bytes.size()) {
+    const std::string_view text = bytes.substr(1, head - 1);
+    if (column.form == Form::kText || column.form == Form::kPaddedText ||
+        (column.form == Form::kNumeric && SmallNumericAt(text))) {
+      out = Datum::Text(text);
+      bytes.remove_prefix(head);
+      return true;
+    }
+  }
+  SqlResult<Datum> value = TakeValue(column.type, bytes);
+  if (value) out = std::move(*value);
+  return value.has_value();
+}
+
+SqlStatus TableStream::SetKey(std::string_view key) {
+  if (plan_.key_place < 0) return {};
+  if (!key.starts_with(plan_.table->prefix)) return UnreadablePage();
+  key.remove_prefix(plan_.table->prefix.size());
+  row_[static_cast<std::size_t>(plan_.key_place)] = Datum::Text(key);
+  return {};
+}
+
+Row TableStream::Take() { return std::exchange(row_, *frame_.row); }
 
 }  // namespace coterie::sql

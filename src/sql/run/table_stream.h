@@ -3,80 +3,82 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
-#include "sql/run/key_spans.h"
+#include "sql/run/pushed_scan.h"
+#include "sql/run/table_pager.h"
 #include "sql/types/forms.h"
-#include "txn/options.h"
 
 namespace coterie::sql {
 
-/// A table's rows in the order of their keys, one after the other in a row that is used again. Who
-/// keeps none of them pays for no copies, and only for the columns that it looks at.
+/// The rows of a scan by primary key, one after the other in a row that is used again. The shards
+/// test and aggregate what they can, and leave the rest to whoever reads this.
 class TableStream {
  public:
-  /// Whether a scan can be read so: nobody asks for the rows' keys, and there may be many.
+  /// Whether a scan can be read so: it reads the table itself, and there may be many rows.
   static bool Takes(const TableScan& plan);
 
-  /// As Plan::Open; `wanted`: which of the first columns are looked at in every row. Those behind
-  /// them are not even gone through.
-  TableStream(const TableScan& plan, Execution& x, const Frame& frame, std::vector<bool> wanted);
+  /// As Plan::Open. `group`: the step that the rows are for, if it takes folded() rows; else null.
+  TableStream(const TableScan& plan, const Group* group, Execution& x, const Frame& frame);
 
-  /// Has the leaders of all its shards fold what is there, side by side; the first aggregate is how
-  /// many rows there are. Then rows come in no order, and those that are folded() stand for groups.
-  /// Null: it does not.
-  void Fold(std::shared_ptr<const txn::Fold> fold) { fold_ = std::move(fold); }
-
-  /// Reads on, `limit` rows at most; txn::kOnlyValues: as many as come at once, which costs least.
-  /// False: there are no more. Errors: as Work::ScanSome.
-  runtime::Task<SqlResult<bool>> Fill(std::uint32_t limit);
+  /// Reads on; `want` as of Cursor::Next. False: there are no more rows. Requires: Next has
+  /// answered false, or was not called yet. Errors: as Work::ScanMany; 57014.
+  runtime::Task<SqlResult<bool>> Fill(std::size_t want);
   /// To the next row that was read; false: Fill. Error: XX001.
   SqlResult<bool> Next();
-  /// A wide one. Valid until Next.
+
+  /// A wide one, with the scan's outputs and what condition() looks at. Valid until Next.
   const Row& row() const { return row_; }
-  /// What the aggregates behind the first one have come to in a group whose first row it is; "": it
-  /// is a row like others.
-  std::string_view folded() const { return folded_; }
-  /// All columns that anybody looks at are in the row. Error: XX001.
-  SqlStatus Complete();
-  /// The row itself, with the wanted columns.
   Row Take();
-  /// One of those columns as it is stored. If its type IsStoredAlike, equal values are equal here.
-  std::string_view StoredOf(std::size_t column) const { return columns_[column].stored; }
+  /// What is still to be tested of the row.
+  const Condition& condition() const { return tested_ ? page_.pushed->residual : plan_.condition; }
+  /// The aggregates of a group whose first row it is, for TakeFolded; nullopt: it is one row.
+  std::optional<std::string_view> folded() const { return folded_; }
+  /// How many rows it stands for.
+  std::uint64_t rows() const { return rows_; }
 
  private:
   struct Column {
     Oid type;
     Form form;
-    bool wanted;
-    std::string missing;  // what rows hold that are older than the column
-    std::string_view stored{};
+    int place;
   };
-  SqlStatus Read(bool all);
-  runtime::Task<SqlStatus> Begin();
+  /// Divides the work anew if more, or less, is worth pushing by now.
+  void Push();
+  SqlStatus BeginItem();
+  SqlResult<bool> ReadRecord();
+  /// False: it is a large row whose chunks are needed.
+  SqlResult<bool> ReadWhole(std::string_view stored);
+  SqlStatus ReadStored(std::string_view stored);
+  bool ReadValue(const Column& column, std::string_view& bytes);
+  SqlStatus SetKey(std::string_view key);
 
   const TableScan& plan_;
+  const Group* const group_;
   Execution& x_;
   const Frame frame_;
   std::vector<Column> columns_;
-  const std::size_t read_;  // so many of them are gone through in every row
   Row row_;
-  std::vector<KeySpan> spans_;
-  std::size_t at_ = 0;
-  std::vector<txn::Item> items_;
-  std::size_t item_ = 0;     // the next one of them
-  std::string_view values_;  // of the one before, which has many: those that were not read yet
-  bool folds_ = false;       // it has groups
-  std::string_view value_;   // of the row
-  std::string_view folded_;
-  enum class Large : std::uint8_t { kNone, kFound, kLoaded, kRead } large_ = Large::kNone;
-  std::string large_row_;                  // that value_ is in, unless large_ is kNone
-  std::shared_ptr<const txn::Fold> fold_;  // null: only rows are wanted
-  std::uint64_t seen_ = 0;
-  bool begun_ = false;
+
+  std::optional<TablePager> pager_;
+  std::shared_ptr<const PushedScan> pushed_;
+  const RuntimeFilter::Key* filters_ = nullptr;  // in pushed_; only compared
+  bool drops_filters_ = false;
+  std::uint64_t read_before_filters_ = 0;
+  std::uint64_t sent_before_filters_ = 0;
+
+  TablePager::Page page_;
+  std::size_t item_ = 0;   // the next one of the page
+  std::string_view rest_;  // of the one before, which has many rows
+  bool has_records_ = false;
+  bool tested_ = false;  // the row has passed the shard's filter
+  std::optional<std::string_view> folded_;
+  std::uint64_t rows_ = 1;
+  enum class Large : std::uint8_t { kNone, kFound, kLoaded } large_ = Large::kNone;
+  std::string large_row_;
 };
 
 }  // namespace coterie::sql
