@@ -2,26 +2,36 @@ coterie_library(coterie_sql
   SOURCES guard.cc
           parse/columns.cc parse/fields.cc parse/library.cc parse/parser.cc
           catalog/bindings.cc catalog/building.cc catalog/catalog.cc catalog/definitions.cc catalog/function_definitions.cc catalog/inferred_bindings.cc
-          catalog/large_row.cc catalog/layout.cc catalog/names.cc catalog/set_functions.cc catalog/shown_text.cc catalog/system_tables.cc
-          plan/access.cc plan/by_key.cc plan/explain.cc plan/expression.cc plan/planner.cc
-          bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc bind/groups.cc
-          bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc bind/unbound_body.cc
-          bind/windows.cc bind/with.cc bind/write.cc
+          catalog/large_row.cc catalog/layout.cc catalog/names.cc catalog/set_functions.cc catalog/shown_text.cc catalog/system_tables.cc catalog/view_options.cc
+          logical/column_set.cc logical/equivalence.cc logical/expressions.cc logical/node.cc logical/properties.cc
+          stats/analyze.cc stats/assumptions.cc stats/constant_evaluator.cc stats/distribution.cc stats/estimator.cc stats/probe.cc stats/record.cc
+          stats/refresh_policy.cc stats/refresher.cc stats/row_sample.cc stats/selectivity.cc stats/statistics_cache.cc stats/summary.cc stats/transaction_statistics.cc
+          rewrite/decorrelate.cc rewrite/equal_columns.cc rewrite/factor_or.cc rewrite/fold_constants.cc rewrite/inline_with.cc rewrite/merge_subqueries.cc
+          rewrite/min_max.cc rewrite/prune_columns.cc rewrite/push_filters.cc rewrite/push_limits.cc rewrite/reduce_outer_joins.cc rewrite/rewriter.cc rewrite/rules.cc
+          rewrite/unnest_subqueries.cc
+          plan/access.cc plan/by_key.cc plan/expression.cc plan/join_graph.cc plan/join_order.cc plan/join_steps.cc plan/layout.cc plan/options.cc plan/ordering_paths.cc
+          plan/plan_variants.cc plan/planner.cc plan/row_paths.cc plan/search.cc plan/source_paths.cc plan/startup_cost.cc plan/write_paths.cc
+          explain/columns.cc explain/describe.cc explain/explanation.cc explain/expression_text.cc explain/identity.cc explain/steps.cc
+          bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/columns.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc
+          bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc
+          bind/unbound_body.cc bind/windows.cc bind/with.cc bind/write.cc
           state/advisory_locks.cc state/channels.cc state/database.cc state/fiber.cc state/offloader.cc state/prepared.cc state/rights.cc state/sequences.cc
           state/session_state.cc state/settings.cc state/work.cc
           system/catalog_functions.cc system/privilege_functions.cc system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc
-          system/system_roles.cc system/system_scan.cc system/system_tables.cc system/view_definitions.cc
-          run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc run/inner.cc
-          run/inserter.cc run/join.cc run/join_table.cc run/key_spans.cc run/large_rows.cc run/locking.cc run/modify.cc run/pushed_fold.cc run/row_store.cc run/rows.cc
-          run/scan.cc run/session_functions.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorter.cc run/spill_file.cc
-          run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
+          system/system_roles.cc system/system_scan.cc system/system_statistics.cc system/system_tables.cc system/view_definitions.cc
+          run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc
+          run/group_input.cc run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc run/join_key.cc run/join_table.cc run/key_spans.cc
+          run/large_rows.cc run/locking.cc run/loop_join.cc run/modify.cc run/profile.cc run/pushed_expression.cc run/pushed_scan.cc run/row_store.cc run/rows.cc
+          run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc
+          run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/spill_file.cc run/stream_scan.cc run/subquery_cache.cc run/table_pager.cc run/table_stream.cc
+          run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
           define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc define/functions.cc define/indexes.cc define/inline_views.cc
-          define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc
+          define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc define/view_options.cc
           follow/row_feed.cc
-          serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/grant_checks.cc serve/lock_table.cc serve/notifier.cc
-          serve/online_index.cc serve/owners.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc serve/sql_session.cc serve/table_locks.cc
-          serve/temporary.cc serve/transact.cc
+          serve/analyze.cc serve/commands.cc serve/copy.cc serve/cursors.cc serve/databases.cc serve/do_block.cc serve/explain.cc serve/grant_checks.cc
+          serve/lock_table.cc serve/notifier.cc serve/online_index.cc serve/owners.cc serve/portal.cc serve/prepared.cc serve/roles.cc serve/server.cc
+          serve/sql_session.cc serve/table_locks.cc serve/temporary.cc serve/transact.cc
           views/choosing.cc views/define.cc views/folding.cc views/inline_views.cc views/joining.cc views/live.cc views/outbox.cc views/query.cc views/select.cc
           views/source.cc views/worker.cc views/workers.cc
   DEPS coterie_sql_fold coterie_access coterie_node_access coterie_node_feeds coterie_node_route coterie_node_views coterie_model_streams coterie_runtime coterie_runtime_fiber coterie_proto_coterie fmt::fmt pg_query re2 OpenSSL::Crypto)
