@@ -20,6 +20,8 @@ enum class Mutant {
   kTwins,            ///< a statement may insert the same key twice
   kNullsAreEqual,    ///< a unique index takes one NULL only
   kOrphans,          ///< nobody keeps a row while another begins to refer to it
+  kRangesHaveNulls,  ///< a range of an index that has one end only includes the NULLs
+  kUnionRepeats,     ///< a row that two indexes of a union find is given twice
   kKeepsLocks,       ///< advisory locks of a transaction outlast it
   kTestsTurned,      ///< leaders test a value against a column as if it were the other way round
   kPositionApart,    ///< how far a view has come is written after its rows, by itself

@@ -9,8 +9,12 @@ namespace {
 bool IsAsked(const ExprPtr& e) { return e != nullptr && (!IsFixed(*e) || HasSubquery(*e)); }
 
 bool IsByKey(const TableScan& scan) {
-  return scan.unique && !IsAsked(scan.bounds.any) &&
-         std::ranges::none_of(scan.bounds.equal, IsAsked);
+  return scan.unique && std::ranges::none_of(scan.bounds.values, IsAsked);
+}
+
+bool HasOneKey(const Bounds& bounds) {
+  const auto is_list = [](const KeyTest& test) { return test.kind == KeyTest::Kind::kAny; };
+  return bounds.boxes.size() == 1 && std::ranges::none_of(bounds.boxes[0], is_list);
 }
 
 bool HasSubqueries(const std::vector<ExprPtr>& all) {
@@ -68,7 +72,7 @@ bool ChangesOneTable(const Plan& plan) {
 
 const TableScan* FoundByKey(const LockRows& plan) {
   const auto* const found = dynamic_cast<const TableScan*>(plan.inner.get());
-  const bool alone = found != nullptr && IsByKey(*found) && found->bounds.any == nullptr &&
+  const bool alone = found != nullptr && IsByKey(*found) && HasOneKey(found->bounds) &&
                      found->index->primary() && found->condition.empty();
   if (!alone || plan.targets.size() != 1) return nullptr;
   const LockRows::Target& target = plan.targets.front();

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "sql/plan/table_scan.h"
 #include "sql/plan/write.h"
 
 namespace coterie::sql {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -8,22 +10,58 @@
 /// The steps that read a table.
 namespace coterie::sql {
 
-/// Which part of an index is read: its first columns equal values, and the next one equals any of
-/// an array's elements or is between two values.
+/// One of the values that the keys of an index are made of.
+struct KeyPart {
+  Oid type = 0;
+  int column = -1;  ///< of the table, from 0; -1: an expression
+  bool descending = false;
+  bool not_null = false;
+};
+
+/// A condition on one KeyPart.
+struct KeyTest {
+  enum class Kind : std::uint8_t {
+    kCompare,
+    kAny,  ///< it equals an element of an array; see also Expr::lookup_type
+    kNotDistinct,
+    kRanges,  ///< it is in one of the ranges that AsciiKeyRanges gives
+    // These have no value.
+    kIsNull,
+    kIsNotNull,
+  };
+  Kind kind = Kind::kCompare;
+  Comparison comparison = Comparison::kEqual;  ///< with the part on the left
+  std::size_t part = 0;
+  std::size_t value = 0;  ///< in Bounds::values
+  /// Not 0: the value is a date or timestamp of this type, and the part has another such type.
+  Oid time_type = 0;
+};
+
+/// Which keys of an index are read: those that pass all tests of any box. They become spans when
+/// the scan is opened (run/key_spans.h), so one plan serves all values.
 struct Bounds {
-  std::vector<ExprPtr> equal{};
-  ExprPtr any{};
-  ExprPtr low{};
-  ExprPtr high{};
-  bool low_open = false;  ///< the value itself is not in it
-  bool high_open = false;
+  /// Tests of the first parts, without a gap and ordered by part.
+  using Box = std::vector<KeyTest>;
+
+  std::vector<ExprPtr> values{};
+  std::vector<Box> boxes{};
+
+  /// Whether all keys are read.
+  bool empty() const { return boxes.empty(); }
 };
 
 struct TableScan final : Plan {
+  /// A value that an index entry holds.
+  struct EntryValue {
+    Oid type = 0;
+    int place = -1;  ///< -1: it is not read from the entry
+  };
+
   TablePtr table;
   const catalog::Index* index = nullptr;  ///< null: in the order of its own keys
-  std::vector<Oid> part_types{};          ///< of the index's parts
-  bool reverse = false;                   ///< from its end on
+  /// Of the index. Those of a secondary index are followed by those of the primary key.
+  std::vector<KeyPart> parts{};
+  bool reverse = false;  ///< from its end on
   /// For each of the table's first columns, its place in the row; -1: nothing looks at it. The last
   /// one is not -1.
   std::vector<int> places{};
@@ -31,13 +69,27 @@ struct TableScan final : Plan {
   std::vector<bool> outputs{};
   int key_place = -1;  ///< for the row's own key, if that is wanted
   Bounds bounds{};
-  bool unique = false;   ///< at most one row equals the bounds
+  bool unique = false;   ///< the bounds name whole keys, each of one row at most
   bool covered = false;  ///< all that is looked at is in the index
   /// Whether a step above relies on the order of its rows, or may stop before their end.
   bool ordered = false;
   bool limited = false;
+  /// Tested on each entry of a secondary index, before its row is fetched.
+  Condition entry_condition{};
+  /// The first of an entry's values, and the first parts of its row's key.
+  std::vector<EntryValue> entry_values{};
+  std::vector<EntryValue> row_key_values{};
   Condition condition{};
   std::string alias{};
+
+  bool is_secondary() const { return index != nullptr && !index->primary(); }
+  COT_PLAN_STEP;
+};
+
+/// The rows of several scans of one table, one scan after the other. The condition of each leaves
+/// out the rows of those before it.
+struct IndexUnion final : Plan {
+  std::vector<PlanPtr> scans{};
   COT_PLAN_STEP;
 };
 
