@@ -6,6 +6,7 @@
 #include "sql/catalog/layout.h"
 #include "sql/define/definer.h"
 #include "sql/define/span_lock.h"
+#include "sql/plan/table_scan.h"
 #include "sql/run/inner.h"
 #include "sql/run/sorter.h"
 #include "sql/run/table_writer.h"
@@ -18,11 +19,11 @@ using runtime::Task;
 PlanPtr Definer::ReadAll(const TablePtr& table) {
   auto scan = std::make_shared<TableScan>();
   scan->table = table;
-  scan->columns = static_cast<int>(table->types.size());
-  scan->places = {.first = 0, .count = scan->columns};
-  scan->key_place = scan->columns;
+  scan->key_place = static_cast<int>(table->types.size());
+  for (int i = 0; i < scan->key_place; ++i) scan->places.push_back(i);
+  scan->outputs.assign(scan->places.size(), true);
   auto level = std::make_shared<Level>();
-  level->width = scan->columns + 1;
+  level->width = scan->key_place + 1;
   level->inner = std::move(scan);
   return level;
 }

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
 #include "sql/catalog/layout.h"
+#include "sql/run/key_intervals.h"
 #include "sql/run/locking.h"
-#include "sql/types/letter_case.h"
 #include "sql/types/type.h"
 
 namespace coterie::sql {
@@ -17,139 +18,135 @@ using runtime::Task;
 
 namespace {
 
-bool IsInteger(Oid type) {
-  return type == type_oid::kInt2 || type == type_oid::kInt4 || type == type_oid::kInt8;
-}
+/// Lists on several parts are multiplied out to so many spans. Beyond that, all from the first to
+/// the last value of a list is read, and the scan's condition tests the rest.
+constexpr Knob kMultipliedSpans("sql.multiplied_spans", 20'000);
 
-/// Whether a column of the type can have the value at all: int2 = 100000 is compared as int4.
-bool Fits(Oid type, const Datum& value) {
-  if (!IsInteger(type)) return true;
-  const std::int64_t half = std::int64_t{1} << (type == type_oid::kInt2 ? 15 : 31);
-  return type == type_oid::kInt8 || (value.integer() >= -half && value.integer() < half);
-}
+class SpanCollector {
+ public:
+  SpanCollector(const TableScan& plan, const Row& values, std::string_view zone)
+      : plan_(plan), values_(values), zone_(zone) {}
 
-Oid TypeOf(const TableScan& plan, std::size_t column) { return plan.part_types[column]; }
-
-void AppendPart(const TableScan& plan, std::size_t column, const Datum& value, std::string& key) {
-  const bool descending = plan.index->parts(static_cast<int>(column)).descending();
-  AppendKey(TypeOf(plan, column), value, descending, key);
-}
-
-/// Appends the values that the first columns of the index equal. False: no row has them.
-bool AppendEqual(const TableScan& plan, const Row& values, std::string& key) {
-  for (std::size_t i = 0; i < plan.bounds.equal.size(); ++i) {
-    if (values[i].is_null() || !Fits(TypeOf(plan, i), values[i])) return false;
-    AppendPart(plan, i, values[i], key);
-  }
-  return true;
-}
-
-std::vector<KeySpan> SpansOfAny(const TableScan& plan, const std::string& prefix,
-                                std::size_t column, const Datum& any) {
-  std::vector<KeySpan> spans;
-  if (any.is_null()) return spans;
-  std::vector<std::string> keys;
-  for (const Datum& value : any.array().elements) {
-    if (value.is_null() || !Fits(TypeOf(plan, column), value)) continue;
-    keys.push_back(prefix);
-    AppendPart(plan, column, value, keys.back());
-  }
-  std::ranges::sort(keys);
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  for (std::string& key : keys) {
-    std::string end = PrefixEnd(key);
-    spans.push_back({.begin = std::move(key), .end = std::move(end), .single = plan.unique});
-  }
-  return spans;
-}
-
-/// `ranges`: as AsciiKeyRanges gives them. Those of several values may overlap.
-std::vector<KeySpan> SpansOfRanges(const TableScan& plan, const std::string& prefix,
-                                   std::size_t column, const Datum& ranges) {
-  std::vector<KeySpan> spans, merged;
-  if (ranges.is_null()) return spans;
-  const Row& bounds = ranges.array().elements;
-  for (std::size_t i = 0; i + 1 < bounds.size(); i += 2) {
-    KeySpan span{.begin = prefix, .end = prefix};
-    AppendPart(plan, column, bounds[i], span.begin);
-    AppendPart(plan, column, bounds[i + 1], span.end);
-    if (span.end < span.begin) {  // a descending index
-      span = {.begin = PrefixEnd(span.end), .end = PrefixEnd(span.begin)};
+  void AddBox(std::span<const KeyTest> tests) {
+    Prefix first{.key = plan_.is_secondary() ? StorageKey(plan_.index->storage())
+                                             : plan_.table->prefix};
+    const std::size_t parts = tests.empty() ? 0 : tests.back().part + 1;
+    // Most bounds are only these, and they need no intervals.
+    for (; BeginsWithLoneEquality(tests); tests = tests.subspan(1)) {
+      const KeyPart& part = plan_.parts[tests[0].part];
+      const Datum& value = values_[tests[0].value];
+      if (value.is_null() || !FitsKeyPart(part, value)) return;
+      AppendKey(part.type, value, part.descending, first.key);
     }
-    spans.push_back(std::move(span));
+    if (tests.empty()) return AddPrefix(std::move(first), parts);
+    std::vector<Prefix> prefixes = {std::move(first)};
+    while (!tests.empty()) {
+      std::vector<KeyInterval> intervals = TakePart(&tests);
+      const std::size_t spans = prefixes.size() * intervals.size() * plan_.bounds.boxes.size();
+      if (prefixes.size() > 1 && intervals.size() > 1 && spans > kMultipliedSpans.value())
+        intervals = {KeyInterval{.begin = intervals.front().begin, .end = intervals.back().end}};
+      if (!std::ranges::all_of(intervals, &KeyInterval::point))
+        return AddRanges(prefixes, intervals);
+      prefixes = Extended(prefixes, intervals);
+    }
+    for (Prefix& prefix : prefixes) AddPrefix(std::move(prefix), parts);
   }
-  std::ranges::sort(spans, {}, &KeySpan::begin);
-  for (KeySpan& span : spans) {
-    if (merged.empty() || merged.back().end < span.begin) {
-      merged.push_back(std::move(span));
-    } else if (merged.back().end < span.end) {
-      merged.back().end = std::move(span.end);
+
+  std::vector<KeySpan> Finish() && {
+    if (spans_.size() <= 1) return std::move(spans_);
+    if (plan_.bounds.boxes.size() > 1) std::ranges::sort(spans_, {}, &KeySpan::begin);
+    std::vector<KeySpan> merged;
+    for (KeySpan& span : spans_) {
+      KeySpan* const last = merged.empty() ? nullptr : &merged.back();
+      // Neighbouring keys stay apart: looking them up tells more cheaply that there are no more.
+      if (last == nullptr || last->end < span.begin ||
+          (last->end == span.begin && (last->single || span.single))) {
+        merged.push_back(std::move(span));
+        continue;
+      }
+      last->single = last->single && span.single;
+      if (last->end < span.end) last->end = std::move(span.end);
+    }
+    if (plan_.reverse) std::ranges::reverse(merged);
+    return merged;
+  }
+
+ private:
+  /// Values of the first parts, behind the index's storage key.
+  struct Prefix {
+    std::string key;
+    bool has_null = false;
+  };
+
+  static bool BeginsWithLoneEquality(std::span<const KeyTest> tests) {
+    return !tests.empty() && tests[0].kind == KeyTest::Kind::kCompare &&
+           tests[0].comparison == Comparison::kEqual && tests[0].time_type == 0 &&
+           (tests.size() == 1 || tests[1].part != tests[0].part);
+  }
+
+  /// Takes the tests of the first part off, and gives what passes all of them.
+  std::vector<KeyInterval> TakePart(std::span<const KeyTest>* tests) const {
+    const std::size_t part = tests->front().part;
+    const Datum none;
+    std::optional<std::vector<KeyInterval>> all;
+    for (; !tests->empty() && tests->front().part == part; *tests = tests->subspan(1)) {
+      const KeyTest& test = tests->front();
+      const Datum& value = test.kind >= KeyTest::Kind::kIsNull ? none : values_[test.value];
+      std::vector<KeyInterval> one = IntervalsOfTest(test, plan_.parts[part], value, zone_);
+      all = all ? IntersectIntervals(*all, one) : std::move(one);
+    }
+    return std::move(*all);
+  }
+
+  static std::vector<Prefix> Extended(const std::vector<Prefix>& prefixes,
+                                      const std::vector<KeyInterval>& points) {
+    std::vector<Prefix> out;
+    out.reserve(prefixes.size() * points.size());
+    for (const Prefix& prefix : prefixes) {
+      for (const KeyInterval& point : points)
+        out.push_back({.key = prefix.key + point.begin, .has_null = prefix.has_null || point.null});
+    }
+    return out;
+  }
+
+  void AddPrefix(Prefix prefix, std::size_t parts) {
+    const bool single = plan_.index != nullptr && plan_.index->unique() && !prefix.has_null &&
+                        std::cmp_equal(parts, plan_.index->parts_size());
+    std::string end = PrefixEnd(prefix.key);
+    spans_.push_back({.begin = std::move(prefix.key), .end = std::move(end), .single = single});
+  }
+
+  void AddRanges(const std::vector<Prefix>& prefixes, const std::vector<KeyInterval>& intervals) {
+    for (const Prefix& prefix : prefixes) {
+      for (const KeyInterval& one : intervals) {
+        const bool to_end = one.end == KeyInterval::kBehindAll;
+        spans_.push_back({.begin = prefix.key + one.begin,
+                          .end = to_end ? PrefixEnd(prefix.key) : prefix.key + one.end});
+      }
     }
   }
-  return merged;
-}
 
-std::vector<KeySpan> SpanBetween(const TableScan& plan, const std::string& prefix,
-                                 std::size_t column, const Datum* low, const Datum* high) {
-  if ((low != nullptr && low->is_null()) || (high != nullptr && high->is_null())) return {};
-  const bool descending = plan.index->parts(static_cast<int>(column)).descending();
-  bool low_open = plan.bounds.low_open;
-  bool high_open = plan.bounds.high_open;
-  if (descending) {
-    std::swap(low, high);
-    std::swap(low_open, high_open);
-  }
-  // NULLs are last, or first where all is turned round, and no comparison holds for them.
-  std::string begin = prefix, end = prefix, nulls = prefix;
-  AppendPart(plan, column, Datum(), nulls);
-  if (low != nullptr) {
-    AppendPart(plan, column, *low, begin);
-    if (low_open) begin = PrefixEnd(std::move(begin));
-  } else if (descending) {
-    begin = PrefixEnd(nulls);
-  }
-  if (high != nullptr) {
-    AppendPart(plan, column, *high, end);
-    if (!high_open) end = PrefixEnd(std::move(end));
-  } else {
-    end = descending ? PrefixEnd(prefix) : nulls;
-  }
-  if (begin >= end) return {};
-  return {{.begin = std::move(begin), .end = std::move(end)}};
-}
+  const TableScan& plan_;
+  const Row& values_;
+  const std::string_view zone_;
+  std::vector<KeySpan> spans_;
+};
 
 }  // namespace
 
+std::vector<KeySpan> SpansFor(const TableScan& plan, const Row& values, std::string_view zone) {
+  SpanCollector out(plan, values, zone);
+  if (plan.bounds.empty()) out.AddBox({});
+  for (const Bounds::Box& box : plan.bounds.boxes) out.AddBox(box);
+  return std::move(out).Finish();
+}
+
 Task<SqlResult<std::vector<KeySpan>>> SpansOf(const TableScan* plan, Execution* x, Frame frame) {
-  const Bounds& bounds = plan->bounds;
-  std::vector<ExprPtr> wanted = bounds.equal;
-  for (const ExprPtr& one : {bounds.any, bounds.low, bounds.high}) {
-    if (one != nullptr) wanted.push_back(one);
-  }
+  const std::vector<ExprPtr>& wanted = plan->bounds.values;
   Row values;
-  if (!wanted.empty() && !x->TryCompute(wanted, frame, &values)) {
+  if (!x->TryCompute(wanted, frame, &values))
     COT_CO_TRY(co_await x->Compute(&wanted, frame, &values));
-  }
-  const bool primary = plan->index == nullptr || plan->index->primary();
-  std::string prefix = primary ? plan->table->prefix : StorageKey(plan->index->storage());
-  if (!AppendEqual(*plan, values, prefix)) co_return std::vector<KeySpan>();
-  const std::size_t column = bounds.equal.size();
-  std::size_t next = column;
-  if (bounds.any != nullptr && IsAsciiKeyRanges(bounds.any->call.function)) {
-    co_return SpansOfRanges(*plan, prefix, column, values[next]);
-  }
-  if (bounds.any != nullptr && values[next].is_boolean()) {  // see Expr::lookup_type
-    std::vector<KeySpan> all(1);
-    all[0] = {.begin = prefix, .end = PrefixEnd(prefix)};
-    co_return all;
-  }
-  if (bounds.any != nullptr) co_return SpansOfAny(*plan, prefix, column, values[next]);
-  const Datum* const low = bounds.low != nullptr ? &values[next++] : nullptr;
-  const Datum* const high = bounds.high != nullptr ? &values[next++] : nullptr;
-  if (low != nullptr || high != nullptr) co_return SpanBetween(*plan, prefix, column, low, high);
-  std::vector<KeySpan> only(1);
-  only[0] = {.begin = prefix, .end = PrefixEnd(prefix), .single = plan->unique};
-  co_return only;
+  co_return SpansFor(*plan, values, x->call.style.time_zone);
 }
 
 std::size_t RowsAtOnce(const Execution& x) {
@@ -160,10 +157,10 @@ std::size_t RowsAtOnce(const Execution& x) {
 
 std::optional<std::string> KeyFoundBy(const TableScan& scan, Execution& x, const Frame& frame) {
   Row values;
-  std::string key = scan.table->prefix;
-  if (!x.TryCompute(scan.bounds.equal, frame, &values) || !AppendEqual(scan, values, key))
-    return std::nullopt;
-  return key;
+  if (!x.TryCompute(scan.bounds.values, frame, &values)) return std::nullopt;
+  std::vector<KeySpan> spans = SpansFor(scan, values, x.call.style.time_zone);
+  if (spans.size() != 1 || !spans[0].single) return std::nullopt;
+  return std::move(spans[0].begin);
 }
 
 }  // namespace coterie::sql

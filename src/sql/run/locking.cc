@@ -75,13 +75,6 @@ SqlStatus ReadRow(const Table& table, std::string_view stored, std::span<Datum> 
   return {};
 }
 
-SqlStatus ReadRow(const TableScan& scan, std::string_view stored, Execution& x, Row& row) {
-  x.row_bytes = std::max(stored.size(), x.row_bytes - x.row_bytes / 16);
-  return ReadRow(*scan.table, stored,
-                 std::span(row).subspan(static_cast<std::size_t>(scan.places.first),
-                                        static_cast<std::size_t>(scan.columns)));
-}
-
 namespace {
 
 class LockCursor final : public Cursor {
@@ -201,23 +194,10 @@ class LockCursor final : public Cursor {
     co_return co_await Passes(row);
   }
 
-  /// How many of the target's first columns the statement reads.
-  static std::size_t ColumnsRead(const Plan& plan, const LockRows::Target& target) {
-    const auto* const scan = dynamic_cast<const TableScan*>(&plan);
-    if (scan != nullptr && scan->table == target.table && scan->key_place == target.key_place)
-      return static_cast<std::size_t>(scan->columns);
-    std::size_t most = 0;
-    for (const Plan* inner : plan.Inner()) {
-      if (inner != nullptr) most = std::max(most, ColumnsRead(*inner, target));
-    }
-    return most;
-  }
-
-  /// Loads only the columns that are read: a batch may have many rows whose chunks are not wanted.
   Task<SqlResult<bool>> HoldsLarge(const LockRows::Target* target, std::string now,
                                    std::span<Datum> own, Row* row) {
     const std::span<const Oid> types = target->table->types;
-    Row newest(ColumnsRead(*plan_.inner, *target));
+    Row newest(own.size());
     COT_CO_ASSIGN(const bool exists, co_await LoadLargeRow(&x_, &now, newest.size()));
     if (!exists) co_return false;
     COT_CO_TRY(ReadRow(*target->table, std::exchange(now, {}), newest));

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sql/catalog/catalog.h"
-#include "sql/plan/nodes.h"
+#include "sql/plan/table_scan.h"
 #include "sql/run/execution.h"
 #include "sql/state/work.h"
 #include "txn/options.h"
@@ -28,7 +28,5 @@ std::optional<std::string> KeyFoundBy(const TableScan& scan, Execution& executio
 
 /// The columns of a row as its key holds them. Error: XX001.
 SqlStatus ReadRow(const Table& table, std::string_view stored, std::span<Datum> out);
-/// The same into a scan's places in a wide row. Notes how large it is.
-SqlStatus ReadRow(const TableScan& scan, std::string_view stored, Execution& execution, Row& row);
 
 }  // namespace coterie::sql

@@ -1,0 +1,169 @@
+#include "sql/run/row_fetcher.h"
+
+#include <algorithm>
+#include <unordered_map>
+#include <utility>
+
+#include "sql/catalog/layout.h"
+#include "sql/run/large_rows.h"
+#include "sql/state/work.h"
+#include "sql/types/stored_row.h"
+
+namespace coterie::sql {
+
+using runtime::Task;
+
+namespace {
+
+/// Takes value `i` off the front of `stored`, into `row` unless its place is -1.
+SqlStatus TakeStoredInto(StoredValues& stored, std::size_t i, Oid type, int place, Row& row) {
+  if (place < 0) {
+    if (stored.IsNull(i) || PassOverStored(type, FormOf(type), stored.bytes)) return {};
+    return Refuse("XX001", "a record of the database cannot be read");
+  }
+  Datum& out = row[static_cast<std::size_t>(place)];
+  if (stored.IsNull(i)) {
+    out = Datum();
+  } else {
+    COT_ASSIGN(out, TakeValue(type, stored.bytes));
+  }
+  return {};
+}
+
+}  // namespace
+
+void RowFetcher::Add(std::vector<FoundRecord> records) {
+  entries_.clear();
+  records_.clear();
+  (plan_.is_secondary() && !plan_.covered ? entries_ : records_) = std::move(records);
+  next_entry_ = next_record_ = 0;
+  row_tag_ = matched_tag_ = SpanReader::kNoTag;
+}
+
+std::size_t RowFetcher::next_tag() const {
+  if (next_record_ < records_.size()) return records_[next_record_].tag;
+  return next_entry_ < entries_.size() ? entries_[next_entry_].tag : SpanReader::kNoTag;
+}
+
+Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
+  if (next_record_ == records_.size() && !done()) COT_CO_TRY(co_await FetchRows(bases));
+  const std::size_t first = next_record_, bytes_max = kBatchBytes.value();
+  for (std::size_t bytes = 0; next_record_ < records_.size() && bytes < bytes_max;) {
+    FoundRecord record = std::move(records_[next_record_++]);
+    if (record.tag == matched_tag_) continue;
+    if (!plan_.covered && IsLargeRow(record.value)) {
+      COT_CO_ASSIGN(const bool exists,
+                    co_await LoadLargeRow(&x_, &record.value, plan_.places.size()));
+      if (!exists) continue;
+    }
+    bytes += record.value.size();
+    BeginRow(bases, record.tag);
+    COT_CO_TRY(plan_.covered ? DecodeIndexEntry(record.value) : DecodeRow(record));
+    if (!plan_.condition.empty()) {
+      if (!TryTest(plan_.condition))
+        COT_CO_TRY(co_await x_.Compute(&plan_.condition, frame(), &holds_));
+      if (!passed()) continue;
+    }
+    ++out->scanned;
+    if (join_.condition != nullptr && !join_.condition->empty()) {
+      if (!TryTest(*join_.condition))
+        COT_CO_TRY(co_await x_.Compute(join_.condition, frame(), &holds_));
+      if (!passed()) continue;
+    }
+    if (join_.condition != nullptr) out->tags.push_back(record.tag);
+    if (join_.first_match) {
+      matched_tag_ = record.tag;
+    } else {
+      out->rows.push_back(std::exchange(row_, {}));
+      row_tag_ = SpanReader::kNoTag;
+    }
+  }
+  if (x_.Count(next_record_ - first + 1)) COT_CO_TRY(co_await x_.Rest());
+  co_return SqlStatus();
+}
+
+Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
+  records_.clear();
+  next_record_ = 0;
+  std::vector<std::string> keys;
+  std::vector<std::size_t> key_of, last_record;             // for each record, and for each key
+  std::unordered_map<std::string_view, std::size_t> known;  // left rows may find the same row
+  const std::size_t end = std::min(entries_.size(), next_entry_ + RowsAtOnce(x_));
+  for (; next_entry_ < end; ++next_entry_) {
+    const FoundRecord& found = entries_[next_entry_];
+    if (found.tag == matched_tag_) continue;
+    if (!plan_.entry_condition.empty()) {
+      BeginRow(bases, found.tag);
+      COT_CO_TRY(DecodeIndexEntry(found.value));
+      if (!TryTest(plan_.entry_condition))
+        COT_CO_TRY(co_await x_.Compute(&plan_.entry_condition, frame(), &holds_));
+      if (!passed()) continue;
+    }
+    COT_CO_ASSIGN(const IndexEntry entry, DecodeEntry(found.value));
+    std::size_t key = keys.size();
+    if (bases.size() > 1) key = known.try_emplace(entry.row_key, key).first->second;
+    if (key == keys.size()) keys.emplace_back(plan_.table->prefix).append(entry.row_key);
+    last_record.resize(keys.size());
+    last_record[key] = records_.size();
+    key_of.push_back(key);
+    records_.push_back({.tag = found.tag, .row_key = {}, .value = {}});
+    if (plan_.key_place >= 0) records_.back().row_key = entry.row_key;
+  }
+  COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+  for (std::size_t i = 0; i < records_.size(); ++i) {
+    std::optional<std::string>& value = values[key_of[i]];
+    // At read committed the row may have gone since the entry was read.
+    if (!value && x_.work.isolation() != txn::Isolation::kReadCommitted)
+      co_return Refuse("XX002", "an index entry has no row");
+    if (!value) {
+      records_[i].tag = SpanReader::kNoTag;
+    } else {
+      records_[i].value = last_record[key_of[i]] == i ? std::move(*value) : std::string(*value);
+    }
+  }
+  std::erase_if(records_, [](const FoundRecord& one) { return one.tag == SpanReader::kNoTag; });
+  co_return SqlStatus();
+}
+
+void RowFetcher::BeginRow(std::span<const Row> bases, std::size_t tag) {
+  if (std::exchange(row_tag_, tag) != tag) row_ = bases[tag];
+}
+
+SqlStatus RowFetcher::DecodeIndexEntry(std::string_view stored) {
+  COT_ASSIGN(IndexEntry entry, DecodeEntry(stored));
+  COT_ASSIGN(StoredValues values, OpenValues(SIZE_MAX, entry.values));
+  if (values.count < plan_.entry_values.size())
+    return Refuse("XX001", "an index entry has too few values");
+  for (std::size_t i = 0; i < plan_.entry_values.size(); ++i) {
+    const TableScan::EntryValue& value = plan_.entry_values[i];
+    COT_TRY(TakeStoredInto(values, i, value.type, value.place, row_));
+  }
+  for (const TableScan::EntryValue& part : plan_.row_key_values) {
+    COT_ASSIGN(Datum value, TakeKey(part.type, /*descending=*/false, entry.row_key));
+    if (part.place >= 0) row_[static_cast<std::size_t>(part.place)] = std::move(value);
+  }
+  return {};
+}
+
+SqlStatus RowFetcher::DecodeRow(const FoundRecord& record) {
+  const Table& table = *plan_.table;
+  x_.row_bytes = std::max(record.value.size(), x_.row_bytes - x_.row_bytes / 16);
+  COT_ASSIGN(StoredValues values, OpenValues(table.types.size(), record.value));
+  for (std::size_t i = 0; i < plan_.places.size(); ++i) {
+    const int place = plan_.places[i];
+    if (i < values.count) {
+      COT_TRY(TakeStoredInto(values, i, table.types[i], place, row_));
+    } else if (place >= 0) {
+      row_[static_cast<std::size_t>(place)] = table.missing[i];
+    }
+  }
+  if (plan_.key_place >= 0)
+    row_[static_cast<std::size_t>(plan_.key_place)] = Datum::Text(record.row_key);
+  return {};
+}
+
+bool RowFetcher::TryTest(const Condition& condition) {
+  return x_.TryInTurn(condition, frame(), &holds_);
+}
+
+}  // namespace coterie::sql
