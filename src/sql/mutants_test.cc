@@ -92,6 +92,12 @@ const Story kKeys = {{0, "CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE)", ""
                      {0, "INSERT INTO t VALUES (1, NULL), (2, NULL)", ""},
                      {0, "INSERT INTO t VALUES (3, 3), (3, 4)",
                       "23505 duplicate key value violates unique constraint \"t_pkey\""}};
+const Story kIndexedTwice = {
+    {0, "CREATE TABLE t (id int PRIMARY KEY, a int, b int)", ""},
+    {0, "CREATE INDEX ON t (a); CREATE INDEX ON t (b); SET enable_seqscan = off", ""},
+    {0, "INSERT INTO t VALUES (1, 1, 1), (2, NULL, 1), (3, 3, NULL)", ""},
+    {0, "SELECT id FROM t WHERE a > 1", "3"},
+    {0, "SELECT count(*) FROM t WHERE a = 1 OR b = 1", "2"}};
 const Story kParents = {{0, "CREATE TABLE t (id int PRIMARY KEY)", ""},
                         {0, "CREATE TABLE part (t int REFERENCES t)", ""},
                         {0, "INSERT INTO t VALUES (1)", ""},
@@ -152,6 +158,8 @@ INSTANTIATE_TEST_SUITE_P(
                       Case{"NowForEver", Mutant::kNowForEver, &kTimePasses},
                       Case{"Twins", Mutant::kTwins, &kKeys},
                       Case{"NullsAreEqual", Mutant::kNullsAreEqual, &kKeys},
+                      Case{"RangesHaveNulls", Mutant::kRangesHaveNulls, &kIndexedTwice},
+                      Case{"UnionRepeats", Mutant::kUnionRepeats, &kIndexedTwice},
                       Case{"Orphans", Mutant::kOrphans, &kParents},
                       Case{"KeepsLocks", Mutant::kKeepsLocks, &kBriefLocks},
                       Case{"TestsTurned", Mutant::kTestsTurned, &kFolded},
