@@ -9,8 +9,10 @@ coterie_library(coterie_sql
           rewrite/decorrelate.cc rewrite/equal_columns.cc rewrite/factor_or.cc rewrite/fold_constants.cc rewrite/inline_with.cc rewrite/merge_subqueries.cc
           rewrite/min_max.cc rewrite/prune_columns.cc rewrite/push_filters.cc rewrite/push_limits.cc rewrite/reduce_outer_joins.cc rewrite/rewriter.cc rewrite/rules.cc
           rewrite/unnest_subqueries.cc
-          plan/access.cc plan/by_key.cc plan/expression.cc plan/join_graph.cc plan/join_order.cc plan/join_steps.cc plan/layout.cc plan/options.cc plan/ordering_paths.cc
-          plan/plan_variants.cc plan/planner.cc plan/row_paths.cc plan/search.cc plan/source_paths.cc plan/startup_cost.cc plan/write_paths.cc
+          plan/access.cc plan/by_key.cc plan/expression.cc plan/implication.cc plan/index_match.cc plan/index_order.cc plan/join_graph.cc plan/join_order.cc
+          plan/join_steps.cc plan/layout.cc plan/normal_form.cc plan/options.cc plan/ordering_paths.cc plan/pattern_bounds.cc plan/plan_variants.cc plan/planner.cc
+          plan/restrictions.cc plan/row_paths.cc plan/scan_choice.cc plan/scan_costs.cc plan/scan_steps.cc plan/scan_text.cc plan/search.cc plan/source_paths.cc
+          plan/startup_cost.cc plan/write_paths.cc
           explain/columns.cc explain/describe.cc explain/explanation.cc explain/expression_text.cc explain/identity.cc explain/steps.cc
           bind/aggregates.cc bind/calls.cc bind/coerce.cc bind/columns.cc bind/conflict.cc bind/expressions.cc bind/from.cc bind/function_rows.cc bind/functions.cc
           bind/groups.cc bind/locking.cc bind/names.cc bind/operators.cc bind/order.cc bind/rules.cc bind/select.cc bind/set_operations.cc bind/subqueries.cc
@@ -20,11 +22,11 @@ coterie_library(coterie_sql
           system/catalog_functions.cc system/privilege_functions.cc system/system_dependencies.cc system/system_descriptions.cc system/system_functions.cc
           system/system_roles.cc system/system_scan.cc system/system_statistics.cc system/system_tables.cc system/view_definitions.cc
           run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc
-          run/group_input.cc run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc run/join_key.cc run/join_table.cc run/key_spans.cc
-          run/large_rows.cc run/locking.cc run/loop_join.cc run/modify.cc run/profile.cc run/pushed_expression.cc run/pushed_scan.cc run/row_store.cc run/rows.cc
-          run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc
-          run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/spill_file.cc run/stream_scan.cc run/subquery_cache.cc run/table_pager.cc run/table_stream.cc
-          run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
+          run/group_input.cc run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc run/join_key.cc run/join_table.cc run/key_intervals.cc
+          run/key_spans.cc run/large_rows.cc run/locking.cc run/lookup_join.cc run/loop_join.cc run/modify.cc run/profile.cc run/pushed_expression.cc run/pushed_scan.cc
+          run/row_fetcher.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc run/set_operation.cc
+          run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/span_reader.cc run/spill_file.cc run/stream_scan.cc
+          run/subquery_cache.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
           define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc define/functions.cc define/indexes.cc define/inline_views.cc
           define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc define/view_options.cc

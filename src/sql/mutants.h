@@ -26,6 +26,8 @@ enum class Mutant {
   kFiltersOuterJoins,  ///< a runtime filter drops rows that an outer join keeps
   kPositionApart,      ///< how far a view has come is written after its rows, by itself
   kJoinsOnlyKept,      ///< a view joins a row with those that referred to it before its step began
+  kRangesHaveNulls,    ///< a range of an index that has one end only includes the NULLs
+  kUnionRepeats,       ///< a row that two indexes of a union find is given twice
   kOldGroups,  ///< who has waited for a row of an inline view reads its group as it was before
   kViewsLast,  ///< what a cascade does to an inline view comes before what has caused it
 

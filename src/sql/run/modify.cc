@@ -163,7 +163,7 @@ class ModifyCursor final : public Cursor {
   }
 
   Task<SqlStatus> Find() {
-    const bool joins = dynamic_cast<const TableScan*>(lock_.inner.get()) == nullptr;
+    const bool joins = plan_.joins;
     Memory keys_memory(x_);
     std::set<std::string> keys;
     for (;;) {
