@@ -267,7 +267,7 @@ SqlStatus Binder::BindAssignments(Nodes targets, const Table& table, logical::No
           fmt::format("column \"{}\" of relation \"{}\" does not exist", target.name, table.name()),
           target.location);
     }
-    if (std::ranges::contains(out->assigned, column)) {
+    if (std::ranges::count(out->assigned, column) > 0) {
       return Refuse("42601", fmt::format("multiple assignments to same column \"{}\"", target.name),
                     target.location);
     }

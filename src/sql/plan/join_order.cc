@@ -239,7 +239,7 @@ JoinOrder::Conditions JoinOrder::ConditionsOf(Set left, Set right, JoinKind kind
     const Exprs& sides = one.condition->arguments;
     if (one.equivalence >= 0) {
       const std::pair member(one.equivalence, ColumnOf(*sides[forward ? 1 : 0]));
-      if (one.implied && std::ranges::contains(equated, member)) continue;
+      if (one.implied && std::ranges::count(equated, member) > 0) continue;
       equated.push_back(member);
     }
     if (kind != JoinKind::kInner && std::cmp_not_equal(one.owner, JoinGraph::FirstOf(right))) {

@@ -35,7 +35,7 @@ bool CannotFail(const logical::Node& node) {
   for (const AggregateCall& call : node.aggregates) {
     constexpr std::string_view kPlain[] = {"count", "sum",      "avg",    "min",
                                            "max",   "bool_and", "bool_or"};
-    sound = sound && std::ranges::contains(kPlain, call.call.aggregate->name);
+    sound = sound && std::ranges::count(kPlain, call.call.aggregate->name) > 0;
   }
   return sound &&
          std::ranges::all_of(node.inputs, [](const NodePtr& one) { return CannotFail(*one); });

@@ -46,7 +46,7 @@ NodePtr PullUp(const NodePtr& node, Rewriter& rewriter) {
     const logical::Node& compute = *node->inputs[side];
     auto below = std::make_unique<logical::Node>(*node);
     for (ExprPtr& one : below->conditions) one = Substitute(one, compute.columns, compute.values);
-    if (std::ranges::contains(below->conditions, nullptr)) continue;
+    if (std::ranges::count(below->conditions, nullptr) > 0) continue;
     below->conditions = Conjuncts(below->conditions);
     below->inputs[side] = compute.input();
     NodePtr out = PullUp(Make(std::move(*below)), rewriter);
