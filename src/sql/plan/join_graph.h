@@ -3,6 +3,7 @@
 #include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <unordered_map>
 #include <vector>
 
@@ -85,7 +86,7 @@ class JoinGraph {
   /// first.
   std::vector<std::vector<std::size_t>> equivalences_;
   /// Nor are those of a composite key: a factor for the sets with both inputs.
-  std::unordered_map<Set, double> corrections_;
+  std::map<Set, double> corrections_;
   std::unordered_map<Set, double> rows_;
 };
 
