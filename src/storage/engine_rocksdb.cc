@@ -20,6 +20,7 @@
 #include <memory>
 #include <optional>
 #include <system_error>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -46,6 +47,7 @@ constexpr Duration kFlushLook = 1ms;
 constexpr Duration kFlushLookMax = 100ms;
 constexpr int kCompactionNiceness = 5;
 constexpr std::size_t kFirstLevelBytes = 256u << 20;
+constexpr std::uint64_t kSeeksBeforeMerge = 20'000;
 /// Of a value that is written to a file for such, where the Engine has them.
 constexpr std::size_t kLargeValueBytes = 4u << 10;
 
@@ -345,10 +347,12 @@ class RocksEngine final : public Engine {
   std::unique_ptr<ReadView> View() const override { return std::make_unique<RocksView>(*db_); }
   std::unique_ptr<Iterator> Iterate(std::string lower, std::string upper,
                                     const ReadView* view) const override {
+    CountSeek();
     return reads_.Iterate(std::move(lower), std::move(upper), SnapshotOf(view));
   }
 
   Result<std::optional<Record>> FirstVersion(std::string_view prefix) const override {
+    CountSeek();
     return reads_.FirstVersion(prefix);
   }
 
@@ -411,6 +415,20 @@ class RocksEngine final : public Engine {
         db_->GetApproximateSizes(options, db_->DefaultColumnFamily(), &range, 1, &bytes);
     return counted.ok() ? bytes : 0;
   }
+  /// Each seek looks into every file of the first level, where the last ones of a bulk load would
+  /// stay until more is written. Once reads have paid about as much as merging them costs, that is
+  /// asked for. Marking one key of a file is enough: RocksDB adds the files that overlap it.
+  void CountSeek() const {
+    if (++seeks_ % kSeeksBeforeMerge != 0) return;
+    const std::uint64_t flushes = database_->events->flushes();
+    if (std::exchange(flushes_seen_, flushes) != flushes) return;
+    std::vector<rocksdb::LiveFileMetaData> files;
+    db_->GetLiveFilesMetaData(&files);
+    std::erase_if(files, [](const auto& file) { return file.level != 0 || file.being_compacted; });
+    if (files.size() < 2) return;
+    const rocksdb::Slice key(files.front().largestkey);
+    std::ignore = rocksdb::experimental::SuggestCompactRange(db_, &key, &key);
+  }
   Status Checked(const rocksdb::Status& status) const { return Noted(world_, dir_, status); }
   void Tell(MetricSamples& out) const {
     out.Add(Metric::kEngineBytes, ApproximateBytes({}, {}));
@@ -425,6 +443,8 @@ class RocksEngine final : public Engine {
   rocksdb::DB* const db_;
   const std::shared_ptr<ReadPool> pool_;
   mutable RocksReads reads_;
+  mutable std::uint64_t seeks_ = 0;
+  mutable std::uint64_t flushes_seen_ = 0;  // when seeks_ was last looked at
   RocksStalls stalls_;
   const std::shared_ptr<const Metrics::Source> told_;
 };

@@ -35,10 +35,16 @@ struct RocksReads::Range {
     if (!upper.empty()) options.iterate_upper_bound = &upper_slice;
     it.reset(db.NewIterator(options));
   }
-  const std::string lower;
-  const std::string upper;
-  const rocksdb::Slice lower_slice;
-  const rocksdb::Slice upper_slice;
+  /// RocksDB reads the bounds again at each seek. Requires: a seek comes next, and `to` is empty
+  /// exactly if `upper` is.
+  void SetBounds(const std::string& from, const std::string& to) {
+    lower_slice = lower = from;
+    upper_slice = upper = to;
+  }
+  std::string lower;
+  std::string upper;
+  rocksdb::Slice lower_slice;
+  rocksdb::Slice upper_slice;
   std::unique_ptr<rocksdb::Iterator> it;
 };
 
@@ -156,10 +162,11 @@ void RocksReads::ForgetLater() {
 std::unique_ptr<Iterator> RocksReads::Iterate(std::string lower, std::string upper,
                                               const rocksdb::Snapshot* snapshot) {
   const bool newest = snapshot == nullptr && SkipLimit::Current() == 0;  // so it can be shared
-  const bool goes_on =
-      newest && range_ != nullptr && range_->upper == upper && range_->lower <= lower;
-  std::unique_ptr<Range> range = goes_on ? std::move(range_) : nullptr;
-  const bool cached = goes_on || pool_.Try([&] {
+  const bool reused = newest && range_ != nullptr && range_->upper.empty() == upper.empty();
+  const bool goes_on = reused && range_->upper == upper && range_->lower <= lower;
+  std::unique_ptr<Range> range = reused ? std::move(range_) : nullptr;
+  if (reused && !goes_on) range->SetBounds(lower, upper);
+  const bool cached = reused || pool_.Try([&] {
     range = std::make_unique<Range>(db_, lower, std::move(upper), snapshot);
   });
   return std::make_unique<RangeIterator>(*this, std::move(range), std::move(lower), newest, goes_on,
