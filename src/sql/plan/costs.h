@@ -4,10 +4,12 @@
 /// at its shard.
 namespace coterie::sql::cost {
 
-inline constexpr double kRequest = 40;     ///< one round trip to a shard
-inline constexpr double kFetchedRow = 1;   ///< that a scan sends, beside reading it
-inline constexpr double kLookup = 5;       ///< a row that is asked for by its key, among others
-inline constexpr double kSeek = 12;        ///< a span of an index that is asked for among others
+inline constexpr double kRequest = 40;    ///< one round trip to a shard
+inline constexpr double kFetchedRow = 1;  ///< that a scan sends, beside reading it
+inline constexpr double kLookup = 5;      ///< a row that is asked for by its key, among others
+inline constexpr double kSeek = 12;       ///< a span of an index that is asked for among others
+/// The keys of a join lie far apart, so they share few blocks and few marks of what was read.
+inline constexpr double kJoinLookupFactor = 2.5;
 inline constexpr double kRow = 0.3;        ///< a row that a step passes on
 inline constexpr double kCondition = 0.1;  ///< one test of one row
 inline constexpr double kHashBuild = 1.2;

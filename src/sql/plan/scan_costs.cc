@@ -104,10 +104,13 @@ void SetCost(const AccessContext& context, double fetched, ScanChoice* choice) {
     work += choice->is_secondary() ? choice->entries * kSentEntry : sent * cost::kFetchedRow;
   }
   if (fetches) work += fetched * (cost::kLookup - cost::kFetchedRow);
+  if (batched) work *= cost::kJoinLookupFactor;
   const double taken = RowsTaken(context, *choice);
   const double sharers = batched ? std::min(request.batch, kRowsOfRequest) : 1;
-  choice->cost = (fetches ? 2 : 1) * cost::kRequest / sharers +
-                 std::max(work * taken / std::max(choice->rows, 1.0), batched ? cost::kLookup : 0);
+  choice->cost =
+      (fetches ? 2 : 1) * cost::kRequest / sharers +
+      std::max(work * taken / std::max(choice->rows, 1.0),
+               batched ? cost::kJoinLookupFactor * (unique ? cost::kLookup : cost::kSeek) : 0);
   if (!(choice->is_sequential() ? context.options.seqscan : context.options.indexscan))
     choice->cost += cost::kDisabled;
   choice->rank = choice->cost + (choice->reads_all_rows() ? kUnboundedHandicap : 0);
