@@ -30,6 +30,25 @@ bool IsReorderable(const logical::Node& node) {
          node.join != JoinKind::kFull;
 }
 
+/// A condition of the tree that is false or NULL and so leaves it without rows; null: it has none.
+ExprPtr ContradictionIn(const logical::Node& node) {
+  using enum logical::Kind;
+  const bool both =
+      node.kind == kJoin && (node.join == JoinKind::kInner || node.join == JoinKind::kSemi);
+  for (const ExprPtr& one : node.conditions) {
+    const bool fails =
+        one->kind == Expr::Kind::kConstant && (one->value.is_null() || !one->value.boolean());
+    if (fails && (both || node.kind == kFilter)) return one;
+  }
+  const bool passes = node.kind == kFilter || node.kind == kCompute || node.kind == kSort ||
+                      node.kind == kDistinct || node.kind == kLimit || node.kind == kWindow ||
+                      node.kind == kBarrier ||
+                      (node.kind == kJoin && node.join != JoinKind::kFull) ||
+                      (node.kind == kGroup && node.sets.size() == 1 && !node.columns.empty());
+  const ExprPtr found = passes ? ContradictionIn(*node.input()) : nullptr;
+  return found == nullptr && both ? ContradictionIn(*node.inputs[1]) : found;
+}
+
 }  // namespace
 
 JoinGraph::JoinGraph(const NodePtr& node, const Goal& goal, Search& search)
@@ -43,6 +62,8 @@ JoinGraph::JoinGraph(const NodePtr& node, const Goal& goal, Search& search)
   } else {
     Flatten(node, kJoinInputsMax);
   }
+  if (const ExprPtr never = ContradictionIn(*node); never != nullptr && !node->is_volatile)
+    gates_.push_back(never);
   PlacePredicates();
   if (!pinned_ && search.rewriter().options.Allows(Rule::kEqualColumns)) AddImpliedEqualities();
   PlanInputs();

@@ -25,6 +25,11 @@ constexpr double kLookupBatch = 256;
 /// very long if the left side has a few more rows than estimated.
 constexpr double kLookupShareMax = 0.5;
 
+/// No estimate is below one row, though such an input is often empty and spares the other one.
+double ChanceOfARow(const JoinOrder::Tree& tree) {
+  return tree.rows <= 1 && !tree.pipelined ? 0.6 : 1;
+}
+
 }  // namespace
 
 JoinOrder::JoinOrder(const NodePtr& node, const Goal& goal, Search& search)
@@ -193,7 +198,8 @@ void JoinOrder::Consider(const Tree& left, Set right, Tree* best) {
   if (join.path == nullptr ||
       (!loops && options.hashjoin && join.path->cost > kLookupShareMax * input.path.cost))
     return;
-  join.cost = left.cost + left.rows * join.path->cost + join.rows * cost::kRow +
+  join.cost = left.cost + ChanceOfARow(left) * left.rows * join.path->cost +
+              join.rows * cost::kRow +
               (loops ? 0 : cost::kRequest + (options.nestloop ? 0 : cost::kDisabled));
   if (best->set == 0 || join.cost < best->cost) *best = join;
 }
@@ -213,7 +219,12 @@ void JoinOrder::ConsiderHash(Tree join, const Tree& right, Tree* best) const {
     tests += key ? 0 : one.cost;
   }
   const double pairs = keyed ? join.rows : left.rows * right.rows;
-  const double common = left.cost + right.cost + pairs * (cost::kRow + tests) +
+  // The cheaper input is read first.
+  const double both = left.cost < right.cost ? left.cost + ChanceOfARow(left) * right.cost
+                      : join.kind == JoinKind::kInner || join.kind == JoinKind::kSemi
+                          ? right.cost + ChanceOfARow(right) * left.cost
+                          : right.cost + left.cost;
+  const double common = both + pairs * (cost::kRow + tests) +
                         (keyed && !search_.rewriter().options.hashjoin ? cost::kDisabled : 0);
   join.right = &right;
   join.cost = common + right.rows * cost::kHashBuild + left.rows * cost::kHashProbe;

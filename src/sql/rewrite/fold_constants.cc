@@ -56,6 +56,9 @@ class ConstantFolder {
     if (e->kind == kAnd || e->kind == kOr) return FoldLogic(e, decides && e->kind == kOr);
     if (e->kind == kNot) return Negated(e->arguments[0]);
     if (e->kind == kCase) return FoldCase(e);
+    const auto is_null = [](const ExprPtr& one) { return IsLiteral(one) && one->value.is_null(); };
+    if (e->kind == kCompare && std::ranges::any_of(e->arguments, is_null) && !IsVolatile(*e))
+      return Expr::Constant(type_oid::kBool, Datum());
     if (e->kind == kCompare && e->compared == type_oid::kBool) {
       if (ExprPtr plain = FoldBooleanComparison(*e)) return plain;
     }

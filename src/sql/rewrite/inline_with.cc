@@ -13,7 +13,8 @@ class WithInliner {
  public:
   WithInliner(const NodePtr& root, Rewriter& rewriter) : rewriter_(rewriter) {
     rewriter.Transform(root, [this](const NodePtr& node) {
-      if (node->kind == logical::Kind::kSharedScan) ++readers_[node->shared[0].get()];
+      if (node->kind == logical::Kind::kSharedScan && expanded_.try_emplace(node).second)
+        ++readers_[node->shared[0].get()];
       return node;
     });
   }
@@ -29,9 +30,11 @@ class WithInliner {
   NodePtr Expand(const NodePtr& scan) {
     const auto found = inlined_.find(scan->shared[0].get());
     if (found == inlined_.end()) return scan;
+    NodePtr& out = expanded_[scan];
+    if (out != nullptr) return out;
     logical::Query query =
         readers_[found->first] > 1 ? rewriter_.Renumber(found->second) : found->second;
-    return MakeCompute(std::move(query.root), scan->columns, std::move(query.outputs));
+    return out = MakeCompute(std::move(query.root), scan->columns, std::move(query.outputs));
   }
 
   bool Pays(const logical::Shared& shared, const logical::Node& query) {
@@ -69,6 +72,8 @@ class WithInliner {
   }
 
   Rewriter& rewriter_;
+  // A kLock repeats the subqueries below it, and a column must mean the same in both places.
+  std::map<NodePtr, NodePtr> expanded_;
   std::map<const logical::Shared*, int> readers_;
   std::map<const logical::Shared*, logical::Query> inlined_;
 };

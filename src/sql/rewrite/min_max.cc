@@ -39,12 +39,13 @@ NodePtr OfFirstRow(const logical::Node& group, AggregateCall call, Rewriter& rew
                         .aggregates = {std::move(call)}});
 }
 
+// Over a join, the first row that matches may be anywhere in the index.
 NodePtr ReadIndexEnds(const NodePtr& node, Rewriter& rewriter) {
   const bool fits = node->kind == logical::Kind::kGroup && node->columns.empty() &&
                     node->sets.size() == 1 && !node->aggregates.empty() &&
                     node->aggregates.size() <= kIndexEndsMax && !node->is_volatile &&
-                    node->Has(logical::Kind::kScan) && !rewriter.is_hurried() &&
-                    std::ranges::all_of(node->aggregates, IsMinOrMax) &&
+                    node->Has(logical::Kind::kScan) && !node->Has(logical::Kind::kJoin) &&
+                    !rewriter.is_hurried() && std::ranges::all_of(node->aggregates, IsMinOrMax) &&
                     std::ranges::none_of(node->aggregates, [](const AggregateCall& call) {
                       return HasSubquery(*call.arguments[0]);
                     });

@@ -25,6 +25,12 @@ bool AddsNothing(const logical::Node& join, const ColumnSet& needed) {
          IsUniqueOn(right, logical::EquatedColumns(join.conditions, right.outputs));
 }
 
+/// An aggregate query without GROUP BY has one row, whatever its input is.
+bool IsOneEmptyRow(const logical::Node& node) {
+  return node.kind == logical::Kind::kGroup && node.columns.empty() && node.aggregates.empty() &&
+         node.sets.size() == 1 && !node.is_volatile && !node.Has(logical::Kind::kBarrier);
+}
+
 /// Removes the columns for which `drops` holds, with their values.
 template <class Drops>
 void DropColumns(logical::Node* node, Drops drops) {
@@ -76,6 +82,7 @@ NodePtr Prune(NodePtr node, ColumnSet needed, Rewriter& rewriter) {
     node = WithoutUnneeded(node, needed);
     if (node->kind == logical::Kind::kJoin && AddsNothing(*node, needed))
       node = NodePtr(node->input());
+    if (IsOneEmptyRow(*node)) node = logical::Make({.kind = logical::Kind::kOneRow});
   }
   node = rewriter.MapSubqueries(
       node, [&](const logical::Query& query) { return PruneColumns(query, rewriter); });

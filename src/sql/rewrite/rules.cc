@@ -42,11 +42,15 @@ logical::Query Rewrite(logical::Query query, Rewriter& rewriter) {
   };
   // A join that these make or change gives the conditions around it new places to go.
   const auto merge_after = [&](logical::NodePtr changed) {
-    if (std::exchange(root, std::move(changed)) != root) merge();
+    if (std::exchange(root, std::move(changed)) == root) return false;
+    merge();
+    return true;
   };
   merge();
-  if (applies(Rule::kReduceOuterJoins, root->Has(Kind::kJoin)))
-    merge_after(ReduceOuterJoins(root, rewriter));
+  // Those may in turn reduce the outer joins of a subquery. Each round leaves fewer of them.
+  while (applies(Rule::kReduceOuterJoins, root->Has(Kind::kJoin)) &&
+         merge_after(ReduceOuterJoins(root, rewriter)) && !rewriter.is_hurried()) {
+  }
   if (applies(Rule::kPruneColumns, true)) query = PruneColumns(query, rewriter);
   if (applies(Rule::kDecorrelate, root->has_subquery)) merge_after(Decorrelate(root, rewriter));
   if (applies(Rule::kMinMax, root->Has(Kind::kGroup))) root = ReadMinMax(root, rewriter);
