@@ -403,7 +403,7 @@ TEST_F(Locking, IndexesAreBuiltWhileOthersWrite) {
   EXPECT_EQ(db_.Ask(*b_, "DELETE FROM t WHERE id = 2001").tag, "DELETE 1");
   EXPECT_EQ(db_.Ask(*b_, "COMMIT").tag, "COMMIT");
   const std::string plan = db_.Line("EXPLAIN SELECT id FROM t WHERE lower(state) = 'new'");
-  EXPECT_TRUE(plan.starts_with("Index Scan using late on t")) << plan;
+  EXPECT_TRUE(plan.starts_with("Index Only Scan using late on t")) << plan;
   EXPECT_EQ(db_.Line("SELECT id FROM t WHERE lower(state) = 'new' ORDER BY id"), "1;3;2000");
   EXPECT_EQ(db_.Line("SELECT count(*) FROM t WHERE lower(state) = 'old'"), "1197");
   EXPECT_EQ(db_.Line("SELECT id FROM t WHERE lower(state) IN ('mine', 'x')"), "2");

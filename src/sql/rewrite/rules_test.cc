@@ -42,9 +42,7 @@ TEST_F(PlannerRules, EachSavesRows) {
   } cases[] = {
       {"inline_with", "WITH b AS (TABLE book) SELECT pages FROM b WHERE id = 10", "3"},
       {"merge_subqueries",
-       "SELECT n FROM (SELECT id AS n, row_number() OVER (PARTITION BY id) FROM book) s WHERE n = "
-       "4",
-       "4"},
+       "SELECT count(*) FROM author a LEFT JOIN (SELECT id AS n FROM book) b ON n = a.id", "300"},
       {"fold_constants",
        "SELECT name FROM author a WHERE NOT NOT id IN (SELECT author FROM book WHERE id = 1) = "
        "true OR false",
