@@ -167,7 +167,7 @@ const JoinOrder::Tree* JoinOrder::JoinGreedily(const Trees& starts) {
 }
 
 void JoinOrder::Consider(const Tree& left, Set right, Tree* best) {
-  if (graph_.is_pinned() && left.set != 1) return;
+  if ((graph_.is_pinned() && left.set != 1) || !search_.rewriter().Step()) return;
   const bool single = std::has_single_bit(right);
   const std::size_t number = JoinGraph::FirstOf(right);
   const JoinGraph::Input& input = graph_.inputs()[number];

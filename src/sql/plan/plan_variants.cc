@@ -8,6 +8,7 @@
 #include "sql/guard.h"
 #include "sql/plan/by_key.h"
 #include "sql/plan/planner.h"
+#include "sql/rewrite/rewriter.h"
 #include "sql/state/fiber.h"
 #include "sql/state/offloader.h"
 #include "sql/state/session_state.h"
@@ -68,11 +69,10 @@ Task<SqlResult<PlanVariantPtr>> PlanVariants::Make(SessionState* session, const 
   const auto variant = std::make_shared<PlanVariant>();
   StatisticsCache& cache = session->database.statistics();
   for (bool first = true;; first = false) {
-    if (large_) {
-      COT_CO_TRY(co_await FillInTurns(session, parameters, variant.get()));
-    } else {
-      COT_CO_TRY(Fill(*session, *parameters, variant.get()));
-    }
+    SqlStatus filled = large_ ? SqlStatus() : Fill(*session, *parameters, variant.get());
+    large_ = large_ || (!filled && filled.error().state == Rewriter::kNeedsFiber);
+    if (large_) filled = co_await FillInTurns(session, parameters, variant.get());
+    COT_CO_TRY(std::move(filled));
     // Only planning shows which tables matter. Most were loaded with the first connection.
     bool loaded = false;
     for (const Assumptions::OfTable& one : variant->assumptions.tables) {

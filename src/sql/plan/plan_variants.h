@@ -45,7 +45,7 @@ class PlanVariants {
 
   const logical::Query query_;
   const ColumnIds ids_;
-  const bool large_;
+  bool large_;  // it is planned on a Fiber
   bool planned_ = false;
   std::vector<PlanVariantPtr> variants_;  // the one that was used last comes first
 };

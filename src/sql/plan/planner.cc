@@ -9,9 +9,10 @@
 
 namespace coterie::sql {
 
-SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session,
-                             Estimator& estimator) {
-  Rewriter rewriter(session, estimator, ids);
+namespace {
+
+SqlResult<PlanPtr> RewriteAndSearch(const logical::Query& query, const SessionState& session,
+                                    Rewriter& rewriter) {
   Search search(rewriter, session.database.host.knows_types());
   rewriter.estimate = [&](const logical::NodePtr& node) {
     const Path path = search.PathOf(node, {});
@@ -27,9 +28,19 @@ SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, Session
   return out;
 }
 
+}  // namespace
+
+SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session,
+                             Estimator& estimator) {
+  Rewriter rewriter(session, estimator, ids);
+  rewriter.may_restart = true;
+  return RewriteAndSearch(query, session, rewriter);
+}
+
 SqlResult<PlanPtr> PlanQuery(const logical::Query& query, ColumnIds ids, SessionState& session) {
   Estimator estimator(session, nullptr);
-  return PlanQuery(query, ids, session, estimator);
+  Rewriter rewriter(session, estimator, ids);
+  return RewriteAndSearch(query, session, rewriter);
 }
 
 }  // namespace coterie::sql

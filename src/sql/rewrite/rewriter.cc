@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "base/knob.h"
 #include "sql/guard.h"
 #include "sql/logical/expressions.h"
 #include "sql/state/fiber.h"
@@ -17,7 +18,8 @@ namespace {
 
 /// A step takes up to about a microsecond. A statement may take more of them for each of its
 /// columns.
-constexpr std::size_t kLeisurelySteps = 50'000;
+constexpr Knob kStepsWithoutYield("sql.planner_steps", 5000, 50);
+constexpr std::size_t kLeisurelySteps = 200'000;
 constexpr int kLeisurelyColumns = 100'000;  // copies of copies would double them without end
 constexpr std::size_t kPlanningStepsMax = 2'000'000;
 constexpr std::size_t kPlanningStepsPerColumn = 200;
@@ -54,6 +56,9 @@ bool Rewriter::Step() {
     status_ = std::unexpected(TooDeep());
   } else if (session_.fiber != nullptr) {
     status_ = session_.fiber->Step();
+    if (status_ && steps_ % kStepsWithoutYield.value() == 0) status_ = session_.CheckRunning();
+  } else if (may_restart && steps_ > kStepsWithoutYield.value()) {
+    status_ = Refuse(kNeedsFiber, "the statement must be planned in turns");
   }
   return status_.has_value();
 }

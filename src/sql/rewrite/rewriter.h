@@ -33,7 +33,10 @@ class Rewriter {
   /// Counts a step of work, and yields now and then in a large statement. False: planning has
   /// failed, and whoever asks returns anything at once.
   bool Step();
-  /// Errors: 54001, 57014.
+  /// If it is not on a Fiber, it gives up with kNeedsFiber before it holds the reactor for long.
+  bool may_restart = false;
+  static constexpr std::string_view kNeedsFiber = "COT02";
+  /// Errors: 54001, 57014, kNeedsFiber.
   const SqlStatus& status() const { return status_; }
   /// Whether it has worked so long that alternatives should not be tried any more.
   bool is_hurried() const;
