@@ -6,7 +6,7 @@ planner/ draws the databases and statements. A failing statement is minimized, a
 SEED, DATABASES  the first seed, and how many databases of each kind are drawn
 STATEMENTS       for each database
 ONLY             the number of the one statement to run, with the SEED and STATEMENTS of its report
-REPORTS          how many failures of each kind are minimized
+MINIMIZED        how many failures of each kind are minimized
 """
 
 import os
@@ -22,7 +22,7 @@ from sql_peer import run_beside_postgres
 SEED, DATABASES = int(os.environ.get("SEED", "1")), int(os.environ.get("DATABASES", "1"))
 STATEMENTS = int(os.environ.get("STATEMENTS", "0"))
 ONLY = int(os.environ["ONLY"]) if "ONLY" in os.environ else None
-REPORTS = int(os.environ.get("REPORTS", "3"))
+MINIMIZED = int(os.environ.get("MINIMIZED", "3"))
 SEEDS = range(SEED, SEED + DATABASES)
 
 
@@ -53,7 +53,7 @@ def check_variants(checker, count):
 
 def results_do_not_depend_on_rules_or_methods():
     with Servers() as servers:
-        checker = Checker(servers, REPORTS)
+        checker = Checker(servers, MINIMIZED)
         for seed in SEEDS:
             checker.load(Database(seed, small=True))
             check_variants(checker, STATEMENTS or 200)
@@ -64,7 +64,7 @@ def results_do_not_depend_on_knobs_or_shards():
     """Its databases have negative seeds, so that they are other ones."""
     for seed in SEEDS:
         with Servers(knob_seed=seed) as servers:
-            checker = Checker(servers, REPORTS)
+            checker = Checker(servers, MINIMIZED)
             checker.load(Database(-seed, small=True))
             servers.split("1KiB", shards=12)
             check_variants(checker, STATEMENTS or 80)
@@ -74,12 +74,13 @@ def results_do_not_depend_on_knobs_or_shards():
 def drawn_queries_read_at_most_three_times_the_rows_of_postgres():
     """Plus 100, in 99 % of the statements. A prepared statement counts as one, and must keep to that in each execution."""
     with Servers() as servers:
-        checker = Checker(servers, REPORTS)
+        checker = Checker(servers, MINIMIZED)
         for seed in SEEDS:
             checker.load(Database(seed, small=False))
             for drawn in checker.database.statements(STATEMENTS or 400, ONLY):
                 checker.check(drawn, count=True)
-    print(f"        {len(checker.excessive)} of {checker.checked} statements read too many rows")
+    print(f"        {len(checker.excessive)} of {checker.checked} statements read too many rows; "
+          f"{checker.above_counters} would without the index entries that PostgreSQL rejects")
     claim_results(checker)
     claim(len(checker.excessive) <= checker.checked / 100, "at most 1 % of the statements read too many rows", *checker.excessive)
 

@@ -10,7 +10,7 @@ import sys
 from dataclasses import dataclass
 
 from .queries import Queries
-from .servers import Statement
+from .servers import Statement, excess, too_many
 from .tables import draw_tables
 from .text import Text, minimize, render
 
@@ -85,12 +85,13 @@ def variants(rng):
 
 
 class Checker:
-    """Runs drawn statements on both servers, and collects minimized reports of the first `reports_max` failures of each kind."""
+    """Runs drawn statements on both servers, and prints each failure. The first `minimized_max` of each kind are minimized."""
 
-    def __init__(self, servers, reports_max):
-        self.servers, self.reports_max, self.database = servers, reports_max, None
+    def __init__(self, servers, minimized_max):
+        self.servers, self.minimized_max, self.database = servers, minimized_max, None
         self.checked = self.left_out = self.with_rows = 0
         self.wrong, self.excessive = [], []
+        self.above_counters = 0  # would be excessive without the index entries that PostgreSQL rejects
 
     def load(self, database):
         self.database = database
@@ -103,7 +104,7 @@ class Checker:
             if reply.error or json.loads(reply.values()[0][0])[0]["Plan"]["Total Cost"] > COST_MAX:
                 return None
         replies, counts = zip(*theirs.counted(statement), strict=True)
-        if max(counts) > ROWS_READ_MAX or any(reply.error or len(reply.rows) > RESULT_ROWS_MAX for reply in replies):
+        if max(one.counted for one in counts) > ROWS_READ_MAX or any(reply.error or len(reply.rows) > RESULT_ROWS_MAX for reply in replies):
             return None
         return replies, counts
 
@@ -118,44 +119,46 @@ class Checker:
         if not has_rows:  # few wrong plans show in an empty result
             settings_to_try = settings_to_try[:3]
         try:
-            if all(self._check_result(drawn, statement, expected, settings) for settings in settings_to_try) and count:
-                self._check(drawn, statement, expected, self.excessive, "", lambda one, expected: self.servers.excess(one, expected[1]))
+            if all(self._check_result(drawn, expected[0], settings) for settings in settings_to_try) and count:
+                self._check_count(drawn, expected[1])
         except ConnectionError as error:
             raise ConnectionError(f"{error}\n{self._heading(drawn)}\n{drawn.statement()}") from None
 
-    def _check_result(self, drawn, statement, expected, settings):
+    def _check_result(self, drawn, replies, settings):
         commands = "".join(f"SET {name} = '{value}'; " for name, value in settings.items())
         if settings:
             self.servers.ours.run(commands)
-        passed = self._check(drawn, statement, expected, self.wrong, commands,
-                             lambda one, expected: self.servers.difference(one, expected[0]))
+        if found := self.servers.difference(drawn.statement(), replies):
+            self._report(drawn, found, self.wrong, lambda simpler, replies, _: self.servers.difference(simpler, replies), commands)
         if settings:
             self.servers.ours.run("; ".join(f"RESET {name}" for name in settings))
-        return passed
+        return not found
+
+    def _check_count(self, drawn, counts):
+        rows_read = self.servers.ours.rows_read
+        read = rows_read(drawn.statement())
+        self.above_counters += any(too_many(ours, theirs.counted) for ours, theirs in zip(read, counts, strict=True))
+        if found := excess(read, counts):
+            self._report(drawn, found, self.excessive, lambda simpler, _, counts: excess(rows_read(simpler), counts))
 
     def _heading(self, drawn):
         return f"--- {self.database.name}, statement {drawn.number}"
 
-    def _check(self, drawn, statement, expected, reports, commands, find):
-        if not (found := find(statement, expected)):
-            return True
-        if len(reports) >= self.reports_max:
-            reports.append(f"{self._heading(drawn)}: {found[1].strip().splitlines()[0][:120]}")
-            return False
-
+    def _report(self, drawn, found, reports, find, commands=""):
+        """`found`: the execution that fails, and how. `find` returns the same for a simpler statement and what it expects, or None."""
         def still_fails():
             nonlocal found
             simpler = drawn.statement()
-            again = (expected := self.expected(simpler)) and find(simpler, expected)
+            again = (expected := self.expected(simpler)) and find(simpler, *expected)
             found = again or found
             return again
-        minimize(drawn.text, still_fails, ATTEMPTS)
+        if len(reports) < self.minimized_max:
+            minimize(drawn.text, still_fails, ATTEMPTS)
         statement = drawn.statement()
         statement.executions = statement.executions[:found[0] + 1]
-        reports.append("\n".join([self._heading(drawn), f"{commands}{statement}", found[1], self.servers.plans(statement, found[0]),
-                                  self.database.context(statement.text)]))
-        print(reports[-1], flush=True)
-        return False
+        print(self._heading(drawn), f"{commands}{statement}", found[1], self.servers.plans(statement, found[0]),
+              self.database.context(statement.text), sep="\n", flush=True)
+        reports.append(f"{self._heading(drawn)}: {commands}{statement}\n{found[1]}")
 
 
 if __name__ == "__main__":

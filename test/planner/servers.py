@@ -1,6 +1,8 @@
 """One Coterie node and PostgreSQL, which run the same statements and count the rows that they read.
 
-A row read is a table row or an index entry. Coterie's EXPLAIN ANALYZE reports them, and PostgreSQL's statistics counters do.
+A row read is a table row or an index entry that a statement visits, whether or not it passes the conditions. Coterie's EXPLAIN ANALYZE
+reports them. PostgreSQL's tuple counters do too, except for entries that an index scan rejects: for a condition on an index's last column,
+it walks the whole index and counts only the matches. The pages of such a walk give a lower bound of its entries.
 """
 
 import contextlib
@@ -11,14 +13,15 @@ from dataclasses import dataclass, field
 from demo_cluster import DemoCluster, claim, does, wait_for
 
 from .tables import quoted
-from .wire import Session, text_arguments
+from .wire import Session, split_values, text_arguments
 
 FACTOR, ALLOWANCE = 3, 100
 OIDS = {"boolean": 16, "bigint": 20, "smallint": 21, "int": 23, "text": 25, "float8": 701, "date": 1082, "timestamptz": 1184,
         "numeric": 1700, "uuid": 2950, "int[]": 1007, "text[]": 1009, "float8[]": 1022, "date[]": 1182, "timestamptz[]": 1185,
         "numeric[]": 1231, "uuid[]": 2951}
-POSTGRES_COUNT = """SELECT coalesce(sum(pg_stat_get_xact_tuples_returned(oid) + pg_stat_get_xact_tuples_fetched(oid)), 0)
-                    FROM unnest('{{{}}}'::oid[]) oid"""
+POSTGRES_COUNTERS = """SELECT pg_stat_get_xact_tuples_returned(oid), pg_stat_get_xact_tuples_fetched(oid),
+                              pg_stat_get_xact_blocks_fetched(oid), pg_stat_get_xact_numscans(oid) FROM unnest('{{{}}}'::oid[]) oid"""
+DESCENT_PAGES = 4  # an index scan may read the metapage, the root and two leaves that it hardly uses
 TIMEOUT = os.environ.get("STATEMENT_TIMEOUT", "300s")  # it only ends a hang
 
 
@@ -41,6 +44,17 @@ class Statement:
         return "\n".join(f"{line};" for line in self.script()) + (f" -- {self.captured}" if self.captured and self.captured[0] else "")
 
 
+@dataclass
+class RowsRead:
+    """By PostgreSQL."""
+
+    counted: int = 0  # by its tuple counters
+    rejected: int = 0  # index entries that they leave out
+
+    def __str__(self):
+        return f"{self.counted}" + (f" and at least {self.rejected} index entries that it rejects" if self.rejected else "")
+
+
 def outcome(reply, ordered):
     return reply.error or (reply.types, reply.tag, reply.rows if ordered else sorted(reply.rows))
 
@@ -56,6 +70,14 @@ def describe(reply, other):
 
 def too_many(ours, theirs):
     return ours > FACTOR * theirs + ALLOWANCE
+
+
+def excess(read, counts):
+    """The first execution that reads too many rows beside PostgreSQL's `counts`, and both numbers; or None."""
+    for at, (ours, theirs) in enumerate(zip(read, counts, strict=True)):
+        if too_many(ours, theirs.counted + theirs.rejected):
+            return at, f"  Coterie reads {ours} rows, and PostgreSQL {theirs}."
+    return None
 
 
 class Server:
@@ -124,20 +146,32 @@ class Postgres(Server):
         # Autovacuum would change plans and counts at moments of its own.
         self.run("ALTER SYSTEM SET autovacuum = off")
         self.run("SELECT pg_reload_conf(); SET max_parallel_workers_per_gather = 0; SET jit = off")
-        self.count = ""
+        self.counters, self.entries_per_page = "", []
 
     def analyze(self):
         self.run("VACUUM ANALYZE " + ", ".join(row[0] for row in self.run("SELECT tablename FROM pg_tables WHERE schemaname = 'public'")))
-        self.count = POSTGRES_COUNT.format(self.run("SELECT string_agg(oid::text, ',') FROM pg_class "
-                                                    "WHERE relnamespace = 'public'::regnamespace")[0][0])
+        relations = self.run("SELECT oid, CASE relkind WHEN 'i' THEN reltuples::int / relpages ELSE 0 END FROM pg_class "
+                             "WHERE relnamespace = 'public'::regnamespace AND relkind IN ('r', 'i')")
+        self.counters = POSTGRES_COUNTERS.format(",".join(oid for oid, _ in relations))
+        self.entries_per_page = [int(entries) for _, entries in relations]
+
+    def _read_since(self, before, writes):
+        read = RowsRead()
+        for old, new, entries in zip(before, self.session.query(self.counters).rows, self.entries_per_page, strict=True):
+            if old != new:
+                returned, fetched, pages, scans = (int(b) - int(a) for a, b in zip(split_values(old)[0], split_values(new)[0], strict=True))
+                read.counted += returned + fetched
+                if not writes:  # a write also reads the pages that it inserts into
+                    read.rejected += max(0, (pages - DESCENT_PAGES * max(scans, 1)) * entries - returned)
+        return read
 
     def counted(self, statement):
         """The reply and the rows read for each execution. The counters are flushed only between transactions."""
         results = []
         for execute in self.executions(statement):
             with self.rolled_back():
-                before, reply = int(self.run(self.count)[0][0]), execute()
-                results.append((reply, 0 if reply.error else int(self.run(self.count)[0][0]) - before))
+                before, reply = self.session.query(self.counters).rows, execute()
+                results.append((reply, RowsRead() if reply.error else self._read_since(before, changes_rows(statement))))
         return results
 
 
@@ -190,16 +224,9 @@ class Servers:
                 return at, f"  Coterie:    {describe(ours, theirs)}\n  PostgreSQL: {describe(theirs, ours)}"
         return None
 
-    def excess(self, statement, counts):
-        """The first execution that reads too many rows beside PostgreSQL's `counts`, and both numbers; or None."""
-        for at, (ours, theirs) in enumerate(zip(self.ours.rows_read(statement), counts, strict=True)):
-            if too_many(ours, theirs):
-                return at, f"  Coterie reads {ours} rows, and PostgreSQL {theirs}."
-        return None
-
     def problems(self, statement):
         """Reports of a different result and of too many rows read."""
         replies, counts = zip(*self.theirs.counted(statement), strict=True)
         claim(not any(reply.error for reply in replies), f"PostgreSQL runs {statement}", *(reply.message for reply in replies))
         return [found and f"{statement}\n{found[1]}\n{self.plans(statement, found[0])}"
-                for found in (self.difference(statement, replies), self.excess(statement, counts))]
+                for found in (self.difference(statement, replies), excess(self.ours.rows_read(statement), counts))]
