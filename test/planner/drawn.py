@@ -18,7 +18,7 @@ RULES = ["inline_with", "merge_subqueries", "fold_constants", "factor_or", "unne
          "equal_columns", "decorrelate", "min_max", "push_limits", "prune_columns"]
 METHODS = ["seqscan", "indexscan", "indexonlyscan", "bitmapscan", "hashjoin", "nestloop", "sort"]
 VIEWS = 8
-ATTEMPTS = 300  # to simplify one failing statement
+ATTEMPTS = 200  # to simplify one failing statement
 # A statement is left out if it is too costly for a test even in PostgreSQL: by that planner's estimate, or by what it then does.
 COST_MAX, ROWS_READ_MAX, RESULT_ROWS_MAX = 50_000, 300_000, 25_000
 
