@@ -29,7 +29,7 @@ STATEMENTS = (
     "SELECT id FROM author UNION ALL SELECT pages FROM book UNION ALL SELECT 1 EXCEPT SELECT unnest(ARRAY[1, 2])",
     "WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n + 1 FROM r WHERE n < 5), m AS MATERIALIZED (TABLE author) "
     "SELECT * FROM r, m, generate_series(1, 2) g WHERE m.id = r.n + g",
-    "SELECT relname FROM pg_class WHERE oid = 'book'::regclass",
+    "SELECT relname FROM pg_class WHERE relname = 'book'",
     "SELECT * FROM book WHERE id = 3 FOR UPDATE",
     "INSERT INTO author VALUES (1, 'x') ON CONFLICT (id) DO UPDATE SET name = excluded.name WHERE author.id > 0 RETURNING id",
     "UPDATE book SET pages = (SELECT count(*) FROM author) WHERE id < 4",
@@ -134,7 +134,7 @@ def prepared_statements_are_explained(demo):
               "EXPLAIN EXECUTE runs the statement with its arguments", plan)
         expect(one, ("EXPLAIN EXECUTE find", "42601"), ("EXPLAIN EXECUTE missing", "26000"), "EXPLAIN EXECUTE drop_all",
                "BEGIN READ ONLY", ("EXPLAIN ANALYZE EXECUTE drop_all", "25006"), "ROLLBACK", ("SELECT count(*) FROM book", [(1000,)]),
-               "CREATE ROLE outsider; SET ROLE outsider", ("EXPLAIN EXECUTE find (1)", "42501"))
+               "CREATE ROLE outsider", "SET ROLE outsider", ("EXPLAIN EXECUTE find (1)", "42501"))
 
 
 def barrier_views_hide_rows(demo):

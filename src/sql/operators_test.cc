@@ -233,7 +233,7 @@ TEST_F(SqlOperators, JoinsGiveWhatAModelGives) {
 TEST_F(SqlOperators, JoinsReadOnlyWhatTheyNeed) {
   for (const JoinKind kind : {JoinKind::kInner, JoinKind::kLeft, JoinKind::kAnti}) {
     const JoinCase join = DrawJoin(kind, 0, 100);
-    join.right->estimated_cost = 100;
+    join.right->estimated_cost = 1000;
     EXPECT_TRUE(Take(join.Hashed(), 100).empty());
     EXPECT_EQ(join.right->given, 0U);
   }

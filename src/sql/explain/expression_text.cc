@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/reactor_local.h"
 #include "sql/catalog/names.h"
 #include "sql/guard.h"
 #include "sql/types/texts.h"
@@ -14,10 +15,13 @@
 namespace coterie::sql {
 namespace {
 
-constinit thread_local const DisplayScope::Names* display_names = nullptr;
+/// Of the innermost DisplayScope; null: there is none.
+const DisplayScope::Names*& DisplayNames() {
+  return runtime::reactor_local<const DisplayScope::Names>;
+}
 
 const ShownFrame* ShownFrameAt(int depth) {
-  const ShownFrame* frame = display_names == nullptr ? nullptr : &display_names->frame;
+  const ShownFrame* frame = DisplayNames() == nullptr ? nullptr : &DisplayNames()->frame;
   for (; frame != nullptr && depth > 0; --depth) frame = frame->outer;
   return frame;
 }
@@ -31,14 +35,14 @@ std::string DisplayColumn(const Expr& e) {
     if (e.name.empty() || e.name == "?column?") return column.text;
     column = {.text = Quoted(e.name), .table = column.table};
   }
-  return DisplayText(column, display_names->qualifies || e.place.depth > 0);
+  return DisplayText(column, DisplayNames()->qualifies || e.place.depth > 0);
 }
 
 std::string DisplayConstant(const Expr& e) {
   if (e.value.is_null()) return "NULL::" + FormatType(e.type, e.modifier);
   if (e.type == type_oid::kBool) return e.value.boolean() ? "true" : "false";
-  const bool styled = display_names != nullptr && display_names->style != nullptr;
-  const std::string text = ToText(e.type, e.value, styled ? *display_names->style : TextStyle());
+  const bool styled = DisplayNames() != nullptr && DisplayNames()->style != nullptr;
+  const std::string text = ToText(e.type, e.value, styled ? *DisplayNames()->style : TextStyle());
   if (e.type == type_oid::kInt4) return text;
   std::string out = "'";
   for (const char c : text) out.append(c == '\'' ? 2 : 1, c);
@@ -47,8 +51,8 @@ std::string DisplayConstant(const Expr& e) {
 
 std::string DisplaySubquery(const Expr& e) {
   const ShownFrame* const frame = ShownFrameAt(e.place.depth);
-  const bool named = frame != nullptr && e.plan != nullptr && display_names->subplan;
-  const std::string name = named ? display_names->subplan(e, *frame) : "SubPlan";
+  const bool named = frame != nullptr && e.plan != nullptr && DisplayNames()->subplan;
+  const std::string name = named ? DisplayNames()->subplan(e, *frame) : "SubPlan";
   return fmt::format("{}({})", e.subquery == Expr::Subquery::kExists ? "EXISTS" : "", name);
 }
 
@@ -200,9 +204,9 @@ std::string DisplayText(const ShownColumn& column, bool qualified) {
 }
 
 DisplayScope::DisplayScope(Names names)
-    : names_(std::move(names)), outer_(std::exchange(display_names, &names_)) {}
+    : names_(std::move(names)), outer_(std::exchange(DisplayNames(), &names_)) {}
 
-DisplayScope::~DisplayScope() { display_names = outer_; }
+DisplayScope::~DisplayScope() { DisplayNames() = outer_; }
 
 std::string Abbreviated(std::string text) {
   constexpr std::size_t kBytesMax = 1000;

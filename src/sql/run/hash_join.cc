@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/knob.h"
+#include "sql/plan/costs.h"
 #include "sql/plan/nodes.h"
 #include "sql/plan/startup_cost.h"
 #include "sql/run/execution.h"
@@ -57,7 +58,9 @@ class HashCursor final : public Cursor {
   /// If one side is empty, the other may not be needed, so it begins with the cheaper look.
   [[nodiscard]] bool ReadsLeftFirst() const {
     if (GivesUnmatchedRight(plan_.kind)) return false;
-    return GivesUnmatchedLeft(plan_.kind) || StartupCost(*plan_.left) < plan_.right->estimated_cost;
+    if (GivesUnmatchedLeft(plan_.kind)) return true;
+    // The look takes a request of its own, and the left side one more for its further rows.
+    return StartupCost(*plan_.left) + 2 * cost::kRequest < plan_.right->estimated_cost;
   }
 
   Task<SqlStatus> Begin(std::size_t want) {
