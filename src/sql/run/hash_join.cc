@@ -94,8 +94,10 @@ class HashCursor final : public Cursor {
     while (!needs_one || probe_.table().empty()) {
       COT_CO_ASSIGN(Batch rows, co_await right->Next(needs_one ? 1 : kBatchRows.value()));
       if (rows.empty()) break;
-      for (Row& row : rows) {
+      for (std::size_t at = 0; at < rows.size(); ++at) {
         if (x_.Count(1)) COT_CO_TRY(co_await x_.Rest());
+        right_keys_.PrefetchAfter(rows, at, probe_.table());
+        Row& row = rows[at];
         const Frame frame{.row = &row, .outer = frame_.outer};
         if (!right_keys_.TryEncode(frame)) COT_CO_TRY(co_await right_keys_.Encode(frame));
         const JoinTable::Key key = right_keys_.key();

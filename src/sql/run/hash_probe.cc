@@ -54,6 +54,7 @@ Task<SqlStatus> HashProbe::Join(std::size_t want, Batch* out) {
     Row& row = rows_[at_];
     const Frame frame{.row = &row, .outer = frame_.outer};
     if (candidates_.empty()) {
+      left_keys_.PrefetchAfter(rows_, at_, table_);
       if (keyed_) {
         left_keys_.TakeFrom(row);
       } else if (!left_keys_.TryEncode(frame)) {

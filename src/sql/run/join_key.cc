@@ -57,6 +57,14 @@ const Row& JoinKeyEncoder::ValuesOf(const Row& row) {
   return all_values_;
 }
 
+void JoinKeyEncoder::PrefetchAfter(const Batch& rows, std::size_t at,
+                                   const JoinTable& table) const {
+  constexpr std::size_t kRowsAhead = 8;
+  if (parts_.size() != 1 || parts_[0].place < 0 || at + kRowsAhead >= rows.size()) return;
+  const Datum& value = rows[at + kRowsAhead][static_cast<std::size_t>(parts_[0].place)];
+  if (value.is_integer()) table.Prefetch(value.integer());
+}
+
 void JoinKeyEncoder::TakeFrom(Row& row) {
   is_null_ = row.back().is_null();
   if (!is_null_) bytes_ = row.back().text();

@@ -23,6 +23,10 @@ class JoinKeyEncoder {
   /// Removes the key that AppendTo has put behind a row, and takes it as its own.
   void TakeFrom(Row& row);
 
+  /// Has the table load the slot of a row that comes soon after `rows[at]`, since a large table's
+  /// cache misses cost more than all else. Only for a key that is one integer column.
+  void PrefetchAfter(const Batch& rows, std::size_t at, const JoinTable& table) const;
+
   /// The last one. Valid until the next is encoded or taken.
   [[nodiscard]] JoinTable::Key key() const {
     return is_null_ ? JoinTable::Key() : JoinTable::Key(bytes_);

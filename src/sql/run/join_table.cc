@@ -29,12 +29,15 @@ constexpr char kJoinMarked = 4;
 
 enum class JoinTag : std::uint8_t { kNull, kFalse, kTrue, kInt32, kInt64, kReal, kText, kShared };
 
-std::uint32_t JoinKeyHash(std::string_view key) {
-  if (key.size() != sizeof(std::uint64_t))
-    return static_cast<std::uint32_t>(std::hash<std::string_view>()(key));
+std::uint32_t JoinNumberHash(std::uint64_t number) {
   constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
-  const std::uint64_t mixed = LoadFixed64(key.data()) * kGoldenRatio;
+  const std::uint64_t mixed = number * kGoldenRatio;
   return static_cast<std::uint32_t>(((mixed ^ (mixed >> 32)) * kGoldenRatio) >> 32);
+}
+
+std::uint32_t JoinKeyHash(std::string_view key) {
+  if (key.size() == sizeof(std::uint64_t)) return JoinNumberHash(LoadFixed64(key.data()));
+  return static_cast<std::uint32_t>(std::hash<std::string_view>()(key));
 }
 
 bool AreJoinKeysEqual(std::string_view a, std::string_view b) {
@@ -192,6 +195,12 @@ JoinTable::Matches JoinTable::Find(std::string_view key) const {
   const RowId last = slots_[SlotOf(key, JoinKeyHash(key))].last;
   if (last == kNone) return {};
   return {.next = LoadFixed32(At(last)), .last = last};
+}
+
+void JoinTable::Prefetch(std::int64_t key) const {
+  if (slots_.empty()) return;
+  __builtin_prefetch(
+      &slots_[JoinNumberHash(static_cast<std::uint64_t>(key)) & (slots_.size() - 1)]);
 }
 
 JoinTable::RowId JoinTable::Pop(Matches& matches) const {

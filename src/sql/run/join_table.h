@@ -38,6 +38,8 @@ class JoinTable {
   void Clear() { *this = JoinTable(width_, unique_); }
 
   [[nodiscard]] Matches Find(std::string_view key) const;
+  /// Has the processor load where that integer key (JoinKeyEncoder) will be looked for.
+  void Prefetch(std::int64_t key) const;
   /// Requires: they are not empty.
   RowId Pop(Matches& matches) const;
   /// All rows in the order in which they were added; kNone: there are no more.
