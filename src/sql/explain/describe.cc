@@ -29,17 +29,28 @@ void OverlayColumns(const ShownRow& from, ShownRow* to) {
   for (const auto& [place, column] : from) (*to)[place] = column;
 }
 
-/// The columns of a query's result, as a scan of it has them from `first` on.
-ShownRow ScannedColumns(const ShownRow& result, std::string_view alias, Places places) {
+/// The columns of a query's result, in the places that its scan gives them.
+ShownRow ScannedColumns(const ShownRow& result, const QueryScan& scan) {
+  const auto* const shared = dynamic_cast<const SharedScan*>(scan.query.get());
   ShownRow out;
   for (const auto& [at, column] : result) {
-    if (at >= places.count) break;
-    out[places.first + at] = {.text = column.text,
-                              .table = alias.empty() ? column.table : Quoted(alias),
-                              .type = column.type,
-                              .renamed = true};
+    if (at >= scan.places.count) break;
+    ShownColumn& scanned = out[scan.places.first + at] = column;
+    if (shared == nullptr) continue;
+    scanned.table = Quoted(shared->query->name);
+    scanned.renamed = true;
   }
   return out;
+}
+
+/// The planner gives no type to a target that only passes a column on.
+void TypeTargets(const Project& project, const ShownRow& input, ShownRow* targets) {
+  for (auto& [at, column] : *targets) {
+    const Expr& target = *project.targets[static_cast<std::size_t>(at)];
+    if (target.kind != Expr::Kind::kSlot || target.place.depth != 0) continue;
+    if (const auto found = input.find(target.place.slot); column.type == 0 && found != input.end())
+      column.type = found->second.type;
+  }
 }
 
 /// A step that PostgreSQL's plans have above this one, and that is none here.
@@ -84,6 +95,7 @@ class PlanDescriber {
     DescribeOwn(plan, frame, &out);
     if (step.title.empty() && !step.children.empty()) {
       step = MergedIntoInput(std::move(step));
+      step.total_cost = std::max(step.total_cost, plan.estimated_cost);
     } else {
       step.identity = IdentityOf(plan, step.title);
       step.startup_cost = StartupCost(plan);
@@ -114,7 +126,7 @@ class PlanDescriber {
     } else if (const auto* const insert = dynamic_cast<const Insert*>(&plan)) {
       AddInput(*insert->source, frame.outer != nullptr ? *frame.outer : frame, out);
     } else if (const auto* const scan = dynamic_cast<const QueryScan*>(&plan)) {
-      out->columns = ScannedColumns(AddInput(*scan->query, frame, out), scan->alias, scan->places);
+      out->columns = ScannedColumns(AddInput(*scan->query, frame, out), *scan);
     } else if (const auto* const shared = dynamic_cast<const SharedScan*>(&plan)) {
       out->columns = shared_columns_[shared->query];
     } else if (const auto* const set = dynamic_cast<const SetOperation*>(&plan)) {
@@ -203,7 +215,9 @@ class PlanDescriber {
                               .subplan = [&](const Expr& subquery, const ShownFrame& around) {
                                 return AddSubplan(subquery, around, read, &out->step);
                               }});
-    const ShownRow computed = ColumnsComputedBy(plan);
+    ShownRow computed = ColumnsComputedBy(plan);
+    if (const auto* const project = dynamic_cast<const Project*>(&plan))
+      TypeTargets(*project, seen, &computed);
     AddKeys(plan, out->columns, &out->step);
     for (const std::string& line : plan.Details()) {
       const std::size_t colon = std::min(line.find(": "), line.size());
