@@ -335,7 +335,8 @@ Datum EvaluateQuantified(const Expr& e, const Frame& frame, Execution& x) {
   bool unknown = false;
   const std::span<const Datum> elements = right.array().elements;
   for (std::size_t i = 0; i < elements.size(); ++i) {
-    if (calls && i > 0 && x.should_pause()) {
+    // Pausing before the NULL that the last pause added would make no progress.
+    if (calls && i > 0 && !elements[i].is_null() && x.should_pause()) {
       PauseQuantified(e, left, elements.subspan(i), unknown, x);
       return {};
     }
