@@ -65,6 +65,7 @@ def node(knob_seed=0):
                     claim(False, f"{text} runs", error)
                 return cursor.fetchall() if cursor.description else []
 
+            sql("SET statement_timeout = '60s'")
             yield sql
 
 
@@ -126,7 +127,8 @@ def make_tables(sql, rng):
     sql(f"CREATE TABLE plain (id int, {columns}); CREATE TABLE keyed (id int, {columns}, PRIMARY KEY (k, id))")
     rows = (", ".join(rng.choice(values + ["NULL"] * (name != "k")) for name, (_, values) in COLUMNS.items()) for _ in range(80))
     sql("INSERT INTO plain VALUES " + ", ".join(f"({n}, {row})" for n, row in enumerate(rows)))
-    sql("INSERT INTO keyed TABLE plain; CREATE UNIQUE INDEX ON keyed (r, s DESC, id)")
+    sql("INSERT INTO keyed TABLE plain")
+    sql("CREATE UNIQUE INDEX ON keyed (r, s DESC, id)")
     sql("; ".join(f"CREATE INDEX ON keyed {definition}" for _, definition in INDEXES))
     sql("SET enable_seqscan = off; SET enable_hashjoin = off")
 
@@ -209,6 +211,9 @@ COUNTS = [
     ("SELECT e.id FROM person p LEFT JOIN event e ON e.person = p.id ORDER BY p.id LIMIT 10", 10, 50, 6),
     ("SELECT id FROM person p WHERE id < 30 AND EXISTS (SELECT FROM event e WHERE e.person = p.id)", 29, 58, 3),
     ("SELECT p.name FROM event e JOIN person p ON p.id = e.id % 3 + 1 WHERE e.id <= 60", 60, 63, 2),
+    # Each batch of left rows has the same keys.
+    ("SELECT y.ref FROM event x JOIN event y ON y.person = x.id % 2 AND y.id < 9 + x.id WHERE x.id <= 1100", 550, 1120, 12),
+    ("SELECT id FROM event x WHERE id <= 1100 AND EXISTS (SELECT FROM event y WHERE y.person = x.id % 2 AND y.ref > x.ref)", 592, 1120, 16),
 ]
 
 
@@ -224,7 +229,7 @@ def few_rows_are_read_in_few_requests():
         wrong = []
         for query, rows, rows_read, requests in COUNTS:
             # A scan of the table is cheaper for the long lists, but they are to cross the limits of a batch.
-            sql(f"SET enable_seqscan = {rows < 1000}")
+            sql(f"SET enable_seqscan = {rows < 1000}; SET enable_hashjoin = {'1100' not in query}")
             report = sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {query}")[0][0]
             report = (json.loads(report) if isinstance(report, str) else report)[0]
             found = len(sql(query)), report["Rows Read"], report["Shard Requests"]

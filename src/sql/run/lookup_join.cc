@@ -45,7 +45,7 @@ class LookupJoinCursor final : public Cursor {
  private:
   Task<SqlStatus> BeginBatch(std::size_t want) {
     batch_.clear();
-    reader_.Clear();
+    reader_.BeginBatch();
     settled_ = 0;
     const std::size_t count = std::min(left_pages_.Next(want), RowsAtOnce(x_));
     if (next_waiting_ == waiting_.size()) {

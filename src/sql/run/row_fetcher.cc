@@ -1,7 +1,6 @@
 #include "sql/run/row_fetcher.h"
 
 #include <algorithm>
-#include <unordered_map>
 #include <utility>
 
 #include "sql/catalog/layout.h"
@@ -85,9 +84,6 @@ Task<SqlStatus> RowFetcher::Next(std::span<const Row> bases, Rows* out) {
 Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
   records_.clear();
   next_record_ = 0;
-  std::vector<std::string> keys;
-  std::vector<std::size_t> key_of, last_record;             // for each record, and for each key
-  std::unordered_map<std::string_view, std::size_t> known;  // left rows may find the same row
   const std::size_t end = std::min(entries_.size(), next_entry_ + RowsAtOnce(x_));
   for (; next_entry_ < end; ++next_entry_) {
     const FoundRecord& found = entries_[next_entry_];
@@ -100,25 +96,44 @@ Task<SqlStatus> RowFetcher::FetchRows(std::span<const Row> bases) {
       if (!passed()) continue;
     }
     COT_CO_ASSIGN(const IndexEntry entry, DecodeEntry(found.value));
-    std::size_t key = keys.size();
-    if (bases.size() > 1) key = known.try_emplace(entry.row_key, key).first->second;
-    if (key == keys.size()) keys.emplace_back(plan_.table->prefix).append(entry.row_key);
-    last_record.resize(keys.size());
-    last_record[key] = records_.size();
-    key_of.push_back(key);
-    records_.push_back({.tag = found.tag, .row_key = {}, .value = {}});
-    if (plan_.key_place >= 0) records_.back().row_key = entry.row_key;
+    records_.push_back({.tag = found.tag, .row_key = std::string(entry.row_key), .value = {}});
+  }
+  co_return co_await GetRows();
+}
+
+Task<SqlStatus> RowFetcher::GetRows() {
+  constexpr std::size_t kCachedRowOverheadBytes = 96;
+  const bool caches = join_.condition != nullptr;
+  if (cache_bytes_ > kLookupCacheBytes.value()) {
+    cache_.clear();
+    cache_bytes_ = 0;
+  }
+  std::vector<std::string> keys;
+  std::vector<std::optional<std::string>*> cached, missing;  // for each record, and for each key
+  for (const FoundRecord& record : records_) {
+    if (caches) {
+      const auto [entry, is_new] = cache_.try_emplace(record.row_key);
+      cached.push_back(&entry->second);
+      if (!is_new) continue;
+      missing.push_back(&entry->second);
+    }
+    keys.push_back(plan_.table->prefix + record.row_key);
   }
   COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+  for (std::size_t i = 0; i < missing.size(); ++i) {
+    cache_bytes_ += kCachedRowOverheadBytes + (values[i] ? values[i]->size() : 0);
+    *missing[i] = std::move(values[i]);
+  }
+  // Since an entry was read, another transaction or this one may have removed its row.
+  const bool may_go =
+      x_.work.isolation() == txn::Isolation::kReadCommitted || x_.work.has_written();
   for (std::size_t i = 0; i < records_.size(); ++i) {
-    std::optional<std::string>& value = values[key_of[i]];
-    // At read committed the row may have gone since the entry was read.
-    if (!value && x_.work.isolation() != txn::Isolation::kReadCommitted)
-      co_return Refuse("XX002", "an index entry has no row");
+    std::optional<std::string>& value = caches ? *cached[i] : values[i];
+    if (!value && !may_go) co_return Refuse("XX002", "an index entry has no row");
     if (!value) {
       records_[i].tag = SpanReader::kNoTag;
     } else {
-      records_[i].value = last_record[key_of[i]] == i ? std::move(*value) : std::string(*value);
+      records_[i].value = caches ? std::string(*value) : std::move(*value);
     }
   }
   std::erase_if(records_, [](const FoundRecord& one) { return one.tag == SpanReader::kNoTag; });

@@ -1,8 +1,11 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "sql/run/span_reader.h"
@@ -41,6 +44,8 @@ class RowFetcher {
 
  private:
   runtime::Task<SqlStatus> FetchRows(std::span<const Row> bases);
+  /// Fills in the values of records_, which have their keys. Those without a row are removed.
+  runtime::Task<SqlStatus> GetRows();
   void BeginRow(std::span<const Row> bases, std::size_t tag);
   SqlStatus DecodeIndexEntry(std::string_view stored);
   SqlStatus DecodeRow(const FoundRecord& record);
@@ -61,6 +66,9 @@ class RowFetcher {
   std::size_t row_tag_ = SpanReader::kNoTag;
   std::size_t matched_tag_ = SpanReader::kNoTag;
   Row holds_;
+  // Of a join: the rows that were fetched, by their keys.
+  std::unordered_map<std::string, std::optional<std::string>> cache_;
+  std::size_t cache_bytes_ = 0;
 };
 
 }  // namespace coterie::sql

@@ -1,6 +1,7 @@
 #include "sql/run/span_reader.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "base/knob.h"
@@ -31,29 +32,47 @@ struct SpanReader::Request {
 };
 
 void SpanReader::Add(KeySpan span, std::size_t tag) {
-  std::size_t source = sources_.size();
+  std::size_t number = sources_.size();
   if (mode_ != Mode::kScan) {
-    const std::size_t known = sources_by_begin_.try_emplace(span.begin, source).first->second;
-    if (known < source && sources_[known].span.end == span.end) source = known;
+    const std::size_t known = sources_by_begin_.try_emplace(span.begin, number).first->second;
+    if (known < number && sources_[known].span.end == span.end) number = known;
   }
-  if (source == sources_.size()) sources_.push_back({.span = std::move(span)});
-  ++sources_[source].visits;
-  visits_.push_back({.source = source, .tag = tag});
+  if (number == sources_.size()) {
+    held_bytes_ += sizeof(Source) + 3 * span.begin.size();
+    sources_.push_back({.span = std::move(span)});
+  }
+  Source& source = sources_[number];
+  if (std::exchange(source.batch, batch_) != batch_) {
+    source.visits = 0;
+    Rewind(source);
+  }
+  ++source.visits;
+  visits_.push_back({.source = number, .tag = tag});
 }
 
-void SpanReader::Clear() {
-  sources_.clear();
+void SpanReader::BeginBatch() {
+  ++batch_;
   visits_.clear();
+  next_ = 0;
+  if (held_bytes_ <= kLookupCacheBytes.value()) return;
+  sources_.clear();
   sources_by_begin_.clear();
-  next_ = given_ = held_bytes_ = 0;
+  held_bytes_ = 0;
 }
 
 Task<SqlStatus> SpanReader::Read(std::size_t count, std::vector<FoundRecord>* out) {
-  const Source& first = sources_[visits_[next_].source];
-  if (!first.ended && given_ == first.records.size()) COT_CO_TRY(co_await Send(PlanRequest(count)));
   if (mode_ == Mode::kProbe) {
     TakeOfEach(out);
-  } else {
+    if (!out->empty() || done()) co_return SqlStatus();
+    COT_CO_TRY(co_await Send(PlanRequest(count)));
+    TakeOfEach(out);
+    co_return SqlStatus();
+  }
+  // The caller makes a request for the rows of however few entries it gets.
+  constexpr int kRequestsMax = 2;
+  TakeInOrder(count, out);
+  for (int i = 0; i < kRequestsMax && !done() && 2 * out->size() < count; ++i) {
+    COT_CO_TRY(co_await Send(PlanRequest(count - out->size())));
     TakeInOrder(count, out);
   }
   co_return SqlStatus();
@@ -62,7 +81,7 @@ Task<SqlStatus> SpanReader::Read(std::size_t count, std::vector<FoundRecord>* ou
 // Nothing tells how long a span is. So each gets a share of `count`, at least twice the usual
 // length, and one that goes on gets as much again as it has had.
 SpanReader::Request SpanReader::PlanRequest(std::size_t count) {
-  constexpr std::size_t kLeastShare = 4;
+  constexpr std::size_t kLeastShare = 8;
   const std::size_t usual = ended_spans_ == 0 ? kLeastShare : 2 * ended_records_ / ended_spans_ + 2;
   const std::size_t share = std::max(usual, count / (visits_.size() - next_));
   const std::size_t spans_max = RowsAtOnce(x_);
@@ -73,7 +92,7 @@ SpanReader::Request SpanReader::PlanRequest(std::size_t count) {
     if (out.keys.size() + out.parts.size() == spans_max) break;
     Source& source = sources_[visits_[i].source];
     if (std::exchange(source.request, requests_) == requests_) continue;
-    if (i > next_) planned += source.records.size();
+    planned += source.records.size() - source.given;
     if (source.ended || planned >= count) continue;
     if (source.span.single) {
       out.keys.push_back(source.span.begin);
@@ -135,42 +154,52 @@ void SpanReader::End(Source& source) {
   ended_records_ += source.read;
 }
 
-void SpanReader::Release(Source& source) {
+void SpanReader::Discard(Source& source) {
   held_bytes_ -= std::exchange(source.bytes, 0);
   source.records = std::vector<FoundRecord>();
+  source.given = 0;
+  source.discarded = true;
+}
+
+void SpanReader::Rewind(Source& source) {
+  source.given = 0;
+  if (!source.discarded) return;
+  source = Source{.span = std::move(source.span), .batch = source.batch, .visits = source.visits};
 }
 
 void SpanReader::TakeInOrder(std::size_t count, std::vector<FoundRecord>* out) {
   for (; next_ < visits_.size(); ++next_) {
     const Visit visit = visits_[next_];
     Source& source = sources_[visit.source];
-    const bool keeps = source.visits > 1 && !source.discarded && held_bytes_ <= kBatchBytes.value();
-    if (!keeps && !source.records.empty()) source.discarded = true;
-    for (; given_ < source.records.size() && out->size() < count; ++given_) {
-      FoundRecord& record = source.records[given_];
-      out->push_back(keeps ? FoundRecord(record) : std::move(record));
+    if (!source.records.empty() && (mode_ == Mode::kScan || !has_room())) source.discarded = true;
+    for (; source.given < source.records.size() && out->size() < count; ++source.given) {
+      FoundRecord& record = source.records[source.given];
+      out->push_back(source.discarded ? std::move(record) : FoundRecord(record));
       out->back().tag = visit.tag;
     }
-    if (given_ < source.records.size()) return;
-    if (source.discarded) {
-      Release(source);
-      given_ = 0;
-    }
+    if (source.given < source.records.size()) return;
+    if (source.discarded) Discard(source);
     if (!source.ended) return;
-    given_ = 0;
-    if (--source.visits > 0 && source.discarded)
-      source = Source{.span = std::move(source.span), .visits = source.visits};
+    if (--source.visits > 0) Rewind(source);
   }
 }
 
 void SpanReader::TakeOfEach(std::vector<FoundRecord>* out) {
+  // All that is cached of a span is given at once, to each of its visits.
+  constexpr std::size_t kCachedRecordsMax = 16;
   for (const Visit visit : visits_) {
-    for (const FoundRecord& record : sources_[visit.source].records) {
+    const Source& source = sources_[visit.source];
+    for (const FoundRecord& record : std::span(source.records).subspan(source.given)) {
       out->push_back(record);
       out->back().tag = visit.tag;
     }
   }
-  for (const Visit visit : visits_) Release(sources_[visit.source]);
+  for (const Visit visit : visits_) {
+    Source& source = sources_[visit.source];
+    source.given = source.records.size();
+    if (source.discarded || source.read > kCachedRecordsMax || (source.read > 0 && !has_room()))
+      Discard(source);
+  }
   std::erase_if(visits_, [&](const Visit& visit) { return sources_[visit.source].ended; });
 }
 

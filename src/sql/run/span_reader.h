@@ -10,6 +10,9 @@
 
 namespace coterie::sql {
 
+/// A join keeps about so many bytes of what it has found, for later left rows with the same keys.
+inline constexpr Knob kLookupCacheBytes{"sql.lookup_cache_bytes", 4U << 20, 512};
+
 /// How much a cursor reads next. It begins with what is wanted and then doubles what it has read,
 /// so it makes few requests and reads at most twice what it needs.
 class PageSizes {
@@ -36,8 +39,9 @@ class SpanReader {
  public:
   enum class Mode : std::uint8_t {
     kScan,  ///< records come in the order of the spans
-    kJoin,  ///< the same, and a span that is added again is read once if its records can be held
-    /// A few records of each span come at a time, in the order of the tags, until Drop.
+    kJoin,  ///< the same, and a span that is added again is not read again while it is cached
+    /// A few records of each span come at a time, in the order of the tags, until Drop. Short
+    /// spans are cached.
     kProbe,
   };
   static constexpr std::size_t kNoTag = SIZE_MAX;
@@ -46,9 +50,10 @@ class SpanReader {
   SpanReader(const TableScan& plan, Execution& execution, Mode mode)
       : plan_(plan), x_(execution), mode_(mode) {}
 
-  /// Requires: tags do not decrease, and nothing was read since Clear.
+  /// Requires: tags do not decrease, and nothing was read since BeginBatch.
   void Add(KeySpan span, std::size_t tag);
-  void Clear();
+  /// Forgets the spans that were added, but not the cache.
+  void BeginBatch();
   /// How many spans were added.
   std::size_t size() const { return visits_.size(); }
   bool done() const { return next_ == visits_.size(); }
@@ -65,10 +70,12 @@ class SpanReader {
   struct Source {
     KeySpan span;
     std::string resume{};                ///< as ScanPage::next; "": nothing was read
-    std::vector<FoundRecord> records{};  ///< that were read, and are not given to all yet
+    std::vector<FoundRecord> records{};  ///< that are held
     std::size_t bytes = 0;               ///< of those
+    std::size_t given = 0;               ///< of those, to the current visits
     std::size_t read = 0;                ///< records so far
-    std::size_t visits = 0;              ///< that have not ended
+    std::size_t batch = 0;               ///< the last one that has added it
+    std::size_t visits = 0;              ///< of that batch, which have not ended
     std::size_t request = 0;             ///< the last one for which it was considered
     bool ended = false;
     bool discarded = false;  ///< some records are gone, so the next visit reads it again
@@ -83,8 +90,10 @@ class SpanReader {
   runtime::Task<SqlStatus> Send(Request request);
   void Hold(Source& source, std::string_view key, std::string value);
   void End(Source& source);
-  void Release(Source& source);
+  void Discard(Source& source);
+  static void Rewind(Source& source);
   void TakeInOrder(std::size_t count, std::vector<FoundRecord>* out);
+  bool has_room() const { return held_bytes_ <= 2 * kLookupCacheBytes.value(); }
   void TakeOfEach(std::vector<FoundRecord>* out);
 
   const TableScan& plan_;
@@ -93,8 +102,8 @@ class SpanReader {
   std::vector<Source> sources_;
   std::vector<Visit> visits_;
   std::unordered_map<std::string, std::size_t> sources_by_begin_;
-  std::size_t next_ = 0;   // of the visits
-  std::size_t given_ = 0;  // of the records that its source holds
+  std::size_t next_ = 0;  // of the visits
+  std::size_t batch_ = 0;
   std::size_t held_bytes_ = 0;
   std::size_t requests_ = 0;
   // Of all that have ended, to tell how long a span usually is.
