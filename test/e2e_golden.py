@@ -157,6 +157,24 @@ def later_releases_open():
                 compare(f"{archive.name} after a restart", [*archive.stored_values(restored=False), *archive.continued_work()])
 
 
+def statistics_are_stored_from_version_11_on():
+    def records():
+        return must(checks.coterie("kv", "scan", "postgres", "--from", "\x01m", "--to", "\x01n", "--endpoints", "127.0.0.3:7070", user=""))
+
+    def distinct():
+        return checks.sql("SELECT FROM sampled LIMIT 0; SELECT n_distinct FROM pg_stats WHERE tablename = 'sampled'", user="")
+
+    with unpacked(HERE / "golden/v10-additions.tar.xz") as home, nodes(home / "demo", "n2", "n3"):
+        fill = "DROP TABLE IF EXISTS sampled; CREATE TABLE sampled AS SELECT n % 4 n FROM generate_series(1, 200) n"
+        wait_for("SQL is served", lambda: checks.sql(fill, user="") == "", evidence=lambda: checks.sql(fill, user=""))
+        wait_for("the table is analyzed in memory", lambda: distinct() == "4", evidence=distinct)
+        claim(checks.sql("ANALYZE", user="") == "" and active_version(3) == 10, "ANALYZE works at version 10")
+        claim(not records(), "nothing is stored that an older node does not know", records())
+        with nodes(home / "demo", "n1"):
+            wait_for_newest_version()
+            wait_for("they are stored afterwards", lambda: distinct() == "4" and "\x01m" in records())
+
+
 def their_backups_restore():
     for archive in LATER_RELEASES:
         with unpacked(archive.path) as home, demo(home / "restored", "", archive.demo_options):
@@ -174,4 +192,5 @@ def every_released_version_is_stored():
 if __name__ == "__main__":
     isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    main(every_released_version_is_stored, the_first_release_opens, later_releases_open, their_backups_restore)
+    main(every_released_version_is_stored, the_first_release_opens, later_releases_open, statistics_are_stored_from_version_11_on,
+         their_backups_restore)
