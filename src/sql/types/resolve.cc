@@ -230,21 +230,23 @@ SqlResult<FunctionCall> ResolveFunction(std::string_view name, std::span<const O
 SqlResult<FunctionCall> ResolveOperator(std::string_view name, Oid left, Oid right) {
   const bool prefix = left == 0;
   std::vector<Oid> given = prefix ? std::vector{right} : std::vector{left, right};
-  Candidates candidates;
-  for (const Operator& row : OperatorsNamed(name)) {
-    if ((row.left == 0) != prefix) continue;
-    candidates.push_back(
-        {.function = FindFunction(row.function),
-         .types = prefix ? std::vector{row.right} : std::vector{row.left, row.right},
-         .result = row.result});
-  }
+  const auto candidate_of = [prefix](const Operator& row) -> Candidate {
+    return {.function = FindFunction(row.function),
+            .types = prefix ? std::vector{row.right} : std::vector{row.left, row.right},
+            .result = row.result};
+  };
   // First as if a literal were of the other's type.
-  std::vector<Oid> assumed = given;
-  if (!prefix && left == kUnknown) assumed[0] = right;
-  if (!prefix && right == kUnknown) assumed[1] = left;
-  const auto exact =
-      std::ranges::find_if(candidates, [&](const Candidate& c) { return c.types == assumed; });
-  if (exact != candidates.end()) return Complete(std::move(*exact), given);
+  const Oid assumed_left = !prefix && left == kUnknown ? right : left;
+  const Oid assumed_right = !prefix && right == kUnknown ? left : right;
+  const std::span<const Operator> named = OperatorsNamed(name);
+  for (const Operator& row : named) {
+    if (row.left == assumed_left && row.right == assumed_right)
+      return Complete(candidate_of(row), given);
+  }
+  Candidates candidates;
+  for (const Operator& row : named) {
+    if ((row.left == 0) == prefix) candidates.push_back(candidate_of(row));
+  }
   Select(candidates, given);
   if (candidates.size() == 1) return Complete(std::move(candidates[0]), given);
   const std::string shown =
