@@ -8,6 +8,8 @@
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 #include "sql/run/large_rows.h"
+#include "sql/state/session_state.h"
+#include "sql/stats/statistics_cache.h"
 #include "sql/types/scan_page.h"
 #include "sql/types/small_numeric.h"
 #include "sql/types/stored_row.h"
@@ -73,7 +75,11 @@ Task<SqlResult<bool>> TableStream::Fill(std::size_t want) {
       item_ = 0;
       co_return true;
     }
-    if (pager_->done()) co_return false;
+    if (pager_->done()) {
+      if (plan_.bounds.empty() && !x_.session.statistics.HasWritten(*plan_.table))
+        x_.session.database.statistics().NoteCount(*plan_.table, pager_->rows_read());
+      co_return false;
+    }
     Push();
     COT_CO_TRY(co_await pager_->Read(want, pushed_));
   }
