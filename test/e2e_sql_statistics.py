@@ -89,7 +89,8 @@ def estimates_are_near_the_true_counts(demo):
         pairs = one(db, "SELECT sum(n * n) FROM (SELECT count(*) n FROM sale GROUP BY buyer) q")
         guess = estimate(db, "SELECT 1 FROM sale a JOIN sale b USING (buyer)")
         claim(0.8 < guess / int(pairs) < 1.2, "a join on common values is as large as they make it", guess, pairs)
-        expect(db, "BEGIN", "INSERT INTO sale (id, at) SELECT 40000 + n, timestamptz '2021-07-10' + n * interval '20 min' FROM generate_series(1, 3000) n")
+        expect(db, "BEGIN", """INSERT INTO sale (id, at)
+                               SELECT 40000 + n, timestamptz '2021-07-10' + n * interval '20 min' FROM generate_series(1, 3000) n""")
         guess = estimate(db, "SELECT 1 FROM sale WHERE at > '2021-07-31'")
         claim(1000 < guess < 2000, "rows that are newer than the histogram lie behind it", guess)
         expect(db, "ROLLBACK")
@@ -170,7 +171,8 @@ def cached_plans_are_replaced(demo):
         for since, most in (("2000-01-01", 3000), ("now", 10)):
             expect(db, f"SET app.since = '{since}'")
             claim(rows_read(db, "EXECUTE recent") <= most, "so does a stable value")
-        expect(db, "PREPARE by_key (int) AS SELECT pad FROM job WHERE id = $1", "PREPARE by_state (int) AS SELECT id FROM job WHERE state = $1")
+        expect(db, "PREPARE by_key (int) AS SELECT pad FROM job WHERE id = $1",
+               "PREPARE by_state (int) AS SELECT id FROM job WHERE state = $1")
         before = metric(demo, "coterie_sql_replans_total")
         expect(db, *(f"EXECUTE by_key ({n}); EXECUTE by_state ({n % 2 * 1000})" for n in range(6)))
         claim(metric(demo, "coterie_sql_replans_total") == before + 1, "a key needs one plan, and a skewed column two")
@@ -195,12 +197,20 @@ def changes_of_all_nodes_add_up(demo):
         wait_for("the table is analyzed again", lambda: analyzed_rows(third, "grown") == 1160)
 
 
+def a_scan_notices_rows_that_nobody_has_counted(demo):
+    with session(demo) as db:
+        expect(db, "CREATE TABLE late (n int)", "BEGIN", "INSERT INTO late SELECT generate_series(1, 300)", "PREPARE TRANSACTION 'late'")
+        wait_for("the table is analyzed without the prepared rows", lambda: analyzed_rows(db, "late") == 0)
+        expect(db, "COMMIT PREPARED 'late'", ("SELECT count(*) FROM late", [(300,)]))
+        claim(estimate(db, "TABLE late") == 300, "the planner knows what the scan has seen")
+
+
 def statistics_are_stored(demo):
     query = "SELECT FROM stored WHERE n = 1"
     with session(demo) as db:
         expect(db, "CREATE DATABASE shop")
     with session(demo, dbname="shop") as db:
-        expect(db, "CREATE TABLE stored AS SELECT n % 4 n FROM generate_series(1, 2000) n", "SET default_statistics_target = 7", "ANALYZE stored")
+        expect(db, "CREATE TABLE stored AS SELECT n % 4 n FROM generate_series(1, 2000) n", "ANALYZE stored")
     does(demo, "fault", "kill", "n3")
     does(demo, "fault", "restart", "n3")
     wait_for("the node reads again", lambda: not refusal(demo, node="n3", dbname="shop"))
@@ -227,4 +237,5 @@ def stored_records(demo, keyspace):
 
 if __name__ == "__main__":
     main(estimates_are_near_the_true_counts, pg_stats_follows_the_definition, other_kinds_of_tables, cached_plans_are_replaced,
-         foreign_key_checks_follow_the_tables, changes_of_all_nodes_add_up, statistics_are_stored, cluster=SqlCluster())
+         foreign_key_checks_follow_the_tables, changes_of_all_nodes_add_up, a_scan_notices_rows_that_nobody_has_counted,
+         statistics_are_stored, cluster=SqlCluster())

@@ -1,6 +1,8 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -23,18 +25,30 @@ class PlanCache {
     if (found == old_.end()) return nullptr;
     StatementPtr statement = std::move(found->second);
     old_.erase(found);
-    Keep(key, statement);
+    Insert(key, statement);
     return statement;
   }
-  /// What nobody has wanted since the last 50 others came is forgotten.
+  /// Once it has been full, it keeps a statement only when that comes a second time. Most texts
+  /// with literals never do, and they are cheapest to free while the processor still has them
+  /// cached.
   void Keep(std::string key, StatementPtr statement) {
+    const std::size_t hash = std::hash<std::string>()(key);
+    if (std::exchange(seen_[hash % seen_.size()], hash) == hash || old_.empty() ||
+        !statement->parameters.empty()) {
+      Insert(std::move(key), std::move(statement));
+    }
+  }
+
+ private:
+  /// What nobody has wanted since the last 50 others came is forgotten.
+  void Insert(std::string key, StatementPtr statement) {
     if (young_.size() >= kGeneration.value()) old_ = std::exchange(young_, {});
     young_[std::move(key)] = std::move(statement);
   }
 
- private:
   static constexpr Knob kGeneration{"sql.cached_plans", 50};
   std::unordered_map<std::string, StatementPtr> young_, old_;
+  std::array<std::size_t, 256> seen_{};  // hashes of the latest keys
 };
 
 }  // namespace coterie::sql
