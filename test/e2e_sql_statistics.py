@@ -42,6 +42,12 @@ def analyzed_rows(connection, table):
     return one(connection, f"SELECT reltuples FROM pg_class WHERE oid = '{table}'::regclass")
 
 
+def has_heard(connection, table, rows):
+    """A node that has missed an announcement reads the record again when it uses the table."""
+    estimate(connection, f"TABLE {table}")
+    return analyzed_rows(connection, table) == rows
+
+
 def analyzed_columns(connection, table):
     return [name for (name,) in ask(connection, f"SELECT attname FROM pg_stats WHERE tablename = '{table}' ORDER BY 1")]
 
@@ -137,7 +143,7 @@ def other_kinds_of_tables(demo):
         expect(db, "ANALYZE fresh", "COMMIT", "CREATE TEMP TABLE mine AS SELECT n % 5 n FROM fresh",
                "CREATE MATERIALIZED VIEW kept AS SELECT n % 10 n FROM fresh")
         with session(demo, "n2") as other:
-            wait_for("what it has analyzed is stored", lambda: analyzed_rows(other, "fresh") == 2500)
+            wait_for("what it has analyzed is stored", lambda: has_heard(other, "fresh", 2500))
         for table, rows in (("mine", 500), ("kept", 250)):
             wait_for(f"{table} is analyzed", lambda table=table, rows=rows: estimate(db, f"SELECT FROM {table} WHERE n = 1") == rows)
         expect(db, "CREATE TABLE huge AS SELECT n, repeat('x', 1200000) body FROM generate_series(1, 2) n", "ANALYZE huge")
@@ -190,11 +196,11 @@ def foreign_key_checks_follow_the_tables(demo):
 def changes_of_all_nodes_add_up(demo):
     with session(demo) as first, session(demo, "n2") as second, session(demo, "n3") as third:
         expect(first, "CREATE TABLE grown AS SELECT generate_series(1, 1000) n")
-        wait_for("another node hears of the load", lambda: analyzed_rows(third, "grown") == 1000)
-        wait_for("and so does the third", lambda: analyzed_rows(second, "grown") == 1000)
+        wait_for("another node hears of the load", lambda: has_heard(third, "grown", 1000))
+        wait_for("and so does the third", lambda: has_heard(second, "grown", 1000))
         for db in (first, second):
             expect(db, "INSERT INTO grown SELECT generate_series(1, 80)")
-        wait_for("the table is analyzed again", lambda: analyzed_rows(third, "grown") == 1160)
+        wait_for("the table is analyzed again", lambda: has_heard(third, "grown", 1160))
 
 
 def a_scan_notices_rows_that_nobody_has_counted(demo):
@@ -211,10 +217,13 @@ def statistics_are_stored(demo):
         expect(db, "CREATE DATABASE shop")
     with session(demo, dbname="shop") as db:
         expect(db, "CREATE TABLE stored AS SELECT n % 4 n FROM generate_series(1, 2000) n", "ANALYZE stored")
+    with session(demo, "n3", dbname="shop") as db:
+        wait_for("they are stored", lambda: has_heard(db, "stored", 2000))
     does(demo, "fault", "kill", "n3")
     does(demo, "fault", "restart", "n3")
     wait_for("the node reads again", lambda: not refusal(demo, node="n3", dbname="shop"))
     with session(demo, "n3", dbname="shop") as db:
+        wait_for("it reads the catalog", lambda: ask(db, "SELECT 1") == [(1,)])
         claim(estimate(db, query) == 500, "a node that has just started plans with them")
     backup = demo.path / "shop", "--keyspace", "shop"
     does(demo, "backup", "create", *backup)

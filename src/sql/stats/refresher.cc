@@ -116,10 +116,10 @@ Task<Status> StatisticsRefresher::Refresh(TablePtr table) {
   } else {
     database_.world().metrics().counter(Metric::kSqlAnalyses, {"automatic"}).Add();
   }
-  co_return co_await cache.Update(table, [&analysis](StatisticsRecord* record) {
-    Analysis found = *analysis;
-    if (found.statistics == nullptr) found.statistics = record->statistics;
-    ApplyAnalysis(found, record);
+  co_return co_await cache.Update(table, [&](StatisticsRecord* record) {
+    // What an ANALYZE has stored meanwhile stays.
+    if (record->sampled_ns != claimed->sampled_ns) return false;
+    ApplyAnalysis(*analysis, record);
     return true;
   });
 }

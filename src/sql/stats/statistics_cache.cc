@@ -19,20 +19,24 @@ using runtime::Task;
 
 namespace {
 
-constexpr Duration kStatisticsReadTimeout = 1s;
-constexpr Duration kStatisticsWriteTimeout = 5s;
+constexpr Duration kStatisticsPreloadTimeout = 1s;
+constexpr Duration kStatisticsTimeout = 5s;
 constexpr Duration kStatisticsReloadInterval = 60s;
 constexpr Knob kStatisticsPreloadBytes("sql.statistics_preload_bytes", 16U << 20, 256);
 /// The other reactors hear at once of a transaction that adds so many rows.
 constexpr std::int64_t kBulkLoadRows = 1000;
 
 Task<Result<txn::ScanPage>> ReadStatisticsPage(Database* database, std::string begin,
-                                               std::string end) {
-  COT_CO_ASSIGN(const auto reader,
-                database->ranges().Begin(database->keyspace(), {},
-                                         database->world().Now() + kStatisticsReadTimeout));
+                                               std::string end, Duration timeout) {
+  COT_CO_ASSIGN(const auto reader, database->ranges().Begin(database->keyspace(), {},
+                                                            database->world().Now() + timeout));
   txn::ScanPart part{.begin = std::move(begin), .end = std::move(end)};
   co_return co_await reader->ScanSome(std::move(part));
+}
+
+Task<void> RetryStatisticsRead(Database* database, std::function<void()> read) {
+  co_await runtime::Sleep(database->world().executor(), kStatisticsTimeout);
+  if (!database->host.dropped()) read();
 }
 
 struct RecordUpdate {
@@ -45,7 +49,9 @@ struct RecordUpdate {
 
   /// Returns whether the result differs from `stored`.
   bool Apply(const StatisticsRecord& stored) {
-    const bool behind = known.sampled_ns > stored.sampled_ns;
+    // That the table was empty at first must not replace what other nodes have reported since.
+    const bool behind = known.sampled_ns > stored.sampled_ns &&
+                        (known.statistics != nullptr || stored.revision == 0);
     result = behind ? known : stored;
     AddChanges(changes, &result);
     const bool edited = edit(&result);
@@ -159,8 +165,15 @@ Task<void> StatisticsCache::Preload() {
   std::string next = StatisticsKey(0);
   for (std::size_t bytes = 0; !next.empty();) {
     if (bytes >= kStatisticsPreloadBytes.value()) co_return;
-    Result<txn::ScanPage> page = co_await ReadStatisticsPage(&database_, next, end);
-    if (!page) co_return;
+    Result<txn::ScanPage> page =
+        co_await ReadStatisticsPage(&database_, next, end, kStatisticsPreloadTimeout);
+    if (!page) {
+      scope_.Spawn(RetryStatisticsRead(&database_, [this] {
+        preloads_ = false;
+        scope_.Spawn(Preload());
+      }));
+      co_return;
+    }
     for (const txn::Item& item : page->items) {
       bytes += item.value().size();
       const std::optional<StoredStatistics> stored = DecodeStatistics(item.value());
@@ -178,11 +191,13 @@ Task<void> StatisticsCache::Preload() {
 
 Task<void> StatisticsCache::Load(Oid table, std::uint32_t storage) {
   const std::string key = StatisticsKey(storage);
-  const Result<txn::ScanPage> page = co_await ReadStatisticsPage(&database_, key, key + '\0');
+  const Result<txn::ScanPage> page =
+      co_await ReadStatisticsPage(&database_, key, key + '\0', kStatisticsTimeout);
   if (Find(storage) == nullptr) ForgetDroppedTables();
   Entry& entry = EntryFor(table, storage);
   if (!page) {
-    entry.reload_at = database_.world().Now() + kStatisticsWriteTimeout;
+    scope_.Spawn(
+        RetryStatisticsRead(&database_, [this, table, storage] { Reload(table, storage); }));
     co_return;
   }
   const std::optional<StoredStatistics> stored =
@@ -283,7 +298,7 @@ Task<Status> StatisticsCache::Update(TablePtr table, Edit edit) {
     COT_CO_TRY(co_await database_.ranges().Run(
         database_.keyspace(),
         [&update](node::RangeTransaction& t) { return UpdateStoredRecord(&t, &update); },
-        database_.world().Now() + kStatisticsWriteTimeout));
+        database_.world().Now() + kStatisticsTimeout));
   } else {
     update.Apply(update.known);
   }
