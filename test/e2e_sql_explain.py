@@ -117,12 +117,18 @@ def analyze_counts_rows(demo):
     with session(demo) as one:
         for text, rows, read in (("SELECT * FROM book WHERE id = 7", 1, 1), ("SELECT * FROM book WHERE id = -7", 0, 0),
                                  ("SELECT * FROM book WHERE pages = 0", 142, 1000), ("SELECT sum(pages) FROM book", 1, 1000),
+                                 ("SELECT * FROM book a JOIN book b ON b.pages = a.pages WHERE a.id = -1 AND b.title LIKE '%x'", 0, 0),
                                  ("SELECT * FROM author a JOIN book b ON b.pages = a.id WHERE a.name = 'nobody'", 0, 20)):
             result = analyzed(one, text)
             claim((result["Plan"]["Actual Rows"], result["Rows Read"]) == (rows, read), f"{text} gives {rows} of {read} rows", result)
         result = analyzed(one, "SELECT (SELECT name FROM author WHERE id > b.pages ORDER BY name LIMIT 1) FROM book b")
         loops = [step["Actual Loops"] for step in steps(result["Plan"]) if step.get("Subplan Name") == "SubPlan 1"]
         claim(loops == [7], "a correlated subquery runs once for each distinct value", result)
+        lateral = "FROM book b LEFT JOIN LATERAL (SELECT name FROM author WHERE id < b.pages ORDER BY name DESC LIMIT 2) a ON true"
+        result = analyzed(one, f"SELECT a.name {lateral}")
+        loops = [(step["Cache Key"], step["Actual Loops"], step["Plans"][0]["Actual Loops"])
+                 for step in steps(result["Plan"]) if step["Node Type"] == "Memoize"]
+        claim(loops == [("b.pages", 1000, 7)], "so does a LATERAL subquery", result)
 
 
 def prepared_statements_are_explained(demo):

@@ -23,10 +23,10 @@ coterie_library(coterie_sql
           system/system_roles.cc system/system_scan.cc system/system_statistics.cc system/system_tables.cc system/view_definitions.cc
           run/costly_calls.cc run/deferred_keys.cc run/evaluate.cc run/execution.cc run/extensions.cc run/foreign_keys.cc run/function_scan.cc run/group.cc
           run/group_input.cc run/group_states.cc run/hash_join.cc run/hash_probe.cc run/inner.cc run/inserter.cc run/join_key.cc run/join_table.cc run/key_intervals.cc
-          run/key_spans.cc run/large_rows.cc run/locking.cc run/lookup_join.cc run/loop_join.cc run/modify.cc run/profile.cc run/pushed_expression.cc run/pushed_scan.cc
-          run/row_fetcher.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc run/set_operation.cc
-          run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/span_reader.cc run/spill_file.cc run/stream_scan.cc
-          run/subquery_cache.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
+          run/key_spans.cc run/large_rows.cc run/locking.cc run/lookup_join.cc run/loop_join.cc run/memoize.cc run/modify.cc run/profile.cc run/pushed_expression.cc
+          run/pushed_scan.cc run/row_fetcher.cc run/row_store.cc run/rows.cc run/running_aggregate.cc run/runtime_filter.cc run/scan.cc run/session_functions.cc
+          run/set_operation.cc run/shared.cc run/shared_functions.cc run/sort.cc run/sort_prefix.cc run/sorted_group.cc run/sorter.cc run/span_reader.cc run/spill_file.cc
+          run/stream_scan.cc run/subquery_cache.cc run/table_pager.cc run/table_stream.cc run/table_writer.cc run/uniqueness.cc run/value_set.cc run/window.cc
           define/alter.cc define/binding.cc define/clauses.cc define/columns.cc define/comments.cc define/constraints.cc define/create.cc define/definer.cc
           define/dependencies.cc define/drop.cc define/extensions.cc define/filling.cc define/functions.cc define/indexes.cc define/inline_views.cc
           define/materialized_views.cc define/rename.cc define/sequences.cc define/span_lock.cc define/types.cc define/view_options.cc

@@ -9,6 +9,7 @@
 #include "sql/catalog/names.h"
 #include "sql/explain/expression_text.h"
 #include "sql/explain/steps.h"
+#include "sql/plan/memoize.h"
 #include "sql/plan/nodes.h"
 #include "sql/plan/write.h"
 
@@ -58,6 +59,13 @@ DetailLines HashJoinDetails(const HashJoin& join) {
   return out;
 }
 
+DetailLines MemoizeDetails(const Memoize& memoize) {
+  std::string keys;
+  for (const ExprPtr& key : memoize.key->arguments)
+    keys += (keys.empty() ? "" : ", ") + DisplayText(*key);
+  return keys.empty() ? DetailLines() : DetailLines{"Cache Key: " + keys};
+}
+
 DetailLines InsertDetails(const Insert& insert) {
   if (insert.conflict == InsertTarget::Conflict::kError) return {};
   const bool updates = insert.conflict == InsertTarget::Conflict::kUpdate;
@@ -105,6 +113,7 @@ COT_EXPLAIN_STEP(LoopJoin, JoinTitle("Nested Loop", kind), ConditionLine(conditi
                  left.get(), right.get())
 COT_EXPLAIN_STEP(HashJoin, JoinTitle(left_keys.empty() ? "Nested Loop" : "Hash", kind),
                  HashJoinDetails(*this), left.get(), right.get())
+COT_EXPLAIN_STEP(Memoize, "Memoize", MemoizeDetails(*this), inner.get())
 COT_EXPLAIN_STEP(Filter, "Result", ConditionLine(condition), inner.get())
 COT_EXPLAIN_STEP(Group, GroupTitle(*this), DetailLines(), inner.get())
 COT_EXPLAIN_STEP(Window, "WindowAgg", DetailLines(), inner.get())

@@ -3,6 +3,8 @@
 
 #include "sql/logical/expressions.h"
 #include "sql/plan/join_order.h"
+#include "sql/plan/memoize.h"
+#include "sql/plan/table_scan.h"
 
 namespace coterie::sql {
 
@@ -52,15 +54,46 @@ class JoinBuilder {
     auto join = MakeStep<LoopJoin>(RowsOf(tree), tree.cost);
     join->kind = tree.kind;
     join->left = Build(*tree.left, std::move(needed));
+    const int first = layout_.width();
     join->right = tree.path->build(layout_);
+    ColumnSet read = right.node->outer;
     logical::Exprs rest;
     for (const logical::Exprs* const some : {&conditions.keys, &conditions.others}) {
       for (const ExprPtr& one : *some) {
-        if (!JoinOrder::IsLookup(*one, right)) rest.push_back(one);
+        if (JoinOrder::IsLookup(*one, right)) {
+          AddColumns(*one, &read);
+        } else {
+          rest.push_back(one);
+        }
       }
     }
     join->condition = layout_.LowerCondition(rest);
+    read.Remove(right.node->outputs);
+    if (IsWorthRemembering(*right.node, *join)) join->right = Memoized(*join, read, first);
     return join;
+  }
+
+  /// A lookup join has a cache of its own, and what reads no table is computed as quickly again.
+  bool IsWorthRemembering(const logical::Node& right, const LoopJoin& join) {
+    const auto* const scan = dynamic_cast<const TableScan*>(join.right.get());
+    const bool reads = right.Has(logical::Kind::kScan) || right.Has(logical::Kind::kSharedScan);
+    return reads && !right.is_volatile && !order_.graph().is_apply() &&
+           join.left->estimated_rows >= 2 && (scan == nullptr || scan->bounds.empty());
+  }
+
+  /// `read`: the columns of other steps that the right side looks at. Its own begin at `first`.
+  PlanPtr Memoized(const LoopJoin& join, const ColumnSet& read, int first) {
+    auto step = MakeStep<Memoize>(join.right->estimated_rows, join.right->estimated_cost);
+    step->inner = join.right;
+    step->places = {.first = first, .count = layout_.width() - first};
+    step->first_only =
+        join.condition.empty() && (join.kind == JoinKind::kSemi || join.kind == JoinKind::kAnti);
+    step->key = Expr::Make(Expr::Kind::kRecord, type_oid::kRecord);
+    read.ForEach([&](ColumnId column) {
+      step->key->arguments.push_back(layout_.Lower(Expr::Slot(column, 0)));
+      step->key->captures.push_back(step->key->arguments.back()->place);
+    });
+    return step;
   }
 
   PlanPtr BuildHash(const Tree& tree, const JoinOrder::Conditions& conditions,

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/knob.h"
 #include "sql/plan/costs.h"
 #include "sql/plan/nodes.h"
 #include "sql/plan/startup_cost.h"
@@ -23,9 +22,6 @@ using runtime::Task;
 
 namespace {
 
-/// So many left rows are asked for before it is known whether the right side has any.
-constexpr Knob kJoinFirstLeftRows("sql.join_first_rows", 16);
-
 /// If the right side does not fit in memory, both sides go to disk, partitioned by their keys, and
 /// the partitions are joined one after the other. A spilled row has its key behind it. To keep the
 /// order, a left row has its number before that, by which the joined rows are sorted.
@@ -42,7 +38,7 @@ class HashCursor final : public Cursor {
         file_(x) {}
 
   Task<SqlResult<Batch>> Next(std::size_t want) override {
-    if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Begin(want));
+    if (!std::exchange(begun_, true)) COT_CO_TRY(co_await Begin());
     if (!ordered_) co_return co_await JoinSome(want);
     COT_CO_ASSIGN(Batch rows, co_await ordered_->Next(want));
     for (Row& row : rows) row.pop_back();
@@ -59,13 +55,16 @@ class HashCursor final : public Cursor {
   [[nodiscard]] bool ReadsLeftFirst() const {
     if (GivesUnmatchedRight(plan_.kind)) return false;
     if (GivesUnmatchedLeft(plan_.kind)) return true;
-    // The look takes a request of its own, and the left side one more for its further rows.
-    return StartupCost(*plan_.left) + 2 * cost::kRequest < plan_.right->estimated_cost;
+    // The look is a request of its own, and a selective condition may make it a long one.
+    const Plan& left = *plan_.left;
+    const double first_row = left.estimated_cost / std::max(left.estimated_rows, 1.0);
+    return std::max(StartupCost(left), first_row) + 2 * cost::kRequest <
+           plan_.right->estimated_cost;
   }
 
-  Task<SqlStatus> Begin(std::size_t want) {
+  Task<SqlStatus> Begin() {
     if (ReadsLeftFirst()) {
-      COT_CO_ASSIGN(first_left_, co_await ReadLeft(std::min(want, kJoinFirstLeftRows.value())));
+      COT_CO_ASSIGN(first_left_, co_await ReadLeft(1));
       if (first_left_.empty()) co_return SqlStatus();
     }
     COT_CO_TRY(co_await Build());
