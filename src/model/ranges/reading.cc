@@ -45,7 +45,7 @@ class Walk {
     reverse_ ? at_->SeekToLast() : at_->SeekToFirst();
     Settle();
   }
-  bool Valid() const { return at_->Valid() && sound_; }
+  bool Valid() const { return valid_; }
   HybridTime time() const { return time_; }
   std::string_view value() const { return at_->value(); }
   std::string key() const {
@@ -68,12 +68,13 @@ class Walk {
     }
     if (std::exchange(passed_, false)) return Settle();
     at_->Next();
-    for (int steps = 0; at_->Valid() && at_->key().starts_with(prefix_); ++steps) {
-      steps < static_cast<int>(kStepsBeforeSeek.value())
-          ? at_->Next()
-          : at_->Seek(kv::layout::AfterVersions(prefix_));
+    for (std::size_t steps = 0; at_->Valid(); ++steps) {
+      const std::string_view record = at_->key();
+      if (!record.starts_with(prefix_)) return SettleAt(record);
+      steps < kStepsBeforeSeek.value() ? at_->Next()
+                                       : at_->Seek(kv::layout::AfterVersions(prefix_));
     }
-    Settle();
+    valid_ = false;
   }
   Status status() const { return sound_ ? at_->status() : Corrupt("ranges: version"); }
   std::size_t work() const { return work_; }
@@ -83,14 +84,25 @@ class Walk {
     return HybridTime(static_cast<std::uint64_t>(record.revision));
   }
 
+  /// Notes the record that it stands at. False: that is damaged.
+  bool Note(std::string_view key) {
+    const auto record = kv::layout::ParseKeyRecord(key);
+    valid_ = sound_ = record.has_value();
+    if (!record) return false;
+    // Neighbours mostly have keys of one length, and then this is no more than the copy.
+    if (prefix_.size() != record->prefix.size()) prefix_.resize(record->prefix.size());
+    std::ranges::copy(record->prefix, prefix_.data());
+    time_ = TimeOf(*record);
+    return true;
+  }
+  /// As Settle, going forward from a record that is at hand.
+  void SettleAt(std::string_view key) {
+    if (Note(key) && time_ > upto_) Settle();
+  }
+
   void Settle() {
     for (; at_->Valid(); ++work_) {
-      const auto record = kv::layout::ParseKeyRecord(at_->key());
-      sound_ = record.has_value();
-      if (!sound_) return;
-      prefix_ = record->prefix;
-      time_ = TimeOf(*record);
-      if (time_ <= upto_ && !reverse_) return;
+      if (!Note(at_->key()) || (time_ <= upto_ && !reverse_)) return;
       std::string next = prefix_;
       PutBigEndian64(next, ~upto_.value);
       at_->Seek(next);
@@ -101,6 +113,7 @@ class Walk {
       }
       at_->SeekForPrev(prefix_);  // it has none so old
     }
+    valid_ = false;
   }
 
   const std::unique_ptr<storage::Iterator> at_;
@@ -109,6 +122,7 @@ class Walk {
   std::string prefix_;
   HybridTime time_;
   std::size_t work_ = 0;
+  bool valid_ = false;
   bool sound_ = true;
   bool passed_ = false;  // it stands at the next key already
 };

@@ -15,7 +15,7 @@ coterie_library(coterie_sql_fold SOURCES bloom_filter.cc key_index.cc row_fold.c
   DEPS coterie_sql_types coterie_proto_coterie)
 
 set(sql_types_testing testing/evaluate.cc testing/literals.cc)
-coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc types_test.cc ${sql_types_testing} DEPS coterie_sql_types)
+coterie_test(sql_types_test SOURCES limits_test.cc properties_test.cc row_scan_test.cc types_test.cc ${sql_types_testing} DEPS coterie_sql_fold)
 coterie_test(sql_types_peer_test SOURCES postgres_peer_test.cc ${sql_types_testing} DEPS coterie_sql_types)
 coterie_fuzz(sql_types_forms_fuzz SOURCES forms_fuzz.cc DEPS coterie_sql_types)
 coterie_fuzz(sql_types_row_scan_fuzz SOURCES row_scan_fuzz.cc DEPS coterie_sql_fold)

@@ -6,6 +6,7 @@
 #include "sql/types/bloom_filter.h"
 #include "sql/types/names.h"
 #include "sql/types/scan_expression.h"
+#include "sql/types/times.h"
 
 namespace coterie::sql {
 
@@ -50,6 +51,19 @@ bool CheckChoice(const ScanExpression& e) {
   return true;
 }
 
+/// Turns the comparison of a date with a constant timestamp into one with that timestamp's day.
+void CompareByDay(std::uint32_t orders, ScanExpression& e) {
+  ScanExpression& right = *e.arguments[1];
+  if (right.step != CompiledStep::kConstant || !right.value.is_present()) return;
+  const std::int64_t time = right.value.integer();
+  if (!IsFiniteTimestamp(time)) return;
+  const std::int64_t past_midnight = time % kMicrosecondsADay;
+  right.value = ScanValue::OfInteger(time / kMicrosecondsADay - (past_midnight < 0 ? 1 : 0));
+  e.step = CompiledStep::kCompare;
+  // After midnight, the same day counts as an earlier one.
+  e.number = past_midnight == 0 ? orders : (orders & 5) | (orders & 1) << 1;
+}
+
 void ChooseFastCall(ScanExpression& e) {
   const Function& function = *e.function;
   const bool like = function.name == "textlike" || function.name == "bpcharlike";
@@ -60,8 +74,7 @@ void ChooseFastCall(ScanExpression& e) {
       e.pattern = PlainLikePattern::Of(pattern.value.bytes());
     if (e.pattern) e.step = CompiledStep::kLike;
   } else if (const std::uint32_t orders = DateComparisonOf(function); orders != 0) {
-    e.step = CompiledStep::kCompareDate;
-    e.number = orders;
+    CompareByDay(orders, e);
   } else if (e.form == Form::kNumeric) {
     e.arithmetic = NumericArithmeticOf(function.oid);
     if (e.arithmetic != Arithmetic::kNone) e.step = CompiledStep::kNumericArithmetic;

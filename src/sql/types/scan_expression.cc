@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "sql/types/bloom_filter.h"
-#include "sql/types/times.h"
 
 namespace coterie::sql {
 
@@ -43,51 +42,69 @@ std::uint64_t FilterHashOf(Form form, ScanValue value) {
   return bloom::HashOf(form == Form::kPaddedText ? WithoutBlanks(value.bytes()) : value.bytes());
 }
 
-/// Nullopt: these operands need the function itself.
-std::optional<ScanValue> CombineFast(const ScanExpression& e, ScanValue a, ScanValue b) {
+/// NULL: these operands need the function itself.
+ScanValue CombineFast(const ScanExpression& e, ScanValue a, ScanValue b) {
   if (e.step == ScanStep::kNumericArithmetic) {
-    if (!a.is_small() || !b.is_small()) return std::nullopt;
+    if (!a.is_small() || !b.is_small()) return {};
     const auto out = CombineSmall(e.arithmetic, a.small(), b.small());
-    if (!out) return std::nullopt;
+    if (!out) return {};
     return ScanValue::OfSmall(*out);
-  }
-  if (e.step == ScanStep::kCompareDate) {
-    constexpr std::int64_t kDaysMax = 100'000'000;  // within the range of timestamps
-    if (a.integer() < -kDaysMax || a.integer() > kDaysMax) return std::nullopt;
-    const ScanValue midnight = ScanValue::OfInteger(a.integer() * kMicrosecondsADay);
-    return OrderPasses(e.number, CompareScanValues(Form::kInteger, midnight, b));
   }
   const auto out = CombineIntegers(e.arithmetic, a.integer(), b.integer());
   if (!out || (e.type == type_oid::kInt4 && !std::in_range<std::int32_t>(*out)) ||
       (e.type == type_oid::kInt2 && !std::in_range<std::int16_t>(*out))) {
-    return std::nullopt;
+    return {};
   }
   return ScanValue::OfInteger(*out);
+}
+
+constexpr std::size_t kPaddedBytes = 12;
+
+/// As ScanValueOf, if kPaddedBytes can be read where `stored` begins. A number then takes one load,
+/// and no loop whose length the processor would have to guess.
+ScanValue PaddedValueOf(Form form, std::string_view stored) {
+  const auto* const bytes = reinterpret_cast<const std::uint8_t*>(stored.data());
+  const auto load = [&](std::size_t offset) {
+    const std::uint64_t mask = (std::uint64_t{1} << 8 * (stored.size() - offset)) - 1;
+    return LoadFixed64(stored.data() + offset) & mask;
+  };
+  if (form == Form::kInteger && stored.size() <= 8) {
+    const std::uint64_t zigzag = load(1);
+    return ScanValue::OfInteger(static_cast<std::int64_t>(zigzag >> 1 ^ (0 - (zigzag & 1))));
+  }
+  if (form == Form::kNumeric && stored.size() >= 4 && stored.size() < kPaddedBytes &&
+      (bytes[1] == 1 || bytes[1] == 2) && bytes[2] <= SmallNumeric::kScaleMax && bytes[3] == 0) {
+    const auto units = static_cast<std::int64_t>(load(4));
+    return ScanValue::OfSmall({.units = bytes[1] == 2 ? -units : units, .scale = bytes[2]});
+  }
+  return ScanValueOf(form, stored);
 }
 
 }  // namespace
 
 bool ScanEvaluator::ReachMore(std::size_t count) {
-  std::string_view bytes = row_.bytes;
-  StoredColumn* const columns = columns_.data();
-  for (std::size_t i = reached_; i < count; ++i) {
-    StoredColumn& column = columns[i];
-    if (i >= row_.count || row_.IsNull(i)) {
-      column.stored = i >= row_.count ? column.missing : kStoredNull;
+  const char* at = row_.bytes.data();
+  const char* const end = row_end_;
+  const std::size_t stored_count = row_.count;
+  const char* const nulls = row_.nulls.data();
+  StoredColumn* column = columns_.data() + reached_;
+  for (std::size_t i = reached_; i < count; ++i, ++column) {
+    if (i >= stored_count || (nulls[i / 8] >> i % 8 & 1) != 0) [[unlikely]] {
+      column->stored = i >= stored_count ? column->missing : kStoredNull;
       continue;
     }
-    const char* const begin = bytes.data();
-    const std::size_t head = bytes.empty() ? 0 : static_cast<unsigned char>(*begin);
-    if (column.plain && head - 1 < 0x7f && head <= bytes.size()) {
-      bytes = {begin + head, bytes.size() - head};
-    } else {
-      std::string_view rest = bytes;  // so that `bytes` can stay in registers
-      if (!PassOverAny(column.type, column.form, rest)) return false;
-      bytes = rest;
+    if (at == end) return false;
+    const auto left = static_cast<std::size_t>(end - at);
+    std::size_t size = static_cast<unsigned char>(*at);
+    if (!column->plain || size - 1 >= 0x7f || size > left) [[unlikely]] {
+      std::string_view rest(at, left);
+      if (!PassOverAny(column->type, column->form, rest)) return false;
+      size = left - rest.size();
     }
-    column.stored = {begin, bytes.data()};
+    column->stored = {at, size};
+    at += size;
   }
-  row_.bytes = bytes;
+  row_.bytes = {at, end};
   reached_ = count;
   return true;
 }
@@ -110,22 +127,40 @@ bool ScanEvaluator::Charge(std::size_t work) {
   return work_ - row_work_begin_ <= kRowWorkMax;
 }
 
+ScanValue ScanEvaluator::ValueOfColumn(std::size_t index) {
+  StoredColumn& column = columns_[index];
+  if (column.value_of_row == rows_) return column.value;
+  if (!Reach(index + 1)) return ScanValue::Failed();
+  column.value_of_row = rows_;
+  const std::string_view stored = column.stored;
+  const bool is_padded = index < row_.count && stored.size() > 1 &&
+                         row_end_ - stored.data() >= static_cast<std::ptrdiff_t>(kPaddedBytes);
+  const ScanValue value =
+      is_padded ? PaddedValueOf(column.form, stored) : ScanValueOf(column.form, stored);
+  column.value = value;
+  return value;
+}
+
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateComparison(ScanExpression& e) {
+  const ScanValue a = Evaluate(*e.arguments[0]);
+  const ScanValue b = Evaluate(*e.arguments[1]);
+  if (a.is_present() && b.is_present()) {
+    work_ += a.size() / 8;
+    const int order = CompareScanValues(e.arguments[0]->form, a, b);
+    return e.step == ScanStep::kCompare ? OrderPasses(e.number, order)
+                                        : ScanValue::OfBoolean(order != 0);
+  }
+  if (a.is_failed() || b.is_failed()) return ScanValue::Failed();
+  if (e.step == ScanStep::kCompare) return {};
+  return ScanValue::OfBoolean(a.is_null() != b.is_null());
+}
+
+// The steps are not inlined here, so that this is only a jump.
 ScanValue ScanEvaluator::EvaluateStep(ScanExpression& e) {
   switch (e.step) {
     case ScanStep::kCompare:
-    case ScanStep::kDistinct: {
-      const ScanValue a = Evaluate(*e.arguments[0]);
-      const ScanValue b = Evaluate(*e.arguments[1]);
-      if (a.is_present() && b.is_present()) {
-        work_ += a.size() / 8;
-        const int order = CompareScanValues(e.arguments[0]->form, a, b);
-        return e.step == ScanStep::kCompare ? OrderPasses(e.number, order)
-                                            : ScanValue::OfBoolean(order != 0);
-      }
-      if (a.is_failed() || b.is_failed()) return ScanValue::Failed();
-      if (e.step == ScanStep::kCompare) return {};
-      return ScanValue::OfBoolean(a.is_null() != b.is_null());
-    }
+    case ScanStep::kDistinct:
+      return EvaluateComparison(e);
     case ScanStep::kAnd:
     case ScanStep::kOr:
       return EvaluateLogic(e, e.step == ScanStep::kOr);
@@ -137,14 +172,13 @@ ScanValue ScanEvaluator::EvaluateStep(ScanExpression& e) {
       return EvaluateCall(e);
     case ScanStep::kIntegerArithmetic:
     case ScanStep::kNumericArithmetic:
-    case ScanStep::kCompareDate:
       return EvaluateBinary(e);
     default:
       return EvaluateUnary(e);
   }
 }
 
-ScanValue ScanEvaluator::EvaluateUnary(ScanExpression& e) {
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateUnary(ScanExpression& e) {
   const ScanValue value = Evaluate(*e.arguments[0]);
   if (value.is_failed() || !Charge(value.size())) return ScanValue::Failed();
   if (e.step == ScanStep::kIsNull) return ScanValue::OfBoolean(value.is_null());
@@ -168,16 +202,16 @@ ScanValue ScanEvaluator::EvaluateUnary(ScanExpression& e) {
   }
 }
 
-ScanValue ScanEvaluator::EvaluateBinary(ScanExpression& e) {
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateBinary(ScanExpression& e) {
   const ScanValue a = Evaluate(*e.arguments[0]);
   if (!a.is_present()) return a;
   const ScanValue b = Evaluate(*e.arguments[1]);
   if (!b.is_present()) return b;
-  if (const std::optional<ScanValue> out = CombineFast(e, a, b)) return *out;
+  if (const ScanValue out = CombineFast(e, a, b); out.is_present()) return out;
   return Apply(e, std::array{a, b});
 }
 
-ScanValue ScanEvaluator::EvaluateLogic(ScanExpression& e, bool decides) {
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateLogic(ScanExpression& e, bool decides) {
   bool unknown = false;
   for (ScanExpression* const argument : e.arguments) {
     const ScanValue value = Evaluate(*argument);
@@ -190,7 +224,7 @@ ScanValue ScanEvaluator::EvaluateLogic(ScanExpression& e, bool decides) {
   return unknown ? ScanValue() : ScanValue::OfBoolean(!decides);
 }
 
-ScanValue ScanEvaluator::EvaluateChoice(ScanExpression& e) {
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateChoice(ScanExpression& e) {
   for (std::size_t i = 0; i < e.arguments.size(); ++i) {
     const ScanValue value = Evaluate(*e.arguments[i]);
     if (value.is_failed() || i + 1 == e.arguments.size()) return value;
@@ -203,7 +237,7 @@ ScanValue ScanEvaluator::EvaluateChoice(ScanExpression& e) {
   return {};
 }
 
-ScanValue ScanEvaluator::EvaluateCall(ScanExpression& e) {
+[[gnu::noinline]] ScanValue ScanEvaluator::EvaluateCall(ScanExpression& e) {
   std::array<ScanValue, kScanArgumentsMax> values;
   for (std::size_t i = 0; i < e.arguments.size(); ++i) {
     values[i] = Evaluate(*e.arguments[i]);
@@ -212,7 +246,8 @@ ScanValue ScanEvaluator::EvaluateCall(ScanExpression& e) {
   return Apply(e, std::span(values).first(e.arguments.size()));
 }
 
-ScanValue ScanEvaluator::Apply(ScanExpression& e, std::span<const ScanValue> values) {
+[[gnu::noinline]] ScanValue ScanEvaluator::Apply(ScanExpression& e,
+                                                 std::span<const ScanValue> values) {
   constexpr std::size_t kCallWork = 200;
   constexpr std::size_t kByteWork = 16;
   // The product of the two longest arguments bounds a search or a pattern match.

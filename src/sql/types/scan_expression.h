@@ -37,7 +37,6 @@ struct ScanExpression {
     // Calls and casts that need no Datum for most values.
     kIntegerArithmetic,
     kNumericArithmetic,
-    kCompareDate,
     kLike,
     kSameValue,
     kIntegerToNumeric,
@@ -78,6 +77,8 @@ class ScanEvaluator {
   /// False: it is no row of the table, or a large one. `row` outlives the values computed of it.
   bool Begin(std::string_view row) {
     reached_ = 0;
+    ++rows_;
+    row_end_ = row.data() + row.size();
     row_work_begin_ = work_;
     work_ += kStepWork * expressions_.size();
     return OpenStored(table_columns_, row, &row_);
@@ -89,9 +90,8 @@ class ScanEvaluator {
 
   /// Valid until the expression is evaluated again.
   ScanValue Evaluate(ScanExpression& e) {
-    if (e.step == ScanExpression::Step::kConstant) return e.value;
-    if (e.step != ScanExpression::Step::kColumn) return EvaluateStep(e);
-    return Reach(e.number + 1) ? ScanValueOf(e.form, StoredOf(e.number)) : ScanValue::Failed();
+    if (e.step == ScanExpression::Step::kColumn) return ValueOfColumn(e.number);
+    return e.step == ScanExpression::Step::kConstant ? e.value : EvaluateStep(e);
   }
   /// Appends its value as AppendValue does. False: it has failed.
   bool Append(ScanExpression& e, std::string& out);
@@ -107,12 +107,16 @@ class ScanEvaluator {
     bool plain;  // the first byte of a short value is its length
     std::string_view missing;
     std::string_view stored{};  // in the current row
+    ScanValue value{};
+    std::uint64_t value_of_row = 0;  // as rows_ counts
   };
 
   // scan_compile.cc
   bool Check(const pushdown::Expression& source, ScanExpression& e) const;
 
   bool ReachMore(std::size_t count);
+  ScanValue ValueOfColumn(std::size_t index);
+  ScanValue EvaluateComparison(ScanExpression& e);
   ScanValue EvaluateStep(ScanExpression& e);
   ScanValue EvaluateUnary(ScanExpression& e);
   ScanValue EvaluateBinary(ScanExpression& e);
@@ -130,6 +134,8 @@ class ScanEvaluator {
   const CallContext context_{.result_bytes_max = 64U << 10};
   StoredValues row_;         // what is left of it
   std::size_t reached_ = 0;  // columns
+  const char* row_end_ = nullptr;
+  std::uint64_t rows_ = 0;
   std::size_t work_ = 0;
   std::size_t row_work_begin_ = 0;
 };

@@ -30,7 +30,7 @@ std::string PackedNumericOf(ScanValue value) {
 
 }  // namespace
 
-ScanValue AnyScanValueOf(Form form, std::string_view stored) {
+ScanValue ScanValueOf(Form form, std::string_view stored) {
   if (stored[0] == 0) return {};
   if (form == Form::kBoolean) return ScanValue::OfBoolean(stored[0] == 2);
   if (form == Form::kInteger) {

@@ -27,60 +27,52 @@ class ScanValue {
 
   ScanValue() = default;  ///< NULL
   /// Instead of a value that is an error, too large or too costly. The session evaluates the row.
-  static ScanValue Failed() { return {State::kFailed, 0}; }
-  static ScanValue OfInteger(std::int64_t value) { return {State::kPresent, value}; }
+  static ScanValue Failed() { return {0, kFailed}; }
+  static ScanValue OfInteger(std::int64_t value) { return {value, kPresent}; }
   static ScanValue OfBoolean(bool value) { return OfInteger(value ? 1 : 0); }
   static ScanValue OfReal(double value) { return OfInteger(std::bit_cast<std::int64_t>(value)); }
   static ScanValue OfSmall(SmallNumeric value) {
-    ScanValue out = OfInteger(value.units);
-    out.scale_ = static_cast<std::int16_t>(value.scale);
-    return out;
+    return {value.units,
+            kPresent | kSmall | static_cast<std::uint64_t>(value.scale) << kScaleShift};
   }
   static ScanValue OfBytes(std::string_view bytes) {
     if (bytes.size() > kBytesMax) return Failed();
-    ScanValue out = OfInteger(std::bit_cast<std::int64_t>(bytes.data()));
-    out.size_ = static_cast<std::uint32_t>(bytes.size());
-    return out;
+    return {std::bit_cast<std::int64_t>(bytes.data()), kPresent | bytes.size() << kSizeShift};
   }
 
-  bool is_present() const { return state_ == State::kPresent; }
-  bool is_null() const { return state_ == State::kNull; }
-  bool is_failed() const { return state_ == State::kFailed; }
+  bool is_present() const { return (tag_ & kPresent) != 0; }
+  bool is_null() const { return tag_ == 0; }
+  bool is_failed() const { return tag_ == kFailed; }
   bool is_true() const { return is_present() && word_ != 0; }
-  bool is_small() const { return scale_ >= 0; }
+  bool is_small() const { return (tag_ & kSmall) != 0; }
 
   std::int64_t integer() const { return word_; }
   double real() const { return std::bit_cast<double>(word_); }
-  SmallNumeric small() const { return {.units = word_, .scale = scale_}; }
-  std::string_view bytes() const { return {std::bit_cast<const char*>(word_), size_}; }
+  SmallNumeric small() const {
+    return {.units = word_, .scale = static_cast<std::uint8_t>(tag_ >> kScaleShift)};
+  }
+  std::string_view bytes() const { return {std::bit_cast<const char*>(word_), size()}; }
   /// Of its bytes; 0 if it has none.
-  std::size_t size() const { return size_; }
+  std::size_t size() const { return tag_ >> kSizeShift; }
 
  private:
-  enum class State : std::uint8_t { kNull, kPresent, kFailed };
-  ScanValue(State state, std::int64_t word) : word_(word), state_(state) {}
+  // One word, since reading separate small fields together would stall behind their stores.
+  static constexpr std::uint64_t kPresent = 1;
+  static constexpr std::uint64_t kFailed = 2;
+  static constexpr std::uint64_t kSmall = 4;
+  static constexpr int kScaleShift = 8;
+  static constexpr int kSizeShift = 32;
+  ScanValue(std::int64_t word, std::uint64_t tag) : word_(word), tag_(tag) {}
 
   std::int64_t word_ = 0;
-  std::uint32_t size_ = 0;
-  std::int16_t scale_ = -1;
-  State state_ = State::kNull;
+  std::uint64_t tag_ = 0;
 };
 
 /// How NULL is stored where no bitmap says so.
 inline constexpr std::string_view kStoredNull("\0", 1);
 
 /// `stored`: exactly one value, as PassOverStored found it, or kStoredNull.
-ScanValue AnyScanValueOf(Form form, std::string_view stored);
-/// The same, with the common cases inline.
-inline ScanValue ScanValueOf(Form form, std::string_view stored) {
-  std::int64_t integer = 0;
-  if (form == Form::kInteger && TakeStoredInteger(stored, &integer))
-    return ScanValue::OfInteger(integer);
-  if (form == Form::kNumeric) {
-    if (const auto small = SmallNumericAt(stored.substr(1))) return ScanValue::OfSmall(*small);
-  }
-  return AnyScanValueOf(form, stored);
-}
+ScanValue ScanValueOf(Form form, std::string_view stored);
 
 /// Requires: `value` has not failed. Nullopt: its bytes are damaged.
 std::optional<Datum> DatumOfScanValue(Oid type, ScanValue value);
