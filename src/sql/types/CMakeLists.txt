@@ -6,7 +6,7 @@ set(sql_types_sources
     function_table.cc integers.cc interval_parse.cc interval_text.cc intervals.cc json_access.cc json_building.cc
     json_changes.cc json_keys.cc json_parse.cc json_print.cc json_walk.cc key_parts.cc keys.cc letter_case.cc number_format.cc
     number_template.cc numeric.cc numeric_binary.cc numeric_functions.cc numeric_series.cc numeric_text.cc patterns.cc
-    polymorphic.cc quoting.cc real_text.cc reals.cc reg_names.cc regex.cc regex_classes.cc regex_functions.cc resolve.cc row_pool.cc series.cc
+    polymorphic.cc quoting.cc real_text.cc reals.cc reg_names.cc regex.cc regex_classes.cc regex_functions.cc resolve.cc series.cc
     text_form.cc texts.cc time_arithmetic.cc time_casts.cc time_comparisons.cc time_fields.cc time_format.cc
     time_making.cc time_parts.cc time_scan.cc time_template.cc time_truncation.cc type_names.cc type_table.cc values.cc zones.cc)
 coterie_library(coterie_sql_types SOURCES ${sql_types_sources}

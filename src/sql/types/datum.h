@@ -8,8 +8,6 @@
 #include <variant>
 #include <vector>
 
-#include "sql/types/row_pool.h"
-
 namespace coterie::sql {
 
 /// PostgreSQL's number of a type, a table or anything else that its catalogs list.
