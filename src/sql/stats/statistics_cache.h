@@ -45,8 +45,8 @@ class StatisticsCache {
   void Use(const Table& table);
   /// Whether the table may have a stored record that has not been read here.
   bool NeedsLoad(const Table& table);
-  /// Reads the stored records, up to a bound; once. Like Load it gives up after a second without an
-  /// answer, since a statement can be planned without them.
+  /// Reads the stored records, up to a bound; once. Like Load it soon gives up waiting and retries
+  /// in the background, since a statement can be planned without them.
   runtime::Task<void> Preload();
   runtime::Task<void> Load(Oid table, std::uint32_t storage);
   /// Another node has changed the record.
