@@ -238,5 +238,17 @@ def few_rows_are_read_in_few_requests():
         claim(not wrong, "each statement keeps to its rows, rows read and requests", *wrong)
 
 
+def a_cursor_outlives_the_rows_of_its_entries():
+    """A cursor reads entries ahead, and its own transaction may delete their rows before it fetches them."""
+    with node() as sql:
+        sql("CREATE TABLE t (id int PRIMARY KEY, n int, m int); CREATE INDEX ON t (n); SET enable_sort = off")
+        sql("INSERT INTO t SELECT g, g % 4 * 2, g FROM generate_series(1, 3000) g")
+        sql("BEGIN ISOLATION LEVEL REPEATABLE READ; DECLARE c CURSOR FOR SELECT m FROM t WHERE n IN (0, 2, 4) ORDER BY n, id LIMIT 2900")
+        claim(sql("FETCH 100 c") == [(m,) for m in range(4, 401, 4)], "the first rows come in order")
+        sql("DELETE FROM t WHERE n = 2")
+        rest = [m for m, in sql("FETCH ALL c") if m % 4 != 1]
+        claim(rest == [*range(404, 3001, 4), *range(2, 3001, 4)], "the rows that are left come in order", rest)
+
+
 if __name__ == "__main__":
-    main(indexes_agree_with_testing_each_row, few_rows_are_read_in_few_requests)
+    main(indexes_agree_with_testing_each_row, few_rows_are_read_in_few_requests, a_cursor_outlives_the_rows_of_its_entries)

@@ -218,13 +218,15 @@ def lists_and_ranges_use_an_index(demo):
     a = Client(demo, "n1")
     a("CREATE TABLE ranged (id int PRIMARY KEY, up int, down int); CREATE INDEX ON ranged (up); CREATE INDEX ON ranged (down DESC)")
     a("INSERT INTO ranged SELECT g, nullif(g % 50, 0), nullif(g % 47, 0) FROM generate_series(1, 1000) g")
+    a("ANALYZE ranged")
     for column in ("up", "down"):
         for test in ("{0} IN (7, 3, 7, NULL)", "{0} = ANY ('{{}}')", "{0} BETWEEN 3 AND 5", "{0} > 45 AND {0} < 99", "{0} BETWEEN 5 AND 3"):
             query, scanned = (f"SELECT * FROM ranged WHERE {test.format(value)}" for value in (column, f"{column} + 0"))
             claim(f"ranged_{column}_idx" in str(a(f"EXPLAIN {query}")), f"{query} uses the index")
-            claim("Sort" not in str(a(f"EXPLAIN {query} ORDER BY id LIMIT 3")), "a few rows in key order need no sort")
             for order in ("id", "id DESC LIMIT 3", f"{column}, id LIMIT 30"):
                 a.expect(f"{query} ORDER BY {order}", a(f"{scanned} ORDER BY {order}"))
+        plan = str(a(f"EXPLAIN SELECT * FROM ranged WHERE {column} BETWEEN 3 AND 40 ORDER BY id LIMIT 3"))
+        claim("Sort" not in plan, "a few of many rows in key order need no sort", plan)
     a.expect("UPDATE ranged SET up = up + 1 WHERE up BETWEEN 3 AND 5", "UPDATE 60")
     a.expect("DELETE FROM ranged WHERE up IN (3, 6)", "DELETE 40")
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/logical/expressions.h"
 #include "sql/mutants.h"
 #include "sql/plan/costs.h"
 #include "sql/plan/scan_costs.h"
@@ -26,6 +27,39 @@ std::vector<IndexShape> ShapesOfTable(const logical::Scan& scan) {
     if (std::optional<IndexShape> shape = ShapeOf(index, scan)) out.push_back(std::move(*shape));
   }
   return out;
+}
+
+/// The commonest statement compares each column of the primary key with a value, and nothing else.
+/// Its scan is made without analyzing anything. Null: it is another.
+std::shared_ptr<TableScan> DraftKeyLookup(const ScanRequest& request) {
+  const Table& table = *request.scan.table;
+  const catalog::Index* const primary = table.primary();
+  if (primary == nullptr || request.batch > 1 || !request.goal.order.empty() ||
+      std::cmp_not_equal(request.conditions.size(), primary->parts_size())) {
+    return nullptr;
+  }
+  std::shared_ptr<TableScan> scan;
+  for (const catalog::IndexPart& part : primary->parts()) {
+    const int column = static_cast<int>(part.column()) - 1;
+    const auto equal = std::ranges::find_if(request.conditions, [&](const ExprPtr& e) {
+      return e->kind == Expr::Kind::kCompare && e->comparison == Comparison::kEqual &&
+             ColumnOf(*e->arguments[0]) == request.scan.first + column &&
+             (e->arguments[1]->kind == Expr::Kind::kConstant ||
+              e->arguments[1]->kind == Expr::Kind::kParameter);
+    });
+    if (equal == request.conditions.end()) return nullptr;
+    if (scan == nullptr) scan = MakeStep<TableScan>(1, cost::kRequest + cost::kLookup);
+    scan->bounds.boxes.resize(1);
+    scan->bounds.boxes[0].push_back({.part = scan->parts.size(), .value = scan->parts.size()});
+    scan->bounds.values.push_back((*equal)->arguments[1]);
+    scan->parts.push_back(
+        {.type = table.types[part.column() - 1], .column = column, .not_null = true});
+  }
+  scan->table = request.scan.table;
+  scan->alias = request.scan.alias;
+  scan->index = primary;
+  scan->unique = true;
+  return scan;
 }
 
 std::optional<ScanChoice> CheapestScan(const AccessContext& context,
@@ -153,6 +187,11 @@ std::optional<Path> CheaperUnion(const AccessContext& context, std::span<const I
 
 std::optional<Path> ChooseAccess(const ScanRequest& request, Estimator& estimator,
                                  const PlannerOptions& options) {
+  if (auto lookup = options.indexscan ? indexing::DraftKeyLookup(request) : nullptr) {
+    Path path{.cost = lookup->estimated_cost};
+    indexing::SetBuilder(request, {std::move(lookup)}, &path);
+    return path;
+  }
   const logical::Scan& scan = request.scan;
   ColumnSet own;
   for (int i = 0; i < scan.width(); ++i) own.Add(scan.first + i);

@@ -4,6 +4,7 @@
 #include "sql/run/row_fetcher.h"
 #include "sql/run/span_reader.h"
 #include "sql/run/stream_scan.h"
+#include "sql/state/work.h"
 
 namespace coterie::sql {
 
@@ -25,7 +26,13 @@ class IndexScanCursor final : public Cursor {
   Task<SqlResult<Batch>> Next(std::size_t want) override {
     if (!std::exchange(begun_, true)) {
       COT_CO_ASSIGN(std::vector<KeySpan> spans, co_await SpansOf(&plan_, &x_, frame_));
-      for (KeySpan& span : spans) reader_.Add(std::move(span), /*tag=*/0);
+      if (spans.size() == 1 && spans[0].single) {  // the commonest case needs no reader
+        std::vector<std::string> keys = {spans[0].begin};
+        COT_CO_ASSIGN(auto values, co_await x_.work.GetMany(std::move(keys)));
+        if (values[0]) AddOnlyRecord(spans[0].begin, std::move(*values[0]));
+      } else {
+        for (KeySpan& span : spans) reader_.Add(std::move(span), /*tag=*/0);
+      }
     }
     RowFetcher::Rows found;
     while (found.rows.empty() && !(fetcher_.done() && reader_.done())) {
@@ -40,6 +47,14 @@ class IndexScanCursor final : public Cursor {
   }
 
  private:
+  void AddOnlyRecord(std::string_view key, std::string value) {
+    std::vector<FoundRecord> records(1);
+    if (plan_.key_place >= 0 && !plan_.is_secondary())
+      records[0].row_key = key.substr(plan_.table->prefix.size());
+    records[0].value = std::move(value);
+    fetcher_.Add(std::move(records));
+  }
+
   const TableScan& plan_;
   Execution& x_;
   const Frame frame_;
