@@ -1,6 +1,9 @@
 #include "sql/rewrite/rules.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "sql/types/type.h"
 
 namespace coterie::sql {
 
@@ -14,6 +17,21 @@ ExprPtr WithoutDepth(const ExprPtr& column) {
   return out;
 }
 
+/// No rule improves the commonest statements: those that insert values, or compare the columns of
+/// one table with values.
+bool IsPlain(const logical::Node& node) {
+  using enum logical::Kind;
+  const auto compares_leaves = [](const ExprPtr& e) {
+    return e->kind == Expr::Kind::kCompare && e->compared != type_oid::kBool &&
+           e->arguments[0]->kind == Expr::Kind::kSlot && e->arguments[1]->arguments.empty();
+  };
+  if (node.kind == kScan) return node.scan->forms.empty();
+  if (node.kind == kFilter && !std::ranges::all_of(node.conditions, compares_leaves)) return false;
+  const bool passes =
+      node.kind == kFilter || node.kind == kLock || node.kind == kModify || node.kind == kInsert;
+  return node.kind == kValues || (passes && IsPlain(*node.input()));
+}
+
 }  // namespace
 
 logical::Query Rewrite(logical::Query query, Rewriter& rewriter) {
@@ -22,11 +40,7 @@ logical::Query Rewrite(logical::Query query, Rewriter& rewriter) {
   const auto applies = [&](Rule rule, bool may_match) {
     return may_match && rewriter.options.Allows(rule);
   };
-  // Values that are inserted are computed once anyway, and there may be millions of them.
-  if (!root->has_subquery && !root->Has(Kind::kScan) && root->Has(Kind::kInsert) &&
-      !root->Has(Kind::kJoin)) {
-    return query;
-  }
+  if (!root->has_subquery && IsPlain(*root)) return query;
   if (root->has_subquery || root->Has(Kind::kJoin)) query = rewriter.Rename(query, WithoutDepth);
   if (applies(Rule::kInlineWith, root->Has(Kind::kWith))) root = InlineWith(root, rewriter);
   if (applies(Rule::kMergeSubqueries, root->Has(Kind::kCompute)))
