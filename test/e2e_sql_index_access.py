@@ -36,7 +36,8 @@ OTHER_TYPES = {
 }
 PATTERNS = {
     "LIKE": ["a%", "a", "a %", "a_c", "a\\%", "%b", "é%", "", "ab%c"], "ILIKE": ["1a%", "1%", "A%", "É%"], "^@": ["a", "", "é", "a%"],
-    "~": ["^a", "^ab?", "^ab*c", "^a\\.c", "^a.c", "^a|b", "^(ab)$", "^(a)?b", "^éa?", "^é?a", "b", "^a{0}b"], "SIMILAR TO": ["a%", "ab?", "(a|b)%"],
+    "~": ["^a", "^ab?", "^ab*c", "^a\\.c", "^a.c", "^a|b", "^(ab)$", "^(a)?b", "^éa?", "^é?a", "b", "^a{0}b"],
+    "SIMILAR TO": ["a%", "ab?", "(a|b)%"],
 }
 # The columns of each index, then its definition.
 INDEXES = [
@@ -117,7 +118,8 @@ class Conditions:
             return self.test()
         if self.rng.random() < 0.15:
             return f"NOT ({self.condition(depth - 1)})"
-        return "(" + self.rng.choice([" AND ", " AND ", " OR "]).join(self.condition(depth - 1) for _ in range(self.rng.randint(2, 3))) + ")"
+        between = self.rng.choice([" AND ", " AND ", " OR "])
+        return "(" + between.join(self.condition(depth - 1) for _ in range(self.rng.randint(2, 3))) + ")"
 
 
 def make_tables(sql, rng):
@@ -143,7 +145,8 @@ def check_condition(sql, rng):
     order = "ORDER BY " + ", ".join([*keys, "k" + way, "id" + way]) if keys or rng.random() < 0.3 else ""
     limit = rng.choice([1, 7, 1000]) if order else 1000
     shown = ", ".join(f"{name}::text AS shown_{name}" for name in ["id", *rng.sample([*columns, "n"], rng.randint(0, 2))])
-    tested, indexed = f"SELECT {condition}, {shown} FROM plain {order}", f"SELECT {shown} FROM keyed WHERE {condition} {order} LIMIT {limit}"
+    tested = f"SELECT {condition}, {shown} FROM plain {order}"
+    indexed = f"SELECT {shown} FROM keyed WHERE {condition} {order} LIMIT {limit}"
     what = f"{indexed} with {parameters}"
     if parameters:
         sql(f"DEALLOCATE ALL; PREPARE tested AS {tested}; PREPARE indexed AS {indexed}")
@@ -159,10 +162,11 @@ def check_condition(sql, rng):
 def check_join(sql, rng):
     columns = rng.choice(INDEXES[:11])[0].split()
     signs = ["="] * (len(columns) - 1) + [rng.choice(["=", "=", "<", ">="])]
-    on = " AND ".join([f"y.{name} {sign} x.{name}" for name, sign in zip(columns, signs)][: rng.randint(1, len(columns))])
+    on = " AND ".join([f"y.{name} {sign} x.{name}" for name, sign in zip(columns, signs, strict=True)][: rng.randint(1, len(columns))])
     on += rng.choice(["", " AND y.id % 5 = x.id % 3", " AND y.n > 0", " AND y.id > x.id"])
     query = rng.choice([
-        f"SELECT x.id, y.id, y.{rng.choice('kt')} FROM plain x {rng.choice(['', 'LEFT'])} JOIN {{}} y ON {on} WHERE x.id < 25 ORDER BY 1, 2",
+        f"SELECT x.id, y.id, y.{rng.choice('kt')} FROM plain x {rng.choice(['', 'LEFT'])} JOIN {{}} y ON {on} "
+        "WHERE x.id < 25 ORDER BY 1, 2",
         f"SELECT id FROM plain x WHERE {rng.choice(['', 'NOT'])} EXISTS (SELECT FROM {{}} y WHERE {on}) ORDER BY 1",
     ])
     found = sql(query.format("keyed"))
@@ -233,7 +237,8 @@ def few_rows_are_read_in_few_requests():
             report = sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {query}")[0][0]
             report = (json.loads(report) if isinstance(report, str) else report)[0]
             found = len(sql(query)), report["Rows Read"], report["Shard Requests"]
-            if found[0] != rows or found[1] > rows_read or found[2] > requests:
+            # One more request checks the catalog if a background write has moved the statement's read time.
+            if found[0] != rows or found[1] > rows_read or found[2] > requests + 1:
                 wrong.append(f"{query[:150]}: {found}")
         claim(not wrong, "each statement keeps to its rows, rows read and requests", *wrong)
 
