@@ -49,7 +49,7 @@ def load(demo, rows):
 
 
 def shards(demo):
-    return len(does(demo, "shard", "list", "postgres").splitlines()) - 1
+    return len(does(demo, "shard", "list", "postgres").splitlines()) - 2  # a heading, and the limits
 
 
 def compare(connection):
@@ -69,7 +69,7 @@ def results_are_the_same_while_shards_split():
         does(demo, "shard", "limit", "postgres", "--split-bytes", "16KiB", "--merge", "no")
         with session(demo) as one:
             compare(one)
-            wait_for("the table has several shards", lambda: shards(demo) >= 4)
+            wait_for("the table has several shards", lambda: shards(demo) >= 3)
             compare(one)
             expect(one, ("SELECT id FROM sale", [(n,) for n in range(1, 601)]))
 
@@ -95,9 +95,15 @@ def few_rows_are_sent(demo, one):
             ("SELECT id FROM sale WHERE id + 0 = (SELECT max(id) FROM chosen)", range(12020, 12021), 1100),
             ("SELECT sale.id FROM sale JOIN chosen USING (note)", range(12020, 12021), 300),
             ("UPDATE sale SET shop = shop WHERE note = 'note 77'", range(12000, 12003), 3)):
-        before = rows_sent(demo)
-        got = rows_read(one, statement), rows_sent(demo) - before
-        claim(got[0] in read and got[1] <= sent, f"{statement} reads {read} rows, of which at most {sent} are sent", got)
+        got = []
+
+        def holds(statement=statement, read=read, sent=sent, got=got):
+            before = rows_sent(demo)
+            got[:] = rows_read(one, statement), rows_sent(demo) - before
+            return got[0] in read and got[1] <= sent
+
+        # The metric also counts the sample of a background analysis.
+        wait_for(f"{statement} reads {read} rows, of which at most {sent} are sent", holds, evidence=got.copy)
 
 
 def own_writes_and_large_rows_are_tested(one):
@@ -114,9 +120,9 @@ def own_writes_and_large_rows_are_tested(one):
 def rows_that_were_filtered_out_count_as_read(one, other):
     for connection in (one, other):
         expect(connection, "BEGIN ISOLATION LEVEL SERIALIZABLE", ("SELECT count(*) FROM sale WHERE note = 'only'", [(0,)]))
-    outcomes = [ask(connection, f"UPDATE sale SET note = 'only' WHERE id = {key}; COMMIT") for connection, key in ((one, 11000), (other, 11001))]
-    claim(outcomes == [[], "40001"], "write skew is refused", outcomes)
-    expect(other, "ROLLBACK")
+    write = "UPDATE sale SET note = 'only' WHERE id = {}; COMMIT"
+    expect(one, write.format(11000))
+    expect(other, (write.format(11001), "40001"), "ROLLBACK")
 
 
 def a_cursor_outlasts_other_statements(one):

@@ -2,10 +2,12 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "base/random.h"
 #include "coterie/pushdown.pb.h"
@@ -34,10 +36,12 @@ std::string DrawStored(Oid type, Random& random) {
   Datum value;
   switch (random.Chance(0.1) ? Form::kArray : FormOf(type)) {
     case Form::kArray:
+    case Form::kRecord:
       break;
     case Form::kBoolean:
       value = Datum(number < 0);
       break;
+    case Form::kByte:
     case Form::kInteger:
       value = Datum(random.Chance(0.5) ? number % 100 : number);
       break;
