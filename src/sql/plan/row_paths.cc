@@ -1,8 +1,10 @@
 // Paths of the operators that take rows one by one.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "sql/logical/expressions.h"
+#include "sql/logical/properties.h"
 #include "sql/plan/costs.h"
 #include "sql/plan/search.h"
 
@@ -26,6 +28,22 @@ std::optional<logical::Exprs> Inlined(const logical::Node& compute, logical::Exp
   }
   if (std::ranges::any_of(uses, [](int count) { return count != 1; })) return std::nullopt;
   return outputs;
+}
+
+/// No row has `a = x AND a = y` unless `x = y`, which needs no row to be tested.
+void AddEqualValues(const logical::Exprs& conditions, const ColumnSet& columns,
+                    logical::Exprs* out) {
+  std::map<std::pair<ColumnId, Oid>, ExprPtr> values;
+  for (const ExprPtr& condition : conditions) {
+    const auto equality = logical::SplitEquality(*condition, columns);
+    if (!equality || ColumnOf(*equality->inner) < 0) continue;
+    const ExprPtr& value = equality->outer;
+    if (value->kind != Expr::Kind::kConstant && value->kind != Expr::Kind::kParameter) continue;
+    const auto [first, is_new] =
+        values.try_emplace({ColumnOf(*equality->inner), equality->type}, value);
+    if (!is_new && !IsSame(*first->second, *value))
+      out->push_back(MakeComparison(Comparison::kEqual, equality->type, first->second, value));
+  }
 }
 
 }  // namespace
@@ -71,6 +89,8 @@ Path Search::FilterPath(const NodePtr& node, const Goal& goal, double batch) {
   Exprs once, each;
   for (const ExprPtr& one : node->conditions)
     (ColumnsOf(*one).Intersects(input->outputs) || IsVolatile(*one) ? each : once).push_back(one);
+  if (each.size() > 1 && rewriter_.options.Allows(Rule::kEqualColumns))
+    AddEqualValues(each, input->outputs, &once);
   Path path = input->kind == kScan       ? ScanPath(input, each, goal, batch)
               : input->kind == kFunction ? FunctionPath(input, each)
                                          : TestedPath(node, each, goal);
