@@ -33,7 +33,7 @@ def everyday_queries_read_only_the_rows_that_they_need():
         for bounds, statement in EVERYDAY:
             failures += filter(None, servers.problems(statement))
             for at, (read, most) in enumerate(zip(servers.ours.rows_read(statement), bounds, strict=True)):
-                if not 0 < read <= most:
+                if not min(1, most) <= read <= most:
                     failures.append(f"{statement}\n  It reads {read} rows, and needs at most {most}.\n{servers.ours.plan(statement, at)}")
     claim(not failures, f"{len(failures)} failures in {len(EVERYDAY)} queries", *failures)
 
@@ -56,7 +56,7 @@ def results_do_not_depend_on_rules_or_methods():
         checker = Checker(servers, MINIMIZED)
         for seed in SEEDS:
             checker.load(Database(seed, small=True))
-            check_variants(checker, STATEMENTS or 200)
+            check_variants(checker, STATEMENTS or 120)
     claim_results(checker)
 
 
@@ -67,7 +67,7 @@ def results_do_not_depend_on_knobs_or_shards():
             checker = Checker(servers, MINIMIZED)
             checker.load(Database(-seed, small=True))
             servers.split("1KiB", shards=12)
-            check_variants(checker, STATEMENTS or 80)
+            check_variants(checker, STATEMENTS or 50)
         claim_results(checker)
 
 

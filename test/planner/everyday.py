@@ -74,6 +74,7 @@ PREPARED = [
     ([50, 10000, 50], prepared("SELECT sum(total) FROM orders WHERE created > $1", "timestamptz",
                                "2024-07-27Z", "2020-01-01Z", "2024-07-27Z")),
     ([22, 2], prepared("SELECT id FROM orders WHERE reference LIKE $1", "text", "r299%", "r2999%")),
+    ([0, 10000], prepared("SELECT id FROM orders WHERE total = 7 AND total = $1", "int", "8", "7")),
     ([3, 1], prepared("SELECT * FROM plain_order WHERE id = ANY ($1)", "int[]", "{1,2,3}", "{9}")),
 ]
 
