@@ -81,8 +81,10 @@ coterie_script_test(sql_large_long sql_large.py LABEL long ARGS ${binary} 100000
 coterie_script_test(sql_drawn_long e2e_sql_drawn.py LABEL long ARGS ${binary} ENVIRONMENT STATEMENTS=100000 SEED=3)
 coterie_script_test(s3_drawn_long e2e_s3_drawn.py LABEL long ARGS ${binary} ENVIRONMENT REQUESTS=3000 SEED=2)
 set_tests_properties(s3_drawn_long PROPERTIES FIXTURES_REQUIRED s3_server)
-coterie_script_test(sql_planner_long e2e_sql_planner.py LABEL long ARGS ${binary} ENVIRONMENT SEED=2 DATABASES=20 STATEMENTS=500)
-set_tests_properties(sql_drawn_long sql_planner_long PROPERTIES TIMEOUT 7200)
+coterie_script_test(sql_planner_results_long e2e_sql_planner.py LABEL long ARGS ${binary} results_ ENVIRONMENT SEED=2 DATABASES=15 STATEMENTS=300)
+coterie_script_test(sql_planner_rows_long e2e_sql_planner.py LABEL long ARGS ${binary} three_times
+                    ENVIRONMENT SEED=5 DATABASES=4 STATEMENTS=300 MINIMIZED=0)
+set_tests_properties(sql_drawn_long sql_planner_results_long sql_planner_rows_long PROPERTIES TIMEOUT 7200)
 coterie_script_test(orm_queries_packages redis_software/packages.py LABEL long
                     ARGS ${CMAKE_BINARY_DIR}/orm_queries ${CMAKE_CURRENT_SOURCE_DIR}/orm_queries)
 coterie_script_test(sql_orm_queries_long sql_orm_queries.py LABEL long ARGS ${binary})
