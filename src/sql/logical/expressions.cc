@@ -124,6 +124,11 @@ bool RejectsNulls(const Expr& e, const ColumnSet& columns) {
       return PropagatesNulls(*e.arguments[0], columns);
     case kAny:
       return PropagatesNulls(*e.arguments[0], columns) || PropagatesNulls(e, columns);
+    case kAll: {  // of no elements, it is true
+      const Datum& list = e.arguments[1]->value;
+      const bool some = list.is_array() && !list.array().elements.empty();
+      return (some && PropagatesNulls(*e.arguments[0], columns)) || PropagatesNulls(e, columns);
+    }
     default:
       return PropagatesNulls(e, columns);
   }

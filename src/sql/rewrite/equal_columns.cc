@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <map>
 #include <utility>
 
 #include "sql/logical/equivalence.h"
@@ -10,11 +12,11 @@ namespace coterie::sql {
 logical::Exprs ImpliedConstants(const logical::Exprs& known, const ColumnSet& columns,
                                 const ColumnSet& targets) {
   std::vector<logical::Equality> constants;
-  ColumnSet settled;
+  std::map<ColumnId, logical::Exprs> settled;
   for (const ExprPtr& condition : known) {
     auto equality = logical::SplitEquality(*condition, columns);
     if (!equality || ColumnOf(*equality->inner) < 0 || HasSubquery(*equality->outer)) continue;
-    settled.Add(ColumnOf(*equality->inner));
+    settled[ColumnOf(*equality->inner)].push_back(equality->outer);
     constants.push_back(std::move(*equality));
   }
   logical::Exprs out;
@@ -24,8 +26,12 @@ logical::Exprs ImpliedConstants(const logical::Exprs& known, const ColumnSet& co
   for (const logical::Equality& constant : constants) {
     for (const ExprPtr& member : classes.ClassOf(*constant.inner, constant.type)) {
       const ColumnId column = ColumnOf(*member);
-      if (settled.Contains(column) || !targets.Contains(column)) continue;
-      settled.Add(column);
+      // A second value shows the scan that no row may have both.
+      logical::Exprs& values = settled[column];
+      const auto is_known = [&](const ExprPtr& value) { return IsSame(*value, *constant.outer); };
+      if (values.size() > 1 || std::ranges::any_of(values, is_known) || !targets.Contains(column))
+        continue;
+      values.push_back(constant.outer);
       out.push_back(MakeComparison(Comparison::kEqual, constant.type, member, constant.outer));
     }
   }

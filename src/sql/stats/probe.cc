@@ -85,9 +85,17 @@ double MeasureLike(const Probe& probe, ConstantEvaluator& evaluator) {
   }
   if (rest.empty()) return probe.of.ShareOf(Datum(std::move(prefix)));
   if (prefix.empty()) return MeasureByTrying(probe, evaluator);
-  const double of_prefix =
+  double of_prefix =
       probe.of.ShareBetween(Distribution::Bound{.value = Datum(prefix), .inclusive = true},
                             Distribution::Bound{.value = Datum(PrefixEnd(prefix))});
+  // Text is spread unevenly within a bucket, so interpolating around a bound gives far too little.
+  const Row& bounds = probe.of.statistics->bounds;
+  const auto hits = static_cast<double>(std::ranges::count_if(bounds, [&](const Datum& bound) {
+    return bound.is_text() && bound.text().starts_with(prefix);
+  }));
+  if (hits > 0)
+    of_prefix = std::max(
+        of_prefix, probe.of.UncommonShare() * (hits - 0.5) / static_cast<double>(bounds.size()));
   return rest == "%" ? of_prefix : std::min(of_prefix, MeasureByTrying(probe, evaluator));
 }
 
