@@ -168,6 +168,29 @@ TEST(LeaderlessMoves, AReadMeetsWhatWasAcknowledgedBeforeTheMove) {
   EXPECT_EQ(cluster.Get(kC, "ks", "k"), "v");
 }
 
+runtime::Task<void> TellTheMapLater(Four* cluster, runtime::World* world) {
+  co_await runtime::Sleep(world->executor(), 300ms);
+  cluster->control.deaf.clear();
+  cluster->control.Tell();
+}
+
+// C is down, and B refuses A's epoch. A's read waits for the new map instead of failing.
+TEST(LeaderlessMoves, AReadWaitsForTheEpochThatAnotherHas) {
+  Four cluster(25, 2, 2, Conflict::kCrdt);
+  ASSERT_TRUE(cluster.Put(kA, "ks", "k", "v").has_value());
+  cluster.Kill(kC, runtime::Death::kPowerOff);
+  cluster.sim().RunFor(10s);
+  cluster.control.deaf = {kA};
+  cluster.ChangeShard([](auto& shard) { shard.replicas.push_back({kD, Phase::kJoining}); });
+  cluster.sim().RunFor(1s);
+  EXPECT_FALSE(cluster.Refresh(kA, "ks", "k", 2).has_value());
+  cluster.On(kB, [&](LeaderlessReplicas&, runtime::World& world) {
+    return TellTheMapLater(&cluster, &world);
+  });
+  const Status read = cluster.Refresh(kA, "ks", "k", 2);
+  EXPECT_TRUE(read.has_value()) << Describe(read.error());
+}
+
 // While B leaves, A and B may not know it yet and answer a reader as two of three: what C and D,
 // two of the new three, have is not acknowledged before one of them has it, too.
 TEST(LeaderlessMoves, AWriteMeetsWhoHasNotHeardOfTheMove) {

@@ -8,6 +8,11 @@ namespace coterie::node {
 
 using leaderless::KeyCell;
 
+namespace {
+constexpr Duration kEpochPatience = 2s;
+constexpr Duration kEpochLook = 5ms;
+}  // namespace
+
 std::vector<NodeId> LeaderlessReplicas::State::Others(const Slot& slot) const {
   std::vector<NodeId> others;
   for (const Remote& remote : slot.others) {
@@ -23,6 +28,7 @@ struct LeaderlessReplicas::State::Refreshing {
   const AgreeWith agree;
   std::vector<NodeId> agreed;
   std::map<NodeId, int> pending;  ///< questions, of those who were asked
+  bool stale = false;             ///< one of them is in a later epoch
   runtime::Notification changed;
 
   bool HasAgreed(NodeId node) const { return std::ranges::find(agreed, node) != agreed.end(); }
@@ -49,6 +55,7 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
   std::erase_if(others, [&](NodeId node) { return !slot->acks.IsIn(quorum, node); });
   if (others.size() < need)
     co_return coterie::Fail(ErrorCode::kTooFewReplicas, "R is more than the active replicas");
+  const Epoch epoch = slot->epoch;
   Refreshing reading(world.executor(), std::move(agree));
   runtime::Scope asking;  // ends before what it refers to
   std::size_t asked = 0;
@@ -57,8 +64,16 @@ Task<Result<std::vector<NodeId>>> LeaderlessReplicas::State::AskQuorum(ShardId i
     while (asked < others.size() && asked < need + reading.failed())
       asking.Spawn(RefreshFrom(&reading, others[asked++]));
     if (reading.agreed.size() >= need) break;
-    if (others.size() - reading.failed() < need)
+    if (others.size() - reading.failed() < need) {
+      // The cluster map that they have is on its way here, and says who is to be asked.
+      const Instant until = std::min(deadline, world.Now() + kEpochPatience);
+      while (reading.stale && world.Now() < until && Find(id) != nullptr &&
+             Find(id)->epoch == epoch)
+        co_await runtime::Sleep(world.executor(), kEpochLook);
+      if (reading.stale && Find(id) != nullptr && Find(id)->epoch != epoch)
+        co_return co_await AskQuorum(id, quorum, reading.agree, deadline);
       co_return coterie::Fail(ErrorCode::kTooFewReplicas, "too few of the others answered");
+    }
     if (world.Now() >= deadline) co_return coterie::Fail(ErrorCode::kTimedOut);
     const Instant late = std::min(deadline, world.Now() + options.read_late);
     const bool in_time = co_await reading.changed.WaitUntil(late);
@@ -93,6 +108,7 @@ Task<void> LeaderlessReplicas::State::RefreshFrom(Refreshing* reading, NodeId no
   ++reading->pending[node];
   const Status agreed = co_await reading->agree(node);
   --reading->pending[node];
+  reading->stale = reading->stale || (!agreed && agreed.error().code == ErrorCode::kStaleEpoch);
   if (agreed && !reading->HasAgreed(node)) reading->agreed.push_back(node);
   reading->changed.NotifyAll();
 }
