@@ -61,7 +61,7 @@ void MakeKeyspaces(Cluster& cluster) {
 }
 
 /// They tell of reactors, conditions, quotas, TLS, sites, views and services outside, of sagas that
-/// have ended, and of consumers, queues, backups, wide columns, files and proxies.
+/// have ended, and of consumers, queues, backups, SQL, wide columns, files and proxies.
 constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kReactorMoves,       Metric::kCondition,           Metric::kTlsRefused,
     Metric::kCertificateLeft,    Metric::kQuotaUsed,           Metric::kSiteLeads,
@@ -73,7 +73,9 @@ constexpr Metric kOfWhatMayNotBe[] = {
     Metric::kMeshProxies,        Metric::kCqlLargePartition,   Metric::kChunkFiles,
     Metric::kChunkBytes,         Metric::kChunkEvents,         Metric::kChunksDegraded,
     Metric::kKeyspaceDegraded,   Metric::kKeyspaceUnreadable,  Metric::kKeyspaceRepairBytes,
-    Metric::kChunkDiskFreeBytes, Metric::kChunkDiskSizeBytes,  Metric::kMeshDenied};
+    Metric::kChunkDiskFreeBytes, Metric::kChunkDiskSizeBytes,  Metric::kMeshDenied,
+    Metric::kSqlAnalyses,        Metric::kSqlReplans,          Metric::kSqlRowsRead,
+    Metric::kSqlRowsSent};
 
 // After some load on all kinds every family of the table has samples, and Prometheus takes all of
 // it; what is counted is what was done.

@@ -138,7 +138,7 @@ TEST_F(Requests, OneForTheRowsOfAJoin) {
   db_.Ask("INSERT INTO entry SELECT n, nullif(n % 50, 0) FROM generate_series(1, 100) n");
   db_.Ask("ANALYZE item; ANALYZE entry; SET enable_hashjoin = off");
   for (const auto& [join, all] : {std::pair("JOIN", "48"), std::pair("LEFT JOIN", "100")}) {
-    const std::string text = std::string("SELECT count(*) FROM entry e ") + join +
+    const std::string text = std::string("SELECT count(coalesce(i.id, 0)) FROM entry e ") + join +
                              " item i ON i.id = e.item AND i.price < 5 WHERE e.id < 101";
     EXPECT_EQ(Do(Prepare(text)).text, all);
     EXPECT_LT(asked_, 10u);  // one by one: over a hundred
