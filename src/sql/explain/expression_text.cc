@@ -42,7 +42,7 @@ std::string DisplayConstant(const Expr& e) {
   if (e.value.is_null()) return "NULL::" + FormatType(e.type, e.modifier);
   if (e.type == type_oid::kBool) return e.value.boolean() ? "true" : "false";
   const bool styled = DisplayNames() != nullptr && DisplayNames()->style != nullptr;
-  const std::string text = ToText(e.type, e.value, styled ? *DisplayNames()->style : TextStyle());
+  std::string text = ToText(e.type, e.value, styled ? *DisplayNames()->style : TextStyle());
   if (e.type == type_oid::kInt4) return text;
   std::string out = "'";
   for (const char c : text) out.append(c == '\'' ? 2 : 1, c);

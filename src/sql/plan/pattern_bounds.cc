@@ -25,7 +25,8 @@ FixedPrefix PrefixOfLike(std::string_view pattern) {
   FixedPrefix out;
   for (std::size_t i = 0; i < pattern.size(); ++i) {
     if (pattern[i] == '%' || pattern[i] == '_') return out;
-    if (pattern[i] == '\\' && ++i == pattern.size()) return out;
+    if (pattern[i] == '\\') ++i;
+    if (i == pattern.size()) return out;
     out.text += pattern[i];
   }
   out.whole = true;

@@ -17,6 +17,7 @@ Places PlacesBefore(int key_place, int count) {
 
 std::vector<Assignment> AssignmentsOf(const logical::Node& node, Layout& layout) {
   std::vector<Assignment> out;
+  out.reserve(node.assigned.size());
   for (std::size_t i = 0; i < node.assigned.size(); ++i)
     out.push_back({.column = node.assigned[i], .value = layout.Lower(node.values[i])});
   return out;

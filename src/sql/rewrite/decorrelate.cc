@@ -131,7 +131,7 @@ class Decorrelator {
 NodePtr DecorrelateNode(NodePtr node, Rewriter& rewriter) {
   using enum logical::Kind;
   if (!node->has_subquery || node->fixed) return node;
-  const NodePtr before = node;
+  NodePtr before = node;
   if (node->kind == kJoin && node->join == JoinKind::kInner) {
     Exprs plain, others;
     for (const ExprPtr& one : node->conditions) (HasSubquery(*one) ? others : plain).push_back(one);

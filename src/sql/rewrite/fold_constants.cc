@@ -50,7 +50,7 @@ class ConstantFolder {
   ExprPtr Fold(const ExprPtr& expression, bool decides) {
     using enum Expr::Kind;
     if (expression->arguments.empty()) return expression;
-    const ExprPtr e = MapArguments(expression, [&](const ExprPtr& one) {
+    ExprPtr e = MapArguments(expression, [&](const ExprPtr& one) {
       return Fold(one, decides && expression->kind != kLet);
     });
     if (e->kind == kAnd || e->kind == kOr) return FoldLogic(e, decides && e->kind == kOr);

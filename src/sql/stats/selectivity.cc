@@ -18,7 +18,7 @@ namespace {
 /// The comparison that an expression makes of its two arguments, or of the first and each element
 /// of the second. Those of two types, as of a date and a timestamp, are calls.
 std::optional<Comparison> ComparisonMadeBy(const Expr& e) {
-  static const auto kByFunction = [] {
+  static const auto by_function = [] {
     constexpr std::string_view kSigns[] = {"=", "<>", "<", "<=", ">", ">="};
     std::unordered_map<Oid, Comparison> all;
     for (const Operator& one : AllOperators()) {
@@ -31,8 +31,8 @@ std::optional<Comparison> ComparisonMadeBy(const Expr& e) {
   if (e.arguments.size() != 2) return std::nullopt;
   if (e.call.function == nullptr)
     return e.compared != 0 ? std::optional(e.comparison) : std::nullopt;
-  const auto found = kByFunction.find(e.call.function->oid);
-  return found == kByFunction.end() ? std::nullopt : std::optional(found->second);
+  const auto found = by_function.find(e.call.function->oid);
+  return found == by_function.end() ? std::nullopt : std::optional(found->second);
 }
 
 bool IsKnownBeforeRows(const Expr& value) { return DependenceOf(value) != Dependence::kRows; }
@@ -323,9 +323,9 @@ double Estimator::Conditions::ShareOf(const ExprPtr& condition) {
   if (IsKnownBeforeRows(*condition))
     return estimator_.Measure({.kind = Probe::Kind::kTruth, .value = condition});
   if (condition->kind != Expr::Kind::kCompare) {
-    static const ExprPtr kTrue = Expr::Constant(type_oid::kBool, Datum(true));
+    static const ExprPtr true_value = Expr::Constant(type_oid::kBool, Datum(true));
     if (const std::optional<Subject> subject = OwnSubject(*condition))
-      return ShareOfEqual(*subject, kTrue);
+      return ShareOfEqual(*subject, true_value);
   }
   switch (condition->kind) {
     case Expr::Kind::kAnd:
