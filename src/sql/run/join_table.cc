@@ -36,13 +36,13 @@ std::uint32_t JoinNumberHash(std::uint64_t number) {
 }
 
 std::uint32_t JoinKeyHash(std::string_view key) {
-  if (key.size() == sizeof(std::uint64_t)) return JoinNumberHash(LoadFixed64(key.data()));
+  if (key.size() == sizeof(std::uint64_t)) return JoinNumberHash(LoadFixed64(&key.front()));
   return static_cast<std::uint32_t>(std::hash<std::string_view>()(key));
 }
 
 bool AreJoinKeysEqual(std::string_view a, std::string_view b) {
   if (a.size() != b.size()) return false;
-  return a.size() == sizeof(std::uint64_t) ? LoadFixed64(a.data()) == LoadFixed64(b.data())
+  return a.size() == sizeof(std::uint64_t) ? LoadFixed64(&a.front()) == LoadFixed64(&b.front())
                                            : a == b;
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sql/logical/expressions.h"
 #include "sql/plan/nodes.h"
 #include "sql/plan/planner.h"
 #include "sql/run/execution.h"
