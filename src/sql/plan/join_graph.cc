@@ -70,16 +70,17 @@ JoinGraph::JoinGraph(const NodePtr& node, const Goal& goal, Search& search)
   EstimatePredicates();
 }
 
-/// Adds at most `room` inputs, and at least one.
-void JoinGraph::Flatten(const NodePtr& node, std::size_t room) {
+/// Adds at most `inputs_max` inputs, and at least one.
+void JoinGraph::Flatten(const NodePtr& node, std::size_t inputs_max) {
   const bool filters =
       node->kind == logical::Kind::kFilter && !node->fixed && IsReorderable(*node->input());
-  if (room < 2 || (!filters && !IsReorderable(*node))) return inputs_.push_back({.node = node});
+  if (inputs_max < 2 || (!filters && !IsReorderable(*node)))
+    return inputs_.push_back({.node = node});
   int owner = -1;
   const std::size_t before = inputs_.size();
-  Flatten(node->input(), filters ? room : room - 1);
+  Flatten(node->input(), filters ? inputs_max : inputs_max - 1);
   if (!filters && node->join == JoinKind::kInner) {
-    Flatten(node->inputs[1], room - (inputs_.size() - before));
+    Flatten(node->inputs[1], inputs_max - (inputs_.size() - before));
   } else if (!filters) {
     owner = static_cast<int>(inputs_.size());
     inputs_.push_back({.node = node->inputs[1], .kind = node->join});

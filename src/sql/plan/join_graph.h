@@ -66,7 +66,7 @@ class JoinGraph {
   double RowsOf(Set set);
 
  private:
-  void Flatten(const logical::NodePtr& node, std::size_t room);
+  void Flatten(const logical::NodePtr& node, std::size_t inputs_max);
   void PlacePredicates();
   void AddImpliedEqualities();
   void PlanInputs();

@@ -188,9 +188,8 @@ void JoinOrder::Consider(const Tree& left, Set right, Tree* best) {
   if (!loops) {
     const Tree whole{
         .set = right, .rows = input.path.rows, .cost = input.path.cost, .path = &input.path};
-    const Tree* const before = best->right;
     ConsiderHash(join, whole, best);
-    if (best->right == &whole && before != &whole) best->right = &trees_.emplace_back(whole);
+    if (best->right == &whole) best->right = &trees_.emplace_back(whole);
   }
   if (join.kind == JoinKind::kFull || (!loops && input.node->is_volatile)) return;
   join.path = LookupOf(left.set, number, join.kind);
