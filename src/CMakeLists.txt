@@ -4,8 +4,9 @@ set(COTERIE_ROOMS
     txn/atomic_commit txn/two_phase_commit txn/three_phase_commit txn/paxos_commit txn/saga txn
     runtime security session storage storage/chunks net model/kv model/ranges model/cells model/tables model/proven model/streams model/events model/files
     model/redis/reply model/redis/words model/redis/rdb model/redis/types model/redis/scripts model/redis/commands
-    node/control node/access node/host node/settings node/quota node/kind node/route node/tables node/ordered node/shards node/txn node/primary node/leaderless node/multi_leader node/paxos node/pbft node/files node/backup node/commit node/streams node/events node/saga node/feeds node/views node/redis
-    mesh mesh/xds node/mesh node sql
+    node/control node/access node/host node/settings node/quota node/kind node/route node/ordered node/shards node/primary node/leaderless node/multi_leader node/paxos node/pbft node
+    service/tables service/txn service/files service/backup service/commit service/streams service/events service/saga service/feeds service/views service/redis
+    mesh mesh/xds service/mesh sql
     cql/types cql/parse cql/schema cql door/common door/etcd
     door/redis/wire door/redis/route door/redis/convergent door/redis door/postgres
     door/kafka/protocol door/kafka/groups door/kafka door/queues door/kurrent door/cql door/s3 door/webhdfs door/consul door/dns door/xds

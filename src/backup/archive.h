@@ -13,7 +13,7 @@
 #include "base/status.h"
 
 // What is written to keyspaces after their backup, beside it: `KEYSPACE.changes.N`, files like its
-// others. Their records are writes in order (node/backup/changes.cc) and, behind those that were
+// others. Their records are writes in order (service/backup/changes.cc) and, behind those that were
 // read together, one that says when that was. Everything here blocks.
 namespace coterie::cli {
 

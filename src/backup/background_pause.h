@@ -9,7 +9,7 @@
 
 namespace coterie::cli {
 
-/// Keeps background work away from the keyspaces of one restore (node/backup/restore_marks.h),
+/// Keeps background work away from the keyspaces of one restore (service/backup/restore_marks.h),
 /// until End or its destruction. Blocks.
 class BackgroundPause {
  public:

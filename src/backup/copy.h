@@ -12,7 +12,7 @@
 #include "base/status.h"
 #include "client/admin_session.h"
 #include "client/cluster_nodes.h"
-#include "node/backup/restore_protocol.h"
+#include "service/backup/restore_protocol.h"
 
 // Between a cluster and a backup's files. Whatever a node's end or a move cuts short is begun anew
 // with another one, for half a minute. Everything here blocks.

@@ -25,7 +25,7 @@ namespace {
 
 /// Revisions are read every second or so: more than that is said.
 constexpr std::uint64_t kExpectedMs = 2000;
-/// What begins with it is the cluster's own (node/backup/ranges.cc).
+/// What begins with it is the cluster's own (service/backup/ranges.cc).
 constexpr char kOwn = '\0';
 
 std::unexpected<Error> Malformed() {

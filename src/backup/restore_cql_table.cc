@@ -151,7 +151,7 @@ class CqlTableRestore {
                 fmt::format("Table '{}' exists. Drop it, or pass --as NAME.", name_));
   }
 
-  /// "": the record is of another table. node/backup/tables.cc has its layout.
+  /// "": the record is of another table. service/backup/tables.cc has its layout.
   Result<std::string> WithNewId(std::string_view record) const {
     VarintReader in(record);
     const std::uint64_t shards = in.Varint();

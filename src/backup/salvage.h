@@ -40,7 +40,7 @@ Result<BackedUpKeyspace> Salvage(AdminSession& session, const ClusterChoice& clu
 
 // Shared by the files of the salvage.
 
-/// Sends a request of node/backup/salvage.h, up to three times.
+/// Sends a request of service/backup/salvage.h, up to three times.
 Result<std::string> AskSurvivor(AdminSession& session, const NodeView& node,
                                 const std::string& keyspace, const std::string& query,
                                 const std::string& body = {});

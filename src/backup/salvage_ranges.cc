@@ -36,7 +36,7 @@ using KeySpan = std::pair<std::string, std::string>;
 /// Where the users' keys begin; the cluster's own records are before it.
 constexpr char kFirstUserKey[] = "\1";
 
-/// In the order in which a restore needs them (node/backup/ranges.cc).
+/// In the order in which a restore needs them (service/backup/ranges.cc).
 std::array<KeySpan, 3> InternalSpans() {
   const std::string due("\0saga/due/", 10);
   return {KeySpan{"", due}, KeySpan{PrefixEnd(due), kFirstUserKey}, KeySpan{due, PrefixEnd(due)}};
@@ -112,8 +112,8 @@ Status SaveRowsAndCatalog(SurvivingRanges& ranges, PartWriter& writer, SalvagedC
   return AddSalvagedRow(writer, sql::VersionKey(), version.SerializeAsString());
 }
 
-/// Saves file storage as node/files/export.h describes. The objects decide which blobs are saved,
-/// and not the garbage rows: a lagging shard may still list a committed blob as garbage.
+/// Saves file storage as service/files/export.h describes. The objects decide which blobs are
+/// saved, and not the garbage rows: a lagging shard may still list a committed blob as garbage.
 class FileSalvage {
  public:
   FileSalvage(AdminSession& session, std::vector<const NodeView*> nodes, SurvivingRanges& ranges,

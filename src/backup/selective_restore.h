@@ -11,7 +11,7 @@
 #include "backup/copy.h"
 #include "backup/restore.h"
 #include "base/status.h"
-#include "node/backup/restore_protocol.h"
+#include "service/backup/restore_protocol.h"
 
 // Restores of one bucket or table into a keyspace that is in use. README.md has the steps of each.
 // Everything here blocks.

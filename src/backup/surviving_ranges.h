@@ -17,7 +17,7 @@ namespace coterie::cli {
 /// from the replica that is furthest among those that have it. Calls block.
 class SurvivingRanges {
  public:
-  /// Sends a request to a replica, as ReadLocalRange of node/backup/salvage.h describes.
+  /// Sends a request to a replica, as ReadLocalRange of service/backup/salvage.h describes.
   using Call = std::function<Result<txn::Reply>(const txn::Request&)>;
   struct Replica {
     std::string node;

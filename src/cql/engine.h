@@ -8,9 +8,9 @@
 #include <string_view>
 
 #include "cql/schema/catalog.h"
-#include "node/tables/serial_partitions.h"
-#include "node/tables/table_client.h"
 #include "runtime/scope.h"
+#include "service/tables/serial_partitions.h"
+#include "service/tables/table_client.h"
 
 namespace coterie::node {
 class AccessControl;

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cql/conditional.h"
-#include "node/tables/batch_log.h"
+#include "service/tables/batch_log.h"
 
 namespace coterie::cql {
 namespace {

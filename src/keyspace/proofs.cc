@@ -34,9 +34,9 @@ constexpr Proof kSites{"Sites.GoOnAloneAndCatchUp", "src/node/multi_leader/sites
 constexpr Proof kSitesLed{"Sites.LeadersAreReplaced", "src/node/multi_leader/sites_sim_test.cc"};
 constexpr Proof kOneMayLie{"Pbft.OneMayLie", "src/node/pbft/pbft_sim_test.cc"};
 constexpr Proof kStreamsSim{"StreamsSim.NothingIsLostOrThereTwice",
-                            "src/node/streams/streams_sim_test.cc"};
+                            "src/service/streams/streams_sim_test.cc"};
 constexpr Proof kEventsSim{"EventsSim.AppendsAreLinearizableAndHeardOnce",
-                           "src/node/events/events_sim_test.cc"};
+                           "src/service/events/events_sim_test.cc"};
 constexpr Proof kClocks{"Expiry.OneWrongClock", "src/sim/expiry_test.cc"};
 constexpr Proof kHistories{"ClusterSim.KeepsItsPromiseUnderFaults", "src/sim/cluster_test.cc"};
 constexpr Proof kMinority{"RaftReplica.MinorityRefusesAndSaysWhetherItHappened",
@@ -70,9 +70,9 @@ constexpr Line kOfRaft[] = {
     {"counted", kMinority}};
 
 // What is not here is as it is of other raft keyspaces.
-constexpr std::string_view kTransactionsFile = "src/node/txn/transactions_sim_test.cc";
+constexpr std::string_view kTransactionsFile = "src/service/txn/transactions_sim_test.cc";
 constexpr Proof kTransactions{"TransactionsSim.OneOrderAndNoMoneyLost", kTransactionsFile};
-constexpr std::string_view kPromisesFile = "src/node/txn/promises_sim_test.cc";
+constexpr std::string_view kPromisesFile = "src/service/txn/promises_sim_test.cc";
 constexpr Line kOfRanges[] = {
     {"reads", {"RangesSim.ANewLeaderKnowsAllThatWasWritten", kPromisesFile}},
     {"several keys", kTransactions},

@@ -15,12 +15,12 @@
 #include "model/streams/batch.h"
 #include "model/streams/records.h"
 #include "model/streams/transaction_row.h"
-#include "node/backup/backups.h"
-#include "node/events/event_keyspaces.h"
-#include "node/streams/stream_keyspaces.h"
 #include "node/testing/node_cluster.h"
 #include "node/testing/node_routes.h"
 #include "runtime/scope.h"
+#include "service/backup/backups.h"
+#include "service/events/event_keyspaces.h"
+#include "service/streams/stream_keyspaces.h"
 #include "storage/backup_block.h"
 
 namespace coterie::node {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "base/testing/test_selection.h"
-#include "node/backup/mutants.h"
+#include "service/backup/mutants.h"
 
 namespace coterie::node {
 namespace {

@@ -24,8 +24,8 @@
 #include "node/settings/live_settings.h"
 #include "node/settings/range_settings.h"
 #include "node/shards/raft_groups.h"
-#include "node/txn/transactions.h"
 #include "server/lanes.h"
+#include "service/txn/transactions.h"
 
 namespace coterie::server {
 

@@ -11,7 +11,7 @@
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"
-#include "node/streams/stream_keyspaces.h"
+#include "service/streams/stream_keyspaces.h"
 #include "storage/durable_dir.h"
 
 namespace coterie::server {

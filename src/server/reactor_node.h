@@ -10,7 +10,7 @@
 #include "node/host/reactors.h"
 #include "node/leaderless/lanes.h"
 #include "node/shards/raft_groups.h"
-#include "node/txn/transactions.h"
+#include "service/txn/transactions.h"
 
 namespace coterie::server {
 

@@ -15,21 +15,21 @@ namespace coterie::storage {
 enum class BackupKind : std::uint8_t {
   kKeyValue = 1,  ///< of a kv keyspace: a mvccpb.KeyValue
   kLease = 2,     ///< of a kv keyspace: id, granted seconds (varints)
-  kRegister = 3,  ///< of a paxos keyspace (node/backup/registers.cc)
+  kRegister = 3,  ///< of a paxos keyspace (service/backup/registers.cc)
   kString = 4,    ///< of a leaderless keyspace, as are those below (model/cells/contents.h)
   kElement = 5,
   kEntries = 6,
   kDeadline = 7,
   kItem = 8,      ///< of a keyspace partitioned by range: key behind its length, value
   kEventRow = 9,  ///< of a keyspace of events (model/events/contents.h)
-  kStream = 10,   ///< of a keyspace of streams, as are those below (node/backup/streams.cc)
+  kStream = 10,   ///< of a keyspace of streams, as are those below (service/backup/streams.cc)
   kPosition = 11,
   kPartitionRow = 12,
-  // Of what was written between two moments (node/backup/changes.cc), in order:
+  // Of what was written between two moments (service/backup/changes.cc), in order:
   kDeleted = 13,  ///< of a kv keyspace: a mvccpb.KeyValue with the key and the revision
   kWrite = 14,    ///< of a keyspace partitioned by range: when, whether it holds anything, kItem
   kMoment = 15,   ///< all before it was so then (backup/archive.cc)
-  kTableSchema = 16,  ///< of a wide-column keyspace, as is the next (node/backup/tables.cc)
+  kTableSchema = 16,  ///< of a wide-column keyspace, as is the next (service/backup/tables.cc)
   kTableRow = 17,
 };
 

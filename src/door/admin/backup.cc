@@ -1,10 +1,10 @@
 #include <fmt/format.h>
 
 #include "door/admin/call.h"
-#include "node/backup/backups.h"
-#include "node/backup/conditional_write.h"
-#include "node/backup/restore_marks.h"
-#include "node/backup/salvage.h"
+#include "service/backup/backups.h"
+#include "service/backup/conditional_write.h"
+#include "service/backup/restore_marks.h"
+#include "service/backup/salvage.h"
 
 namespace coterie::door::admin {
 namespace {

@@ -1,10 +1,10 @@
-#include "node/files/buckets.h"
+#include "service/files/buckets.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/reply.h"
 #include "model/files/redundancy.h"
-#include "node/files/caller.h"
-#include "node/files/check.h"
+#include "service/files/caller.h"
+#include "service/files/check.h"
 
 namespace coterie::door::admin {
 namespace {

@@ -8,11 +8,11 @@
 
 #include "base/status.h"
 #include "json/writer.h"
-#include "node/backup/data_status.h"
 #include "node/host/failure_detector.h"
 #include "node/kind/appointed.h"
 #include "node/kind/cells.h"
 #include "placement/cluster_map.h"
+#include "service/backup/data_status.h"
 
 namespace coterie::door::admin {
 

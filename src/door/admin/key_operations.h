@@ -10,9 +10,9 @@
 #include "door/common/door.h"
 #include "keyspace/promise.h"
 #include "net/http.h"
-#include "node/commit/operations.h"
 #include "node/route/directory.h"
 #include "runtime/task.h"
+#include "service/commit/operations.h"
 
 namespace coterie::door::admin {
 

@@ -8,13 +8,13 @@
 #include "door/admin/proven.h"
 #include "keyspace/pbft.h"
 #include "keyspace/traits.h"
-#include "node/commit/commits.h"
-#include "node/commit/operations.h"
 #include "node/control/apply_alter.h"
 #include "node/control/operator_control.h"
 #include "node/kind/cells.h"
 #include "node/kind/proven.h"
 #include "node/route/conflicts.h"
+#include "service/commit/commits.h"
+#include "service/commit/operations.h"
 
 namespace coterie::door::admin {
 

@@ -7,7 +7,7 @@
 #include "door/admin/reply.h"
 #include "mesh/names.h"
 #include "mesh/registration.h"
-#include "node/mesh/control_plane.h"
+#include "service/mesh/control_plane.h"
 
 namespace coterie::door::admin {
 namespace {

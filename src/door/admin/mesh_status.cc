@@ -5,7 +5,7 @@
 #include "base/contains.h"
 #include "door/admin/call.h"
 #include "door/admin/reply.h"
-#include "node/mesh/control_plane.h"
+#include "service/mesh/control_plane.h"
 
 namespace coterie::door::admin {
 namespace {

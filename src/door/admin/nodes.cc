@@ -8,11 +8,11 @@
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/other_nodes.h"
-#include "node/backup/backups.h"
 #include "node/control/operator_control.h"
 #include "node/host/join.h"
 #include "runtime/at_once.h"
 #include "security/base64.h"
+#include "service/backup/backups.h"
 
 namespace coterie::door::admin {
 namespace {

@@ -4,9 +4,9 @@
 #include <vector>
 
 #include "net/http.h"
-#include "node/commit/operations.h"
 #include "node/route/directory.h"
 #include "runtime/task.h"
+#include "service/commit/operations.h"
 
 namespace coterie::node {
 class ProvenRegisters;

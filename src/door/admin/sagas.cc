@@ -9,8 +9,8 @@
 #include "base/utf8.h"
 #include "door/admin/call.h"
 #include "door/admin/canonical_names.h"
-#include "node/commit/operations.h"
-#include "node/saga/sagas.h"
+#include "service/commit/operations.h"
+#include "service/saga/sagas.h"
 #include "txn/saga/definition.h"
 #include "txn/saga/template.h"
 

@@ -9,7 +9,6 @@
 #include "keyspace/explain.h"
 #include "keyspace/sites.h"
 #include "keyspace/traits.h"
-#include "node/backup/backups.h"
 #include "node/control/apply.h"
 #include "node/host/join.h"
 #include "node/host/transport.h"
@@ -20,6 +19,7 @@
 #include "node/route/shard_client.h"
 #include "placement/sites.h"
 #include "runtime/turns.h"
+#include "service/backup/backups.h"
 
 namespace coterie::door::admin {
 namespace {

@@ -8,8 +8,8 @@
 #include "base/masked_json.h"
 #include "door/admin/call.h"
 #include "door/admin/canonical_names.h"
-#include "node/commit/commits.h"
-#include "node/commit/operations.h"
+#include "service/commit/commits.h"
+#include "service/commit/operations.h"
 
 namespace coterie::door::admin {
 namespace {

@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include "door/common/host.h"
-#include "node/files/file_storage.h"
-#include "node/files/reader.h"
 #include "node/kind/lanes.h"
 #include "runtime/lane.h"
+#include "service/files/file_storage.h"
+#include "service/files/reader.h"
 
 namespace coterie::door {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "door/common/door.h"
 #include "net/http_exchange.h"
-#include "node/files/caller.h"
+#include "service/files/caller.h"
 
 // What the front ends of file storage share.
 namespace coterie::door {

@@ -58,7 +58,7 @@ struct Host {
   node::Queues* queues = nullptr;    ///< on the same streams (node/kind/queues.h)
   node::Events* events = nullptr;    ///< of all event keyspaces (node/kind/events.h)
   node::Streams* streams = nullptr;  ///< of all stream keyspaces (node/kind/streams.h)
-  node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (node/saga/)
+  node::Sagas* sagas = nullptr;      ///< of all keyspaces partitioned by range (service/saga/)
   node::Feeds* feeds = nullptr;      ///< of all keyspaces' changes (node/kind/feeds.h)
   files::FileStorage* files = nullptr;
   mesh::ControlPlane* mesh = nullptr;

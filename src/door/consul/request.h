@@ -10,7 +10,7 @@
 #include "door/consul/render.h"
 #include "net/http.h"
 #include "node/access/logins.h"
-#include "node/mesh/control_plane.h"
+#include "service/mesh/control_plane.h"
 
 namespace coterie::door::consul {
 

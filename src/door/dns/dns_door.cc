@@ -4,7 +4,7 @@
 #include "door/dns/responder.h"
 #include "net/timed_stream.h"
 #include "node/host/advertised.h"
-#include "node/mesh/control_plane.h"
+#include "service/mesh/control_plane.h"
 
 namespace coterie::door::dns {
 namespace {

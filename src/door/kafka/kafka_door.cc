@@ -13,7 +13,7 @@
 #include "node/host/transport.h"
 #include "node/kind/stream_admin.h"
 #include "node/route/shard_client.h"
-#include "node/streams/stream_keyspaces.h"
+#include "service/streams/stream_keyspaces.h"
 
 namespace coterie::door::kafka {
 namespace {

@@ -40,7 +40,7 @@ constexpr std::size_t kBatchPayloadBytesMax = 1u << 20;
 constexpr std::string_view kTraceAttribute = "AWSTraceHeader";
 constexpr std::string_view kTraceHeader = "coterie.trace";
 constexpr std::size_t kTraceBytesMax = 4096;
-/// Of a dead letter: "QUEUE/PARTITION/OFFSET" of the original (node/streams/dead_letters.cc).
+/// Of a dead letter: "QUEUE/PARTITION/OFFSET" of the original (service/streams/dead_letters.cc).
 constexpr std::string_view kDeadFrom = "coterie.dead.from";
 
 std::unexpected<SqsRefusal> BadBatch(std::string_view type, std::string message) {

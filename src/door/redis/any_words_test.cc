@@ -1,4 +1,4 @@
-#include "node/redis/testing/any_words.h"
+#include "service/redis/testing/any_words.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

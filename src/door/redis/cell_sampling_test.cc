@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "door/redis/testing/door_fixture.h"
-#include "node/redis/testing/uniformity.h"
+#include "service/redis/testing/uniformity.h"
 
 namespace coterie::door::redis {
 namespace {

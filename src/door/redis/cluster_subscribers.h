@@ -12,8 +12,8 @@
 #include "door/redis/publish.h"
 #include "door/redis/wire/namespace.h"
 #include "node/host/transport.h"
-#include "node/redis/executor.h"
 #include "runtime/world.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

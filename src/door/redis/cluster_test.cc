@@ -10,8 +10,8 @@
 #include "door/redis/cluster_subscribers.h"
 #include "door/redis/route/forward.h"
 #include "door/redis/testing/door_fixture.h"
-#include "node/redis/testing/any_words.h"
-#include "node/redis/testing/local_registers.h"
+#include "service/redis/testing/any_words.h"
+#include "service/redis/testing/local_registers.h"
 
 namespace coterie::door::redis {
 namespace {

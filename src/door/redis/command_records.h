@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "door/redis/wire/namespace.h"
-#include "node/redis/executor.h"
 #include "runtime/world.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

@@ -10,13 +10,13 @@
 #include "door/common/input_buffer.h"
 #include "door/redis/wire/request_parser.h"
 #include "net/stream_server.h"
-#include "node/redis/blocked_client.h"
-#include "node/redis/executor.h"
-#include "node/redis/transaction.h"
 #include "node/route/client_session.h"
 #include "runtime/network.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "service/redis/blocked_client.h"
+#include "service/redis/executor.h"
+#include "service/redis/transaction.h"
 
 namespace coterie::door::redis {
 

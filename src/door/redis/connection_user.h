@@ -8,7 +8,7 @@
 
 #include "door/redis/permissions.h"
 #include "node/access/access_control.h"
-#include "node/redis/executor.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

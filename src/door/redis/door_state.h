@@ -23,9 +23,9 @@
 #include "door/redis/session_commands.h"
 #include "door/redis/tracking.h"
 #include "door/redis/waiting_commands.h"
-#include "node/redis/commands.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "service/redis/commands.h"
 
 namespace coterie::door::redis {
 

@@ -10,8 +10,8 @@
 #include "door/redis/redis_door.h"
 #include "model/redis/types/gather.h"
 #include "model/redis/words/command_keys.h"
-#include "node/redis/waiting.h"
 #include "node/route/client_session.h"
+#include "service/redis/waiting.h"
 
 namespace coterie::door::redis {
 

@@ -10,8 +10,8 @@
 #include "base/knob.h"
 #include "door/redis/redis_door.h"
 #include "node/kind/lanes.h"
-#include "node/redis/executor.h"
 #include "runtime/lane.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

@@ -11,9 +11,9 @@
 #include "base/time.h"
 #include "door/redis/command_records.h"
 #include "door/redis/lanes.h"
-#include "node/redis/executor.h"
 #include "node/route/client_session.h"
 #include "runtime/moving_stream.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

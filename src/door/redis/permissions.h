@@ -6,7 +6,7 @@
 #include "access/rights.h"
 #include "door/redis/acl_rules.h"
 #include "door/redis/channel_access.h"
-#include "node/redis/executor.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

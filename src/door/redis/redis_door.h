@@ -16,8 +16,8 @@
 #include "keyspace/read_consistency.h"
 #include "node/host/config.h"
 #include "node/kind/key_commands.h"
-#include "node/redis/history.h"
 #include "runtime/world.h"
+#include "service/redis/history.h"
 
 namespace coterie::node {
 class AccessControl;

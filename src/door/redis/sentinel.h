@@ -6,8 +6,8 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "door/redis/wire/namespace.h"
-#include "node/redis/executor.h"
 #include "runtime/task.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

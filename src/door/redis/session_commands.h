@@ -4,8 +4,8 @@
 
 #include "door/redis/wire/namespace.h"
 #include "keyspace/read_consistency.h"
-#include "node/redis/executor.h"
-#include "node/views/views.h"
+#include "service/redis/executor.h"
+#include "service/views/views.h"
 #include "session/seen.h"
 
 namespace coterie::door::redis {

@@ -3,8 +3,8 @@
 
 #include "door/common/testing/fake_node.h"
 #include "door/redis/testing/door_fixture.h"
-#include "node/redis/testing/local_registers.h"
 #include "node/route/log_reads.h"
+#include "service/redis/testing/local_registers.h"
 
 namespace coterie::door::redis {
 namespace {

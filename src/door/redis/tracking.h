@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "door/redis/wire/namespace.h"
-#include "node/redis/executor.h"
-#include "node/redis/following.h"
 #include "runtime/scope.h"
+#include "service/redis/executor.h"
+#include "service/redis/following.h"
 
 namespace coterie::door::redis {
 

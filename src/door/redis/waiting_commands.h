@@ -3,7 +3,7 @@
 #include <string>
 
 #include "door/redis/wire/namespace.h"
-#include "node/redis/executor.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

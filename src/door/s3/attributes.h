@@ -2,8 +2,8 @@
 
 #include "door/s3/documents.h"
 #include "door/s3/request.h"
-#include "node/files/copy.h"
-#include "node/files/objects.h"
+#include "service/files/copy.h"
+#include "service/files/objects.h"
 
 namespace coterie::door::s3 {
 

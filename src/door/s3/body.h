@@ -1,7 +1,7 @@
 #pragma once
 
 #include "door/s3/request.h"
-#include "node/files/writer.h"
+#include "service/files/writer.h"
 
 namespace coterie::door::s3 {
 

@@ -2,7 +2,7 @@
 #include "door/s3/documents.h"
 #include "door/s3/operations.h"
 #include "model/files/redundancy.h"
-#include "node/files/buckets.h"
+#include "service/files/buckets.h"
 
 namespace coterie::door::s3 {
 namespace {

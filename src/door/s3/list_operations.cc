@@ -1,8 +1,8 @@
 #include "door/s3/attributes.h"
 #include "door/s3/operations.h"
-#include "node/files/buckets.h"
-#include "node/files/listing.h"
 #include "security/base64.h"
+#include "service/files/buckets.h"
+#include "service/files/listing.h"
 
 namespace coterie::door::s3 {
 namespace {

@@ -1,8 +1,8 @@
 #include "door/s3/attributes.h"
 #include "door/s3/body.h"
 #include "door/s3/operations.h"
-#include "node/files/uploads.h"
 #include "security/base64.h"
+#include "service/files/uploads.h"
 
 namespace coterie::door::s3 {
 namespace {

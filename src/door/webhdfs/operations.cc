@@ -5,9 +5,9 @@
 #include "base/text.h"
 #include "base/user_text.h"
 #include "json/writer.h"
-#include "node/files/buckets.h"
-#include "node/files/listing.h"
-#include "node/files/objects.h"
+#include "service/files/buckets.h"
+#include "service/files/listing.h"
+#include "service/files/objects.h"
 
 namespace coterie::door::webhdfs {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "net/grpc.h"
 #include "node/access/logins.h"
-#include "node/mesh/control_plane.h"
+#include "service/mesh/control_plane.h"
 
 namespace coterie::door::xds {
 

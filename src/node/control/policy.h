@@ -39,7 +39,7 @@ using PolicyPtr = std::shared_ptr<const Policy>;
 inline constexpr char kJoinTokenSetting[] = "join_token";
 inline constexpr char kRequired[] = "required";
 
-/// A keyspace has this setting while it is being restored (node/backup/restore_marks.h).
+/// A keyspace has this setting while it is being restored (service/backup/restore_marks.h).
 inline constexpr char kRestoringSetting[] = "restoring_until_ms";
 inline bool HasRestoreMark(const Policy& policy, const std::string& keyspace) {
   return !policy.settings.empty() && policy.settings.contains({keyspace, kRestoringSetting});

@@ -13,7 +13,7 @@
 
 namespace coterie::node {
 
-/// What this node's replicas tell whoever follows the changes of a keyspace (node/feeds). Who
+/// What this node's replicas tell whoever follows the changes of a keyspace (service/feeds). Who
 /// follows is a replica that lags and keeps no cells: it says by which mutations it was told, and
 /// the rest is looked up in the history. Nothing is kept for it.
 class CellChanges {

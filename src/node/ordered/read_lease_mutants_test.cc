@@ -10,7 +10,7 @@
 #include "node/settings/leader_leases.h"
 #include "node/shards/range_group.h"
 #include "node/testing/control_sim.h"
-#include "node/txn/testing/range_cluster.h"
+#include "service/txn/testing/range_cluster.h"
 
 namespace coterie::node {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "coterie/feed.pb.h"
-#include "node/txn/testing/range_cluster.h"
+#include "service/txn/testing/range_cluster.h"
 
 namespace coterie::node {
 namespace {

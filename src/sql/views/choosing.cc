@@ -8,7 +8,7 @@
 
 #include "base/knob.h"
 #include "base/prefix_end.h"
-#include "node/views/rows.h"
+#include "service/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/views/folding.h"
 

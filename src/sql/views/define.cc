@@ -10,7 +10,7 @@
 #include "base/prefix_end.h"
 #include "keyspace/events.h"
 #include "keyspace/traits.h"
-#include "node/views/building.h"
+#include "service/views/building.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/letter_case.h"
 #include "sql/types/names.h"

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "node/views/views.h"
+#include "service/views/views.h"
 
 namespace coterie::sql {
 

@@ -6,7 +6,7 @@
 #include <iterator>
 
 #include "base/knob.h"
-#include "node/views/rows.h"
+#include "service/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/types/json.h"
 #include "sql/types/json_value.h"

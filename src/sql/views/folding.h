@@ -39,7 +39,7 @@ class GroupStore {
 
 /// One of a view's own rows, as changes leave it.
 struct ShownRow {
-  std::string place;  ///< by the key that people know it by (node/views/rows.h)
+  std::string place;  ///< by the key that people know it by (service/views/rows.h)
   SqlResult<std::optional<Row>> values{};  ///< nullopt: there is no such row
 };
 

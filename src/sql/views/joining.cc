@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "node/views/rows.h"
+#include "service/views/rows.h"
 #include "sql/catalog/layout.h"
 #include "sql/mutants.h"
 

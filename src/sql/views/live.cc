@@ -3,7 +3,7 @@
 #include <map>
 #include <utility>
 
-#include "node/views/rows.h"
+#include "service/views/rows.h"
 #include "sql/views/define.h"
 #include "sql/views/folding.h"
 

@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "node/views/views.h"
 #include "runtime/sync.h"
+#include "service/views/views.h"
 
 namespace coterie::sql {
 

@@ -2,7 +2,7 @@
 
 #include <span>
 
-#include "node/views/views.h"
+#include "service/views/views.h"
 #include "sql/views/query.h"
 #include "sql/views/source.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/knob.h"
 #include "keyspace/traits.h"
-#include "node/feeds/position.h"
+#include "service/feeds/position.h"
 #include "sql/types/json.h"
 #include "sql/types/texts.h"
 #include "sql/types/type.h"

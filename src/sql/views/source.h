@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "node/views/views.h"
+#include "service/views/views.h"
 #include "sql/types/datum.h"
 
 namespace coterie::sql {

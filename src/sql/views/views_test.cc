@@ -9,9 +9,9 @@
 #include <set>
 
 #include "door/admin/fake_cluster.h"
-#include "node/feeds/position.h"
-#include "node/views/rows.h"
 #include "runtime/sim/simulation.h"
+#include "service/feeds/position.h"
+#include "service/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/testing/memory_ranges.h"
 #include "sql/views/worker.h"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "base/knob.h"
-#include "node/views/rows.h"
+#include "service/views/rows.h"
 #include "sql/mutants.h"
 #include "sql/views/define.h"
 #include "sql/views/folding.h"

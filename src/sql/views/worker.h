@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "node/kind/ranges.h"
-#include "node/views/building.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
+#include "service/views/building.h"
 #include "sql/views/folding.h"
 #include "sql/views/joining.h"
 #include "sql/views/query.h"

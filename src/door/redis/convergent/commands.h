@@ -11,8 +11,8 @@
 #include "model/redis/types/sample_index.h"
 #include "model/redis/types/scan_cursors.h"
 #include "node/kind/cells.h"
-#include "node/redis/executor.h"
 #include "runtime/world.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

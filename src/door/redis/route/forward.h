@@ -8,10 +8,10 @@
 #include "clock/dot.h"
 #include "door/redis/wire/namespace.h"
 #include "node/host/peers.h"
-#include "node/redis/executor.h"
 #include "node/route/shard_client.h"
 #include "runtime/task.h"
 #include "runtime/world.h"
+#include "service/redis/executor.h"
 
 namespace coterie::door::redis {
 

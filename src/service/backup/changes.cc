@@ -1,0 +1,152 @@
+// What was written between two moments, each write by itself: backups go on with it from the moment
+// that they are of, and can be brought back as of any since.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+
+#include "base/coding.h"
+#include "clock/wall_interval.h"
+#include "model/kv/import.h"
+#include "node/kind/feeds.h"
+#include "node/route/kv_client.h"
+#include "service/backup/cut.h"
+
+namespace coterie::node::backup {
+
+using runtime::Task;
+using storage::BackupKind;
+
+namespace {
+
+constexpr std::size_t kReadBytes = 256u << 10;
+constexpr Duration kReadPatience = 10s;
+const std::string kAll(1, '\0');  // as a key and as range_end
+/// Of a lease that has ended since: so is what came back with it, soon.
+constexpr std::int64_t kEndsSoon = 60;
+
+class KvChanges final : public Cut {
+ public:
+  KvChanges(Place place, KvClient keyspace, const KvStatus& status, std::int64_t since)
+      : place_(std::move(place)),
+        keyspace_(std::move(keyspace)),
+        instance_(status.instance),
+        revision_(status.revision),
+        wake_(place_.world.executor()),
+        watcher_(keyspace_.Watch({.key = kAll, .range_end = kAll, .start = since + 1}, wake_)),
+        over_(since >= revision_) {}
+
+  std::string moment() const override { return fmt::format("revision {}", revision_); }
+  std::int64_t revision() const override { return revision_; }
+  bool IsHere() const override {
+    const auto status = keyspace_.status();
+    return status && status->instance == instance_;
+  }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    while (!over_ && !block->full()) {
+      if (!IsHere()) co_return Fail(ErrorCode::kNotReplica, place_.keyspace);
+      const Instant began = place_.world.BootNow();
+      COT_CO_ASSIGN(const kv::Watcher::Events events, watcher_->Poll(kReadBytes));
+      for (const mvccpb::Event& event : events.events) {
+        over_ = over_ || event.kv().mod_revision() > revision_;
+        if (over_) break;
+        const bool new_lease = event.kv().lease() != 0 && leases_.insert(event.kv().lease()).second;
+        if (new_lease) COT_CO_TRY(co_await AddLease(&event.kv(), block));
+        Add(event, *block);
+      }
+      over_ = over_ || !watcher_->pending();
+      co_await Rest(place_.world, began);
+    }
+    co_return !over_;
+  }
+
+ private:
+  Task<Status> AddLease(const mvccpb::KeyValue* kv, storage::BackupBlockWriter* block) {
+    COT_CO_ASSIGN(const auto lease, co_await keyspace_.FindLease(kv->lease(), /*with_keys=*/false));
+    const std::string bytes =
+        kv::EncodeImportedLease({kv->lease(), lease ? lease->granted_ttl_seconds : kEndsSoon});
+    block->Add(kv->key(), {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
+    co_return Ok();
+  }
+
+  static void Add(const mvccpb::Event& event, storage::BackupBlockWriter& block) {
+    const mvccpb::KeyValue& kv = event.kv();
+    const bool put = event.type() == mvccpb::Event::PUT;
+    block.Add(kv.key(), {.kind = put ? BackupKind::kKeyValue : BackupKind::kDeleted,
+                         .bytes = kv.SerializeAsString()});
+  }
+
+  const Place place_;
+  const KvClient keyspace_;
+  const std::uintptr_t instance_;
+  const std::int64_t revision_;
+  runtime::Notification wake_;
+  const std::unique_ptr<kv::Watcher> watcher_;
+  std::set<std::int64_t> leases_;  // that were told
+  bool over_;
+};
+
+/// Not the cluster's own records: feeds do not tell them.
+class RangeChanges final : public Cut {
+ public:
+  RangeChanges(Place place, std::unique_ptr<Feed> feed, std::uint64_t until_ms)
+      : place_(std::move(place)), feed_(std::move(feed)), until_ms_(until_ms) {}
+
+  std::string moment() const override { return fmt::format("{} ms", until_ms_); }
+  std::uint64_t at_ms() const override { return until_ms_; }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    const Instant deadline = place_.world.Now() + kReadPatience;
+    while (!over_ && !block->full()) {
+      COT_CO_ASSIGN(const feed::Page page, co_await feed_->Next(kReadBytes, deadline));
+      for (const feed::Change& change : page.changes()) {
+        if (change.time_ms() < until_ms_) Add(change, *block);
+      }
+      over_ = page.resolved_ms() >= until_ms_;
+      if (!over_ && place_.world.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut);
+    }
+    co_return !over_;
+  }
+
+ private:
+  static void Add(const feed::Change& change, storage::BackupBlockWriter& block) {
+    std::string bytes;
+    PutFixed64(bytes, change.time_ms());
+    bytes += change.has_after() ? '\1' : '\0';
+    PutLengthPrefixed(bytes, change.key());
+    bytes += change.after();
+    block.Add(change.key(), {.kind = BackupKind::kWrite, .bytes = bytes});
+  }
+
+  const Place place_;
+  const std::unique_ptr<Feed> feed_;
+  const std::uint64_t until_ms_;
+  bool over_ = false;
+};
+
+}  // namespace
+
+Task<Result<CutPtr>> CutKvChanges(Place place, std::int64_t since, Instant deadline) {
+  KvClient keyspace(place.world, place.directory, place.keyspace);
+  COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = deadline}));
+  COT_CO_ASSIGN(const KvStatus status, keyspace.status());
+  if (since > status.revision) co_return Fail(ErrorCode::kFutureRevision, fmt::format("{}", since));
+  co_return std::make_unique<KvChanges>(std::move(place), std::move(keyspace), status, since);
+}
+
+Task<Result<CutPtr>> CutRangeChanges(Place place, std::uint64_t since_ms) {
+  const View view = place.directory.Find(place.keyspace);
+  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, place.keyspace);
+  if (place.feeds == nullptr) co_return Fail(ErrorCode::kNotReplica, place.keyspace);
+  const std::string from =
+      fmt::format("{}-{}", view.keyspace->shards.front().id.value, since_ms << kChangesAtBits);
+  COT_CO_ASSIGN(auto feed, place.feeds->OpenStored(place.keyspace, from));
+  const std::uint64_t now_ms = clock::MiddleMs(place.world.DateNow());
+  co_return std::make_unique<RangeChanges>(std::move(place), std::move(feed),
+                                           std::max(now_ms, since_ms));
+}
+
+}  // namespace coterie::node::backup

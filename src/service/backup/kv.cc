@@ -1,0 +1,96 @@
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/feature.h"
+#include "etcd/rpc.pb.h"
+#include "model/kv/import.h"
+#include "model/kv/range_reader.h"
+#include "node/route/kv_client.h"
+#include "service/backup/cut.h"
+#include "service/backup/mutants.h"
+
+namespace coterie::node::backup {
+
+using runtime::Task;
+using storage::BackupKind;
+
+namespace {
+
+/// Commands with more than this take a replica longer than a turn is to be.
+constexpr std::size_t kRecordsOfCommand = 1000;
+
+class KvCut final : public Cut {
+ public:
+  KvCut(Place place, std::unique_ptr<KvCursor> reader, std::int64_t revision,
+        const std::vector<kv::LeaseInfo>& leases)
+      : place_(std::move(place)), reader_(std::move(reader)), revision_(revision) {
+    for (const kv::LeaseInfo& lease : leases)
+      leases_.push_back({lease.id, lease.granted_ttl_seconds});
+  }
+
+  std::string moment() const override { return fmt::format("revision {}", revision_); }
+  std::int64_t revision() const override { return revision_; }
+  bool IsHere() const override { return reader_->IsOpen(); }
+
+  Task<Result<bool>> Read(storage::BackupBlockWriter* block) override {
+    for (; !block->full() && next_lease_ < leases_.size(); ++next_lease_) {
+      const std::string bytes = kv::EncodeImportedLease(leases_[next_lease_]);
+      block->Add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
+    }
+    while (!block->full()) {
+      const Instant began = place_.world.BootNow();
+      COT_CO_ASSIGN(const auto part, co_await reader_->NextPart());
+      if (!part) co_return false;
+      std::string_view rest = *part;
+      while (const auto next = kv::RangeReader::NextKeyValue(rest)) {
+        block->Add(next->key, {.kind = BackupKind::kKeyValue, .bytes = next->bytes});
+      }
+      co_await Rest(place_.world, began);
+    }
+    co_return true;
+  }
+
+ private:
+  const Place place_;
+  const std::unique_ptr<KvCursor> reader_;
+  const std::int64_t revision_;
+  std::vector<kv::ImportedLease> leases_;
+  std::size_t next_lease_ = 0;
+};
+
+}  // namespace
+
+Task<Result<CutPtr>> CutKv(Place place, std::int64_t revision, Instant deadline) {
+  const KvClient keyspace(place.world, place.directory, place.keyspace);
+  if (!place.alone) COT_CO_TRY(co_await keyspace.ReadBarrier({.deadline = deadline}));
+  etcdserverpb::RangeRequest everything;
+  everything.set_key(std::string(1, '\0'));
+  everything.set_range_end(std::string(1, '\0'));
+  everything.set_revision(revision);
+  COT_CO_ASSIGN(auto reader,
+                co_await keyspace.OpenRange(std::move(everything), {.unmeasured = true}));
+  COT_CO_ASSIGN(const auto leases, co_await keyspace.Leases());
+  if (revision == 0) revision = reader->store_revision();
+  co_return std::make_unique<KvCut>(std::move(place), std::move(reader), revision, leases);
+}
+
+Task<Status> RestoreKv(const Place* place, const Returned* returned, Instant deadline) {
+  COT_CO_TRY(co_await AwaitVersion(place, MinVersionOf(Feature::kKvImports), deadline));
+  const KvClient keyspace(place->world, place->directory, place->keyspace);
+  std::string_view rest = returned->block.records;
+  do {
+    const char* const begin = rest.data();
+    for (std::size_t i = 0; i < kRecordsOfCommand && storage::NextRecord(rest); ++i) {
+    }
+    const kv::ImportPart part{
+        .id = returned->backup,
+        .revision = returned->revision,
+        .last = (returned->last && rest.empty()) || COT_BACKUP_MUTANT(kShowParts),
+        .records = {begin, static_cast<std::size_t>(rest.data() - begin)}};
+    COT_CO_TRY(co_await keyspace.Propose(kv::EncodeImport(part), {.deadline = deadline}));
+  } while (!rest.empty());
+  co_return Ok();
+}
+
+}  // namespace coterie::node::backup

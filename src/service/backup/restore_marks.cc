@@ -1,0 +1,91 @@
+#include "service/backup/restore_marks.h"
+
+#include <utility>
+
+#include "base/feature.h"
+#include "base/text.h"
+#include "clock/wall_interval.h"
+
+namespace coterie::node {
+namespace {
+
+/// A mark that is younger is not renewed: the command sends its request to every node.
+constexpr Duration kMarkFreshFor = std::chrono::minutes(5);
+constexpr Duration kMarkExpiryInterval = std::chrono::minutes(1);
+constexpr Duration kMarkRemovalTimeout = std::chrono::seconds(10);
+
+std::uint64_t Milliseconds(Duration duration) {
+  return static_cast<std::uint64_t>(duration / std::chrono::milliseconds(1));
+}
+
+/// 0: the keyspace has no mark.
+std::uint64_t MarkedUntilMs(const Policy& policy, const std::string& keyspace) {
+  const auto found = policy.settings.find({keyspace, kRestoringSetting});
+  return found == policy.settings.end() ? 0 : text::ParseUnsigned(found->second).value_or(0);
+}
+
+}  // namespace
+
+runtime::Task<Status> AwaitRestoreSteps(Control* control, Instant deadline) {
+  while (!HasFeature(control->map()->active_version, Feature::kRestoreSteps)) {
+    const bool changed = co_await control->changed().WaitUntil(deadline);
+    if (!changed)
+      co_return Fail(ErrorCode::kUnimplemented,
+                     "This needs cluster version 11; upgrade all nodes.");
+  }
+  co_return Ok();
+}
+
+RestoreMarks::RestoreMarks(runtime::World& world, Control& control, OperatorControl& operators)
+    : world_(world), control_(control), operators_(operators) {
+  scope_.Spawn(ExpiryLoop());
+}
+
+std::uint64_t RestoreMarks::NowMs() const { return clock::MiddleMs(world_.DateNow()); }
+
+runtime::Task<Status> RestoreMarks::Set(std::string keyspace, Instant deadline) {
+  COT_CO_TRY(co_await control_.Newest(deadline));
+  COT_CO_TRY(co_await AwaitRestoreSteps(&control_, deadline));
+  const std::uint64_t before_ms = MarkedUntilMs(*operators_.policy(), keyspace);
+  const std::uint64_t until_ms = NowMs() + Milliseconds(kLease);
+  if (before_ms + Milliseconds(kMarkFreshFor) > until_ms) co_return Ok();
+  const SettingName setting{keyspace, kRestoringSetting};
+  COT_CO_TRY(co_await operators_.Set(setting, std::to_string(until_ms), deadline));
+  if (before_ms == 0)
+    world_.log().Info("backup", "{}: background work is paused for a restore", keyspace);
+  co_return Ok();
+}
+
+runtime::Task<Status> RestoreMarks::Remove(std::string keyspace, Instant deadline) {
+  const SettingName setting{keyspace, kRestoringSetting};
+  COT_CO_TRY(co_await operators_.Set(setting, "", deadline));
+  world_.log().Info("backup", "{}: background work resumes", keyspace);
+  co_return Ok();
+}
+
+runtime::Task<void> RestoreMarks::ExpiryLoop() {
+  for (;;) {
+    bool marked = false;
+    const PolicyPtr policy = operators_.policy();
+    for (const auto& setting : policy->settings) {
+      if (setting.first.name != kRestoringSetting) continue;
+      marked = true;
+      const std::string& keyspace = setting.first.keyspace;
+      if (MarkedUntilMs(*policy, keyspace) > NowMs()) continue;
+      // A node that was cut off may have missed a renewal.
+      const Instant deadline = world_.Now() + kMarkRemovalTimeout;
+      const Status newest = co_await control_.Newest(deadline);
+      const std::uint64_t until_ms = MarkedUntilMs(*operators_.policy(), keyspace);
+      if (!newest || until_ms == 0 || until_ms > NowMs()) continue;
+      world_.log().Warn("backup", "{}: its restore was abandoned", keyspace);
+      (void)co_await Remove(keyspace, deadline);
+    }
+    if (marked) {
+      co_await runtime::Sleep(world_.executor(), kMarkExpiryInterval);
+    } else {
+      co_await operators_.changed().Wait();
+    }
+  }
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,88 @@
+#include "service/events/event_keyspaces.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "base/feature.h"
+#include "keyspace/events.h"
+#include "model/events/ids.h"
+#include "model/events/prepare.h"
+#include "node/control/needed_keyspace.h"
+#include "placement/cluster_map.h"
+
+namespace coterie::node {
+
+using events::Reply;
+using events::Request;
+
+namespace {
+
+bool IsNewer(const Request& request) {
+  return request.has_encrypt() || request.has_snapshot() || request.read().from_snapshot() ||
+         request.put_subscription().subscription().in_order();
+}
+
+/// Whether repeating it does no harm: it reads, or its events have ids.
+bool IsIdempotent(const Request& request) {
+  return request.has_append() || request.has_snapshot() || request.has_encrypt() ||
+         request.ask_case() >= Request::kRead;
+}
+}  // namespace
+
+runtime::Task<Result<ShardId>> EventKeyspaces::Find(std::string keyspace, Instant deadline) {
+  for (;;) {
+    const placement::ClusterMapPtr map = host_.control.map();
+    if (const placement::Keyspace* const found = map->Find(keyspace)) {
+      if (keyspace::HoldsEvents(found->promise)) co_return found->shards.front().id;
+      co_return Fail(ErrorCode::kInvalidArgument,
+                     fmt::format("Keyspace '{}' holds no events.", keyspace));
+    }
+    const bool needed = keyspace == keyspace::kEventKeyspace || keyspace == kEventKeys;
+    if (!needed) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
+    keyspace::Promise promise{.name = keyspace, .partition = keyspace::Partition::kByAggregate};
+    COT_CO_TRY(co_await MakeNeededKeyspace(&host_.world.executor(), &host_.control,
+                                           std::move(promise), deadline));
+  }
+}
+
+runtime::Task<Result<Reply>> EventKeyspaces::Ask(std::string keyspace, Request request,
+                                                 Instant deadline) {
+  COT_CO_TRY(events::Prepare(request));
+  if (request.has_encrypt()) {
+    if (keyspace == kEventKeys) co_return Fail(ErrorCode::kInvalidArgument, "It holds the keys.");
+    request.mutable_encrypt()->set_salt(events::NewId(host_.world.random()));
+  }
+  COT_CO_ASSIGN(const ShardId shard, co_await Find(std::move(keyspace), deadline));
+  if (IsNewer(request) &&
+      !HasFeature(host_.control.map()->active_version, Feature::kEncryptedEvents)) {
+    co_return Fail(ErrorCode::kUnimplemented, "Not before all nodes have been upgraded.");
+  }
+  auto asked = request.has_shred() ? Shred(shard, request.shred(), deadline)
+                                   : AskShard(shard, &request, deadline);
+  COT_CO_ASSIGN(Reply reply, co_await std::move(asked));
+  while (!reply.to_seal().empty()) {
+    events::Append* const append =
+        request.has_snapshot() ? request.mutable_snapshot() : request.mutable_append();
+    COT_CO_ASSIGN(const bool sealed, co_await Seal(append, &reply, deadline));
+    if (!sealed) co_return reply;
+    COT_CO_ASSIGN(reply, co_await AskShard(shard, &request, deadline));
+  }
+  if (reply.has_encryption()) COT_CO_TRY(co_await Open(&reply, deadline));
+  co_return reply;
+}
+
+runtime::Task<Result<Reply>> EventKeyspaces::AskShard(ShardId shard, const Request* request,
+                                                      Instant deadline) {
+  const Retry retry = IsIdempotent(*request) ? Retry::kIdempotent : Retry::kIfMisrouted;
+  return host_.shards.Call(shard, *request, {.deadline = deadline, .retry = retry});
+}
+
+NodeId EventKeyspaces::LeaderOf(std::string_view keyspace) const {
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Keyspace* const found = map->Find(keyspace);
+  if (found == nullptr || found->shards.empty()) return {};
+  return host_.shards.LeaderOf(found->shards.front().id, Method::kEvents).node;
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,190 @@
+#include "service/feeds/kv_feed.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coding.h"
+#include "service/feeds/mutants.h"
+
+namespace coterie::node {
+
+using runtime::Task;
+
+namespace {
+
+constexpr Duration kPatience = 5s;
+constexpr Duration kLook = 1s;  // much less than a replica that has left stays
+constexpr std::size_t kPageBytes = 256u << 10;
+constexpr std::size_t kScannedAtOnce = 1000;
+const std::string kNoEnd(1, '\0');  // as etcd's range_end
+
+std::uint32_t MarkOf(const mvccpb::Event& event) {
+  const std::uint32_t seed = Crc32c(event.kv().key(), event.type() == mvccpb::Event::PUT ? 1 : 0);
+  return std::max(Crc32c(event.kv().value(), seed), 1u);
+}
+
+Error Judged(Error error) {
+  if (error.code != ErrorCode::kCompacted) return error;
+  return {ErrorCode::kFeedBehind, Outcome::kNotApplied, "compacted at revision " + error.message};
+}
+
+}  // namespace
+
+KvFeed::KvFeed(KvClient keyspace, Position from, bool forgets)
+    : world_(keyspace.world()),
+      keyspace_(std::move(keyspace)),
+      forgets_(forgets),
+      position_(std::move(from)),
+      wake_(world_.executor()) {}
+
+void KvFeed::Tell(feed::Change change) {
+  change.set_shard(position_.shard);
+  change.set_position(ToText(position_));
+  ready_.push_back(std::move(change));
+}
+
+Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
+  if (position_.at == 0) COT_CO_TRY(co_await Begin());
+  for (;;) {
+    if (ready_.empty() && position_.scan) COT_CO_TRY(co_await Scan());
+    if (ready_.empty() && !position_.scan) COT_CO_TRY(co_await Follow(until));
+    if (!ready_.empty() || world_.Now() >= until) break;
+    co_await runtime::Yield(world_.executor());
+  }
+  feed::Page page;
+  page.set_next(ToText(position_));
+  for (std::size_t taken = 0; !ready_.empty() && taken < bytes; ready_.pop_front()) {
+    taken += ready_.front().ByteSizeLong();
+    page.set_next(ready_.front().position());
+    *page.add_changes() = std::move(ready_.front());
+  }
+  co_return page;
+}
+
+/// Nothing that was acknowledged before is told as a change.
+Task<Status> KvFeed::Begin() {
+  COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
+  COT_CO_ASSIGN(const KvStatus here, keyspace_.status());
+  position_.at = static_cast<std::uint64_t>(here.revision);
+  position_.given = Position::kAll;
+  co_return Ok();
+}
+
+Task<Status> KvFeed::Scan() {
+  scanning_.revision = static_cast<kv::Revision>(position_.at);
+  KvScan rest{.key = position_.scan->empty() ? kNoEnd : *position_.scan,
+              .range_end = kNoEnd,
+              .bytes_max = kPageBytes};
+  auto step = co_await keyspace_.ScanSome(std::move(rest), scanning_, kScannedAtOnce);
+  if (!step) co_return std::unexpected(Judged(step.error()));
+  scanning_ = std::move(step->progress);
+  for (auto& [key, value] : step->items) {
+    position_.scan = key + '\0';
+    feed::Change change;
+    change.set_at(position_.at);
+    change.set_key(std::move(key));
+    change.set_after(std::move(value));
+    change.set_scanned(true);
+    Tell(std::move(change));
+  }
+  if (!scanning_.done) co_return Ok();
+  position_.scan.reset();
+  if (!ready_.empty()) ready_.back().set_position(ToText(position_));
+  co_return Ok();
+}
+
+bool KvFeed::Watches(const KvStatus& here) const {
+  return watcher_ != nullptr && watched_ == here.instance && term_ == here.term;
+}
+
+Task<Status> KvFeed::Watch() {
+  watcher_.reset();
+  COT_CO_ASSIGN(KvStatus here, keyspace_.status());
+  const auto at = static_cast<kv::Revision>(position_.at);
+  if (at > here.revision) {  // this replica may lag
+    COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = world_.Now() + kPatience}));
+    COT_CO_ASSIGN(here, keyspace_.status());
+    const bool there = at <= here.revision || COT_FEED_MUTANT(kTrustPlace);
+    if (!there) co_return Fail(ErrorCode::kFeedPosition, "that revision is not there");
+  }
+  watched_ = here.instance;
+  term_ = here.term;
+  known_ = position_.mark == 0 || COT_FEED_MUTANT(kTrustPlace);
+  used_ = world_.Now();
+  watcher_ =
+      keyspace_.Watch({.key = kNoEnd, .range_end = kNoEnd, .start = at, .prev_kv = true}, wake_);
+  if (scope_.empty()) scope_.Spawn(LetGo());
+  co_return Ok();
+}
+
+/// No watcher may outlive its store, which stays for longer than this after its replica has left.
+Task<void> KvFeed::LetGo() {
+  while (world_.Now() < used_ + 2 * kLook) {
+    co_await runtime::SleepUntil(world_.executor(), used_ + 2 * kLook);
+  }
+  watcher_.reset();
+}
+
+Task<Status> KvFeed::Follow(Instant until) {
+  COT_CO_ASSIGN(const KvStatus before, keyspace_.status());
+  if (forgets_ || !Watches(before)) COT_CO_TRY(co_await Watch());
+  const Instant look = std::min(until, world_.Now() + kLook);
+  for (;;) {
+    const auto here = keyspace_.status();
+    if (!here || !Watches(*here)) co_return Ok();
+    used_ = world_.Now();
+    COT_CO_TRY(Poll(here->compact_revision));
+    if (!ready_.empty()) co_return Ok();
+    if (watcher_->pending()) {
+      co_await runtime::Yield(world_.executor());
+    } else {
+      if (world_.Now() >= look) co_return Ok();
+      co_await wake_.WaitUntil(look);
+    }
+  }
+}
+
+Status KvFeed::Poll(kv::Revision compacted) {
+  // The replica may have such events at hand, but not what was there before them.
+  if (static_cast<kv::Revision>(position_.at) < compacted) {
+    watcher_.reset();
+    return Fail(ErrorCode::kFeedBehind, "compacted at revision " + std::to_string(compacted));
+  }
+  const auto events = watcher_->Poll(kPageBytes);
+  Status taken = events ? Take(*events, !watcher_->pending())
+                        : Status(std::unexpected(Judged(events.error())));
+  if (!taken) watcher_.reset();
+  return taken;
+}
+
+// The watch begins with the revision of the last change that was taken.
+Status KvFeed::Take(const kv::Watcher::Events& events, bool caught_up) {
+  Position told = position_;
+  std::uint32_t place = 0;
+  for (const mvccpb::Event& event : events.events) {
+    const auto revision = static_cast<std::uint64_t>(event.kv().mod_revision());
+    place = revision == told.at ? place + 1 : 1;
+    told.at = revision;
+    told.given = std::min(place, Position::kAll - 1);
+    told.mark = MarkOf(event);
+    if (revision == position_.at && place <= position_.given) {
+      known_ = known_ || (place == position_.given && told.mark == position_.mark);
+      continue;
+    }
+    if (!known_) break;
+    position_ = told;
+    feed::Change change;
+    change.set_at(revision);
+    change.set_key(event.kv().key());
+    if (event.has_prev_kv()) change.set_before(event.prev_kv().value());
+    if (event.type() == mvccpb::Event::PUT) change.set_after(event.kv().value());
+    Tell(std::move(change));
+  }
+  const bool looked = caught_up || !events.events.empty();
+  if (looked && !known_) return Fail(ErrorCode::kFeedPosition, "another change is there");
+  // Of all changes of a revision it is known now which is the last.
+  if (told.at == position_.at) position_ = std::move(told);
+  return Ok();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+
+#include "etcd/rpc.pb.h"
+#include "node/kind/feeds.h"
+#include "node/route/kv_client.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "runtime/world.h"
+#include "service/feeds/position.h"
+
+namespace coterie::node {
+
+/// The changes of a keyspace with one log, in the order of revisions, by this node's replica: what
+/// a watch of all keys tells. That goes on from one Next to the next: so the replica has recent
+/// events at hand, and applies at once what is committed. Where it begins anew it looks first
+/// whether the last change that was taken is still there.
+class KvFeed final : public Feed {
+ public:
+  /// `from.at` 0: now; with `from.scan` after all that is
+  /// there. `forgets`: a primary that dies may take along what was told, so each Next looks anew.
+  KvFeed(KvClient keyspace, Position from, bool forgets);
+  runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
+
+ private:
+  runtime::Task<Status> Begin();
+  runtime::Task<Status> Scan();
+  runtime::Task<Status> Follow(Instant until);
+  runtime::Task<Status> Watch();
+  /// Whether its watch is of that replica, and of all that this has held since.
+  bool Watches(const KvStatus& here) const;
+  runtime::Task<void> LetGo();
+  /// Errors end the watch. `compacted`: before that revision there is no past any more.
+  Status Poll(kv::Revision compacted);
+  /// Those that were not taken yet. Error ErrorCode::kFeedPosition.
+  Status Take(const kv::Watcher::Events& events, bool caught_up);
+  void Tell(feed::Change change);
+
+  runtime::World& world_;
+  const KvClient keyspace_;
+  const bool forgets_;
+  Position position_;   // behind what is ready
+  bool known_ = false;  // the last change that was taken is there
+  kv::Store::VisitProgress scanning_;
+  std::deque<feed::Change> ready_;
+
+  runtime::Notification wake_;
+  std::unique_ptr<kv::Watcher> watcher_;  // null: there is none now
+  std::uintptr_t watched_ = 0;            // KvStatus::instance
+  Term term_;                             // in which it began
+  Instant used_{};                        // last
+  runtime::Scope scope_;
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,73 @@
+#include "service/feeds/position.h"
+
+#include <fmt/format.h>
+
+#include <charconv>
+
+#include "base/coding.h"
+
+namespace coterie::node {
+
+namespace {
+
+/// Takes a whole number from the front of `text`, up to `end` or to its end.
+std::optional<std::uint64_t> TakeNumber(std::string_view& text, char end, int base) {
+  const std::string_view digits = text.substr(0, text.find(end));
+  std::uint64_t number = 0;
+  const auto [last, error] =
+      std::from_chars(digits.data(), digits.data() + digits.size(), number, base);
+  if (error != std::errc{} || last != digits.data() + digits.size()) return std::nullopt;
+  text.remove_prefix(digits.size());
+  return number;
+}
+
+}  // namespace
+
+std::optional<std::string> ParseHex(std::string_view text) {
+  if (text.size() % 2 != 0) return std::nullopt;
+  std::string bytes;
+  for (; !text.empty(); text.remove_prefix(2)) {
+    unsigned byte = 0;
+    const auto [last, error] = std::from_chars(text.data(), text.data() + 2, byte, 16);
+    if (error != std::errc{} || last != text.data() + 2) return std::nullopt;
+    bytes.push_back(static_cast<char>(byte));
+  }
+  return bytes;
+}
+
+std::string ToText(const Position& position) {
+  std::string text = fmt::format("{}-{}", position.shard, position.number());
+  if (position.mark != 0) text += fmt::format("-{:x}", position.mark);
+  if (position.scan) text += "~" + Hex(*position.scan);
+  return text;
+}
+
+std::uint64_t NumberOfPosition(std::string_view position) {
+  const auto parsed = ParsePosition(position.substr(0, position.find_first_of(".~")));
+  return parsed ? parsed->number() : 0;
+}
+
+std::optional<Position> ParsePosition(std::string_view text) {
+  Position position;
+  const std::size_t scan = text.find('~');
+  if (scan != std::string_view::npos) {
+    position.scan = ParseHex(text.substr(scan + 1));
+    if (!position.scan) return std::nullopt;
+    text = text.substr(0, scan);
+  }
+  const auto shard = TakeNumber(text, '-', 10);
+  if (!shard || text.empty()) return std::nullopt;
+  text.remove_prefix(1);
+  const auto number = TakeNumber(text, '-', 10);
+  if (!number) return std::nullopt;
+  position.shard = *shard;
+  position.SetNumber(*number);
+  if (text.empty()) return position;
+  text.remove_prefix(1);
+  const auto mark = TakeNumber(text, '-', 16);
+  if (!mark || *mark == 0 || *mark > UINT32_MAX || !text.empty()) return std::nullopt;
+  position.mark = static_cast<std::uint32_t>(*mark);
+  return position;
+}
+
+}  // namespace coterie::node

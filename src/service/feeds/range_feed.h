@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "clock/hybrid.h"
+#include "node/kind/feeds.h"
+#include "node/route/shard_client.h"
+#include "runtime/world.h"
+#include "service/feeds/merge.h"
+#include "service/feeds/position.h"
+
+namespace coterie::node {
+
+/// The changes of a keyspace that is partitioned by range, in the order of time over all its
+/// shards. It takes them window by window: what was written before some moment, a fifth of a second
+/// ago, by when nobody writes any more. Whole transactions, and the same order for everybody who
+/// asks.
+class RangeFeed final : public Feed {
+ public:
+  /// All outlive it. `from.at` 0: now; with `from.scan` after all that is there.
+  RangeFeed(runtime::World& world, ShardClient& shards, std::string keyspace, Position from);
+  runtime::Task<Result<feed::Page>> Next(std::size_t bytes, Instant until) override;
+
+ private:
+  /// By the newest cluster map. Whoever asks a shard looks there: they are made once for each map.
+  Result<std::shared_ptr<const txn::Routes>> RoutesNow();
+  runtime::Task<Status> Begin();
+  runtime::Task<Result<feed::Page>> Scan();
+  /// False: there is no time yet that is over, nor will be until then.
+  runtime::Task<Result<bool>> BeginWindow(Instant until);
+  /// Until every shard has told what comes next there.
+  runtime::Task<Status> AskHungry();
+  runtime::Task<void> AskFor(Merge::Part* part, std::optional<Error>* failure);
+  /// True: the part has been told something, or has become several.
+  runtime::Task<Result<bool>> AskOnce(Merge::Part* part);
+  runtime::Task<Result<feed::Found>> Call(ShardId shard, feed::Wanted wanted, Duration timeout);
+  /// What these keys were at the window's end is known afterwards.
+  runtime::Task<void> Settle(std::vector<std::string> keys);
+  /// False: it was taken before, or is not for users.
+  bool Number(feed::Change& change);
+
+  runtime::World& world_;
+  const Directory& directory_;
+  ShardClient& shards_;
+  const std::string keyspace_;
+  Position position_;
+  std::uint32_t taken_;  // of position_.at, and still to be met
+  Merge merge_;
+  std::shared_ptr<const txn::Routes> routes_;
+  std::uint64_t routes_map_ = 0;  // the version of the map that they are made of
+  std::uint64_t window_ms_ = 0;   // it ends where this millisecond begins
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,97 @@
+#include "service/files/caller.h"
+
+#include <fmt/format.h>
+
+#include "base/prefix_end.h"
+#include "keyspace/files.h"
+#include "model/files/rules.h"
+
+namespace coterie::files {
+namespace {
+
+/// Without versioning, the null version is the object itself. So a Deny of GetObject or
+/// DeleteObject covers it, which it does not in a versioned bucket.
+bool IsDeniedByOtherName(Action action, const Bucket& bucket, const std::string& user,
+                         const std::string& key) {
+  const auto denies = [&](std::string_view name) {
+    return !PolicyAllows(bucket, user, name, key).value_or(true);
+  };
+  if (!action.implied.empty() && denies(action.implied)) return true;
+  constexpr std::string_view kVersion = "Version";
+  return bucket.versioning() == Bucket::UNVERSIONED && action.name.ends_with(kVersion) &&
+         denies(action.name.substr(0, action.name.size() - kVersion.size()));
+}
+
+}  // namespace
+
+bool Caller::May(Action action, const Bucket& bucket, const std::string& key,
+                 const Object* object) const {
+  if (!access.on()) return true;
+  const access::Rights* const rights =
+      identity && access.RedisRulesOf(*identity).empty() ? access.RightsOf(*identity) : nullptr;
+  if (identity && rights == nullptr) return false;
+  const std::string root = bucket.name() + '/';
+  const auto granted_below = [&](const std::string& prefix) {
+    return rights != nullptr && rights->AllowsRange(action.access, keyspace::kFilesKeyspace,
+                                                    root + prefix, PrefixEnd(root + prefix));
+  };
+  // A policy cannot lock out those who could correct it.
+  if (action.access == access::kAdmin && granted_below("")) return true;
+  if (action.subtree) {
+    const std::string below = key.empty() || key.ends_with('/') ? key : key + '/';
+    if (!granted_below(below) || PolicyMayDenyBelow(bucket, user(), below)) return false;
+  }
+  if (IsDeniedByOtherName(action, bucket, user(), key)) return false;
+  const bool lists = action.name.starts_with(kListBucket.name);
+  if (const auto allows = PolicyAllows(bucket, user(), action.name, lists ? "" : key))
+    return *allows;
+  if (lists) return bucket.acl() != PRIVATE || granted_below(key);
+  if (key.empty()) return granted_below("");
+  if (action.name == kGetObject.name && object != nullptr && object->acl() != PRIVATE) return true;
+  if ((action.name == kPutObject.name || action.name == kDeleteObject.name) &&
+      bucket.acl() == PUBLIC_READ_WRITE)
+    return true;
+  return rights != nullptr &&
+         rights->AllowsKey(action.access, keyspace::kFilesKeyspace, root + key);
+}
+
+FileStatus Caller::Check(Action action, const Bucket& bucket, const std::string& key,
+                         const Object* object) const {
+  if (access.on() && action.access != access::kRead) COT_TRY(access.Current());
+  if (May(action, bucket, key, object)) return {};
+  Audit(action.name, bucket.name() + '/' + key, true);
+  return Refuse(kAccessDenied, fmt::format("Access is denied for {}.", action.name));
+}
+
+Path Caller::PathFor(Action action, std::string bucket, const std::string& key) const {
+  return {std::move(bucket), key, [this, action, key](const Bucket& found, const Object* object) {
+            return Check(action, found, key, object);
+          }};
+}
+
+Path Caller::MovedFrom(std::string bucket, const std::string& key) const {
+  // Otherwise a user could read a file by moving it.
+  return {std::move(bucket), key,
+          [this, key](const Bucket& found, const Object* object) -> FileStatus {
+            COT_TRY(Check({kGetObject.name, access::kRead, true}, found, key, object));
+            return Check(kDeleteTree, found, key, object);
+          }};
+}
+
+Path Caller::MovedTo(std::string bucket, const std::string& key) const {
+  return PathFor({kPutObject.name, access::kWrite, true}, std::move(bucket), key);
+}
+
+void Caller::Audit(std::string_view action, std::string_view object, bool refused) const {
+  if (!access.on()) return;
+  const std::string name = user();
+  access.audit().Note({.door = protocol,
+                       .client = client,
+                       .user = name,
+                       .action = action,
+                       .object = object,
+                       .outcome = refused ? "denied" : "ok",
+                       .refused = refused});
+}
+
+}  // namespace coterie::files

@@ -1,0 +1,221 @@
+#include "service/files/collector.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/prefix_end.h"
+#include "model/files/redundancy.h"
+#include "model/files/rules.h"
+#include "runtime/at_once.h"
+#include "service/files/buckets.h"
+#include "service/files/listing.h"
+#include "service/files/references.h"
+#include "service/files/uploads.h"
+
+namespace coterie::files {
+namespace {
+
+constexpr Knob kRemovedAtOnce{"files.removed_at_once", 200};
+constexpr Knob kCollectionsAtOnce{"files.collections_at_once", 16};
+
+std::uint32_t RemovedAtOnce() { return static_cast<std::uint32_t>(kRemovedAtOnce.value()); }
+
+/// Returns whether the directory is gone.
+Task<FileResult<bool>> EmptySome(Metadata* metadata, const txn::Item* trash) {
+  metadata->rows.AllowWhenFull("");
+  const std::string prefix = DirectoryPrefix(trash->value(), RestOf(trash->key()));
+  txn::ScanPart part{prefix, PrefixEnd(prefix), RemovedAtOnce()};
+  txn::ScanPage page;
+  do {
+    COT_CO_ASSIGN(page, co_await metadata->rows.ScanSome(part));
+    part.begin = page.next;
+  } while (page.items.empty() && !page.next.empty());
+  for (const txn::Item& row : page.items) {
+    COT_CO_ASSIGN(const Object object, ParseRow<Object>(row.value()));
+    COT_CO_TRY(DiscardEntry(*metadata, trash->value(), row.key(), object));
+  }
+  if (!page.next.empty()) co_return false;
+  COT_CO_TRY(metadata->rows.Remove(trash->key()));
+  co_return true;
+}
+
+/// Returns whether nothing is left to do. From its first step on, the blob cannot be committed.
+Task<FileResult<bool>> CollectSome(Metadata* metadata, const txn::Item* listed) {
+  metadata->rows.AllowWhenFull("");
+  COT_CO_ASSIGN(auto garbage, co_await metadata->Get<Garbage>(listed->key()));
+  if (!garbage || garbage->due_ms() > metadata->now_ms) co_return true;
+  const std::string_view blob = RestOf(listed->key());
+  const std::string prefix = RowKey(Table::kChunks, blob);
+  COT_CO_ASSIGN(const auto rows,
+                co_await metadata->rows.Scan(prefix, PrefixEnd(prefix), RemovedAtOnce()));
+  for (const txn::Item& row : rows) {
+    COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row.value()));
+    COT_CO_TRY(metadata->RemoveRestored(RestOf(row.key()), chunk));
+    COT_CO_TRY(metadata->rows.Remove(row.key()));
+  }
+  if (rows.empty()) COT_CO_TRY(metadata->rows.Remove(RowKey(Table::kInline, blob)));
+  garbage->set_collecting(true);
+  const bool ended = rows.size() < RemovedAtOnce();
+  COT_CO_TRY(ended ? metadata->rows.Remove(listed->key()) : metadata->Put(listed->key(), *garbage));
+  co_return ended;
+}
+
+using Step = Task<FileResult<bool>> (*)(Metadata*, const txn::Item*);
+
+Task<void> RepeatStep(Service* service, Step step, const txn::Item* row, FileStatus* failure) {
+  FileResult<bool> ended = false;
+  while (*failure && ended && !*ended && !service->IsBeingRestored())
+    ended = co_await Transact(service, step, row);
+  if (!ended) *failure = std::unexpected(ended.error());
+}
+
+Task<FileStatus> WorkOff(Service* service, Table table, Step step) {
+  FileStatus status;
+  for (txn::ScanPart part{RowKey(table), PrefixEnd(RowKey(table)), PageRowsMax()};
+       status && !part.begin.empty();) {
+    COT_CO_ASSIGN(txn::ScanPage page, co_await Transact<kReadOnly>(service, ReadPage, part));
+    std::erase_if(page.items, [&](const txn::Item& row) {
+      const std::size_t bytes = RestOf(row.key()).size();
+      return (table == Table::kReleased ? bytes <= kIdBytes : bytes != kIdBytes) ||
+             (table == Table::kGarbage &&
+              ParseRow<Garbage>(row.value()).value_or(Garbage()).due_ms() > service->NowMs());
+    });
+    const auto work = [&](std::size_t i) {
+      return RepeatStep(service, step, &page.items[i], &status);
+    };
+    co_await runtime::ForEachAtOnce(&service->world().executor(), page.items.size(),
+                                    kCollectionsAtOnce.value(), &work);
+    part.begin = std::move(page.next);
+  }
+  co_return status;
+}
+
+/// One pass over a bucket.
+class RulePass {
+ public:
+  RulePass(Service& service, const Bucket& bucket) : service_(service), bucket_(bucket) {}
+
+  Task<FileStatus> Run() {
+    ListRequest request{.path = PathOf(""), .table = Table::kVersions};
+    COT_CO_TRY(co_await VisitListing(&service_, request,
+                                     [this](const Listed* next) { return Advance(next); }));
+    COT_CO_TRY(co_await Advance(nullptr));
+    request.table = Table::kUploads;
+    COT_CO_TRY(co_await VisitListing(&service_, request,
+                                     [this](const Listed* upload) { return VisitUpload(upload); }));
+    const auto is_full = [this](const Bucket& bucket) {
+      return bucket.bytes_max() > 0 && bytes_ >= bucket.bytes_max();
+    };
+    if (is_full(bucket_) == bucket_.full()) co_return FileStatus();
+    co_return co_await Transact(&service_, EditBucket, &request.path, [&](Bucket& bucket) {
+      bucket.set_full(is_full(bucket));
+      return FileStatus();
+    });
+  }
+
+ private:
+  /// Nothing is deleted by rules that have changed since the pass began.
+  Path PathOf(std::string key) const {
+    return {bucket_.name(), std::move(key), [this](const Bucket& now, const Object*) -> FileStatus {
+              if (now.lifecycle_document() == bucket_.lifecycle_document()) return {};
+              return Refuse(kPreconditionFailed, "The rules have changed.");
+            }};
+  }
+
+  /// Judges the version before `next`, since only then is it known whether that was the oldest.
+  Task<FileStatus> Advance(const Listed* next) {
+    rank_.oldest = next == nullptr || next->latest;
+    if (last_ && IsExpired(bucket_, last_->key, last_->object, rank_, service_.NowMs())) {
+      const FileStatus expired = co_await Transact(&service_, Expire, this);
+      if (!expired && expired.error().cause) co_return expired;
+    } else if (last_) {
+      bytes_ += last_->object.size();
+    }
+    rank_ = rank_.oldest || !last_ ? VersionRank()
+                                   : VersionRank{rank_.newer + 1, last_->object.modified_ms()};
+    if (next != nullptr) last_ = *next;
+    co_return FileStatus();
+  }
+
+  /// Counts the versions that are newer than a noncurrent one, as far as any rule depends on it.
+  static Task<Result<std::uint32_t>> CountNewer(Metadata* metadata, const RulePass* pass,
+                                                const Object* newest) {
+    std::uint32_t kept = 0;
+    for (const LifecycleRule& rule : pass->bucket_.lifecycle())
+      kept = std::max(kept, rule.noncurrent_kept());
+    const std::string prefix = KeyPrefix(Table::kVersions, pass->bucket_.name(), pass->last_->key);
+    COT_CO_ASSIGN(const auto rows,
+                  co_await metadata->rows.Scan(
+                      prefix, prefix + SequenceId(pass->last_->object.sequence()), kept + 1));
+    co_return static_cast<std::uint32_t>(rows.size()) + (newest->delete_marker() ? 0 : 1);
+  }
+
+  /// Judges the version again, since it may have been replaced or have changed its rank.
+  static Task<FileStatus> Expire(Metadata* metadata, const RulePass* pass) {
+    const Listed& listed = *pass->last_;
+    const Path path = pass->PathOf(listed.key);
+    COT_CO_ASSIGN(const Entry newest, co_await FindVersion(metadata, &path, ""));
+    if ((newest.object->sequence() == listed.object.sequence()) != listed.latest)
+      co_return FileStatus();
+    VersionRank rank = pass->rank_;
+    if (!listed.latest) {
+      COT_CO_ASSIGN(rank.newer, co_await CountNewer(metadata, pass, &*newest.object));
+    }
+    const Precondition still_due = [&](const Object* now) -> FileStatus {
+      // The ID "null" may by now be that of another version.
+      if (now != nullptr && now->sequence() == listed.object.sequence() &&
+          IsExpired(pass->bucket_, listed.key, *now, rank, metadata->now_ms))
+        return {};
+      return NoSuchKey();
+    };
+    const std::string version =
+        listed.latest && !listed.object.delete_marker() ? "" : VersionOf(listed.object);
+    COT_CO_TRY(co_await DeleteObject(metadata, &path, version, still_due));
+    co_return FileStatus();
+  }
+
+  // An upload that is gone by now is no error, and any other is tried again in the next pass.
+  Task<FileStatus> VisitUpload(const Listed* upload) {
+    const Path path = PathOf(upload->key);
+    if (IsAbandoned(bucket_, upload->key, upload->object, service_.NowMs())) {
+      std::ignore = co_await Transact(&service_, AbortUpload, &path, upload->object.upload());
+    } else if (const auto open = co_await Transact<kReadOnly>(
+                   &service_, ListParts, &path, upload->object.upload(), 0, kPartsMax)) {
+      for (const Object& part : open->parts) bytes_ += part.size();
+    }
+    co_return FileStatus();
+  }
+
+  Service& service_;
+  const Bucket& bucket_;
+  std::optional<Listed> last_;
+  VersionRank rank_;
+  std::uint64_t bytes_ = 0;
+};
+
+}  // namespace
+
+Task<FileStatus> EmptyTrash(Service* service) { return WorkOff(service, Table::kTrash, EmptySome); }
+
+Task<FileStatus> ReleaseReferences(Service* service) {
+  return WorkOff(service, Table::kReleased, RemoveReference);
+}
+
+Task<FileStatus> CollectBlobs(Service* service) {
+  return WorkOff(service, Table::kGarbage, CollectSome);
+}
+
+Task<FileStatus> EnforceBucketRules(Service* service) {
+  COT_CO_ASSIGN(const std::vector<Bucket> buckets, co_await ListBuckets(service));
+  if (service->IsBeingRestored()) co_return FileStatus();
+  for (const Bucket& bucket : buckets) {
+    if (bucket.lifecycle().empty() && bucket.bytes_max() == 0) continue;
+    RulePass pass(*service, bucket);
+    const FileStatus passed = co_await pass.Run();
+    if (!passed && passed.error().cause) co_return passed;
+  }
+  co_return FileStatus();
+}
+
+}  // namespace coterie::files

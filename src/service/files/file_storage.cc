@@ -1,0 +1,160 @@
+#include "service/files/file_storage.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.h"
+#include "keyspace/files.h"
+#include "node/settings/range_settings.h"
+#include "runtime/lane.h"
+#include "runtime/moving_stream.h"
+#include "service/files/buckets.h"
+#include "service/files/collector.h"
+
+namespace coterie::files {
+namespace {
+
+using StreamPtr = std::unique_ptr<runtime::Stream>;
+using MovingPtr = std::unique_ptr<runtime::MovingStream>;
+
+constexpr Duration kConnectOnFirstTimeout = 10s;
+constexpr Duration kPassIntervalMin = 10s;
+constexpr Duration kPassIntervalMax = std::chrono::minutes(5);
+constexpr int kRestPerPass = 9;
+
+Task<Result<MovingPtr>> ConnectAndDepart(node::Transport* transport, NodeId node,
+                                         runtime::World* from, const runtime::World* to) {
+  COT_CO_ASSIGN(StreamPtr stream, co_await transport->OpenStream(node, node::Method::kChunks));
+  MovingPtr moving = runtime::Depart(&stream, *from, *to);
+  if (moving == nullptr) co_return Fail(ErrorCode::kConnectionClosed);
+  co_return moving;
+}
+
+/// The first reactor has the credentials and the addresses.
+Task<Result<StreamPtr>> ConnectOnFirst(runtime::Lane* here, runtime::Lane* first,
+                                       node::Transport* transport, NodeId node) {
+  runtime::World* const world = &here->world();
+  const auto open = [=] { return ConnectAndDepart(transport, node, &first->world(), world); };
+  COT_CO_ASSIGN(
+      const MovingPtr moving,
+      co_await runtime::Ask<MovingPtr>(here, first, world->Now() + kConnectOnFirstTimeout, open));
+  co_return moving->Arrive(*world);
+}
+
+}  // namespace
+
+FileStorage::FileStorage(Host host)
+    : host_(host),
+      first_(
+          host.world, host.shards, host.config, host.former_directories,
+          [this](NodeId node) { return host_.transport.OpenStream(node, node::Method::kChunks); }),
+      services_(host.reactors == nullptr ? 1 : CountActive(*host.reactors)),
+      census_(first_, host.operators.changed(), {host.cluster_id, host.config.id}),
+      repairer_(first_, census_) {
+  first_.set_census(&census_);
+  first_.set_on_alteration([this] { census_.Invalidate(); });
+  services_.front() = &first_;
+  host.transport.OnStream(node::Method::kChunks,
+                          [this](StreamPtr stream) { Accept(std::move(stream)); });
+  host.operators.RetainNodes([this](NodeId node) { return census_.Retains(node); });
+}
+
+FileStorage::~FileStorage() { host_.operators.RetainNodes(nullptr); }
+
+Service& FileStorage::On(std::size_t reactor) {
+  if (services_[reactor] != nullptr) return *services_[reactor];
+  const node::Reactor& own = (*host_.reactors)[reactor];
+  const auto open = [this, lane = own.lane](NodeId node) {
+    return ConnectOnFirst(lane, host_.reactors->front().lane, &host_.transport, node);
+  };
+  const auto service = std::make_shared<Service>(own.lane->world(), *own.shards, first_.config(),
+                                                 host_.former_directories, open);
+  service->set_on_alteration(
+      [this] { host_.reactors->front().lane->Post([this] { census_.Invalidate(); }); });
+  own.lane->Keep(service);
+  return *(services_[reactor] = service.get());
+}
+
+void FileStorage::Accept(StreamPtr stream) {
+  const std::size_t reactor = ++accepted_ % services_.size();
+  runtime::Lane* const lane = reactor == 0 ? nullptr : (*host_.reactors)[reactor].lane;
+  MovingPtr moving =
+      lane == nullptr ? nullptr : runtime::Depart(&stream, host_.world, lane->world());
+  if (moving == nullptr) return first_.Accept(std::move(stream));
+  lane->Post([this, reactor, lane, moving = std::move(moving)] {
+    if (auto arrived = moving->Arrive(lane->world())) On(reactor).Accept(std::move(*arrived));
+  });
+}
+
+void FileStorage::Start() {
+  census_.Start();
+  scope_.Spawn(RemoveDropped());
+  scope_.Spawn(Repeat([this] { return repairer_.RunPass(); }, /*on_findings=*/true));
+  scope_.Spawn(Repeat([this] { return Collect(); }, /*on_findings=*/false));
+  scope_.Spawn(Repeat([this] { return Grow(); }, /*on_findings=*/true));
+  scope_.Spawn(Repeat([this] { return FreeDrainingNodes(); }, /*on_findings=*/true));
+  const auto convert = [this] {
+    return census_.converter().RunPass([this] { census_.Invalidate(); });
+  };
+  scope_.Spawn(Repeat(convert, /*on_findings=*/true));
+}
+
+Task<void> FileStorage::Repeat(std::function<Task<FileStatus>()> pass, bool on_findings) {
+  runtime::World& world = host_.world;
+  const Duration least = std::min(kPassIntervalMin, first_.config().chunk_repair_delay);
+  for (std::string reported;;) {
+    while (first_.generation() == 0 || first_.IsBeingRestored())
+      co_await host_.operators.changed().Wait();
+    const Instant began = world.Now();
+    const std::uint64_t findings = census_.findings();
+    const FileStatus passed = co_await pass();
+    const std::string error = passed ? "" : passed.error().message;
+    if (std::exchange(reported, error) != error && !passed)
+      world.log().Warn("files", "background work was interrupted: {}", error);
+    const Duration rest = passed ? (world.Now() - began) * kRestPerPass : least;
+    const Duration pause =
+        std::clamp(rest, least, std::min(kPassIntervalMax, first_.config().chunk_repair_delay));
+    if (!on_findings) {
+      co_await runtime::Sleep(world.executor(), pause);
+    } else if (census_.findings() == findings) {
+      co_await census_.work_found().WaitUntil(world.Now() + pause);
+    }
+  }
+}
+
+Task<FileStatus> FileStorage::Collect() {
+  if (!first_.IsFirstReachable() || !host_.world.date().settled()) co_return FileStatus();
+  COT_CO_TRY(co_await EmptyTrash(&first_));
+  COT_CO_TRY(co_await ReleaseReferences(&first_));
+  // A backup holds the keyspace's history, and needs the chunks of that time too.
+  const node::PolicyPtr policy = host_.operators.policy();
+  const auto held =
+      policy->settings.find({keyspace::kFilesKeyspace, std::string(node::kHeldSetting)});
+  if (held == policy->settings.end() || text::ParseUnsigned(held->second) < first_.NowMs())
+    COT_CO_TRY(co_await CollectBlobs(&first_));
+  co_return co_await EnforceBucketRules(&first_);
+}
+
+Task<FileStatus> FileStorage::Grow() {
+  if (!census_.converter().growth_due()) co_return FileStatus();
+  COT_CO_TRY(co_await GrowBuckets(&first_, &host_.operators));
+  census_.Invalidate();
+  co_return FileStatus();
+}
+
+Task<FileStatus> FileStorage::FreeDrainingNodes() {
+  if (!first_.IsFirstReachable()) co_return FileStatus();
+  co_return co_await Evacuate(&first_, census_.PlanEvacuation());
+}
+
+// Shard IDs are never used again, so an older generation than the map knows is of a dropped
+// keyspace.
+Task<void> FileStorage::RemoveDropped() {
+  for (std::uint64_t known = 0;;) {
+    while (first_.generation() == known) co_await host_.operators.changed().Wait();
+    known = first_.generation();
+    co_await first_.store().RemoveGenerations(first_.directory().map()->next_shard, known);
+  }
+}
+
+}  // namespace coterie::files

@@ -1,0 +1,185 @@
+#include "service/files/listing.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/prefix_end.h"
+
+namespace coterie::files {
+namespace {
+
+Result<Listed> ParseListed(std::string key, const txn::Item& row) {
+  Listed listed{std::move(key)};
+  COT_ASSIGN(listed.object, ParseRow<Object>(row.value()));
+  listed.object.mutable_blobs()->DeleteSubrange(0, listed.object.blobs_size());
+  return listed;
+}
+
+/// The keys of one table of a bucket. A directory's row ends with '/', so a walk of a tree in depth
+/// gives the same order as a flat bucket has.
+class KeyCursor {
+ public:
+  KeyCursor(Metadata& metadata, const Bucket& bucket, Table table, const ListRequest& request)
+      : metadata_(metadata),
+        bucket_(bucket.name()),
+        prefix_(request.path.key),
+        tree_(table == Table::kObjects && !bucket.root().empty()) {
+    Descend(tree_ ? DirectoryPrefix(bucket_, bucket.root()) : BucketPrefix(table, bucket_), "",
+            request.delimiter.empty() ? request.limit + 2 : RowCursor::kPageRowsMin);
+  }
+
+  /// Only moves forward.
+  void SkipTo(const std::string& key) {
+    from_ = std::max(from_, key);
+    if (next_ && next_->key < from_) next_.reset();
+    while (!levels_.empty() && from_ > levels_.back().path &&
+           !from_.starts_with(levels_.back().path))
+      levels_.pop_back();
+    if (levels_.empty() || from_ < levels_.back().path) return;
+    std::string_view rest = std::string_view(from_).substr(levels_.back().path.size());
+    if (tree_ && rest.contains('/')) rest = rest.substr(0, rest.find('/') + 1);
+    levels_.back().rows.SkipTo(levels_.back().row_prefix + std::string(rest));
+  }
+
+  /// Empty at the end. The caller takes the entry by resetting it.
+  Task<Result<std::optional<Listed>*>> Peek() {
+    while (!next_ && !levels_.empty()) {
+      Level& level = levels_.back();
+      COT_CO_ASSIGN(const txn::Item* const row, co_await level.rows.Peek());
+      if (row == nullptr) {
+        levels_.pop_back();
+        continue;
+      }
+      level.rows.Pop();
+      // The ID of a version or upload follows a null character.
+      COT_CO_ASSIGN(next_,
+                    ParseListed(level.path + (row->key().c_str() + level.row_prefix.size()), *row));
+      const bool hidden = next_->object.implicit();
+      if (tree_ && !next_->object.directory().empty()) {
+        Descend(DirectoryPrefix(bucket_, next_->object.directory()), next_->key,
+                RowCursor::kPageRowsMin);
+      }
+      if (hidden) next_.reset();
+    }
+    co_return &next_;
+  }
+
+ private:
+  struct Level {
+    RowCursor rows;
+    std::string row_prefix;
+    std::string path;
+  };
+
+  void Descend(const std::string& row_prefix, const std::string& path, std::uint32_t first_page) {
+    const std::string end =
+        PrefixEnd(row_prefix + (prefix_.starts_with(path) ? prefix_.substr(path.size()) : ""));
+    levels_.push_back({RowCursor(metadata_, row_prefix, end, first_page), row_prefix, path});
+    SkipTo(prefix_);
+  }
+
+  Metadata& metadata_;
+  const std::string bucket_;
+  const std::string prefix_;
+  const bool tree_;
+  std::vector<Level> levels_;
+  std::string from_;
+  std::optional<Listed> next_;
+};
+
+/// The least key of all cursors; of equal keys, that of the first cursor.
+Task<Result<std::optional<Listed>>> TakeLeast(std::vector<KeyCursor>* cursors) {
+  std::optional<Listed>* least = nullptr;
+  for (KeyCursor& cursor : *cursors) {
+    COT_CO_ASSIGN(std::optional<Listed>* const next, co_await cursor.Peek());
+    if (*next && (least == nullptr || (*next)->key < (*least)->key)) least = next;
+  }
+  co_return least == nullptr ? std::nullopt : std::exchange(*least, std::nullopt);
+}
+
+}  // namespace
+
+Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request) {
+  Listing listing;
+  COT_CO_ASSIGN(listing.bucket, co_await LoadBucket(metadata, &request->path));
+  std::vector<KeyCursor> cursors;
+  if (request->table != Table::kUploads)
+    cursors.emplace_back(*metadata, listing.bucket, Table::kObjects, *request);
+  if (request->table != Table::kObjects)
+    cursors.emplace_back(*metadata, listing.bucket, request->table, *request);
+  std::string after_id = request->after_id;
+  for (KeyCursor& cursor : cursors)
+    cursor.SkipTo(request->after_key + (after_id.empty() ? "\1" : ""));
+  for (std::string previous; request->limit > 0;) {
+    COT_CO_ASSIGN(std::optional<Listed> next, co_await TakeLeast(&cursors));
+    if (!next) break;
+    const Object& object = next->object;
+    std::string id = request->table == Table::kUploads    ? object.upload()
+                     : request->table == Table::kVersions ? SequenceId(object.sequence())
+                                                          : "";
+    next->latest = previous != next->key;
+    previous = next->key;
+    const std::size_t cut = request->delimiter.empty()
+                                ? std::string::npos
+                                : next->key.find(request->delimiter, request->path.key.size());
+    if (cut != std::string::npos) {
+      next->key.resize(cut + request->delimiter.size());
+      id.clear();
+      for (KeyCursor& cursor : cursors) cursor.SkipTo(PrefixEnd(next->key));
+    }
+    if (next->key < request->after_key) continue;
+    if (next->key == request->after_key && id <= after_id) {
+      if (after_id == "null" && !object.versioned()) after_id = id;
+      continue;
+    }
+    listing.truncated = listing.entries.size() + listing.prefixes.size() == request->limit;
+    if (listing.truncated) break;
+    listing.last_key = next->key;
+    listing.last_id = std::move(id);
+    if (cut == std::string::npos) {
+      listing.entries.push_back(std::move(*next));
+    } else {
+      listing.prefixes.push_back(std::move(next->key));
+    }
+  }
+  co_return listing;
+}
+
+Task<FileResult<Listing>> ListDirectory(Metadata* metadata, const ListRequest* request) {
+  COT_CO_ASSIGN(Entry entry, co_await Stat(metadata, &request->path));
+  Listing listing{std::move(entry.bucket)};
+  if (entry.object->directory().empty()) {
+    listing.entries.push_back({"", std::move(*entry.object)});
+    co_return listing;
+  }
+  const std::string prefix = DirectoryPrefix(request->path.bucket, entry.object->directory());
+  std::string after = prefix + request->after_key;
+  if (!request->after_key.empty()) {
+    COT_CO_ASSIGN(const auto directory, co_await metadata->rows.Get(after + '/'));
+    if (directory) after += '/';
+  }
+  for (RowCursor cursor(*metadata, after + '\0', PrefixEnd(prefix), request->limit + 1);;
+       cursor.Pop()) {
+    COT_CO_ASSIGN(const txn::Item* const row, co_await cursor.Peek());
+    listing.truncated = row != nullptr;
+    if (row == nullptr || listing.entries.size() == request->limit) co_return listing;
+    listing.last_key = row->key().substr(prefix.size());
+    COT_CO_ASSIGN(listing.entries.emplace_back(), ParseListed(listing.last_key, *row));
+  }
+}
+
+Task<FileStatus> VisitListing(Service* service, ListRequest request,
+                              std::function<Task<FileStatus>(const Listed*)> visit) {
+  request.limit = std::min(request.limit, PageRowsMax());
+  for (;;) {
+    COT_CO_ASSIGN(Listing listing, co_await Transact<kReadOnly>(service, List, &request));
+    for (const Listed& entry : listing.entries) COT_CO_TRY(co_await visit(&entry));
+    if (!listing.truncated) co_return FileStatus();
+    request.after_key = std::move(listing.last_key);
+    request.after_id = std::move(listing.last_id);
+    co_await runtime::Yield(service->world().executor());
+  }
+}
+
+}  // namespace coterie::files

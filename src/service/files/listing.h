@@ -1,0 +1,43 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "service/files/paths.h"
+
+namespace coterie::files {
+
+struct ListRequest {
+  Path path;                      ///< its key is the prefix
+  Table table = Table::kObjects;  ///< or kVersions or kUploads
+  std::string delimiter{};
+  std::string after_key{};
+  std::string after_id{};  ///< a version or upload of that key; "": after all of them
+  std::uint32_t limit = 1000;
+};
+
+struct Listed {
+  std::string key;
+  Object object;
+  bool latest = true;
+};
+
+struct Listing {
+  Bucket bucket;
+  std::vector<Listed> entries;  ///< without their blobs
+  std::vector<std::string> prefixes;
+  bool truncated = false;
+  std::string last_key;  ///< with `last_id`, where the next page begins
+  std::string last_id;
+};
+
+/// As S3 lists, in the order of the keys' bytes, in flat and tree buckets alike.
+Task<FileResult<Listing>> List(Metadata* metadata, const ListRequest* request);
+/// The entries of a tree's directory by their names, which end with '/' for directories. A file is
+/// listed as one entry without a name. Errors: as Stat.
+Task<FileResult<Listing>> ListDirectory(Metadata* metadata, const ListRequest* request);
+/// Calls `visit` for all entries, outside any transaction, until one fails.
+Task<FileStatus> VisitListing(Service* service, ListRequest request,
+                              std::function<Task<FileStatus>(const Listed*)> visit);
+
+}  // namespace coterie::files

@@ -1,0 +1,60 @@
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "service/files/metadata.h"
+
+namespace coterie::files {
+
+/// A bucket, or a key in it, as a client has named it.
+struct Path {
+  std::string bucket;
+  std::string key{};
+  /// Is shown the bucket, and the object if there is one, before anything else happens. Front ends
+  /// authorize here, so that it costs no transaction of its own. It may be called several times.
+  std::function<FileStatus(const Bucket&, const Object*)> guard{};
+};
+
+/// What is stored at a path.
+struct Entry {
+  Bucket bucket;
+  std::string row;  ///< where its current version is or would be; "": a parent is missing
+  std::optional<Object> object;
+  /// In a tree: the directory with the name of this file, or the file with that of this directory.
+  std::optional<Object> namesake;
+
+  bool is_tree() const { return !bucket.root().empty(); }
+  /// Null: S3's clients see none.
+  const Object* visible() const { return object && !object->implicit() ? &*object : nullptr; }
+};
+
+/// Errors: NoSuchBucket, and those of the guard.
+Task<FileResult<Bucket>> LoadBucket(Metadata* metadata, const Path* path);
+/// In a tree a directory's key ends with '/', and "" is the root. With `create_parents` also
+/// ParentIsFile and InvalidArgument.
+Task<FileResult<Entry>> Locate(Metadata* metadata, const Path* path, bool create_parents);
+
+// The rest is for tree buckets, and finds a directory with or without its '/'. Error
+// InvalidRequest: the bucket is flat.
+
+/// Error NoSuchKey.
+Task<FileResult<Entry>> Stat(Metadata* metadata, const Path* path);
+/// Moves a file or a whole directory within its bucket. With `replace` it takes the place of a file
+/// or an empty directory. Errors: NoSuchKey, PreconditionFailed, KeyIsDirectory, DirectoryNotEmpty.
+struct RenameOptions {
+  bool replace = false;
+  bool create_parents = false;
+};
+Task<FileStatus> Rename(Metadata* metadata, const Path* from, const Path* to,
+                        RenameOptions options);
+/// A directory is unlinked at once, and its contents are collected later. Errors: NoSuchKey,
+/// DirectoryNotEmpty.
+Task<FileStatus> Unlink(Metadata* metadata, const Path* path, bool recursive);
+/// Removes the row of a file or directory, with all that is below it.
+Status DiscardEntry(Metadata& metadata, std::string_view bucket, std::string row,
+                    const Object& object);
+Task<Result<bool>> HasRows(Metadata* metadata, std::string prefix);
+
+}  // namespace coterie::files

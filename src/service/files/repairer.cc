@@ -1,0 +1,202 @@
+#include "service/files/repairer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/contains.h"
+#include "base/prefix_end.h"
+#include "model/files/redundancy.h"
+#include "service/files/fragments.h"
+#include "service/files/rebuild.h"
+#include "storage/chunks/mutants.h"
+
+namespace coterie::files {
+namespace {
+
+/// A node gives fragments away while it has this much more than another, as a fraction of its own.
+constexpr std::uint64_t kImbalanceShare = 10;
+
+std::uint64_t FragmentBytes(const Chunk& chunk) { return chunk.size() / chunk.redundancy().data(); }
+
+}  // namespace
+
+Repairer::Repairer(Service& service, Census& census)
+    : service_(service), census_(census), scrubbed_until_ms_(service.NowMs()) {}
+
+void Repairer::WatchNodes() {
+  const placement::ClusterMapPtr map = service_.directory().map();
+  for (const auto& [id, node] : map->nodes) {
+    silent_since_.try_emplace(id, service_.world().Now());
+    if (service_.IsReachable(id)) silent_since_.erase(id);
+  }
+}
+
+bool Repairer::IsLost(NodeId node) const {
+  if (service_.IsReachable(node)) return false;
+  const auto silent = silent_since_.find(node);
+  return !service_.directory().map()->nodes.contains(node) ||
+         (silent != silent_since_.end() &&
+          service_.world().Now() - silent->second >= service_.config().chunk_repair_delay);
+}
+
+std::optional<Repairer::Job> Repairer::Plan(const Chunk& chunk, const Fragment* damaged,
+                                            const std::vector<NodeId>& refused) const {
+  if (COT_FILES_MUTANT(kNeverRebuild)) return std::nullopt;
+  std::vector<NodeId> candidates = service_.OpenNodes();
+  std::erase_if(candidates, [&](NodeId node) { return RangeContains(refused, node); });
+  for (std::uint32_t index = 0; index < WidthOf(chunk.redundancy()); ++index) {
+    const Fragment* const fragment = FindFragment(chunk, index);
+    const bool lost =
+        (fragment == nullptr || IsLost(NodeId(fragment->node()))) && IsInCare(service_, chunk);
+    if (!lost && (damaged == nullptr || fragment != damaged)) continue;
+    const NodeId target =
+        ChooseNode(*service_.directory().map(), candidates, HoldersOf(chunk, index));
+    if (target != NodeId()) return Job{index, target};
+  }
+  return PlanMove(chunk, candidates);
+}
+
+std::optional<Repairer::Job> Repairer::PlanMove(const Chunk& chunk,
+                                                const std::vector<NodeId>& candidates) const {
+  const NodeId self = service_.self();
+  const Fragment* const own = FragmentOn(chunk, self);
+  if (own == nullptr) return std::nullopt;
+  const auto load = [this](NodeId node) { return loads_.contains(node) ? loads_.at(node) : 0; };
+  std::vector<NodeId> emptiest = candidates;
+  std::erase(emptiest, self);
+  std::ranges::sort(emptiest, {}, load);
+  const placement::ClusterMapPtr map = service_.directory().map();
+  const std::vector<NodeId> others = HoldersOf(chunk, own->index());
+  const NodeId target = ChooseNode(*map, emptiest, others);
+  if (target == NodeId()) return std::nullopt;
+  // Only down to the mean, since other nodes move fragments to the same target.
+  std::uint64_t total = 0;
+  for (const NodeId node : candidates) total += load(node);
+  const std::uint64_t margin = std::max(load(self) / kImbalanceShare, 2 * FragmentBytes(chunk));
+  const bool overfull =
+      load(self) > total / candidates.size() && load(self) > load(target) + margin;
+  const auto spread = CountInDomain(*map, others, target) <=> CountInDomain(*map, others, self);
+  if (draining_.contains(self) || spread < 0 || (spread == 0 && overfull))
+    return Job{own->index(), target, true};
+  return std::nullopt;
+}
+
+Task<FileStatus> Repairer::Tend(std::string id, bool scrub, bool marked) {
+  // A blob without a garbage row is committed, so all its listed files were complete once.
+  const std::vector keys{RowKey(Table::kChunks, id),
+                         RowKey(Table::kGarbage, id.substr(0, kIdBytes))};
+  COT_CO_ASSIGN(const auto rows, co_await Transact<kReadOnly>(&service_, ReadRows, keys));
+  if (!rows[0] || rows[1] || service_.IsBeingRestored()) co_return FileStatus();
+  COT_CO_ASSIGN(Chunk chunk, ParseChunk(*rows[0]));
+  Metrics& metrics = service_.world().metrics();
+  bool damaged = false;
+  if (const Fragment* const own = FragmentOn(chunk, service_.self()); own != nullptr && scrub) {
+    const Status intact = co_await VerifyFragment(&service_, RequestFor(service_, id, chunk, *own));
+    damaged = !intact || marked;
+    if (intact) metrics.counter(Metric::kChunkIoBytes, {"scrub"}).Add(FragmentBytes(chunk));
+    if (intact) co_await ThrottleRepair(&service_, FragmentBytes(chunk));
+  }
+  const auto count_usable = [&] {
+    return std::ranges::count_if(HoldersOf(chunk),
+                                 [&](NodeId node) { return service_.IsReachable(node); });
+  };
+  std::vector<NodeId> refused;
+  for (std::uint32_t jobs = 0; jobs <= WidthOf(chunk.redundancy()) &&
+                               (chunk.restored() || count_usable() >= chunk.redundancy().data());
+       ++jobs) {
+    const Fragment* const own = FragmentOn(chunk, service_.self());
+    const std::optional<Job> job = Plan(chunk, damaged ? own : nullptr, refused);
+    if (!job) break;
+    FileResult<Chunk> rebuilt = co_await RebuildFragment(&service_, id, job->index, job->target);
+    if (!rebuilt) {
+      refused.push_back(job->target);
+      continue;
+    }
+    if (own != nullptr && own->index() == job->index) damaged = false;
+    if (job->moves) {
+      loads_[service_.self()] -= std::min(loads_[service_.self()], FragmentBytes(chunk));
+      loads_[job->target] += FragmentBytes(chunk);
+    }
+    changed_ = true;
+    census_.NoteRepair();
+    chunk = std::move(*rebuilt);
+    metrics.counter(Metric::kChunkEvents, {job->moves ? "moved" : "rebuilt"}).Add();
+    co_await ThrottleRepair(&service_, chunk.size());
+  }
+  co_return FileStatus();
+}
+
+Task<FileStatus> Repairer::VisitChunk(const txn::Item* row, chunks::Store::Listing* files) {
+  COT_CO_ASSIGN(const Chunk chunk, ParseChunk(row->value()));
+  const std::string id(RestOf(row->key()));
+  const std::uint64_t interval_ms = service_.config().chunk_scrub_interval / 1ms;
+  bool scrub = false;
+  std::uint32_t reachable = 0;
+  bool marked = false;
+  for (const Fragment& fragment : chunk.fragments()) {
+    const bool complete = fragment.pending_since_ms() == 0;
+    if (complete) bytes_[NodeId(fragment.node())] += FragmentBytes(chunk);
+    if (complete && service_.IsReachable(NodeId(fragment.node()))) ++reachable;
+    // Whichever node it is listed for: a disk may have been moved here from that one.
+    const auto file =
+        files->extract(chunks::FragmentName{.chunk = id, .id = fragment.id()}.FileName());
+    if (!complete || fragment.node() != service_.self().value) continue;
+    // Each fragment has its own time in the interval, so no schedule needs to be stored.
+    const std::uint64_t phase = fragment.id() % interval_ms;
+    scrub = !file || file.mapped().corrupt ||
+            (scrubbed_until_ms_ + phase) / interval_ms != (pass_began_ms_ + phase) / interval_ms;
+    marked = file && file.mapped().corrupt;
+  }
+  for (const Fragment& fragment : chunk.converting())
+    files->erase(chunks::FragmentName{.chunk = id, .id = fragment.id()}.FileName());
+  const bool degraded = reachable < WidthOf(chunk.redundancy()) && IsInCare(service_, chunk);
+  const bool own = FragmentOn(chunk, service_.self()) != nullptr;
+  if (scrub || degraded || (own && Plan(chunk, nullptr, {})))
+    co_return co_await Tend(id, scrub, marked);
+  co_return FileStatus();
+}
+
+// A fragment is in its row before its file exists, and is never listed again once it has left. So a
+// file that is missing from rows which are read after it was seen is garbage, whatever the clocks
+// say.
+Task<FileStatus> Repairer::VisitPartition(unsigned partition) {
+  const std::uint64_t generation = service_.generation();
+  chunks::Store::Listing files = co_await service_.store().List(generation, partition);
+  const chunks::Store::Listing seen =
+      COT_FILES_MUTANT(kListFilesLate) ? files : chunks::Store::Listing();
+  const auto bound = [partition](unsigned low) {
+    return RowKey(Table::kChunks) + static_cast<char>(partition << 4 | low);
+  };
+  COT_CO_TRY(co_await VisitRows(&service_, bound(0), PrefixEnd(bound(15)),
+                                [&](const txn::Item* row) { return VisitChunk(row, &files); }));
+  if (COT_FILES_MUTANT(kListFilesLate)) {
+    co_await runtime::Sleep(service_.world().executor(), 2s);
+    files = co_await service_.store().List(generation, partition);
+    std::erase_if(files, [&seen](const auto& file) { return seen.contains(file.first); });
+  }
+  for (const auto& [name, listed] : files) {
+    const Status removed = co_await service_.store().Remove(generation, name, listed);
+    if (removed) service_.world().metrics().counter(Metric::kChunkEvents, {"collected"}).Add();
+  }
+  co_return FileStatus();
+}
+
+Task<FileStatus> Repairer::RunPass() {
+  const placement::ClusterMapPtr map = service_.directory().map();
+  bytes_.clear();
+  draining_.clear();
+  for (const auto& [id, node] : map->nodes) {
+    if (node.draining) draining_.insert(id);
+  }
+  pass_began_ms_ = service_.NowMs();
+  for (unsigned partition = 0; partition < chunks::kPartitions; ++partition) {
+    WatchNodes();
+    COT_CO_TRY(co_await VisitPartition(partition));
+  }
+  scrubbed_until_ms_ = pass_began_ms_;
+  // The counts of a pass that has moved fragments are out of date.
+  loads_ = std::exchange(changed_, false) ? decltype(loads_)() : bytes_;
+  co_return FileStatus();
+}
+
+}  // namespace coterie::files

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "service/files/census.h"
+#include "service/files/metadata.h"
+
+namespace coterie::files {
+
+/// Compares this node's files with the rows of all chunks. It removes the files that no row lists,
+/// scrubs the others, rebuilds what is lost or corrupt, and moves fragments to emptier nodes.
+class Repairer {
+ public:
+  Repairer(Service& service, Census& census);
+
+  Task<FileStatus> RunPass();
+
+ private:
+  struct Job {
+    std::uint32_t index = 0;
+    NodeId target;
+    bool moves = false;  ///< the fragment is intact
+  };
+  void WatchNodes();
+  bool IsLost(NodeId node) const;
+  std::optional<Job> Plan(const Chunk& chunk, const Fragment* damaged,
+                          const std::vector<NodeId>& refused) const;
+  std::optional<Job> PlanMove(const Chunk& chunk, const std::vector<NodeId>& candidates) const;
+  Task<FileStatus> VisitPartition(unsigned partition);
+  Task<FileStatus> VisitChunk(const txn::Item* row, chunks::Store::Listing* files);
+  /// `marked`: a read has failed on this node's fragment.
+  Task<FileStatus> Tend(std::string id, bool scrub, bool marked);
+
+  Service& service_;
+  Census& census_;
+  std::map<NodeId, Instant> silent_since_;
+  std::uint64_t scrubbed_until_ms_;
+  std::uint64_t pass_began_ms_ = 0;
+  std::map<NodeId, std::uint64_t> loads_;  // of the last pass, and this node's moves since
+  bool changed_ = false;                   // in this pass
+  std::map<NodeId, std::uint64_t> bytes_;  // of each node, so far in this pass
+  std::set<NodeId> draining_;              // when this pass began
+};
+
+}  // namespace coterie::files

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "service/files/objects.h"
+
+// Multipart uploads.
+namespace coterie::files {
+
+/// Returns the upload, which has the write's attributes.
+Task<FileResult<Object>> CreateUpload(Metadata* metadata, const Write* write);
+
+// Errors of the rest: NoSuchUpload, and those of LoadBucket.
+
+/// Returns the part. Also the errors of StoreBody.
+Task<FileResult<Object>> UploadPart(Service* service, const Path* path, std::string upload,
+                                    std::uint32_t number, Body* body);
+
+struct Parts {
+  Object upload;
+  std::vector<Object> parts;  ///< each has one blob, with its number
+};
+Task<FileResult<Parts>> ListParts(Metadata* metadata, const Path* path, std::string upload,
+                                  std::uint32_t after, std::uint32_t limit);
+
+struct Completion {
+  struct Part {
+    std::uint32_t number = 0;
+    std::string etag;
+    std::string checksum;  ///< "": the client gave none
+  };
+  Write write;
+  std::string upload;
+  std::vector<Part> parts{};
+  std::string checksum{};               ///< of the whole object; "": the client gave none
+  std::optional<std::uint64_t> size{};  ///< of the whole object, if the client stated it
+};
+/// Copies no data, and can be repeated. Also InvalidPart, InvalidPartOrder, EntityTooSmall,
+/// BadDigest.
+Task<FileResult<Object>> CompleteUpload(Metadata* metadata, const Completion* completion);
+Task<FileStatus> AbortUpload(Metadata* metadata, const Path* path, std::string upload);
+
+}  // namespace coterie::files

@@ -1,0 +1,200 @@
+#include "service/mesh/mirror.h"
+
+#include <algorithm>
+#include <utility>
+#include "base/feature.h"
+#include "mesh/mutants.h"
+
+namespace coterie::mesh {
+namespace {
+
+constexpr std::size_t kFeedPageBytes = 128u << 10;
+constexpr Duration kFeedStallMax = 3s;
+
+/// Returns null for a value that is not a registry record.
+RecordPtr RecordOf(const std::string& key, const feed::Change& change) {
+  auto record = std::make_shared<Record>();
+  const bool valid =
+      change.has_after() && record->ParseFromString(change.after()) && record->key() == key;
+  return valid ? record : nullptr;
+}
+
+}  // namespace
+
+struct Mirror::Progress {
+  std::optional<Registry> loading = Registry();
+  Changes pending;
+};
+
+Mirror::Mirror(runtime::World& world, node::ShardClient& shards, node::Feeds& feeds)
+    : world_(world),
+      shards_(shards),
+      feeds_(feeds),
+      keyspace_(world, shards.directory(), kMeshKeyspace),
+      confirmed_(world.Now()),
+      changed_(world.executor()) {}
+
+void Mirror::Start() { scope_.Spawn(Run()); }
+
+std::optional<ShardId> Mirror::shard() const {
+  const placement::ClusterMapPtr map = shards_.directory().map();
+  const placement::Keyspace* const found = map->Find(kMeshKeyspace);
+  if (found == nullptr || found->shards.empty() || !HasFeature(map->active_version, Feature::kMesh))
+    return std::nullopt;
+  return found->shards.front().id;
+}
+
+bool Mirror::ready() const {
+  return loaded_ || (!shard() && shards_.directory().map()->version > 0);
+}
+
+Task<void> Mirror::Run() {
+  for (;;) {
+    source_ = shard();
+    if (!source_) {
+      co_await shards_.directory().changed().Wait();
+      continue;
+    }
+    confirmed_ = world_.Now();
+    runtime::Scope confirming;
+    confirming.Spawn(Confirm());
+    while (shard() == source_) {
+      co_await Follow(*source_);
+      co_await runtime::Sleep(world_.executor(), 20ms);
+    }
+    // The keyspace was dropped, and may have been restored since.
+    registry_ = Registry();
+    loaded_ = false;
+    newest_ = 0;
+    changed_.NotifyAll();
+  }
+}
+
+Task<void> Mirror::Confirm() {
+  for (;;) {
+    std::ignore = co_await Sync(world_.Now() + 2s);
+    co_await runtime::Sleep(world_.executor(), 500ms);
+  }
+}
+
+/// Loads the registry and follows it. Returns when it must be loaded again.
+Task<void> Mirror::Follow(ShardId followed) {
+  std::string position(node::Feeds::kStart);
+  std::unique_ptr<node::Feed> feed;
+  Progress progress;
+  // A feed can be attached to a replica that is cut off while others are reachable.
+  for (Instant advanced = world_.Now();
+       shard() == followed && world_.Now() < advanced + kFeedStallMax;) {
+    if (feed == nullptr) feed = feeds_.Open(kMeshKeyspace, position).value_or(nullptr);
+    if (feed == nullptr) co_return;
+    const Result<feed::Page> page = co_await feed->Next(kFeedPageBytes, world_.Now() + 1s);
+    if (newest_ <= registry_.index() || (page && page->changes_size() > 0)) advanced = world_.Now();
+    if (!page) {
+      if (node::IsOver(page.error())) co_return;
+      feed.reset();
+      co_await runtime::Sleep(world_.executor(), 100ms);
+      continue;
+    }
+    position = page->next();
+    for (const feed::Change& change : page->changes()) {
+      if (!Take(change, progress)) co_return;
+    }
+    co_await runtime::Yield(world_.executor());
+  }
+}
+
+/// False: the change does not continue what has been loaded.
+bool Mirror::Take(const feed::Change& change, Progress& progress) {
+  if (change.key() != kIndexKey) {
+    if (!change.key().starts_with(kRecordPrefix)) return true;
+    const std::string key = change.key().substr(kRecordPrefix.size());
+    if (key.starts_with('@')) return true;  // reserved for the secondary index
+    if (progress.loading) {
+      progress.loading->Set(key, RecordOf(key, change));
+    } else {
+      progress.pending[key] = RecordOf(key, change);
+    }
+    return true;
+  }
+  const std::uint64_t index = text::ParseUnsigned(change.after()).value_or(Registry::kEmptyIndex);
+  if (progress.loading) {
+    if (!change.scanned()) return false;  // the first write, or the end of a restore
+    registry_ = *std::exchange(progress.loading, std::nullopt);
+    registry_.FinishLoad(index);
+    loaded_ = true;
+  } else {
+    registry_.Commit(std::exchange(progress.pending, {}), index);
+  }
+  changed_.NotifyAll();
+  return true;
+}
+
+Task<Result<std::uint64_t>> Mirror::ReadIndex(Instant deadline) {
+  if (!COT_MESH_MUTANT(kReadWithoutBarrier))
+    COT_CO_TRY(co_await keyspace_.ReadBarrier({.deadline = deadline}));
+  std::vector<std::string> keys{kIndexKey};
+  COT_CO_ASSIGN(auto values, co_await keyspace_.GetMany(std::move(keys)));
+  co_return text::ParseUnsigned(values[kIndexKey].value_or("")).value_or(Registry::kEmptyIndex);
+}
+
+Task<Result<Reply>> Mirror::CallReplicas(PeerRequest request, Instant deadline) {
+  const std::optional<ShardId> id = shard();
+  if (!id) co_return Fail(ErrorCode::kNoKeyspace, kMeshKeyspace);
+  const auto local = keyspace_.status();
+  if (local && local->leader == NodeId()) co_return Fail(ErrorCode::kNoLeader, kMeshKeyspace);
+  node::ShardClient::ReplicaRead read{
+      .method = node::Method::kMesh,
+      .body = request.SerializeAsString(),
+      .timeout = request.has_command() ? deadline - world_.Now() : Duration(1s),
+      .is_final = [&request](const Error& error) {
+        return request.has_command() && !node::IsMisrouted(error);
+      }};
+  auto call = local
+                  ? shards_.CallNode(local->leader, {}, read.method, std::move(read.body), deadline)
+                  : shards_.CallAnyReplica(*id, std::move(read));
+  COT_CO_ASSIGN(const std::string bytes, co_await std::move(call));
+  Reply reply;
+  if (!reply.ParseFromString(bytes))
+    co_return FailUnknown(ErrorCode::kMalformed, "the registry's reply");
+  co_return reply;
+}
+
+Task<Result<std::uint64_t>> Mirror::FetchIndex(Instant deadline) {
+  if (!shard()) COT_CO_TRY(co_await shards_.directory().control().Newest(deadline));
+  if (shard() != source_) co_return Fail(ErrorCode::kNotReplica, "The registry is being loaded.");
+  if (!source_) co_return Registry::kEmptyIndex;
+  if (keyspace_.status()) co_return co_await ReadIndex(deadline);
+  PeerRequest request;
+  request.set_read_index(true);
+  COT_CO_ASSIGN(const Reply reply, co_await CallReplicas(std::move(request), deadline));
+  co_return reply.index();
+}
+
+Task<Status> Mirror::Sync(Instant deadline) {
+  for (node::Retrier retrier(world_.executor(), {.deadline = deadline});;) {
+    const Instant asked = world_.Now();
+    const std::optional<ShardId> source = source_;
+    const Result<std::uint64_t> index = co_await FetchIndex(deadline);
+    if (index && source == source_) {
+      COT_CO_TRY(co_await AwaitIndex(*index, deadline));
+      confirmed_ = std::max(confirmed_, asked);
+      loaded_ = source_.has_value();
+      co_return Ok();
+    }
+    if (!retrier.HasTime())
+      co_return Fail(ErrorCode::kNoLeader, "The service registry is unreachable from this node.");
+    co_await retrier.Pause();
+  }
+}
+
+Task<Status> Mirror::AwaitIndex(std::uint64_t index, Instant deadline) {
+  newest_ = std::max(newest_, index);
+  while (registry_.index() < index) {
+    if (world_.Now() >= deadline)
+      co_return Fail(ErrorCode::kTimedOut, "This node's copy of the service registry is behind.");
+    co_await changed_.WaitUntil(deadline);
+  }
+  co_return Ok();
+}
+
+}  // namespace coterie::mesh

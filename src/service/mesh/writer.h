@@ -1,0 +1,68 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+#include "mesh/draft.h"
+#include "mesh/expiry.h"
+#include "service/mesh/mirror.h"
+
+namespace coterie::mesh {
+
+/// The nodes that are believed to run, by name.
+using LiveNodes = std::function<std::set<std::string>()>;
+
+/// Takes commands to the node that leads the registry's keyspace. There it runs them in batches on
+/// the mirror, and writes the changed records in one transaction that compares the index.
+class Writer {
+ public:
+  /// `mirror` outlives it.
+  Writer(Mirror& mirror, LiveNodes live_nodes);
+  void Start() { scope_.Spawn(Run()); }
+
+  /// On any node. Creates the keyspace if there is none, and usually returns once this node's
+  /// mirror has the change. Errors: those of Draft::Apply and KvClient::Propose.
+  Task<Result<Reply>> Submit(Command command);
+  /// On the leader. Also kNotLeader, kOverloaded.
+  Task<Result<Reply>> Enqueue(Command command, Instant deadline);
+
+ private:
+  struct Request {
+    Command command;
+    runtime::Slot<Result<Reply>> reply;
+  };
+  struct Batch {
+    std::uint64_t from = 0;
+    std::uint64_t to = 0;
+    Changes changes;
+    std::vector<std::pair<std::shared_ptr<Request>, Result<Reply>>> replies;
+  };
+
+  bool leads() const;
+  Task<Status> CreateKeyspace(Instant deadline);
+  Task<void> Run();
+  Task<void> WriteBatch();
+  Batch Prepare();
+  Task<Status> Commit(const Batch* batch, Instant deadline);
+  void FailQueued(const Error& error);
+  Task<void> Compact();
+
+  Mirror& mirror_;
+  runtime::World& world_;
+  LiveNodes live_nodes_;
+  std::deque<std::weak_ptr<Request>> queue_;  // of a caller that has given up, nothing is written
+  Expiry expiry_;
+  std::uint64_t written_ = 0;  // while the registry has this index, `expiry_` has seen all renewals
+  Instant next_expiry_;
+  Instant next_compaction_;
+  kv::Revision compact_to_ = 0;
+  runtime::Notification queued_;
+  runtime::Scope scope_;
+};
+
+}  // namespace coterie::mesh

@@ -1,0 +1,176 @@
+#include "service/redis/forwarded_jobs.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+
+#include "base/coding.h"
+#include "service/redis/transaction_state.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+enum ForwardedFlag : std::uint8_t {
+  kFlagExec = 1,
+  kFlagGuardsKeys = 2,
+  kFlagAwaited = 4,
+  kFlagResp3 = 8,
+  kFlagScriptRead = 16,
+};
+constexpr char kRepliesMark = '=';
+constexpr std::uint64_t kForwardedTimeoutMsMax = 86'400'000;
+
+void PutOrigin(std::string& out, const JobOrigin& origin) {
+  for (const std::uint64_t number :
+       {std::uint64_t{origin.node.value}, origin.client, origin.request, origin.index}) {
+    PutVarint(out, number);
+  }
+}
+
+std::optional<JobOrigin> GetOrigin(std::string_view& in) {
+  const auto node = GetVarint(in);
+  const auto client = GetVarint(in);
+  const auto request = GetVarint(in);
+  const auto index = GetVarint(in);
+  if (!node || !client || !request || !index) return std::nullopt;
+  return JobOrigin{.node = NodeId(*node), .client = *client, .request = *request, .index = *index};
+}
+
+std::optional<Job> GetForwardedJob(std::string_view& in, Instant now) {
+  const auto flags = GetVarint(in);
+  const auto timeout_ms = GetVarint(in);
+  const auto commands = GetLengthPrefixed(in);
+  Job job;
+  if (!flags || !timeout_ms || !commands || !DecodeExec(*commands, job)) return std::nullopt;
+  job.exec = (*flags & kFlagExec) != 0;
+  if (!job.exec && job.commands.size() != 1) return std::nullopt;
+  job.protocol = (*flags & kFlagResp3) != 0 ? 3 : 2;
+  job.deadline = now + std::chrono::milliseconds(std::min(*timeout_ms, kForwardedTimeoutMsMax));
+  job.guards_keys = (*flags & kFlagGuardsKeys) != 0;
+  if ((*flags & kFlagScriptRead) != 0) job.script_read = std::make_shared<bool>(true);
+  if (!job.exec) {
+    const QueuedCommand& only = job.commands.front();
+    if (!only.command->AcceptsWords(only.words.size())) return std::nullopt;
+    if ((*flags & kFlagAwaited) != 0) job.awaited = AwaitedBy(*only.command, only.words);
+  }
+  return job;
+}
+
+}  // namespace
+
+std::string EncodeForwardedJobs(const JobOrigin& origin, std::string_view key,
+                                std::span<const std::string> scripts, std::span<const Job> jobs,
+                                Instant now) {
+  std::string out;
+  PutOrigin(out, origin);
+  PutVarint(out, origin.term.value);
+  PutLengthPrefixed(out, key);
+  PutVarint(out, scripts.size());
+  for (const std::string& text : scripts) PutLengthPrefixed(out, text);
+  for (const Job& job : jobs) {
+    PutVarint(out, (job.exec ? kFlagExec : 0) | (job.guards_keys ? kFlagGuardsKeys : 0) |
+                       (job.awaited ? kFlagAwaited : 0) | (job.protocol == 3 ? kFlagResp3 : 0) |
+                       (job.script_read ? kFlagScriptRead : 0));
+    PutVarint(out, std::max(job.deadline - now, Duration::zero()) / Duration(1ms));
+    PutLengthPrefixed(out, EncodeExec(job.commands, job.watched));
+  }
+  return out;
+}
+
+std::optional<ForwardedJobs> DecodeForwardedJobs(std::string_view bytes, Instant now) {
+  auto origin = GetOrigin(bytes);
+  const auto term = GetVarint(bytes);
+  const auto key = GetLengthPrefixed(bytes);
+  const auto scripts = GetVarint(bytes);
+  if (!origin || !term || *term == 0 || !key || !scripts) return std::nullopt;
+  origin->term = Term(*term);
+  ForwardedJobs request{.key = std::string(*key)};
+  for (std::uint64_t i = 0; i < *scripts; ++i) {
+    const auto text = GetLengthPrefixed(bytes);
+    if (!text) return std::nullopt;
+    request.scripts.emplace_back(*text);
+  }
+  while (!bytes.empty()) {
+    auto job = GetForwardedJob(bytes, now);
+    if (!job) return std::nullopt;
+    origin->index = request.jobs.size();
+    job->origin = origin;
+    request.jobs.push_back(std::move(*job));
+  }
+  if (request.jobs.empty()) return std::nullopt;
+  return request;
+}
+
+std::string EncodeForwardedReplies(const ForwardedReplies& replies) {
+  std::string out(1, kRepliesMark);
+  PutVarint(out, static_cast<std::uint64_t>(replies.revision));
+  for (const ForwardedReplies::Item& item : replies.items) {
+    PutVarint(out, item.script_read ? 1 : 0);
+    PutLengthPrefixed(out, item.reply);
+  }
+  return out;
+}
+
+std::optional<ForwardedReplies> DecodeForwardedReplies(std::string_view bytes) {
+  if (!bytes.starts_with(kRepliesMark)) return std::nullopt;
+  bytes.remove_prefix(1);
+  const auto revision = GetVarint(bytes);
+  if (!revision) return std::nullopt;
+  ForwardedReplies replies{.revision = static_cast<kv::Revision>(*revision)};
+  while (!bytes.empty()) {
+    const auto script_read = GetVarint(bytes);
+    const auto reply = GetLengthPrefixed(bytes);
+    if (!script_read || !reply) return std::nullopt;
+    replies.items.push_back({std::string(*reply), *script_read != 0});
+  }
+  return replies;
+}
+
+std::string EncodeReceipt(std::span<const Job* const> jobs, std::span<const std::string> replies) {
+  const std::optional<JobOrigin>& first = jobs.front()->origin;
+  bool one_client = true;
+  std::string items;
+  for (std::size_t i = 0; i < replies.size(); ++i) {
+    const std::optional<JobOrigin>& origin = jobs[i]->origin;
+    one_client = one_client && first && origin && origin->node == first->node &&
+                 origin->client == first->client;
+    if (!origin || replies[i] == kJobNotRun) continue;
+    PutOrigin(items, *origin);
+    const bool fits = replies[i].size() <= kReceiptReplyBytesMax;
+    PutLengthPrefixed(items, fits ? std::string_view(replies[i]) : std::string_view());
+  }
+  if (!items.empty()) items.insert(items.begin(), one_client ? '\1' : '\0');
+  return items;
+}
+
+std::string EncodeReceiptInDoubt(const Job& job) {
+  if (!job.origin) return "";
+  std::string out(1, '\0');
+  PutOrigin(out, *job.origin);
+  PutLengthPrefixed(out, "");
+  return out;
+}
+
+// A term that is set already is that of the state which was read, and so no later than the job's.
+kv::CommandOptions OptionsFor(kv::CommandOptions options, const Job& job,
+                              std::string_view receipt) {
+  if (job.origin && options.term == Term()) options.term = job.origin->term;
+  options.receipt = receipt;
+  return options;
+}
+
+std::optional<Receipt> DecodeReceipt(std::string_view bytes) {
+  const auto one_client = GetVarint(bytes);
+  if (!one_client) return std::nullopt;
+  Receipt receipt{.one_client = *one_client != 0};
+  while (!bytes.empty()) {
+    const auto origin = GetOrigin(bytes);
+    const auto reply = GetLengthPrefixed(bytes);
+    if (!origin || !reply) return std::nullopt;
+    receipt.items.push_back({*origin, *reply});
+  }
+  return receipt;
+}
+
+}  // namespace coterie::redis::ordered

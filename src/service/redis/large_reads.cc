@@ -1,0 +1,106 @@
+// Reads of whole large collections: at one revision, and in turns that leave room for others.
+#include <utility>
+
+#include "base/knob.h"
+#include "model/redis/reply/reply_limits.h"
+#include "service/redis/raft.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+using runtime::Task;
+
+/// Smaller ones are read in one turn.
+constexpr Knob kLarge{"redis.large_read", 2'000};
+/// How often it begins anew when its revision was compacted meanwhile.
+constexpr int kScansMax = 3;
+
+/// What a command answers that is about all elements of its key.
+struct Whole {
+  ObjectType type = ObjectType::kNone;
+  bool names = false, values = false;  ///< of sorted sets: members, scores
+};
+
+std::optional<Whole> WholeOf(const Job& job) {
+  if (job.exec || job.commands.size() != 1) return std::nullopt;
+  const OwnedWords& words = job.commands.front().words;
+  const bool all = words.size() >= 4 && words[2] == "0" && words[3] == "-1";
+  switch (job.commands.front().command->id) {
+    case CommandId::kHgetall:
+    case CommandId::kHkeys:
+    case CommandId::kHvals: {
+      const CommandId id = job.commands.front().command->id;
+      if (words.size() != 2) return std::nullopt;
+      return Whole{ObjectType::kHash, id != CommandId::kHvals, id != CommandId::kHkeys};
+    }
+    case CommandId::kSmembers:
+      if (words.size() != 2) return std::nullopt;
+      return Whole{ObjectType::kSet, true, false};
+    case CommandId::kLrange:
+      if (!all || words.size() != 4) return std::nullopt;
+      return Whole{ObjectType::kList, false, true};
+    case CommandId::kZrange:
+      if (!all || words.size() != 4) return std::nullopt;
+      return Whole{ObjectType::kSortedSet, true, false};
+    default:
+      return std::nullopt;
+  }
+}
+
+void ReplyHead(Reply& reply, const Whole& whole, std::size_t count) {
+  if (whole.names && whole.values) return reply.Map(count);
+  if (whole.type == ObjectType::kSet) return reply.Set(count);
+  reply.Array(count);
+}
+
+}  // namespace
+
+bool RaftJobs::ReadsMuch(const Job& job) {
+  const auto whole = WholeOf(job);
+  node::KvKeyspace* const keyspace = whole ? keyspace_() : nullptr;
+  if (keyspace == nullptr) return false;
+  Objects objects(keyspace->store(), surroundings());
+  const View::Object object = objects.Glance(job.commands.front().words[1]);
+  return object.type == whole->type && object.count >= static_cast<std::int64_t>(kLarge.value());
+}
+
+Task<std::optional<std::string>> RaftJobs::ReadInSteps(const Job* job) {
+  const Whole whole = *WholeOf(*job);
+  const std::string& key = job->commands.front().words[1];
+  for (int scans = 0; scans < kScansMax; ++scans) {
+    const Status ready = co_await reads_.Await(job->need, job->deadline);
+    if (!ready) co_return Encoded(ready.error(), job->protocol);
+    std::set<std::string> keys = {key};
+    const Status removed = co_await RemoveExpired(std::move(keys), job->deadline);
+    if (!removed) co_return Encoded(removed.error(), job->protocol);
+    if (!ReadsMuch(*job)) co_return std::nullopt;
+    const kv::Store& store = keyspace_()->store();
+    const kv::Revision revision = store.revision();
+    if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(revision);
+    std::string body;
+    Reply elements(body, job->protocol);
+    std::size_t count = 0;
+    const bool sorted = whole.type == ObjectType::kSortedSet;
+    const Status visited = co_await VisitAll(
+        sorted ? Scores(key) : Elements(key), revision, job->deadline,
+        [&](std::string_view record, std::string_view value) {
+          const std::string_view name = sorted ? std::string_view() : ElementOf(key, record);
+          const bool list = whole.type == ObjectType::kList;
+          if (list && name.size() != sizeof(std::uint64_t)) return;  // not ours
+          ++count;
+          if (sorted) return elements.Bulk(ScoredOf(key, record).member);
+          if (whole.names) elements.Bulk(name);
+          if (whole.values) elements.Bulk(value);
+        });
+    if (!visited && visited.error().code == ErrorCode::kCompacted) continue;
+    if (!visited) co_return Encoded(visited.error(), job->protocol);
+    if (ExceedsReplyLimit(body)) co_return Encoded(ReplyTooLarge(), job->protocol);
+    std::string out;
+    Reply reply(out, job->protocol);
+    ReplyHead(reply, whole, count);
+    co_return out + body;
+  }
+  co_return std::nullopt;
+}
+
+}  // namespace coterie::redis::ordered

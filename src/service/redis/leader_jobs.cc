@@ -1,0 +1,266 @@
+// Runs the jobs that may write at the keyspace's leader, where they queue instead of conflicting.
+//
+// The origin needs no answer from a leader that fails. A job takes effect only in the term that its
+// request names, and its log entry carries a receipt. So once the origin has applied an entry of a
+// later term, it either has the receipt or knows that the job never happened.
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "model/redis/commands/mutants.h"
+#include "model/redis/reply/text.h"
+#include "service/redis/forwarded_jobs.h"
+#include "service/redis/raft.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+using runtime::Task;
+
+/// A larger request would hold up the heartbeats on its connection.
+constexpr std::size_t kForwardedBytesMax = 32U << 20;
+constexpr std::size_t kSentScriptsMax = 1000;
+// The origin asks whether its leader still leads once a request has taken this long.
+constexpr Duration kProbeAfter = 200ms;
+constexpr Duration kProbeTimeout = 2s;
+
+/// SCAN and its like stay on the node that has their cursors.
+bool MayForward(const std::vector<Job>& jobs) {
+  if (COT_ORDERED_MUTANT(kGuardNothing)) return false;  // one leader's queue would hide it
+  std::size_t bytes = 0;
+  for (const Job& job : jobs) {
+    for (const QueuedCommand& queued : job.commands) {
+      const Command& command = *queued.command;
+      if (command.name.ends_with("scan") || HandlerOf(command.id) == nullptr) return false;
+      for (const std::string& word : queued.words) bytes += word.size() + 1;
+    }
+  }
+  return bytes <= kForwardedBytesMax;
+}
+
+}  // namespace
+
+/// One request to the leader.
+struct RaftJobs::Forwarding {
+  Forwarding(RaftJobs& the_owner, const std::vector<Job>& the_jobs)
+      : owner(the_owner),
+        jobs(the_jobs),
+        request(owner.world_.random().Next()),
+        receipts(jobs.size()),
+        changed(owner.world_.executor()) {
+    owner.forwardings_[request] = this;
+  }
+  Forwarding(const Forwarding&) = delete;
+  Forwarding& operator=(const Forwarding&) = delete;
+  ~Forwarding() { owner.forwardings_.erase(request); }
+
+  Task<void> CallLeader(NodeId leader, std::string encoded) {
+    const Instant deadline = jobs.back().deadline + 2 * kLargeTimeout;
+    Result<std::string> answer = co_await owner.call_node(leader, std::move(encoded), deadline);
+    if (answer) {
+      TakeAnswer(*answer);
+    } else {
+      final = answer.error().outcome == Outcome::kNotApplied;
+      failure = std::move(answer.error());
+    }
+    answered = true;
+    changed.NotifyAll();
+  }
+
+  void TakeAnswer(std::string_view answer) {
+    final = true;
+    auto replies = DecodeForwardedReplies(answer);
+    if (!replies) return;  // an error reply: it was refused as a whole
+    done.revision = std::max(done.revision, replies->revision);
+    for (std::size_t i = 0; i < std::min(jobs.size(), replies->items.size()); ++i) {
+      ForwardedReplies::Item& item = replies->items[i];
+      final = !item.reply.starts_with(kJobInDoubt);
+      if (!final || item.reply == kJobNotRun) return;
+      if (jobs[i].script_read) *jobs[i].script_read = item.script_read;
+      done.replies.push_back(std::move(item.reply));
+    }
+  }
+
+  /// Adds the replies of the jobs before `end` from their receipts, or else `failure`.
+  Submitted FromReceipts(std::size_t end) {
+    for (std::size_t i = done.replies.size(); i < end; ++i) {
+      const bool known = receipts[i] && !receipts[i]->empty();
+      done.replies.push_back(known ? *receipts[i] : Encoded(failure, jobs[i].protocol));
+    }
+    return std::move(done);
+  }
+
+  RaftJobs& owner;
+  const std::vector<Job>& jobs;
+  const std::uint64_t request;
+  Submitted done;
+  bool answered = false;  ///< the call has ended
+  bool final = false;     ///< `done` has all jobs that have happened or ever will
+  Error failure{ErrorCode::kLeaderChanged, Outcome::kUnknown, "the leader's reply was lost"};
+  std::vector<std::optional<std::string>> receipts;  ///< by job
+  std::size_t receipts_end = 0;                      ///< behind the last job that has one
+  Instant leads_until{};                             ///< by the last probe
+  runtime::Notification changed;
+  runtime::Scope scope;  // last: its tasks use everything above
+};
+
+Term RaftJobs::LeadingTerm() const {
+  node::KvKeyspace* const keyspace = keyspace_();
+  if (keyspace == nullptr) return {};
+  const node::ReplicaStatus status = keyspace->replica().status();
+  return status.leading ? status.term : Term();
+}
+
+std::string RaftJobs::FailureReply(const Job& job, const Error& error) const {
+  if (!job.origin) return Encoded(error, job.protocol);
+  const bool deposed = job.origin->term != LeadingTerm();
+  if (deposed && error.outcome == Outcome::kNotApplied) return std::string(kJobNotRun);
+  return deposed ? kJobInDoubt + Encoded(error, job.protocol) : Encoded(error, job.protocol);
+}
+
+void RaftJobs::OnReceipt(std::string_view bytes, kv::Revision revision) {
+  if (forwardings_.empty() && world_.Now() >= followed_until_) return;
+  const auto receipt = DecodeReceipt(bytes);
+  if (!receipt) return;
+  for (const Receipt::Item& item : receipt->items) {
+    if (item.origin.node != self_) continue;
+    if (receipt->one_client) NoteWriter(revision, item.origin.client);
+    const auto found = forwardings_.find(item.origin.request);
+    if (found == forwardings_.end() || item.origin.index >= found->second->jobs.size()) continue;
+    Forwarding& forwarding = *found->second;
+    forwarding.receipts[item.origin.index] = item.reply;
+    forwarding.receipts_end = item.origin.index + 1;
+    forwarding.done.revision = std::max(forwarding.done.revision, revision);
+  }
+}
+
+// Clients expect EVALSHA to find a script that they sent with EVAL on this connection, even after
+// a change of leader.
+std::vector<std::string> RaftJobs::ScriptsForLeader(const std::vector<Job>& jobs, Term term) {
+  if (std::exchange(sent_scripts_term_, term) != term || sent_scripts_.size() > kSentScriptsMax) {
+    sent_scripts_.clear();
+  }
+  scripts::Interpreter& interpreter = scripting_.interpreter;
+  std::vector<std::string> texts;
+  for (const Job& job : jobs) {
+    for (const auto& [command, words] : job.commands) {
+      if (words.size() < 2) continue;
+      std::string ignored;
+      Reply reply(ignored);
+      if (command->id == CommandId::kEval) interpreter.Keep(words[1], reply);
+      if (command->id == CommandId::kScript && IsWord(words[1], "flush")) interpreter.Forget();
+      if (command->id != CommandId::kEvalsha) continue;
+      std::string sha1 = ToLower(words[1]);
+      const auto text = interpreter.TextOf(sha1);
+      if (text && sent_scripts_.insert(std::move(sha1)).second) texts.emplace_back(*text);
+    }
+  }
+  return texts;
+}
+
+// A read barrier also wakes a quiesced group, and returns once a new leader's entry is applied.
+Task<void> RaftJobs::ProbeLeader(Forwarding* forwarding) {
+  while (node::KvKeyspace* keyspace = keyspace_()) {
+    const LogIndex applied = keyspace->replica().status().applied;
+    const Status passed = co_await keyspace->replica().ReadBarrier(world_.Now() + kProbeTimeout);
+    // The barrier also waits for this replica, which may be applying the job's own large entries.
+    keyspace = keyspace_();
+    const node::ReplicaStatus status =
+        keyspace == nullptr ? node::ReplicaStatus() : keyspace->replica().status();
+    const bool progressed = applied < status.applied || status.applied < status.commit;
+    if (passed || progressed) forwarding->leads_until = world_.Now() + kProbeTimeout + kProbeAfter;
+    forwarding->changed.NotifyAll();
+    co_await runtime::Sleep(world_.executor(), kProbeAfter / 2);
+  }
+}
+
+Task<RaftJobs::Submitted> RaftJobs::Forward(const std::string* key, const std::vector<Job>* jobs,
+                                            node::KvKeyspace* keyspace) {
+  const node::ReplicaStatus status = keyspace->replica().status();
+  self_ = status.self;
+  if (receipts_ == nullptr || !receipts_->HasHeardAll(keyspace->store())) {
+    receipts_ = std::make_shared<kv::ReceiptListener>(
+        keyspace->store(),
+        [this](std::string_view receipt, kv::Revision revision) { OnReceipt(receipt, revision); });
+  }
+  const std::shared_ptr<const kv::ReceiptListener> listener = receipts_;
+  Forwarding call(*this, *jobs);
+  const JobOrigin origin{
+      .node = self_, .client = jobs->front().client, .request = call.request, .term = status.term};
+  call.scope.Spawn(call.CallLeader(
+      status.leader, EncodeForwardedJobs(origin, *key, ScriptsForLeader(*jobs, status.term), *jobs,
+                                         world_.Now())));
+  if (!call.answered) co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
+  if (!call.final) call.scope.Spawn(ProbeLeader(&call));
+  while (!call.final) {
+    keyspace = keyspace_();
+    const bool heard_all = keyspace != nullptr && listener->HasHeardAll(keyspace->store());
+    const bool term_over =
+        heard_all && kv::RangeReader::AppliedTerm(keyspace->store()) > status.term;
+    const bool only_leader_knows = std::ranges::any_of(
+        call.receipts, [](const auto& receipt) { return receipt && receipt->empty(); });
+    const bool settled = term_over || call.receipts_end == jobs->size();
+    if (settled && (call.answered || (term_over && !only_leader_knows))) {
+      co_return call.FromReceipts(call.receipts_end);
+    }
+    // A leader that still leads keeps the deadline itself, and extends it for large jobs.
+    const bool waits = !call.answered && !term_over && world_.Now() < call.leads_until;
+    if ((call.answered && !heard_all) || (world_.Now() >= jobs->back().deadline && !waits)) {
+      if (!call.answered) call.failure = {ErrorCode::kTimedOut, Outcome::kUnknown, "at the leader"};
+      co_return call.FromReceipts(jobs->size());
+    }
+    co_await call.changed.WaitUntil(world_.Now() + kProbeAfter);
+  }
+  if (call.done.replies.empty()) sent_scripts_.clear();
+  co_return std::move(call.done);
+}
+
+Task<RaftJobs::Submitted> RaftJobs::Submit(std::string key, std::vector<Job> jobs) {
+  Submitted done;
+  if (node::KvKeyspace* const keyspace = call_node ? keyspace_() : nullptr) {
+    const node::ReplicaStatus status = keyspace->replica().status();
+    const bool follows = status.leader != NodeId() && status.leader != status.self;
+    if (follows && !jobs.front().origin && MayForward(jobs)) {
+      runtime::Waits* const waits = co_await runtime::CurrentWaits();
+      runtime::NoteWait(waits, runtime::Waits::For::kNode, world_.Now());
+      done = co_await Forward(&key, &jobs, keyspace);
+      runtime::NoteWait(waits, runtime::Waits::For::kNothing, world_.Now());
+    }
+  }
+  // Without a leader to ask, the guards of a transaction keep it correct wherever it is decided.
+  jobs.erase(jobs.begin(), jobs.begin() + std::ssize(done.replies));
+  if (jobs.size() == 1) {
+    std::string reply = co_await Change(std::move(key), std::move(jobs.front()));
+    done.replies.push_back(std::move(reply));
+  } else if (!jobs.empty()) {
+    std::vector<std::string> rest = co_await ChangeInOrder(std::move(key), std::move(jobs));
+    std::ranges::move(rest, std::back_inserter(done.replies));
+  }
+  co_return done;
+}
+
+Task<std::string> RaftJobs::ServeForwarded(std::string encoded) {
+  auto request = DecodeForwardedJobs(encoded, world_.Now());
+  encoded = std::string();
+  if (!request) co_return Encoded({ErrorCode::kMalformed, Outcome::kNotApplied, "jobs"}, 2);
+  if (request->jobs.front().origin->term != LeadingTerm()) {
+    co_return Encoded({ErrorCode::kNotLeader, Outcome::kNotApplied, {}}, 2);
+  }
+  for (const std::string& text : request->scripts) {
+    std::string ignored;
+    Reply reply(ignored);
+    scripting_.interpreter.Keep(text, reply);
+  }
+  std::vector<std::shared_ptr<bool>> script_read;
+  script_read.reserve(request->jobs.size());
+  for (const Job& job : request->jobs) script_read.push_back(job.script_read);
+  Submitted done = co_await Submit(std::move(request->key), std::move(request->jobs));
+  node::KvKeyspace* const keyspace = keyspace_();
+  ForwardedReplies replies{.revision = keyspace != nullptr ? keyspace->store().revision() : 0};
+  for (std::size_t i = 0; i < done.replies.size(); ++i) {
+    replies.items.push_back({std::move(done.replies[i]), !script_read[i] || *script_read[i]});
+  }
+  co_return EncodeForwardedReplies(replies);
+}
+
+}  // namespace coterie::redis::ordered

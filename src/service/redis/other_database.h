@@ -1,0 +1,22 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "runtime/task.h"
+#include "service/redis/executor.h"
+
+namespace coterie::redis::ordered {
+
+/// Whether COPY or MOVE names another database than the one it is sent to.
+bool NamesOtherDatabase(const Context& context, const OwnedWords& words);
+
+/// Runs such a command: the encoded reply. The other database is another keyspace, so the key is
+/// there first and gone here afterwards; if it was changed meanwhile, it is moved again.
+///
+/// Errors (unknown): the key may be in both.
+runtime::Task<std::string> RunOnOtherDatabase(
+    std::function<runtime::Task<std::string>(Context context, OwnedWords words)> run,
+    Context context, OwnedWords words);
+
+}  // namespace coterie::redis::ordered

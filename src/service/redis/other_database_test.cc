@@ -1,0 +1,89 @@
+// COPY and MOVE between two keyspaces.
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <string>
+
+#include "service/redis/testing/fixture.h"
+
+namespace coterie::redis {
+namespace {
+
+class OtherDatabase : public OrderedTest {
+ protected:
+  OtherDatabase() {
+    auto made = std::make_shared<placement::ClusterMap>(*map);
+    made->keyspaces["main"].promise.redis_database = 1;
+    made->keyspaces["other"].promise.name = "other";
+    made->keyspaces["other"].promise.redis_database = 2;
+    made->keyspaces["slots"].promise.redis_database = 3;
+    both_ = made;
+    for (Client* client : {here_.get(), there_.get()}) client->context.map = both_;
+    here_->context.keyspace = both_->Find("main");
+    there_->context.keyspace = both_->Find("other");
+  }
+  std::string At(Client& client, std::string_view line) {
+    BeginOn(commands_, client, Split(line));
+    world.executor().Settle();
+    return client.reply ? ReplyText::Of(*client.reply) : std::string("(none)");
+  }
+  std::string Here(std::string_view line) { return At(*here_, line); }
+  std::string There(std::string_view line) { return At(*there_, line); }
+
+  FakeNode second{world};
+  placement::ClusterMapPtr both_;
+  OrderedCommands commands_{world,
+                            {[this](std::string_view name) -> node::KvKeyspace* {
+                               return name == "other" ? &second : &node;
+                             },
+                             {},
+                             {}}};
+  std::unique_ptr<Client> here_ = Connect(), there_ = Connect();
+};
+
+TEST_F(OtherDatabase, KeysMoveWhole) {
+  Here("RPUSH l a b c");
+  Here("PEXPIREAT l 4000000000000");
+  EXPECT_EQ(Here("MOVE l 2"), "1");
+  EXPECT_EQ(Here("EXISTS l"), "0");
+  EXPECT_EQ(There("LRANGE l 0 -1"), R"(["a" "b" "c"])");
+  EXPECT_EQ(There("PEXPIRETIME l"), "4000000000000");
+  EXPECT_EQ(Here("MOVE l 2"), "0");
+  Here("SET l other");
+  EXPECT_EQ(Here("MOVE l 2"), "0") << "it is there already";
+  EXPECT_EQ(Here("GET l"), "\"other\"");
+  EXPECT_EQ(There("MOVE l 2"), "-ERR source and destination objects are the same");
+  EXPECT_EQ(Here("MOVE l 9"), "-ERR DB index is out of range");
+  EXPECT_EQ(Here("MOVE l 3").substr(0, 37), "-ERR database 3 is a paxos keyspace: ");
+}
+
+TEST_F(OtherDatabase, KeysAreCopied) {
+  Here("HSET h f v");
+  EXPECT_EQ(Here("COPY h copy DB 2"), "1");
+  EXPECT_EQ(Here("COPY h copy DB 2"), "0");
+  Here("HSET h f w");
+  EXPECT_EQ(Here("COPY h copy DB 2 REPLACE"), "1");
+  EXPECT_EQ(There("HGETALL copy"), R"(["f" "w"])");
+  EXPECT_EQ(Here("EXISTS h copy"), "1");
+  EXPECT_EQ(Here("COPY none copy DB 2"), "0");
+  EXPECT_EQ(Here("MULTI"), "OK");
+  EXPECT_EQ(Here("MOVE h 2"), "QUEUED");
+  EXPECT_EQ(Here("EXEC").substr(0, 14), "[-ERR MOVE is ");
+}
+
+// What is changed after it was copied is moved as it became, and is never in neither place.
+TEST_F(OtherDatabase, WhatChangesMeanwhileIsMovedAgain) {
+  Here("SET k old");
+  second.hold_proposals = true;
+  BeginOn(commands_, *here_, {"MOVE", "k", "2"});
+  world.executor().Settle();
+  PutAsEtcd("k", "new");
+  second.Release();
+  world.executor().Settle();
+  EXPECT_EQ(here_->reply.value_or(""), ":1\r\n");
+  EXPECT_EQ(There("GET k"), "\"new\"");
+  EXPECT_EQ(Here("EXISTS k"), "0");
+}
+
+}  // namespace
+}  // namespace coterie::redis

@@ -1,0 +1,190 @@
+// How commands that change a raft keyspace go together: those that come while a transaction of this
+// node is under way are the next one. A commit costs the same for one and for hundreds.
+#include <algorithm>
+
+#include "model/redis/commands/mutants.h"
+#include "model/redis/types/gather.h"
+#include "service/redis/raft.h"
+
+namespace coterie::redis::ordered {
+
+using runtime::Task;
+using runtime::Waits;
+
+void Waiting::Account(Waits* request) const {
+  if (request == nullptr || begun == Instant()) return;
+  request->Begin(Waits::For::kNothing, begun);
+  request->Add(waits);
+}
+
+Task<std::string> RaftJobs::Change(std::string key, Job job) {
+  if (queues_.empty() && blind_.use_count() == 1) {
+    auto blind = BlindSet(job);
+    if (blind) {
+      std::string done =
+          co_await SetBlindly(std::move(blind->first), std::move(blind->second), std::move(job));
+      co_return done;
+    }
+  }
+  job.key = key;
+  const auto waiting = std::make_shared<Waiting>(world_.executor(), std::move(job));
+  Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
+  Enqueue(key, {waiting});
+  std::string reply = co_await waiting->reply.Wait();
+  waiting->Account(waits);
+  co_return reply;
+}
+
+Task<std::vector<std::string>> RaftJobs::ChangeInOrder(std::string key, std::vector<Job> jobs) {
+  Group group;
+  const auto pipeline_bytes = std::make_shared<std::size_t>(0);
+  for (Job& job : jobs) {
+    job.key = key;
+    job.pipeline_bytes = pipeline_bytes;
+    group.push_back(std::make_shared<Waiting>(world_.executor(), std::move(job)));
+  }
+  Waits* const waits = co_await runtime::CurrentWaits();
+  runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
+  Group queued = group;
+  if (COT_ORDERED_MUTANT(kPipelineApart)) std::ranges::reverse(queued);
+  Enqueue(key, queued);
+  std::vector<std::string> replies;
+  for (const auto& waiting : group) {
+    std::string reply = co_await waiting->reply.Wait();
+    replies.push_back(std::move(reply));
+  }
+  group.back()->Account(waits);
+  co_return replies;
+}
+
+/// As long as its queue has anybody, others must stand behind them.
+bool RaftJobs::IsApart(const std::string& key) {
+  if (key.empty()) return false;
+  if (queues_.contains(key)) return true;
+  const auto found = apart_.find(key);
+  if (found == apart_.end()) return false;
+  if (world_.Now() < found->second) return true;
+  apart_.erase(found);
+  return false;
+}
+
+void RaftJobs::Enqueue(const std::string& key, const Group& group) {
+  const std::string name = IsApart(key) ? key : std::string();
+  const bool idle = !queues_.contains(name);
+  Queue& queue = queues_[name];
+  if (queue.waiting.size() + group.size() > kQueueMax) {
+    const Error full{ErrorCode::kOverloaded, Outcome::kNotApplied, "commands that change keys"};
+    for (const auto& waiting : group) waiting->reply.Set(Encoded(full, waiting->job.protocol));
+    return;
+  }
+  queue.waiting.insert(queue.waiting.end(), group.begin(), group.end());
+  if (idle) scope_.Spawn(Drive(name));
+}
+
+/// Those who have just been answered come again, mostly. What the sockets have by the time their
+/// replies are out belongs to the next transaction, and so does what comes while that is read: as
+/// long as each look brings more. A lone client is held up by none of it.
+Task<void> RaftJobs::AwaitReturning(const Queue* queue) {
+  constexpr int kLooksMax = 4;
+  for (int looks = 0; looks < kLooksMax; ++looks) {
+    const std::size_t before = queue->waiting.size();
+    co_await runtime::SleepUntil(world_.executor(), world_.Now());  // the next look at the sockets
+    co_await runtime::Yield(world_.executor());                     // what they have is read
+    if (queue->waiting.size() == before || queue->waiting.size() >= kTogetherMax.value()) co_return;
+  }
+}
+
+// One transaction of a queue at a time: what comes meanwhile waits, and goes together in the next.
+Task<void> RaftJobs::Drive(std::string name) {
+  co_await runtime::Yield(world_.executor());  // other clients' bytes are here already
+  for (;;) {
+    Queue& queue = queues_[name];
+    if (queue.waiting.empty()) break;
+    Group group;
+    if (queue.waiting.size() <= kTogetherMax.value()) {
+      group.swap(queue.waiting);
+    } else {
+      const auto end = queue.waiting.begin() + static_cast<std::ptrdiff_t>(kTogetherMax.value());
+      group.assign(queue.waiting.begin(), end);
+      queue.waiting.erase(queue.waiting.begin(), end);
+    }
+    co_await Answer(std::move(group), name);
+    co_await AwaitReturning(&queue);
+  }
+  queues_.erase(name);
+}
+
+Task<void> RaftJobs::Answer(Group group, std::string queue) {
+  std::erase_if(group, [](const auto& waiting) {
+    return waiting->job.awaited && waiting.use_count() == 1;  // nobody is there to take it
+  });
+  std::erase_if(group, [this](const auto& waiting) {
+    if (waiting->job.deadline > world_.Now()) return false;
+    const Error late{ErrorCode::kTimedOut, Outcome::kNotApplied, "others came first"};
+    waiting->reply.Set(Encoded(late, waiting->job.protocol));
+    return true;
+  });
+  for (const auto& waiting : group) waiting->begun = world_.Now();
+  Waits waits;
+  std::size_t answered = 0;
+  while (answered < group.size()) {
+    Jobs jobs;
+    Instant deadline{};
+    for (std::size_t i = answered; i < group.size(); ++i) {
+      jobs.push_back(&group[i]->job);
+      deadline = std::max(deadline, group[i]->job.deadline);
+    }
+    Obstacle obstacle{.may_part = queue.empty()};
+    auto decided = Decide(std::move(jobs), false, deadline, &obstacle);
+    decided.WorkFor(&waits);
+    auto replies = co_await std::move(decided);
+    waits.Begin(Waits::For::kNothing, world_.Now());
+    for (std::size_t i = answered; i < group.size(); ++i) group[i]->waits = waits;
+    if (!obstacle.overtaken.empty()) {
+      PutApart(group, answered, obstacle.overtaken);
+      continue;
+    }
+    if (obstacle.large) {
+      Park(group, answered, queue, obstacle.large == Happened::kLarge);
+      continue;
+    }
+    if (replies) {
+      for (std::string& reply : *replies) {
+        Waiting& waiting = *group[answered++];
+        if (waiting.job.pipeline_bytes) *waiting.job.pipeline_bytes += reply.size();
+        waiting.reply.Set(std::move(reply));
+      }
+      continue;
+    }
+    // What is about one job was reached with that one alone.
+    const std::size_t end = IsOfOneJob(replies.error()) ? answered + 1 : group.size();
+    while (answered < end) {
+      Waiting& waiting = *group[answered++];
+      waiting.reply.Set(FailureReply(waiting.job, replies.error()));
+    }
+  }
+}
+
+/// Keys that others change as well are from now on tried by themselves: whoever changes them, here
+/// or in the line behind, goes there in the same order.
+void RaftJobs::PutApart(Group& group, std::size_t from, const Places& overtaken) {
+  std::set<std::string, std::less<>> keys;
+  for (const std::size_t place : overtaken) keys.insert(group[from + place]->job.key);
+  if (apart_.size() + keys.size() > kApartMax) apart_.clear();
+  std::map<std::string, Group> moved;
+  const auto take = [&](const std::shared_ptr<Waiting>& waiting) {
+    if (!keys.contains(waiting->job.key)) return false;
+    moved[waiting->job.key].push_back(waiting);
+    return true;
+  };
+  group.erase(std::remove_if(group.begin() + static_cast<std::ptrdiff_t>(from), group.end(), take),
+              group.end());
+  std::erase_if(queues_[""].waiting, take);
+  for (const auto& [key, jobs] : moved) {
+    apart_[key] = world_.Now() + kApartFor;
+    Enqueue(key, jobs);
+  }
+}
+
+}  // namespace coterie::redis::ordered

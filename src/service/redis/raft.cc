@@ -1,0 +1,515 @@
+#include "service/redis/raft.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "base/knob.h"
+#include "clock/wall_interval.h"
+#include "model/kv/minitransaction.h"
+#include "model/redis/commands/mutants.h"
+#include "model/redis/reply/reply_limits.h"
+#include "model/redis/types/gather.h"
+#include "service/redis/forwarded_jobs.h"
+#include "service/redis/register_view.h"
+#include "storage/nonblocking_read.h"
+
+namespace coterie::redis::ordered {
+namespace {
+
+using runtime::Task;
+using runtime::Waits;
+
+Error NoReplica() {
+  return {ErrorCode::kNotReplica, Outcome::kNotApplied, "the keyspace has no replica here"};
+}
+
+void Run(View& view, const QueuedCommand& queued, int protocol, std::string& out) {
+  const std::vector<std::string_view> words(queued.words.begin(), queued.words.end());
+  Reply reply(out, protocol);
+  const Handler handler = HandlerOf(queued.command->id);
+  if (handler == nullptr) return reply.Error(RefusalOf(*queued.command, kKv, ""));
+  const Call call{view, *queued.command, words, reply};
+  if (!queued.command->AcceptsWords(words.size())) return call.WrongArity();
+  handler(call);
+  if (view.objects() != nullptr) TellChanges(*view.objects(), *queued.command, words);
+}
+
+bool IsThere(Objects& objects, const Awaited& awaited) {
+  const bool stream = awaited.type == ObjectType::kStream;
+  const ObjectType type =
+      stream ? objects.Glance(awaited.key).type : objects.Find(awaited.key).type;
+  return type == awaited.type;
+}
+
+bool HoldsCollection(const kv::Store& store, std::string_view key) {
+  bool found = false;
+  const auto visit = [&found](auto, auto, kv::Revision) { return found = true; };
+  return store.VisitRange(HeaderRecord(key), "", visit) && found;
+}
+
+void NoteShown(std::span<const Job* const> jobs, const kv::Store& store) {
+  for (const Job* const job : jobs) {
+    if (job->shown != nullptr) *job->shown = static_cast<std::uint64_t>(store.revision());
+  }
+}
+
+void AddReceipt(Objects& objects, const std::string& receipt) {
+  kv::CommandOptions& options = objects.kv().options;
+  if (options.term == Term()) options.term = objects.leading_term;  // see OptionsFor
+  options.receipt = receipt;
+}
+
+/// Whether the transaction was dropped on its way, and nothing else is wrong.
+bool Dropped(const Error& error) {
+  return error.code == ErrorCode::kProposalDropped && error.outcome == Outcome::kNotApplied;
+}
+
+/// Whether the keyspace takes only deletions at the moment.
+bool IsFull(const Error& error) {
+  return error.outcome == Outcome::kNotApplied &&
+         (error.code == ErrorCode::kDiskFull || error.code == ErrorCode::kQuota ||
+          error.code == ErrorCode::kWriteRate);
+}
+
+}  // namespace
+
+std::string Encoded(const Error& error, int protocol) {
+  std::string out;
+  Reply(out, protocol).Error(error);
+  return out;
+}
+
+bool IsOfOneJob(const Error& error) {
+  return IsFull(error) || error.code == ErrorCode::kTooLarge ||
+         error.code == ErrorCode::kTooManyOperations;
+}
+
+std::string RunCommands(Objects& objects, const Job& job) {
+  std::string out;
+  if (job.exec) Reply(out, job.protocol).Array(job.commands.size());
+  KvTransaction& kv = objects.kv();
+  kv.interruptible = true;
+  try {
+    for (const QueuedCommand& queued : job.commands) {
+      kv.GuardScans(job.guards_keys && KeyspaceHandler(queued.command->id) != nullptr);
+      Run(objects, queued, job.protocol, out);
+      if (ExceedsReplyLimit(out)) kv.Refuse(ReplyTooLarge());
+      if (kv.error()) break;
+    }
+  } catch (const OverBudget&) {
+    out.clear();
+  }
+  kv.interruptible = false;
+  kv.GuardScans(false);
+  return out;
+}
+
+std::int64_t DateMilliseconds(runtime::World& world) {
+  return static_cast<std::int64_t>(clock::MiddleMs(world.DateNow()));
+}
+
+bool RaftJobs::ServeLog(ShardId log) {
+  if (log <= log_) return log == log_;  // shard ids only grow
+  log_ = log;
+  history_.Reset();
+  counts_.Clear();
+  writers_.clear();
+  ForgetSettings();
+  return true;
+}
+
+View::Surroundings RaftJobs::surroundings() {
+  return {DateMilliseconds(world_),
+          database,
+          world_.random(),
+          cursors_,
+          &scripting_,
+          Events(),
+          &counts_};
+}
+
+EventClasses RaftJobs::Events() {
+  node::KvKeyspace* keyspace = keyspace_();
+  if (keyspace == nullptr || world_.Now() < events_until_) return events_;
+  events_until_ = world_.Now() + kSettingsKept;
+  events_ = 0;
+  // What cannot be read will not be written either.
+  static_cast<void>(keyspace->store().VisitRange(
+      SettingRecord(kEventsSetting), "", [this](std::string_view, std::string_view value, auto) {
+        events_ = ParseEventClasses(value).value_or(0);
+        return false;
+      }));
+  return events_;
+}
+
+std::string RaftJobs::Execute(Objects& objects, const Job& job) {
+  const bool replies_full = job.pipeline_bytes && *job.pipeline_bytes > kForwardedReplyBytesMax;
+  if (job.origin && (replies_full || job.origin->term != objects.leading_term)) {
+    return std::string(kJobNotRun);
+  }
+  if (job.pipeline_bytes && *job.pipeline_bytes > kPipelineReplyBytesMax) {
+    return Encoded(PipelineTooLarge(), job.protocol);
+  }
+  std::string out;
+  for (const Watched& watched : job.watched) {
+    Objects::Version version = objects.VersionOf(watched.key);
+    if (watched.version.term != 0) version.term = objects.term;  // version 9 tells none
+    if (version == watched.version) continue;
+    Reply(out, job.protocol).NullArray();
+    return out;
+  }
+  if (job.awaited && !IsThere(objects, *job.awaited)) {
+    Reply reply(out, job.protocol);
+    if (job.awaited->grouped) {
+      reply.Error("UNBLOCKED the stream key no longer exists");
+    } else {
+      reply.NullArray();
+    }
+    return out;
+  }
+  objects.script_read = false;
+  out = RunCommands(objects, job);
+  if (job.script_read) *job.script_read = objects.script_read;
+  return out;
+}
+
+std::vector<std::string> RaftJobs::ExecuteSome(Objects& objects, const Jobs& jobs,
+                                               std::size_t max) {
+  std::vector<std::string> replies;
+  std::size_t reply_bytes = 0;
+  KvTransaction& kv = objects.kv();
+  for (const Job* job : jobs) {
+    const bool full = replies.size() == max || kv.visited() >= kTogetherVisitedMax.value() ||
+                      kv.operations() >= kTogetherOperationsMax.value() ||
+                      std::max(kv.bytes(), reply_bytes) >= kTogetherBytesMax.value();
+    if ((full || kv.error()) && !replies.empty()) break;
+    kv.BeginJob(replies.size());
+    replies.push_back(Execute(objects, *job));
+    reply_bytes += replies.back().size();
+  }
+  return replies;
+}
+
+void RaftJobs::Prepare(Objects& objects, const kv::Store& store) const {
+  KvTransaction& kv = objects.kv();
+  kv.may_be_mini = minitransactions;
+  kv.revisions_recur = revisions_recur;
+  if (revisions_recur) objects.term = kv::RangeReader::AppliedTerm(store).value;
+  if (command_options) kv.options = {.pausable = true, .term = Term(objects.term)};
+  objects.defers_removal = command_options && world_.Now() >= defer_removals_from_;
+  objects.chunks_strings = large_jobs;
+  objects.leading_term = LeadingTerm();
+}
+
+bool RaftJobs::StopsDeferring(const Objects& objects, const Error& error) {
+  if (!objects.deferred_removal || !IsFull(error)) return false;
+  defer_removals_from_ = world_.Now() + Duration(10s);
+  return true;
+}
+
+Task<Result<RaftJobs::Happened>> RaftJobs::TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
+                                                   Instant deadline) {
+  node::KvKeyspace* keyspace = nullptr;
+  std::optional<Objects> executed;
+  Happened happened{};
+  for (storage::ReadAttempts attempts; !executed;) {
+    keyspace = keyspace_();
+    if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+    executed.emplace(keyspace->store(), surroundings()).fresh = fresh;
+    Prepare(*executed, keyspace->store());
+    executed->kv().hopeful = !fresh;
+    executed->kv().may_grow = large_jobs;
+    executed->kv().lock_holder = lock_holder_;
+    happened.replies = attempts.Run([&] { return ExecuteSome(*executed, *jobs, max); });
+    if (!attempts.missed()) break;
+    executed.reset();
+    co_await attempts.Fetch();
+  }
+  Objects& objects = *executed;
+  if (objects.kv().blocked() || objects.kv().outgrown()) {
+    happened.outcome = objects.kv().blocked() ? Happened::kLocked : Happened::kLarge;
+    co_return happened;
+  }
+  if (fresh) NoteShown(std::span(*jobs).first(happened.replies.size()), keyspace->store());
+  if (!objects.overdue.empty()) {
+    COT_CO_TRY(co_await RemoveExpired(std::move(objects.overdue), deadline));
+    happened.outcome = Happened::kDropped;
+    co_return happened;
+  }
+  if (objects.uncounted) {
+    const Status counted = co_await counts_.Count(*objects.uncounted, deadline);
+    if (!counted) co_return std::unexpected(counted.error());
+    happened.outcome = Happened::kDropped;
+    co_return happened;
+  }
+  if (objects.kv().error()) co_return std::unexpected(*objects.kv().error());
+  if (!objects.kv().changed()) {
+    happened.outcome = fresh ? Happened::kYes : Happened::kNothingToCompare;
+    if (fresh) SendMessages(objects);
+    co_return happened;
+  }
+  const std::string receipt = EncodeReceipt(*jobs, happened.replies);
+  if (!receipt.empty()) AddReceipt(objects, receipt);
+  auto command = objects.kv().Encode();
+  if (!command) co_return std::unexpected(std::move(command.error()));
+  if (events_together) kv::PutEventsTogether(*command);
+  auto answer = co_await keyspace->replica().Propose(std::move(*command), deadline);
+  if (!answer && (Dropped(answer.error()) || StopsDeferring(objects, answer.error()))) {
+    happened.outcome = Happened::kDropped;
+    co_return happened;
+  }
+  if (!answer) co_return std::unexpected(std::move(answer.error()));
+  const auto succeeded = Succeeded(**answer);
+  if (!succeeded) co_return std::unexpected(succeeded.error());
+  happened.outcome = *succeeded ? Happened::kYes : Happened::kLost;
+  if (COT_ORDERED_MUTANT(kBelieveTheLost)) happened.outcome = Happened::kYes;
+  if (!*succeeded) {
+    happened.overtaken = objects.kv().Overtaken();
+    co_return happened;
+  }
+  history_.OnChange();
+  NoteWriters(**answer, *jobs, happened.replies.size());
+  SendMessages(objects);
+  co_return happened;
+}
+
+Task<Result<std::vector<std::string>>> RaftJobs::Decide(Jobs jobs, bool barrier, Instant deadline,
+                                                        Obstacle* obstacle) {
+  bool fresh = COT_ORDERED_MUTANT(kNoBarrier);
+  std::size_t max = jobs.size();
+  for (int tries = 0; tries < kTriesMax; ++tries) {
+    if (barrier && !fresh) {
+      const Status ready = co_await reads_.Await(jobs.front()->need, deadline);
+      if (!ready) co_return std::unexpected(ready.error());
+      fresh = true;
+    }
+    auto happened = co_await TryOnce(&jobs, max, fresh, deadline);
+    if (!happened) {
+      if (max == 1 || !IsOfOneJob(happened.error())) co_return std::unexpected(happened.error());
+      max /= 2;                                    // until the one that it is about is alone
+      co_await runtime::Yield(world_.executor());  // it may be a script that takes long
+      continue;
+    }
+    switch (happened->outcome) {
+      case Happened::kYes:
+        co_return std::move(happened->replies);
+      case Happened::kNothingToCompare:  // so what was read must be known to be new
+        barrier = true;
+        break;
+      case Happened::kLost:
+        if (obstacle != nullptr && obstacle->may_part) {
+          std::erase_if(happened->overtaken,
+                        [&](std::size_t place) { return jobs[place]->key.empty(); });
+          obstacle->overtaken = std::move(happened->overtaken);
+          if (!obstacle->overtaken.empty()) co_return std::vector<std::string>();
+        }
+        fresh = true;  // what it lost against has been applied here
+        // Fewer keys are less likely to be changed by others.
+        if (tries % kTriesBeforeHalf == kTriesBeforeHalf - 1)
+          max = std::max<std::size_t>(max / 2, 1);
+        break;
+      case Happened::kDropped:
+        break;
+      case Happened::kLarge:
+      case Happened::kLocked: {
+        max = happened->replies.size() - 1;  // the jobs in front of it go first
+        if (max > 0) break;
+        max = 1;
+        const bool large = happened->outcome == Happened::kLarge;
+        if (large && !fresh) COT_CO_TRY(co_await reads_.Await(jobs.front()->need, deadline));
+        fresh = fresh || large;
+        if (obstacle != nullptr) obstacle->large = happened->outcome;
+        if (obstacle != nullptr) co_return std::vector<std::string>();
+        auto reply = co_await AwaitOrRunLarge(jobs.front(), large, &deadline);
+        if (!reply) break;
+        std::vector<std::string> replies;
+        replies.push_back(std::move(*reply));
+        co_return replies;
+      }
+    }
+  }
+  co_return Fail(ErrorCode::kContended);
+}
+
+Task<std::string> RaftJobs::Read(Job job) {
+  if (ReadsMuch(job)) {
+    auto reply = co_await ReadInSteps(&job);
+    if (reply) co_return std::move(*reply);
+  }
+  Jobs jobs = {&job};
+  auto replies = co_await Decide(std::move(jobs), true, job.deadline);
+  if (!replies) co_return Encoded(replies.error(), job.protocol);
+  co_return std::move(replies->front());
+}
+
+std::optional<std::pair<std::string, std::string>> RaftJobs::BlindSet(const Job& job) {
+  if (job.exec || job.commands.size() != 1 || Events() != 0) return std::nullopt;
+  const QueuedCommand& queued = job.commands.front();
+  const CommandId id = queued.command->id;
+  const bool set = id == CommandId::kSet || id == CommandId::kSetex || id == CommandId::kPsetex;
+  if (!set || queued.words.size() < 3 || queued.words.size() > 5) return std::nullopt;
+  const auto too_long = [](const std::string& word) { return word.size() > kTransactionBytesMax; };
+  if (large_running_ || std::ranges::any_of(queued.words, too_long)) return std::nullopt;
+  // Tried on a key that has nothing and on one that has something: if both end alike, then what it
+  // has does not matter.
+  std::string reply[2];
+  node::Registers::Change change[2];
+  for (const int i : {0, 1}) {
+    std::optional<RegisterView::Value> current;
+    if (i == 1) current = RegisterView::Value{"", 1ull << 60};
+    RegisterView view(queued.words[1], current, surroundings());
+    Run(view, queued, job.protocol, reply[i]);
+    change[i] = view.TakeChange();
+  }
+  const bool alike = reply[0] == reply[1] && change[0].value == change[1].value;
+  if (!alike || !change[0].write || !change[0].value) return std::nullopt;
+  const auto& value = *change[0].value;
+  std::string command = EncodeBlindSet(queued.words[1], value.bytes, value.expires_at_ms);
+  if (command_options) {
+    // It would remove a large collection in the foreground.
+    node::KvKeyspace* const keyspace = keyspace_();
+    if (keyspace != nullptr && HoldsCollection(keyspace->store(), queued.words[1])) {
+      return std::nullopt;
+    }
+    const Job* const alone = &job;
+    const std::string receipt = EncodeReceipt(std::span(&alone, 1), std::span(reply, 1));
+    kv::AppendOptions(command, OptionsFor({.pausable = true}, job, receipt));
+  }
+  return std::pair(std::move(command), std::move(reply[0]));
+}
+
+Task<std::string> RaftJobs::SetBlindly(std::string command, std::string reply, Job job) {
+  const std::shared_ptr<const int> under_way = blind_;
+  node::KvKeyspace* keyspace = keyspace_();
+  if (keyspace == nullptr) co_return Encoded(NoReplica(), job.protocol);
+  auto answer = co_await keyspace->replica().Propose(std::move(command), job.deadline);
+  if (!answer) co_return FailureReply(job, answer.error());
+  const auto happened = Succeeded(**answer);
+  if (!happened) co_return Encoded(happened.error(), job.protocol);
+  if (!*happened) co_return std::string(kJobNotRun);  // only a forwarded job is bound to a term
+  history_.OnChange();
+  NoteWriters(**answer, {&job}, 1);
+  co_return reply;
+}
+
+Task<std::vector<std::string>> RaftJobs::ReadInOrder(std::vector<Job> jobs) {
+  PipelineReplies replies;
+  while (replies.size() < jobs.size()) {
+    if (replies.RefuseIfFull()) continue;
+    const std::size_t first = replies.size();
+    if (ReadsMuch(jobs[first])) {
+      auto reply = co_await ReadInSteps(&jobs[first]);
+      if (reply) replies.Add(std::move(*reply));
+      if (reply) continue;
+    }
+    Jobs rest = {&jobs[first]};
+    for (std::size_t i = first + 1; i < jobs.size() && !ReadsMuch(jobs[i]); ++i)
+      rest.push_back(&jobs[i]);
+    auto some = co_await Decide(std::move(rest), true, jobs[replies.size()].deadline);
+    if (some) {
+      for (std::string& reply : *some) replies.Add(std::move(reply));
+    } else {
+      replies.Add(Encoded(some.error(), jobs[replies.size()].protocol));
+    }
+  }
+  co_return replies.Take();
+}
+
+Task<Result<std::vector<Watched>>> RaftJobs::Watch(std::vector<std::string> keys,
+                                                   Instant deadline) {
+  node::KvKeyspace* keyspace = keyspace_();
+  if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+  const Status passed = co_await keyspace->replica().ReadBarrier(deadline);
+  if (!passed) co_return std::unexpected(passed.error());
+  keyspace = keyspace_();
+  if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+  Objects objects(keyspace->store(), surroundings());
+  Prepare(objects, keyspace->store());
+  std::vector<Watched> watched;
+  for (std::string& key : keys) {
+    Objects::Version version = objects.VersionOf(key);
+    version.term = objects.term;
+    watched.push_back({std::move(key), version});
+  }
+  if (objects.kv().error()) co_return std::unexpected(*objects.kv().error());
+  co_return watched;
+}
+
+Task<Status> RaftJobs::RemoveExpired(std::set<std::string> keys, Instant deadline) {
+  while (!keys.empty()) {
+    node::KvKeyspace* keyspace = keyspace_();
+    if (keyspace == nullptr) co_return std::unexpected(NoReplica());
+    if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut, "fields have expired");
+    Objects objects(keyspace->store(), surroundings());
+    Prepare(objects, keyspace->store());
+    for (const std::string& key : keys) objects.Find(key);
+    if (!objects.kv().changed()) break;
+    COT_CO_ASSIGN(std::string command, objects.kv().Encode());
+    auto answer = co_await keyspace->replica().Propose(std::move(command), deadline);
+    if (!answer && (Dropped(answer.error()) || StopsDeferring(objects, answer.error()))) continue;
+    if (!answer) {
+      answer.error().outcome = Outcome::kNotApplied;
+      co_return std::unexpected(std::move(answer.error()));
+    }
+    COT_CO_ASSIGN(const bool happened, Succeeded(**answer));
+    if (!happened) continue;
+    history_.OnChange();
+    SendMessages(objects);
+    keys = std::move(objects.overdue);
+  }
+  co_return Ok();
+}
+
+Task<std::string> RaftJobs::Sweep(std::string after) {
+  // Also of what has gone, whose records stay for a while.
+  constexpr Knob kLookedAt{"redis.sweep_records", 1000, 8};
+  constexpr Knob kRemoved{"redis.sweep_keys", 200, 4};
+  counts_.Forget();
+  node::KvKeyspace* keyspace = keyspace_();
+  if (keyspace == nullptr || !keyspace->replica().status().leading) co_return std::string();
+  if (large_running_) co_return after;
+  if (kv::StagedTxnOf(keyspace->store()).phase == kv::StagedTxn::kCommitting) {
+    (void)co_await FinishStaged();  // its proposer may have failed
+    co_return after;
+  }
+  if (!world_.date().settled()) co_return std::string();
+  Objects objects(keyspace->store(), surroundings());
+  Prepare(objects, keyspace->store());
+  std::vector<std::string> past;
+  const KeyRange range = Expiries();
+  kv::Store::VisitProgress progress{.revision = keyspace->store().revision(),
+                                    .next = std::move(after)};
+  const auto visit = [&](std::string_view record, std::string_view value, kv::Revision) {
+    const auto expiry = DecodeExpiry(value);
+    if (expiry && expiry->due_ms() <= objects.now_ms()) past.emplace_back(record);
+    return past.size() < kRemoved.value();
+  };
+  storage::ReadAttempts attempt;
+  const Status visited = attempt.Run([&] {
+    return keyspace->store().VisitSome(range.begin, range.end, progress, kLookedAt.value(), visit);
+  });
+  if (attempt.missed()) {  // the next round finds it cached
+    co_await attempt.Fetch();
+    co_return std::move(progress.next);
+  }
+  if (!visited) co_return std::string();
+  for (const std::string& record : past) {
+    // Finding it removes it if it has expired; else the record is of an earlier state of the key.
+    const auto& object = objects.Find(KeyOfExpiry(record));
+    const bool expires = object.expires_at_ms != 0 || object.fields_due_ms != 0;
+    if (!expires && objects.kv().Get(record)) objects.kv().Erase(record);
+  }
+  std::string next = std::move(progress.next);
+  if (!objects.kv().changed()) co_return next;
+  auto command = objects.kv().Encode();
+  if (!command) co_return next;
+  auto answer =
+      co_await keyspace->replica().Propose(std::move(*command), world_.Now() + Duration(5s));
+  if (!answer) StopsDeferring(objects, answer.error());
+  // Lost against another change: the next round sees to it.
+  if (answer && Succeeded(**answer).value_or(false)) SendMessages(objects);
+  (void)co_await RemoveExpired(std::move(objects.overdue), world_.Now() + Duration(5s));
+  co_return next;
+}
+
+}  // namespace coterie::redis::ordered

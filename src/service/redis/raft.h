@@ -1,0 +1,338 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/knob.h"
+#include "base/status.h"
+#include "model/kv/receipts.h"
+#include "model/redis/commands/counts.h"
+#include "model/redis/commands/cursors.h"
+#include "model/redis/commands/objects.h"
+#include "model/redis/commands/scripting.h"
+#include "node/kind/kv_keyspace.h"
+#include "node/route/log_reads.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "runtime/task.h"
+#include "runtime/waits.h"
+#include "runtime/world.h"
+#include "service/redis/executor.h"
+#include "service/redis/expiring_keys.h"
+#include "service/redis/history.h"
+#include "service/redis/waiting.h"
+
+namespace coterie::redis::ordered {
+
+struct QueuedCommand {
+  const Command* command = nullptr;
+  OwnedWords words;
+};
+
+/// What a WATCH saw of a key.
+struct Watched {
+  std::string key;
+  Objects::Version version;
+};
+
+/// Where a job comes from that another replica has sent to this one as the leader.
+struct JobOrigin {
+  NodeId node;
+  std::uint64_t client = 0;   ///< of that node
+  std::uint64_t request = 0;  ///< of ForwardedJobs
+  std::uint64_t index = 0;    ///< in the request
+  Term term;                  ///< the job takes effect in no other
+};
+
+/// One thing to be decided on one state and to happen at once: a command, or those of an EXEC.
+struct Job {
+  int protocol = 2;
+  Instant deadline{};
+  std::string key = {};      ///< the one that it changes, if it is queued by that
+  std::uint64_t client = 0;  ///< whose it is, of this node; 0: another's
+  std::vector<QueuedCommand> commands;
+  bool exec = false;
+  bool guards_keys = false;      ///< it changes keys because of what all keys are
+  std::vector<Watched> watched;  ///< it does not happen unless these are as they were
+  /// Nor unless this holds what its client has waited for, nor if that client has gone.
+  std::optional<Awaited> awaited = {};
+  /// What it must be shown, if it changes nothing; who changes something sees the newest.
+  node::LogNeed need = {};
+  /// Of Read and ReadInOrder: takes the revision that it was answered from. It outlives the call.
+  std::uint64_t* shown = nullptr;
+  /// Bytes of the replies so far to the pipeline that it belongs to; null: it came alone.
+  std::shared_ptr<std::size_t> pipeline_bytes = {};
+  std::shared_ptr<bool> script_read = {};  ///< see Context
+  std::optional<JobOrigin> origin = {};
+};
+
+/// A job that stands in a line, and whoever waits for its reply.
+struct Waiting {
+  Waiting(runtime::Executor& executor, Job j) : job(std::move(j)), reply(executor) {}
+  /// The line's driver has waited for the job, and its request with it.
+  void Account(runtime::Waits* request) const;
+
+  Job job;
+  runtime::Slot<std::string> reply;
+  Instant begun{};       ///< its turn had come
+  runtime::Waits waits;  ///< since then, until it had its reply
+  Duration parked{};     ///< how long it has waited for large jobs
+};
+
+/// Runs jobs on the replica of one raft keyspace.
+class RaftJobs {
+ public:
+  /// How often a job is decided anew before it is refused as contended.
+  static constexpr int kTriesMax = 64;
+  static constexpr int kTriesBeforeHalf = 4;         ///< then half as many jobs try together
+  static constexpr std::size_t kQueueMax = 100'000;  ///< jobs that wait
+  /// So long a key that other nodes change as well keeps its jobs apart from those of others.
+  static constexpr Duration kApartFor = 1s;
+  static constexpr std::size_t kApartMax = 1'000;  ///< keys
+  // What one transaction of several jobs may be; one of a single job may be more.
+  static constexpr Knob kTogetherMax{"redis.batch_jobs", 256};  ///< jobs
+  /// Records looked at.
+  static constexpr Knob kTogetherVisitedMax{"redis.batch_visited", 2'000, 8};
+  /// And compared or written.
+  static constexpr Knob kTogetherOperationsMax{"redis.batch_operations", 2'000, 8};
+  /// Written, or answered.
+  static constexpr Knob kTogetherBytesMax{"redis.batch_bytes", 256u << 10, 64};
+  /// How long a large job may take, and how long another may wait for such.
+  static constexpr Duration kLargeTimeout = 300s;
+
+  RaftJobs(runtime::World& world, Cursors& cursors, Scripting& scripting,
+           std::function<node::KvKeyspace*()> keyspace, HistoryBound history)
+      : world_(world),
+        cursors_(cursors),
+        scripting_(scripting),
+        keyspace_(std::move(keyspace)),
+        history_(history),
+        reads_(world, keyspace_),
+        counts_(world,
+                [this]() -> kv::Store* {
+                  node::KvKeyspace* const found = keyspace_();
+                  return found != nullptr ? &found->store() : nullptr;
+                }),
+        large_ended_(world.executor()) {}
+
+  // The keyspace's, as the last command's map has it:
+  std::int64_t database = 0;
+  bool minitransactions = false;  ///< see KvTransaction::may_be_mini
+  bool revisions_recur = false;   ///< see KvTransaction
+  bool events_together = false;   ///< see kv::PutEventsTogether
+  bool command_options = false;   ///< see kv::CommandOptions; all nodes know garbage records, too
+  bool large_jobs = false;        ///< all nodes know kv::StagedCommand and long strings
+  /// Has another node call ServeForwarded with the request. Empty: jobs run where they arrive.
+  std::function<runtime::Task<Result<std::string>>(NodeId, std::string request, Instant deadline)>
+      call_node;
+
+  /// Says which keyspace has the name now, by its first shard, and forgets the revisions of a
+  /// dropped predecessor. False: `log` is that of a predecessor, from an outdated map.
+  bool ServeLog(ShardId log);
+
+  /// The encoded reply. `key` is the one it is likely to change: jobs of one key are run in the
+  /// order in which they come.
+  runtime::Task<std::string> Change(std::string key, Job job);
+  /// The same for the jobs of one connection: they happen in this order, as many as possible at
+  /// once, others between them at most.
+  runtime::Task<std::vector<std::string>> ChangeInOrder(std::string key, std::vector<Job> jobs);
+  // leader_jobs.cc
+  struct Submitted {
+    std::vector<std::string> replies;
+    kv::Revision revision = 0;  ///< includes their changes; 0: this replica has them
+  };
+  /// ChangeInOrder at the leader. Runs here what the leader is known not to have run.
+  runtime::Task<Submitted> Submit(std::string key, std::vector<Job> jobs);
+  /// Runs an encoded ForwardedJobs and returns an encoded ForwardedReplies.
+  runtime::Task<std::string> ServeForwarded(std::string request);
+
+  /// The same for jobs that are likely not to change anything, and need the same: none sees an
+  /// older state than the one before it.
+  runtime::Task<std::vector<std::string>> ReadInOrder(std::vector<Job> jobs);
+  /// For a job that is likely not to change anything.
+  runtime::Task<std::string> Read(Job job);
+  // large_reads.cc
+  /// Whether the job is about a whole collection that is not for one turn.
+  bool ReadsMuch(const Job& job);
+  /// Requires: ReadsMuch, which may have changed meanwhile: nullopt.
+  runtime::Task<std::optional<std::string>> ReadInSteps(const Job* job);
+
+  /// KEYS, or DBSIZE if there is no pattern, at one revision and in short turns.
+  runtime::Task<std::string> AllKeys(std::optional<std::string> pattern, int protocol,
+                                     Instant deadline);
+  /// Scans in short turns, and not at one revision.
+  runtime::Task<Result<ExpiringKeys>> CountExpiring(Instant deadline);
+  /// WATCH.
+  runtime::Task<Result<std::vector<Watched>>> Watch(std::vector<std::string> keys,
+                                                    Instant deadline);
+  /// Who waits for a key to hold something: see EncodeListens.
+  runtime::Task<std::string> Listen(std::string key, Listens listens, Instant until);
+  /// What changes after `since`, until then if nothing does: see EncodeFollows.
+  runtime::Task<std::string> Follow(std::int64_t since, Instant until, Instant deadline);
+  /// The client of this node whose commands alone made that revision, lately; 0: not known.
+  std::uint64_t WriterOf(std::int64_t revision) const;
+  /// A setting of the keyspace was changed here; elsewhere that is known within kSettingsKept.
+  void ForgetSettings() { events_until_ = {}; }
+  static constexpr Duration kSettingsKept = 100ms;
+  /// One pass over what may have expired, if this node leads, from `after` on; where to go on, ""
+  /// at the end.
+  runtime::Task<std::string> Sweep(std::string after);
+  /// Removes what has expired of these keys, by as many transactions as it takes. Errors: those of
+  /// a proposal, as not applied: nothing that a client has asked for is.
+  runtime::Task<Status> RemoveExpired(std::set<std::string> keys, Instant deadline);
+  /// Removes one part of a deleted large collection, if this node leads; false: it removed nothing.
+  runtime::Task<bool> CollectGarbage();
+  /// Compacts what HistoryBound does not keep, if commands have come through this node.
+  runtime::Task<void> CompactHistory();
+
+ private:
+  using Group = std::vector<std::shared_ptr<Waiting>>;
+  struct Queue {
+    Group waiting;
+  };
+
+  using Jobs = std::vector<const Job*>;
+  using Places = std::set<std::size_t>;  ///< of some of them
+  /// What KEYS and DBSIZE find.
+  struct AllFound {
+    std::optional<std::string> pattern;  ///< nullopt: they are counted only
+    std::size_t count = 0;
+    std::string encoded;
+    std::vector<std::string> expired;
+  };
+  /// Visits all of `range` at `revision`.
+  runtime::Task<Status> VisitAll(
+      KeyRange range, kv::Revision revision, Instant deadline,
+      std::function<void(std::string_view record, std::string_view value)> visit);
+  runtime::Task<Status> FindAll(kv::Revision revision, int protocol, Instant deadline,
+                                AllFound* found);
+  /// Of these keys, those that are gone now that they were looked for.
+  runtime::Task<std::set<std::string, std::less<>>> Gone(std::vector<std::string> keys,
+                                                         Instant deadline);
+  /// What became of one try.
+  struct Happened {
+    /// kLarge, kLocked: the last job that has a reply is too large for one turn, or writes what a
+    /// large job holds. Nothing has happened.
+    enum Outcome : std::uint8_t { kYes, kNothingToCompare, kLost, kDropped, kLarge, kLocked };
+    Outcome outcome = kYes;
+    std::vector<std::string> replies;  ///< of the first jobs
+    Places overtaken;                  ///< jobs that are to blame if it was lost
+  };
+
+  // queues.cc
+  bool IsApart(const std::string& key);
+  void Enqueue(const std::string& key, const Group& group);
+  runtime::Task<void> Drive(std::string name);
+  runtime::Task<void> AwaitReturning(const Queue* queue);
+  runtime::Task<void> Answer(Group group, std::string queue);
+  void PutApart(Group& group, std::size_t from, const Places& overtaken);
+  /// Takes the job at `from` out of line, with the rest of its pipeline, until no large job is in
+  /// its way. If `large` and no other is running, it runs as one.
+  void Park(Group& group, std::size_t from, const std::string& queue, bool large);
+  runtime::Task<void> RunParked(Group line, bool large);
+
+  // large_jobs.cc
+  struct LargeAttempt;
+  /// The reply. Requires: no other large job is running, and the replica is as new as it needs.
+  runtime::Task<std::string> RunLarge(const Job* job);
+  /// nullopt: it has not happened, and may be tried again.
+  runtime::Task<Result<std::optional<std::string>>> TryLarge(const Job* job, LargeAttempt* attempt);
+  /// Whether it happened.
+  runtime::Task<Result<bool>> CommitLarge(const Job* job, LargeAttempt* attempt);
+  /// Takes the steps of the staged transaction that is committing, if there is one.
+  runtime::Task<Status> FinishStaged();
+
+  // leader_jobs.cc
+  struct Forwarding;
+  /// The replies of the first jobs; the others have not happened and never will.
+  runtime::Task<Submitted> Forward(const std::string* key, const std::vector<Job>* jobs,
+                                   node::KvKeyspace* keyspace);
+  runtime::Task<void> ProbeLeader(Forwarding* forwarding);
+  /// Keeps the scripts of `jobs` here too, and returns the texts that the leader may lack.
+  std::vector<std::string> ScriptsForLeader(const std::vector<Job>& jobs, Term term);
+  void OnReceipt(std::string_view receipt, kv::Revision revision);
+  /// The term in which this node leads; 0: it does not.
+  Term LeadingTerm() const;
+  /// The reply of a job that has failed.
+  std::string FailureReply(const Job& job, const Error& error) const;
+
+  /// Why Decide has answered no job.
+  struct Obstacle {
+    Places overtaken;  ///< to be tried apart from the others
+    bool may_part = false;
+    std::optional<Happened::Outcome> large;  ///< kLarge or kLocked, of the first job
+  };
+  /// Decides as many of the first of `jobs` as may go together, at least one, until they happened:
+  /// as if one had run after the other. Their replies, or why none of them did. With `obstacle` it
+  /// may answer none, and say why.
+  runtime::Task<Result<std::vector<std::string>>> Decide(Jobs jobs, bool barrier, Instant deadline,
+                                                         Obstacle* obstacle = nullptr);
+  /// For a job outside the queues that is large or locked. nullopt: try it again.
+  runtime::Task<std::optional<std::string>> AwaitOrRunLarge(const Job* job, bool large,
+                                                            Instant* deadline);
+  runtime::Task<Result<Happened>> TryOnce(const Jobs* jobs, std::size_t max, bool fresh,
+                                          Instant deadline);
+  static std::vector<std::string> ExecuteSome(Objects& objects, const Jobs& jobs, std::size_t max);
+  static std::string Execute(Objects& objects, const Job& job);
+  /// How what `objects`, a view of `store`, does may be told to the log.
+  void Prepare(Objects& objects, const kv::Store& store) const;
+  /// A full keyspace takes deletions, but no garbage record. If that is why the transaction of
+  /// `objects` was refused, returns true, and removals are not deferred for a while.
+  bool StopsDeferring(const Objects& objects, const Error& error);
+  /// A plain SET: happens whatever the key holds, so nothing is read.
+  runtime::Task<std::string> SetBlindly(std::string command, std::string reply, Job job);
+  std::optional<std::pair<std::string, std::string>> BlindSet(const Job& job);
+  View::Surroundings surroundings();
+  /// Changes of keys that are told, as the keyspace has it.
+  EventClasses Events();
+  /// That the first `n` of `jobs` have made a revision.
+  void NoteWriters(const model::StateMachine::Answer& answer, const Jobs& jobs, std::size_t n);
+  void NoteWriter(kv::Revision revision, std::uint64_t client);
+
+  runtime::World& world_;
+  Cursors& cursors_;
+  Scripting& scripting_;
+  const std::function<node::KvKeyspace*()> keyspace_;
+  ShardId log_;
+  HistoryPolicy history_;
+  Instant defer_removals_from_{};
+  EventClasses events_ = 0;
+  Instant events_until_{};                         // then they are read anew
+  Instant followed_until_{};                       // by who asks for writers
+  std::map<std::int64_t, std::uint64_t> writers_;  // by revision
+  node::LogReads reads_;
+  Counts counts_;
+  std::map<std::string, Queue> queues_;   // "": of all keys that have none of their own
+  std::map<std::string, Instant> apart_;  // keys that have one until then
+  const std::shared_ptr<const int> blind_ = std::make_shared<int>();  // held by each SetBlindly
+  bool large_running_ = false;
+  const KvTransaction* lock_holder_ = nullptr;  // of the large job, if that may write
+  runtime::Notification large_ended_;
+  std::map<std::uint64_t, Forwarding*> forwardings_;  // by request
+  NodeId self_;                                       // known once a job was forwarded
+  std::shared_ptr<kv::ReceiptListener> receipts_;
+  std::set<std::string> sent_scripts_;  // to the leader of sent_scripts_term_
+  Term sent_scripts_term_;
+  runtime::Scope scope_;
+};
+
+std::string Encoded(const Error& error, int protocol);
+
+/// What the job's commands answer, whatever it watches or waits for. If they exceed a limit of
+/// `wire/reply_limits.h`, the transaction has an error, and the reply is worth nothing.
+std::string RunCommands(Objects& objects, const Job& job);
+/// Whether one job is to blame, whatever others it shared a transaction with.
+bool IsOfOneJob(const Error& error);
+
+/// Milliseconds since the epoch by the date of all nodes. Not `earliest`: on machines that nobody
+/// synchronises that is half an hour ago, and nothing but the moment of expiry depends on it.
+std::int64_t DateMilliseconds(runtime::World& world);
+
+}  // namespace coterie::redis::ordered

@@ -1,0 +1,63 @@
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "model/redis/commands/stream.h"
+#include "service/redis/testing/groups.h"
+
+namespace coterie::redis {
+namespace {
+
+TEST_F(GroupsTest, AnEntryIsGivenToOne) { EXPECT_EQ(GivenTo(), 1); }
+
+// Who adds entries does not undo what consumers elsewhere are doing, but for the first try.
+TEST_F(GroupsTest, AcknowledgingDoesNotMeetAdding) {
+  Do("XGROUP CREATE s g 0 MKSTREAM");
+  Do("XADD s 1-1 f v");
+  Do("XREADGROUP GROUP g c STREAMS s >");
+  const auto other = Connect();
+  OrderedCommands second(world, {[this](std::string_view) { return &node; }, {}, {}});
+  const std::size_t before = node.proposed.size();
+  node.hold_proposals = true;
+  BeginOn(second, *other, Split("XADD s 2-1 f v"));
+  Begin(*self, Split("XACK s g 1-1"));
+  world.executor().Settle();
+  node.Release();
+  world.executor().Settle();
+  EXPECT_EQ(self->reply.value_or(""), ":1\r\n");
+  EXPECT_EQ(node.proposed.size(), before + 2) << "it was decided again";
+  EXPECT_EQ(Do("XPENDING s g"), "[0 (nil) (nil) (nil array)]");
+}
+
+// A delivery and an acknowledgement cost the same in a long stream as in a short one, and so does
+// an entry at its end.
+TEST_F(GroupsTest, CostWhatTheyTouch) {
+  Do("XGROUP CREATE s g 0 MKSTREAM");
+  ordered::Cursors cursors(world.random());
+  const auto cost = [&](std::string_view line) {
+    ordered::Objects objects(
+        node.store(), {.now_ms = 1'700'000'000'000, .random = world.random(), .cursors = cursors});
+    const OwnedWords words = Split(line);
+    const std::vector<std::string_view> views(words.begin(), words.end());
+    std::string out;
+    Reply reply(out);
+    const Command& command = *FindCommand(words[0]);
+    ordered::HandlerOf(command.id)(ordered::Call{objects, command, views, reply});
+    EXPECT_FALSE(out.starts_with('-')) << out;
+    return objects.kv().visited() + objects.kv().operations();
+  };
+  for (int i = 1; i <= 3000; ++i) {
+    if (i % 500 == 1) {
+      EXPECT_LT(cost("XADD s MAXLEN 5000 9999 f v"), 20u) << i;
+      EXPECT_LT(cost("XREVRANGE s + - COUNT 2"), 10u) << i;
+      EXPECT_LT(cost("XREADGROUP GROUP g c COUNT 1 STREAMS s >"), 30u) << i;
+      EXPECT_LT(cost(fmt::format("XACK s g {}", i - 1)), 20u) << i;
+    }
+    Do(fmt::format("XADD s {} f v", i));
+    if (i % 100 == 0) Do("XREADGROUP GROUP g c STREAMS s >");
+  }
+}
+
+}  // namespace
+}  // namespace coterie::redis

@@ -1,0 +1,45 @@
+// How the commands of a connection that may write reach RaftJobs::Submit, and that the leader.
+#include <utility>
+
+#include "node/route/client_session.h"
+#include "service/redis/commands_state.h"
+#include "service/redis/forwarded_jobs.h"
+
+namespace coterie::redis {
+
+runtime::Task<std::vector<std::string>> OrderedCommands::State::Submit(
+    const Context* context, std::string queue, std::vector<ordered::Job> in_order) {
+  auto done = co_await Jobs(*context).Submit(std::move(queue), std::move(in_order));
+  NoteHere(*context);
+  // This replica may be behind the leader. Noted at any read level, as the client may change it.
+  if (context->session != nullptr && done.revision != 0) {
+    context->session->seen[context->keyspace->shards.front().id].Join(
+        session::AtRevision(static_cast<std::uint64_t>(done.revision)));
+  }
+  co_return std::move(done.replies);
+}
+
+runtime::Task<std::string> OrderedCommands::State::Submit(const Context* context, std::string queue,
+                                                          ordered::Job job) {
+  std::vector<ordered::Job> alone;
+  alone.push_back(std::move(job));
+  auto replies = co_await Submit(context, std::move(queue), std::move(alone));
+  co_return std::move(replies.front());
+}
+
+runtime::Task<Result<std::string>> OrderedCommands::State::CallLeader(std::string keyspace,
+                                                                      NodeId leader,
+                                                                      std::string request,
+                                                                      Instant deadline) {
+  Context context{.command = &RowOf(CommandId::kExec),
+                  .map = parts.map(),
+                  .deadline = deadline,
+                  .operation = std::move(request)};
+  context.keyspace = context.map->Find(keyspace);
+  if (context.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
+  OwnedWords words = {"EXEC", std::string(ordered::kForwardedJobsWord)};
+  auto replies = co_await parts.call_at(leader, std::move(context), std::move(words));
+  co_return replies;
+}
+
+}  // namespace coterie::redis

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <string>
+
+#include "net/outgoing.h"
+#include "node/kind/streams.h"
+#include "runtime/world.h"
+#include "service/saga/writers.h"
+#include "txn/saga/fold.h"
+
+namespace coterie::node {
+
+/// Who is asked on the way out of a saga's own keyspace. All outlive it.
+struct SagaCallers {
+  runtime::World& world;
+  net::Outgoing& outgoing;
+  Streams* streams = nullptr;  ///< null: this node has none
+  SagaWriters& writers;
+};
+
+/// One attempt at a step whose call is_outside, or whether it has happened. `changed` is read
+/// before it suspends. What cannot even be asked is refused.
+runtime::Task<saga::Answer> AskOutside(SagaCallers callers, std::string keyspace,
+                                       const saga::Instance& instance,
+                                       const saga::Definition& definition, saga::Order order);
+
+/// Errors: kInvalidArgument: a URL that nodes cannot call, or with a secret in it.
+Status CheckCalls(const saga::Definition& definition, bool speaks_tls,
+                  std::uint32_t active_version);
+
+}  // namespace coterie::node

@@ -1,0 +1,139 @@
+// Streams that keep the newest record of each key: their leaders find out which others may go, and
+// replace batches through the log.
+#include <algorithm>
+#include <cmath>
+#include <limits>
+#include <utility>
+
+#include "base/knob.h"
+#include "model/streams/aborted.h"
+#include "model/streams/batch.h"
+#include "model/streams/cleaner.h"
+#include "model/streams/layout.h"
+#include "model/streams/store.h"
+#include "service/streams/stream_keyspaces.h"
+#include "storage/nonblocking_read.h"
+
+namespace coterie::node {
+
+using streams::PartitionRecord;
+using streams::Reply;
+using streams::Request;
+
+namespace {
+constexpr Duration kWithin = 5s;
+constexpr Knob kBytesInTurn("stream_compaction_bytes", 256u << 10, 256);
+}  // namespace
+
+runtime::Task<Result<std::int64_t>> StreamKeyspaces::ForEachBatch(ShardId shard, std::string name,
+                                                                  std::int64_t from,
+                                                                  std::int64_t end, OnBatch take) {
+  std::int64_t next = from;
+  for (storage::ReadAttempts attempts;;) {
+    StreamReplica* const here = host_.replica(shard);
+    if (here == nullptr || !here->replica().status().leading) co_return Fail(ErrorCode::kNotLeader);
+    const auto& partitions = here->store().state().partitions;
+    const auto found = partitions.find(name);
+    if (found == partitions.end()) co_return end;
+    next = std::max(next, found->second.start());
+    Request request;
+    *request.mutable_partition() = streams::layout::ParsePartitionName(name);
+    request.mutable_fetch()->set_offset(next);
+    request.mutable_fetch()->set_bytes(static_cast<std::uint32_t>(kBytesInTurn.value()));
+    request.mutable_fetch()->set_committed_only(true);
+    Result<Reply> read = attempts.Run([&] { return here->store().Read(request); });
+    if (attempts.missed()) {
+      co_await attempts.Fetch();
+      continue;
+    }
+    attempts = {};
+    COT_CO_ASSIGN(const Reply page, std::move(read));
+    std::string_view left = page.batches();
+    if (left.empty() || next >= end) co_return next;
+    streams::AbortedBatches aborted;
+    for (const streams::Aborted& one : page.aborted()) aborted.Add(one.producer(), one.first());
+    while (const auto head = streams::ReadHead(left)) {
+      if (head->base >= end) co_return head->base;
+      const std::string_view batch = left.substr(0, head->bytes);
+      COT_CO_ASSIGN(const bool more, co_await take(batch, *head, aborted.IsAborted(*head)));
+      if (!more) co_return head->base;
+      next = head->next();
+      left.remove_prefix(head->bytes);
+    }
+    co_await runtime::Yield(host_.world.executor());
+  }
+}
+
+runtime::Task<Status> StreamKeyspaces::Compact(ShardId shard, std::string name,
+                                               std::uint64_t now_ms) {
+  StreamReplica* const here = host_.replica(shard);
+  if (here == nullptr) co_return Ok();
+  const auto& partitions = here->store().state().partitions;
+  const auto found = partitions.find(name);
+  if (found == partitions.end()) co_return Ok();
+  const PartitionRecord& partition = found->second;
+  const std::uint64_t written = partition.written();
+  const std::int64_t last = partition.end();
+  const Compacted before = compacted_[name];
+  const std::uint64_t fresh = written - before.written;
+  if (fresh == 0 && !before.more) co_return Ok();
+  const Catalog::Entry* const stream =
+      catalog_.FindId(streams::layout::ParsePartitionName(name).stream());
+  if (stream == nullptr) co_return Ok();
+  const streams::Limits limits = stream->limits;
+  // Ages count from the append: a record's own timestamp is whatever its producer chose.
+  const auto end_of_older = [&](std::int64_t age_ms) {
+    const std::uint64_t since_ms = now_ms - std::min(now_ms, static_cast<std::uint64_t>(age_ms));
+    return here->store().OffsetToKeep(partition, since_ms,
+                                      std::numeric_limits<std::uint64_t>::max());
+  };
+  const std::int64_t first = std::max(before.next, partition.start());
+  COT_CO_ASSIGN(std::int64_t old, end_of_older(limits.compaction_lag_min_ms));
+  old = std::min(old, streams::StableOf(partition));
+  if (old <= first) co_return Ok();
+  // The bytes that are new since the last pass are taken to be spread evenly over their offsets.
+  const auto fresh_bytes_before = [&](std::int64_t offset) {
+    return static_cast<double>(fresh) * static_cast<double>(std::max(offset, first) - first) /
+           static_cast<double>(last - first);
+  };
+  // Reading all of it pays when much is new.
+  const std::uint64_t stored = written - partition.dropped();
+  const double dirty = fresh_bytes_before(old);
+  const auto cleaned = static_cast<double>(stored - std::min(stored, fresh));
+  if (!before.more && dirty < limits.dirty_ratio_min * (cleaned + dirty)) {
+    COT_CO_ASSIGN(const std::int64_t overdue, end_of_older(limits.compaction_lag_max_ms));
+    if (overdue <= first) co_return Ok();
+  }
+  COT_CO_ASSIGN(const std::int64_t removals_end, end_of_older(limits.keep_removals_ms));
+  streams::Cleaner cleaner;
+  bool more = false;
+  const OnBatch note = [&](std::string_view batch, const streams::BatchHead&,
+                           bool aborted) -> runtime::Task<Result<bool>> {
+    more = !cleaner.Note(batch, aborted);
+    co_return !more;
+  };
+  COT_CO_ASSIGN(const std::int64_t end, co_await ForEachBatch(shard, name, before.next, old, note));
+  const OnBatch clean = [&](std::string_view batch, const streams::BatchHead& head,
+                            bool aborted) -> runtime::Task<Result<bool>> {
+    // Who reads up to the end must meet a batch that ends there, or waits for ever.
+    if (head.next() == last) co_return true;
+    std::optional<std::string> rest = cleaner.Clean(batch, aborted, removals_end);
+    if (!rest) co_return true;
+    Request request;
+    *request.mutable_partition() = streams::layout::ParsePartitionName(name);
+    streams::ReplaceBatch& replace = *request.mutable_replace_batch();
+    replace.set_offset(head.base);
+    replace.set_sum(head.sum);
+    replace.set_batch(std::move(*rest));
+    COT_CO_TRY(co_await AskHere(shard, std::move(request), host_.world.Now() + kWithin));
+    co_return true;
+  };
+  COT_CO_TRY(co_await ForEachBatch(shard, name, 0, end, clean));
+  // What was too young counts toward the next pass.
+  const std::uint64_t done =
+      std::min(fresh - 1, static_cast<std::uint64_t>(fresh_bytes_before(end)));
+  compacted_[name] = {end >= last || fresh == 0 ? written : before.written + done, end, more};
+  co_return Ok();
+}
+
+}  // namespace coterie::node

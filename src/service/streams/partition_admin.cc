@@ -1,0 +1,87 @@
+// A partition's producers, and moving its leadership on request.
+#include <algorithm>
+#include <utility>
+
+#include "base/coding.h"
+#include "base/feature.h"
+#include "model/streams/layout.h"
+#include "model/streams/store.h"
+#include "service/streams/stream_keyspaces.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr Duration kLeaderPoll = 20ms;
+
+Result<std::vector<PartitionAdmin::ProducerState>> ReadProducers(const StreamReplica* here,
+                                                                 const std::string& partition,
+                                                                 std::int64_t from,
+                                                                 std::size_t count) {
+  if (here == nullptr) return Fail(ErrorCode::kNotLeader);
+  std::vector<PartitionAdmin::ProducerState> producers;
+  const auto& partitions = here->store().state().partitions;
+  const auto found = partitions.find(partition);
+  if (found == partitions.end()) return producers;
+  COT_ASSIGN(const auto records, here->store().Producers(found->second, from, count));
+  const auto& open = found->second.open();
+  for (const auto& [id, record] : records) {
+    const auto transaction = std::ranges::find(open, id, &streams::OpenTransaction::producer);
+    producers.push_back(
+        {.id = id,
+         .epoch = record.epoch(),
+         .last_sequence = record.batches().empty() ? -1 : record.batches().rbegin()->last(),
+         .last_ms = static_cast<std::int64_t>(record.seen_ms()),
+         .transaction_start = transaction == open.end() ? -1 : transaction->first()});
+  }
+  return producers;
+}
+}  // namespace
+
+runtime::Task<Result<std::vector<PartitionAdmin::ProducerState>>> StreamKeyspaces::ProducersOf(
+    StreamPartition partition, std::int64_t from, std::size_t count, Instant deadline) {
+  COT_CO_TRY(co_await ExtentOf(partition, deadline));  // proves that this replica leads
+  COT_CO_ASSIGN(const Place place, Locate(partition));
+  const auto read = [shard = place.shard, name = streams::layout::PartitionName(place.partition),
+                     from, count](const Directory& directory) {
+    return runtime::Ready(ReadProducers(directory.Local(&Kind::stream, shard), name, from, count));
+  };
+  co_return co_await host_.shards.RunAtReplica<std::vector<ProducerState>>(place.shard, deadline,
+                                                                           read);
+}
+
+NodeId StreamKeyspaces::PreferredLeaderOf(const StreamPartition& partition) const {
+  const auto place = Locate(partition);
+  if (!place) return {};
+  const placement::ClusterMapPtr map = host_.control.map();
+  const auto& shards = map->KeyspaceOf(place->stream->home)->shards;
+  const auto shard = std::ranges::find(shards, place->shard, &placement::Shard::id);
+  return PreferredLeader(*shard, static_cast<std::size_t>(shard - shards.begin()));
+}
+
+runtime::Task<Status> StreamKeyspaces::ElectPreferredLeader(StreamPartition partition,
+                                                            Instant deadline) {
+  COT_CO_ASSIGN(const Place place, Locate(partition));
+  const NodeId preferred = PreferredLeaderOf(partition);
+  const NodeId leader = PlaceOfShard(place.shard).leader;
+  if (leader == preferred) co_return Ok();
+  if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
+  if (StreamReplica* const here = leader == host_.self ? host_.replica(place.shard) : nullptr) {
+    co_await here->HandOver(preferred, deadline);
+  } else if (!HasFeature(host_.control.map()->active_version, Feature::kHandOverCall)) {
+    co_return Fail(ErrorCode::kUnimplemented, "Leader election needs cluster version 10.");
+  } else {
+    std::string to;
+    PutVarint(to, preferred.value);
+    // Whatever the response, what counts is who leads afterwards.
+    (void)co_await host_.shards.CallNode(leader, place.shard, Method::kStreamHandOver,
+                                         std::move(to), deadline);
+  }
+  while (PlaceOfShard(place.shard).leader != preferred) {
+    if (host_.world.Now() >= deadline)
+      co_return Fail(ErrorCode::kTimedOut, "The preferred replica did not become the leader.");
+    co_await runtime::Sleep(host_.world.executor(), kLeaderPoll);
+  }
+  co_return Ok();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,248 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "model/streams/batch.h"
+#include "node/control/control.h"
+#include "node/kind/queues.h"
+#include "node/kind/stream_admin.h"
+#include "node/kind/stream_replica.h"
+#include "node/kind/streams.h"
+#include "node/route/shard_client.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
+#include "runtime/world.h"
+#include "service/streams/catalog.h"
+
+namespace coterie::node {
+
+class BacklogMetrics;
+
+/// The streams of all keyspaces that hold such, on a node: who is asked for what. What is in them
+/// is their shards' (node/shards/stream_group.h).
+class StreamKeyspaces final : public Streams,
+                              public Queues,
+                              public StreamPlaces,
+                              public StreamLag,
+                              public PartitionAdmin {
+ public:
+  /// All outlive it.
+  struct Host {
+    runtime::World& world;
+    NodeId self;
+    Control& control;
+    ShardClient& shards;
+    /// This reactor's replica of a shard, for the work of its leader; null: it has none.
+    std::function<StreamReplica*(ShardId)> replica;
+  };
+  explicit StreamKeyspaces(Host host);
+  ~StreamKeyspaces() override;
+  /// Follows the list of streams, and looks after the shards that are led here.
+  void Start();
+  /// Answers when the list of streams is here, if there is one, or at `until`: before that they
+  /// would seem not to exist.
+  runtime::Task<void> AwaitList(Instant until);
+
+  // Streams
+  StreamPlaces* stream_places() override { return this; }
+  StreamLag* stream_lag() override { return this; }
+  PartitionAdmin* partition_admin() override { return this; }
+  runtime::Task<Result<StreamInfo>> Create(StreamInfo wanted, std::string keyspace,
+                                           Instant deadline) override;
+  runtime::Task<Status> Remove(std::string name, Instant deadline) override;
+  runtime::Task<Status> Change(StreamInfo wanted, Instant deadline) override;
+  std::vector<StreamInfo> All() const override;
+  const StreamInfo* Find(std::string_view name) const override;
+  std::string NameOf(const StreamId& id) const override;
+  runtime::Task<Status> CatchUp(Instant deadline) override;
+  StreamPlace PlaceOf(const StreamPartition& partition) const override;
+  runtime::Task<Result<std::uint64_t>> BytesOf(StreamPartition partition,
+                                               Instant deadline) override;
+
+  runtime::Task<Result<Appended>> Append(StreamPartition partition, std::string batch,
+                                         Instant deadline) override;
+  runtime::Task<Result<Extent>> ExtentOf(StreamPartition partition, Instant deadline) override;
+  runtime::Task<Result<Read>> Fetch(StreamPartition partition, std::int64_t from, std::size_t bytes,
+                                    bool committed_only, Instant deadline) override;
+  runtime::Task<void> AwaitMore(std::vector<std::pair<StreamPartition, std::int64_t>> from,
+                                Instant until) override;
+  runtime::Task<Result<Timed>> FindTime(StreamPartition partition, std::int64_t time_ms,
+                                        Instant deadline) override;
+  runtime::Task<Result<std::int64_t>> Trim(StreamPartition partition, std::int64_t offset,
+                                           Instant deadline) override;
+  runtime::Task<Result<Producer>> NewProducer(std::string name, Instant deadline) override;
+  runtime::Task<Status> EndTransaction(StreamPartition partition, Producer producer,
+                                       Decision decision, Instant deadline) override;
+
+  // groups.cc
+  StreamPlace PlaceOfGroup(std::string_view group) const override;
+  runtime::Task<Result<GroupRow>> ReadGroup(std::string group, Instant deadline) override;
+  runtime::Task<Result<std::uint64_t>> WriteGroup(std::string group, GroupRow row,
+                                                  Instant deadline) override;
+  runtime::Task<Status> CommitPositions(std::string group, Positions positions,
+                                        Instant deadline) override;
+  runtime::Task<Result<Positions>> PositionsOf(std::string group, Instant deadline) override;
+  runtime::Task<Result<std::vector<std::string>>> Groups(Instant deadline) override;
+
+  // Queues (queues.cc)
+  runtime::Task<Result<Streams::Read>> Follow(StreamPartition partition, std::int64_t from,
+                                              std::size_t bytes, Instant until,
+                                              Instant deadline) override;
+  runtime::Task<Result<std::vector<Message>>> Receive(Queue queue, Wish wish, Instant until,
+                                                      Instant deadline) override;
+  runtime::Task<Result<std::vector<Settlement>>> Settle(Queue queue, std::vector<Settlement> all,
+                                                        Instant deadline) override;
+  runtime::Task<Result<std::vector<State>>> All(std::string stream, Instant deadline,
+                                                std::string_view also) override;
+  runtime::Task<Result<std::vector<Message>>> Dead(Queue queue, Instant deadline) override;
+  runtime::Task<Result<std::uint64_t>> Redrive(Queue queue, Instant deadline) override;
+  runtime::Task<Status> Move(Queue queue, std::uint32_t partition, std::int64_t to,
+                             Instant deadline) override;
+
+  // StreamPlaces (places.cc)
+  std::vector<StreamInfo> In(std::string_view keyspace) const override;
+  Result<Where> WhereIs(const StreamPartition& partition) const override;
+  runtime::Task<Result<std::vector<std::string>>> AllGroups(Instant deadline) override;
+  runtime::Task<Result<Decisions>> AwaitDecisions(Instant deadline) override;
+
+  // StreamLag (lag.cc)
+  runtime::Task<void> RefreshLag(Instant until) override;
+  std::vector<NodeId> LaggingOf(const StreamPartition& partition) const override;
+
+  // PartitionAdmin (partition_admin.cc)
+  runtime::Task<Result<std::vector<ProducerState>>> ProducersOf(StreamPartition partition,
+                                                                std::int64_t from,
+                                                                std::size_t count,
+                                                                Instant deadline) override;
+  NodeId PreferredLeaderOf(const StreamPartition& partition) const override;
+  runtime::Task<Status> ElectPreferredLeader(StreamPartition partition, Instant deadline) override;
+
+ private:
+  /// Of a keyspace's shard with that index: leaders are spread over the replicas.
+  static NodeId PreferredLeader(const placement::Shard& shard, std::size_t index) {
+    return shard.replicas[index % shard.replicas.size()].node;
+  }
+  std::string IdOf(const std::string& stream) const;
+  std::string NameOf(std::string_view id) const;
+  using Reply = streams::Reply;
+  using Request = streams::Request;
+  /// A partition that there is, and the shard that it is in.
+  struct Place {
+    const Catalog::Entry* stream;  // as Catalog::Find
+    ShardId shard;
+    streams::Partition partition;
+  };
+  static Streams::Read ReadFrom(Reply reply);
+  /// The next offset of a partition, from its leader on any node.
+  runtime::Task<Result<std::int64_t>> EndOf(StreamPartition partition, Instant deadline);
+  Result<Place> Locate(const StreamPartition& partition) const;
+  Result<std::vector<Place>> PlacesOf(const std::string& stream) const;
+  // queues.cc
+  struct Hand;
+  class Receiver;
+  void PutFirst(std::vector<Place>& places, std::string_view stream) const;
+  runtime::Task<void> Fill(std::shared_ptr<Hand> hand, Queue queue, Request request,
+                           std::vector<Place> places, Instant deadline);
+  runtime::Task<void> GiveBack(Queue queue, std::vector<Message> messages);
+  /// Has `woken` set when a queue may have something in a partition, if that is before `until`.
+  runtime::Task<void> AwaitQueue(ShardId shard, Request request, Instant until,
+                                 std::shared_ptr<runtime::Slot<bool>> woken);
+
+  /// One try to ask whoever leads the shard.
+  runtime::Task<Result<Reply>> Ask(ShardId shard, Request request, Instant deadline) {
+    return host_.shards.Call(shard, std::move(request), {.deadline = deadline});
+  }
+  /// As often as it is refused for want of a leader.
+  runtime::Task<Result<Reply>> AskFirmly(ShardId shard, Request request, Instant deadline) {
+    return host_.shards.Call(shard, std::move(request),
+                             {.deadline = deadline, .retry = Retry::kIfMisrouted});
+  }
+
+  // leaders.cc
+  /// Only this node's replica, if it leads.
+  runtime::Task<Result<Reply>> AskHere(ShardId shard, Request request, Instant deadline);
+  StreamPlace PlaceOfShard(ShardId shard) const;
+  bool IsLedHere(ShardId shard) const;
+  /// Has somebody say who leads a shard that has no replica here.
+  runtime::Task<void> FindLeader(ShardId shard);
+
+  /// Makes the default keyspace if there is none, and answers its first shard.
+  runtime::Task<Result<ShardId>> ListShard(Instant deadline);
+  runtime::Task<void> MakeDefault();
+  /// Until every reactor of this node has that version of the catalog.
+  runtime::Task<Status> AwaitCatalogs(std::uint64_t version, Instant deadline);
+  /// The shard of the default keyspace that has the group.
+  Result<ShardId> ShardOfGroup(std::string_view group) const;
+
+  // places.cc
+  /// Adds the decision that a transactional id's row stands for, once it has been carried out.
+  runtime::Task<Status> AwaitDecision(std::string row, Decisions* decisions, Instant deadline);
+
+  // lag.cc
+  runtime::Task<void> AskForLag(ShardId shard, NodeId leader);
+
+  // compaction.cc
+  /// False: it wants no more.
+  using OnBatch = std::function<runtime::Task<Result<bool>>(
+      std::string_view batch, const streams::BatchHead& head, bool aborted)>;
+  /// All stable batches in [from, end), with time for others in between. Answers where it came to.
+  runtime::Task<Result<std::int64_t>> ForEachBatch(ShardId shard, std::string name,
+                                                   std::int64_t from, std::int64_t end,
+                                                   OnBatch take);
+  /// Leaves the newest record of each key, and somewhat more.
+  runtime::Task<Status> Compact(ShardId shard, std::string name, std::uint64_t now_ms);
+
+  // dead_letters.cc
+  runtime::Task<Status> MoveDead(ShardId shard, std::string name);
+
+  // upkeep.cc
+  runtime::Task<void> UpkeepLoop();
+  void NoteReturns();
+  /// It is there, and has been for so long that its clients have noticed.
+  bool HasClients(NodeId node) const;
+  runtime::Task<Status> LookAfter(ShardId shard, std::uint64_t look);
+  runtime::Task<Status> LookAfterOne(ShardId shard, std::string name, streams::Limits limits,
+                                     std::uint64_t look);
+  runtime::Task<Status> LetGo(ShardId shard, std::string name, streams::Limits limits,
+                              std::uint64_t now_ms);
+  /// Producers from a number on.
+  runtime::Task<Status> ForgetSilent(ShardId shard, std::string name, std::int64_t from,
+                                     std::uint64_t before_ms);
+  runtime::Task<Status> DropUnknown(ShardId shard, std::vector<std::string> names);
+
+  const Host host_;
+  mutable std::set<ShardId> finding_leader_;
+  struct LagReport {
+    std::vector<NodeId> lagging;
+    Instant asked = Instant::min();
+    bool pending = false;
+  };
+  std::map<ShardId, LagReport> lag_;
+  mutable bool making_default_ = false;
+  struct Presence {
+    bool there = false;
+    bool left = false;  // it has been there before
+    Instant back_at = Instant::min();
+  };
+  std::map<NodeId, Presence> presences_;
+  /// How far a partition is compacted.
+  struct Compacted {
+    std::uint64_t written = 0;  // of all bytes ever written, about those that were compacted
+    std::int64_t next = 0;      // keys of what is before have no older records
+    bool more = false;          // there were too many keys for one time
+  };
+  std::map<std::string, Compacted> compacted_;
+  Catalog catalog_;
+  std::unique_ptr<BacklogMetrics> backlog_;
+  mutable runtime::Scope scope_;
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,234 @@
+// What the leaders of stream shards have done from time to time: records go that are too old or too
+// many, partitions of streams that are gone, producers that are silent; and leaders are spread.
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "clock/wall_interval.h"
+#include "model/streams/compression.h"
+#include "model/streams/due.h"
+#include "model/streams/layout.h"
+#include "model/streams/once.h"
+#include "model/streams/store.h"
+#include "service/streams/stream_keyspaces.h"
+
+namespace coterie::node {
+
+using streams::PartitionRecord;
+using streams::Reply;
+using streams::Request;
+
+namespace {
+constexpr Duration kLook = 10s;
+constexpr Duration kGlance = 1s;
+/// A client that a node has refused tries it less and less often: after ten seconds at last, or
+/// thirty. Nobody is to wait for one of those because a shard is led there again.
+constexpr Duration kClientsBackWithin = 30s;
+constexpr Duration kWithin = 5s;
+constexpr int kPartitionsInTurn = 100;
+constexpr int kDroppedAtOnce = 100;
+/// A producer that has been silent for a day begins anew when it comes back.
+constexpr std::uint64_t kSilentMs = 24ull * 60 * 60 * 1000;
+/// Every so many looks; the first one right away.
+constexpr std::uint64_t kLooksForSilence = 60;
+constexpr std::uint64_t kLooksForOnce = 6;
+constexpr std::size_t kInflatedBytesMax = 64u << 20;
+
+std::uint64_t Before(std::uint64_t now_ms, std::uint64_t ms) {
+  return now_ms - std::min(now_ms, ms);
+}
+
+bool HasQueue(const streams::State& state, const PartitionRecord& partition) {
+  const auto from = [&](std::uint64_t slot) {
+    return state.queues.lower_bound(streams::layout::SlotKey(streams::layout::kQueues, slot));
+  };
+  return from(partition.slot()) != from(partition.slot() + 1);
+}
+
+bool HasRecordDueAfter(std::string_view batch, std::uint64_t date_ms) {
+  const auto plain = streams::Decompressed(batch, kInflatedBytesMax);
+  if (!plain) return false;
+  streams::RecordReader records(*plain);
+  while (const auto record = records.Next()) {
+    if (streams::DueByHeader(*record) > date_ms) return true;
+  }
+  return false;
+}
+}  // namespace
+
+runtime::Task<void> StreamKeyspaces::UpkeepLoop() {
+  for (std::uint64_t look = 0;; ++look) {
+    for (Duration waited{}; waited < kLook; waited += kGlance) {
+      co_await runtime::Sleep(host_.world.executor(), kGlance);
+      NoteReturns();
+    }
+    std::vector<ShardId> led;
+    const placement::ClusterMapPtr map = host_.control.map();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      for (std::size_t i = 0; i < keyspace.shards.size(); ++i) {
+        const placement::Shard& shard = keyspace.shards[i];
+        StreamReplica* const here = host_.replica(shard.id);
+        if (here == nullptr || !here->replica().status().leading) continue;
+        const NodeId preferred = PreferredLeader(shard, i);
+        const bool moves = preferred != host_.self && HasClients(preferred);
+        const Instant deadline = host_.world.Now() + kWithin;
+        if (moves) {
+          co_await here->HandOver(preferred, deadline);
+        } else {
+          led.push_back(shard.id);
+        }
+      }
+    }
+    for (const ShardId shard : led) {
+      const Status done = co_await LookAfter(shard, look);
+      if (!done) host_.world.log().Info("streams", "upkeep: {}", Describe(done.error()));
+    }
+  }
+}
+
+void StreamKeyspaces::NoteReturns() {
+  const placement::ClusterMapPtr map = host_.control.map();
+  for (const auto& [id, node] : map->nodes) {
+    Presence& known = presences_[id];
+    const bool there = host_.shards.IsConnected(id);
+    if (there && !known.there && known.left) known.back_at = host_.world.Now();
+    known.left = known.left || (known.there && !there);
+    known.there = there;
+  }
+}
+
+bool StreamKeyspaces::HasClients(NodeId node) const {
+  const auto known = presences_.find(node);
+  return known != presences_.end() && known->second.there && host_.shards.IsConnected(node) &&
+         known->second.back_at + kClientsBackWithin < host_.world.Now();
+}
+
+/// What cannot be done in one partition keeps nothing from the others.
+runtime::Task<Status> StreamKeyspaces::LookAfter(ShardId shard, std::uint64_t look) {
+  Status all = Ok();
+  std::vector<std::string> names;
+  std::vector<std::string> unknown;
+  if (StreamReplica* const here = host_.replica(shard)) {
+    for (const auto& [name, partition] : here->store().state().partitions) names.push_back(name);
+  }
+  const placement::ClusterMapPtr map = host_.control.map();
+  const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
+  int seen = 0;
+  for (const std::string& name : names) {
+    if (++seen % kPartitionsInTurn == 0) co_await runtime::Yield(host_.world.executor());
+    if (keyspace != nullptr && host_.control.IsBeingRestored(keyspace->promise.name)) co_return all;
+    const streams::Partition which = streams::layout::ParsePartitionName(name);
+    const Catalog::Entry* const stream = catalog_.FindId(which.stream());
+    if (stream == nullptr) {
+      unknown.push_back(name);
+      continue;
+    }
+    const Status done = co_await LookAfterOne(shard, name, stream->limits, look);
+    if (done) continue;
+    all = done;
+    if (IsMisrouted(done.error()) || done.error().code == ErrorCode::kTimedOut) co_return all;
+  }
+  if (unknown.empty()) co_return all;
+  Status dropped = co_await DropUnknown(shard, std::move(unknown));
+  co_return dropped ? all : dropped;
+}
+
+runtime::Task<Status> StreamKeyspaces::LookAfterOne(ShardId shard, std::string name,
+                                                    streams::Limits limits, std::uint64_t look) {
+  const std::uint64_t now_ms = clock::MiddleMs(host_.world.WallNow());
+  if (limits.deletes) COT_CO_TRY(co_await LetGo(shard, name, limits, now_ms));
+  if (look % kLooksForOnce == 0) {
+    COT_CO_TRY(co_await ForgetSilent(shard, name, streams::kOnceProducers,
+                                     Before(now_ms, streams::kOnceWithinMs)));
+  }
+  if (look % kLooksForSilence == 0)
+    COT_CO_TRY(co_await ForgetSilent(shard, name, 0, Before(now_ms, kSilentMs)));
+  const Status moved = co_await MoveDead(shard, name);  // where they go may not answer
+  if (!moved) host_.world.log().Info("streams", "dead letters: {}", Describe(moved.error()));
+  if (limits.compacts) COT_CO_TRY(co_await Compact(shard, std::move(name), now_ms));
+  co_return Ok();
+}
+
+/// Records that are too old or too many. A delayed message ages from when it is due. To find those
+/// takes a read of all that expires, so it is done only in partitions that a queue consumes.
+runtime::Task<Status> StreamKeyspaces::LetGo(ShardId shard, std::string name,
+                                             streams::Limits limits, std::uint64_t now_ms) {
+  StreamReplica* const here = host_.replica(shard);
+  if (here == nullptr) co_return Ok();
+  const auto& partitions = here->store().state().partitions;
+  const auto found = partitions.find(name);
+  if (found == partitions.end()) co_return Ok();
+  const auto bytes = static_cast<std::uint64_t>(limits.keep_bytes);  // -1: the greatest there is
+  const auto keep_ms = static_cast<std::uint64_t>(limits.keep_ms);
+  const streams::Partition which = streams::layout::ParsePartitionName(name);
+  const Catalog::Entry* const stream = catalog_.FindId(which.stream());
+  if (stream == nullptr) co_return Ok();
+  const std::uint64_t since_ms =
+      Before(Before(now_ms, keep_ms), streams::QueueLimitsOf(stream->info.settings).delay_ms);
+  const std::int64_t first = found->second.start();
+  COT_CO_ASSIGN(const std::int64_t by_size, here->store().OffsetToKeep(found->second, 0, bytes));
+  COT_CO_ASSIGN(std::int64_t start, here->store().OffsetToKeep(found->second, since_ms, bytes));
+  if (start > by_size && HasQueue(here->store().state(), found->second)) {
+    const OnBatch expired = [&](std::string_view batch, const streams::BatchHead&,
+                                bool aborted) -> runtime::Task<Result<bool>> {
+      co_return aborted || !HasRecordDueAfter(batch, Before(now_ms, keep_ms));
+    };
+    COT_CO_ASSIGN(const std::int64_t held,
+                  co_await ForEachBatch(shard, name, by_size, start, expired));
+    start = std::clamp(held, by_size, start);
+  }
+  if (start <= first) co_return Ok();
+  Request request;
+  *request.mutable_partition() = which;
+  request.mutable_trim()->set_offset(start);
+  const Instant deadline = host_.world.Now() + kWithin;
+  COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));
+  co_return Ok();
+}
+
+runtime::Task<Status> StreamKeyspaces::ForgetSilent(ShardId shard, std::string name,
+                                                    std::int64_t from, std::uint64_t before_ms) {
+  for (std::int64_t after = from - 1;;) {
+    StreamReplica* const here = host_.replica(shard);
+    if (here == nullptr) co_return Ok();
+    const auto& partitions = here->store().state().partitions;
+    const auto found = partitions.find(name);
+    if (found == partitions.end()) co_return Ok();
+    COT_CO_ASSIGN(const auto silent,
+                  here->store().SilentProducers(found->second, before_ms, after));
+    if (!silent.empty()) {
+      Request request;
+      *request.mutable_partition() = streams::layout::ParsePartitionName(name);
+      streams::ForgetProducers& forget = *request.mutable_forget_producers();
+      forget.set_before_ms(before_ms);
+      forget.mutable_producers()->Assign(silent.begin(), silent.end());
+      const Instant deadline = host_.world.Now() + kWithin;
+      COT_CO_TRY(co_await AskHere(shard, std::move(request), deadline));
+    }
+    if (after < 0) co_return Ok();
+    co_await runtime::Yield(host_.world.executor());
+  }
+}
+
+// A stream is in the list before anything is written to it, and its id is never another's. So what
+// the newest list does not have was removed.
+runtime::Task<Status> StreamKeyspaces::DropUnknown(ShardId shard, std::vector<std::string> names) {
+  const Instant deadline = host_.world.Now() + kWithin;
+  const placement::ClusterMapPtr map = host_.control.map();
+  if (Catalog::DefaultIn(*map) == nullptr) co_return Ok();
+  COT_CO_TRY(co_await CatchUp(deadline));
+  Request request;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const streams::Partition which = streams::layout::ParsePartitionName(names[i]);
+    if (catalog_.FindId(which.stream()) == nullptr) {
+      *request.mutable_drop()->add_partitions() = which;
+      compacted_.erase(names[i]);
+    }
+    const int some = request.drop().partitions_size();
+    if (some < kDroppedAtOnce && (some == 0 || i + 1 < names.size())) continue;
+    COT_CO_TRY(co_await AskHere(shard, std::exchange(request, {}), host_.world.Now() + kWithin));
+  }
+  co_return Ok();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,136 @@
+#include "service/tables/batch_log.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "keyspace/tables.h"
+#include "model/tables/row_writer.h"
+
+namespace coterie::node {
+namespace {
+
+using runtime::Task;
+
+constexpr Duration kReplayInterval = 10s;
+constexpr Duration kReplayTimeout = 10s;
+/// By then a coordinator that is alive has usually removed its entry. A replay does no harm anyway.
+constexpr tables::Timestamp kReplayAfterUs = 10'000'000;
+constexpr tables::ColumnId kEntryColumn = 0;
+
+/// The entry `id` in the log of the shard of `partition`; an empty `entry` removes it.
+TableWrite LogWrite(std::string keyspace, std::string partition, std::string_view id,
+                    std::string_view entry, tables::Timestamp now) {
+  TableWrite write{.keyspace = std::move(keyspace), .partition = std::move(partition)};
+  const tables::WriteTime time{.timestamp = tables::LoadOrdered(id),
+                               .now_s = static_cast<std::uint64_t>(now / 1'000'000)};
+  {
+    tables::RowWriter row(write.request, tables::kBatchLogTable, id, "");
+    if (entry.empty()) row.Delete(kEntryColumn, time);
+    if (!entry.empty()) row.Set(kEntryColumn, entry, time);
+  }
+  return write;
+}
+
+}  // namespace
+
+Task<std::expected<TableWriteReply, LoggedBatchError>> WriteLogged(
+    TableClient* client, const std::vector<TableWrite>* writes, Instant deadline) {
+  std::string entry;
+  PutList(entry, *writes, [&](const TableWrite& write) {
+    PutLengthPrefixed(entry, write.keyspace);
+    // A keyspace that is dropped and created again has other shards.
+    const View view = client->directory().Find(write.keyspace);
+    PutVarint(entry, view.keyspace == nullptr ? 0 : view.keyspace->shards.front().id.value);
+    PutLengthPrefixed(entry, write.partition);
+    tables::Put(entry, write.request);
+  });
+  // The time takes the place of a token, so the log is in the order of age.
+  std::string unique;
+  PutFixed64(unique, client->world().random().Next());
+  const tables::Timestamp now = client->NextTimestamp();
+  const std::string id = tables::PartitionId(now, unique);
+  const TableWrite& first = writes->front();
+  TableWrite log = LogWrite(first.keyspace, first.partition, id, entry, now);
+  leaderless::Quorum& logged_by = log.quorums.front();
+  if (first.quorums.size() == 1) logged_by.data_center = first.quorums.front().data_center;
+  logged_by.replicas = std::clamp(
+      client->CountReachable(log.keyspace, log.partition, logged_by.data_center), 1u, 2u);
+  if (const auto logged = co_await client->Write(&log, deadline); !logged) {
+    co_return std::unexpected(LoggedBatchError{logged.error(), false});
+  }
+  Result<TableWriteReply> written = co_await client->WriteAll(writes, deadline);
+  if (!written) {
+    written.error().outcome = Outcome::kUnknown;
+    co_return std::unexpected(LoggedBatchError{std::move(written.error()), true});
+  }
+  log = LogWrite(first.keyspace, first.partition, id, "", now);
+  std::ignore = co_await client->Write(&log, deadline);
+  co_return *written;
+}
+
+Task<Status> BatchReplayer::Replay(std::string entry) {
+  VarintReader in(entry);
+  std::vector<TableWrite> writes;
+  for (std::uint64_t count = in.Varint(); count > 0 && in.ok(); --count) {
+    TableWrite write{.keyspace = in.Bytes()};
+    const ShardId first_shard(in.Varint());
+    write.partition = in.Bytes();
+    write.request = tables::GetWriteRequest(in);
+    // What it writes to a table that was dropped or truncated since is swept away.
+    write.request.tables.clear();
+    const View view = client_.directory().Find(write.keyspace);
+    if (view.keyspace == nullptr || view.keyspace->shards.front().id != first_shard) continue;
+    write.quorums = AnyReplicas(view.keyspace->promise.replicas / 2 + 1);
+    writes.push_back(std::move(write));
+  }
+  if (!in.Finished()) co_return Fail(ErrorCode::kMalformed, "an entry of the batch log");
+  COT_CO_TRY(co_await client_.WriteAll(&writes, client_.world().Now() + kReplayTimeout));
+  co_return Ok();
+}
+
+Task<Status> BatchReplayer::ReplayShard(std::string keyspace, std::string shard_bound) {
+  runtime::World& world = client_.world();
+  tables::ReadRequest request{.table = {tables::kBatchLogTable},
+                              .to = tables::TokenBound(client_.NextTimestamp() - kReplayAfterUs)};
+  for (;;) {
+    COT_CO_ASSIGN(tables::ReadReply reply,
+                  co_await client_.ReadShard(keyspace, shard_bound, &request, AnyReplicas(1),
+                                             world.Now() + kReplayTimeout));
+    for (tables::Partition& entry : reply.partitions) {
+      if (entry.rows.empty() || entry.rows.front().cells.empty()) continue;
+      const Status replayed = co_await Replay(std::move(entry.rows.front().cells.front().value));
+      if (!replayed) continue;  // some shard is unavailable; the entry stays for the next round
+      const TableWrite done =
+          LogWrite(keyspace, shard_bound, entry.id, "", client_.NextTimestamp());
+      COT_CO_TRY(co_await client_.Write(&done, world.Now() + kReplayTimeout));
+    }
+    if (!reply.next) co_return Ok();
+    request.from = std::move(*reply.next);
+    co_await runtime::Sleep(world.executor(), 5ms);
+  }
+}
+
+Task<void> BatchReplayer::Loop() {
+  const Directory& directory = client_.directory();
+  for (;;) {
+    co_await runtime::Sleep(client_.world().executor(), kReplayInterval);
+    const placement::ClusterMapPtr map = directory.map();
+    for (const auto& [name, keyspace] : map->keyspaces) {
+      if (!keyspace::HoldsTables(keyspace.promise)) continue;
+      std::string bound;
+      for (const placement::Shard& shard : keyspace.shards) {
+        // Of the replicas that this node can reach, the first does it.
+        const auto first = std::ranges::find_if(shard.replicas, [&](const auto& replica) {
+          return replica.phase == placement::Phase::kActive &&
+                 (replica.node == directory.self() || client_.shards().IsConnected(replica.node));
+        });
+        if (first != shard.replicas.end() && first->node == directory.self()) {
+          std::ignore = co_await ReplayShard(name, bound);
+        }
+        bound = NextShardBound(keyspace, bound);
+      }
+    }
+  }
+}
+
+}  // namespace coterie::node

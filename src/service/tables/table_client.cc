@@ -1,0 +1,210 @@
+#include "service/tables/table_client.h"
+
+#include <algorithm>
+#include <bit>
+#include <utility>
+
+#include "keyspace/tables.h"
+#include "node/kind/cells.h"
+#include "placement/data_centers.h"
+#include "runtime/scope.h"
+
+namespace coterie::node {
+namespace {
+
+using runtime::Task;
+
+std::string CallHeader(ShardId shard, TableCall call, const Quorums& quorums) {
+  std::string header;
+  PutVarint(header, shard.value);
+  PutVarint(header, static_cast<std::uint64_t>(call));
+  PutList(header, quorums, [&header](const leaderless::Quorum& quorum) {
+    PutVarint(header, quorum.replicas);
+    PutLengthPrefixed(header, quorum.data_center);
+  });
+  return header;
+}
+
+template <class T>
+Task<void> Collect(Task<Result<T>> task, std::vector<Result<T>>* results,
+                   runtime::Notification* progressed) {
+  Result<T> result = co_await std::move(task);
+  results->push_back(std::move(result));
+  progressed->NotifyAll();
+}
+
+/// Runs the tasks concurrently, and returns their results in the order in which they end.
+template <class T>
+Task<std::vector<Result<T>>> RunAll(runtime::Executor* executor,
+                                    std::vector<Task<Result<T>>> tasks) {
+  std::vector<Result<T>> results;
+  runtime::Notification progressed(*executor);
+  runtime::Scope scope;
+  for (Task<Result<T>>& task : tasks) scope.Spawn(Collect(std::move(task), &results, &progressed));
+  while (results.size() < tasks.size()) co_await progressed.Wait();
+  co_return results;
+}
+
+}  // namespace
+
+std::string NextShardBound(const placement::Keyspace& keyspace, std::string_view partition) {
+  const auto next =
+      static_cast<std::size_t>(&keyspace.ShardOf(partition) - keyspace.shards.data()) + 1;
+  std::string bound;
+  if (next < keyspace.shards.size()) {
+    PutBigEndian64(bound, std::uint64_t{next} << (64 - std::countr_zero(keyspace.shards.size())));
+  }
+  return bound;
+}
+
+std::uint32_t TableClient::CountReachable(std::string_view keyspace, std::string_view partition,
+                                          std::string_view data_center) const {
+  const placement::ClusterMapPtr map = directory().map();
+  const placement::Keyspace* const found = map->Find(keyspace);
+  if (found == nullptr) return 0;
+  return static_cast<std::uint32_t>(
+      std::ranges::count_if(found->ShardOf(partition).replicas, [&](const auto& replica) {
+        return replica.phase == placement::Phase::kActive &&
+               (data_center.empty() || DataCenterOf(*map, replica.node) == data_center) &&
+               (replica.node == directory().self() || shards_.IsConnected(replica.node));
+      }));
+}
+
+bool TableClient::ReachesAllNodes() const {
+  const placement::ClusterMapPtr map = directory().map();
+  return std::ranges::all_of(map->nodes, [&](const auto& node) {
+    return node.first == directory().self() || shards_.IsConnected(node.first);
+  });
+}
+
+tables::Timestamp TableClient::NextTimestamp() {
+  const WallInterval wall = world_.DateNow();
+  const tables::Timestamp now = (wall.earliest_ns / 2 + wall.latest_ns / 2) / 1000;
+  return last_timestamp_ = std::max(now, last_timestamp_ + 1);
+}
+
+template <class Reply, class Here, class Put, class Get>
+Task<Result<Reply>> TableClient::Call(std::string_view keyspace, std::string_view partition,
+                                      TableCall call, const Quorums* quorums, Instant deadline,
+                                      Here here, Put put, Get get) {
+  Retrier retrier(world_.executor(), {.deadline = deadline, .retry = Retry::kIfMisrouted});
+  for (;;) {
+    const View view = directory().Find(keyspace);
+    if (view.keyspace == nullptr || !keyspace::HoldsTables(view.keyspace->promise)) {
+      co_return Fail(ErrorCode::kNoKeyspace, std::string(keyspace));
+    }
+    const placement::Shard& shard = view.keyspace->ShardOf(partition);
+    // A request for one data center is coordinated there, so that it needs no other.
+    const std::string_view only =
+        quorums->size() == 1 ? quorums->front().data_center : std::string_view();
+    if (directory().Serves(*view.keyspace, shard) &&
+        (only.empty() || only == DataCenterOf(*view.map, directory().self()))) {
+      Result<Reply> reply = co_await here(*directory().cells()->tables(), shard.id);
+      const bool misrouted = !reply && reply.error().code == ErrorCode::kNotReplica &&
+                             reply.error().outcome == Outcome::kNotApplied;
+      if (!misrouted) co_return reply;
+    }
+    ForwardedRequest request{
+        .method = Method::kTables, .writes = call == TableCall::kWrite, .deadline = deadline};
+    request.encode = [&](const placement::Shard& to, std::uint64_t,
+                         const std::optional<clock::VersionVector>&) {
+      std::string body = CallHeader(to.id, call, *quorums);
+      put(body);
+      return body;
+    };
+    placement::Shard among = only.empty() ? shard : WithinDataCenter(*view.map, shard, only);
+    Result<std::string> bytes = co_await shards_.PassOn(std::move(request), view, std::move(among));
+    if (bytes) {
+      VarintReader in(*bytes);
+      Reply reply = get(in);
+      if (!in.Finished()) co_return FailUnknown(ErrorCode::kMalformed, "a reply from a table");
+      co_return reply;
+    }
+    // A replica of a new keyspace may be about to open here.
+    const bool opens_here =
+        bytes.error().outcome == Outcome::kNotApplied && retrier.HasTime() &&
+        bytes.error().code == ErrorCode::kTooFewReplicas &&
+        std::ranges::all_of(*quorums, [&](const leaderless::Quorum& quorum) {
+          return CountReachable(keyspace, partition, quorum.data_center) >= quorum.replicas;
+        });
+    if (!opens_here && !retrier.Allows(bytes.error())) co_return std::unexpected(bytes.error());
+    co_await retrier.Pause();
+  }
+}
+
+Task<Result<TableWriteReply>> TableClient::Write(const TableWrite* write, Instant deadline) {
+  return Call<TableWriteReply>(
+      write->keyspace, write->partition, TableCall::kWrite, &write->quorums, deadline,
+      [write, deadline](TableReplicas& local, ShardId shard) {
+        return local.Write(shard, &write->request, &write->quorums, deadline);
+      },
+      [write](std::string& out) { tables::Put(out, write->request); },
+      [](VarintReader& in) { return TableWriteReply{.loses_to_future = in.Flag()}; });
+}
+
+Task<Result<TableWriteReply>> TableClient::WriteAll(const std::vector<TableWrite>* writes,
+                                                    Instant deadline) {
+  if (writes->size() == 1) co_return co_await Write(&writes->front(), deadline);
+  std::vector<Task<Result<TableWriteReply>>> tasks;
+  tasks.reserve(writes->size());
+  for (const TableWrite& write : *writes) tasks.push_back(Write(&write, deadline));
+  const auto results = co_await RunAll(&world_.executor(), std::move(tasks));
+  TableWriteReply all;
+  std::optional<Error> error;
+  bool maybe_applied = false;
+  for (const Result<TableWriteReply>& result : results) {
+    maybe_applied |= result || result.error().outcome == Outcome::kUnknown;
+    if (result) all.loses_to_future |= result->loses_to_future;
+    if (!result && !error) error = result.error();
+  }
+  if (!error) co_return all;
+  if (maybe_applied) error->outcome = Outcome::kUnknown;
+  co_return std::unexpected(std::move(*error));
+}
+
+Task<Result<tables::ReadReply>> TableClient::ReadShard(std::string keyspace, std::string partition,
+                                                       const tables::ReadRequest* request,
+                                                       Quorums quorums, Instant deadline) {
+  co_return co_await Call<tables::ReadReply>(
+      keyspace, partition, TableCall::kRead, &quorums, deadline,
+      [request, &quorums, deadline](TableReplicas& local, ShardId shard) {
+        return local.Read(shard, request, &quorums, deadline);
+      },
+      [request](std::string& out) { tables::Put(out, *request); }, tables::GetReadReply);
+}
+
+Task<Result<tables::ReadReply>> TableClient::Read(std::string keyspace,
+                                                  const tables::ReadRequest* request,
+                                                  Quorums quorums, Instant deadline) {
+  COT_CO_ASSIGN(tables::ReadReply reply,
+                co_await ReadShard(keyspace, request->from, request, std::move(quorums), deadline));
+  if (request->single || reply.next) co_return reply;
+  const View view = directory().Find(keyspace);
+  if (view.keyspace == nullptr) co_return Fail(ErrorCode::kNoKeyspace, keyspace);
+  std::string next = NextShardBound(*view.keyspace, request->from);
+  if (!next.empty() && (request->to.empty() || next < request->to)) reply.next = std::move(next);
+  co_return reply;
+}
+
+Task<Status> TableClient::AwaitSchema(std::string keyspace, bool needs_all, Instant deadline) {
+  const View view = directory().Find(keyspace);
+  if (view.keyspace == nullptr) co_return Ok();
+  std::vector<Task<Result<std::string>>> calls;
+  for (const placement::Shard& shard : view.keyspace->shards) {
+    std::string body = CallHeader(shard.id, TableCall::kAwaitSchema, AnyReplicas(1));
+    PutVarint(body, view.keyspace->schema->revision);
+    for (const placement::ShardReplica& replica : shard.replicas) {
+      const bool local = replica.node == directory().self();
+      // With one reactor this node's replicas know what this client knows.
+      if (local && directory().locator() == nullptr) continue;
+      if (!local && !needs_all && !shards_.IsConnected(replica.node)) continue;
+      calls.push_back(shards_.CallNode(replica.node, shard.id, Method::kTables, body, deadline));
+    }
+  }
+  for (const Result<std::string>& result : co_await RunAll(&world_.executor(), std::move(calls))) {
+    if (!result && needs_all) co_return std::unexpected(result.error());
+  }
+  co_return Ok();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,86 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "node/kind/large_transaction.h"
+#include "service/txn/session.h"
+
+namespace coterie::node {
+
+/// A session in somebody's hands: what it leaves behind is ended once those let go of it.
+class Held final : public OpenTransaction, public LargeTransaction {
+ public:
+  Held(Transactions& owner, std::shared_ptr<Session> session)
+      : owner_(owner), session_(std::move(session)) {}
+  ~Held() override { owner_.LetGo(std::move(session_)); }
+
+  // RangeTransaction
+  runtime::Task<Result<std::optional<std::string>>> Get(std::string key) override {
+    return session_->Get(std::move(key));
+  }
+  runtime::Task<Result<std::vector<std::optional<std::string>>>> GetMany(
+      std::vector<std::string> keys) override {
+    return session_->GetMany(std::move(keys));
+  }
+  runtime::Task<Result<ScanPage>> ScanSome(ScanPart part) override {
+    return session_->ScanSome(std::move(part));
+  }
+  runtime::Task<Result<std::vector<ScanPage>>> ScanMany(std::vector<ScanPart> parts) override {
+    return session_->ScanMany(std::move(parts));
+  }
+  std::vector<std::string> BordersIn(const std::string& begin,
+                                     const std::string& end) const override {
+    return session_->BordersIn(begin, end);
+  }
+  runtime::Task<Result<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
+                                                     std::uint32_t limit) override {
+    return session_->Scan(std::move(begin), std::move(end), limit);
+  }
+  Status Put(std::string key, std::string value) override {
+    return session_->Put(std::move(key), std::move(value));
+  }
+  Status Remove(std::string key) override { return session_->Remove(std::move(key)); }
+  runtime::Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys, txn::LockMode mode,
+                                                  txn::IfLocked if_locked) override {
+    return session_->Lock(std::move(keys), mode, if_locked);
+  }
+  void BeginStatement() override { session_->BeginStatement(); }
+  Savepoint Mark() override { return session_->Mark(); }
+  runtime::Task<Status> RollBackTo(Savepoint savepoint) override {
+    return session_->RollBackTo(savepoint);
+  }
+  void Release(Savepoint savepoint) override { session_->Release(savepoint); }
+  void AllowWhenFull(std::string_view prefix) override { session_->AllowWhenFull(prefix); }
+  void AllowLargeValues() override { session_->AllowLargeValues(); }
+
+  // OpenTransaction
+  runtime::Task<Status> Commit() override { return session_->Commit(); }
+  clock::HybridTime at() const override { return session_->at(); }
+  clock::HybridTime began() const override { return session_->began(); }
+  void SetDeadline(Instant deadline) override { session_->SetDeadline(deadline); }
+  LargeTransaction* large() override { return this; }
+
+  // LargeTransaction
+  bool IsAvailable() const override { return session_->AllStream(); }
+  bool IsFull(std::size_t bytes_max) const override { return session_->IsFull(bytes_max); }
+  runtime::Task<Status> Flush(txn::Span span) override { return session_->Flush(std::move(span)); }
+  bool streams() const override { return session_->streams(); }
+  bool has_savepoint() const override { return session_->buffer().has_savepoint(); }
+  bool CanRollBackTo(Savepoint savepoint) const override {
+    return session_->buffer().CanGoBack(savepoint);
+  }
+  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers) override {
+    return session_->LockSpan(std::move(span), ignores_writers);
+  }
+
+  Session& session() { return *session_; }
+
+ private:
+  Transactions& owner_;
+  std::shared_ptr<Session> session_;
+};
+
+}  // namespace coterie::node

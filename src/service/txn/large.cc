@@ -1,0 +1,52 @@
+// When a transaction streams its writes to the shards, and its span locks.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/feature.h"
+#include "base/knob.h"
+#include "service/txn/session.h"
+
+namespace coterie::node {
+
+namespace {
+// Streaming rules out PREPARE and open savepoints, so it begins shortly before the buffer is full.
+constexpr std::size_t kFirstFlushKeys = txn::kMutationsMax / 8 * 7;
+constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
+constexpr std::size_t kFirstFlushLocks = 100'000;
+constexpr Knob kFlushKeys("txn.flush_keys", 4096, 8);
+constexpr Knob kFlushBytes("txn.flush_bytes", 2u << 20, 1024);
+constexpr std::size_t kNodeBufferedBytes = 128u << 20;  // of all transactions: large ones flush
+}  // namespace
+
+bool Session::AllStream() const {
+  return HasFeature(owner_.host_.control.map()->active_version, Feature::kStreamedTransactions);
+}
+
+bool Session::IsFull(std::size_t bytes_max) const {
+  const txn::Writes& writes = core_.writes();
+  if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
+  if (writes.has_savepoint()) return false;
+  if (writes.bytes() >= bytes_max) return true;
+  if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
+    return false;
+  return core_.streams() || core_.locked_keys() >= kFirstFlushLocks ||
+         owner_.buffered_ >= kNodeBufferedBytes;
+}
+
+runtime::Task<Status> Session::Flush(txn::Span span) {
+  COT_CO_TRY(Usable());
+  core_.Flush(std::move(span), owner_.Tick());
+  if (core_.streams() && !std::exchange(beats_, true)) scope_.Spawn(BeatLoop());
+  Status done = co_await Drive();
+  co_return Noted(std::move(done));
+}
+
+runtime::Task<Result<bool>> Session::LockSpan(txn::Span span, bool ignores_writers) {
+  COT_CO_TRY(Usable());
+  core_.LockSpan(span, ignores_writers ? txn::IfLocked::kSkip : txn::IfLocked::kFail);
+  COT_CO_TRY(co_await Drive());
+  co_return core_.TakeLocked().has_value();
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,446 @@
+#include "service/txn/session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/feature.h"
+#include "base/knob.h"
+#include "storage/write_stall.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr Duration kBeatInterval = 1s;
+constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
+constexpr std::size_t kScanBytesMax = 64u << 20;
+constexpr std::size_t kPartsMax = 1000;
+constexpr Knob kUndoneAtOnce("txn.undone_writes", 5000);
+constexpr std::size_t kAheadMax = 100;             // keys that are locked ahead,
+constexpr std::size_t kKnownBytesMax = 16u << 10;  // and the longest value of one that is kept
+// What transactions leave to be done when their clients have been answered is done together.
+constexpr Duration kTogether = 100ms;
+// How long past its deadline a transaction waits for what has become of it.
+constexpr Duration kLastWord = 300ms;
+// What is left after that is met by others, and ended by them.
+constexpr Duration kCleanUpFor = 10s;
+constexpr Duration kCleanUpKey = 1ms;
+// A scan goes on by itself over pages without a result. While it advances, it does not time out.
+constexpr Duration kNextPageWithin = 10s;
+// A commit may have to read again all that a large transaction has read.
+constexpr Duration kCommitFlushedKey = std::chrono::microseconds(50);
+
+bool IsEmptyPage(const txn::Reply& reply) {
+  return reply.result() == txn::Reply::DONE && reply.items().empty() && !reply.next().empty();
+}
+
+/// Not a matter of who leads or who was first: the same would be answered again.
+bool IsFinal(ErrorCode code) {
+  return code == ErrorCode::kDiskFull || code == ErrorCode::kQuota ||
+         code == ErrorCode::kTooLarge || code == ErrorCode::kClockTooFarAhead ||
+         code == ErrorCode::kMalformed;
+}
+
+/// The shard has turned a write away for lack of room, before it entered the log.
+bool IsRefusedForSpace(const Error& error) {
+  return storage::IsWriteStalled(error) ||
+         (error.outcome == Outcome::kNotApplied &&
+          (error.code == ErrorCode::kDiskFull || error.code == ErrorCode::kQuota));
+}
+}  // namespace
+
+Session::Session(Transactions& owner, std::string keyspace, const txn::Id& id,
+                 std::shared_ptr<const txn::Routes> routes, txn::Options options, Instant deadline)
+    : owner_(owner),
+      keyspace_(std::move(keyspace)),
+      id_(id),
+      reads_the_past_(options.as_of != clock::HybridTime()),
+      strict_(options.not_before != clock::HybridTime()),
+      core_(id, std::move(routes), options),
+      deadline_(deadline),
+      changed_(owner.host_.world.executor()) {
+  owner_.sessions_.emplace(id_.number(), this);
+}
+
+Session::~Session() {
+  owner_.sessions_.erase(id_.number());
+  if (buffered_ != 0) owner_.buffered_ -= buffered_;
+}
+
+Status Session::Usable() const {
+  if (failed_ || core_.fate() != txn::Fate::kOpen) {
+    return Fail(ErrorCode::kContended, "the transaction is over");
+  }
+  return Ok();
+}
+
+const std::optional<std::string>* Session::KnownOf(const std::string& key) {
+  const auto known = known_.find(key);
+  if (known == known_.end() || core_.writes().all().contains(key)) return nullptr;
+  return &known->second;
+}
+
+runtime::Task<Result<std::optional<std::string>>> Session::Get(std::string key) {
+  std::vector<std::string> keys(1, std::move(key));
+  COT_CO_ASSIGN(auto values, co_await GetMany(std::move(keys)));
+  co_return std::move(values.front());
+}
+
+runtime::Task<Result<std::vector<std::optional<std::string>>>> Session::GetMany(
+    std::vector<std::string> keys) {
+  std::vector<std::optional<std::string>> values(keys.size());
+  std::vector<ScanPart> parts;
+  std::vector<std::size_t> places;  // of their values
+  for (std::size_t n = 0; n < keys.size(); ++n) {
+    if (const std::optional<std::string>* const known = KnownOf(keys[n])) {
+      values[n] = *known;
+      continue;
+    }
+    std::string end = keys[n] + '\0';
+    parts.push_back({.begin = std::move(keys[n]), .end = std::move(end), .limit = 1});
+    places.push_back(n);
+  }
+  COT_CO_ASSIGN(std::vector<ScanPage> pages, co_await ScanMany(std::move(parts)));
+  for (std::size_t n = 0; n < pages.size(); ++n) {
+    if (pages[n].items.empty()) continue;
+    values[places[n]] = std::move(*pages[n].items.front().mutable_value());
+  }
+  co_return values;
+}
+
+runtime::Task<Result<std::vector<ScanPage>>> Session::ScanMany(std::vector<ScanPart> parts) {
+  COT_CO_TRY(Usable());
+  if (parts.size() > kPartsMax) {
+    co_return Fail(ErrorCode::kTooManyOperations,
+                   "A scan may have at most " + std::to_string(kPartsMax) + " ranges.");
+  }
+  if (std::ranges::any_of(parts, &ScanPart::reverse) && !owner_.AllKnowLocks()) {
+    co_return Fail(ErrorCode::kUnimplemented, "scans in reverse, before all nodes are upgraded");
+  }
+  if (parts.empty()) co_return std::vector<ScanPage>();
+  core_.Read(std::move(parts), owner_.Tick());
+  COT_CO_TRY(co_await Drive());
+  co_return core_.TakePages();
+}
+
+runtime::Task<Result<bool>> Session::SameSince(std::vector<txn::Span> spans,
+                                               clock::HybridTime since) {
+  COT_CO_TRY(Usable());
+  core_.Compare(spans, since);
+  COT_CO_TRY(co_await Drive());
+  co_return core_.same();
+}
+
+runtime::Task<Result<ScanPage>> Session::ScanSome(ScanPart part) {
+  std::vector<ScanPart> parts(1, std::move(part));
+  COT_CO_ASSIGN(std::vector<ScanPage> pages, co_await ScanMany(std::move(parts)));
+  co_return std::move(pages.front());
+}
+
+std::vector<std::string> Session::BordersIn(const std::string& begin,
+                                            const std::string& end) const {
+  std::vector<std::string> borders;
+  for (std::string at = core_.routes().EndOf(begin); txn::FirstEnd(at, end) != end;
+       at = core_.routes().EndOf(at)) {
+    borders.push_back(at);
+  }
+  return borders;
+}
+
+runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, std::string end,
+                                                            std::uint32_t limit) {
+  std::vector<txn::Item> all;
+  std::size_t bytes = 0;
+  for (ScanPart part{.begin = std::move(begin), .end = std::move(end), .limit = limit};;) {
+    COT_CO_ASSIGN(ScanPage page, co_await ScanSome(part));
+    for (txn::Item& item : page.items) {
+      bytes += item.key().size() + item.value().size();
+      all.push_back(std::move(item));
+    }
+    if (page.next.empty() || (limit > 0 && all.size() >= limit)) co_return all;
+    if (bytes > kScanBytesMax) {
+      co_return Fail(ErrorCode::kTooLarge, "The scan exceeds " + std::to_string(kScanBytesMax) +
+                                               " bytes; read the range in pages.");
+    }
+    part.begin = std::move(page.next);
+    if (limit > 0) part.limit = limit - static_cast<std::uint32_t>(all.size());
+  }
+}
+
+/// All that transactions of this node keep to themselves counts together.
+Status Session::Noted(Status set) {
+  const std::size_t bytes = core_.writes().bytes();
+  if (bytes != buffered_) owner_.buffered_ += bytes - buffered_;
+  buffered_ = bytes;
+  return set;
+}
+
+Status Session::Put(std::string key, std::string value) {
+  COT_TRY(Usable());
+  COT_TRY(owner_.HasRoom(key.size() + value.size()));
+  if (written_.size() < kAheadMax) written_.push_back(key);
+  return Noted(core_.Put(std::move(key), std::move(value)));
+}
+
+Status Session::Remove(std::string key) {
+  COT_TRY(Usable());
+  COT_TRY(owner_.HasRoom(key.size()));
+  if (written_.size() < kAheadMax) written_.push_back(key);
+  return Noted(core_.Remove(std::move(key)));
+}
+
+runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<std::string> keys,
+                                                                  txn::LockMode mode,
+                                                                  txn::IfLocked if_locked) {
+  COT_CO_TRY(Usable());
+  if (!owner_.AllKnowLocks()) {
+    co_return Fail(ErrorCode::kUnimplemented, "locks, before all nodes are upgraded");
+  }
+  COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
+  COT_CO_TRY(co_await Drive());
+  auto taken = core_.TakeLocked();
+  if (!taken) co_return Fail(ErrorCode::kLocked);
+  co_return std::move(*taken);
+}
+
+runtime::Task<Status> Session::LockAhead(std::vector<std::string> keys) {
+  if (keys.empty() || !owner_.AllKnowLocks()) co_return Ok();
+  COT_CO_ASSIGN(std::vector<Locked> locked,
+                co_await Lock(std::move(keys), txn::LockMode::kExclusive, txn::IfLocked::kWait));
+  for (Locked& one : locked) {
+    if (one.value && one.value->size() > kKnownBytesMax) continue;
+    known_.emplace(std::move(one.key), std::move(one.value));
+  }
+  co_return Ok();
+}
+
+void Session::BeginStatement() {
+  early_pages_.clear();
+  if (Usable()) core_.BeginStatement();
+}
+
+runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
+  COT_CO_TRY(Usable());
+  if (!core_.writes().CanGoBack(savepoint)) {
+    co_return Fail(ErrorCode::kUnimplemented, "a rollback of writes that were flushed");
+  }
+  while (!core_.GoBackSome(savepoint, kUndoneAtOnce.value())) {
+    co_await runtime::Yield(owner_.host_.world.executor());
+  }
+  for (bool done = false; !done;) {
+    done = core_.UnlockSome(savepoint);
+    COT_CO_TRY(co_await Drive());
+  }
+  co_return Noted(Ok());
+}
+
+runtime::Task<Status> Session::Commit() {
+  COT_CO_TRY(Usable());
+  deadline_ += static_cast<std::int64_t>(core_.flushed_keys()) * kCommitFlushedKey;
+  core_.Commit(owner_.Tick());
+  if (!core_.finished() && !beats_) scope_.Spawn(BeatLoop());
+  co_return co_await Decided();
+}
+
+runtime::Task<Status> Session::Decided() {
+  Status done = co_await Drive();
+  if (core_.unsettled()) scope_.Spawn(SettleSoon());
+  if (strict_ && done && core_.fate() == txn::Fate::kCommitted) co_await owner_.WaitOut(core_.at());
+  if (done && core_.fate() == txn::Fate::kUnknown) {
+    co_return FailUnknown(ErrorCode::kTimedOut, "the shard's leader did not answer");
+  }
+  co_return done;
+}
+
+runtime::Task<Status> Session::Drive() {
+  Dispatch();
+  const auto fail = [this](Outcome outcome) {
+    // What a shard has answered since is not why.
+    const bool lately = owner_.host_.world.Now() <= failed_at_ + 2 * kAnswerWithin;
+    Error why{ErrorCode::kTimedOut, Outcome::kNotApplied, "others had its keys until then"};
+    if (last_error_ && lately) why = *last_error_;
+    why.outcome = outcome;
+    failed_ = true;
+    return std::unexpected(std::move(why));
+  };
+  bool ending = false;  // and waits for what becomes of it
+  for (Instant until = deadline_; core_.busy() && core_.fate() == txn::Fate::kOpen;) {
+    const bool notified = co_await changed_.WaitUntil(until);
+    const bool hopeless = !ending && last_error_ && IsFinal(last_error_->code) && core_.may_end();
+    if (!ending) until = std::max(until, deadline_);
+    if (notified && !hopeless) continue;
+    if (ending || !core_.deciding() || !core_.may_end()) {
+      const Outcome outcome = core_.deciding() ? Outcome::kUnknown : Outcome::kNotApplied;
+      core_.Abandon();  // an answer that still comes must not have it commit
+      Dispatch();
+      co_return fail(outcome);
+    }
+    ending = true;
+    until = std::max(deadline_, owner_.host_.world.Now() + kLastWord);
+    core_.Abandon();
+    Dispatch();
+  }
+  if (core_.fate() != txn::Fate::kRestart) co_return Ok();
+  const bool stalled = last_error_ && IsRefusedForSpace(*last_error_) &&
+                       owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
+  if (ending || stalled) co_return fail(Outcome::kNotApplied);
+  if (reads_the_past_) co_return Fail(ErrorCode::kBeforeHistory);
+  co_return Fail(ErrorCode::kContended);
+}
+
+void Session::Dispatch() {
+  std::map<ShardId, std::vector<txn::Transaction::Call>> together;
+  for (txn::Transaction::Call& call : core_.TakeCalls()) {
+    const txn::Request& request = call.request;
+    const bool reads = request.has_read() || request.has_refresh() || request.has_check();
+    if (call.read_ahead) {
+      scope_.Spawn(DeliverEarly(std::move(call)));
+    } else if (reads && owner_.AllKnowLocks()) {
+      together[call.shard].push_back(std::move(call));
+    } else {
+      scope_.Spawn(Deliver(std::move(call)));
+    }
+  }
+  for (auto& [shard, calls] : together) {
+    scope_.Spawn(calls.size() == 1 ? Deliver(std::move(calls.front()))
+                                   : DeliverTogether(std::move(calls)));
+  }
+}
+
+void Session::MarkIfReclaiming(txn::Request& request) const {
+  if (reclaiming_.empty() || !request.has_write()) return;
+  if (!HasFeature(owner_.host_.control.map()->active_version, Feature::kReclaimingWrites)) return;
+  const auto allowed = [this](const txn::Mutation& mutation) {
+    return mutation.removed() || std::ranges::any_of(reclaiming_, [&](const std::string& prefix) {
+             return mutation.key().starts_with(prefix);
+           });
+  };
+  if (std::ranges::all_of(request.write().mutations(), allowed))
+    request.mutable_write()->set_reclaims(true);
+}
+
+runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call> calls) {
+  runtime::World& world = owner_.host_.world;
+  const ShardId shard = calls.front().shard;
+  txn::Request together;
+  for (auto& call : calls) *together.mutable_many()->add_requests() = std::move(call.request);
+  const Instant until = world.Now() + kAnswerWithin;
+  const auto reply = co_await owner_.AskLeader(shard, std::move(together), until);
+  const bool gone = owner_.host_.control.map()->FindShard(shard) == nullptr;
+  if (reply) backoff_.Reset();
+  if (!reply && !gone) {
+    last_error_ = reply.error();
+    failed_at_ = world.Now();
+    co_await runtime::Sleep(world.executor(), backoff_.Next());
+  }
+  for (std::size_t n = 0; n < calls.size(); ++n) {
+    const bool answered = reply && std::cmp_less(n, reply->replies_size());
+    const bool moved =
+        answered && reply->replies(static_cast<int>(n)).result() == txn::Reply::MOVED;
+    if (moved || (!reply && gone)) {  // alone it finds its way, if it is still wanted
+      const txn::Request* const asked = core_.RequestOf(calls[n].number);
+      if (asked == nullptr) continue;
+      calls[n].request = *asked;
+      scope_.Spawn(Deliver(std::move(calls[n])));
+    } else if (answered) {
+      const txn::Reply& one = reply->replies(static_cast<int>(n));
+      if (IsEmptyPage(one)) deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
+      core_.Step(calls[n].number, one);
+    } else {
+      core_.Lost(calls[n].number, Outcome::kNotApplied);
+    }
+  }
+  Dispatch();
+  changed_.NotifyAll();
+}
+
+runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
+  runtime::World& world = owner_.host_.world;
+  const std::uint64_t number = call.number;
+  // A write for good is sent once: its answer is waited for as long as its client waits.
+  const bool once = call.request.has_write() && call.request.write().final();
+  const bool reads = call.request.has_read() || call.request.has_refresh();
+  const Instant until = once ? deadline_ : world.Now() + kAnswerWithin;
+  MarkIfReclaiming(call.request);
+  const bool routed = call.coordinator == 0 && !call.request.has_unlock();
+  auto asked = call.coordinator != 0
+                   ? owner_.AskCoordinator(NodeId(call.coordinator), std::move(call.request), until)
+               : call.request.has_unlock()
+                   ? owner_.Unlock(&keyspace_, core_.routes().SpanOf(call.shard),
+                                   std::move(call.request), until)
+                   : owner_.AskLeader(call.shard, std::move(call.request), until);
+  auto reply = co_await std::move(asked);
+  // Only a request whose keys have moved needs the copy that Ask keeps.
+  if (routed && owner_.HasMoved(call.shard, reply)) {
+    const txn::Request* const wanted = core_.RequestOf(number);
+    if (wanted != nullptr) {
+      txn::Request copy = *wanted;
+      MarkIfReclaiming(copy);
+      reply = co_await owner_.Ask(&keyspace_, call.shard, std::move(copy), until);
+    }
+  }
+  if (reply) {
+    backoff_.Reset();
+    if (reads && IsEmptyPage(*reply))
+      deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
+    if (call.read_ahead) ReadAheadOf(number, call.shard, *reply);
+    core_.Step(number, *reply);
+  } else if (once && IsRefusedForSpace(reply.error())) {
+    // Waiting would not help. A retry cut off by the deadline would have no known outcome.
+    last_error_ = reply.error();
+    failed_at_ = world.Now();
+    txn::Reply refused;
+    refused.set_result(txn::Reply::CHANGED);
+    core_.Step(number, refused);
+  } else {
+    last_error_ = reply.error();
+    failed_at_ = world.Now();
+    co_await runtime::Sleep(world.executor(), backoff_.Next());
+    core_.Lost(number, reply.error().outcome);
+  }
+  Dispatch();
+  changed_.NotifyAll();
+}
+
+txn::Reply Session::OnWaits(const txn::Waits& ask) {
+  awaited_ = true;
+  txn::Reply reply = core_.OnWaits(ask);
+  Dispatch();
+  changed_.NotifyAll();
+  return reply;
+}
+
+runtime::Task<void> Session::SettleSoon() {
+  if (std::exchange(settling_, true)) co_return;
+  runtime::World& world = owner_.host_.world;
+  if (!core_.wanted() && !awaited_) {
+    const Duration since = world.Now().time_since_epoch() % kTogether;
+    co_await owner_.settle_.WaitUntil(world.Now() + kTogether - since);
+  }
+  core_.Settle();
+  Dispatch();
+  changed_.NotifyAll();
+}
+
+runtime::Task<void> Session::BeatLoop() {
+  beats_ = true;
+  while (!core_.finished()) {
+    co_await runtime::Sleep(owner_.host_.world.executor(), kBeatInterval);
+    core_.Beat();
+    Dispatch();
+  }
+}
+
+runtime::Task<void> Session::CleanUp() {
+  core_.Abandon();
+  Dispatch();
+  while (core_.DropSome()) co_await runtime::Yield(owner_.host_.world.executor());
+  const auto keys = static_cast<std::int64_t>(core_.writes().all().size() + core_.flushed_keys());
+  const Instant until = owner_.host_.world.Now() + kCleanUpFor + keys * kCleanUpKey;
+  while (!core_.finished()) {
+    if (core_.unsettled()) scope_.Spawn(SettleSoon());
+    const bool notified = co_await changed_.WaitUntil(until);
+    if (!notified) break;
+  }
+}
+
+}  // namespace coterie::node

@@ -1,0 +1,157 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "node/kind/ranges.h"
+#include "runtime/sync.h"
+#include "service/txn/transactions.h"
+
+namespace coterie::node {
+
+/// One try of a transaction: its core, and the calls that it has under way.
+class Session final : public RangeTransaction {
+ public:
+  Session(Transactions& owner, std::string keyspace, const txn::Id& id,
+          std::shared_ptr<const txn::Routes> routes, txn::Options options, Instant deadline);
+  ~Session() override;
+
+  // RangeTransaction
+  runtime::Task<Result<std::optional<std::string>>> Get(std::string key) override;
+  runtime::Task<Result<std::vector<std::optional<std::string>>>> GetMany(
+      std::vector<std::string> keys) override;
+  runtime::Task<Result<ScanPage>> ScanSome(ScanPart part) override;
+  runtime::Task<Result<std::vector<ScanPage>>> ScanMany(std::vector<ScanPart> parts) override;
+  std::vector<std::string> BordersIn(const std::string& begin,
+                                     const std::string& end) const override;
+  runtime::Task<Result<std::vector<txn::Item>>> Scan(std::string begin, std::string end,
+                                                     std::uint32_t limit) override;
+  Status Put(std::string key, std::string value) override;
+  Status Remove(std::string key) override;
+  runtime::Task<Result<std::vector<Locked>>> Lock(std::vector<std::string> keys, txn::LockMode mode,
+                                                  txn::IfLocked if_locked) override;
+  void BeginStatement() override;
+  Savepoint Mark() override { return core_.Mark(); }
+  runtime::Task<Status> RollBackTo(Savepoint savepoint) override;
+  void Release(Savepoint savepoint) override {
+    if (Usable()) core_.Release(savepoint);
+  }
+  void AllowLargeValues() override {
+    if (AllStream()) core_.AllowLargeValues();
+  }
+  runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
+                                        clock::HybridTime since) override;
+  void AllowWhenFull(std::string_view prefix) override { reclaiming_.emplace(prefix); }
+
+  /// Keys that it has written, 100 at most: who begins anew may lock them first.
+  std::vector<std::string> TakeWritten() { return std::move(written_); }
+  /// Has nobody else write the keys, and remembers what they hold: they cost nothing any more.
+  /// Requires: it sees one moment.
+  runtime::Task<Status> LockAhead(std::vector<std::string> keys);
+
+  runtime::Task<Status> Commit();
+  void SetDeadline(Instant deadline) { deadline_ = deadline; }
+  /// Others were faster: the same may be tried anew.
+  bool must_restart() const { return !failed_ && core_.fate() == txn::Fate::kRestart; }
+  clock::HybridTime at() const { return core_.at(); }
+  clock::HybridTime began() const { return clock::HybridTime(id_.began()); }
+
+  // large.cc: as LargeTransaction has them.
+  bool IsFull(std::size_t bytes_max) const;
+  runtime::Task<Status> Flush(txn::Span span);
+  bool streams() const { return core_.streams(); }
+  const txn::Writes& buffer() const { return core_.writes(); }
+  runtime::Task<Result<bool>> LockSpan(txn::Span span, bool ignores_writers);
+  bool AllStream() const;
+
+  // two_steps.cc
+  /// What it has locked for itself is among what it writes from now on.
+  runtime::Task<Status> KeepLocked();
+  /// As txn::Transaction has them, and until that is done.
+  runtime::Task<Status> Announce();
+  runtime::Task<Status> Prepare(std::string anchor, clock::HybridTime after);
+  void Leave();
+  /// Errors: those of TwoSteps::CommitPrepared.
+  runtime::Task<Status> CommitPrepared(std::string anchor);
+  void DropPrepared(const std::string& anchor, const std::vector<std::string>& keys);
+  void PassPrepared(bool passes) { core_.PassPrepared(passes); }
+  bool incomplete() const { return core_.incomplete(); }
+  bool serializable() const { return core_.isolation() == txn::Isolation::kSerializable; }
+  const txn::Writes::Map& writes() const { return core_.writes().all(); }
+  const txn::Id& id() const { return id_; }
+  const std::string& keyspace() const { return keyspace_; }
+
+  /// Another coordinator asks whom it waits for.
+  txn::Reply OnWaits(const txn::Waits& ask);
+
+  /// Ends it if it is not decided yet, and waits until nothing of it is left, or some time has
+  /// passed.
+  runtime::Task<void> CleanUp();
+  bool finished() const { return core_.finished(); }
+
+ private:
+  /// Whether anything more may be asked of it.
+  Status Usable() const;
+  Status Noted(Status set);
+  /// What LockAhead has found, if it has not written the key since; else null.
+  const std::optional<std::string>* KnownOf(const std::string& key);
+  /// Until the core has done what it was asked for.
+  runtime::Task<Status> Drive();
+  /// The same, of a commit: whether it took place.
+  runtime::Task<Status> Decided();
+  void Dispatch();
+  /// Marks a write whose puts are all allowed by AllowWhenFull.
+  void MarkIfReclaiming(txn::Request& request) const;
+  runtime::Task<void> Deliver(txn::Transaction::Call call);
+  /// Reads of one shard, in one request.
+  runtime::Task<void> DeliverTogether(std::vector<txn::Transaction::Call> calls);
+
+  // read_ahead.cc
+  /// The answer to a Read that was sent before the core asked for it.
+  struct EarlyPage {
+    explicit EarlyPage(runtime::Executor& executor) : arrived(executor) {}
+    ShardId shard{};
+    txn::Read read{};
+    bool done = false;
+    std::optional<txn::Reply> reply{};  // nullopt: it is to be asked for again
+    runtime::Notification arrived;
+  };
+  /// As Deliver, but takes the page that was fetched early if there is one.
+  runtime::Task<void> DeliverEarly(txn::Transaction::Call call);
+  /// Sends the Read that will follow the call's, if `reply` says that there is more.
+  void ReadAheadOf(std::uint64_t call, ShardId shard, const txn::Reply& reply);
+  runtime::Task<void> FetchEarly(std::shared_ptr<EarlyPage> page);
+
+  /// Has its intents become values, once its client has its answer.
+  runtime::Task<void> SettleSoon();
+  runtime::Task<void> BeatLoop();
+
+  Transactions& owner_;
+  const std::string keyspace_;
+  const txn::Id id_;
+  const bool reads_the_past_;
+  const bool strict_;
+  txn::Transaction core_;
+  Instant deadline_;
+  bool failed_ = false;  // for another reason than that others were faster
+  bool settling_ = false;
+  bool beats_ = false;
+  bool awaited_ = false;      // somebody waits for it, perhaps since before it was committed
+  std::size_t buffered_ = 0;  // of what it writes, as its owner knows
+  std::vector<std::string> written_;
+  std::set<std::string> reclaiming_;  // prefixes
+  std::map<std::string, std::optional<std::string>> known_;
+  std::vector<std::shared_ptr<EarlyPage>> early_pages_;  // the oldest first
+  runtime::Notification changed_;
+  Backoff backoff_;
+  std::optional<Error> last_error_;
+  Instant failed_at_{};  // that
+  runtime::Scope scope_;
+};
+
+}  // namespace coterie::node

@@ -1,0 +1,121 @@
+#include "service/txn/transactions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "keyspace/traits.h"
+#include "service/txn/held.h"
+#include "service/txn/routes.h"
+#include "service/txn/session.h"
+
+namespace coterie::node {
+
+namespace {
+constexpr std::int64_t kPauseMaxMs = 64;
+}  // namespace
+
+clock::HybridTime Transactions::Tick() {
+  runtime::World& world = host_.world;
+  const Instant boot = world.BootNow();
+  const WallInterval wall = world.WallNow();
+  return clock_.Next(source_.Read(boot, wall, world.date().Now(boot, wall), clock_.last()));
+}
+
+Result<Transactions::RoutesPtr> Transactions::RoutesOf(const std::string& name) {
+  placement::ClusterMapPtr map = host_.control.map();
+  if (map != map_) {
+    map_ = std::move(map);
+    routes_.clear();
+  }
+  if (const auto known = routes_.find(name); known != routes_.end()) return known->second;
+  const placement::Keyspace* const keyspace = map_->Find(name);
+  if (keyspace == nullptr) return Fail(ErrorCode::kNoKeyspace, name);
+  if (keyspace::TraitsOf(keyspace->promise).model != keyspace::Model::kRanges) {
+    return Fail(ErrorCode::kUnimplemented,
+                "Keyspace '" + name + "' is not partitioned by range: its own clients serve it.");
+  }
+  return routes_[name] = MakeRoutes(*keyspace);
+}
+
+std::shared_ptr<Session> Transactions::NewSession(std::string keyspace, std::uint64_t began,
+                                                  RoutesPtr routes, txn::Options options,
+                                                  Instant deadline) {
+  txn::Id id;
+  id.set_began(began);
+  id.set_number(NewNumber());
+  if (AllKnowLocks()) options.coordinator = host_.self.value;
+  return std::make_shared<Session>(*this, std::move(keyspace), id, std::move(routes), options,
+                                   deadline);
+}
+
+Result<std::unique_ptr<OpenTransaction>> Transactions::Begin(const std::string& keyspace,
+                                                             TransactionOptions options,
+                                                             Instant deadline) {
+  if (options.isolation != txn::Isolation::kSerializable && !AllKnowLocks()) {
+    return Fail(ErrorCode::kUnimplemented, "weaker isolation, before all nodes are upgraded");
+  }
+  COT_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
+  const clock::HybridTime now = Tick();
+  if (options.as_of > now) return Fail(ErrorCode::kInvalidArgument, "that time is yet to come");
+  const clock::HybridTime began = options.began == clock::HybridTime() ? now : options.began;
+  txn::Options how{.isolation = options.isolation, .as_of = options.as_of};
+  if (how.as_of == clock::HybridTime()) {
+    COT_ASSIGN(how.not_before, NotBefore(keyspace));
+  }
+  return std::make_unique<Held>(
+      *this, NewSession(keyspace, began.value, std::move(routes), how, deadline));
+}
+
+void Transactions::LetGo(std::shared_ptr<Session> session) {
+  if (!session->finished()) scope_.Spawn(CleanUp(std::move(session)));
+}
+
+runtime::Task<Result<clock::HybridTime>> Transactions::Run(std::string keyspace, Body body,
+                                                           Instant deadline,
+                                                           txn::Isolation isolation) {
+  COT_ASSERT(isolation != txn::Isolation::kReadCommitted);
+  const std::uint64_t began = Tick().value;
+  // Where others were faster it stands in line the next time.
+  std::vector<std::string> contended;
+  for (std::int64_t pause_ms = 0;; pause_ms = std::clamp(2 * pause_ms, 1L, kPauseMaxMs)) {
+    COT_CO_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
+    txn::Options how;
+    if (AllKnowLocks()) how.isolation = isolation;
+    COT_CO_ASSIGN(how.not_before, NotBefore(keyspace));
+    const auto session = NewSession(keyspace, began, std::move(routes), how, deadline);
+    Status done = co_await session->LockAhead(contended);
+    if (done) done = co_await body(*session);
+    if (done) done = co_await session->Commit();
+    const bool again = session->must_restart();
+    if (again) {
+      std::vector<std::string> written = session->TakeWritten();
+      if (!written.empty()) contended = std::move(written);
+    }
+    LetGo(session);
+    if (done) co_return session->at();
+    const Instant next =
+        host_.world.Now() + std::chrono::milliseconds(host_.world.random().Between(0, pause_ms));
+    if (!again || next >= deadline) co_return std::unexpected(std::move(done.error()));
+    co_await runtime::SleepUntil(host_.world.executor(), next);
+  }
+}
+
+runtime::Task<void> Transactions::CleanUp(std::shared_ptr<Session> session) {
+  co_await session->CleanUp();
+}
+
+runtime::Task<Result<txn::Reply>> Transactions::AskLeader(ShardId shard, txn::Request request,
+                                                          Instant deadline) {
+  request.set_clock(Tick().value);
+  const CallOptions options{
+      .deadline = deadline,
+      .target = request.read().past() ? Target::kAnyReplica : Target::kLeader};
+  auto reply = co_await host_.shards.Call(shard, std::move(request), options);
+  if (!reply) co_return reply;
+  (void)clock_.Observe(clock::HybridTime(reply->clock()), host_.world.WallNow());
+  for (const txn::Owner& holder : reply->waits()) scope_.Spawn(ReleaseIfOrphaned(shard, holder));
+  co_return reply;
+}
+
+}  // namespace coterie::node
