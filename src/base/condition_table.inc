@@ -20,3 +20,4 @@ COT_CONDITION(kStateDamaged, "state_damaged", kCritical, "Stored data cannot be 
 COT_CONDITION(kQuota, "quota", kWarning, "A keyspace has reached its quota. Writes that add data are refused; reads and deletes continue.", "Delete keys, or raise the quota: `coterie set bytes_max 20GiB --keyspace NAME`.")
 COT_CONDITION(kNoUsers, "no_users", kNotice, "Authentication is disabled on a non-loopback address, so every client with a certificate has full access.", "`coterie user add root`, then `coterie auth enable`.")
 COT_CONDITION(kChunkDiskUnwritable, "chunk_disk_unwritable", kWarning, "A chunk directory is full, read-only or failing. New fragments of files go to other disks and nodes.", "Delete objects, add a disk to chunk_dirs, or repair the disk. The condition then clears by itself.")
+COT_CONDITION(kJobStalled, "job_stalled", kWarning, "A background job has work to do, and has made no progress for five minutes.", "`coterie jobs` shows its backlog and its last error.")

@@ -42,6 +42,18 @@ COT_METRIC(kRedisUntaken, kCounter, "coterie_redis_untaken_total", "", "Redis cl
 COT_METRIC(kRedisReceivedBytes, kCounter, "coterie_redis_received_bytes_total", "", "Bytes received from Redis clients.")
 COT_METRIC(kRedisSentBytes, kCounter, "coterie_redis_sent_bytes_total", "", "Bytes sent to Redis clients.")
 
+COT_METRIC(kMemoryBudget, kGauge, "coterie_memory_budget_bytes", "", "The setting `request_memory`.")
+COT_METRIC(kMemoryReserved, kGauge, "coterie_memory_reserved_bytes", "consumer", "The part of `request_memory` that is in use.")
+COT_METRIC(kMemoryWaiting, kGauge, "coterie_memory_waiting_requests", "", "Requests that wait for memory.")
+COT_METRIC(kMemoryRefusals, kCounter, "coterie_memory_refusals_total", "consumer", "Requests that were refused for lack of memory.")
+COT_METRIC(kMemoryDisconnects, kCounter, "coterie_memory_disconnects_total", "consumer", "Clients that were disconnected because they held memory that others needed, and neither sent their request nor read their reply.")
+COT_METRIC(kUserRefusals, kCounter, "coterie_user_refusals_total", "limit", "Logins and requests that were refused at a user's limit: connections or requests_per_second.")
+COT_METRIC(kWakeups, kCounter, "coterie_wakeups_total", "door", "Times that a blocked or long-polling request was woken to look for data.")
+
+COT_METRIC(kJobDone, kCounter, "coterie_job_done_total", "job", "Work that background jobs have done: bytes for backup and move, and records for the others.")
+COT_METRIC(kJobBacklog, kGauge, "coterie_job_backlog", "job", "Estimated work that background jobs have left, in the same units.")
+COT_METRIC(kJobTime, kCounter, "coterie_job_seconds_total", "job", "Time that the steps of background jobs took.")
+
 COT_METRIC(kWalSyncDuration, kHistogram, "coterie_wal_sync_duration_seconds", "", "Time from the start of a write to the write-ahead log until it was durable.")
 COT_METRIC(kWalQueueDuration, kHistogram, "coterie_wal_queue_duration_seconds", "", "Time that a write to the write-ahead log waited for the previous write.")
 COT_METRIC(kWalAppends, kCounter, "coterie_wal_appends_total", "", "Appends to the write-ahead log.")
@@ -56,6 +68,9 @@ COT_METRIC(kDiskFree, kGauge, "coterie_disk_free_bytes", "", "Free space on the 
 COT_METRIC(kDiskSize, kGauge, "coterie_disk_size_bytes", "", "Size of the disk of the data directory.")
 
 COT_METRIC(kEngineBytes, kGauge, "coterie_engine_bytes", "", "Data in the storage engines, on disk and in memory.")
+COT_METRIC(kEngineReads, kCounter, "coterie_engine_reads_total", "", "Point lookups, seeks and iterator steps in the storage engines.")
+COT_METRIC(kEngineSkipped, kCounter, "coterie_engine_skipped_total", "", "Deleted and overwritten entries that reads of the storage engines stepped over.")
+COT_METRIC(kEngineWritten, kCounter, "coterie_engine_written_bytes_total", "", "Bytes of keys and values written to the storage engines, without their compactions.")
 COT_METRIC(kEngineFlushes, kCounter, "coterie_engine_flushes_total", "", "Memtable flushes.")
 COT_METRIC(kEngineCompactions, kCounter, "coterie_engine_compactions_total", "", "Compactions in the storage engines.")
 COT_METRIC(kEngineStalls, kCounter, "coterie_engine_stalls_total", "", "Write stalls caused by a backlog of compactions or flushes.")

@@ -24,6 +24,27 @@ inline std::optional<std::uint64_t> ParseUnsigned(std::string_view text, int bas
   return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
 }
 
+/// The value of a hexadecimal digit in either case; -1 for any other character.
+constexpr int HexDigit(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
+  return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+}
+
+/// The inverse of Hex (base/coding.h). nullopt: the length is odd, or a character is not a digit.
+inline std::optional<std::string> HexDecode(std::string_view text) {
+  if (text.size() % 2 != 0) return std::nullopt;
+  std::string out;
+  out.reserve(text.size() / 2);
+  for (std::size_t i = 0; i < text.size(); i += 2) {
+    const int high = HexDigit(text[i]);
+    const int low = HexDigit(text[i + 1]);
+    if (high < 0 || low < 0) return std::nullopt;
+    out += static_cast<char>(high << 4 | low);
+  }
+  return out;
+}
+
 /// Writes every byte as %XX, except those that URLs never reserve and those in `kept`.
 inline std::string PercentEncode(std::string_view text, std::string_view kept = "") {
   constexpr std::string_view kDigits = "0123456789ABCDEF";

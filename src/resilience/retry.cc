@@ -19,11 +19,16 @@ int NumberAt(std::string_view text, std::size_t at, std::size_t digits) {
 }
 }  // namespace
 
-Duration BackoffAfter(const RetryPolicy& policy, std::uint32_t attempt, Random& random) {
+Duration BackoffAfter(const RetryPolicy& policy, std::uint32_t attempt) {
   const double initial = static_cast<double>(policy.initial_backoff.count());
   const double most = static_cast<double>(policy.max_backoff.count());
   const double grown = initial * std::pow(policy.backoff_multiplier, std::max(attempt, 1u) - 1.0);
-  return Duration(static_cast<std::int64_t>(std::min(grown, most) * (0.8 + 0.4 * random.Unit())));
+  return Duration(static_cast<std::int64_t>(std::min(grown, most)));
+}
+
+Duration BackoffAfter(const RetryPolicy& policy, std::uint32_t attempt, Random& random) {
+  const auto pause = static_cast<double>(BackoffAfter(policy, attempt).count());
+  return Duration(static_cast<std::int64_t>(pause * (0.8 + 0.4 * random.Unit())));
 }
 
 bool RetryBudget::Take(Instant now) {

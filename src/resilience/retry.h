@@ -16,8 +16,9 @@ struct RetryPolicy {
   double backoff_multiplier = 2;
 };
 
-/// How long to wait once attempt `attempt` (1: the first) has failed; a fifth more or less, so that
-/// those who failed together do not come back together.
+/// How long to wait once attempt `attempt` (1: the first) has failed.
+Duration BackoffAfter(const RetryPolicy& policy, std::uint32_t attempt);
+/// A fifth more or less, so that those who failed together do not come back together.
 Duration BackoffAfter(const RetryPolicy& policy, std::uint32_t attempt, Random& random);
 
 /// Retries may be a fifth of all calls, and three a second beside that: a service that is down does

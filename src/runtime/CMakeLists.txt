@@ -1,6 +1,7 @@
 coterie_library(coterie_runtime
   SOURCES timer_queue.cc scope.cc disk.cc network.cc connections.cc lane.cc moving_stream.cc slow_operations.cc
-  DEPS coterie_base coterie_clock)
+          jobs.cc memory_budget.cc memory_pool.cc world.cc
+  DEPS coterie_base coterie_clock coterie_resilience)
 coterie_library(coterie_runtime_fiber SOURCES fiber.cc DEPS coterie_base)
 coterie_test(runtime_test SOURCES runtime_test.cc DEPS coterie_runtime)
 foreach(world real sim)

@@ -88,6 +88,14 @@ class Notification {
       executor_.Post(static_cast<Runnable&>(*node));
     }
   }
+  /// Queues only the task that has waited longest. If that task is then cancelled or times out, no
+  /// other is woken in its place.
+  void NotifyOne() {
+    ListNode* const node = waiters_.front();
+    if (node == nullptr) return;
+    node->Unlink();
+    executor_.Post(static_cast<Runnable&>(*node));
+  }
   bool has_waiters() { return waiters_.front() != nullptr; }
 
   /// `co_await n.Wait()` resumes after a later NotifyAll; `co_await n.WaitUntil(t)` answers false

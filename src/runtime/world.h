@@ -23,6 +23,9 @@
 
 namespace coterie::runtime {
 
+class JobScheduler;
+class MemoryBudget;
+
 /// What this process has taken of the machine; zero where that is not measured (in simulation).
 struct ProcessUsage {
   std::uint64_t resident_bytes = 0;
@@ -35,7 +38,8 @@ struct ProcessUsage {
 /// its reactor.
 class World {
  public:
-  virtual ~World() = default;
+  World();
+  virtual ~World();
 
   virtual Executor& executor() = 0;
   virtual WallInterval WallNow() = 0;
@@ -59,6 +63,10 @@ class World {
   Instant Now() { return executor().Now(); }
   /// The connections that were made to this process.
   Connections& connections() { return connections_; }
+  /// This reactor's side of the node's budget for requests (memory_budget.h).
+  MemoryBudget& memory() { return *memory_; }
+  /// The scheduler of this reactor's background work (jobs.h).
+  JobScheduler& jobs() { return *jobs_; }
   /// What operators are to see: figures, and the requests that took long.
   Metrics& metrics() { return metrics_; }
   SlowOperations& slow() { return slow_; }
@@ -88,6 +96,8 @@ class World {
   Metrics metrics_;
   SlowOperations slow_{*this};
   clock::ClusterDate date_;
+  std::unique_ptr<MemoryBudget> memory_;
+  std::unique_ptr<JobScheduler> jobs_;
 };
 
 }  // namespace coterie::runtime

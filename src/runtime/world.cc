@@ -1,0 +1,14 @@
+#include "runtime/world.h"
+
+#include "runtime/jobs.h"
+#include "runtime/memory_budget.h"
+
+namespace coterie::runtime {
+
+World::World()
+    : memory_(std::make_unique<MemoryBudget>(*this)),
+      jobs_(std::make_unique<JobScheduler>(*this)) {}
+
+World::~World() = default;
+
+}  // namespace coterie::runtime
