@@ -45,6 +45,9 @@ struct User {
   /// XORed with its derived access key, so that it keeps the key that it had in a backup
   /// (node/access/access_key.h); "": none. In a backup, which has no secret, it is the key itself.
   std::string access_key_mask{};
+  // Limits that each node applies by itself; 0: none. They need Feature::kUserLimits.
+  std::uint32_t connections_max = 0;
+  std::uint32_t requests_per_second = 0;
   friend bool operator==(const User&, const User&) = default;
 };
 

@@ -1,5 +1,7 @@
 #include "node/access/access_control.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -84,6 +86,35 @@ Status AccessControl::Current() const {
   if (current_at_ && world_.Now() - *current_at_ <= KeptOf(*users_)) return Ok();
   return Fail(ErrorCode::kNoLeader,
               "This node has been cut off for too long to know who may change what.");
+}
+
+UserUsage& AccessControl::UsageOf(const std::string& user) {
+  UserUsage*& known = known_usages_[user];
+  if (known == nullptr) known = &usages_->Of(user);
+  return *known;
+}
+
+Result<UserConnection> AccessControl::Connect(const Identity& identity) {
+  const User* const user = users_->Find(identity.user);
+  if (user == nullptr) return UserConnection();
+  UserUsage& usage = UsageOf(identity.user);
+  const std::uint32_t others = usage.connections++;
+  UserConnection connection(&usage, [all = usages_](UserUsage* of) { --of->connections; });
+  if (user->connections_max == 0 || others < user->connections_max) return connection;
+  world_.metrics().counter(Metric::kUserRefusals, {"connections"}).Add();
+  return Fail(ErrorCode::kTooManyClients,
+              fmt::format("User '{}' has reached its limit of {} connections to this node.",
+                          identity.user, user->connections_max));
+}
+
+Status AccessControl::AdmitRequest(const Identity& identity) {
+  const User* const user = users_->Find(identity.user);
+  if (user == nullptr || user->requests_per_second == 0) return Ok();
+  if (UsageOf(identity.user).TakeRequest(user->requests_per_second, world_.Now())) return Ok();
+  world_.metrics().counter(Metric::kUserRefusals, {"requests_per_second"}).Add();
+  return Fail(ErrorCode::kOverloaded,
+              fmt::format("User '{}' has reached its limit of {} requests a second on this node.",
+                          identity.user, user->requests_per_second));
 }
 
 std::int64_t AccessControl::DateSeconds() {

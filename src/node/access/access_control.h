@@ -14,6 +14,7 @@
 #include "access/rights.h"
 #include "access/users.h"
 #include "base/status.h"
+#include "node/access/user_limits.h"
 #include "node/control/user_store.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
@@ -83,6 +84,16 @@ class AccessControl {
   /// been cut off for too long to know.
   Status Current() const;
 
+  /// For a protocol whose connections log in: call it after the login, and keep the result with the
+  /// connection. Error kTooManyClients: the user is at its limit on this node.
+  Result<UserConnection> Connect(const Identity& identity);
+  /// Call it once for each request of a user, before the request has any effect. Error kOverloaded:
+  /// the user exceeds its rate on this node.
+  Status AdmitRequest(const Identity& identity);
+  /// Counts the users' usage together with the other reactors'. Before the first client.
+  void ShareUsages(std::shared_ptr<UserUsages> usages) { usages_ = std::move(usages); }
+  const std::shared_ptr<UserUsages>& usages() const { return usages_; }
+
   /// Changes users by `edit`, made on the newest of them, again if somebody else was faster. It is
   /// in force on this node when this answers. Errors: of UserStore::ReplaceUsers.
   using Edit = std::function<access::Refusal(access::Users&)>;
@@ -106,6 +117,7 @@ class AccessControl {
   runtime::Task<void> FollowUsers();
   runtime::Task<void> StayCurrent();
   const access::User* Find(const Identity& identity) const;
+  UserUsage& UsageOf(const std::string& user);
 
   runtime::World& world_;
   UserStore& store_;
@@ -116,6 +128,8 @@ class AccessControl {
   std::map<std::string, access::Rights, std::less<>> rights_;
   std::map<std::string, KnownToken, std::less<>> tokens_;  // that were shown here
   std::size_t logins_ = 0;
+  std::shared_ptr<UserUsages> usages_ = std::make_shared<UserUsages>();
+  std::map<std::string, UserUsage*, std::less<>> known_usages_;
   const std::string decoy_;  // of what unknown users are compared with
   security::AuditLog audit_;
   runtime::Scope scope_;  // last
