@@ -161,7 +161,7 @@ def bundle_holds_no_secret(demo):
         with zipfile.ZipFile(path) as archive:
             return {name: archive.read(name).decode(errors="replace") for name in archive.namelist()}
 
-    parts = ("status.json", "settings.json", "nodes.json", "keyspaces.json", "metrics.txt", "log.txt")
+    parts = ("status.json", "settings.json", "nodes.json", "keyspaces.json", "jobs.json", "metrics.txt", "log.txt")
     expected = {"bundle.json", *(f"{node}/{part}" for node in ("n1", "n2") for part in parts)}
     files = wait_for("the nodes that run are collected", lambda: (found := bundle("root")).keys() == expected and found)
     claim(files["n1/log.txt"].splitlines()[0] in (demo.directory / "n1.log").read_text(), "log.txt is the node's log")

@@ -127,6 +127,7 @@ int Main(std::span<char*> arguments) {
   AddTxn(app, run);
   AddSagas(app, run);
   AddBreakers(app, run);
+  AddJobs(app, run);
   AddBft(app, run);
   AddNode(app, run);
   AddFault(app, run);

@@ -37,6 +37,7 @@ constexpr auto kBundleRoutes = std::to_array<std::pair<const char*, const char*>
     {"/settings", "settings.json"},
     {"/nodes", "nodes.json"},
     {"/keyspaces", "keyspaces.json"},
+    {"/jobs", "jobs.json"},
     {"/metrics", "metrics.txt"},
     {"/log", "log.txt"},
 });

@@ -18,7 +18,7 @@ struct CommandTopic {
 
 constexpr auto kCommandTopics = std::to_array<CommandTopic>({
     {"Run nodes", "start,demo,etcd"},
-    {"Manage a cluster", "status,node,keyspace,shard,settings,set,context"},
+    {"Manage a cluster", "status,jobs,node,keyspace,shard,settings,set,context"},
     {"Read and write data", "kv,fs,stream,group,queue,events,feed,view,bft"},
     {"Run workflows", "txn,saga,breakers"},
     {"Connect services", "mesh"},

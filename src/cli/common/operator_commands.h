@@ -11,6 +11,7 @@ void AddBackup(Command& app, Run& run);
 void AddTxn(Command& app, Run& run);
 void AddSagas(Command& app, Run& run);
 void AddBreakers(Command& app, Run& run);
+void AddJobs(Command& app, Run& run);
 void AddViews(Command& app, Run& run);
 void AddRecover(Command& app, Run& run);
 void AddSettings(Command& app, Run& run);  // settings, set

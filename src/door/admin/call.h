@@ -100,7 +100,7 @@ json::Object StatusDetail(const Call& call);
 runtime::Task<Status> CheckRemoval(Call* call, NodeId id);
 
 // The handlers. routes.cc has their paths, and docs/reference/http-api.md their parameters.
-Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, GetLog, InjectFault;
+Handler GetStatus, GetHealth, GetMetrics, GetSlow, GetBreakers, ListJobs, GetLog, InjectFault;
 Handler ListNodes, CreateJoinToken, DrainNode, UndrainNode, RemoveNode;
 Handler GetSettings, ChangeSetting, RevokeCertificates;
 Handler ListUsers, ChangeUsers, LogIn, CreateToken, GetAccessKey, GetAudit;

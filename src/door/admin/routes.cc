@@ -53,6 +53,7 @@ constexpr Route kRoutes[] = {
     {"GET", "/metrics", kMonitoring, GetMetrics},
     {"GET", "/slow", kCluster, GetSlow},
     {"GET", "/breakers", kCluster, GetBreakers},
+    {"GET", "/jobs", kCluster, ListJobs, Route::kForOwner},
     {"GET", "/log", kCluster, GetLog, Route::kForOwner},
     {"GET", "/audit", kCluster, GetAudit, Route::kForOwner},
 
