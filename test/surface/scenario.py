@@ -12,9 +12,9 @@ def cluster(s):
     wait_for("the cluster has raised its version",
              lambda: [json.loads(text)["active_version"] > 1 for text in s.responses("GET /status", None, 200, 7070)] == [True] * 3)
     for line in ("version", "errors", "errors NoLeader", "start --data-dir unused --show-config", "demo --list", "status --wait healthy",
-                 "node list", "breakers"):
+                 "node list", "breakers", "jobs --all"):
         s.show(line)
-    for path in ("/status", "/healthz", "/metrics", "/slow", "/breakers", "/nodes"):
+    for path in ("/status", "/healthz", "/metrics", "/slow", "/breakers", "/jobs?all=1", "/nodes"):
         s.get(path)
     s.change("set slow_operation 2s")
     s.change("set bytes_max 1GiB --keyspace main")
@@ -148,6 +148,7 @@ def users(s):
     s.change("role grant analyst read main --prefix reports/")
     s.change("user grant ann --role analyst")
     s.change("user grant ann write main --key visits")
+    s.change("user limit ann --connections 100 --requests-per-second 5000")
     s.send("POST /users", {"do": "grant", "name": "ann", "access": "read", "keyspace": "cart"})
     for line in ("user list", "role list", "audit"):
         s.show(line)

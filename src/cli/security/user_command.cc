@@ -41,6 +41,7 @@ struct UserOptions {
   std::vector<std::string> grant;  // ACCESS KEYSPACE
   std::string prefix, key, from, to;
   std::string keep, metrics, valid_for = "24h";
+  std::string connections, requests_per_second;
   std::size_t lines = 20;
   bool follow = false;
 };
@@ -137,6 +138,31 @@ int RevokeCommand(const UserOptions& options) {
   return Answer(options, Change(options, *what), fmt::format("Revoked from {}.", options.name));
 }
 
+// ---- limits
+
+int LimitCommand(const UserOptions& options) {
+  if (options.connections.empty() && options.requests_per_second.empty()) {
+    return Complain(Error{ErrorCode::kInvalidArgument, Outcome::kNotApplied,
+                          "Give --connections, --requests-per-second, or both."});
+  }
+  Json what = Json::Object();
+  what.Set("do", "set_limits")
+      .Set("name", options.name)
+      .Set("connections_max", options.connections)
+      .Set("requests_per_second", options.requests_per_second);
+  return Answer(options, Change(options, what),
+                fmt::format("Changed the limits of {}.", options.name));
+}
+
+void PrintUserLimits(const Json& user) {
+  const std::int64_t connections = user["connections_max"].Int();
+  const std::int64_t requests = user["requests_per_second"].Int();
+  std::vector<std::string> limits;
+  if (connections > 0) limits.push_back(fmt::format("{} connections", connections));
+  if (requests > 0) limits.push_back(fmt::format("{} requests a second", requests));
+  if (!limits.empty()) fmt::print("  limits on each node: {}\n", Listed(limits));
+}
+
 // ---- names
 
 int Name(const UserOptions& options, const char* how, const char* what_it_is,
@@ -186,6 +212,7 @@ int ListCommand(const UserOptions& options) {
                                                            : "no";
     fmt::print("{:<16} {:<10} {:<20} {}\n", user["name"].Text(), password,
                roles.empty() ? "-" : Listed(roles), GrantsText(user["grants"]));
+    PrintUserLimits(user);
   }
   for (const Json& role : (*users)["roles"].items()) {
     fmt::print("role {:<11} {}\n", role["name"].Text(), GrantsText(role["grants"]));
@@ -383,6 +410,17 @@ void WithGrant(Added added, bool of_role) {
   command.AddOption("--to", options.to, "end of a key range (exclusive)")->TypeName("KEY");
 }
 
+void WithLimits(Added added) {
+  added.command
+      .AddOption("--connections", added.options.connections,
+                 "Redis, PostgreSQL, Kafka and CQL connections to one node; 0 removes the limit")
+      ->TypeName("COUNT");
+  added.command
+      .AddOption("--requests-per-second", added.options.requests_per_second,
+                 "requests to one node, over all protocols; 0 removes the limit")
+      ->TypeName("COUNT");
+}
+
 void AddRoles(Command& app, Run& run) {
   Command* role =
       app.AddSubcommand("role", "Manage roles, which group permissions for several users.");
@@ -426,6 +464,9 @@ void AddUsers(Command& app, Run& run) {
                              RevokeCommand<false>),
                "user name"),
       false);
+  WithLimits(WithName(AddUserAction(*user, run, "limit",
+                                    "Limit a user's connections and request rate.", LimitCommand),
+                      "user name"));
   WithName(AddUserAction(*user, run, "remove", "Remove a user.", RemoveCommand), "user name");
   AddUserAction(*user, run, "list", "List users and roles with their permissions.", ListCommand);
   const Added token = AddUserAction(

@@ -27,6 +27,7 @@ constexpr std::size_t kExchangesMax = 256;
 constexpr std::size_t kLinesMax = 10'000;
 constexpr std::int64_t kTokenMax = 366 * 86'400;
 constexpr std::size_t kSecretBytes = 32;
+constexpr std::int64_t kUserLimitMax = 100'000'000;
 
 std::string Get(const Texts& texts, std::string_view name, std::string_view otherwise = "") {
   const auto found = texts.find(name);
@@ -77,6 +78,23 @@ Result<Edit> EnablingOf(const Texts& texts) {
   };
 }
 
+/// A limit that is not named keeps its value.
+Result<Edit> LimitingOf(const Texts& texts) {
+  COT_ASSIGN(const std::int64_t connections,
+             NumberOf(texts, "connections_max", -1, 0, kUserLimitMax));
+  COT_ASSIGN(const std::int64_t requests,
+             NumberOf(texts, "requests_per_second", -1, 0, kUserLimitMax));
+  if (connections < 0 && requests < 0)
+    return Bad("Give 'connections_max' or 'requests_per_second'.");
+  return [=, name = Get(texts, "name")](Users& users) {
+    const auto found = users.users.find(name);
+    if (found == users.users.end()) return access::Refusal::kNoUser;
+    if (connections >= 0) found->second.connections_max = static_cast<std::uint32_t>(connections);
+    if (requests >= 0) found->second.requests_per_second = static_cast<std::uint32_t>(requests);
+    return access::Refusal::kNone;
+  };
+}
+
 /// What a request's words ask for.
 Result<Edit> EditOf(const Texts& texts) {
   const std::string what = Get(texts, "do");
@@ -106,10 +124,12 @@ Result<Edit> EditOf(const Texts& texts) {
     return [=](Users& users) { return access::GrantRole(users, name, role); };
   if (what == "revoke_role")
     return [=](Users& users) { return access::RevokeRole(users, name, role); };
+  if (what == "set_limits") return LimitingOf(texts);
   if (what == "enable") return EnablingOf(texts);
   if (what == "disable") return Edit(access::Disable);
   return Bad(
-      "'do' is add_user, remove_user, set_password, grant, revoke, add_role, remove_role, "
+      "'do' is add_user, remove_user, set_password, set_limits, grant, revoke, add_role, "
+      "remove_role, "
       "grant_role, revoke_role, enable, disable, copy or restore.");
 }
 
@@ -130,6 +150,23 @@ runtime::Task<Status> ApplyEdit(Call* call, Edit edit) {
                 co_await call->parts.access->Change(std::move(edit), call->deadline));
   if (refusal == access::Refusal::kNone) co_return Ok();
   co_return Bad(std::string(access::TextOf(refusal)));
+}
+
+/// Whether the cluster's version has the feature, which a new cluster's does within a moment.
+runtime::Task<bool> AwaitUserFeature(Call* call, Feature feature) {
+  node::Control* const cluster = call->parts.control;
+  if (cluster == nullptr) co_return false;
+  const Instant until = call->Now() + kNewClusterTimeout;
+  while (!HasFeature(cluster->map()->active_version, feature) && call->Now() < until)
+    co_await cluster->changed().WaitUntil(until);
+  call->deadline = call->Now() + call->node.config().request_timeout;
+  co_return HasFeature(cluster->map()->active_version, feature);
+}
+
+runtime::Task<Status> RequireUserLimits(Call* call) {
+  if (co_await AwaitUserFeature(call, Feature::kUserLimits)) co_return Ok();
+  co_return Fail(ErrorCode::kUnimplemented,
+                 "Users' limits need format version 11. Upgrade all nodes first.");
 }
 
 /// All users and roles, for a backup.
@@ -153,22 +190,18 @@ AsyncResponse RestoreUsers(Call* call, std::string copy) {
   }
   const Users from = node::FromProto(message);
   const std::string secret = security::RandomBytes(kSecretBytes);
-  node::Control* const cluster = call->parts.control;
-  const auto may_keep_keys = [cluster] {
-    return cluster != nullptr &&
-           HasFeature(cluster->map()->active_version, Feature::kRestoredAccessKeys);
-  };
   const bool has_keys = std::ranges::any_of(
       from.users, [](const auto& one) { return !one.second.access_key_mask.empty(); });
-  const Instant until = call->Now() + kNewClusterTimeout;
-  while (has_keys && cluster != nullptr && !may_keep_keys() && call->Now() < until)
-    co_await cluster->changed().WaitUntil(until);
-  call->deadline = call->Now() + call->node.config().request_timeout;
+  const bool keeps_keys = has_keys && co_await AwaitUserFeature(call, Feature::kRestoredAccessKeys);
+  const bool has_limits = std::ranges::any_of(from.users, [](const auto& one) {
+    return one.second.connections_max != 0 || one.second.requests_per_second != 0;
+  });
+  if (has_limits) COT_CO_TRY(co_await RequireUserLimits(call));
   access::Restored done;
   std::vector<std::string> with_keys;
   const auto restore = [&](Users& users) {
     done = access::Restore(users, from, secret);
-    if (may_keep_keys()) with_keys = node::ImportAccessKeys(from, done.users, users);
+    if (keeps_keys) with_keys = node::ImportAccessKeys(from, done.users, users);
     return access::Refusal::kNone;
   };
   COT_CO_TRY(co_await ApplyEdit(call, restore));
@@ -191,7 +224,9 @@ AsyncResponse ListUsers(Call* call) {
                {"grants", GrantsJson(user.grants)},
                {"password", !user.password.keys.empty() || user.any_password},
                {"disabled", user.disabled},
-               {"redis_rules", user.redis_rules}});
+               {"redis_rules", user.redis_rules},
+               {"connections_max", user.connections_max},
+               {"requests_per_second", user.requests_per_second}});
   }
   for (const auto& [name, role] : all.roles) {
     roles.Add({{"name", name}, {"grants", GrantsJson(role.grants)}});
@@ -212,6 +247,7 @@ AsyncResponse ChangeUsers(Call* call) {
   }
   if (what == "restore") co_return co_await RestoreUsers(call, Get(texts, "copy"));
   COT_CO_ASSIGN(Edit edit, EditOf(texts));
+  if (what == "set_limits") COT_CO_TRY(co_await RequireUserLimits(call));
   COT_CO_TRY(co_await ApplyEdit(call, std::move(edit)));
   co_return JsonReply({{"version", call->parts.access->users().revision}});
 }

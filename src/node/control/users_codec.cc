@@ -48,6 +48,8 @@ void ToProto(const std::string& name, const User& user, control::User* out) {
   out->set_since(user.since);
   out->set_redis_rules(user.redis_rules);
   out->set_access_key_mask(user.access_key_mask);
+  out->set_connections_max(user.connections_max);
+  out->set_requests_per_second(user.requests_per_second);
 }
 
 User FromProto(const control::User& from) {
@@ -65,6 +67,8 @@ User FromProto(const control::User& from) {
   user.since = from.since();
   user.redis_rules = from.redis_rules();
   user.access_key_mask = from.access_key_mask();
+  user.connections_max = from.connections_max();
+  user.requests_per_second = from.requests_per_second();
   return user;
 }
 
