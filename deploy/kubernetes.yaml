@@ -183,6 +183,8 @@ spec:
               value: none
             - name: COTERIE_MEMORY
               value: 1Gi
+            - name: COTERIE_REQUEST_MEMORY
+              value: 512Mi
           ports:
             - {name: etcd, containerPort: 2379}
             - {name: redis, containerPort: 6379}

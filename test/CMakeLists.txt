@@ -116,3 +116,6 @@ endforeach()
 coterie_script_test(files_hadoop_long files_hadoop.py LABEL long ARGS ${binary})
 set_tests_properties(files_hadoop_long PROPERTIES FIXTURES_REQUIRED hadoop)
 coterie_script_test(package_systemd_long package_systemd.py LABEL long ARGS ${binary})
+coterie_script_test(memory_budget_long e2e_memory_budget.py LABEL long ARGS ${binary} ENVIRONMENT FULL=1)
+coterie_script_test(steady_load_long steady_load.py LABEL long ARGS ${binary})
+set_tests_properties(memory_budget_long PROPERTIES RUN_SERIAL ON)  # another test's load could cause an election

@@ -45,7 +45,8 @@ def limit(*words):
 
 def users_are_created():
     for user in ("root", "ann", "bob"):
-        wait_for(f"{user} is created", lambda user=user: demo.coterie("user", "add", user, "--new-password-file", "-", stdin="secret\n").code == 0)
+        wait_for(f"{user} is created",
+                 lambda user=user: demo.coterie("user", "add", user, "--new-password-file", "-", stdin="secret\n").code == 0)
     for user in ("ann", "bob"):
         does(demo, "user", "grant", user, "read,write", "*")
     does(demo, "auth", "enable")
@@ -56,9 +57,11 @@ def users_are_created():
 
 def connections_are_limited():
     limit("--connections", "3")
-    held = [redis_of("ann"), wait_for("SQL is served", lambda: not error_of(lambda: sql_of("bob").close())) and sql_of("ann"), redis_of("ann")]
+    wait_for("SQL is served", lambda: not error_of(lambda: sql_of("bob").close()))
+    held = [redis_of("ann"), sql_of("ann"), redis_of("ann")]
     for connect in (redis_of, sql_of):
-        wait_for("a fourth connection is refused", lambda connect=connect: "limit of 3 connections" in (error_of(lambda: connect("ann")) or ""))
+        wait_for("a fourth connection is refused",
+                 lambda connect=connect: "limit of 3 connections" in (error_of(lambda: connect("ann")) or ""))
         connect("bob").close()
     held.pop(1).close()
     wait_for("a closed connection makes room", lambda: not error_of(lambda: redis_of("ann").close()))
@@ -68,7 +71,8 @@ def connections_are_limited():
 
 def over_http(user, port, method, target, body=None):
     def request():
-        status, text = send(host(), port, method, target, body, {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()})
+        headers = {"Authorization": "Basic " + base64.b64encode(f"{user}:secret".encode()).decode()}
+        status, text = send(host(), port, method, target, body, headers)
         if status != 200:
             raise OSError(f"{status} {text.decode()}")
     return request

@@ -6,6 +6,7 @@
 #include "node/host/disk_watch.h"
 #include "node/host/transport.h"
 #include "node/node.h"
+#include "runtime/memory_budget.h"
 #include "runtime/turns.h"
 #include "security/credentials.h"
 #include "security/handshake_pool.h"
@@ -67,6 +68,8 @@ Task<Status> OpenLanes::OpenNodes(node::Node* node, node::FailureDetector* detec
                            .engines = node->engines(),
                            .wal = node->wal_options(),
                            .log_memory = node->group_host().log_memory,
+                           .request_memory = node->world().memory().pool(),
+                           .user_usages = user_usages_,
                            .control_data = node->groups().control_state().published(),
                            .table = locator.table(),
                            .table_stored = stored,

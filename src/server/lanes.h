@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "node/access/user_limits.h"
 #include "node/host/lane_view.h"
 #include "node/kind/kind.h"
 #include "node/kind/lanes.h"
@@ -53,6 +54,7 @@ class OpenLanes final : public node::Lanes {
   /// As Server::ReplicaOf.
   node::RaftReplica* ReplicaOf(ShardId shard) const;
   node::ReactorBalancer& balancer() { return *balancer_; }
+  const std::shared_ptr<node::UserUsages>& user_usages() const { return user_usages_; }
   /// As Transactions::Host::buffered.
   const std::shared_ptr<std::atomic<std::size_t>>& buffered() const { return buffered_; }
 
@@ -79,6 +81,7 @@ class OpenLanes final : public node::Lanes {
   node::CellLanes* cells_ = nullptr;
   const std::shared_ptr<std::atomic<std::size_t>> buffered_ =
       std::make_shared<std::atomic<std::size_t>>(0);
+  const std::shared_ptr<node::UserUsages> user_usages_ = std::make_shared<node::UserUsages>();
   std::unique_ptr<node::LaneReports> reports_;
   std::unique_ptr<node::ReactorBalancer> balancer_;
   runtime::Scope scope_;

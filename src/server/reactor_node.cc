@@ -11,6 +11,7 @@
 #include "node/host/reactor_transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/range_settings.h"
+#include "runtime/memory_budget.h"
 #include "service/streams/stream_keyspaces.h"
 #include "storage/durable_dir.h"
 
@@ -112,6 +113,7 @@ Task<Result<ReactorNode*>> ReactorNode::Open(Seed seed) {
   const std::shared_ptr<ReactorNode> made(
       new ReactorNode(std::make_unique<Parts>(std::move(seed))));
   Parts& parts = *made->parts_;
+  parts.world.memory().Join(parts.seed.request_memory);
   parts.state.PublishShared(std::move(parts.seed.control_data));
   parts.locator.Join(*parts.seed.reactors, parts.seed.index);
   parts.locator.SetTable(parts.seed.table);
@@ -174,6 +176,7 @@ void ReactorNode::OpenServices(node::LaneCells& cells, node::Kinds kinds,
       .shards = *services->shards,
       .replica = [&groups = *parts.groups](ShardId shard) { return groups.stream(shard); }});
   services->access = std::make_unique<node::AccessControl>(parts.world, parts.control, "");
+  services->access->ShareUsages(parts.seed.user_usages);
   parts.services = services.get();
   parts.lane.Keep(services);
   parts.ForwardAuditAndSlowLog();

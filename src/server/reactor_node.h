@@ -4,12 +4,14 @@
 #include <functional>
 #include <memory>
 
+#include "node/access/user_limits.h"
 #include "node/host/config.h"
 #include "node/host/failure_detector.h"
 #include "node/host/lane_view.h"
 #include "node/host/reactors.h"
 #include "node/leaderless/lanes.h"
 #include "node/shards/raft_groups.h"
+#include "runtime/memory_pool.h"
 #include "service/txn/transactions.h"
 
 namespace coterie::server {
@@ -29,6 +31,8 @@ class ReactorNode {
     storage::EngineFactory engines;
     storage::WalOptions wal;
     std::shared_ptr<node::LogMemory> log_memory;
+    std::shared_ptr<runtime::MemoryPool> request_memory;
+    std::shared_ptr<node::UserUsages> user_usages;
     std::shared_ptr<const node::ControlData> control_data;
     std::shared_ptr<const node::ShardTable> table;
     bool table_stored = false;

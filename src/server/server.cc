@@ -19,6 +19,7 @@
 #include "node/host/transport.h"
 #include "node/route/shard_client.h"
 #include "node/settings/live_settings.h"
+#include "runtime/memory_budget.h"
 #include "runtime/scope.h"
 #include "security/credentials.h"
 #include "server/doors.h"
@@ -170,6 +171,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
       node::EnginesOf({}, config.id) + node::EnginesOfReactors(config.reactors);
   COT_CO_TRY(node::RoomForClients(shares, engines_max, config.members.size()));
   COT_CO_TRY(co_await parts->LoadCredentials(&world, &config));
+  world.memory().pool()->SetLimit(node::RequestMemoryOf(config));
   COT_CO_TRY(parts->doors.Listen(world, config));
   COT_CO_TRY(co_await parts->OpenNode(&world, config, std::move(engines)));
   node::Node* const node = parts->node.get();
@@ -183,6 +185,7 @@ Task<Result<std::unique_ptr<Server>>> Server::Start(runtime::World& world, node:
   parts->FollowSettings();
   parts->access =
       std::make_unique<node::AccessControl>(world, node->users(), node->config().data_dir);
+  if (lanes != nullptr) parts->access->ShareUsages(lanes->user_usages());
   parts->commits =
       std::make_unique<node::Commits>(node::Commits::Host{.world = world,
                                                           .directory = directory,

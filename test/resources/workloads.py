@@ -4,8 +4,10 @@ e2e_memory_budget.py uses `GREEDY` and `small_request`, e2e_costs.py uses `COSTS
 instances of a class below. All workloads share one node without authentication, so each uses names of its own."""
 
 import contextlib
+import importlib
 import socket
 import urllib.request
+from pathlib import Path
 
 CONSTANT, LINEAR = "constant", "linear"
 
@@ -91,3 +93,17 @@ class Steady:
     def read(self, node):
         """One typical read of the live data."""
         raise NotImplementedError
+
+
+def modules():
+    """Each protocol's module by its name."""
+    paths = sorted(Path(__file__).parent.glob("*_workloads.py"))
+    return {path.stem.removesuffix("_workloads"): importlib.import_module(f"resources.{path.stem}") for path in paths}
+
+
+def named(name, test, *arguments):
+    """A test for `main` that words of the command line can select."""
+    def run():
+        test(*arguments)
+    run.__name__ = name
+    return run

@@ -103,10 +103,13 @@ void CheckLimits(const node::NodeConfig& config, Findings& findings) {
                       fmt::format("limit of {} open files", descriptors),
                       "Raise `ulimit -n`, or LimitNOFILE= in the systemd unit."});
   const std::size_t most = runtime::MemoryMax();
-  findings.push_back({"memory", config.memory > most / 2 ? Verdict::kWarning : Verdict::kGood,
-                      fmt::format("{} MiB of the {} MiB available to the machine or cgroup",
-                                  config.memory >> 20, most >> 20),
-                      "Lower the `memory` setting, or raise MemoryMax= in the systemd unit."});
+  const std::size_t requests = node::RequestMemoryOf(config);
+  findings.push_back(
+      {"memory", config.memory + requests > most ? Verdict::kWarning : Verdict::kGood,
+       fmt::format(
+           "{} MiB, and {} MiB for requests, of the {} MiB available to the machine or cgroup",
+           config.memory >> 20, requests >> 20, most >> 20),
+       "Lower `memory` or `request_memory`, or raise MemoryMax= in the systemd unit."});
   const Status threads = runtime::CheckThreads(8);
   findings.push_back({"threads", threads ? Verdict::kGood : Verdict::kBad,
                       threads ? "enough" : "too few",

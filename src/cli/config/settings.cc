@@ -63,6 +63,12 @@ Status SetReactors(std::string_view text, std::uint32_t& reactors) {
   return Ok();
 }
 
+Status SetRequestMemory(std::string_view text, std::size_t& bytes) {
+  if (Lowercase(text) != "auto") return SetBytes<kGiB / 64, 1024 * kGiB>(text, bytes);
+  bytes = 0;
+  return Ok();
+}
+
 Status SetLogFormat(std::string_view text, LogFormat& format) {
   for (const LogFormat f : {LogFormat::kText, LogFormat::kJson}) {
     if (Lowercase(text) == NameOf(f)) {
@@ -376,9 +382,15 @@ const std::array kSettings = {
             [](const NodeConfig& c) { return fmt::to_string(c.snapshot_every_entries); }},
     Setting{
         "memory", "BYTES",
-        "memory budget for caches, logs and requests (default: a quarter of the available memory)",
+        "memory for caches, memtables and logs (default: a quarter of the available memory)",
         [](Text t, NodeConfig& c) { return SetBytes<node::kMemoryMin, 1024 * kGiB>(t, c.memory); },
         [](const NodeConfig& c) { return BytesText(c.memory); }},
+    Setting{"request_memory", "BYTES|auto",
+            "memory for requests, replies and intermediate results; auto means as much as memory",
+            [](Text t, NodeConfig& c) { return SetRequestMemory(t, c.request_memory); },
+            [](const NodeConfig& c) {
+              return c.request_memory == 0 ? std::string("auto") : BytesText(c.request_memory);
+            }},
     Setting{"redis_history_kept", "DURATION",
             "how long a Raft keyspace that Redis clients write to keeps old revisions",
             [](Text t, NodeConfig& c) {

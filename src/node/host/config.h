@@ -140,4 +140,8 @@ struct NodeConfig {
   LogFormat log_format = LogFormat::kText;
 };
 
+inline std::size_t RequestMemoryOf(const NodeConfig& config) {
+  return config.request_memory == 0 ? config.memory : config.request_memory;
+}
+
 }  // namespace coterie::node
