@@ -17,7 +17,7 @@ def jobs(*words):
     return json.loads(does(demo, "jobs", "--output", "json", *words))
 
 
-def expiry_is_reported():
+def expiry_is_reported(_):
     client = redis.Redis(demo.nodes["n1"]["address"], socket_timeout=120)
     wait_for("Redis is served", lambda: client.set("first", 1, px=1))
     with client.pipeline(transaction=False) as pipeline:
@@ -32,7 +32,7 @@ def expiry_is_reported():
     claim("expiry" in does(demo, "jobs", "--all"), "the table names the job")
 
 
-def idle_jobs_are_listed_only_on_request():
+def idle_jobs_are_listed_only_on_request(_):
     listed = wait_for("all nodes and reactors have jobs",
                       lambda: len({(job["node"], job["reactor"]) for job in jobs("--all")}) == 6 and jobs("--all"))
     claim(all(job["subject"] and job["state"] != "stalled" for job in listed), "each has a subject, and none stands still", listed)
@@ -40,7 +40,7 @@ def idle_jobs_are_listed_only_on_request():
     claim(json.loads(request(demo.nodes["n2"]["address"], 7070, "GET", "/jobs"))["unresponsive_reactors"] == [], "all reactors respond")
 
 
-def a_node_that_is_down_is_named():
+def a_node_that_is_down_is_named(_):
     does(demo, "fault", "kill", "n3")
     done = demo.coterie("jobs", "--all", "--output", "json")
     claim(done.code == 0 and {job["node"] for job in done.json()} == {"n1", "n2"} and "n3" in done.err, "the others' jobs are listed", done)

@@ -43,7 +43,7 @@ def limit(*words):
     does(demo, "user", "limit", "ann", *words)
 
 
-def users_are_created():
+def users_are_created(_):
     for user in ("root", "ann", "bob"):
         wait_for(f"{user} is created",
                  lambda user=user: demo.coterie("user", "add", user, "--new-password-file", "-", stdin="secret\n").code == 0)
@@ -55,7 +55,7 @@ def users_are_created():
         claim(demo.coterie("user", "limit", *words).code != 0, "a wrong limit is refused", words)
 
 
-def connections_are_limited():
+def connections_are_limited(_):
     limit("--connections", "3")
     wait_for("SQL is served", lambda: not error_of(lambda: sql_of("bob").close()))
     held = [redis_of("ann"), sql_of("ann"), redis_of("ann")]
@@ -78,7 +78,7 @@ def over_http(user, port, method, target, body=None):
     return request
 
 
-def requests_are_limited():
+def requests_are_limited(_):
     with contextlib.ExitStack() as stack:
         requests = {}
         for user in ("ann", "bob"):

@@ -29,9 +29,10 @@
 
 // jemalloc reads this name. What was freed goes back to the system after a second, not after ten: a
 // busy node frees as much as it holds within seconds, and faulting it in again costs next to
-// nothing.
+// nothing. Buffers of 2 MiB or more are returned at once, so that they do not stay with a thread
+// that has become idle.
 extern "C" const char* malloc_conf;
-const char* malloc_conf = "dirty_decay_ms:1000";
+const char* malloc_conf = "dirty_decay_ms:1000,muzzy_decay_ms:0,oversize_threshold:2097152";
 
 // Under a low `ulimit -v`, the static constructors of shared libraries are the first to run out of
 // memory. Only this section runs before them.

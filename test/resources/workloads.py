@@ -103,7 +103,7 @@ def modules():
 
 def named(name, test, *arguments):
     """A test for `main` that words of the command line can select."""
-    def run():
+    def run(_cluster):
         test(*arguments)
     run.__name__ = name
     return run
