@@ -63,6 +63,16 @@ void Lane::RunOne() {
   if (!cleared_) letter->work();
 }
 
+void internal::CancelCall(Lane* there, std::shared_ptr<LaneCall> call) {
+  if (call->released.load(std::memory_order_acquire)) return;
+  // It runs after the letter that started the work, because both come from this reactor.
+  there->Post([call = std::move(call)] {
+    if (!call->awaiting) return;
+    call->cancelled = true;
+    call->awaiting.resume();
+  });
+}
+
 namespace {
 class HereGround final : public LaneGround {
  public:

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <coroutine>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -14,6 +15,7 @@
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
+#include "runtime/waits.h"
 #include "runtime/world.h"
 
 namespace coterie::runtime {
@@ -102,17 +104,71 @@ using NewGround = std::function<Result<std::unique_ptr<LaneGround>>(bool own)>;
 
 namespace internal {
 
-/// Where an answer goes, as long as somebody waits for it. Of the asking reactor.
-template <class T>
-struct Asked {
-  Slot<Result<T>>* slot = nullptr;
+/// What both lanes know of a call.
+struct LaneCall {
+  /// Passes between the lanes with the request and the result.
+  std::optional<Waits> waits;
+  /// Of the called lane: the frame that awaits the work, for as long as it does.
+  std::coroutine_handle<> awaiting;
+  bool cancelled = false;
+  /// Nothing of the call is left on the called lane, which may be gone itself.
+  std::atomic<bool> released = false;
 };
 
+template <class T>
+struct LaneCallFor : LaneCall {
+  Slot<Result<T>>* result = nullptr;  ///< of the calling lane; null once the caller has gone
+};
+
+/// The called lane's share of a call.
+template <class T>
+class CalledEnd {
+ public:
+  explicit CalledEnd(std::shared_ptr<LaneCallFor<T>> call) : call_(std::move(call)) {}
+  CalledEnd(CalledEnd&&) noexcept = default;
+  CalledEnd& operator=(CalledEnd&&) = delete;
+  CalledEnd(const CalledEnd&) = delete;
+  CalledEnd& operator=(const CalledEnd&) = delete;
+  ~CalledEnd() {
+    if (call_ == nullptr) return;
+    call_->awaiting = {};
+    call_->released.store(true, std::memory_order_release);
+  }
+
+  const std::shared_ptr<LaneCallFor<T>>& call() const { return call_; }
+
+ private:
+  std::shared_ptr<LaneCallFor<T>> call_;
+};
+
+/// Awaits a Task, or is resumed early by CancelCall. That needs no Scope or frame for each call.
+template <class TaskAwaiter>
+struct UnlessCancelled {
+  bool await_ready() const noexcept { return false; }
+  template <class Promise>
+  std::coroutine_handle<> await_suspend(std::coroutine_handle<Promise> awaiting) noexcept {
+    call->awaiting = awaiting;
+    return task->await_suspend(awaiting);
+  }
+  void await_resume() const noexcept { call->awaiting = {}; }
+
+  LaneCall* call;
+  TaskAwaiter* task;
+};
+
+/// On the calling lane. Has the work destroyed on `there`, unless it has ended by then.
+void CancelCall(Lane* there, std::shared_ptr<LaneCall> call);
+
 template <class T, class Make>
-Task<void> AnswerTo(Lane* asking, std::shared_ptr<Asked<T>> asked, Make make) {
-  Result<T> answer = co_await make();
-  asking->Post([asked = std::move(asked), answer = std::move(answer)]() mutable {
-    if (asked->slot != nullptr) asked->slot->Set(std::move(answer));
+Task<void> AnswerTo(Lane* asking, CalledEnd<T> end, Make make) {
+  LaneCall& call = *end.call();
+  auto work = make();
+  if (call.waits) work.WorkFor(&*call.waits);
+  auto awaiter = std::move(work).operator co_await();
+  co_await UnlessCancelled<decltype(awaiter)>{&call, &awaiter};
+  if (call.cancelled) co_return;
+  asking->Post([asked = end.call(), answer = Result<T>(awaiter.await_resume())]() mutable {
+    if (asked->result != nullptr) asked->result->Set(std::move(answer));
   });
 }
 
@@ -123,27 +179,44 @@ Task<Result<T>> AskIn(Lane* here, Lane* there, Instant deadline, ScopeOf scope_o
   if (!patient && there->full())
     co_return Fail(ErrorCode::kOverloaded, "another lane of this node");
   Slot<Result<T>> slot(here->world().executor());
-  auto asked = std::make_shared<Asked<T>>();
-  asked->slot = &slot;
-  struct Waiting {  // withdrawn also when this frame is destroyed
-    std::shared_ptr<Asked<T>> asked;
-    ~Waiting() { asked->slot = nullptr; }
-  } const waiting{asked};
-  there->Post([here, asked, scope_of = std::move(scope_of), make = std::move(make)]() mutable {
+  struct CallingEnd {  // acts also when this frame is destroyed
+    Lane* there;
+    std::shared_ptr<LaneCallFor<T>> call;
+    bool waiting = true;
+    ~CallingEnd() {
+      call->result = nullptr;
+      if (waiting) CancelCall(there, std::move(call));
+    }
+  } calling{there, std::make_shared<LaneCallFor<T>>()};
+  calling.call->result = &slot;
+  Waits* const waits = co_await CurrentWaits();
+  if (waits != nullptr) calling.call->waits = *waits;
+  there->Post([here, end = CalledEnd<T>(calling.call), scope_of = std::move(scope_of),
+               make = std::move(make)]() mutable {
     Scope* const scope = scope_of();
-    if (scope != nullptr) scope->Spawn(AnswerTo<T>(here, std::move(asked), std::move(make)));
+    if (scope != nullptr) scope->Spawn(AnswerTo<T>(here, std::move(end), std::move(make)));
   });
-  if (patient) co_return co_await slot.Wait();
-  std::optional<Result<T>> answer = co_await slot.WaitUntil(deadline);
+  std::optional<Result<T>> answer;
+  if (patient) {
+    answer.emplace(co_await slot.Wait());
+  } else {
+    auto in_time = co_await slot.WaitUntil(deadline);
+    if (in_time) answer.emplace(std::move(*in_time));
+  }
+  calling.waiting = false;
   if (!answer) co_return FailUnknown(ErrorCode::kTimedOut, "another lane of this node");
+  if (waits != nullptr) *waits = *calling.call->waits;
   co_return std::move(*answer);
 }
 
 }  // namespace internal
 
-/// Runs on `there` the Task<Result<T>> that `make` answers there, and answers what that does.
-/// `make` owns what it needs, or names what lives on `there`. Errors: kOverloaded (not applied);
-/// kTimedOut (unknown): no answer by `deadline`. With Instant::max() neither happens.
+/// The one call across reactors. Runs on `there` the Task<Result<T>> or Task<T> that `make` returns
+/// there, as if it were awaited here: destroying this task cancels the work, and what the work
+/// waits for is added to the caller's Waits. `make` owns what it needs, or names what lives on
+/// `there`, and outlives its task. Errors: kOverloaded (not applied); kTimedOut (unknown): no
+/// result by `deadline`, and the work goes on, as a local call would. With Instant::max() neither
+/// happens.
 template <class T, class Make>
 Task<Result<T>> Ask(Lane* here, Lane* there, Instant deadline, Make make) {
   return internal::AskIn<T>(

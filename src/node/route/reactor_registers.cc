@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "node/route/shard_client.h"
-#include "runtime/lane_call.h"
+#include "runtime/lane.h"
 
 namespace coterie::node {
 
@@ -39,13 +39,13 @@ Task<Result<T>> ReactorRegisters::RunAtOwner(Work work) const {
   const placement::ClusterMapPtr map = here.control->map();
   const placement::Keyspace* const keyspace = map->Find(keyspace_);
   if (keyspace == nullptr) return runtime::Ready<T>(Fail(ErrorCode::kNoKeyspace, keyspace_));
-  const Reactor* const owner = &locator_.reactor(locator_.ReactorOf(keyspace->shards.front().id));
-  return runtime::CallOnLane<Result<T>>(
-      here.lane, owner->lane, [owner, name = keyspace_, work = std::move(work)] {
-        Registers* const registers = owner->shards->directory().registers(name);
-        if (registers == nullptr) return runtime::Ready<T>(Fail(ErrorCode::kNotReplica, name));
-        return work(*registers);
-      });
+  return locator_.Ask<T>(locator_.ReactorOf(keyspace->shards.front().id), Instant::max(),
+                         [name = keyspace_, work = std::move(work)](const Reactor& owner) {
+                           Registers* const registers = owner.shards->directory().registers(name);
+                           if (registers == nullptr)
+                             return runtime::Ready<T>(Fail(ErrorCode::kNotReplica, name));
+                           return work(*registers);
+                         });
 }
 
 Task<Result<MaybeValue>> ReactorRegisters::Read(std::string key, Instant deadline) {
