@@ -11,9 +11,11 @@
 #include "coterie/peer.pb.h"
 #include "node/control/apply.h"
 #include "node/host/disk_watch.h"
+#include "node/host/misrouted.h"
 #include "node/host/mutants.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/snapshot_transfer.h"
+#include "resilience/backoff.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 
@@ -428,7 +430,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   const Instant patience = std::min(deadline, began + options_.leader_patience);
   const Instant stall_limit = std::min(deadline, began + storage::kStallWaitMax);
   Waits* const waits = co_await runtime::CurrentWaits();
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
       runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
       COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
@@ -449,24 +451,18 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
       if (!lost) co_return std::move(*answer);
     } else if (!placed && storage::IsWriteStalled(placed.error())) {
       // The leader delays a forwarded command for less than an election timeout at a time.
-      const Instant next = world_.Now() + kStalledApplyPause;
+      const Instant next = world_.Now() + backoff.Next();
       if (next + options_.raft.election_timeout >= stall_limit) co_return storage::WriteStalled();
       co_await runtime::SleepUntil(world_.executor(), next);
       continue;
-    } else if (!placed) {
-      const ErrorCode code = placed.error().code;
-      const bool again =
-          (placed.error().outcome == Outcome::kNotApplied || COT_NODE_MUTANT(kRetryUnknown)) &&
-          (code == ErrorCode::kNotLeader || code == ErrorCode::kNoLeader ||
-           code == ErrorCode::kConnectFailed || code == ErrorCode::kProposalDropped ||
-           code == ErrorCode::kNotReplica);
-      if (!again) co_return std::unexpected(std::move(placed.error()));
+    } else if (!placed && !IsMisrouted(placed.error())) {
+      co_return std::unexpected(std::move(placed.error()));
     }
     // It did not happen and will not: try again while somebody may lead.
     const Instant give_up = RefusedFrom(patience);
     if (world_.Now() >= give_up)
       co_return Fail(ErrorCode::kNoLeader, "no leader to pass the command to");
-    const Instant pause = std::min(give_up, world_.Now() + 50ms);
+    const Instant pause = std::min(give_up, world_.Now() + backoff.Next());
     runtime::NoteWait(waits, Waits::For::kLeader, world_.Now());
     co_await leadership_changed_.WaitUntil(pause);
     runtime::NoteWait(waits, Waits::For::kNothing, world_.Now());
@@ -517,16 +513,14 @@ runtime::Task<Result<bool>> RaftReplica::Place(Proposals::Waiter* waiter, std::s
     if (COT_NODE_MUTANT(kRefuseWhatIsPlaced)) COT_CO_TRY(space);
     co_return true;
   }
-  const NodeId leader = LeaderToAsk();
-  if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
   peer::ForwardProposal request;
   request.set_command(std::move(payload));
   request.set_term(core_.term().value);
   waiter->SentIn(core_.term());
   // A leader that was cut off never answers: after this time only the log is waited for.
   const Instant word_until = std::min(deadline, world_.Now() + options_.raft.election_timeout);
-  auto answer = co_await transport_.Call(leader, Method::kForwardProposal,
-                                         request.SerializeAsString(), word_until, options_.shard);
+  auto answer =
+      co_await CallLeader(Method::kForwardProposal, request.SerializeAsString(), word_until);
   if (waiter->slot().set()) co_return true;
   if (!answer) {
     // The leader may have it: whatever becomes of it shows here, or nobody can say.

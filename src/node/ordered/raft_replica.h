@@ -93,6 +93,10 @@ class RaftReplica final : public Replica, public AppointedReplica {
   /// Who leads, as far as is known here; 0: nobody. Who asks wakes a group that is quiesced: should
   /// the leader be gone, there will be another.
   NodeId LeaderToAsk();
+  /// One RPC from this follower to its leader: the only way in which a replica forwards. It is
+  /// never repeated here, and the caller may repeat it only after an error that IsMisrouted.
+  /// Errors: kNoLeader, kNotLeader (not applied), and those of Peers::Call.
+  runtime::Task<Result<std::string>> CallLeader(Method method, std::string body, Instant deadline);
   /// The connection to `peer` is lost.
   void OnUnreachable(NodeId peer);
 

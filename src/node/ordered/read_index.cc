@@ -9,6 +9,7 @@
 #include "coterie/peer.pb.h"
 #include "node/host/mutants.h"
 #include "node/ordered/raft_replica.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
@@ -83,7 +84,7 @@ runtime::Task<void> RaftReplica::RunReadRound(std::shared_ptr<ReadRound> round) 
     COT_ASSERT(round == gathering_);
     gathering_.reset();
     const Instant patience = world_.Now() + options_.leader_patience;
-    for (;;) {
+    for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
       auto index = co_await AskReadIndex(patience);
       if (index) {
         round->confirmed = world_.Now();
@@ -100,7 +101,7 @@ runtime::Task<void> RaftReplica::RunReadRound(std::shared_ptr<ReadRound> round) 
         round->result = Fail(ErrorCode::kNoLeader, "no leader confirmed the read");
         break;
       }
-      const Instant pause = std::min(give_up, world_.Now() + 50ms);
+      const Instant pause = std::min(give_up, world_.Now() + backoff.Next());
       co_await leadership_changed_.WaitUntil(pause);
     }
     round->End();
@@ -117,11 +118,9 @@ runtime::Task<Result<LogIndex>> RaftReplica::AskReadIndex(Instant deadline) {
     auto local = co_await LocalReadIndex(deadline);
     co_return local;
   }
-  const NodeId leader = LeaderToAsk();
-  if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
   // A lost question is asked again soon, with a new number: an old answer must not serve it.
   const Instant try_until = std::min(deadline, world_.Now() + options_.raft.election_timeout);
-  auto answer = co_await transport_.Call(leader, Method::kReadIndex, {}, try_until, options_.shard);
+  auto answer = co_await CallLeader(Method::kReadIndex, {}, try_until);
   if (!answer) co_return std::unexpected(std::move(answer.error()));
   peer::ReadIndexAnswer parsed;
   if (!parsed.ParseFromString(*answer)) co_return Fail(ErrorCode::kMalformed, "read index");

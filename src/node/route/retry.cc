@@ -2,21 +2,6 @@
 
 namespace coterie::node {
 
-bool IsMisrouted(const Error& error) {
-  if (error.outcome != Outcome::kNotApplied) return false;
-  switch (error.code) {
-    case ErrorCode::kNoLeader:
-    case ErrorCode::kNotLeader:
-    case ErrorCode::kNotReplica:
-    case ErrorCode::kStaleEpoch:
-    case ErrorCode::kProposalDropped:
-    case ErrorCode::kConnectFailed:
-      return true;
-    default:
-      return false;
-  }
-}
-
 bool Retrier::Allows(const Error& error) {
   if (options_.retry == Retry::kNever) return false;
   const bool repeatable = options_.retry == Retry::kIdempotent &&

@@ -1,12 +1,11 @@
 #pragma once
 
-#include <algorithm>
-#include <chrono>
 #include <cstdint>
-#include <utility>
 
 #include "base/status.h"
 #include "base/time.h"
+#include "node/host/misrouted.h"
+#include "resilience/backoff.h"
 #include "runtime/executor.h"
 
 namespace coterie::node {
@@ -25,22 +24,6 @@ struct CallOptions {
   Instant deadline{};
   Retry retry = Retry::kNever;
   Target target = Target::kLeader;
-};
-
-/// Whether a request was not applied only because it did not reach a replica that could serve it.
-bool IsMisrouted(const Error& error);
-
-/// The pauses between attempts at a shard. They stay far below an election timeout, so that a new
-/// leader is used soon.
-class Backoff {
- public:
-  Duration Next() { return std::exchange(pause_, std::min(2 * pause_, kLongest)); }
-  void Reset() { pause_ = kFirst; }
-
- private:
-  static constexpr Duration kFirst = std::chrono::milliseconds(10);
-  static constexpr Duration kLongest = std::chrono::milliseconds(40);
-  Duration pause_ = kFirst;
 };
 
 /// The retry policy, for one request:
@@ -62,7 +45,7 @@ class Retrier {
  private:
   runtime::Executor& executor_;
   const CallOptions options_;
-  Backoff backoff_;
+  resilience::Backoff backoff_{resilience::kRoutingRetry};
   Instant next_{};
 };
 
