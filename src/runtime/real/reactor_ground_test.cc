@@ -54,6 +54,19 @@ Task<void> Converse(Lane* here, Lane* there, bool own) {
   EXPECT_EQ(late ? Outcome::kNotApplied : late.error().outcome, Outcome::kUnknown);
 }
 
+Task<void> AskForever(Lane* here, Lane* there) {
+  std::ignore = co_await Ask<int>(here, there, Instant::max(), [there] { return Never(there); });
+}
+
+/// Callers are destroyed while the other reactor starts their work.
+Task<void> CancelCalls(Lane* here, Lane* there) {
+  const auto count = [there] { return Ready<std::size_t>(there->scope().size()); };
+  const auto before = co_await Ask<std::size_t>(here, there, Instant::max(), count);
+  for (int i = 0; i < 1000; ++i) Scope().Spawn(AskForever(here, there));
+  const auto after = co_await Ask<std::size_t>(here, there, Instant::max(), count);
+  EXPECT_EQ(after.value_or(0), before.value_or(1));
+}
+
 /// Answers one word on `there`, and gives the stream back.
 Task<Result<std::unique_ptr<MovingStream>>> AnswerOne(Lane* there, const World* home,
                                                       std::unique_ptr<MovingStream> moving) {
@@ -120,6 +133,7 @@ void TryLanes(const NewGround& grounds, RealWorld& home, bool own) {
   auto first = std::make_unique<Lane>(std::move(*grounds(false)));
   auto second = std::make_unique<Lane>(std::move(*grounds(own)));
   BlockOn(home, Converse(first.get(), second.get(), own));
+  BlockOn(home, CancelCalls(first.get(), second.get()));
   BlockOn(home, MoveStream(first.get(), second.get()));
   for (const char* name : {"one", "two"}) {
     second->Post(

@@ -2,7 +2,7 @@ coterie_library(coterie_runtime_sim
   SOURCES trace.cc scheduler.cc fabric.cc connection.cc sim_sockets.cc sim_inode.cc disk_image.cc
           sim_disk.cc sim_world.cc simulation.cc
   DEPS coterie_runtime)
-coterie_test(runtime_sim_test SOURCES simulation_test.cc faults_test.cc disk_faults_test.cc sim_bed.cc ../slow_operations_test.cc
+coterie_test(runtime_sim_test SOURCES simulation_test.cc faults_test.cc disk_faults_test.cc sim_bed.cc ../lane_test.cc ../slow_operations_test.cc
           ../world_conformance_test.cc DEPS coterie_runtime_sim)
 
 # Linked as objects, so that the traps are in the binary whether or not anything asks for them.
