@@ -22,13 +22,13 @@
 #include "node/host/join.h"
 #include "placement/data_centers.h"
 #include "placement/plan.h"
+#include "resilience/backoff.h"
 #include "security/scram.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kPatience = 5s;
-constexpr Duration kAskAgain = 50ms;
 constexpr Duration kElection = 3s;  // longer than one takes
 constexpr Duration kLook = 1s;
 constexpr const char* kOlderNodes =
@@ -113,10 +113,11 @@ runtime::Task<Result<NodeId>> ControlKeyspace::Propose(std::string command, Inst
   auto answer = co_await group_.replica().Propose(command, deadline);
   // A change of the cluster is worth waiting for an election, as long as it did not happen.
   const Instant give_up = std::min(deadline, world_.Now() + kElection);
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   while (!answer && answer.error().code == ErrorCode::kNoLeader &&
          answer.error().outcome == Outcome::kNotApplied && world_.Now() < give_up) {
     // A loss that is known is refused at once.
-    co_await runtime::Sleep(world_.executor(), kAskAgain);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
     answer = co_await group_.replica().Propose(command, deadline);
   }
   if (!answer) co_return std::unexpected(std::move(answer.error()));
@@ -391,7 +392,7 @@ runtime::Task<Status> ControlKeyspace::Advance() {
 }
 
 runtime::Task<void> ControlKeyspace::LeadLoop() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     if (!group_.replica().status().leading) {
       co_await group_.replica().leadership_changed().Wait();
       continue;
@@ -400,9 +401,10 @@ runtime::Task<void> ControlKeyspace::LeadLoop() {
     auto advanced = co_await Advance();
     if (!advanced) {
       world_.log().Warn("control", "{}", Describe(advanced.error()));
-      co_await runtime::Sleep(world_.executor(), 200ms);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
       continue;
     }
+    backoff.Reset();
     // Clients are served from the first map on, with old limits until the version is raised.
     if (founding && state_.map()->version != 0) continue;
     const Instant next = world_.Now() + kLook;

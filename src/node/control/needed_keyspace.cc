@@ -4,11 +4,10 @@
 
 #include "node/control/default_database.h"
 #include "node/control/default_replicas.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 namespace {
-
-constexpr Duration kAskAgain = 50ms;
 
 /// Somebody else makes it, or it can be made soon: after a start nodes have yet to say which
 /// version they are.
@@ -22,7 +21,7 @@ bool MayCome(const Error& error) {
 runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* control,
                                          keyspace::Promise promise, Instant deadline,
                                          std::optional<std::uint32_t> redis_database) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     const placement::ClusterMapPtr map = control->map();
     if (map->Find(promise.name) != nullptr) co_return Ok();
     if (map->nodes.empty()) {  // a new cluster: how many copies there can be is not known yet
@@ -35,7 +34,7 @@ runtime::Task<Status> MakeNeededKeyspace(runtime::Executor* executor, Control* c
     promise.redis_database = redis_database.value_or(DefaultRedisDatabase(*map));
     const Status made = co_await control->CreateKeyspace(promise, deadline);
     if (made) continue;
-    const Instant next = executor->Now() + kAskAgain;
+    const Instant next = executor->Now() + backoff.Next();
     if (!MayCome(made.error()) || next >= deadline) co_return made;
     co_await runtime::SleepUntil(*executor, next);
   }

@@ -18,7 +18,10 @@ constexpr Duration kBulkWriteTimeout = 30s;
 }  // namespace
 
 BulkConnection::BulkConnection(runtime::World& world, Options options)
-    : world_(world), options_(std::move(options)), wake_(world.executor()) {
+    : world_(world),
+      options_(std::move(options)),
+      charge_(world.memory().Charge(runtime::MemoryConsumer::kReplication)),
+      wake_(world.executor()) {
   std::string hello;
   net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kBulkHello)}, options_.hello,
                    hello);
@@ -29,6 +32,7 @@ BulkConnection::BulkConnection(runtime::World& world, Options options)
 void BulkConnection::Push(std::string frame) {
   COT_ASSERT(!closed_);
   queued_bytes_ += frame.size();
+  charge_.Resize(charge_.bytes() + frame.size());
   queue_.push_back(std::move(frame));
   wake_.NotifyAll();
 }
@@ -49,6 +53,7 @@ runtime::Task<void> BulkConnection::Run() {
   stream_.reset();
   queue_.clear();
   queued_bytes_ = 0;
+  charge_.Resize(0);
   if (!idle) options_.on_failed();
 }
 
@@ -68,6 +73,7 @@ runtime::Task<bool> BulkConnection::WriteUntilIdle() {
     const std::optional<Status> written =
         co_await runtime::WithDeadline(world_.executor(), std::move(write), deadline);
     if (!written || !*written) co_return false;
+    charge_.Resize(queued_bytes_);
   }
   co_return false;
 }

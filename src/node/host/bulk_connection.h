@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/host/peer_types.h"
+#include "runtime/memory_budget.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -56,6 +57,7 @@ class BulkConnection {
   std::unique_ptr<runtime::Stream> stream_;
   std::deque<std::string> queue_;
   std::size_t queued_bytes_ = 0;
+  runtime::MemoryCharge charge_;  // the queue, and the frame that is being written
   bool hung_up_ = false;
   bool closed_ = false;
   runtime::Notification wake_;

@@ -11,6 +11,7 @@
 #include "coterie/peer.pb.h"
 #include "node/host/join.h"
 #include "node/host/transport.h"
+#include "resilience/backoff.h"
 #include "runtime/sync.h"
 
 namespace coterie::node {
@@ -18,8 +19,6 @@ namespace coterie::node {
 namespace {
 
 constexpr Duration kAnswerPatience = 2s;
-constexpr Duration kAskAgainMin = 20ms;
-constexpr Duration kAskAgainMax = 500ms;
 constexpr Duration kSayAgain = 10s;
 constexpr std::size_t kAskedMax = 1000;
 
@@ -110,7 +109,7 @@ runtime::Task<Result<std::uint64_t>> FoundCluster(runtime::World* world, const N
   }
   std::uint64_t proposed = drawn;
   std::uint64_t begun = 0;
-  Duration pause = kAskAgainMin;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   Instant say_at = world->Now() + kSayAgain;
   while (!pending.empty()) {
     const std::size_t round = pending.size();
@@ -146,8 +145,7 @@ runtime::Task<Result<std::uint64_t>> FoundCluster(runtime::World* world, const N
                         pending.size(), ToText(pending.front()));
       say_at = world->Now() + kSayAgain;
     }
-    co_await runtime::Sleep(world->executor(), pause);
-    pause = std::min(pause * 2, kAskAgainMax);
+    co_await runtime::Sleep(world->executor(), backoff.Next());
   }
   co_return begun != 0 ? begun : proposed;
 }

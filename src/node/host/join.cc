@@ -11,6 +11,7 @@
 #include "node/host/advertised.h"
 #include "node/host/peer_types.h"
 #include "node/host/summed_text.h"
+#include "resilience/backoff.h"
 #include "runtime/sync.h"
 #include "security/credentials.h"
 
@@ -19,7 +20,6 @@ namespace coterie::node {
 namespace {
 constexpr Duration kConnectTimeout = 1s;
 constexpr Duration kAnswerPatience = 6s;
-constexpr Duration kAskAgain = 500ms;
 constexpr std::size_t kBookBytesMax = 8u << 20;
 
 std::string TextOf(const runtime::Address& address) {
@@ -166,6 +166,7 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
   const std::string token_path = config->data_dir + kJoinTokenFile;
   COT_CO_ASSIGN(*request.mutable_join_token(), co_await JoinTokenIn(&world->disk(), token_path));
   const std::string body = request.SerializeAsString();
+  resilience::Backoff backoff(resilience::kPeerRetry);
   for (std::size_t i = 0;; ++i) {
     const runtime::Address to = config->join[i % config->join.size()];
     const Instant deadline = world->Now() + kAnswerPatience;
@@ -187,7 +188,7 @@ runtime::Task<Result<Joined>> JoinCluster(runtime::World* world, const NodeConfi
     if (IsFinal(answer.error())) co_return std::unexpected(answer.error());
     world->log().Warn("node", "{} does not take this node in yet: {}", ToText(to),
                       Describe(answer.error()));
-    co_await runtime::Sleep(world->executor(), kAskAgain);
+    co_await runtime::Sleep(world->executor(), backoff.Next());
   }
 }
 

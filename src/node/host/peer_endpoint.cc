@@ -16,6 +16,27 @@ namespace {
 constexpr std::size_t kReactorReadBytes = std::size_t{128} << 10;
 constexpr std::chrono::milliseconds kDefaultCallTimeout = 10s;
 constexpr std::chrono::milliseconds kCallTimeoutMax = std::chrono::hours(1);
+// The parts of one client's request arrive as several calls, and must all run if it is alone.
+constexpr std::size_t kForwardedBytesUnchecked = std::size_t{64} << 20;
+// A request is held as it arrived, and as its handler has parsed it.
+constexpr std::size_t kServedCopies = 2;
+
+/// Whether its body is a client's request, so that a client can be told to try again.
+bool CarriesClientRequest(Method method) {
+  return method == Method::kForwardProposal || method == Method::kRedisCommand ||
+         method == Method::kRange || method == Method::kStream || method == Method::kEvents ||
+         method == Method::kTables;
+}
+
+/// Frees the body, which the caller would otherwise hold until the reply.
+std::string EncodeCall(std::uint64_t id, Method method, ShardId shard, std::string body) {
+  peer::Call call;
+  call.set_id(id);
+  call.set_method(static_cast<std::uint32_t>(method));
+  call.set_shard(shard.value);
+  call.set_body(std::move(body));
+  return call.SerializeAsString();
+}
 }  // namespace
 
 std::string ErrorReply(std::uint64_t id, const Error& error) {
@@ -28,7 +49,12 @@ std::string ErrorReply(std::uint64_t id, const Error& error) {
 }
 
 PeerEndpoint::PeerEndpoint(runtime::World& world, NodeId self, std::size_t calls_max)
-    : world_(world), self_(self), calls_max_(calls_max), next_call_(world.random().Next() >> 16) {}
+    : world_(world),
+      self_(self),
+      calls_max_(calls_max),
+      transit_memory_(world.memory()),
+      forwarded_memory_(world.memory()),
+      next_call_(world.random().Next() >> 16) {}
 
 std::size_t PeerEndpoint::index() const { return locator_ == nullptr ? 0 : locator_->index(); }
 
@@ -91,15 +117,11 @@ runtime::Task<Result<std::string>> PeerEndpoint::Call(NodeId to, Method method, 
   if (left.count() <= 0) co_return Fail(ErrorCode::kTimedOut);
   // The reply may arrive on any reactor, which finds this one's index in the ID.
   const std::uint64_t id = next_call_++ * kReactorIndexes + index();
-  peer::Call call;
-  call.set_id(id);
-  call.set_method(static_cast<std::uint32_t>(method));
-  call.set_shard(shard.value);
-  call.set_body(std::move(body));
+  std::string call = EncodeCall(id, method, shard, std::move(body));
   const auto left_ms = static_cast<std::uint32_t>(std::min(left, kCallTimeoutMax).count());
   const bool bulk = IsBulkMethod(method) && to != self_;
-  const bool sent = bulk ? EnqueueBulk(to, call.SerializeAsString(), left_ms)
-                         : Post(to, FrameType::kCall, call.SerializeAsString(), left_ms);
+  const bool sent = bulk ? EnqueueBulk(to, std::move(call), left_ms)
+                         : Post(to, FrameType::kCall, std::move(call), left_ms);
   if (!sent) co_return Fail(ErrorCode::kConnectFailed, "no connection to that node");
   runtime::Slot<Result<std::string>> slot(world_.executor());
   struct Registration {  // withdrawn also when this frame is destroyed
@@ -202,7 +224,26 @@ void PeerEndpoint::Route(IncomingCall call, bool forwarded) {
   Post(call.from, FrameType::kReply, ErrorReply(call.id, {code, Outcome::kNotApplied, {}}), 0);
 }
 
+// It only tests the budget. A reservation would be a second large account beside the handler's own,
+// and the two could exclude each other.
+Status PeerEndpoint::AdmitForwarded(std::size_t bytes) {
+  if (bytes <= runtime::kSmallAccountBytes ||
+      forwarded_memory_.bytes() < kForwardedBytesUnchecked) {
+    return Ok();
+  }
+  runtime::Reservation probe(world_, runtime::MemoryConsumer::kReplication);
+  if (probe.TryGrowOptional(kServedCopies * bytes)) return Ok();
+  return probe.Refuse();
+}
+
 runtime::Task<void> PeerEndpoint::Serve(IncomingCall call, CallHandler* handler) {
+  const bool forwarded = call.from != self_ && CarriesClientRequest(call.method);
+  if (const Status admitted = forwarded ? AdmitForwarded(call.body.size()) : Ok(); !admitted) {
+    Post(call.from, FrameType::kReply, ErrorReply(call.id, admitted.error()), 0);
+    co_return;
+  }
+  const TransitMemory::Held held(forwarded ? forwarded_memory_ : transit_memory_,
+                                 kServedCopies * call.body.size());
   auto answer = co_await (*handler)(call.from, std::move(call.body), call.deadline);
   if (!answer) {
     Post(call.from, FrameType::kReply, ErrorReply(call.id, answer.error()), 0);
@@ -283,6 +324,7 @@ runtime::Task<void> PeerEndpoint::ReadConnection(NodeId from, std::size_t sender
 runtime::Task<void> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* stream,
                                              net::FrameDecoder* decoder, bool* heard) {
   std::vector<char> buffer(kReactorReadBytes);
+  TransitMemory::Held received(transit_memory_);
   for (;;) {
     const auto next = decoder->Next();
     if (!next) co_return;
@@ -291,6 +333,7 @@ runtime::Task<void> PeerEndpoint::ReadFrames(NodeId from, runtime::Stream* strea
       if (!read || *read == 0) co_return;
       *heard = true;
       decoder->Feed(std::string_view(buffer.data(), *read));
+      received.Resize(decoder->buffer_bytes());
     } else if (static_cast<FrameType>((*next)->type) == FrameType::kPing) {
       std::string pong;
       net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPong)}, {}, pong);

@@ -11,6 +11,7 @@
 
 #include "net/frame.h"
 #include "node/host/peers.h"
+#include "node/host/transit_memory.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -55,6 +56,9 @@ class PeerEndpoint : public Peers {
   void Send(NodeId to, FrameType type, std::string_view body, std::string_view rest = {}) override;
   runtime::Task<Result<std::string>> Call(NodeId to, Method method, std::string body,
                                           Instant deadline, ShardId shard = {}) override;
+
+  /// For what this reactor holds to send it to other nodes, or has received from them.
+  TransitMemory& transit_memory() { return transit_memory_; }
 
  protected:
   /// A reactor's own connection is pinged this often, and closed after so many silent intervals.
@@ -114,6 +118,8 @@ class PeerEndpoint : public Peers {
   void Route(IncomingCall call, bool forwarded);
   runtime::Task<void> RouteWhenReleased(IncomingCall call);
   runtime::Task<void> Serve(IncomingCall call, CallHandler* handler);
+  /// Whether the budget allows a large forwarded request. Error kOverloaded (not applied).
+  Status AdmitForwarded(std::size_t bytes);
   void OnReplyFrame(NodeId from, std::string_view body);
   void Resolve(NodeId from, std::uint64_t id, Result<std::string> result);
   runtime::Task<void> ReadConnection(NodeId from, std::size_t sender,
@@ -126,6 +132,8 @@ class PeerEndpoint : public Peers {
   runtime::World& world_;
   const NodeId self_;
   const std::size_t calls_max_;
+  TransitMemory transit_memory_;
+  TransitMemory forwarded_memory_;  // clients' requests from other nodes that are being served
   ShardLocator* locator_ = nullptr;
   std::map<FrameType, MessageHandler> on_message_;
   std::map<Method, CallHandler> on_call_;

@@ -3,20 +3,21 @@
 #include <array>
 #include <utility>
 
+#include "node/host/send_queue.h"
 #include "node/host/shard_locator.h"
 #include "node/host/transport.h"
+#include "resilience/backoff.h"
 #include "runtime/moving_stream.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kLinkConnectTimeout = 3s;
-constexpr Duration kLinkRetryPause = 1s;
 constexpr std::size_t kLinkQueueBytesMax = Transport::Limits{}.queue_bytes_max;
 }  // namespace
 
 struct ReactorTransport::Link {
-  explicit Link(runtime::Executor& executor) : wake(executor) {}
+  Link(runtime::Executor& executor, TransitMemory& memory) : queue(memory), wake(executor) {}
   void Close() {
     lost = true;
     if (stream != nullptr) stream->Close();
@@ -25,7 +26,7 @@ struct ReactorTransport::Link {
 
   PeerState state;
   std::unique_ptr<runtime::Stream> stream;  // null: frames go through the first reactor
-  std::string queue;
+  SendQueue queue;
   runtime::Notification wake;
   bool lost = false;
   bool answered = false;
@@ -34,6 +35,7 @@ struct ReactorTransport::Link {
   std::uint64_t received_messages = 0;
   std::uint64_t received_bytes = 0;
   std::uint64_t dropped = 0;
+  resilience::Backoff backoff{resilience::kBackgroundRetry};
   runtime::Scope scope;  // empty: no connection, and none is being made
 };
 
@@ -53,13 +55,13 @@ void ReactorTransport::Stop() {
 
 void ReactorTransport::SetPeer(NodeId id, PeerState state) {
   std::unique_ptr<Link>& link = links_[id];
-  if (link == nullptr) link = std::make_unique<Link>(world().executor());
+  if (link == nullptr) link = std::make_unique<Link>(world().executor(), transit_memory());
   const bool lost = link->state.connected && !state.connected;
   link->state = std::move(state);
   if (!lost) return;
   link->scope.Cancel();
   link->stream.reset();
-  link->queue.clear();
+  link->queue.Clear();
   FailCalls(id);
 }
 
@@ -94,8 +96,8 @@ bool ReactorTransport::Enqueue(NodeId to, FrameType type, std::string_view body,
     }
     ++link.sent_messages;
     link.sent_bytes += bytes;
-    net::EncodeFrame({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
-                     link.queue, rest);
+    link.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
+                    rest);
     link.wake.NotifyAll();
     return true;
   }
@@ -139,11 +141,11 @@ runtime::Task<void> ReactorTransport::Connect(NodeId to, Link* link) {
     link->lost = false;
     co_await WriteUntilLost(link);
     link->stream.reset();
-    link->queue.clear();
+    link->queue.Clear();
     FailCalls(to);
     ReportLost(to);
   }
-  co_await runtime::Sleep(world().executor(), kLinkRetryPause);
+  co_await runtime::Sleep(world().executor(), link->backoff.Next());
 }
 
 runtime::Task<void> ReactorTransport::WriteUntilLost(Link* link) {
@@ -156,7 +158,8 @@ runtime::Task<void> ReactorTransport::WriteUntilLost(Link* link) {
       continue;
     }
     co_await runtime::Yield(world().executor());  // all frames of this turn leave in one write
-    const Status written = co_await link->stream->Write(std::exchange(link->queue, {}));
+    const Status written = co_await link->stream->Write(link->queue.Take());
+    link->queue.Written();
     if (!written) link->lost = true;
   }
 }
@@ -167,6 +170,7 @@ runtime::Task<void> ReactorTransport::ReadPongs(Link* link) {
     const auto read = co_await link->stream->Read(bytes);
     if (!read || *read == 0) break;
     link->answered = true;
+    link->backoff.Reset();
   }
   link->Close();
 }
@@ -174,7 +178,7 @@ runtime::Task<void> ReactorTransport::ReadPongs(Link* link) {
 runtime::Task<void> ReactorTransport::Ping(Link* link) {
   for (int silent = 0; silent < kReactorSilentPings; silent = link->answered ? 0 : silent + 1) {
     link->answered = false;
-    net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPing)}, {}, link->queue);
+    link->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)}, {});
     link->wake.NotifyAll();
     co_await runtime::Sleep(world().executor(), kReactorPingInterval);
   }

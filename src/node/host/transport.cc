@@ -7,15 +7,15 @@
 #include "coterie/peer.pb.h"
 #include "node/host/mutants.h"
 #include "node/host/transport_connections.h"
+#include "resilience/backoff.h"
 #include "security/credentials.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kConnectTimeout = 1s;
-constexpr Duration kReconnectMin = 20ms;
-constexpr Duration kReconnectMax = 500ms;
-constexpr Duration kRefusedPause = 2s;
+// After so many failures in a row, other addresses than the known ones are tried too.
+constexpr std::size_t kFailuresBeforeGuessing = 5;
 }  // namespace
 
 Transport::Transport(runtime::World& world, NodeId self, std::uint64_t cluster_id,
@@ -54,7 +54,7 @@ void Transport::SetPeer(const MemberConfig& member) {
   auto& peer = peers_[member.id];
   if (peer == nullptr) {
     world_.date().Expect(member.id);
-    peer = std::make_unique<Peer>(world_.executor(), member);
+    peer = std::make_unique<Peer>(world_.executor(), transit_memory(), member);
     SharePeer(member.id);
     if (started_) peer->loop.Spawn(ConnectLoop(peer.get()));
     return;
@@ -110,19 +110,18 @@ void Transport::Start(std::shared_ptr<runtime::Listener> listener) {
 }
 
 runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
-  Duration pause = kReconnectMin;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   const auto reached = [](const auto& one) { return one.second->reached; };
-  for (std::size_t turn = 0;;) {
-    const std::vector<runtime::Address> addresses =
-        peer->Addresses(pause == kReconnectMax && std::ranges::none_of(peers_, reached));
+  for (std::size_t turn = 0, failures = 0;; ++failures) {
+    const std::vector<runtime::Address> addresses = peer->Addresses(
+        failures >= kFailuresBeforeGuessing && std::ranges::none_of(peers_, reached));
     const runtime::Address to = addresses[turn % addresses.size()];
     auto connected =
         co_await security::Connect(&world_, to, kConnectTimeout, CredentialsFor(*peer));
     if (!connected) {
       ++turn;
       NoteUnconnected(*peer, connected.error());
-      co_await runtime::Sleep(world_.executor(), pause);
-      pause = std::min(pause * 2, kReconnectMax);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
       continue;
     }
     peer::Hello hello;
@@ -138,10 +137,8 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
     peer->lost = false;
     peer->refused = false;
     peer->spoke = false;
-    const std::string answers = std::exchange(peer->queue, {});
-    net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kHello)},
-                     hello.SerializeAsString(), peer->queue);
-    peer->queue += answers;
+    peer->queue.PushFront({.type = static_cast<std::uint16_t>(FrameType::kHello)},
+                          hello.SerializeAsString());
     peer->bulk_options = {
         .address = to, .credentials = CredentialsFor(*peer), .hello = hello.SerializeAsString()};
     SharePeer(peer->member.id);
@@ -154,21 +151,27 @@ runtime::Task<void> Transport::ConnectLoop(Peer* peer) {
       }
       // Everything queued in this turn leaves in one write.
       co_await runtime::Yield(world_.executor());
-      auto written = co_await peer->stream->Write(std::exchange(peer->queue, {}));
+      auto written = co_await peer->stream->Write(peer->queue.Take());
+      peer->queue.Written();
       if (!written) peer->lost = true;
     }
     peer->reader.Cancel();
     peer->stream.reset();
     peer->bulk.reset();
-    peer->queue.clear();
+    peer->queue.Clear();
     FailCalls(peer->member.id);
     SharePeer(peer->member.id);
     ReportLost(peer->member.id);
     // A proxy takes connections for a machine that is gone, too, and ends them at once.
-    if (peer->spoke) pause = kReconnectMin;
+    if (peer->spoke) {
+      backoff.Reset();
+      failures = 0;
+    }
     if (!peer->spoke || peer->refused) ++turn;
-    co_await runtime::Sleep(world_.executor(), peer->refused ? kRefusedPause : pause);
-    pause = std::min(pause * 2, kReconnectMax);
+    // Both nodes log each refusal, which usually lasts until an operator acts.
+    const Duration pause =
+        peer->refused ? resilience::kBackgroundRetry.max_backoff : backoff.Next();
+    co_await runtime::Sleep(world_.executor(), pause);
   }
 }
 
@@ -244,8 +247,8 @@ runtime::Task<void> Transport::Ping(Peer* peer) {
     peer->answered = false;
     peer::Ping ping;
     ping.set_sent_ns(static_cast<std::uint64_t>(world_.BootNow().time_since_epoch().count()));
-    net::EncodeFrame({.type = static_cast<std::uint16_t>(FrameType::kPing)},
-                     ping.SerializeAsString(), peer->queue);
+    peer->queue.Push({.type = static_cast<std::uint16_t>(FrameType::kPing)},
+                     ping.SerializeAsString());
     peer->wake.NotifyAll();
     co_await runtime::Sleep(world_.executor(), limits_.ping_interval);
     silent = peer->answered ? 0 : silent + 1;
@@ -298,8 +301,8 @@ bool Transport::Push(Peer& peer, FrameType type, std::string_view body, std::uin
   }
   ++peer.sent.messages;
   peer.sent.bytes += bytes;
-  net::EncodeFrame({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
-                   peer.queue, rest);
+  peer.queue.Push({.type = static_cast<std::uint16_t>(type), .deadline_ms = deadline_ms}, body,
+                  rest);
   peer.wake.NotifyAll();
   return true;
 }

@@ -7,12 +7,12 @@
 #include "coterie/peer.pb.h"
 #include "node/host/reactors.h"
 #include "node/host/transport_connections.h"
+#include "resilience/backoff.h"
 #include "security/credentials.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr Duration kAcceptPause = 500ms;
 constexpr Duration kGuestPatience = 4s;  // less than silence may last
 constexpr Duration kHandshakePatience = 4s;
 constexpr std::size_t kReadBytes = 256u << 10;
@@ -20,13 +20,14 @@ constexpr std::size_t kStrangersReadBytes = 4u << 10;  // there may be hundreds 
 }  // namespace
 
 runtime::Task<void> Transport::AcceptLoop(std::shared_ptr<runtime::Listener> listener) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     auto accepted = co_await listener->Accept();
     if (!accepted) {
       if (!world_.connections().MayAcceptAfter(accepted.error(), "peers")) co_return;
-      co_await runtime::Sleep(world_.executor(), kAcceptPause);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
       continue;
     }
+    backoff.Reset();
     if (accepted_ >= limits_.accepted_max && !strangers_.SendOldestAway()) {
       NoteRefusal(**accepted, fmt::format("{} are open", accepted_));
       continue;
@@ -198,11 +199,13 @@ runtime::Task<void> Transport::ReadLoop(std::unique_ptr<runtime::Stream> stream)
   }
   net::FrameDecoder decoder;
   std::vector<char> buffer(kStrangersReadBytes);
+  TransitMemory::Held received(transit_memory());
   for (;;) {
     auto read = co_await connection.stream->Read(buffer);
     if (!read || *read == 0) co_return OnHungUp(connection);
     connection.heard = true;
     decoder.Feed(std::string_view(buffer.data(), *read));
+    received.Resize(decoder.buffer_bytes());
     for (;;) {
       auto next = decoder.Next();
       if (!next) {

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "node/host/bulk_connection.h"
+#include "node/host/send_queue.h"
 #include "node/host/transport.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
@@ -19,7 +20,8 @@ inline constexpr ErrorCode kPlainTextRefused = ErrorCode::kPermissionDenied;
 
 /// Another node, and our connection to it.
 struct Transport::Peer {
-  Peer(runtime::Executor& executor, MemberConfig m) : member(std::move(m)), wake(executor) {}
+  Peer(runtime::Executor& executor, TransitMemory& memory, MemberConfig m)
+      : member(std::move(m)), queue(memory), wake(executor) {}
   /// Where to look for it, in turn. `guess`: no peer at all has been reached for a while.
   std::vector<runtime::Address> Addresses(bool guess) const;
   /// Sends the body of a kCall frame on the bulk connection. False if it was dropped for sure.
@@ -33,7 +35,7 @@ struct Transport::Peer {
   std::vector<runtime::Address> guesses;       // other addresses that it was given before Start
   std::uint32_t version = 1;                   // what it said to know
   std::unique_ptr<runtime::Stream> stream;     // our connection to it, while it stands
-  std::string queue;                           // encoded frames not yet given to the stream
+  SendQueue queue;                             // encoded frames not yet given to the stream
   runtime::Notification wake;                  // queue filled, or connection lost
   bool lost = false;
   bool refused = false;

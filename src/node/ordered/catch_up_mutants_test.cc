@@ -184,6 +184,21 @@ TEST_F(CatchUp, SendsOnlyWhatWasMissed) {
   for (const NodeId id : kMembers) EXPECT_TRUE(Files(id).empty()) << "node " << id.value;
 }
 
+// Operators see a replay in the leader's job metrics.
+TEST_F(CatchUp, ReportsItsProgressAsAJob) {
+  Begin();
+  const auto has_worked = [&](const std::string& kind) {
+    const std::string text = cluster->sim().world(cluster->handle(leader)).metrics().Read().Text();
+    const std::string name = "coterie_job_done_total{job=\"" + kind + "\"} ";
+    return text.contains(name) && !text.contains(name + "0\n");
+  };
+  MissWrites();
+  EXPECT_FALSE(has_worked("repair"));
+  ExpectOnlyWhatWasMissed();
+  EXPECT_TRUE(has_worked("repair"));
+  EXPECT_FALSE(has_worked("move"));
+}
+
 TEST_F(CatchUp, AfterTheLeaderIsLost) {
   Begin();
   MissWrites();

@@ -2,6 +2,8 @@
 
 #include "node/ordered/log_replay.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <variant>
@@ -10,6 +12,8 @@
 #include "node/host/bulk_connection.h"
 #include "node/ordered/raft_codec.h"
 #include "node/ordered/raft_replica.h"
+#include "resilience/backoff.h"
+#include "runtime/jobs.h"
 #include "storage/nonblocking_read.h"
 #include "storage/snapshot_stream.h"
 
@@ -17,8 +21,8 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kReplayTimeout = 10s;  // of one call, and of its retries
-constexpr Duration kReplayRetryPause = 100ms;
-constexpr Duration kReplayBusyPause = 2ms;
+// A poll, not a retry: a longer pause would leave the disk idle between two runs.
+constexpr Duration kReplayBusyPoll = 2ms;
 constexpr Duration kMeasurePause = 50us;  // a timer lets the reactor serve its sockets
 constexpr std::size_t kUnsyncedRunsMax = 4;
 // A snapshot is written once and a replayed entry twice, to the log and to the engine. So a
@@ -52,6 +56,10 @@ runtime::Task<Result<LogIndex>> LogReplay::Send(NodeId to) {
   const bool fits = co_await SnapshotFits(bound);
   if (fits) co_return Fail(ErrorCode::kNotFound);
 
+  // The group has one copy less meanwhile, so the replay does not wait for turns.
+  runtime::Job job(replica_.world_,
+                   {.kind = runtime::JobKind::kRepair,
+                    .subject = fmt::format("log of shard {} for node {}", shard.value, to.value)});
   LogIndex sent = match;
   // While the log is being compacted, the core would find its next entry gone again. The replay
   // then continues into the log in memory, until the core has taken over.
@@ -60,10 +68,14 @@ runtime::Task<Result<LogIndex>> LogReplay::Send(NodeId to) {
     const bool stable = std::exchange(compacted, core.compacted_index()) == core.compacted_index();
     if (stable && sent >= compacted) break;
     COT_CO_ASSIGN(LogRun run, co_await ReadAfter(sent));
-    sent = run.last;
+    const LogIndex before = std::exchange(sent, run.last);
+    const TransitMemory::Held held(replica_.transport_.transit_memory(), run.records.size());
     COT_CO_ASSIGN(const auto reply, co_await CallWithRetry(to, term, std::move(run)));
     // The member has restarted without the entries that it had not synced.
     if (!reply.success) co_return Fail(ErrorCode::kConnectionClosed, "the replica has restarted");
+    job.Report({.done = sent - before,
+                .backlog = std::max(core.commit_index(), sent) - sent,
+                .position = fmt::format("entry {}", sent.value)});
   }
   replica_.world_.log().Info("raft", "shard {}: sent entries ({}, {}] from the archive to node {}",
                              shard.value, match.value, sent.value, to.value);
@@ -155,12 +167,13 @@ runtime::Task<Result<raft::AppendEntriesReply>> LogReplay::Call(NodeId to, const
 runtime::Task<Result<raft::AppendEntriesReply>> LogReplay::CallWithRetry(NodeId to, Term term,
                                                                          LogRun run) {
   const Instant give_up = replica_.world_.Now() + kReplayTimeout;
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (replica_.leading() && replica_.core_.term() == term) {
     auto reply = co_await Call(to, &run);
     // The same entries would be refused again.
     if (!reply && reply.error().code == ErrorCode::kMalformed) co_return Fail(ErrorCode::kNotFound);
     if (reply || replica_.world_.Now() >= give_up) co_return reply;
-    co_await runtime::Sleep(replica_.world_.executor(), kReplayRetryPause);
+    co_await runtime::Sleep(replica_.world_.executor(), backoff.Next());
   }
   co_return Fail(ErrorCode::kNotLeader);
 }
@@ -175,7 +188,7 @@ runtime::Task<Result<std::string>> LogReplay::OnEntries(NodeId from, std::string
   while (!probe && (replica_.frozen_ || replica_.IsSwamped() ||
                     replica_.writes_.size() >= kUnsyncedRunsMax)) {
     if (replica_.world_.Now() >= deadline) co_return Fail(ErrorCode::kOverloaded, "log entries");
-    co_await runtime::Sleep(replica_.world_.executor(), kReplayBusyPause);
+    co_await runtime::Sleep(replica_.world_.executor(), kReplayBusyPoll);
   }
   const raft::Raft& core = replica_.core_;
   const bool agrees = append->prev_log_index < core.compacted_index() ||

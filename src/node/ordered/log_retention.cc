@@ -9,13 +9,9 @@
 #include "node/host/mutants.h"
 #include "node/ordered/log_replay.h"
 #include "node/ordered/raft_replica.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
-
-namespace {
-constexpr Duration kPollPauseMin = 20ms;
-constexpr Duration kPollPauseMax = 2s;
-}  // namespace
 
 void LogReplay::Enable(LogArchive& archive) {
   if (enabled()) return;
@@ -110,8 +106,8 @@ runtime::Task<std::optional<LogIndex>> LogReplay::LowestCommit() {
 
 runtime::Task<void> LogReplay::PollMembers() {
   const ShardId shard = replica_.options_.shard;
-  for (Duration pause = kPollPauseMin;; pause = std::min(2 * pause, kPollPauseMax)) {
-    co_await runtime::Sleep(replica_.world_.executor(), pause);
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
+    co_await runtime::Sleep(replica_.world_.executor(), backoff.Next());
     if (replica_.leading() || !archive_->Tracks(shard)) co_return;
     // Entries that are compacted while the members respond are at most a round trip newer.
     const LogIndex compacted = replica_.core_.compacted_index();

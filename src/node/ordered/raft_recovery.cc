@@ -2,11 +2,11 @@
 
 #include "coterie/peer.pb.h"
 #include "node/ordered/raft_replica.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
 namespace {
-constexpr Duration kAskAgain = 100ms;
 constexpr Duration kLook = 20ms;
 }  // namespace
 
@@ -20,9 +20,10 @@ runtime::Task<void> RaftReplica::RecoveryLoop() {
   // Nobody knows more than what is here, if it is still known that there is nobody.
   const bool alone = IsAlone() && core_.term() > Term();
   if (alone) core_.EndRecovery(world_.Now());
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (core_.recovering()) {
     const bool recovered = co_await TryToRecover();
-    if (!recovered) co_await runtime::Sleep(world_.executor(), kAskAgain);
+    if (!recovered) co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
   Schedule();
   co_await runtime::Yield(world_.executor());

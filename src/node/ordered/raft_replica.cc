@@ -430,6 +430,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   const Instant patience = std::min(deadline, began + options_.leader_patience);
   const Instant stall_limit = std::min(deadline, began + storage::kStallWaitMax);
   Waits* const waits = co_await runtime::CurrentWaits();
+  const TransitMemory::Held held(transport_.transit_memory(), command.size());
   for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     if (leading() && HeedsStalls() && storage::WritersMustWait(world_)) {
       runtime::NoteWait(waits, Waits::For::kQueue, world_.Now());
@@ -489,6 +490,7 @@ runtime::Task<Result<std::unique_ptr<model::StateMachine::Answer>>> RaftReplica:
   std::string payload = std::move(command);
   payload.insert(0, WithHeader({options_.raft.self, number}, {}));
   COT_CO_TRY(CheckSpaceFor(payload));
+  const TransitMemory::Held held(transport_.transit_memory(), payload.size());
   Proposals::Waiter waiter(proposals_, world_.executor(), number);
   auto index = core_.Propose(std::move(payload), awaited_elsewhere);
   if (!index) co_return std::unexpected(std::move(index.error()));

@@ -1,5 +1,7 @@
 #include "node/ordered/snapshot_transfer.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/assert.h"
@@ -9,6 +11,8 @@
 #include "node/host/bulk_connection.h"
 #include "node/ordered/log_replay.h"
 #include "node/ordered/raft_replica.h"
+#include "resilience/backoff.h"
+#include "runtime/jobs.h"
 #include "storage/write_stall.h"
 
 namespace coterie::node {
@@ -110,7 +114,10 @@ runtime::Task<void> SnapshotTransfer::Stream(NodeId to) {
   if (!index) {
     replica_.world_.log().Info("raft", "catch-up of node {}: {}", to.value,
                                Describe(index.error()));
-    co_await runtime::Sleep(replica_.world_.executor(), 200ms);
+    const auto backoff = failed_.try_emplace(to, resilience::kPeerRetry).first;
+    co_await runtime::Sleep(replica_.world_.executor(), backoff->second.Next());
+  } else {
+    failed_.erase(to);
   }
   replica_.core_.OnSnapshotSent(to, index.value_or(LogIndex()), index.has_value(),
                                 replica_.world_.Now());
@@ -135,7 +142,15 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
   if (!leads) message.set_leader(leader.value);
   const Term began = replica_.core_.term();
   Instant give_up = replica_.world_.Now() + kPatience;
-  for (;;) {
+  // The group has one copy less meanwhile, so the transfer does not wait for turns.
+  runtime::Job job(replica_.world_,
+                   {.kind = runtime::JobKind::kMove,
+                    .subject = fmt::format("snapshot of shard {} for node {}",
+                                           replica_.options_.shard.value, to.value)});
+  std::uint64_t backlog = engine->ApproximateBytes({}, {});
+  job.Report({.backlog = backlog});
+  TransitMemory::Held held(replica_.transport_.transit_memory());
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const bool follows = replica_.core_.leader() == leader && replica_.core_.term() == began;
     if (leads ? !replica_.leading() : !follows) co_return Fail(ErrorCode::kNotLeader);
     reader.Seek(cursors[sequence]);
@@ -144,6 +159,7 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
     message.set_sequence(sequence);
     message.set_chunk(std::move(chunk.bytes));
     message.set_last(chunk.last);
+    held.Resize(message.chunk().size());
     const Instant deadline = replica_.world_.Now() + kTimeout;
     const Method method = replay_->enabled() ? Method::kBulkSnapshotChunk : Method::kSnapshotChunk;
     auto answer = co_await replica_.transport_.Call(to, method, message.SerializeAsString(),
@@ -153,13 +169,19 @@ runtime::Task<Result<LogIndex>> SnapshotTransfer::StreamOnce(NodeId to, NodeId l
       if (refused || replica_.world_.Now() >= give_up) {
         co_return std::unexpected(std::move(answer.error()));
       }
-      co_await runtime::Sleep(replica_.world_.executor(), 100ms);
+      co_await runtime::Sleep(replica_.world_.executor(), backoff.Next());
       continue;
     }
     give_up = replica_.world_.Now() + kPatience;
+    backoff.Reset();
     peer::SnapshotProgress progress;
     if (!progress.ParseFromString(*answer))
       co_return Fail(ErrorCode::kMalformed, "snapshot progress");
+    const std::uint64_t done = message.chunk().size();
+    backlog -= std::min(backlog, done);
+    job.Report({.done = done,
+                .backlog = backlog,
+                .position = fmt::format("chunk {}", progress.next_sequence())});
     if (progress.installed()) co_return index;
     if (progress.next_sequence() > sequence + 1)
       co_return Fail(ErrorCode::kMalformed, "snapshot progress");

@@ -7,6 +7,7 @@
 
 #include "consensus/raft/messages.h"
 #include "node/host/peer_endpoint.h"
+#include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "storage/engine.h"
 #include "storage/snapshot_stream.h"
@@ -82,7 +83,8 @@ class SnapshotTransfer {
 
   RaftReplica& replica_;
   const std::unique_ptr<LogReplay> replay_;
-  std::map<NodeId, LogIndex> sending_;  // where the state ends
+  std::map<NodeId, LogIndex> sending_;            // where the state ends
+  std::map<NodeId, resilience::Backoff> failed_;  // those whose last catch-up failed
   std::unique_ptr<Incoming> incoming_;
   bool busy_ = false;  // a chunk is being worked on
   std::uint64_t sent_ = 0;

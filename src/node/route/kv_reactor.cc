@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keyspace/traits.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
@@ -21,18 +22,18 @@ std::optional<std::size_t> OtherKvReactor(const Directory& directory, std::strin
 
 runtime::Task<void> AwaitKvReplica(const Reactor* reactor, std::string keyspace) {
   constexpr Duration kOpenTimeout = 500ms;
-  constexpr Duration kOpenPoll = 2ms;
   runtime::World& world = reactor->lane->world();
   const Directory& directory = reactor->shards->directory();
   const auto is_active_here = [&directory](const placement::ShardReplica& replica) {
     return replica.node == directory.self() && replica.phase == placement::Phase::kActive;
   };
   const Instant until = world.Now() + kOpenTimeout;
+  resilience::Backoff backoff(resilience::kConflictRetry);
   while (directory.kv(keyspace) == nullptr && world.Now() < until) {
     const View view = directory.Find(keyspace);
     if (view.keyspace == nullptr) break;
     if (std::ranges::none_of(view.keyspace->shards.front().replicas, is_active_here)) break;
-    co_await runtime::Sleep(world.executor(), kOpenPoll);
+    co_await runtime::Sleep(world.executor(), backoff.Next());
   }
 }
 

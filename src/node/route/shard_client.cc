@@ -14,6 +14,7 @@
 #include "node/kind/site_copies.h"
 #include "node/route/mutants.h"
 #include "placement/sites.h"
+#include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "runtime/waits.h"
 
@@ -23,7 +24,6 @@ using runtime::Task;
 
 namespace {
 
-constexpr Duration kSessionPause = 5ms;
 /// So long a write that is on its way waits for whoever nothing is heard of.
 constexpr Duration kSilentPatience = 1s;
 constexpr Duration kPatienceMax = 1s;
@@ -262,8 +262,9 @@ Task<Status> ShardClient::InTime(NodeId from, std::uint64_t sent_ms, std::string
   auto sent = ahead();
   // It is told within a round trip.
   const Instant until = world_.Now() + kDatePatience;
+  resilience::Backoff backoff(resilience::kConflictRetry);
   while (!sent && world_.Now() < until && merges()) {
-    co_await runtime::Sleep(world_.executor(), kSessionPause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
     sent = ahead();
   }
   if ((sent && -*sent < kLate) || !merges()) co_return Ok();
@@ -300,11 +301,11 @@ clock::VersionVector ShardClient::SeenHere(const View& view, ShardId shard) cons
 }
 
 Task<bool> ShardClient::AwaitSeen(ShardId shard, clock::VersionVector seen, Instant until) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     cells::Store& store = directory_.cells()->store();
     if (!store.HasShard(shard) || store.Applied(shard).Covers(seen)) co_return true;
     if (world_.Now() >= until) co_return false;
-    co_await runtime::Sleep(world_.executor(), kSessionPause);
+    co_await runtime::SleepUntil(world_.executor(), std::min(until, world_.Now() + backoff.Next()));
   }
 }
 
