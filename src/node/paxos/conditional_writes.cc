@@ -9,6 +9,7 @@
 #include "node/paxos/mutants.h"
 #include "node/paxos/paxos_keyspaces.h"
 #include "node/quota/admission.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
@@ -170,15 +171,14 @@ Task<Result<std::optional<Registers::Value>>> ConditionalWrites::Update(std::str
 Task<Result<std::optional<Registers::Value>>> ConditionalWrites::InTurn(std::string key,
                                                                         Decide decide,
                                                                         Instant deadline) {
-  Duration pause = 1ms;
+  resilience::Backoff backoff(resilience::kConflictRetry);
   for (int tries = 0; tries < kTriesMax; ++tries) {
     if (world_.Now() >= deadline) co_return Fail(ErrorCode::kTimedOut);
     auto answer = co_await TryOnce(key, decide, deadline);
     if (!answer) co_return std::unexpected(std::move(answer.error()));
     if (*answer) co_return std::move(**answer);
-    const std::int64_t most = pause.count();
+    const std::int64_t most = backoff.Next().count();
     co_await runtime::Sleep(world_.executor(), Duration(world_.random().Between(0, most)));
-    pause = std::min<Duration>(2 * pause, 100ms);
   }
   co_return Fail(ErrorCode::kContended, "other writers of the key were faster");
 }

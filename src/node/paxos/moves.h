@@ -3,11 +3,13 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "node/control/control.h"
 #include "node/paxos/register_store.h"
 #include "node/paxos/rounds.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/world.h"
 
@@ -38,15 +40,19 @@ class Moves {
     placement::Phase phase;
     bool report = false;  ///< of a paxos keyspace; a leaderless one has another driver that does
     bool done = false;
+    /// Every key up to this one is carried, so a retry goes on after it. nullopt: none is.
+    std::optional<std::string> carried_through;
+    std::uint64_t keys = 0;  ///< how many were carried
     runtime::Scope scope;
   };
   struct Sweep;
   runtime::Task<void> Run(ShardId shard, Move* move);
-  runtime::Task<bool> CarryAll(ShardId shard, const Move* move);
+  runtime::Task<Status> CarryAll(ShardId shard, Move* move, runtime::Job* job);
   runtime::Task<void> CarryOne(std::shared_ptr<Sweep> sweep, ShardId shard, std::string key);
-  /// The next keys to carry after `after`; false: they could not be had.
-  runtime::Task<bool> NextKeys(ShardId shard, const Move* move, std::string after, bool from_start,
-                               std::vector<std::string>* keys, bool* more, std::string* last);
+  /// The next keys to carry after `after`.
+  runtime::Task<Status> NextKeys(ShardId shard, const Move* move, std::string after,
+                                 bool from_start, std::vector<std::string>* keys, bool* more,
+                                 std::string* last);
 
   runtime::World& world_;
   const NodeId self_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/knob.h"
 #include "keyspace/sites.h"
 #include "keyspace/tables.h"
 #include "keyspace/traits.h"
@@ -104,7 +105,7 @@ Task<Result<std::unique_ptr<PaxosKeyspaces>>> PaxosKeyspaces::Open(Host host,
 }
 
 Task<std::optional<QuotaUse>> PaxosKeyspaces::Parts::Count(ShardId shard) {
-  constexpr std::size_t kPerStep = 500;
+  static constexpr Knob kPerStep("paxos_counted_keys", 500);
   QuotaUse use;
   std::string after;
   for (bool first = true, more = true; more; first = false) {
@@ -115,12 +116,12 @@ Task<std::optional<QuotaUse>> PaxosKeyspaces::Parts::Count(ShardId shard) {
         ++use.keys;
         use.bytes += key.size() + state.value.bytes->size();
       }
-      return ++seen < kPerStep;
+      return ++seen < kPerStep.value();
     };
     const std::string from = after;
     if (!store.VisitAll(shard, from, first, visit)) co_return std::nullopt;
-    more = seen == kPerStep;
-    co_await runtime::Yield(world.executor());
+    more = seen == kPerStep.value();
+    co_await census.Pace(seen);
   }
   co_return use;
 }

@@ -1,5 +1,7 @@
 #include "node/paxos/recall.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -9,6 +11,7 @@
 #include "node/paxos/mutants.h"
 #include "node/paxos/voters.h"
 #include "placement/data_centers.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node::registers {
 
@@ -16,7 +19,6 @@ using runtime::Task;
 
 namespace {
 constexpr char kWho[] = "registers";
-constexpr Duration kAskAgain = 100ms;
 constexpr Duration kPatience = 5s;
 constexpr Duration kSayAgain = 10s;
 /// Each is a few round trips and syncs, most of them waiting.
@@ -32,12 +34,16 @@ void Recall::Begin() {
 
 Task<void> Recall::Run() {
   co_await lost_.NewestMap();
-  for (;;) {
+  // The acceptors do not vote meanwhile, so the work does not wait for turns.
+  job_.emplace(world_, runtime::JobSpec{.kind = runtime::JobKind::kRepair,
+                                        .subject = "registers after a damaged log"});
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const placement::ClusterMapPtr map = control_.map();
     const bool all = co_await AllShards();
     if (all && map == control_.map()) break;
-    if (!all) co_await runtime::Sleep(world_.executor(), kAskAgain);
+    if (!all) co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
+  job_.reset();
   store_.RegainedAll();
   world_.log().Info("node", "registers: all acceptors have been caught up");
   lost_.Recovered(kWho);
@@ -60,6 +66,8 @@ Task<bool> Recall::AllShards() {
       }
     }
   }
+  shards_left_ = here.size();
+  job_->Report({.backlog = shards_left_});
   Work work(world_.executor(), std::move(here));
   runtime::Scope workers;  // goes first: they use the work
   for (std::size_t i = 0; i < kShardsAtOnce; ++i) {
@@ -77,6 +85,7 @@ Task<void> Recall::Shards(Work* work) {
     work->left.pop_back();
     const bool regained = co_await Shard(std::move(shard));
     work->all = work->all && regained;
+    if (regained) job_->Report({.backlog = --shards_left_});
   }
   --work->workers;
   work->done.NotifyAll();
@@ -169,10 +178,15 @@ Task<bool> Recall::Learn(NodeId from, RecallAsked asked) {
       (*mine)->promised = std::max((*mine)->promised, theirs.accepted);
       store_.Save();
     }
+    // Each shard stands for its registers, whose number no report tells.
+    job_->Report({.done = report->registers.size(),
+                  .backlog = shards_left_,
+                  .position = fmt::format("shard {}", asked.shard.value)});
     if (!report->more) co_return true;
     asked.from_start = false;
     asked.after = report->registers.back().first;
-    while (store_.overloaded()) co_await runtime::Sleep(world_.executor(), kAskAgain);
+    resilience::Backoff backoff(resilience::kRoutingRetry);
+    while (store_.overloaded()) co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 

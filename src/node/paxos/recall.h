@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "node/host/peers.h"
 #include "node/paxos/codec.h"
 #include "node/paxos/register_store.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -68,6 +70,8 @@ class Recall {
   Instant say_again_{};
   /// The greatest that a floor was refused for, in whatever epoch: those of shards differ.
   std::uint64_t promised_ = 0;
+  std::optional<runtime::Job> job_;  // while acceptors are forgetful
+  std::size_t shards_left_ = 0;
   runtime::Scope scope_;
 };
 

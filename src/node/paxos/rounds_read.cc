@@ -7,13 +7,13 @@
 #include "node/paxos/mutants.h"
 #include "node/paxos/rounds.h"
 #include "node/paxos/voters.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node::registers {
 
 using runtime::Task;
 
 namespace {
-constexpr Duration kAskAgain = 50ms;
 constexpr Knob kSalvagedKeys("paxos_salvaged_keys", 1024);
 constexpr Knob kSalvagedPageBytes("paxos_salvaged_bytes", 1u << 20);
 
@@ -42,9 +42,10 @@ Task<void> Rounds::AskReader(std::shared_ptr<ReadRound> round, RegisterName name
   const Instant until = world_.Now() + options_.reach_patience;
   auto reply = co_await Send(to, name, round->learner.question(), until);
   // It is there, or will be: its map is behind, it has too much to do, its connection was new.
-  while (!reply || IsBehind(*reply)) {
-    if (world_.Now() + kAskAgain >= until || COT_REGISTERS_MUTANT(kReadAsksOnce)) co_return;
-    co_await runtime::Sleep(world_.executor(), kAskAgain);
+  for (resilience::Backoff backoff(resilience::kRoutingRetry); !reply || IsBehind(*reply);) {
+    const Duration pause = backoff.Next();
+    if (world_.Now() + pause >= until || COT_REGISTERS_MUTANT(kReadAsksOnce)) co_return;
+    co_await runtime::Sleep(world_.executor(), pause);
     reply = co_await Send(to, name, round->learner.question(), until);
   }
   if (const auto* report = std::get_if<paxos::Report>(&*reply)) round->learner.Step(to, *report);

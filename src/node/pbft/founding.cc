@@ -5,16 +5,17 @@
 #include "base/coding.h"
 #include "node/pbft/replica.h"
 #include "node/pbft/wire.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node::bft {
 namespace {
 constexpr Duration kPatience = 1s;
-constexpr Duration kAskAgain = 200ms;
 }  // namespace
 
 runtime::Task<void> Replica::FoundAndRun() {
   // The machine may have been in the keyspace before, and has dropped what it signed then.
   if (place_.joins && !found_.lineage && !found_.key) MakeOwnKey();
+  resilience::Backoff backoff(resilience::kPeerRetry);
   while (!found_.lineage) {
     bool known = false;
     if (place_.joins) {
@@ -22,7 +23,7 @@ runtime::Task<void> Replica::FoundAndRun() {
     } else {
       known = co_await AgreeOnKeys();
     }
-    if (!known) co_await runtime::Sleep(host_.world.executor(), kAskAgain);
+    if (!known) co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
   if (found_.lineage->current().Has(host_.self)) Begin();
   co_await Run();

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/coding.h"
 #include "consensus/pbft/codec.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node::bft {
 namespace {
@@ -170,7 +171,8 @@ void Shelf::Drop(ShardId shard, storage::Batch& batch) {
 }
 
 runtime::Task<Status> Shelf::Write(storage::Batch batch) {
-  while (writing_) co_await runtime::Sleep(world_.executor(), 5ms);
+  resilience::Backoff backoff(resilience::kConflictRetry);
+  while (writing_) co_await runtime::Sleep(world_.executor(), backoff.Next());
   struct Writing {
     explicit Writing(bool& f) : flag(f) { flag = true; }
     ~Writing() { flag = false; }

@@ -1,5 +1,7 @@
 // A replica that is too far behind copies the state of another, and believes none of it before a
 // quorum's signatures say that it is right.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,6 +9,8 @@
 #include "consensus/pbft/codec.h"
 #include "node/pbft/replica.h"
 #include "node/pbft/wire.h"
+#include "runtime/jobs.h"
+#include "runtime/memory_budget.h"
 
 namespace coterie::node::bft {
 namespace {
@@ -92,6 +96,11 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
   proven::State fresh;
   std::optional<pbft::Certificate> proof;
   std::string after;
+  // This replica does not vote meanwhile, so the copy does not wait for turns.
+  runtime::Job job(host_.world, {.kind = runtime::JobKind::kMove,
+                                 .subject = fmt::format("state of shard {} from node {}",
+                                                        shard_.value, from.value)});
+  runtime::MemoryCharge charge = host_.world.memory().Charge(runtime::MemoryConsumer::kReplication);
   for (bool more = true; more;) {
     std::string question(1, static_cast<char>(Asked::kState));
     PutVarint(question, shard_.value);
@@ -121,6 +130,9 @@ runtime::Task<Result<Replica::Proven>> Replica::FetchStateFrom(NodeId from, prov
       after = *row;
       fresh.Restore(*row, std::string(*value));
     }
+    charge.Resize(fresh.trie().bytes());
+    // The sender does not say how much is left, so one more page stands for it.
+    job.Report({.done = answer.size(), .backlog = more ? kPageBytes : 0});
     // Twice, for clients' records are not counted where values are refused.
     if (fresh.trie().bytes() > 2 * proven::kStateBytesMax) {
       co_return Fail(ErrorCode::kTooLarge, "more than a state can hold");

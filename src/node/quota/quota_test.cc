@@ -4,7 +4,9 @@
 
 #include "base/random.h"
 #include "node/quota/admission.h"
+#include "node/quota/census.h"
 #include "node/quota/quota_keeper.h"
+#include "runtime/jobs.h"
 #include "runtime/sim/simulation.h"
 
 namespace coterie::node {
@@ -57,6 +59,36 @@ TEST(Admission, KeepsToItsBounds) {
   runtime::Simulation sim({.seed = 2});
   const runtime::NodeHandle node = sim.AddNode("n1", "10.0.0.1");
   sim.Start(node, [](runtime::World& world) { return Admit(&world); });
+  ASSERT_TRUE(sim.RunUntil([&] { return sim.finished(node); }, 60s));
+}
+
+runtime::Task<std::optional<QuotaUse>> CountThreeSteps(runtime::World* world,
+                                                       std::optional<Census>* census,
+                                                       std::vector<runtime::JobStatus>* jobs) {
+  for (int i = 0; i < 3; ++i) co_await (*census)->Pace(10);
+  *jobs = world->jobs().List();
+  co_return QuotaUse{.bytes = 300, .keys = 30};
+}
+
+runtime::Task<void> TakeCensus(runtime::World* world) {
+  std::vector<runtime::JobStatus> jobs;
+  std::optional<Census> census;
+  census.emplace(*world, [&](ShardId) { return CountThreeSteps(world, &census, &jobs); });
+  while (!census->Of(ShardId(7))) co_await runtime::Sleep(world->executor(), 10ms);
+  EXPECT_EQ(census->Of(ShardId(7))->keys, 30U);
+  EXPECT_EQ(jobs.size(), 1U);
+  for (const runtime::JobStatus& job : jobs) {
+    EXPECT_EQ(job.subject, "quota of shard 7");
+    EXPECT_EQ(job.done, 30U);
+  }
+  EXPECT_TRUE(world->jobs().List().empty());
+}
+
+// A count is a job for as long as it takes.
+TEST(Census, CountsAsAJob) {
+  runtime::Simulation sim({.seed = 2});
+  const runtime::NodeHandle node = sim.AddNode("n1", "10.0.0.1");
+  sim.Start(node, [](runtime::World& world) { return TakeCensus(&world); });
   ASSERT_TRUE(sim.RunUntil([&] { return sim.finished(node); }, 60s));
 }
 
