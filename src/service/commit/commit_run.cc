@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "resilience/backoff.h"
 #include "service/commit/operations.h"
 
 namespace coterie::node {
@@ -22,7 +23,6 @@ constexpr Duration kAnswerWithin = 5s;
 // Of all transactions together: descriptors are needed for other things, too.
 constexpr std::size_t kCallsMax = 128;
 constexpr Duration kWriteWithin = 5s;
-constexpr Duration kWriteAgainMax = 2s;
 // When a participant has not ended it, that is written down for whoever asks, ever less often.
 constexpr Duration kNoteFirst = 2s;
 constexpr Duration kNoteMax = 60s;
@@ -184,7 +184,7 @@ CommitRecords::Edit CommitRun::Choosing(Choice choice, std::string reason) const
 Task<void> CommitRun::Choose(Choice choice) {
   std::string reason = choice.yes ? "" : WhyNot();
   if (choice.yes && !record_.operations().empty()) {
-    for (Duration pause = 20ms; choice.yes; pause = std::min(2 * pause, kWriteAgainMax)) {
+    for (resilience::Backoff backoff(resilience::kPeerRetry); choice.yes;) {
       const auto done = co_await ChooseWithOperations(choice);
       if (done) break;
       if (IsRefusal(done.error().code)) {
@@ -193,7 +193,7 @@ Task<void> CommitRun::Choose(Choice choice) {
       } else if (IsGone(done.error().code)) {
         break;  // Insist says the rest
       } else {
-        co_await runtime::Sleep(host_.world.executor(), pause);
+        co_await runtime::Sleep(host_.world.executor(), backoff.Next());
       }
     }
   }
@@ -222,7 +222,7 @@ Task<Result<Record>> CommitRun::ChooseWithOperations(Choice choice) {
 bool CommitRun::IsMine(const Record& record) const { return record.ballot() == record_.ballot(); }
 
 Task<std::optional<Record>> CommitRun::Insist(CommitRecords::Edit edit) {
-  for (Duration pause = 20ms;; pause = std::min(2 * pause, kWriteAgainMax)) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     auto stands = co_await host_.records->Change(record_.id(), edit, Now() + kWriteWithin);
     if (stands && IsMine(*stands)) co_return std::move(*stands);
     if (stands || IsGone(stands.error().code)) {
@@ -230,7 +230,7 @@ Task<std::optional<Record>> CommitRun::Insist(CommitRecords::Edit edit) {
       changed_.NotifyAll();
       co_return std::nullopt;
     }
-    co_await runtime::Sleep(host_.world.executor(), pause);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
 }
 

@@ -9,6 +9,7 @@
 #include "net/service_client.h"
 #include "node/host/failure_detector.h"
 #include "node/route/directory.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "service/commit/commit_run.h"
 
@@ -45,7 +46,7 @@ class Commits {
   ~Commits() { scope_.Cancel(); }
 
   /// From now on it looks for transactions that nobody coordinates.
-  void Start() { scope_.Spawn(Watch()); }
+  void Start();
 
   /// `wanted` names an id, a protocol, participants with their payloads, and operations. Answers
   /// when it is decided, or at `deadline` as far as it has come: it goes on. The same asked once
@@ -82,10 +83,16 @@ class Commits {
   runtime::Task<void> Watch();
   std::set<NodeId> Away() const;
   std::vector<std::string> KeyspacesToWatch(bool all) const;
-  runtime::Task<Status> TakeUpAll(std::string keyspace);
+  runtime::Task<Status> TakeUpAll(std::string keyspace, runtime::Job* job);
   runtime::Task<Status> TakeUp(std::string keyspace, std::shared_ptr<CommitRecords> records,
                                commit::Record record);
-  runtime::Task<Status> ForgetOld(std::string keyspace);
+  /// Errors: those of keyspaces whose first shard is here. `*all`: no keyspace has failed.
+  runtime::Task<Status> Sweep(bool first, runtime::Job* job, bool* all);
+  /// One page of ended transactions.
+  runtime::Task<Result<runtime::JobStep>> ForgetOld();
+  /// Removes the old ones of the page after `after`, and returns the whole page.
+  runtime::Task<Result<std::vector<commit::Record>>> ForgetPage(std::string keyspace,
+                                                                std::string after);
 
   const Host host_;
   net::ServiceClient client_;
@@ -93,6 +100,8 @@ class Commits {
   std::multiset<Name> beginning_;
   std::size_t calls_ = 0;  // to participants, under way
   bool look_soon_ = true;
+  std::vector<std::string> unpurged_;  // the keyspaces that ForgetOld has yet to finish, last first
+  std::string purged_through_;         // the last ID that it has seen in the current one
   runtime::Scope scope_;
 };
 

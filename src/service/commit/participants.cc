@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/json_quote.h"
 #include "base/masked_json.h"
 #include "base/utf8.h"
+#include "json/writer.h"
 #include "net/http_call.h"
 #include "net/http_url.h"
 #include "net/service_client.h"
@@ -25,16 +25,13 @@ constexpr std::size_t kAnswerBytesMax = 64u << 10;
 constexpr std::size_t kQuotedBytesMax = 100;  // of an answer, in an error that is stored
 
 std::string BodyOf(const atomic_commit::Request& request, const ParticipantCall& call) {
-  std::string body = fmt::format(R"({{"transaction":{},"do":"{}","ballot":{})",
-                                 Quote(call.transaction), ToText(request.verb), request.ballot);
+  json::Object body{
+      {"transaction", call.transaction}, {"do", ToText(request.verb)}, {"ballot", request.ballot}};
   if (request.verb == Verb::kPrepare) {
-    body += fmt::format(R"(,"payload":{},"ask":[)", call.payload.empty() ? "null" : call.payload);
-    for (const std::string& url : call.ask) {
-      body += fmt::format("{}{}", body.back() == '[' ? "" : ",", Quote(url));
-    }
-    body += ']';
+    body.Add({{"payload", json::Value::Raw(std::string(call.payload))},
+              {"ask", json::ArrayOf(call.ask)}});
   }
-  return body + '}';
+  return body.text();
 }
 
 }  // namespace

@@ -1,9 +1,13 @@
 // What other coordinators have left behind, and this node's own earlier start.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "base/contains.h"
 #include "clock/wall_interval.h"
 #include "keyspace/traits.h"
+#include "resilience/backoff.h"
 #include "service/commit/commits.h"
 
 namespace coterie::node {
@@ -15,8 +19,7 @@ namespace {
 // A dead machine is known by gossip; only what that misses waits for the next look.
 constexpr Duration kTurn = 500ms;
 constexpr Duration kLookAgain = 60s;
-constexpr Duration kAfterTrouble = 2s;
-constexpr Duration kForgetAgain = std::chrono::minutes(10);
+constexpr Duration kPurgeInterval = std::chrono::minutes(10);
 constexpr Duration kReadWithin = 5s;
 }  // namespace
 
@@ -41,37 +44,62 @@ std::vector<std::string> Commits::KeyspacesToWatch(bool all) const {
   return names;
 }
 
+void Commits::Start() {
+  scope_.Spawn(Watch());
+  scope_.Spawn(runtime::RunJob(
+      &host_.world, {.kind = runtime::JobKind::kPurge, .subject = "distributed transactions"},
+      [this] { return ForgetOld(); }, kPurgeInterval));
+}
+
 Task<void> Commits::Watch() {
+  // Participants hold locks until a transaction is taken over, so any backlog is urgent.
+  runtime::Job job(host_.world, {.kind = runtime::JobKind::kIntentResolution,
+                                 .subject = "distributed transactions",
+                                 .urgent_backlog = 1});
+  job.Idle({});
   std::set<NodeId> known;  // to be away
   bool first = true;
   Instant look_at{};
-  Instant forget_at = host_.world.Now() + kForgetAgain;
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     const std::set<NodeId> away = Away();
     const bool more = !std::ranges::includes(known, away);
-    const Instant now = host_.world.Now();
     known = away;
-    if (more || std::exchange(look_soon_, false) || now >= look_at) {
+    if (more || std::exchange(look_soon_, false) || host_.world.Now() >= look_at) {
       // Not all nodes at once.
       co_await runtime::Sleep(host_.world.executor(),
                               std::chrono::milliseconds(host_.world.random().Below(200)));
-      bool good = true;
-      const bool forgets = now >= forget_at;
-      for (const std::string& name : KeyspacesToWatch(first)) {
-        const Status taken = co_await TakeUpAll(name);
-        good = good && taken;
-        if (!forgets) continue;
-        (void)co_await ForgetOld(name);
+      co_await job.Pace({});
+      bool all = true;
+      Status swept = co_await Sweep(first, &job, &all);
+      first = first && !all;
+      if (!swept) {
+        look_soon_ = true;
+        co_await job.Retry(std::move(swept.error()));
+        continue;
       }
-      first = first && !good;
-      look_at = host_.world.Now() + (good ? kLookAgain : kAfterTrouble);
-      if (forgets) forget_at = host_.world.Now() + kForgetAgain;
+      job.Idle({});
+      if (all) backoff.Reset();
+      look_at = host_.world.Now() + (all ? kLookAgain : backoff.Next());
     }
     co_await runtime::Sleep(host_.world.executor(), kTurn);
   }
 }
 
-Task<Status> Commits::TakeUpAll(std::string keyspace) {
+Task<Status> Commits::Sweep(bool first, runtime::Job* job, bool* all) {
+  Status status = Ok();
+  for (const std::string& name : KeyspacesToWatch(first)) {
+    Status taken = co_await TakeUpAll(name, job);
+    if (taken) continue;
+    *all = false;
+    // A keyspace that this node cannot read, and need not watch, is no reason for an alarm.
+    const bool watched = taken.error().code != ErrorCode::kUnimplemented &&
+                         RangeContains(KeyspacesToWatch(false), name);
+    if (watched) status = std::move(taken);
+  }
+  co_return status;
+}
+
+Task<Status> Commits::TakeUpAll(std::string keyspace, runtime::Job* job) {
   COT_CO_ASSIGN(const auto records, RecordsOf(keyspace));
   std::string after;
   for (;;) {
@@ -80,8 +108,12 @@ Task<Status> Commits::TakeUpAll(std::string keyspace) {
     for (const Record& record : page) {
       COT_CO_TRY(co_await TakeUp(keyspace, records, record));
     }
-    if (page.size() < CommitLimits::kListedMax) co_return Ok();
+    if (page.size() < CommitLimits::kListedMax) {
+      if (!page.empty()) job->Report({.done = page.size()});
+      co_return Ok();
+    }
     after = page.back().id();
+    co_await job->Pace({.done = page.size(), .backlog = page.size()});
   }
 }
 
@@ -114,24 +146,47 @@ Task<Status> Commits::TakeUp(std::string keyspace, std::shared_ptr<CommitRecords
   co_return Ok();
 }
 
-Task<Status> Commits::ForgetOld(std::string keyspace) {
+Task<Result<runtime::JobStep>> Commits::ForgetOld() {
+  if (unpurged_.empty()) unpurged_ = KeyspacesToWatch(false);
+  if (unpurged_.empty()) co_return runtime::JobStep::IdleFor(kPurgeInterval);
+  // A keyspace that fails is left for the next pass, so that it does not hold up the others.
+  const std::string keyspace = std::move(unpurged_.back());
+  unpurged_.pop_back();
+  const std::string after = std::exchange(purged_through_, {});
+  runtime::JobProgress progress{.position = fmt::format("keyspace {}", keyspace)};
+  if (RangeContains(KeyspacesToWatch(false), keyspace)) {
+    const Result<std::vector<Record>> page = co_await ForgetPage(keyspace, after);
+    if (!page && page.error().code != ErrorCode::kUnimplemented) {
+      host_.world.log().Info("commit", "keyspace {}: ended transactions stay for now: {}", keyspace,
+                             Describe(page.error()));
+    }
+    progress.done = page ? page->size() : 0;
+    if (progress.done == CommitLimits::kListedMax) {
+      unpurged_.push_back(keyspace);
+      purged_through_ = page->back().id();
+    }
+  }
+  if (unpurged_.empty())
+    co_return runtime::JobStep::IdleFor(kPurgeInterval, {.done = progress.done});
+  // One page stands for each keyspace that is left.
+  progress.backlog = unpurged_.size() * CommitLimits::kListedMax;
+  co_return runtime::JobStep::Continue(std::move(progress));
+}
+
+Task<Result<std::vector<Record>>> Commits::ForgetPage(std::string keyspace, std::string after) {
   COT_CO_ASSIGN(const auto records, RecordsOf(keyspace));
   const std::uint64_t now_ms = clock::MiddleMs(host_.world.DateNow());
   const std::uint64_t kept_ms =
       std::chrono::duration_cast<std::chrono::milliseconds>(CommitLimits::kKeptFor).count();
-  std::string after;
-  for (;;) {
-    const Instant deadline = host_.world.Now() + kReadWithin;
-    COT_CO_ASSIGN(const auto page,
-                  co_await records->List(true, after, CommitLimits::kListedMax, deadline));
-    std::vector<std::string> old;
-    for (const Record& record : page) {
-      if (record.ended_ms() + kept_ms < now_ms) old.push_back(record.id());
-    }
-    if (!old.empty()) COT_CO_TRY(co_await records->Forget(std::move(old), deadline));
-    if (page.size() < CommitLimits::kListedMax) co_return Ok();
-    after = page.back().id();
+  const Instant deadline = host_.world.Now() + kReadWithin;
+  COT_CO_ASSIGN(auto page,
+                co_await records->List(true, std::move(after), CommitLimits::kListedMax, deadline));
+  std::vector<std::string> old;
+  for (const Record& record : page) {
+    if (record.ended_ms() + kept_ms < now_ms) old.push_back(record.id());
   }
+  if (!old.empty()) COT_CO_TRY(co_await records->Forget(std::move(old), deadline));
+  co_return page;
 }
 
 }  // namespace coterie::node

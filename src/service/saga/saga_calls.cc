@@ -8,6 +8,7 @@
 #include "base/json_quote.h"
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
+#include "json/writer.h"
 #include "model/streams/records.h"
 #include "service/saga/grpc_method.h"
 #include "txn/saga/template.h"
@@ -173,7 +174,7 @@ Task<Answer> Append(SagaCallers callers, saga::Call call, saga::Part part, std::
   const auto appended = co_await callers.streams->Append(partition, std::move(batch), deadline);
   if (appended) {
     answer.output =
-        fmt::format(R"({{"partition":{},"offset":{}}})", partition.number, appended->first);
+        json::Object{{"partition", partition.number}, {"offset", appended->first}}.text();
     co_return answer;
   }
   Judge(appended.error(), answer);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "resilience/backoff.h"
 #include "service/saga/rows.h"
 #include "service/saga/saga_run.h"
 #include "txn/saga/template.h"
@@ -17,7 +18,8 @@ using saga::Instance;
 
 namespace {
 constexpr Duration kWriteWithin = 5s;
-constexpr Duration kAfterTrouble = 200ms;
+// Sagas whose state is in doubt are collected for so long, and then looked at together.
+constexpr Duration kLookDelay = 200ms;
 // What waits for longer than that is let go of, and taken up again in time.
 constexpr Duration kStay = 2s;
 // While calls are under way others may tell the saga something that this node does not hear of.
@@ -63,7 +65,7 @@ void SagaCoordinator::LookAt(Instant at) {
 
 void SagaCoordinator::LookAgain() {
   again_ = true;
-  LookAt(host_.store.world.Now() + kAfterTrouble);
+  LookAt(host_.store.world.Now() + kLookDelay);
 }
 
 void SagaCoordinator::Count(const SagaChanged& changed) {
@@ -171,9 +173,10 @@ Task<bool> SagaCoordinator::GoOn(Run* run) {
     // If it has been written after all, these are late, and what followed was asked of nobody.
     run->answers.insert(run->answers.begin(), answers.begin(), answers.end());
     run->nudged = true;
-    co_await runtime::Sleep(world.executor(), kAfterTrouble);
+    co_await runtime::Sleep(world.executor(), run->backoff.Next());
     co_return true;
   }
+  run->backoff.Reset();
   Count(*changed);
   const std::vector<std::string> others = std::exchange(changed->others, {});
   run->now = std::move(*changed);
@@ -296,11 +299,12 @@ Task<Result<SagaCoordinator::Page>> SagaCoordinator::List(std::string state, std
                   .loads = stuck};
   // Sagas change all the time: who wanted all of a page as it was at one moment would begin anew
   // for each that does.
+  resilience::Backoff backoff(resilience::kPeerRetry);
   for (runtime::World& world = host_.store.world;;) {
     COT_CO_ASSIGN(const auto transaction, store_.Begin(deadline));
     const Status listed = co_await ListSome(transaction.get(), &listing, state, kListedMax);
     if (listed) break;
-    const Instant next = world.Now() + kAfterTrouble;
+    const Instant next = world.Now() + backoff.Next();
     if (listed.error().code != ErrorCode::kContended || next >= deadline) {
       co_return std::unexpected(listed.error());
     }

@@ -12,6 +12,7 @@
 #include "node/host/failure_detector.h"
 #include "node/host/peers.h"
 #include "node/route/directory.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "service/saga/saga_calls.h"
@@ -86,7 +87,7 @@ class SagaCoordinator {
                                                Instant deadline);
 
   /// From now on it takes up what waited for its time, and what others have left behind.
-  void Start() { scope_.Spawn(Watch()); }
+  void Start();
 
  private:
   struct Run;
@@ -113,7 +114,7 @@ class SagaCoordinator {
   runtime::Task<Status> FindLeftBehind(std::set<NodeId> away);
   runtime::Task<Status> TakeDue(NodeId coordinator);
   runtime::Task<void> TakeUp(std::string id, std::uint64_t due_ms);
-  runtime::Task<Status> ForgetOld();
+  runtime::Task<Result<runtime::JobStep>> ForgetOld();
 
   const Host host_;
   SagaStore store_;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "resilience/backoff.h"
 #include "service/saga/saga_coordinator.h"
 
 namespace coterie::node {
@@ -29,6 +30,7 @@ struct SagaCoordinator::Run {
   bool nudged = false;
   bool over = false;
   runtime::Notification changed;  // and when it is over
+  resilience::Backoff backoff{resilience::kPeerRetry};
   runtime::Scope calls;
 };
 

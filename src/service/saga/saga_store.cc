@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "clock/wall_interval.h"
+#include "json/writer.h"
 #include "service/commit/operations.h"
 #include "service/saga/rows.h"
 #include "txn/saga/template.h"
@@ -209,8 +210,8 @@ Task<Result<std::optional<Answer>>> SagaStore::Obey(RangeTransaction* transactio
 Task<Result<Answer>> SagaStore::OperateOn(RangeTransaction* transaction, Answer answer,
                                           std::string operations) {
   const RangeTransaction::Savepoint mark = transaction->Mark();
-  auto done =
-      co_await RunStoredOperations(transaction, fmt::format(R"({{"operations":{}}})", operations));
+  const json::Object request{{"operations", json::Value::Raw(std::move(operations))}};
+  auto done = co_await RunStoredOperations(transaction, request.text());
   if (done) {
     transaction->Release(mark);
     answer.output = std::move(*done);

@@ -1,8 +1,12 @@
 // What waited for its time, and what other coordinators have left behind, this node's earlier start
 // among them.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "base/knob.h"
+#include "resilience/backoff.h"
 #include "service/saga/rows.h"
 #include "service/saga/saga_coordinator.h"
 
@@ -15,14 +19,13 @@ constexpr Duration kTurn = 250ms;
 constexpr Duration kFindAgain = 60s;
 // Whoever tells a saga something, and has no room for it, leaves it to its coordinator.
 constexpr Duration kLookAnyway = 10s;
-constexpr Duration kAfterTrouble = 1s;
-constexpr Duration kForgetAgain = std::chrono::minutes(10);
+constexpr Duration kPurgeInterval = std::chrono::minutes(10);
 constexpr Duration kReadWithin = 5s;
 constexpr std::uint64_t kKeptMs = 24ull * 3600 * 1000;
 // Rows may be written a little later than the time they name.
 constexpr std::uint64_t kOverlapMs = 10'000;
 constexpr std::uint32_t kRowsMax = 200;
-constexpr std::uint32_t kForgottenAtOnce = 50;
+constexpr Knob kForgottenAtOnce("sagas_purged", 50);
 
 Task<Status> ScanRows(RangeTransaction* transaction, std::string from, std::string to,
                       std::uint32_t max, std::vector<txn::Item>* out) {
@@ -43,11 +46,20 @@ std::set<NodeId> SagaCoordinator::Away() const {
   return away;
 }
 
+void SagaCoordinator::Start() {
+  scope_.Spawn(Watch());
+  runtime::JobSpec spec{.kind = runtime::JobKind::kPurge,
+                        .subject = fmt::format("sagas of keyspace {}", store_.keyspace())};
+  scope_.Spawn(runtime::RunJob(
+      &host_.store.world, std::move(spec), [this] { return ForgetOld(); }, kPurgeInterval));
+}
+
 Task<void> SagaCoordinator::Watch() {
   runtime::World& world = host_.store.world;
   std::set<NodeId> known;
   Instant find_at{};
-  Instant forget_at = world.Now() + kForgetAgain;
+  resilience::Backoff finding(resilience::kBackgroundRetry);
+  resilience::Backoff taking(resilience::kBackgroundRetry);
   for (;;) {
     if (host_.directory.control().IsBeingRestored(store_.keyspace())) {
       find_at = look_at_ = Instant{};
@@ -58,21 +70,24 @@ Task<void> SagaCoordinator::Watch() {
     if (away != known || world.Now() >= find_at) {
       const Status found = co_await FindLeftBehind(away);
       known = away;
-      find_at = world.Now() + (found ? kFindAgain : kAfterTrouble);
+      if (found) finding.Reset();
+      find_at = world.Now() + (found ? kFindAgain : finding.Next());
     }
     if (world.Now() >= look_at_) {
       look_at_ = world.Now() + kLookAnyway;
       if (std::exchange(again_, false)) {
         for (auto& [coordinator, looked] : looked_) looked.until_ms = looked.first_ms;
       }
+      bool all = true;
       for (const NodeId coordinator : std::set<NodeId>(left_behind_)) {
         const Status taken = co_await TakeDue(coordinator);
-        if (!taken) LookAt(world.Now() + kAfterTrouble);
+        all = all && taken;
       }
-    }
-    if (world.Now() >= forget_at) {
-      (void)co_await ForgetOld();
-      forget_at = world.Now() + kForgetAgain;
+      if (all) {
+        taking.Reset();
+      } else {
+        LookAt(world.Now() + taking.Next());
+      }
     }
     (void)co_await look_.WaitUntil(std::min(look_at_, world.Now() + kTurn));
   }
@@ -177,11 +192,11 @@ Task<Status> KeepOn(RangeTransaction* transaction, std::string id, std::uint64_t
   co_return transaction->Put(saga_rows::Instance(id), instance.SerializeAsString());
 }
 
-Task<Status> ForgetSome(RangeTransaction* transaction, std::uint64_t before_ms, bool* more) {
+Task<Status> ForgetSome(RangeTransaction* transaction, std::uint64_t before_ms, std::size_t* seen) {
   COT_CO_ASSIGN(const auto rows,
                 co_await transaction->Scan(saga_rows::Ended(0, ""), saga_rows::Ended(before_ms, ""),
-                                           kForgottenAtOnce));
-  *more = rows.size() == kForgottenAtOnce;
+                                           static_cast<std::uint32_t>(kForgottenAtOnce.value())));
+  *seen = rows.size();
   const std::size_t prefix = saga_rows::Ended(0, "").size();
   for (const txn::Item& row : rows) {
     const std::string id = row.key().substr(prefix);
@@ -197,18 +212,21 @@ Task<Status> ForgetSome(RangeTransaction* transaction, std::uint64_t before_ms, 
 }
 }  // namespace
 
-Task<Status> SagaCoordinator::ForgetOld() {
+Task<Result<runtime::JobStep>> SagaCoordinator::ForgetOld() {
   const placement::ClusterMapPtr map = host_.directory.map();
   const placement::Keyspace* const keyspace = map->Find(store_.keyspace());
-  if (keyspace == nullptr || !host_.directory.IsOpen(*keyspace, keyspace->shards.front())) {
-    co_return Ok();
+  if (keyspace == nullptr || !host_.directory.IsOpen(*keyspace, keyspace->shards.front()) ||
+      host_.directory.control().IsBeingRestored(store_.keyspace())) {
+    co_return runtime::JobStep::IdleFor(kPurgeInterval);
   }
   const std::uint64_t before_ms = store_.NowMs() - kKeptMs;
-  for (bool more = true; more;) {
-    const auto body = [&](RangeTransaction& t) { return ForgetSome(&t, before_ms, &more); };
-    COT_CO_TRY(co_await store_.Run(body, host_.store.world.Now() + kReadWithin));
-  }
-  co_return Ok();
+  std::size_t seen = 0;
+  const auto body = [&](RangeTransaction& t) { return ForgetSome(&t, before_ms, &seen); };
+  COT_CO_TRY(co_await store_.Run(body, host_.store.world.Now() + kReadWithin));
+  if (seen < kForgottenAtOnce.value())
+    co_return runtime::JobStep::IdleFor(kPurgeInterval, {.done = seen});
+  // Counting the rest would cost as much as removing it, so one more batch stands for it.
+  co_return runtime::JobStep::Continue({.done = seen, .backlog = seen});
 }
 
 }  // namespace coterie::node

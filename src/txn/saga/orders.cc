@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "base/json_quote.h"
+#include "json/writer.h"
 #include "txn/saga/fold.h"
 
 namespace coterie::saga {
@@ -105,8 +105,7 @@ std::optional<std::string> ValueOf(const Instance& instance, const Definition& d
                                    std::string_view name) {
   if (name == "input") return instance.input();
   if (name == "saga") {
-    return fmt::format(R"({{"id":{},"name":{}}})", Quote(instance.id()),
-                       Quote(instance.definition()));
+    return json::Object{{"id", instance.id()}, {"name", instance.definition()}}.text();
   }
   const std::size_t step = definition.Find(name);
   if (step == definition.steps.size()) return std::nullopt;

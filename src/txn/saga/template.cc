@@ -4,12 +4,12 @@
 #include <simdjson.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 #include <vector>
 
 #include "base/json_quote.h"
 #include "base/masked_json.h"
+#include "base/text.h"
 
 namespace coterie::saga {
 namespace {
@@ -82,27 +82,11 @@ Result<std::string> Fill(std::string_view text, const Lookup& lookup, Encode enc
   }
 }
 
-std::string PercentEncoded(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '-' || c == '.' || c == '_' || c == '~';
-    out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
-
 /// Whether a server may take this percent-encoded path segment for a step to another resource. Many
 /// decode a path, slashes included, before they resolve dots and merge empty segments.
 bool LeavesItsPlace(std::string_view segment) {
-  std::string decoded = "/";
-  for (std::size_t i = 0; i < segment.size(); ++i) {
-    auto byte = static_cast<unsigned char>(segment[i]);
-    const std::string_view hex = segment.substr(i + 1, 2);
-    if (byte == '%' && std::from_chars(hex.begin(), hex.end(), byte, 16).ptr == hex.end()) i += 2;
-    decoded += byte == '\\' ? '/' : static_cast<char>(byte);
-  }
-  decoded += '/';
+  std::string decoded = '/' + text::PercentDecode(segment, /*in_query=*/false) + '/';
+  std::ranges::replace(decoded, '\\', '/');
   return decoded.find_first_not_of('/') == decoded.npos || decoded.contains("/./") ||
          decoded.contains("/../");
 }
@@ -153,7 +137,7 @@ Result<std::string> FillUrl(std::string_view text, const Lookup& lookup) {
   std::vector<std::size_t> offsets;
   const auto encode = [&offsets](const std::string& value, std::size_t offset) {
     offsets.push_back(offset);
-    return PercentEncoded(value);
+    return text::PercentEncode(value);
   };
   COT_ASSIGN(std::string url, Fill(text, lookup, encode));
   const std::string_view path = std::string_view(url).substr(0, url.find('?'));
