@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "door/admin/other_nodes.h"
+#include "door/admin/reply_memory.h"
 #include "door/admin/routes.h"
 #include "door/common/host.h"
 #include "node/access/logins.h"
@@ -53,6 +54,13 @@ Status CheckParts(const AdminParts& parts, std::string_view route) {
     }
   }
   return Ok();
+}
+
+/// The other routes describe the cluster, which operators need most when memory is short.
+bool ReadsUsersData(const Route& route) {
+  using enum Permission::Scope;
+  const Permission::Scope scope = route.permission.scope;
+  return scope == kPerObject || scope == kStream || scope == kGroup || scope == kKeyspace;
 }
 
 std::shared_ptr<node::Backups> NewBackups(node::Node& node, const AdminParts& parts) {
@@ -151,9 +159,14 @@ runtime::Task<net::HttpResponse> AdminDoor::Dispatch(const Route* route, Call* c
       parts_.control != nullptr && !target.empty() && target != node_.config().name;
   Handler& handler = elsewhere ? ForwardToNode : route->handler;
   const Instant began = call->Now();
-  Result<net::HttpResponse> response = co_await handler(call);
   // Every route that polls takes its time from this parameter.
   const Duration asked = call->QueryMs("wait_ms", 0, UINT32_MAX);
+  if (asked > Duration::zero()) net::ReleaseWhileWaiting(call->request.memory);
+  Result<net::HttpResponse> response = co_await handler(call);
+  if (response && IsRead(call->request) && ReadsUsersData(*route)) {
+    const Status fits = CheckReplyFits(call->request, response->body.size());
+    if (!fits) response = std::unexpected(fits.error());
+  }
   runtime::Waits* const waits = co_await runtime::CurrentWaits();
   runtime::NoteLongPoll(waits, std::min<Duration>(call->Now() - began, asked));
   co_return response ? std::move(*response) : Refuse(response.error());

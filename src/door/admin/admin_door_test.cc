@@ -8,6 +8,7 @@
 
 #include "base/testing/metrics_text.h"
 #include "door/admin/json_text.h"
+#include "door/admin/reply_memory.h"
 #include "node/testing/node_cluster.h"
 
 namespace coterie::door::admin {
@@ -75,6 +76,25 @@ TEST_F(AdminDoorTest, StatusIsJson) {
     EXPECT_GE(std::int64_t(peer["last_heard_ms"]), 0);
     EXPECT_EQ(simdjson::dom::array(peer["faults"]).size(), 0U);
   }
+}
+
+// A large reply is dropped while others use the budget, and a small one never is.
+TEST_F(AdminDoorTest, LargeRepliesNeedMemory) {
+  Begin(false);
+  runtime::World& world = cluster->sim().world(cluster->handle(leader));
+  constexpr std::size_t kLimit = std::size_t{16} << 20;
+  world.memory().pool()->SetLimit(kLimit);
+  net::RequestMemory memory(world, runtime::MemoryConsumer::kAdmin);
+  net::HttpRequest request;
+  request.memory = &memory;
+  EXPECT_TRUE(CheckReplyFits(request, 2 * kLimit));
+  runtime::Reservation others(world, runtime::MemoryConsumer::kSql);
+  others.Resize(kLimit);
+  EXPECT_TRUE(CheckReplyFits(request, 1000));
+  const Status refused = CheckReplyFits(request, std::size_t{1} << 20);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().outcome, Outcome::kNotApplied);
+  EXPECT_EQ(HttpStatusOf(refused.error()), 503);
 }
 
 // A node without a quorum still answers /status, is not healthy, and says why.

@@ -381,12 +381,9 @@ AsyncResponse VerifyEvents(Call* call) {
   Request request;
   events::Verify& verify = *request.mutable_verify();
   verify.set_after(call->QueryNumber("after").value_or(0));
-  const std::string_view chain = call->Query("chain").value_or("");
-  for (std::size_t i = 0; i + 1 < chain.size(); i += 2) {
-    unsigned byte = 0;
-    std::from_chars(chain.data() + i, chain.data() + i + 2, byte, 16);
-    verify.mutable_chain()->push_back(static_cast<char>(byte));
-  }
+  const auto chain = text::HexDecode(call->Query("chain").value_or(""));
+  if (!chain) co_return Fail(ErrorCode::kInvalidArgument, "'chain' must be hexadecimal.");
+  verify.set_chain(*chain);
   COT_CO_ASSIGN(const Reply reply, co_await AskEvents(call, std::move(request)));
   co_return JsonReply({{"verified", reply.next()},
                        {"chain", Hex(reply.chain())},

@@ -8,6 +8,7 @@
 #include "door/admin/call.h"
 #include "door/common/change_json.h"
 #include "node/kind/feeds.h"
+#include "resilience/backoff.h"
 
 namespace coterie::door::admin {
 
@@ -17,7 +18,6 @@ constexpr std::size_t kPageBytes = 256u << 10;
 constexpr std::uint64_t kFeedWaitMaxMs = 5000;
 /// A client that is told nothing for so long might take the connection for dead.
 constexpr Duration kKeepaliveInterval = 5s;
-constexpr Duration kAgain = 200ms;
 
 /// `id` is where who comes again goes on behind.
 std::string EventsText(const std::string& keyspace, const feed::Page& page) {
@@ -60,15 +60,16 @@ AsyncResponse FollowFeed(Call* call) {
   auto page = co_await (*feed)->Next(kPageBytes, call->Now());
   if (!page) co_return Refuse(page.error());
   client->BeginEvents("text/event-stream");
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     if (page) {
+      backoff.Reset();
       position = page->next();
       co_await client->Send(EventsText(keyspace, *page));
     } else if (node::IsOver(page.error())) {
       co_await client->Send("event: error\ndata: " + ErrorJson(page.error()) + "\n");
       co_return net::HttpResponse{};
     } else {
-      co_await runtime::Sleep(call->node.world().executor(), kAgain);
+      co_await runtime::Sleep(call->node.world().executor(), backoff.Next());
       if (auto anew = call->parts.feeds->Open(keyspace, position)) feed = std::move(anew);
     }
     page = co_await (*feed)->Next(kPageBytes, call->Now() + kKeepaliveInterval);

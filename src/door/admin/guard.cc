@@ -52,6 +52,11 @@ Status CheckPermission(const Permission& needed, const Call& call) {
               fmt::format("User '{}' lacks admin permission on the cluster.", user));
 }
 
+/// An administrator whose own rate is used up must still be able to find a node and raise it.
+bool LiftsLimits(const Route& route, const Call& call) {
+  return (route.path == "/status" || route.path == "/users") && call.rights()->administers();
+}
+
 }  // namespace
 
 // Streams, groups and queues are keys of the keyspace `streams`.
@@ -163,6 +168,7 @@ runtime::Task<std::optional<net::HttpResponse>> AdminDoor::Authorize(const Route
   const bool read_only = IsRead(request) || (route->flags & Route::kReadOnly) != 0;
   Status allowed = read_only ? Ok() : access.Current();
   if (allowed) allowed = CheckPermission(route->permission, *call);
+  if (allowed && !LiftsLimits(*route, *call)) allowed = access.AdmitRequest(*call->user);
   if (allowed) co_return std::nullopt;
   co_return Refuse(allowed.error());
 }

@@ -1,11 +1,13 @@
 #include <fmt/format.h>
 
+#include <algorithm>
 #include "base/feature.h"
 #include "clock/wall_interval.h"
 #include "door/admin/call.h"
 #include "door/admin/cluster_json.h"
 #include "door/admin/key_operations.h"
 #include "door/admin/proven.h"
+#include "door/admin/reply_memory.h"
 #include "keyspace/pbft.h"
 #include "keyspace/traits.h"
 #include "node/control/apply_alter.h"
@@ -92,6 +94,30 @@ AsyncResponse TransactOnRanges(Call* call, std::vector<node::RangeOperation> ope
       {{"committed", true}, {"time_ms", clock::PhysicalMs(*at)}, {"results", results.list}});
 }
 
+AsyncResponse RunKeyTransaction(Call* call) {
+  const node::Directory& directory = *call->parts.directory;
+  const ClusterMapPtr map = call->parts.control->map();
+  const Keyspace* const keyspace = map->Find(call->name());
+  if (keyspace != nullptr && IsServedByKeyOperations(keyspace->promise)) {
+    const KeysHost host{&call->node.world(), &directory, call->parts.doors, call->deadline};
+    co_return co_await ServeKeys(host, keyspace->promise, /*removes=*/false, call->request);
+  }
+  COT_CO_TRY(call->ranges());
+  COT_CO_ASSIGN(auto operations, node::ParseOperations(call->request.body));
+  if (keyspace != nullptr && keyspace::IsByzantine(keyspace->promise)) {
+    co_return co_await TransactAtReplica(call, std::move(operations));
+  }
+  co_return co_await TransactOnRanges(call, std::move(operations));
+}
+
+bool OnlyReads(const std::string& request) {
+  using enum node::RangeOperation::Kind;
+  const auto operations = node::ParseOperations(request);
+  return operations && std::ranges::all_of(*operations, [](const node::RangeOperation& one) {
+           return one.kind == kGet || one.kind == kScan || one.kind == kExpect;
+         });
+}
+
 }  // namespace
 
 AsyncResponse ListKeyspaces(Call* call) {
@@ -139,19 +165,11 @@ AsyncResponse GetLostWrites(Call* call) {
 }
 
 AsyncResponse TransactKeys(Call* call) {
-  const node::Directory& directory = *call->parts.directory;
-  const ClusterMapPtr map = call->parts.control->map();
-  const Keyspace* const keyspace = map->Find(call->name());
-  if (keyspace != nullptr && IsServedByKeyOperations(keyspace->promise)) {
-    const KeysHost host{&call->node.world(), &directory, call->parts.doors, call->deadline};
-    co_return co_await ServeKeys(host, keyspace->promise, /*removes=*/false, call->request);
+  COT_CO_ASSIGN(net::HttpResponse response, co_await RunKeyTransaction(call));
+  if (response.body.size() > runtime::kSmallAccountBytes && OnlyReads(call->request.body)) {
+    COT_CO_TRY(CheckReplyFits(call->request, response.body.size()));
   }
-  COT_CO_TRY(call->ranges());
-  COT_CO_ASSIGN(auto operations, node::ParseOperations(call->request.body));
-  if (keyspace != nullptr && keyspace::IsByzantine(keyspace->promise)) {
-    co_return co_await TransactAtReplica(call, std::move(operations));
-  }
-  co_return co_await TransactOnRanges(call, std::move(operations));
+  co_return response;
 }
 
 }  // namespace coterie::door::admin
