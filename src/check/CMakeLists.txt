@@ -3,7 +3,7 @@ coterie_library(coterie_check
   SOURCES history.cc history_json.cc history_edn.cc store_model.cc linearizable.cc witness.cc
           event_log.cc revision_order.cc watch_order.cc availability.cc
           dependencies.cc serializable.cc register_history.cc sequential.cc session_guarantees.cc
-  DEPS coterie_base fmt::fmt)
+  DEPS coterie_json coterie_base fmt::fmt)
 target_link_libraries(coterie_check PRIVATE simdjson::simdjson)
 
 coterie_library(coterie_check_testing SOURCES simulated_store.cc DEPS coterie_check)

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "check/history.h"
+#include "json/writer.h"
 
 namespace coterie::check {
 namespace {
@@ -16,66 +17,39 @@ constexpr std::array<std::string_view, 4> kTargets = {"value", "version", "creat
 constexpr std::array<std::string_view, 4> kRelations = {"=", "!=", "<", ">"};
 constexpr std::array<std::string_view, 3> kKinds = {"get", "put", "delete"};
 
-void AppendKeyValue(std::string& out, const KeyValue& kv) {
-  out += "{\"key\":";
-  AppendJsonString(out, kv.key);
-  out += ",\"value\":";
-  AppendJsonString(out, kv.value);
+/// Unlike json::Value's own quoting, this can be read back for any bytes.
+json::Value BytesJson(std::string_view bytes) {
+  std::string quoted;
+  AppendJsonString(quoted, bytes);
+  return json::Value::Raw(std::move(quoted));
+}
+
+json::Object KeyValueJson(const KeyValue& kv) {
+  json::Object out{{"key", BytesJson(kv.key)}, {"value", BytesJson(kv.value)}};
   if (kv.mod_revision != 0) {
-    out += fmt::format(",\"create\":{},\"mod\":{},\"version\":{}", kv.create_revision,
-                       kv.mod_revision, kv.version);
+    out.Add({{"create", kv.create_revision}, {"mod", kv.mod_revision}, {"version", kv.version}});
   }
-  out += '}';
+  return out;
 }
 
-void AppendCompare(std::string& out, const Compare& compare) {
-  out += "{\"key\":";
-  AppendJsonString(out, compare.key);
-  out += fmt::format(",\"target\":\"{}\",\"relation\":\"{}\"",
-                     kTargets[static_cast<std::size_t>(compare.target)],
-                     kRelations[static_cast<std::size_t>(compare.relation)]);
-  if (compare.target == Compare::Target::kValue) {
-    out += ",\"value\":";
-    AppendJsonString(out, compare.value);
-  } else {
-    out += fmt::format(",\"number\":{}", compare.number);
-  }
-  out += '}';
+json::Object CompareJson(const Compare& compare) {
+  json::Object out{{"key", BytesJson(compare.key)},
+                   {"target", kTargets[static_cast<std::size_t>(compare.target)]},
+                   {"relation", kRelations[static_cast<std::size_t>(compare.relation)]}};
+  if (compare.target == Compare::Target::kValue) return out.Add("value", BytesJson(compare.value));
+  return out.Add("number", compare.number);
 }
 
-void AppendStep(std::string& out, const Step& step) {
-  out += fmt::format("{{\"f\":\"{}\",\"key\":", kKinds[static_cast<std::size_t>(step.kind)]);
-  AppendJsonString(out, step.key);
-  if (!step.range_end.empty()) {
-    out += ",\"range_end\":";
-    AppendJsonString(out, step.range_end);
-  }
-  if (step.kind == Step::Kind::kPut) {
-    out += ",\"value\":";
-    AppendJsonString(out, step.value);
-  }
-  if (step.lease != 0) out += fmt::format(",\"lease\":{}", step.lease);
-  if (step.prev_kv) out += ",\"prev_kv\":true";
-  if (!step.seen.empty()) {
-    out += ",\"seen\":[";
-    for (std::size_t i = 0; i < step.seen.size(); ++i) {
-      if (i != 0) out += ',';
-      AppendKeyValue(out, step.seen[i]);
-    }
-    out += ']';
-  }
-  if (step.count != 0) out += fmt::format(",\"count\":{}", step.count);
-  out += '}';
-}
-
-void AppendSteps(std::string& out, std::string_view name, const std::vector<Step>& steps) {
-  if (steps.empty()) return;
-  out += fmt::format(",\"{}\":[", name);
-  for (std::size_t i = 0; i < steps.size(); ++i) {
-    if (i != 0) out += ',';
-    AppendStep(out, steps[i]);
-  }
-  out += ']';
+json::Object StepJson(const Step& step) {
+  json::Object out{{"f", kKinds[static_cast<std::size_t>(step.kind)]},
+                   {"key", BytesJson(step.key)}};
+  if (!step.range_end.empty()) out.Add("range_end", BytesJson(step.range_end));
+  if (step.kind == Step::Kind::kPut) out.Add("value", BytesJson(step.value));
+  if (step.lease != 0) out.Add("lease", step.lease);
+  if (step.prev_kv) out.Add("prev_kv", true);
+  if (!step.seen.empty()) out.Add("seen", json::ArrayOf(step.seen, KeyValueJson));
+  if (step.count != 0) out.Add("count", step.count);
+  return out;
 }
 
 /// Reads members leniently; the first member of a wrong type or with an unknown word is remembered.
@@ -211,32 +185,19 @@ void AppendJsonString(std::string& out, std::string_view bytes) {
 }
 
 std::string ToJson(const Operation& op) {
-  std::string out = fmt::format("{{\"process\":{},\"type\":\"{}\",\"invoke\":{}", op.process,
-                                kOutcomes[static_cast<std::size_t>(op.outcome)], op.invoke_ns);
-  if (op.return_ns != kNever) out += fmt::format(",\"return\":{}", op.return_ns);
-  if (op.serializable) out += ",\"serializable\":true";
-  if (!op.compares.empty()) {
-    out += ",\"if\":[";
-    for (std::size_t i = 0; i < op.compares.size(); ++i) {
-      if (i != 0) out += ',';
-      AppendCompare(out, op.compares[i]);
-    }
-    out += ']';
-  }
-  AppendSteps(out, "then", op.success);
-  AppendSteps(out, "else", op.failure);
-  if (!op.succeeded) out += ",\"succeeded\":false";
-  if (op.revision != 0) out += fmt::format(",\"revision\":{}", op.revision);
-  if (!op.endpoint.empty()) {
-    out += ",\"endpoint\":";
-    AppendJsonString(out, op.endpoint);
-  }
-  if (!op.error.empty()) {
-    out += ",\"error\":";
-    AppendJsonString(out, op.error);
-  }
-  out += '}';
-  return out;
+  json::Object out{{"process", op.process},
+                   {"type", kOutcomes[static_cast<std::size_t>(op.outcome)]},
+                   {"invoke", op.invoke_ns}};
+  if (op.return_ns != kNever) out.Add("return", op.return_ns);
+  if (op.serializable) out.Add("serializable", true);
+  if (!op.compares.empty()) out.Add("if", json::ArrayOf(op.compares, CompareJson));
+  if (!op.success.empty()) out.Add("then", json::ArrayOf(op.success, StepJson));
+  if (!op.failure.empty()) out.Add("else", json::ArrayOf(op.failure, StepJson));
+  if (!op.succeeded) out.Add("succeeded", false);
+  if (op.revision != 0) out.Add("revision", op.revision);
+  if (!op.endpoint.empty()) out.Add("endpoint", BytesJson(op.endpoint));
+  if (!op.error.empty()) out.Add("error", BytesJson(op.error));
+  return out.text();
 }
 
 std::string ToJsonLines(const History& history) {

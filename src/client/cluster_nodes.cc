@@ -13,6 +13,7 @@
 #include "client/process.h"
 #include "client/process_terminal.h"
 #include "door/common/doors.h"
+#include "resilience/backoff.h"
 
 namespace coterie::cli {
 namespace {
@@ -21,7 +22,6 @@ constexpr Duration kFindPatience = 800ms;
 /// Where a leader is being elected or handed over, all nodes name another; a moment later one
 /// leads.
 constexpr Duration kElectionPatience = 3s;
-constexpr Duration kElectionPause = 200ms;
 constexpr Duration kLookupTimeoutMax = 8s;
 const std::string kEndpointsVariable = "COTERIE_ENDPOINTS";
 
@@ -229,11 +229,11 @@ Result<Json> AskCluster(const ClusterChoice& choice, AdminRequest request, Durat
   COT_ASSIGN(const std::vector<NodeView> found, FindNodes(choice, kFindPatience));
   const std::vector<NodeView> nodes = AskedInOrder(found);
   const Instant patience = MonotonicNow() + kElectionPatience;
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     Result<Json> answer = AskInTurn(nodes, request, timeout);
     const bool leaderless = !answer && IsElsewhere(answer.error());
     if (!leaderless || MonotonicNow() >= patience) return answer;
-    SleepFor(kElectionPause);
+    SleepFor(backoff.Next());
   }
 }
 

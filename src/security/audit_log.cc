@@ -5,9 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/json_quote.h"
 #include "base/utf8.h"
 #include "clock/wall_interval.h"
+#include "json/writer.h"
+#include "resilience/backoff.h"
 
 namespace coterie::security {
 
@@ -15,11 +16,10 @@ using runtime::Task;
 
 namespace {
 constexpr Duration kRefusalsPeriod = 10s;
-constexpr Duration kRetryPause = 5s;
 constexpr std::size_t kTextMax = 512;
 constexpr std::size_t kReadBytesMax = 1u << 20;
 
-std::string Quoted(std::string_view text) { return Quote(utf8::Prefix(text, kTextMax)); }
+json::Value Shortened(std::string_view text) { return utf8::Prefix(text, kTextMax); }
 }  // namespace
 
 AuditLog::AuditLog(runtime::World& world, std::string directory)
@@ -43,30 +43,34 @@ void AuditLog::Note(const AuditEntry& entry) {
     ++left_out_;
     return;
   }
-  fmt::format_to(std::back_inserter(pending_),
-                 R"({{"unix_ms":{},"door":{},"client":{},"user":{},"action":{},"object":{},)"
-                 R"("outcome":{}{}}})"
-                 "\n",
-                 clock::MiddleMs(world_.DateNow()), Quoted(entry.door), Quoted(entry.client),
-                 Quoted(entry.user), Quoted(entry.action), Quoted(entry.object),
-                 Quoted(entry.outcome),
-                 left_out_ == 0 ? "" : fmt::format(R"(,"left_out":{})", left_out_));
+  json::Object line{{"unix_ms", clock::MiddleMs(world_.DateNow())},
+                    {"door", Shortened(entry.door)},
+                    {"client", Shortened(entry.client)},
+                    {"user", Shortened(entry.user)},
+                    {"action", Shortened(entry.action)},
+                    {"object", Shortened(entry.object)},
+                    {"outcome", Shortened(entry.outcome)}};
+  if (left_out_ != 0) line.Add("left_out", left_out_);
+  pending_.append(line.text()).push_back('\n');
   left_out_ = 0;
   if (!std::exchange(writing_, true)) scope_.Spawn(WriteLoop());
   more_.NotifyAll();
 }
 
 Task<void> AuditLog::WriteLoop() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     while (pending_.empty()) co_await more_.Wait();
     std::string lines = std::exchange(pending_, {});
     const auto count = static_cast<std::uint64_t>(std::ranges::count(lines, '\n'));
     const Status written = co_await Write(std::move(lines));
-    if (written) continue;
+    if (written) {
+      backoff.Reset();
+      continue;
+    }
     left_out_ += count;
     file_.reset();
     world_.log().Warn("audit", "{} entries are lost: {}", count, Describe(written.error()));
-    co_await runtime::Sleep(world_.executor(), kRetryPause);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 

@@ -1,9 +1,9 @@
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 #include <simdjson.h>
 
 #include <optional>
 
+#include "json/writer.h"
 #include "sim/plan.h"
 
 namespace coterie::sim {
@@ -102,41 +102,56 @@ void ReadMembers(Reader& reader, const Object& o, Plan& plan) {
   reader.Get(o, "liveness_ops", plan.liveness_ops);
 }
 
+json::Object FaultJson(const FaultEvent& fault) {
+  return {{"kind", NameOf(fault.kind)},
+          {"at_ns", fault.at.count()},
+          {"length_ns", fault.length.count()},
+          {"replicas", json::ArrayOf(fault.replicas)},
+          {"amount", fault.amount}};
+}
+
+json::Object PlannedOpJson(const PlannedOp& op) {
+  return {{"id", op.id},   {"client", op.client},       {"kind", NameOf(op.kind)},
+          {"key", op.key}, {"other_key", op.other_key}, {"at_ns", op.at.count()}};
+}
+
+/// One item on each line, so that a plan can be edited by hand.
+template <class Item>
+json::Value OnLines(const std::vector<Item>& items, json::Object (*convert)(const Item&)) {
+  return json::ArrayOf(items, [convert](const Item& item) {
+    return json::Value::Raw("\n  " + convert(item).text());
+  });
+}
+
 }  // namespace
 
 std::string ToJson(const Plan& plan) {
-  std::string out = fmt::format(
-      "{{\"seed\": {},\n \"replicas\": {}, \"spares\": {}, \"older\": [{}],\n"
-      " \"write_units\": [{}],\n \"clients\": {}, \"watchers\": {},\n"
-      " \"redis_clients\": {}, \"redis_ops\": {}, \"cart\": {}, \"lock\": {}, "
-      "\"ledgers\": {},\n \"chaos\": {},\n"
-      " \"link_delay_max_us\": {}, \"link_loss_permille\": {}, \"stream_split_permille\": {},\n"
-      " \"sync_max_us\": {}, \"request_timeout_ns\": {}, \"safety_ns\": {},\n"
-      " \"core\": [{}], \"rest_is_dead\": {}, \"liveness_ns\": {}, \"liveness_ops\": {},\n "
-      "\"faults\": [",
-      plan.seed, plan.replicas, plan.spares, fmt::join(plan.older, ", "),
-      fmt::join(plan.write_units, ", "), plan.clients, plan.watchers, plan.redis_clients,
-      plan.redis_ops, plan.cart, plan.lock, plan.ledgers, plan.chaos, plan.link_delay_max_us,
-      plan.link_loss_permille, plan.stream_split_permille, plan.sync_max_us,
-      plan.request_timeout.count(), plan.safety.count(), fmt::join(plan.core, ", "),
-      plan.rest_is_dead, plan.liveness.count(), plan.liveness_ops);
-  for (std::size_t i = 0; i < plan.faults.size(); ++i) {
-    const FaultEvent& f = plan.faults[i];
-    out += fmt::format(
-        "{}\n  {{\"kind\": \"{}\", \"at_ns\": {}, \"length_ns\": {}, \"replicas\": [{}], "
-        "\"amount\": {}}}",
-        i == 0 ? "" : ",", NameOf(f.kind), f.at.count(), f.length.count(),
-        fmt::join(f.replicas, ", "), f.amount);
-  }
-  out += "],\n \"ops\": [";
-  for (std::size_t i = 0; i < plan.ops.size(); ++i) {
-    const PlannedOp& op = plan.ops[i];
-    out += fmt::format(
-        "{}\n  {{\"id\": {}, \"client\": {}, \"kind\": \"{}\", \"key\": {}, \"other_key\": {}, "
-        "\"at_ns\": {}}}",
-        i == 0 ? "" : ",", op.id, op.client, NameOf(op.kind), op.key, op.other_key, op.at.count());
-  }
-  return out + "]}\n";
+  const json::Object out{{"seed", plan.seed},
+                         {"replicas", plan.replicas},
+                         {"spares", plan.spares},
+                         {"older", json::ArrayOf(plan.older)},
+                         {"write_units", json::ArrayOf(plan.write_units)},
+                         {"clients", plan.clients},
+                         {"watchers", plan.watchers},
+                         {"redis_clients", plan.redis_clients},
+                         {"redis_ops", plan.redis_ops},
+                         {"cart", plan.cart},
+                         {"lock", plan.lock},
+                         {"ledgers", plan.ledgers},
+                         {"chaos", plan.chaos},
+                         {"link_delay_max_us", plan.link_delay_max_us},
+                         {"link_loss_permille", plan.link_loss_permille},
+                         {"stream_split_permille", plan.stream_split_permille},
+                         {"sync_max_us", plan.sync_max_us},
+                         {"request_timeout_ns", plan.request_timeout.count()},
+                         {"safety_ns", plan.safety.count()},
+                         {"core", json::ArrayOf(plan.core)},
+                         {"rest_is_dead", plan.rest_is_dead},
+                         {"liveness_ns", plan.liveness.count()},
+                         {"liveness_ops", plan.liveness_ops},
+                         {"faults", OnLines(plan.faults, FaultJson)},
+                         {"ops", OnLines(plan.ops, PlannedOpJson)}};
+  return out.text() + '\n';
 }
 
 Result<Plan> PlanFromJson(std::string_view text) {

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 
+#include "json/writer.h"
 #include "runtime/scope.h"
 #include "sim/etcd_cluster.h"
 #include "sim/http_client.h"
@@ -76,8 +77,9 @@ Task<void> Alter(Run* run, World* world) {
     co_await runtime::Sleep(world->executor(), pause);
     const auto at = static_cast<std::uint32_t>(run->random.Below(run->nodes));
     const char* const ack = run->random.Chance(0.5) ? "sync" : "semi-sync";
-    const auto altered = co_await AskAdmin(world, at, "POST", "/keyspaces/stock",
-                                           fmt::format(R"({{"ack":"{}"}})", ack), kPatience);
+    const json::Object change{{"ack", ack}};
+    const auto altered =
+        co_await AskAdmin(world, at, "POST", "/keyspaces/stock", change.text(), kPatience);
     run->altered += altered && altered->status == 200;
   }
 }

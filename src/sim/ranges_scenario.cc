@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "check/serializable.h"
+#include "json/writer.h"
 #include "runtime/scope.h"
 #include "sim/etcd_cluster.h"
 #include "sim/http_client.h"
@@ -73,18 +74,20 @@ struct Run {
   std::size_t working = 0;
 };
 
+// Each operation ends with a comma, so that a transaction is their concatenation.
 std::string Put(const std::string& key, std::string_view value) {
-  return fmt::format(R"({{"op":"put","key":"{}","value":"{}"}},)", key, value);
+  return json::Object{{"op", "put"}, {"key", key}, {"value", value}}.text() + ',';
 }
 std::string Get(const std::string& key) {
-  return fmt::format(R"({{"op":"get","key":"{}"}},)", key);
+  return json::Object{{"op", "get"}, {"key", key}}.text() + ',';
 }
 std::string Expect(const std::string& key, const std::string& value) {
-  return value.empty() ? fmt::format(R"({{"op":"expect","key":"{}"}},)", key)
-                       : fmt::format(R"({{"op":"expect","key":"{}","value":"{}"}},)", key, value);
+  json::Object expect{{"op", "expect"}, {"key", key}};
+  if (!value.empty()) expect.Add("value", value);
+  return expect.text() + ',';
 }
 std::string Add(const std::string& key, std::int64_t amount) {
-  return fmt::format(R"({{"op":"add","key":"{}","amount":{}}},)", key, amount);
+  return json::Object{{"op", "add"}, {"key", key}, {"amount", amount}}.text() + ',';
 }
 
 Answer Read(const Result<net::HttpResponse>& response) {
@@ -119,9 +122,9 @@ Answer Read(const Result<net::HttpResponse>& response) {
 Task<Answer> Transact(Run* run, World* world, std::string operations) {
   operations.pop_back();
   const auto node = static_cast<std::uint32_t>(run->random.Below(run->nodes));
+  const json::Object request{{"operations", json::Value::Raw('[' + operations + ']')}};
   const auto response =
-      co_await AskAdmin(world, node, "POST", "/keyspaces/bank/txn",
-                        fmt::format(R"({{"operations":[{}]}})", operations), kPatience);
+      co_await AskAdmin(world, node, "POST", "/keyspaces/bank/txn", request.text(), kPatience);
   Answer answer = Read(response);
   ++(answer.outcome == Outcome::kOk ? run->covered.committed : run->covered.refused);
   co_return answer;
@@ -244,7 +247,7 @@ Task<void> ChangeShards(Run* run, World* world) {
     const char* const what = spreads ? "scatter" : merges ? "merge" : "split";
     const auto answer =
         co_await AskAdmin(world, node, "POST", fmt::format("/keyspaces/bank/{}", what),
-                          spreads ? "{}" : fmt::format(R"({{"at":"{}"}})", at), kPatience);
+                          spreads ? "{}" : json::Object().Add("at", at).text(), kPatience);
     if (spreads || !answer || answer->status != 200) continue;
     ++(merges ? run->covered.merges : run->covered.splits);
     if (merges) run->borders.erase(at);

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/user_text.h"
 #include "client/json.h"
+#include "json/writer.h"
 #include "verify/edn.h"
 
 namespace coterie::verify {
@@ -190,8 +191,8 @@ Result<Lines> ReadJepsen(std::string_view text) {
 }  // namespace
 
 std::string WriteHistory(const check::History& history) {
-  return fmt::format("{{\"operations\":{}}}\n{}", history.operations.size(),
-                     check::ToJsonLines(history));
+  return json::Object{{"operations", history.operations.size()}}.text() + '\n' +
+         check::ToJsonLines(history);
 }
 
 Result<check::History> ReadHistory(std::string_view text) {

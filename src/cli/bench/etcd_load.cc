@@ -8,6 +8,7 @@
 
 #include "etcd/rpc.pb.h"
 #include "net/http.h"
+#include "resilience/backoff.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "security/credentials.h"
@@ -18,13 +19,13 @@ namespace {
 using runtime::Task;
 
 constexpr Duration kConnectTimeout = 3s;
-constexpr Duration kReconnectPause = 100ms;
 
 /// A connection that is made again when it ends. Calls hold the channel they were made on.
 struct Connection {
   runtime::Address to;
   std::shared_ptr<net::GrpcChannel> channel;
   bool connecting = false;
+  resilience::Backoff backoff{resilience::kPeerRetry};
 };
 
 /// What the workers share. Outlives their frames.
@@ -92,10 +93,11 @@ Task<std::shared_ptr<net::GrpcChannel>> LiveChannel(Load* load, Connection* conn
     connection->connecting = false;
     if (fresh) {
       connection->channel = std::move(*fresh);
+      connection->backoff.Reset();
       co_return connection->channel;
     }
   }
-  co_await runtime::Sleep(load->world->executor(), kReconnectPause);
+  co_await runtime::Sleep(load->world->executor(), connection->backoff.Next());
   co_return nullptr;
 }
 

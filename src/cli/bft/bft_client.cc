@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "client/hex.h"
+#include "base/text.h"
 #include "client/process.h"
 #include "runtime/real/wall_clock.h"
 #include "security/base64.h"
@@ -64,7 +64,7 @@ Result<ProofFile> ReadProof(const std::string& path) {
   COT_ASSIGN(const Json file, Json::Parse(text));
   auto lineage = ReadLineage(file["replicas"].Text());
   auto answer = proven::DecodeAnswer(BytesOf(file["proof"]));
-  auto client = FromHex(file["client"].Text());
+  auto client = text::HexDecode(file["client"].Text());
   const std::string& keyspace = file["keyspace"].Text();
   if (!lineage || !answer || !client || keyspace != lineage->current().keyspace) {
     return Fail(ErrorCode::kMalformed, fmt::format("{} is not a proof file.", path));
@@ -83,7 +83,7 @@ Result<BftClient> BftClient::Open(ClusterChoice cluster, std::string dir) {
   }
   const std::string path = dir + "/client.key";
   if (const auto held = ReadTextFile(path); held) {
-    const auto seed = FromHex(std::string_view(*held).substr(0, 2 * security::kSeedBytes));
+    const auto seed = text::HexDecode(std::string_view(*held).substr(0, 2 * security::kSeedBytes));
     auto key = security::SigningKey::Read(seed.value_or(""));
     if (!key)
       return Fail(ErrorCode::kInvalidArgument, fmt::format("{} is not a valid key file.", path));

@@ -8,12 +8,12 @@
 #include <utility>
 
 #include "base/coding.h"
+#include "base/text.h"
 #include "cli/bft/bft_asking.h"
 #include "cli/bft/bft_save.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
 #include "cli/common/output_format.h"
-#include "client/hex.h"
 #include "security/authority.h"
 #include "security/base64.h"
 
@@ -101,7 +101,7 @@ std::optional<std::string> KeyOfNode(const BftOptions& options) {
 }
 
 int ChangeClient(const BftOptions& options, Op op) {
-  auto key = FromHex(options.key);
+  auto key = text::HexDecode(options.key);
   if (!key || key->size() != security::kPublicKeyBytes) key = KeyOfNode(options);
   // The node may have got its replica since this client's last request. A proven response brings
   // the remembered roster up to date.

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/text.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -169,8 +170,8 @@ int ReadOrFollow(const EventOptions& options, bool follows) {
   std::uint64_t left = options.count;
   std::int64_t last_ms = 0;
   for (bool first = true;; first = false) {
-    std::string query =
-        fmt::format("stream={}&backward={}", Encoded(SourceOf(options)), options.backward ? 1 : 0);
+    std::string query = fmt::format("stream={}&backward={}", text::PercentEncode(SourceOf(options)),
+                                    options.backward ? 1 : 0);
     if (!from.empty()) query += "&from=" + from;
     if (options.snapshot && first) query += "&snapshot=1";
     if (options.at_ms != 0) query += fmt::format("&at_ms={}", options.at_ms);
@@ -200,7 +201,8 @@ int ListEventStreams(const EventOptions& options) {
   for (bool more = true; more;) {
     const Result<Json> page =
         Ask(options, "GET", "streams",
-            fmt::format("prefix={}&after={}", Encoded(options.stream), Encoded(after)));
+            fmt::format("prefix={}&after={}", text::PercentEncode(options.stream),
+                        text::PercentEncode(after)));
     if (!page) return Complain(page.error());
     for (const Json& one : (*page)["streams"].items()) {
       after = one["stream"].Text();
@@ -379,16 +381,6 @@ Command& AddEventsAction(Command& parent, Run& run, const std::string& name,
 }
 
 }  // namespace
-
-std::string Encoded(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                       c == '-' || c == '_' || c == '.' || c == '$';
-    out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
-  }
-  return out;
-}
 
 void AddEvents(Command& app, Run& run) {
   Command* command =

@@ -18,6 +18,7 @@
 #include "client/cluster_nodes.h"
 #include "client/json_file.h"
 #include "client/process.h"
+#include "json/writer.h"
 #include "security/base64.h"
 
 namespace coterie::cli {
@@ -166,14 +167,12 @@ int Definitions(const SagaOptions& options) {
 int Start(const SagaOptions& options) {
   const Result<Json> input = Json::Parse(options.value.empty() ? "{}" : options.value);
   if (!input) return Complain(InFile("--input", input.error()));
-  Json request = Json::Object();
-  request.Set("saga", options.name);
+  json::Object request{{"saga", options.name}};
   // So that it is one saga although a node that does not answer is asked, and then another one.
-  request.Set("id", options.id.empty() ? NewTransactionId() : options.id);
-  std::string body = request.ToText();
-  body.insert(body.size() - 1, ",\"input\":" + (options.value.empty() ? "{}" : options.value));
+  request.Add("id", options.id.empty() ? NewTransactionId() : options.id);
+  request.Add("input", json::Value::Raw(options.value.empty() ? "{}" : options.value));
   const std::string wait = fmt::format("wait_ms={}", std::min(options.wait_s, kWaitMax) * 1000);
-  const Result<Json> begun = Ask(options, "POST", "sagas", std::move(body), wait);
+  const Result<Json> begun = Ask(options, "POST", "sagas", request.text(), wait);
   const int shown = Show(options, begun);
   if (!begun || options.wait_s == 0) return shown;
   const std::string& state = (*begun)["state"].Text();
@@ -207,12 +206,12 @@ int Tell(const SagaOptions& options) {
 /// `members`: name and JSON text, of which empty ones are left out.
 int Say(const SagaOptions& options, std::string_view verb,
         std::initializer_list<std::pair<std::string_view, std::string>> members) {
-  std::string body;
-  for (const auto& [name, json] : members) {
-    if (!json.empty()) body += fmt::format("{}\"{}\":{}", body.empty() ? "" : ",", name, json);
+  json::Object body;
+  for (const auto& [name, value] : members) {
+    if (!value.empty()) body.Add(name, json::Value::Raw(value));
   }
-  return Show(options, Ask(options, "POST", fmt::format("sagas/{}/{}", options.name, verb),
-                           "{" + body + "}"));
+  return Show(options,
+              Ask(options, "POST", fmt::format("sagas/{}/{}", options.name, verb), body.text()));
 }
 std::string Quoted(const std::string& text) { return text.empty() ? "" : Json(text).ToText(); }
 

@@ -19,9 +19,6 @@ void AddQueues(Command& app, Run& run);
 void AddEvents(Command& app, Run& run);
 void AddFeed(Command& app, Run& run);
 
-/// A text as a part of a path or a query.
-std::string Encoded(std::string_view text);
-
 /// What a stream is to be like; settings are "name=value".
 struct WantedStream {
   std::string name;

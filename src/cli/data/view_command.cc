@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.h"
 #include "cli/common/cluster_command.h"
 #include "cli/common/command_line.h"
 #include "cli/common/exit_code.h"
@@ -97,7 +98,8 @@ int Show(const ViewOptions& options) {
 }
 
 int Get(const ViewOptions& options) {
-  const std::string what = fmt::format("/{}/rows/{}", options.name, Encoded(options.key));
+  const std::string what =
+      fmt::format("/{}/rows/{}", options.name, text::PercentEncode(options.key));
   const Result<Json> row = Ask(options, "GET", what, "", QueryOf(options));
   if (!row) return Complain(row.error());
   if (row->IsNull()) return Complain({ErrorCode::kKeyNotFound, Outcome::kNotApplied, options.key});

@@ -222,8 +222,9 @@ int Create(const KeyspaceOptions& options) {
   if (!options.replicas_given) asked.replicas = 0;
   std::string declaration = DeclarationOf(asked, !options.redis_database.empty());
   if (!options.read_level.empty()) {
-    declaration.pop_back();
-    declaration += fmt::format(",\"read_level\":{}}}", Json(options.read_level).ToText());
+    Result<Json> members = Json::Parse(declaration);
+    if (!members) return Complain(members.error());
+    declaration = members->Set("read_level", options.read_level).ToText();
   }
   AdminRequest request{.method = "POST", .path = "/keyspaces", .body = std::move(declaration)};
   const bool by_range = promise->partition == keyspace::Partition::kRange;
@@ -503,14 +504,14 @@ void AddKeyspace(Command& app, Run& run) {
   AddAlterations(*command, run);
   AddKeyspaceAction(*command, run, "list", "List keyspaces and their replica placement.",
                     ListKeyspaces, [](Command&, KeyspaceOptions&) {});
-  AddKeyspaceAction(
-      *command, run, "drop", "Drop a keyspace with its data and grants, after confirmation.", Drop,
-      [](Command& c, KeyspaceOptions& o) {
-        TakeName(c, o);
-        c.AddFlag("--yes", o.yes, "do not ask for confirmation");
-        c.AddFlag("--keep-grants", o.keep_grants,
-                  "keep its grants for a later keyspace of the same name");
-      });
+  AddKeyspaceAction(*command, run, "drop",
+                    "Drop a keyspace with its data and grants, after confirmation.", Drop,
+                    [](Command& c, KeyspaceOptions& o) {
+                      TakeName(c, o);
+                      c.AddFlag("--yes", o.yes, "do not ask for confirmation");
+                      c.AddFlag("--keep-grants", o.keep_grants,
+                                "keep its grants for a later keyspace of the same name");
+                    });
   AddKeyspaceAction(
       *command, run, "explain",
       "Explain a keyspace's guarantees. With --replication, explain a keyspace before creating it.",

@@ -5,6 +5,7 @@
 #include <utility>
 #include "base/text.h"
 #include "client/process.h"
+#include "json/writer.h"
 
 namespace coterie::cli {
 
@@ -109,7 +110,11 @@ Result<std::vector<runtime::Address>> MeshClient::XdsAddresses() {
 
 Result<std::string> MeshClient::CreateToken() {
   const Result<Json> created =
-      Send({{}, "POST", "/token", "", fmt::format(R"({{"valid_for_s":"{}"}})", 366 * 86'400)});
+      Send({{},
+            "POST",
+            "/token",
+            "",
+            json::Object{{"valid_for_s", std::to_string(366 * 86'400)}}.text()});
   if (created) return (*created)["token"].Text();
   if (created.error().code == ErrorCode::kUnimplemented) return "";
   return std::unexpected(created.error());
