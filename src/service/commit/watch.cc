@@ -59,6 +59,7 @@ Task<void> Commits::Watch() {
   job.Idle({});
   std::set<NodeId> known;  // to be away
   bool first = true;
+  bool failed = false;
   Instant look_at{};
   for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     const std::set<NodeId> away = Away();
@@ -68,11 +69,12 @@ Task<void> Commits::Watch() {
       // Not all nodes at once.
       co_await runtime::Sleep(host_.world.executor(),
                               std::chrono::milliseconds(host_.world.random().Below(200)));
-      co_await job.Pace({});
+      if (!failed) co_await job.Pace({});  // after a failure, Retry has waited for the turn
       bool all = true;
       Status swept = co_await Sweep(first, &job, &all);
       first = first && !all;
-      if (!swept) {
+      failed = !swept;
+      if (failed) {
         look_soon_ = true;
         co_await job.Retry(std::move(swept.error()));
         continue;
