@@ -37,6 +37,7 @@ enum class Mutant {
   kRefuteLoosely,      ///< what was missed when a record was refuted may still come
   kForgiveLostLocks,   ///< a lock that was lost counts as held if its key is unchanged
   kPassBlindly,        ///< what was prepared is read past, be it committed by now
+  kPresumeDead,        ///< an inquiry takes a transaction that lives for aborted
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::txn

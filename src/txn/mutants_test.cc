@@ -9,6 +9,7 @@
 #include "model/ranges/gate.h"
 #include "txn/parts.h"
 #include "txn/testing/simulated_ranges.h"
+#include "txn/two_steps.h"
 
 namespace coterie::txn {
 namespace {
@@ -77,6 +78,41 @@ TEST(RareMutant, UnlockOneSide) {
     const std::size_t asked = ForAllOf(Span(), Request(), routes).size();
     active_mutant = Mutant::kNone;
     EXPECT_EQ(asked == 2, mutant == Mutant::kNone);
+  }
+}
+
+/// The verdict on an owner whose record says `state`, and whose anchor, if it is asked for, is
+/// there or not.
+State VerdictOn(const Owner& owner, State state, bool anchored) {
+  Transaction inquiry(Id(), Routes{{{"", ShardId(1)}}});
+  inquiry.Inquire(owner);
+  while (inquiry.busy()) {
+    const std::vector<Transaction::Call> calls = inquiry.TakeCalls();
+    EXPECT_EQ(calls.size(), 1U);
+    const Request& request = calls.at(0).request;
+    EXPECT_FALSE(request.push().abort() || request.push().after() != 0);
+    Reply reply;
+    reply.set_state(state);
+    if (request.has_read() && anchored) reply.add_items();
+    inquiry.Step(calls.at(0).number, reply);
+  }
+  return inquiry.verdict().state;
+}
+
+TEST(RareMutant, PresumeDead) {
+  Owner streaming;
+  streaming.set_streams(true);
+  Owner prepared;
+  prepared.set_alive(kPrepared);
+  EXPECT_EQ(VerdictOn(streaming, ABORTED, false), ABORTED);
+  EXPECT_EQ(VerdictOn(streaming, COMMITTED, false), COMMITTED);
+  EXPECT_EQ(VerdictOn(prepared, PENDING, false), ABORTED);
+  for (const Mutant mutant : {Mutant::kNone, Mutant::kPresumeDead}) {
+    active_mutant = mutant;
+    for (const Owner& owner : {Owner(), streaming, prepared}) {
+      EXPECT_EQ(VerdictOn(owner, PENDING, true) == PENDING, mutant == Mutant::kNone);
+    }
+    active_mutant = Mutant::kNone;
   }
 }
 

@@ -252,7 +252,14 @@ void Transaction::Remember(const Span& span) {
     return;
   }
   read_.push_back(span);
-  if (read_.size() > kSpansMax) Coalesce(read_, kSpansMax / 10);
+  const auto bytes_of = [](const Span& one) {
+    return sizeof(Span) + one.begin().size() + one.end().size();
+  };
+  read_bytes_ += bytes_of(span);
+  if (read_.size() <= kSpansMax) return;
+  Coalesce(read_, kSpansMax / 10);
+  read_bytes_ = 0;
+  for (const Span& one : read_) read_bytes_ += bytes_of(one);
 }
 
 /// To a later time, if what it has read and locked is still the same then; `next` goes on there.

@@ -120,6 +120,8 @@ class Transaction {
   bool streams() const { return owner_.streams(); }
   std::size_t flushed_keys() const { return flushed_keys_; }
   std::size_t locked_keys() const { return locked_.size(); }
+  /// Of the spans that it has read, about.
+  std::size_t read_bytes() const { return read_bytes_; }
   /// Keeps new writers out of `span`, whose end is not "", and reads at the present time from then
   /// on. With kFail, TakeLocked answers nullopt while earlier writers are still there; kSkip
   /// ignores them. The lock may be lost unnoticed: it only makes conflicts rare.
@@ -145,6 +147,17 @@ class Transaction {
   /// Whether it reads what others have prepared as if they had not: that takes place later. Else it
   /// waits for what becomes of it.
   void PassPrepared(bool passes) { passes_ = passes; }
+
+  /// Finds out what has become of the owner of some intents, as a reader would that met them. It
+  /// neither pushes nor waits for an owner that lives. Requires: it has done nothing else.
+  void Inquire(Owner owner);
+  /// Once Inquire is done. COMMITTED and ABORTED are final. ABORTED is also the verdict on a
+  /// committed transaction whose intents were all resolved before the answer came.
+  struct Verdict {
+    State state = PENDING;
+    std::uint64_t at = 0;  ///< of the commit
+  };
+  Verdict verdict() const { return verdict_; }
 
   /// Ends it, unless that cannot be had any more. It may take an answer until that is so.
   void Abandon();
@@ -205,6 +218,7 @@ class Transaction {
     kMeeting,  ///< the shards of a long scan tell what time it is there
     kReading,
     kComparing,
+    kInquiring,
     kLocking,
     kUnlocking,
     kRefreshing,
@@ -312,6 +326,9 @@ class Transaction {
   void Unblock(Job job, const Reply& reply);
   void OnPushed(Job job, const Reply& reply);
   void WaitOn(std::unique_ptr<Job> blocked, const Id& pending);
+  /// What waits for the record of another transaction is Inquire, and not a request.
+  static bool IsInquiry(const Job& job) { return job.request.ask_case() == Request::ASK_NOT_SET; }
+  void EndInquiry(Verdict verdict);
   void ProveOn(Job job);
   void OnProved(Job job, const Reply& reply);
 
@@ -374,7 +391,9 @@ class Transaction {
   std::uint64_t statement_at_ = 0;  // the statement's first time; 0: as at_
   std::map<ShardId, std::uint64_t> seen_;
   std::vector<Span> read_;
+  std::size_t read_bytes_ = 0;
   Writes writes_;
+  Verdict verdict_;
 
   std::vector<Asked> asked_;
   std::uint64_t later_ = 0;  // some of that can be read then, or later

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "txn/mutants.h"
 #include "txn/transaction.h"
 #include "txn/two_steps.h"
@@ -48,6 +49,20 @@ void Transaction::Unblock(Job job, const Reply& reply) {
   Send(std::move(push));
 }
 
+void Transaction::Inquire(Owner owner) {
+  COT_ASSERT(stage_ == Stage::kOpen && !placed_);
+  stage_ = Stage::kInquiring;
+  Job push{.shard = routes_.ShardOf(owner.anchor()), .then = std::make_unique<Job>()};
+  *push.request.mutable_push()->mutable_owner() = std::move(owner);
+  Send(std::move(push));
+}
+
+void Transaction::EndInquiry(Verdict verdict) {
+  verdict_ = verdict;
+  if (COT_TXN_MUTANT(kPresumeDead) && verdict.state == PENDING) verdict_.state = ABORTED;
+  stage_ = Stage::kOpen;
+}
+
 void Transaction::OnPushed(Job job, const Reply& reply) {
   const Request& asked = job.request;
   const Owner owner = asked.has_push() ? asked.push().owner() : asked.commit().owner();
@@ -59,12 +74,16 @@ void Transaction::OnPushed(Job job, const Reply& reply) {
                                       .refutes = reply.refutable()});
     return ProveOn(std::move(job));
   }
-  if (reply.state() == PENDING && owner.streams()) {
+  if (reply.state() == PENDING && owner.streams() && !IsInquiry(*job.then)) {
     return PassOrSearch(std::move(job.then), owner, reply.at());
   }
   if (reply.state() == PENDING && !job.over) {
     return IsPrepared(owner) ? LookForAnchor(owner, std::move(job))
                              : WaitOn(std::move(job.then), owner.id());
+  }
+  if (IsInquiry(*job.then)) {
+    return EndInquiry(reply.state() == COMMITTED ? Verdict{.state = COMMITTED, .at = reply.at()}
+                                                 : Verdict{.state = ABORTED});
   }
   Job resolve{.shard = job.then->shard};
   Resolve& what = *resolve.request.mutable_resolve();
@@ -78,6 +97,7 @@ void Transaction::OnPushed(Job job, const Reply& reply) {
 
 /// Asks once more, for one that may take its time.
 void Transaction::WaitOn(std::unique_ptr<Job> blocked, const Id& pending) {
+  if (IsInquiry(*blocked)) return EndInquiry({});
   Request& request = blocked->request;
   if (request.has_lock() && request.lock().if_locked() != txn::Lock::WAIT) {
     *request.mutable_lock()->add_pending() = pending;
