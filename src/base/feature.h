@@ -83,6 +83,7 @@ enum class Feature : std::uint8_t {
   kChunkConversions,       ///< chunks name their buckets, and are converted to their redundancy
   kSharedBlobs,            ///< copies of an object share its blobs
   kMarkedUploads,          ///< the garbage row of an upload differs from that of a deleted blob
+  kFeedWaits,              ///< an idle change feed waits at the shards for a write
   kScanPrograms,           ///< reads that filter and aggregate SQL rows at the shard
   kUserLimits,             ///< a user's limits on connections and requests
   kCount,                  ///< not a feature
@@ -169,6 +170,7 @@ inline constexpr FeatureVersion kFeatureVersions[] = {
     {Feature::kChunkConversions, 11},
     {Feature::kSharedBlobs, 11},
     {Feature::kMarkedUploads, 11},
+    {Feature::kFeedWaits, 11},
     {Feature::kScanPrograms, 11},
     {Feature::kUserLimits, 11},
 };

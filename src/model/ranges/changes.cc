@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/knob.h"
 #include "model/ranges/layout.h"
 #include "txn/routes.h"
 
@@ -15,7 +16,10 @@ constexpr int kChangesMax = 1000;
 constexpr std::size_t kBytesMax = 256u << 10;
 constexpr std::size_t kLookedAtMax = 5000;
 constexpr int kBlockedMax = 100;
-constexpr std::size_t kOverhead = 96;  // of a key in a set
+constexpr std::size_t kAbortedOwnersMax = 256;
+constexpr std::size_t kPassedSpansMax = 4096;
+constexpr Knob kPassedRunMin("ranges.passed_run", 32);  // intents
+constexpr std::size_t kOverhead = 96;                   // of a key in a set
 
 std::unexpected<Error> Corrupt(const char* what) { return Fail(ErrorCode::kCorruptState, what); }
 
@@ -60,26 +64,77 @@ Changes::~Changes() { store_.SetFollower(nullptr); }
 void Changes::OnReplaced() {
   recent_ = {.from = HybridTime(store_.newest().value + 1)};
   found_.clear();
+  passed_.clear();
   ++state_;
 }
 
-Result<bool> Changes::LookForIntents(const feed::Wanted& wanted, Walk& walk,
-                                     feed::Found& blocked) const {
-  const auto at = store_.engine().Iterate(std::max(walk.next, layout::IntentKey(wanted.begin())),
-                                          layout::IntentsEnd(wanted.end()));
-  std::size_t looked = 0;
-  for (at->SeekToFirst(); at->Valid() && blocked.blocked_size() < kBlockedMax; at->Next()) {
-    if (++looked > kLookedAtMax) {
-      walk.next = at->key();
-      return false;
-    }
-    txn::Intent intent;
-    const auto size = static_cast<int>(at->value().size());
-    if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
-    if (intent.at() < wanted.before()) blocked.add_blocked(std::string(at->key().substr(1)));
+bool Changes::IsAborted(const txn::Owner& owner) const {
+  return std::ranges::find(aborted_, OwnerKey(owner)) != aborted_.end();
+}
+
+void Changes::PassAborted(const txn::Owner& owner) {
+  if (IsAborted(owner)) return;
+  if (aborted_.size() == kAbortedOwnersMax) aborted_.pop_front();
+  aborted_.emplace_back(owner);
+}
+
+void Changes::OnIntent(std::string_view key) {
+  auto span = passed_.upper_bound(key);
+  if (span == passed_.begin() || (--span)->second <= key) return;
+  std::string end = std::exchange(span->second, std::string(key));
+  if (span->first == key) passed_.erase(span);
+  AddPassed(std::string(key) + '\0', std::move(end));
+}
+
+void Changes::AddPassed(std::string begin, std::string end) {
+  if (begin >= end) return;
+  const auto next = passed_.lower_bound(begin);
+  if (next != passed_.begin() && std::prev(next)->second == begin) {
+    std::prev(next)->second = std::move(end);
+  } else if (passed_.size() < kPassedSpansMax) {
+    passed_.emplace_hint(next, std::move(begin), std::move(end));
   }
-  COT_TRY(at->status());
-  return true;
+}
+
+Result<bool> Changes::LookForIntents(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked) {
+  txn::Span span;  // up to the next one that is passed
+  span.set_begin(std::max(walk.next, wanted.begin()));
+  auto passed = passed_.upper_bound(span.begin());
+  if (passed != passed_.begin() && std::prev(passed)->second > span.begin()) {
+    span.set_begin(std::prev(passed)->second);
+  }
+  if (!wanted.end().empty() && span.begin() >= wanted.end()) return true;
+  passed = passed_.lower_bound(span.begin());
+  const std::string_view next_passed = passed == passed_.end() ? std::string_view() : passed->first;
+  span.set_end(std::string(txn::FirstEnd(wanted.end(), next_passed)));
+  std::size_t looked = 0;
+  std::size_t run = 0;  // aborted intents in a row
+  std::string run_begin = span.begin();
+  std::string run_last;
+  const auto end_run = [&] {
+    if (std::exchange(run, 0) >= kPassedRunMin.value()) AddPassed(run_begin, run_last + '\0');
+  };
+  const auto visit = [&](std::string_view key, const txn::Intent& intent) {
+    if (++looked > kLookedAtMax || blocked.blocked_size() == kBlockedMax) return false;
+    if (IsAborted(intent.owner())) {
+      if (run++ == 0 && looked > 1) run_begin = key;
+      run_last = key;
+      return true;
+    }
+    end_run();
+    if (intent.at() >= wanted.before()) return true;
+    blocked.add_blocked(std::string(key));
+    if (intent.owner().streams() && !walk.streaming) walk.streaming = intent.owner();
+    return true;
+  };
+  COT_ASSIGN(const std::string stopped, store_.VisitIntents(span, visit));
+  if (!stopped.empty() && run >= kPassedRunMin.value()) {
+    AddPassed(run_begin, stopped);  // so that the next step's span joins it
+  } else {
+    end_run();
+  }
+  walk.next = stopped.empty() ? span.end() : stopped;
+  return blocked.blocked_size() == kBlockedMax || walk.next == wanted.end();
 }
 
 const ChangeWindow* Changes::WindowOf(const feed::Wanted& wanted) {

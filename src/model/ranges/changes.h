@@ -2,12 +2,14 @@
 
 #include <cstddef>
 #include <deque>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
 
 #include "base/status.h"
 #include "coterie/feed.pb.h"
+#include "model/ranges/old_intents.h"
 #include "model/ranges/store.h"
 
 namespace coterie::ranges {
@@ -42,6 +44,8 @@ class Changes final : private Store::Follower {
   struct Walk {
     std::string next{};
     std::optional<ChangeWindow> found{};
+    /// The first transaction that streams among those that are in the way.
+    std::optional<txn::Owner> streaming{};
     std::uint64_t state = 0;  ///< of the store, which may have become another
   };
 
@@ -50,7 +54,11 @@ class Changes final : private Store::Follower {
 
   /// Looks for writes that are not settled yet and may be before `before`. True: it has seen all;
   /// `blocked` has those that it found, 100 at most.
-  Result<bool> LookForIntents(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked) const;
+  Result<bool> LookForIntents(const feed::Wanted& wanted, Walk& walk, feed::Found& blocked);
+  /// The intents of `owner` are in nobody's way any more. Requires: the verdict on it was ABORTED,
+  /// and the store has applied all that was committed before that verdict. A replica that lags
+  /// could still have intents of a transaction that has committed and is forgotten.
+  void PassAborted(const txn::Owner& owner);
   /// Up to 1000 of them, or about 256 KiB. nullopt: it is not known where they are; call Find until
   /// that is true, and this again. Requires: nothing more is written before wanted.before().
   /// Errors: ErrorCode::kFeedBehind, kCorruptState, kIo.
@@ -61,7 +69,10 @@ class Changes final : private Store::Follower {
   static constexpr std::size_t kFoundMax = 3;
 
   void OnWritten(const Written& written) override { recent_.Add(written.at, written.key); }
+  void OnIntent(std::string_view key) override;
   void OnReplaced() override;
+  bool IsAborted(const txn::Owner& owner) const;
+  void AddPassed(std::string begin, std::string end);
   const ChangeWindow* WindowOf(const feed::Wanted& wanted);
   Result<bool> AddValues(storage::Iterator& versions, feed::Change& change) const;
 
@@ -69,6 +80,10 @@ class Changes final : private Store::Follower {
   ChangeWindow recent_;
   std::deque<ChangeWindow> found_;  // the last that was read first
   std::uint64_t state_ = 0;
+  std::deque<OwnerKey> aborted_;  // the latest last
+  // Spans of keys, by their begin, in which all intents are aborted. Without them each window would
+  // step over all intents that are still to be removed.
+  std::map<std::string, std::string, std::less<>> passed_;
 };
 
 }  // namespace coterie::ranges

@@ -359,6 +359,7 @@ Result<Gate::Decision> Gate::Decide(const txn::Lock& lock, HybridTime now) {
     }
     if (lock.if_locked() == txn::Lock::SKIP) continue;
     Decision decision = WaitFor(key, *in_the_way);
+    decision.in_line = !own;  // its own intent takes it past the line
     locks_.StandInLine(key, lock.owner(), mode, now);
     return decision;
   }

@@ -40,10 +40,16 @@ class Gate {
     txn::Request command{};
     std::uint64_t write = 0;
     std::vector<std::string> released{};  ///< keys that were locked until now
+    bool in_line = false;  ///< a Lock that waits for its turn at the first of `reply`'s keys
   };
   /// `now`: later than every time it has given or seen, and than Store::newest(). Reads: what was
   /// committed before they were asked for is applied. Errors: kMalformed, and the store's.
   Result<Decision> Decide(const txn::Request& request, HybridTime now);
+  /// Whether neither a holder nor an earlier waiter keeps `who` from locking the key.
+  bool IsTurnOf(std::string_view key, const txn::Id& who, txn::LockMode mode,
+                HybridTime now) const {
+    return locks_.InTheWay(key, who, mode, now) == nullptr;
+  }
   /// A proposed write is applied, or lost for ever.
   void Settle(std::uint64_t write);
   /// A transaction is over here: answers the keys that it had locked.

@@ -1,41 +1,75 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
+#include "coterie/txn.pb.h"
 #include "runtime/sync.h"
 #include "runtime/task.h"
+#include "txn/options.h"
 
 namespace coterie::ranges {
 
-/// Who waits for an intent to go from which key: they are woken in the order in which they came,
-/// and the first that wants the key takes it. Single reactor.
+/// The requests that wait for a lock or an intent to go from a key. They are woken in the order in
+/// which they came. Single reactor.
 class LockTable {
  public:
-  explicit LockTable(runtime::Executor& executor) : executor_(executor) {}
+  /// The lock that a waiter has a place in line for.
+  struct Claim {
+    txn::Id who;
+    txn::LockMode mode;
+  };
+  using CanGrant = std::function<bool(const std::string& key, const Claim& claim)>;
 
-  /// Until the key is released, or `until` comes.
-  runtime::Task<void> Wait(std::string key, Instant until) {
-    std::shared_ptr<runtime::Notification>& line = lines_[key];
-    if (line == nullptr) line = std::make_shared<runtime::Notification>(executor_);
-    const std::shared_ptr<runtime::Notification> own = line;
-    co_await own->WaitUntil(until);
-    const auto found = lines_.find(key);
-    if (found != lines_.end() && found->second == own && !own->has_waiters()) lines_.erase(found);
+  LockTable(runtime::Executor& executor, CanGrant can_grant)
+      : executor_(executor), can_grant_(std::move(can_grant)) {}
+
+  /// Until the key is released and `claim`, if there is one, can be granted. False: `until` came.
+  runtime::Task<bool> Wait(std::string key, std::optional<Claim> claim, Instant until) {
+    const auto own = std::make_shared<Waiter>(executor_, std::move(claim));
+    lines_[key].push_back(own);
+    const bool woken = co_await own->wake.WaitUntil(until);
+    if (!woken) Remove(key, [&](const Waiter& one) { return &one == own.get(); });
+    co_return woken;
   }
   void Release(const std::string& key) {
-    const auto line = lines_.extract(key);
-    if (!line.empty()) line.mapped()->NotifyAll();
+    Remove(key, [&](Waiter& one) {
+      if (one.wake.has_waiters() && one.claim && !can_grant_(key, *one.claim)) return false;
+      one.wake.NotifyAll();
+      return true;
+    });
   }
   /// Whoever waits for a key is to look again.
   void ReleaseAll() {
-    while (!lines_.empty()) Release(std::string(lines_.begin()->first));
+    for (const auto& [key, line] : std::exchange(lines_, {})) {
+      for (const auto& one : line) one->wake.NotifyAll();
+    }
   }
 
  private:
+  struct Waiter {
+    Waiter(runtime::Executor& executor, std::optional<Claim> the_claim)
+        : wake(executor), claim(std::move(the_claim)) {}
+    runtime::Notification wake;
+    std::optional<Claim> claim;
+  };
+
+  template <class Leaves>
+  void Remove(const std::string& key, Leaves leaves) {
+    const auto line = lines_.find(key);
+    if (line == lines_.end()) return;
+    std::erase_if(line->second, [&](const auto& one) { return leaves(*one); });
+    if (line->second.empty()) lines_.erase(line);
+  }
+
   runtime::Executor& executor_;
-  std::map<std::string, std::shared_ptr<runtime::Notification>> lines_;
+  CanGrant can_grant_;
+  std::map<std::string, std::vector<std::shared_ptr<Waiter>>> lines_;
 };
 
 }  // namespace coterie::ranges

@@ -257,6 +257,33 @@ Result<std::string> Lookups::FirstIntentIn(const txn::Span& span) const {
   return std::string();
 }
 
+// While the keys are known, each is looked up: an iterator would step over all resolved intents in
+// between, which the engine keeps as deletions for a while.
+Result<std::string> Lookups::VisitIntents(const txn::Span& span, const IntentVisitor& visit) const {
+  if (!span.end().empty() && span.begin() >= span.end()) return std::string();
+  COT_ASSIGN(const std::string first, FirstIntentIn(span));
+  if (first.empty()) return std::string();
+  txn::Intent intent;
+  if (knows_intents_) {
+    for (auto key = intents_.find(first); key != intents_.end(); ++key) {
+      if (!span.end().empty() && *key >= span.end()) break;
+      COT_ASSIGN(const auto bytes, engine_->Get(layout::IntentKey(*key)));
+      if (!bytes) continue;
+      if (!intent.ParseFromString(*bytes)) return Corrupt("ranges: intent");
+      if (!visit(*key, intent)) return *key;
+    }
+    return std::string();
+  }
+  const auto at = engine_->Iterate(layout::IntentKey(first), layout::IntentsEnd(span.end()));
+  for (at->SeekToFirst(); at->Valid(); at->Next()) {
+    const auto size = static_cast<int>(at->value().size());
+    if (!intent.ParseFromArray(at->value().data(), size)) return Corrupt("ranges: intent");
+    if (!visit(at->key().substr(1), intent)) return std::string(at->key().substr(1));
+  }
+  COT_TRY(at->status());
+  return std::string();
+}
+
 bool Lookups::MayHaveIntents(const txn::Span& span) const {
   if (!knows_intents_) {
     return !summary_.IsGap(layout::IntentKey(span.begin()), layout::IntentsEnd(span.end()));

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -60,6 +61,10 @@ class Lookups {
   bool MayHaveIntents(const txn::Span& span) const;
   /// The first key of the span that has one; "": none has. Error: the Engine's.
   Result<std::string> FirstIntentIn(const txn::Span& span) const;
+  /// Shows `visit` the intents of a span in key order, until it returns false for one. Returns the
+  /// key of that one, or "" at the end. Errors: kCorruptState, kIo.
+  using IntentVisitor = std::function<bool(std::string_view key, const txn::Intent& intent)>;
+  Result<std::string> VisitIntents(const txn::Span& span, const IntentVisitor& visit) const;
   /// A step of FindIntents that is cheap enough to be taken often. Error: the Engine's.
   Status SkipResolved();
   const RangeTombstones& tombstones() const { return tombstones_; }

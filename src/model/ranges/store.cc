@@ -65,6 +65,10 @@ Status Store::Write(storage::Batch batch, txn::ShardMeta meta) {
     const bool garbage = change.key[0] == layout::kGarbage;
     if (garbage && change.kind == storage::Batch::Kind::kPut && change.key < purge_from_)
       purge_from_ = change.key;
+    if (follower_ != nullptr && change.key[0] == layout::kIntents &&
+        change.kind == storage::Batch::Kind::kPut) {
+      follower_->OnIntent(std::string_view(change.key).substr(1));
+    }
   }
   if (Status written = engine_->Write(std::move(batch)); !written) {
     (void)lookups_.Load(*engine_);  // the past can still be read here, as it is
@@ -165,15 +169,55 @@ Result<std::uint64_t> Store::PurgeVersions(const std::string& key, HybridTime at
   return needless ? needless->bytes : removed;
 }
 
-Result<bool> Store::PurgeTombstone(std::size_t records_max) {
+Status Store::WritePurge(storage::Batch batch, std::uint64_t bytes) {
+  purged_.records += batch.changes().size();
+  purged_.bytes += bytes;
+  txn::ShardMeta meta = meta_;
+  meta.set_bytes(meta.bytes() - std::min(meta.bytes(), bytes));
+  return Write(std::move(batch), std::move(meta));
+}
+
+std::optional<std::pair<std::string, std::string>> Store::UnsweptRecords() const {
   const RangeTombstones::One* const oldest = tombstones().Oldest();
-  if (oldest == nullptr || oldest->at >= history_begin()) return false;
+  if (oldest == nullptr || oldest->at >= history_begin()) return std::nullopt;
   const std::string from = kv::layout::KeyPrefix(std::max(oldest->begin, begin()));
   const std::string last = layout::VersionsEnd(txn::FirstEnd(oldest->end, end()));
+  return std::pair(std::min(std::max(from, swept_upto_), last), last);
+}
+
+std::uint64_t Store::PurgeBacklog() const {
+  constexpr std::uint64_t kGarbageRecordBytes = 16;  // compressed; each stands for two deletions
+  constexpr std::uint64_t kVersionBytes = 64;
+  const std::string end = layout::GarbageKey(history_begin(), '\0', {});
+  std::uint64_t records = 0;
+  if (purge_from_ < end)
+    records = engine_->ApproximateBytes(purge_from_, end) / kGarbageRecordBytes;
+  if (const auto unswept = UnsweptRecords()) {
+    records += engine_->ApproximateBytes(unswept->first, unswept->second) / kVersionBytes;
+  }
+  return records;
+}
+
+Result<std::optional<HybridTime>> Store::OldestGarbage() const {
+  std::optional<HybridTime> oldest;
+  if (const RangeTombstones::One* const tombstone = tombstones().Oldest()) oldest = tombstone->at;
+  const auto at = engine_->Iterate(purge_from_, kv::layout::SpaceEnd(layout::kGarbage));
+  at->SeekToFirst();
+  COT_TRY(at->status());
+  if (!at->Valid()) return oldest;
+  const auto garbage = layout::ParseGarbage(at->key());
+  if (!garbage) return Fail(ErrorCode::kCorruptState, "ranges: garbage record");
+  return std::min(garbage->at, oldest.value_or(garbage->at));
+}
+
+Result<bool> Store::PurgeTombstone(std::size_t records_max) {
+  const auto unswept = UnsweptRecords();
+  if (!unswept) return false;
+  const RangeTombstones::One* const oldest = tombstones().Oldest();
   storage::Batch batch;
   std::uint64_t removed = 0;  // bytes
   std::size_t seen = 0;
-  const auto at = engine_->Iterate(std::min(std::max(from, swept_upto_), last), last);
+  const auto at = engine_->Iterate(unswept->first, unswept->second);
   for (at->SeekToFirst(); at->Valid() && seen < records_max; at->Next(), ++seen) {
     const auto version = kv::layout::ParseKeyRecord(at->key());
     if (!version) return Fail(ErrorCode::kCorruptState, "ranges: version");
@@ -188,9 +232,7 @@ Result<bool> Store::PurgeTombstone(std::size_t records_max) {
     swept_upto_.clear();
     batch.Delete(layout::TombstoneKey(*oldest));
   }
-  txn::ShardMeta meta = meta_;
-  meta.set_bytes(meta.bytes() - std::min(meta.bytes(), removed));
-  COT_TRY(Write(std::move(batch), std::move(meta)));
+  COT_TRY(WritePurge(std::move(batch), removed));
   return true;
 }
 
@@ -245,11 +287,9 @@ Result<bool> Store::PurgeSome(std::size_t records_max) {
   COT_TRY(at->status());
   const bool more = at->Valid();
   purge_from_ = more ? std::string(at->key()) : end;
-  if (batch.empty()) return more ? Result<bool>(true) : PurgeTombstone(records_max);
-  txn::ShardMeta meta = meta_;
-  meta.set_bytes(meta.bytes() - std::min(meta.bytes(), removed));
-  COT_TRY(Write(std::move(batch), std::move(meta)));
-  return more || !tombstones().empty();  // which are looked at next
+  if (!batch.empty()) COT_TRY(WritePurge(std::move(batch), removed));
+  // In the same step: under load there would always be new garbage before a tombstone's turn.
+  return more ? Result<bool>(true) : PurgeTombstone(records_max);
 }
 
 }  // namespace coterie::ranges

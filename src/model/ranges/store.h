@@ -84,6 +84,11 @@ class Store final : public model::StateMachine {
   Result<std::string> FirstIntentIn(const txn::Span& span) const {
     return lookups_.FirstIntentIn(span);
   }
+  /// As Lookups::VisitIntents.
+  Result<std::string> VisitIntents(const txn::Span& span,
+                                   const Lookups::IntentVisitor& visit) const {
+    return lookups_.VisitIntents(span, visit);
+  }
   /// A page of the keys in the span on which a transaction has intents.
   Result<txn::Reply> ListIntents(const txn::Id& id, const txn::Span& span) const;
   /// What a key holds, whoever may have an intent there, and since when.
@@ -113,6 +118,17 @@ class Store final : public model::StateMachine {
   /// Removes what nobody can read any more; false: there is nothing left to do until a command
   /// comes. Errors: kCorruptState, kIo, kDiskFull.
   Result<bool> PurgeSome(std::size_t records_max);
+  /// What PurgeSome has removed so far.
+  struct Purged {
+    std::uint64_t records = 0;
+    std::uint64_t bytes = 0;  ///< of versions
+  };
+  Purged purged() const { return purged_; }
+  /// An estimate of the records that PurgeSome has still to remove, from the engine's sizes.
+  std::uint64_t PurgeBacklog() const;
+  /// The time at which the oldest garbage arose; nullopt: there is none. PurgeSome removes it once
+  /// the log's clock is a history later. Errors: kCorruptState, kIo.
+  Result<std::optional<HybridTime>> OldestGarbage() const;
 
   // Where it begins and ends (bounds.cc).
 
@@ -149,6 +165,8 @@ class Store final : public model::StateMachine {
   std::optional<txn::Request> TakeHandoverOf(const txn::Request& command);
   /// Copies what `split` will cut off, for one turn. True: the split will have nothing to copy.
   Result<bool> PrepareSplit(const txn::Split& split);
+  /// How far that has come, as bytes() counts.
+  std::uint64_t split_bytes() const { return right_ ? right_->bytes() : 0; }
   /// What a frozen store has behind the record `after`; nullopt: it is not frozen, or not yet here.
   Result<std::optional<txn::Absorb>> PageBehind(const std::string& after) const;
 
@@ -170,6 +188,7 @@ class Store final : public model::StateMachine {
    public:
     virtual ~Follower() = default;
     virtual void OnWritten(const Written& written) = 0;
+    virtual void OnIntent(std::string_view key) = 0;
     /// There may be more than was told: a snapshot came, or another shard's keys.
     virtual void OnReplaced() = 0;
   };
@@ -201,6 +220,11 @@ class Store final : public model::StateMachine {
   /// The same of the oldest range tombstone: first what it hides, then itself. False: there is none
   /// that is old enough.
   Result<bool> PurgeTombstone(std::size_t records_max);
+  /// The records of the versions that the oldest range tombstone may still hide; nullopt: there is
+  /// none that is old enough.
+  std::optional<std::pair<std::string, std::string>> UnsweptRecords() const;
+  /// `bytes`: of the versions that `batch` deletes.
+  Status WritePurge(storage::Batch batch, std::uint64_t bytes);
 
   const std::size_t records_max_;
   const std::string first_begin_;
@@ -210,6 +234,7 @@ class Store final : public model::StateMachine {
   mutable Lookups lookups_;  // of it
   std::string purge_from_;   // no garbage is before this record
   std::string swept_upto_;   // the oldest range tombstone hides nothing before this record
+  Purged purged_;
   // Hashes of keys that were removed, and had nothing older left when that was purged.
   std::unordered_set<std::size_t> searched_;
   txn::ShardMeta meta_;

@@ -6,14 +6,15 @@
 #include <utility>
 
 #include "base/coding.h"
-#include "base/json_quote.h"
 #include "etcd/rpc.pb.h"
+#include "json/writer.h"
 #include "keyspace/redis_database.h"
 #include "model/kv/import.h"
 #include "model/kv/range_reader.h"
 #include "node/host/config.h"
 #include "placement/cluster_map.h"
 #include "runtime/disk.h"
+#include "runtime/jobs.h"
 #include "runtime/world.h"
 #include "storage/backup_block.h"
 
@@ -50,6 +51,7 @@ Task<Result<Written>> WriteRecords(runtime::World* world, const kv::Store* store
     const std::string bytes = kv::EncodeImportedLease({id, lease->granted_ttl_seconds});
     add({}, {.kind = BackupKind::kLease, .passing = true, .bytes = bytes});
   }
+  runtime::Job job(*world, {.kind = runtime::JobKind::kBackup, .subject = "a lost group"});
   std::uint64_t number = 0;
   for (bool more = true; more;) {
     COT_CO_ASSIGN(const auto part, reader->NextPart());
@@ -64,7 +66,7 @@ Task<Result<Written>> WriteRecords(runtime::World* world, const kv::Store* store
       COT_CO_TRY(co_await file->Write(at, std::move(bytes)));
       if (block.empty()) break;
     }
-    co_await runtime::Yield(world->executor());
+    co_await job.Pace({.done = more ? part->size() : 0});
   }
   COT_CO_TRY(co_await file->Sync());
   co_return written;
@@ -75,26 +77,38 @@ std::string ManifestOf(runtime::World& world, const std::string& cluster,
                        const placement::Keyspace& keyspace, std::int64_t revision,
                        const Written& written) {
   const keyspace::Promise& promise = keyspace.promise;
-  const std::string name = Quote(promise.name);
   constexpr std::int64_t kSecond = 1'000'000'000;
-  const std::string declared = fmt::format(
-      R"({{"name":{},"replication":"{}","promise":{{"replicas":{},)"
-      R"("conflict":"{}","durability":"{}"}},)"
-      R"("shards":[{{}}],"redis_database":{}}})",
-      name, ToText(promise.replication), promise.replicas, ToText(promise.conflict),
-      ToText(promise.durability), keyspace::RedisDatabaseText(promise.redis_database, "null"));
-  const std::string part = fmt::format(
-      R"({{"file":"{}","moment":"revision {}","revision":{},"bytes":{},"records":{},"passing":{},)"
-      R"("sum":"{:016x}"}})",
-      kRecordsFile, revision, revision, written.bytes, written.digest.records,
-      written.digest.passing, written.digest.sum);
-  const std::string text = fmt::format(
-      R"({{"format":1,"id":"{:016x}","cluster":{},"version":"","begun_s":{},"complete":true,)"
-      R"("note":"What one machine had of {} when all of its replicas were lost.",)"
-      R"("keyspaces":[{{"name":{},"parts":[{}],"declared":{}}}])",
-      world.random().Next() | 1, Quote(cluster), world.DateNow().latest_ns / kSecond, promise.name,
-      name, part, declared);
-  return fmt::format("{},\"checksum\":\"{:08x}\"}}\n", text, Crc32c(text));
+  const json::Object declared{{"name", promise.name},
+                              {"replication", ToText(promise.replication)},
+                              {"promise", json::Object{{"replicas", promise.replicas},
+                                                       {"conflict", ToText(promise.conflict)},
+                                                       {"durability", ToText(promise.durability)}}},
+                              {"shards", json::Array().Add(json::Object())},
+                              {"redis_database", json::Value::Raw(keyspace::RedisDatabaseText(
+                                                     promise.redis_database, "null"))}};
+  const json::Object part{{"file", kRecordsFile},
+                          {"moment", fmt::format("revision {}", revision)},
+                          {"revision", revision},
+                          {"bytes", written.bytes},
+                          {"records", written.digest.records},
+                          {"passing", written.digest.passing},
+                          {"sum", fmt::format("{:016x}", written.digest.sum)}};
+  const json::Object saved{
+      {"name", promise.name}, {"parts", json::Array().Add(part)}, {"declared", declared}};
+  json::Object manifest{
+      {"format", 1},
+      {"id", fmt::format("{:016x}", world.random().Next() | 1)},
+      {"cluster", cluster},
+      {"version", ""},
+      {"begun_s", world.DateNow().latest_ns / kSecond},
+      {"complete", true},
+      {"note",
+       fmt::format("What one machine had of {} when all of its replicas were lost.", promise.name)},
+      {"keyspaces", json::Array().Add(saved)}};
+  // The checksum covers the text before its own member.
+  const std::uint32_t checksum =
+      Crc32c(std::string_view(manifest.text()).substr(0, manifest.text().size() - 1));
+  return manifest.Add("checksum", fmt::format("{:08x}", checksum)).text() + "\n";
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "node/shards/range_borders.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -9,6 +11,8 @@
 #include "node/route/shard_client.h"
 #include "node/shards/raft_groups.h"
 #include "node/shards/range_group.h"
+#include "resilience/backoff.h"
+#include "runtime/jobs.h"
 
 namespace coterie::node {
 
@@ -16,8 +20,6 @@ using placement::Shard;
 
 namespace {
 constexpr Duration kLook = 10ms;
-constexpr Duration kAgain = 100ms;
-constexpr Duration kCopyPause = 2ms;  // clients come first
 constexpr Duration kPatience = 2s;
 constexpr Duration kElection = 3s;  // longer than one takes
 }  // namespace
@@ -57,13 +59,14 @@ runtime::Task<void> RangeBorders::Loop() {
 }
 
 runtime::Task<void> RangeBorders::Carry(ShardId right) {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const Border::Work work = WorkAt(right);
     const auto place = PlaceOf(right);
     if (work == Border::Work::kNone || !place) break;
     auto step = work == Border::Work::kSplit ? Split(*place) : Merge(*place);
     const Status done = co_await std::move(step);
-    co_await runtime::Sleep(host_.world.executor(), done ? kLook : kAgain);
+    if (done) backoff.Reset();
+    co_await runtime::Sleep(host_.world.executor(), done ? kLook : backoff.Next());
   }
   carried_.erase(right);
 }
@@ -90,20 +93,39 @@ runtime::Task<Status> RangeBorders::Split(Place place) {
   split.set_at(place.begin);
   split.set_shard(place.right.value);
   split.set_map(place.map);
-  for (;;) {
-    COT_CO_ASSIGN(const bool copied, left->PrepareSplit(split));
-    if (copied) break;
-    co_await runtime::Sleep(host_.world.executor(), kCopyPause);
-    left = find_(place.left);
-    if (left == nullptr || !left->store().Has(place.begin)) co_return Ok();
-  }
-  if (!left->leading()) co_return Ok();
+  COT_CO_ASSIGN(const bool copied, co_await CopyRightSide(place, split));
+  left = find_(place.left);
+  if (!copied || left == nullptr || !left->leading()) co_return Ok();
   request.set_passed(true);
   const Instant deadline = host_.world.Now() + kPatience;
   COT_CO_TRY(co_await left->Ask(std::move(request), deadline));
   host_.world.log().Info("ranges", "shard {}: its keys from '{}' on are shard {}'s",
                          place.left.value, place.begin, place.right.value);
   co_return Ok();
+}
+
+runtime::Task<Result<bool>> RangeBorders::CopyRightSide(Place place, txn::Split split) {
+  std::optional<runtime::Job> job;  // a follower asks again and again when all is copied
+  for (;;) {
+    RangeGroup* const left = find_(place.left);
+    if (left == nullptr || !left->store().Has(place.begin)) co_return false;
+    const std::uint64_t before = left->store().split_bytes();
+    COT_CO_ASSIGN(const bool copied, left->PrepareSplit(split));
+    if (copied) co_return true;
+    // A replica that is not done when the split is applied copies the rest without pause.
+    if (!job) {
+      job.emplace(host_.world, runtime::JobSpec{.kind = runtime::JobKind::kMove,
+                                                .subject = fmt::format("split of range shard {}",
+                                                                       place.left.value),
+                                                .urgent_backlog = 1});
+    }
+    const std::uint64_t after = left->store().split_bytes();
+    const std::uint64_t half = left->store().bytes() / 2;
+    runtime::JobProgress progress{
+        .done = std::max<std::uint64_t>(after - std::min(after, before), 1),
+        .backlog = 1 + half - std::min(half, after)};
+    co_await job->Pace(std::move(progress));
+  }
 }
 
 runtime::Task<Status> RangeBorders::Merge(Place place) {
@@ -123,6 +145,13 @@ runtime::Task<Status> RangeBorders::TakeIn(Place place) {
   freeze.mutable_freeze()->set_map(place.map);
   COT_CO_TRY(co_await AskShard(place.right, std::move(freeze)));
   const std::uint64_t attempt = host_.world.random().Next();
+  // Requests for the frozen shard wait, so any backlog is urgent.
+  runtime::Job job(host_.world,
+                   {.kind = runtime::JobKind::kMove,
+                    .subject = fmt::format("merge of range shard {}", place.right.value),
+                    .urgent_backlog = 1});
+  const RangeGroup* const right = find_(place.right);
+  std::uint64_t left_bytes = right == nullptr ? 0 : right->store().bytes();
   std::string after;
   for (std::uint32_t number = 0;; ++number) {
     txn::Request ask;
@@ -135,10 +164,39 @@ runtime::Task<Status> RangeBorders::TakeIn(Place place) {
     absorb.set_page(number);
     const bool last = absorb.has_last();
     if (!last) after = absorb.records().rbegin()->key();
+    const std::uint64_t bytes = absorb.ByteSizeLong();
     COT_CO_ASSIGN(const txn::Reply taken, co_await AskShard(place.left, std::move(request)));
     if (taken.result() != txn::Reply::DONE) co_return Fail(ErrorCode::kStaleEpoch, "a merge");
     if (last) co_return Ok();
+    left_bytes -= std::min(left_bytes, bytes);
+    co_await job.Pace({.done = bytes, .backlog = 1 + left_bytes});
   }
+}
+
+runtime::Task<Result<txn::Transaction::Verdict>> RangeBorders::Inquire(ShardId shard,
+                                                                       txn::Owner owner) {
+  const placement::ClusterMapPtr map = state_.map();
+  const placement::Keyspace* const keyspace = map->KeyspaceOf(shard);
+  if (keyspace == nullptr) co_return Fail(ErrorCode::kStaleEpoch, "the shard is gone");
+  txn::Routes routes;
+  for (const Shard& one : keyspace->shards) routes.parts.push_back({one.begin, one.id});
+  txn::Id id;
+  id.set_number(host_.world.random().Next() | 1);
+  txn::Transaction inquiry(id, std::move(routes));
+  inquiry.Inquire(std::move(owner));
+  const Instant deadline = host_.world.Now() + kPatience;
+  while (inquiry.busy()) {
+    // An inquiry sends one request after the other.
+    std::vector<txn::Transaction::Call> calls = inquiry.TakeCalls();
+    if (calls.size() != 1 || calls[0].coordinator != 0 || host_.world.Now() >= deadline) {
+      co_return Fail(ErrorCode::kContended, "another transaction is in the way");
+    }
+    COT_CO_ASSIGN(const txn::Reply reply,
+                  co_await AskShard(calls[0].shard, std::move(calls[0].request)));
+    if (reply.result() == txn::Reply::MOVED) co_return Fail(ErrorCode::kStaleEpoch, "a split");
+    inquiry.Step(calls[0].number, reply);
+  }
+  co_return inquiry.verdict();
 }
 
 runtime::Task<Status> RangeBorders::EndWork(ShardId right) {
@@ -162,7 +220,7 @@ runtime::Task<Status> RangeBorders::Propose(std::string command, Instant deadlin
     });
   }
   const Instant give_up = std::min(deadline, host_.world.Now() + kElection);
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     auto answer = co_await control_->replica().Propose(command, deadline);
     if (answer) {
       auto& made = static_cast<ControlState::Answer&>(**answer);
@@ -176,7 +234,7 @@ runtime::Task<Status> RangeBorders::Propose(std::string command, Instant deadlin
     const bool again = answer.error().code == ErrorCode::kNoLeader &&
                        answer.error().outcome == Outcome::kNotApplied;
     if (!again || host_.world.Now() >= give_up) co_return std::unexpected(answer.error());
-    co_await runtime::Sleep(host_.world.executor(), kLook);
+    co_await runtime::Sleep(host_.world.executor(), backoff.Next());
   }
 }
 
@@ -226,11 +284,11 @@ runtime::Task<Result<txn::Reply>> RangeBorders::Ask(txn::Request request, Instan
   if (!request.has_change() || !command.ParseFromString(request.change().command())) {
     co_return Fail(ErrorCode::kMalformed, "a request about range shards");
   }
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kPeerRetry);;) {
     const Status done = co_await Propose(request.change().command(), deadline);
     if (done) break;
     // Another change of the same shards is under way: that does not take long.
-    const Instant next = host_.world.Now() + kAgain;
+    const Instant next = host_.world.Now() + backoff.Next();
     if (done.error().code != ErrorCode::kStaleEpoch || next >= deadline) {
       co_return std::unexpected(done.error());
     }

@@ -12,6 +12,7 @@
 #include "node/ordered/raft_group.h"
 #include "placement/range_steps.h"
 #include "runtime/scope.h"
+#include "txn/transaction.h"
 
 namespace coterie::node {
 
@@ -37,6 +38,10 @@ class RangeBorders final : public RangeReplica {
   /// (control/apply_ranges.h), and of proposals; kTimedOut (unknown): it is taken, and goes on.
   runtime::Task<Result<txn::Reply>> Ask(txn::Request request, Instant deadline) override;
 
+  /// What has become of a transaction in the keyspace of `shard`, as Transaction::Inquire. Errors:
+  /// those of ShardClient::Call; kStaleEpoch and kContended: it may be asked again later.
+  runtime::Task<Result<txn::Transaction::Verdict>> Inquire(ShardId shard, txn::Owner owner);
+
  private:
   /// A border that is worked on.
   struct Place {
@@ -50,6 +55,8 @@ class RangeBorders final : public RangeReplica {
   runtime::Task<void> Loop();
   runtime::Task<void> Carry(ShardId right);
   runtime::Task<Status> Split(Place place);
+  /// Copies what the split will cut off. False: the left shard has left, or was split meanwhile.
+  runtime::Task<Result<bool>> CopyRightSide(Place place, txn::Split split);
   runtime::Task<Status> Merge(Place place);
   /// Puts all that the right shard holds into the left one's log.
   runtime::Task<Status> TakeIn(Place place);

@@ -8,12 +8,12 @@
 #include "base/feature.h"
 #include "node/ordered/snapshot_transfer.h"
 #include "node/shards/range_group.h"
+#include "resilience/backoff.h"
 
 namespace coterie::node {
 
 namespace {
 constexpr Duration kTransferWithin = 2s;  // requests wait meanwhile
-constexpr Duration kRetractAgain = 20ms;
 }  // namespace
 
 Result<bool> RangeGroup::PrepareSplit(const txn::Split& split) {
@@ -93,11 +93,11 @@ runtime::Task<void> RangeGroup::TransferWithLocks(Decision closing, Term term, I
   // It serves on only when the handover is not the last entry of its term any more.
   txn::Request retraction;
   retraction.mutable_many();
-  while (handover && Leads(term)) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry); handover && Leads(term);) {
     const auto logged =
         co_await Propose({.command = retraction}, term, world_.Now() + kTransferWithin);
     if (logged) break;
-    co_await runtime::Sleep(world_.executor(), kRetractAgain);
+    co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
   gate_.Settle(closing.write);
   settled_.NotifyAll();

@@ -16,6 +16,7 @@ namespace coterie::node {
 
 namespace {
 constexpr Duration kForgetAfter = 60s;
+constexpr Duration kFeedInquiryInterval = 500ms;
 constexpr std::uint64_t kAheadMaxMs = 10'000;
 
 /// The keys may be elsewhere by now: who asks looks at the cluster map.
@@ -42,10 +43,47 @@ runtime::Task<void> RangeGroup::ForgetChanges() {
   changes_.reset();
 }
 
-bool RangeGroup::HasWritten(const feed::Wanted& wanted) const {
+bool RangeGroup::HasKeys(const feed::Wanted& wanted) const {
   return !store_.frozen() && store_.Has(wanted.begin()) &&
-         txn::FirstEnd(wanted.end(), store_.end()) == wanted.end() &&
-         closed_.value + 1 >= wanted.before();
+         txn::FirstEnd(wanted.end(), store_.end()) == wanted.end();
+}
+
+bool RangeGroup::HasWritten(const feed::Wanted& wanted) const {
+  return HasKeys(wanted) && closed_.value + 1 >= wanted.before();
+}
+
+runtime::Task<std::string> RangeGroup::AwaitWrite(feed::Wanted wanted, Instant deadline) {
+  // The feed must move its position on long before that leaves the history.
+  const std::uint64_t stale_ms =
+      clock::PhysicalMs(clock::HybridTime(wanted.at())) + (store_.history_ms() / 4);
+  const std::uint64_t fresh_for_ms = stale_ms - std::min(stale_ms, clock::PhysicalMs(Tick()));
+  const std::uint64_t wait_ms = std::min<std::uint64_t>(wanted.wait_ms(), fresh_for_ms);
+  const Instant until = std::min(deadline, world_.Now() + std::chrono::milliseconds(wait_ms));
+  const std::uint64_t history_ms = store_.history_ms();
+  const auto is_quiet = [&] {
+    return !stopped_ && HasKeys(wanted) && store_.newest().value < wanted.at() &&
+           store_.history_ms() == history_ms;
+  };
+  while (is_quiet() && world_.Now() < until) {
+    const bool woken = co_await replica().applied_changed().WaitUntil(until);
+    if (woken) world_.metrics().counter(Metric::kWakeups, {"feeds"}).Add();
+  }
+  feed::Found found;
+  if (!is_quiet() || wait_ms < wanted.wait_ms()) found.set_at(wanted.at());
+  co_return found.SerializeAsString();
+}
+
+runtime::Task<bool> RangeGroup::PassIfAborted(ranges::Changes* changes, txn::Owner owner,
+                                              Instant deadline) {
+  if (world_.Now() < feed_inquiry_due_) co_return false;
+  feed_inquiry_due_ = world_.Now() + kFeedInquiryInterval;
+  const auto verdict = co_await among_.inquire(owner);
+  if (!verdict || verdict->state != txn::ABORTED) co_return false;
+  const Status caught_up = co_await replica().ReadBarrier(deadline);
+  if (!caught_up) co_return false;
+  changes->PassAborted(owner);
+  feed_inquiry_due_ = Instant::min();
+  co_return true;
 }
 
 runtime::Task<Result<std::string>> RangeGroup::OnChanges(std::string body, Instant deadline) {
@@ -53,6 +91,7 @@ runtime::Task<Result<std::string>> RangeGroup::OnChanges(std::string body, Insta
   if (!wanted.ParseFromString(body)) co_return Fail(ErrorCode::kMalformed, "changes");
   const clock::HybridTime last(wanted.before() - 1);
   const std::shared_ptr<ranges::Changes> changes = FollowChanges();
+  if (wanted.wait_ms() != 0) co_return co_await AwaitWrite(std::move(wanted), deadline);
   if (wanted.before() == 0) {
     feed::Found found;
     // A feed that began at the date would lag by as much as the hybrid clock leads.
@@ -72,6 +111,12 @@ runtime::Task<Result<std::string>> RangeGroup::OnChanges(std::string body, Insta
     if (!HasWritten(wanted)) co_return Moved(store_.map());
     COT_CO_ASSIGN(done, changes->LookForIntents(wanted, walk, blocked));
     if (!done) co_await runtime::Yield(world_.executor());
+    if (!done || !walk.streaming) continue;
+    const bool passes = co_await PassIfAborted(changes.get(), *walk.streaming, deadline);
+    if (!passes) break;
+    blocked.Clear();
+    walk = {};
+    done = false;
   }
   if (blocked.blocked_size() > 0) co_return blocked.SerializeAsString();
   for (storage::ReadAttempts attempts;;) {

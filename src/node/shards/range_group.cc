@@ -7,6 +7,7 @@
 
 #include "model/ranges/prefetch.h"
 #include "node/kind/feeds.h"
+#include "node/ordered/forward.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
 #include "txn/only_values.h"
@@ -24,9 +25,6 @@ constexpr Duration kPatience = 50ms;
 constexpr Duration kLockPatience = 200ms;
 // Longer than a leader that cannot commit stays one.
 constexpr Duration kSettledAfter = std::chrono::hours(24);
-constexpr std::size_t kPurgeRecords = 256;
-constexpr Duration kPurgePause = 5ms;
-constexpr Duration kPurgeIdle = 500ms;
 
 constexpr Duration kHurryWithin = 100ms;
 // Of the answers to what is asked together.
@@ -61,13 +59,6 @@ std::uint64_t TransactionOf(const txn::Request& request) {
 void WakeWaiters(ranges::LockTable& locks, const std::vector<std::string>& keys) {
   for (const std::string& key : keys) locks.Release(key);
 }
-
-Result<txn::Reply> Parsed(const Result<std::string>& answer) {
-  if (!answer) return std::unexpected(answer.error());
-  txn::Reply reply;
-  if (!reply.ParseFromString(*answer)) return FailUnknown(ErrorCode::kMalformed, "range reply");
-  return reply;
-}
 }  // namespace
 
 RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
@@ -78,7 +69,10 @@ RangeGroup::RangeGroup(const GroupHost& host, ShardId shard, RangeStart among)
       clock_(*among_.clock),
       store_(host.config.apply_records_max, among_.begin, among_.end, host.key_cache),
       gate_(store_),
-      locks_(world_.executor()),
+      locks_(world_.executor(),
+             [this](const std::string& key, const ranges::LockTable::Claim& claim) {
+               return gate_.IsTurnOf(key, claim.who, claim.mode, clock_.last());
+             }),
       settled_(world_.executor()) {
   store_.OnReleased([this](const std::string& key) { locks_.Release(key); });
   store_.SetNeighbours({.new_engine = among_.new_engine,
@@ -109,13 +103,20 @@ void RangeGroup::Start() {
                               [this](NodeId, std::string body, Instant deadline) {
                                 return OnChanges(std::move(body), deadline);
                               });
-  scope_.Spawn(PurgeLoop());
+  const std::string subject = fmt::format("range shard {}", shard_.value);
+  scope_.Spawn(runtime::RunJob(&world_, {.kind = runtime::JobKind::kPurge, .subject = subject},
+                               [this] { return PurgeStep(); }));
+  scope_.Spawn(runtime::RunJob(&world_,
+                               {.kind = runtime::JobKind::kIntentResolution, .subject = subject},
+                               [this] { return IntentStep(); }));
   scope_.Spawn(KeepLoop());
 }
 
 void RangeGroup::Stop() {
+  stopped_ = true;
   scope_.Cancel();
   group_->Stop();
+  replica().applied_changed().NotifyAll();
   settled_.NotifyAll();
   locks_.ReleaseAll();
 }
@@ -139,7 +140,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request re
   const ReplicaStatus status = replica().status();
   if (!status.leading || IsPast(request)) {
     auto answer = IsPast(request) ? ReadPast(std::move(request), deadline)
-                                  : PassOn(std::move(request), deadline);
+                                  : ForwardToLeader<txn::Reply>(&replica(), Method::kRange,
+                                                                std::move(request), deadline);
     auto reply = co_await std::move(answer);
     co_return reply;
   }
@@ -155,17 +157,6 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Serve(NodeId from, txn::Request re
     reply->set_leader(host_.self.value);
   }
   co_return reply;
-}
-
-runtime::Task<Result<txn::Reply>> RangeGroup::PassOn(txn::Request request, Instant deadline) {
-  if (request.passed()) co_return Fail(ErrorCode::kNotLeader);
-  const NodeId leader = replica().LeaderToAsk();
-  if (leader == NodeId()) co_return Fail(ErrorCode::kNoLeader);
-  if (leader == host_.self) co_return Fail(ErrorCode::kNotLeader);  // it is about to
-  request.set_passed(true);
-  const auto answer = co_await host_.transport.Call(leader, Method::kRange,
-                                                    request.SerializeAsString(), deadline, shard_);
-  co_return Parsed(answer);
 }
 
 clock::HybridTime RangeGroup::Tick() {
@@ -202,6 +193,10 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Lead(txn::Request request, Term te
     COT_CO_TRY(co_await storage::AwaitWritable(world_, deadline));
   }
   const Instant came = world_.Now();
+  if (request.refresh().purpose() == txn::Refresh::LIST) {
+    swept_by_ = request.refresh().id().number();
+    swept_at_ = came;
+  }
   if (!request.has_unlock()) load_.Note(txn::FirstKeyOf(request), request.has_write(), came);
   if (request.has_read() && request.read().at() == 0) request.mutable_read()->set_at(Tick().value);
   // The barrier tells a quorum that this time is over, before anything is read at it.
@@ -322,9 +317,18 @@ runtime::Task<Result<txn::Reply>> RangeGroup::Answer(txn::Request request, Term 
     // What the intent becomes may be newer than what was seen, and older than the reader.
     const bool streamed = decision.reply.blocker().streams();
     if (request.has_read() && !streamed) request.mutable_read()->set_seen(0);
-    co_await locks_.Wait(decision.reply.keys(0), patience);
+    co_await AwaitKey(&request, &decision, patience);
     if (locked) unlocked = world_.Now();
   }
+}
+
+runtime::Task<void> RangeGroup::AwaitKey(const txn::Request* request, const Decision* blocked,
+                                         Instant until) {
+  std::optional<ranges::LockTable::Claim> claim;
+  if (blocked->in_line)
+    claim.emplace(request->lock().owner().id(), ranges::ModeOf(request->lock()));
+  const bool woken = co_await locks_.Wait(blocked->reply.keys(0), std::move(claim), until);
+  if (woken) world_.metrics().counter(Metric::kWakeups, {"transactions"}).Add();
 }
 
 // If it is committed already, it only waits for others to go on together.
@@ -364,20 +368,6 @@ runtime::Task<void> RangeGroup::Settle(std::string command, Term term, std::uint
     proposal->reply.Set(std::move(static_cast<ranges::Answer&>(**answer).reply));
   } else {
     proposal->reply.Set(std::unexpected(std::move(answer.error())));
-  }
-}
-
-runtime::Task<void> RangeGroup::PurgeLoop() {
-  for (;;) {
-    while (storage::StallOf(world_) == storage::WriteStall::kStop) {
-      co_await runtime::Sleep(world_.executor(), kPurgeIdle);
-    }
-    const auto more =
-        co_await storage::ReadWithoutBlocking([this] { return store_.PurgeSome(kPurgeRecords); });
-    if (!more) co_return replica().OnDamage(more.error());
-    // Only a command can give it more to do.
-    if (!*more) co_await replica().applied_changed().Wait();
-    co_await runtime::Sleep(world_.executor(), *more ? kPurgePause : kPurgeIdle);
   }
 }
 

@@ -10,10 +10,12 @@
 #include "model/ranges/gate.h"
 #include "model/ranges/load.h"
 #include "model/ranges/lock_table.h"
+#include "model/ranges/old_intents.h"
 #include "model/ranges/store.h"
 #include "node/kind/ranges.h"
 #include "node/shards/model_group.h"
 #include "node/shards/scan_pacer.h"
+#include "runtime/jobs.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 
@@ -38,6 +40,8 @@ struct RangeStart {
   ranges::Store::NewEngine new_engine;
   std::function<void()> moved;  ///< its log has changed its bounds
   std::function<std::uint32_t()> active_version;
+  /// Asks for the verdict on a transaction of its keyspace (RangeBorders::Inquire).
+  std::function<runtime::Task<Result<txn::Transaction::Verdict>>(txn::Owner owner)> inquire;
   /// The locks that the split which created the shard has handed over, if this node saw it.
   std::optional<txn::Request> first_locks{};
 };
@@ -90,7 +94,6 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   RaftReplica& replica() { return group_->replica(); }
   runtime::Task<Result<std::string>> OnAsk(NodeId from, std::string body, Instant deadline);
   runtime::Task<Result<txn::Reply>> Serve(NodeId from, txn::Request request, Instant deadline);
-  runtime::Task<Result<txn::Reply>> PassOn(txn::Request request, Instant deadline);
   runtime::Task<Result<txn::Reply>> Lead(txn::Request request, Term term, Instant deadline);
   runtime::Task<Result<txn::Reply>> LeadMany(txn::Request together, Term term, Instant deadline);
   /// Of what is asked together: after so many bytes of answers it is to be asked for again.
@@ -100,6 +103,8 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   /// The part of Lead that follows once it is known to lead still. `came`: the request.
   runtime::Task<Result<txn::Reply>> Answer(txn::Request request, Term term, Instant came,
                                            Instant deadline);
+  /// Until the first key of `blocked` may be free for `request`, or `until` comes.
+  runtime::Task<void> AwaitKey(const txn::Request* request, const Decision* blocked, Instant until);
   // range_past.cc
   static bool IsPast(const txn::Request& request);
   /// Answers by this replica's state, if nobody writes then any more; else who leads does.
@@ -113,6 +118,12 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   runtime::Task<Result<std::string>> OnChanges(std::string body, Instant deadline);
   /// Whether all that is wanted is here, and nothing of it is still to be written.
   bool HasWritten(const feed::Wanted& wanted) const;
+  /// Whether all keys that are wanted are here.
+  bool HasKeys(const feed::Wanted& wanted) const;
+  /// The answer to a Wanted with `wait_ms`.
+  runtime::Task<std::string> AwaitWrite(feed::Wanted wanted, Instant deadline);
+  /// True: `owner` has aborted, and `changes` passes its intents from now on.
+  runtime::Task<bool> PassIfAborted(ranges::Changes* changes, txn::Owner owner, Instant deadline);
   /// Until nobody has asked for some time.
   std::shared_ptr<ranges::Changes> FollowChanges();
   runtime::Task<void> ForgetChanges();
@@ -141,7 +152,16 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   bool Leads(Term term);
   /// Later than all times that this node has given or heard of, and than all that is written here.
   clock::HybridTime Tick();
-  runtime::Task<void> PurgeLoop();
+  // range_purge.cc
+  runtime::Task<Result<runtime::JobStep>> PurgeStep();
+  /// Asks the engine for the space of what was purged, if that is much.
+  runtime::Task<Status> ReclaimPurged();
+  /// For a shard without commands. False: it has no garbage that would need the clock.
+  runtime::Task<Result<bool>> AdvanceClockForGarbage();
+  // range_intents.cc
+  runtime::Task<Result<runtime::JobStep>> IntentStep();
+  runtime::Task<Result<runtime::JobStep>> InquireSome();
+  runtime::Task<Result<runtime::JobStep>> ResolveSome(Term term);
 
   const GroupHost& host_;
   runtime::World& world_;
@@ -161,6 +181,7 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   Instant waited_ = Instant::min();  // somebody, for another's intent
   clock::HybridTime closed_;         // nobody writes by then any more, and what was written is here
   bool suspended_ = false;
+  bool stopped_ = false;
   bool surveying_ = false;
   std::string middle_;  // as the last survey found it
   Instant surveyed_at_{};
@@ -169,6 +190,28 @@ class RangeGroup final : public RangeReplica, public ModelGroup {
   Instant old_reader_until_ = Instant::min();
   std::shared_ptr<ranges::Changes> changes_;  // null: nobody follows them
   Instant changes_asked_{};
+  Instant feed_inquiry_due_ = Instant::min();
+  struct Purging {
+    std::uint64_t backlog = 0;
+    std::uint64_t steps = 0;            // since it was idle
+    std::uint64_t reclaimed_bytes = 0;  // of Store::purged
+    LogIndex applied;                   // when it became idle last,
+    Instant applied_since;              // and since when that is so
+  } purging_;
+  /// One round of the job that resolves old intents.
+  struct IntentRound {
+    enum class Stage : std::uint8_t { kCounting, kInquiring, kResolving };
+    ranges::OldIntents intents;
+    Term term;
+    Stage stage = Stage::kCounting;
+    std::optional<ranges::OwnerKey> asked{};  // the last one, while it inquires
+    std::optional<Error> error{};             // of an inquiry
+    Instant recount_at{};
+  };
+  std::optional<IntentRound> round_;
+  // The transaction whose coordinator has listed its intents here last, to resolve them itself.
+  std::uint64_t swept_by_ = 0;
+  Instant swept_at_ = Instant::min();
   std::unique_ptr<RaftGroup> group_;
   runtime::Scope scope_;
 };

@@ -6,7 +6,9 @@
 
 #include "base/feature.h"
 #include "clock/wall_interval.h"
+#include "node/ordered/forward.h"
 #include "node/shards/range_group.h"
+#include "resilience/backoff.h"
 #include "storage/nonblocking_read.h"
 #include "txn/parts.h"
 
@@ -16,7 +18,6 @@ namespace {
 // Writes have ended by then, as a rule: those that have not are a little later for it.
 constexpr std::uint64_t kClosedAfterMs = 3000;
 constexpr Duration kKeepWithin = 5s;
-constexpr Duration kKeepAgain = 1s;
 constexpr Duration kOldReaderToldFor = 5s;
 /// Longer than any backup takes.
 constexpr std::uint64_t kHeldHistoryMs = 30ull * 24 * 60 * 60 * 1000;
@@ -73,7 +74,8 @@ runtime::Task<Result<txn::Reply>> RangeGroup::ReadPast(txn::Request request, Ins
 
 runtime::Task<Result<txn::Reply>> RangeGroup::AskLeading(txn::Request request, Instant deadline) {
   const ReplicaStatus status = replica().status();
-  auto asked = !status.leading      ? PassOn(std::move(request), deadline)
+  auto asked = !status.leading      ? ForwardToLeader<txn::Reply>(&replica(), Method::kRange,
+                                                                  std::move(request), deadline)
                : request.has_many() ? LeadMany(std::move(request), status.term, deadline)
                                     : Lead(std::move(request), status.term, deadline);
   auto reply = co_await std::move(asked);
@@ -110,7 +112,7 @@ void RangeGroup::NoteOldReader(const txn::Request& request) {
 }
 
 runtime::Task<void> RangeGroup::KeepLoop() {
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kBackgroundRetry);;) {
     const ReplicaStatus status = replica().status();
     const std::uint64_t now_ms = clock::MiddleMs(world_.DateNow());
     const bool held = now_ms < held_until_ms_;
@@ -129,7 +131,8 @@ runtime::Task<void> RangeGroup::KeepLoop() {
     keep.mutable_keep()->set_history_ms(wanted_ms);
     const Instant deadline = world_.Now() + kKeepWithin;
     const auto kept = co_await Lead(std::move(keep), status.term, deadline);
-    if (!kept) co_await runtime::Sleep(world_.executor(), kKeepAgain);
+    if (kept) backoff.Reset();
+    if (!kept) co_await runtime::Sleep(world_.executor(), backoff.Next());
   }
 }
 

@@ -91,13 +91,16 @@ Result<std::unique_ptr<storage::Engine>> RaftGroups::BeginRightSide(const txn::S
 runtime::Task<Status> RaftGroups::OpenRange(ShardId shard, GroupStart start) {
   const placement::ClusterMapPtr map = control_state_.map();
   if (map->FindShard(shard) == nullptr) co_return Ok();  // dropped meanwhile
-  RangeStart among{.begin = map->FindShard(shard)->begin,
-                   .end = control_state_.FoundersOf(shard).end,
-                   .clock = &clock_,
-                   .scans = &scans_,
-                   .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
-                   .moved = [this] { control_state_.changed().NotifyAll(); },
-                   .active_version = [this] { return control_state_.map()->active_version; }};
+  RangeStart among{
+      .begin = map->FindShard(shard)->begin,
+      .end = control_state_.FoundersOf(shard).end,
+      .clock = &clock_,
+      .scans = &scans_,
+      .new_engine = [this](const txn::Split& split) { return BeginRightSide(split); },
+      .moved = [this] { control_state_.changed().NotifyAll(); },
+      .active_version = [this] { return control_state_.map()->active_version; },
+      .inquire = [this,
+                  shard](txn::Owner owner) { return borders_->Inquire(shard, std::move(owner)); }};
   for (const auto& [id, group] : groups_) {
     RangeGroup* const left = group->range();
     if (left != nullptr && !among.first_locks) among.first_locks = left->TakeLocksFor(shard);

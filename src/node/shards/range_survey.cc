@@ -1,5 +1,7 @@
 // Finds the key at which a range shard that has grown too large is split.
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -9,7 +11,6 @@
 namespace coterie::node {
 
 namespace {
-constexpr Duration kSurveyPause = 2ms;  // clients come first
 constexpr Duration kSurveyAwaited = 200ms;
 constexpr Duration kSurveyValidFor = 10s;
 }  // namespace
@@ -31,6 +32,10 @@ runtime::Task<txn::Reply> RangeGroup::Halve(Instant deadline) {
 }
 
 runtime::Task<void> RangeGroup::Survey() {
+  // The shard goes on growing until it is split, so any backlog is urgent.
+  runtime::Job job(world_, {.kind = runtime::JobKind::kStatistics,
+                            .subject = fmt::format("range shard {}", shard_.value),
+                            .urgent_backlog = 1});
   ranges::Store::Survey walk;
   for (;;) {
     ranges::Store::Survey further;
@@ -38,10 +43,13 @@ runtime::Task<void> RangeGroup::Survey() {
       further = walk;  // a cache miss leaves it half changed
       return store_.GoOn(further);
     });
+    const std::uint64_t step_bytes = std::max<std::uint64_t>(further.bytes - walk.bytes, 1);
     walk = std::move(further);
     if (!done) co_return replica().OnDamage(done.error());
     if (*done) break;
-    co_await runtime::Sleep(world_.executor(), kSurveyPause);
+    const std::uint64_t left_bytes = store_.bytes() - std::min(store_.bytes(), walk.bytes);
+    const std::uint64_t records = store_.records_max();
+    co_await job.Pace({.done = records, .backlog = (1 + (left_bytes / step_bytes)) * records});
   }
   middle_ = ranges::Store::MiddleOf(walk);
   surveyed_at_ = world_.Now();

@@ -1,5 +1,8 @@
 #include "node/shards/reactor_balancer.h"
 
+#include <fmt/format.h>
+
+#include <algorithm>
 #include <chrono>
 #include <tuple>
 #include <utility>
@@ -8,6 +11,7 @@
 #include "node/control/codec.h"
 #include "node/host/mutants.h"
 #include "node/shards/replica_move.h"
+#include "runtime/jobs.h"
 
 namespace coterie::node {
 
@@ -20,7 +24,6 @@ constexpr std::size_t kMovesInRound = 8;
 // Longer than a reactor keeps a replica that has left it.
 constexpr Duration kStayAfterMove = std::chrono::minutes(1);
 constexpr Duration kStayAfterFailure = std::chrono::minutes(5);
-constexpr Duration kCopyChunkPause = 1ms;  // clients come first
 // The steps of a move end by themselves. One that seemed to fail while it went on would be unsafe.
 constexpr Instant kNoDeadline = Instant::max();
 
@@ -124,7 +127,7 @@ Task<Status> ReactorBalancer::Move(ShardId shard, std::size_t to) {
   Import target(here, locator.reactor(to).lane, [groups = locator.reactor(to).groups, shard] {
     return std::make_unique<ReplicaImport>(*groups, shard);
   });
-  Status moved = co_await Copy(&source, &target);
+  Status moved = co_await Copy(shard, &source, &target);
   if (moved) moved = co_await Switch(shard, to, &source, &target);
   if (moved) {
     moves_.Add();
@@ -137,7 +140,7 @@ Task<Status> ReactorBalancer::Move(ShardId shard, std::size_t to) {
   co_return moved;
 }
 
-Task<Status> ReactorBalancer::Copy(Export* source, Import* target) {
+Task<Status> ReactorBalancer::Copy(ShardId shard, Export* source, Import* target) {
   if (!stored_) {  // a start refuses data on another reactor if there is no table
     co_await AwaitExclusive();
     const Exclusive exclusive(*this);
@@ -145,16 +148,25 @@ Task<Status> ReactorBalancer::Copy(Export* source, Import* target) {
   }
   COT_CO_TRY(co_await target->Call<void>(kNoDeadline, [](auto& at) { return at.Begin(); }));
   COT_CO_TRY(co_await source->Call<void>(kNoDeadline, [](auto& at) { return Ready(at.Begin()); }));
+  COT_CO_ASSIGN(std::uint64_t left_bytes,
+                co_await source->Call<std::uint64_t>(
+                    kNoDeadline, [](auto& at) { return Ready<std::uint64_t>(at.bytes()); }));
+  // The move is given up if the log grows by much meanwhile, so any backlog is urgent.
+  runtime::Job job(host_.world, {.kind = runtime::JobKind::kMove,
+                                 .subject = fmt::format("shard {} to another reactor", shard.value),
+                                 .urgent_backlog = 1});
   for (bool last = false; !last;) {
     COT_CO_ASSIGN(storage::SnapshotChunk chunk,
                   co_await source->Call<storage::SnapshotChunk>(
                       kNoDeadline, [](auto& at) { return Ready(at.NextChunk()); }));
     last = chunk.last;
+    const std::uint64_t bytes = chunk.bytes.size();
     auto write = [chunk = std::move(chunk)](auto& at) mutable {
       return at.Write(std::move(chunk));
     };
     COT_CO_TRY(co_await target->Call<void>(kNoDeadline, std::move(write)));
-    co_await runtime::Sleep(host_.world.executor(), kCopyChunkPause);
+    left_bytes -= std::min(left_bytes, bytes);
+    if (!last) co_await job.Pace({.done = bytes, .backlog = 1 + left_bytes});
   }
   co_return Ok();
 }

@@ -58,7 +58,7 @@ class ReactorBalancer {
   runtime::Task<void> Distribute(std::shared_ptr<const ControlData> data,
                                  std::shared_ptr<const ShardTable> table);
   runtime::Task<Status> Store(const ShardTable* table);
-  runtime::Task<Status> Copy(Export* source, Import* target);
+  runtime::Task<Status> Copy(ShardId shard, Export* source, Import* target);
   runtime::Task<Status> Switch(ShardId shard, std::size_t to, Export* source, Import* target);
   runtime::Task<void> SetHeld(ShardId shard, bool held);
   runtime::Task<void> BalanceLoop();

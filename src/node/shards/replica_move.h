@@ -29,6 +29,8 @@ class ReplicaExport {
   /// Fixes the state to copy, and keeps the log from there on. Error kContended: it cannot move
   /// now.
   Status Begin();
+  /// Of the state, about. Requires: Begin.
+  std::uint64_t bytes() const { return engine_ == nullptr ? 0 : engine_->ApproximateBytes({}, {}); }
   Result<storage::SnapshotChunk> NextChunk();
   /// Waits for the proposals under way, and stops the replica for good. Requires: its requests are
   /// held. After an error it still serves.

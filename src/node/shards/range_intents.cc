@@ -1,0 +1,114 @@
+// The job that resolves the intents which ended transactions have left in a range shard, so that
+// no reader has to. It runs at the leader, in rounds: count, inquire, resolve.
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/shards/range_group.h"
+#include "storage/nonblocking_read.h"
+#include "storage/write_stall.h"
+#include "txn/two_steps.h"
+
+namespace coterie::node {
+
+namespace {
+// Between two looks at a shard that has commands, and two inquiries about a transaction that lives.
+constexpr Duration kIntentLookInterval = 2s;
+// Prepared transactions may stay for days, and each inquiry is a log entry.
+constexpr Duration kPreparedLookInterval = 30s;
+// Counting a live transaction's intents over and over takes about a thousandth of the time.
+constexpr Duration kRecountAfterIntent = 500us;
+constexpr Duration kResolveTimeout = 5s;
+}  // namespace
+
+runtime::Task<Result<runtime::JobStep>> RangeGroup::IntentStep() {
+  using runtime::JobStep;
+  using Stage = IntentRound::Stage;
+  const ReplicaStatus status = replica().status();
+  if (round_ && (!status.leading || round_->term != status.term || store_.frozen())) round_.reset();
+  if (!status.leading || store_.frozen()) {
+    co_return JobStep::IdleUntil(replica().leadership_changed(), kIntentLookInterval);
+  }
+  if (round_ && round_->stage == Stage::kInquiring) co_return co_await InquireSome();
+  if (round_ && round_->stage == Stage::kResolving) co_return co_await ResolveSome(status.term);
+  if (!round_) {
+    const std::uint64_t old_ms = clock::PhysicalMs(Tick()) - ranges::kLifetimeMs;
+    round_.emplace(ranges::OldIntents(clock::MakeHybridTime(old_ms, 0)), status.term);
+  }
+  ranges::OldIntents& intents = round_->intents;
+  COT_CO_ASSIGN(const auto page,
+                co_await storage::ReadWithoutBlocking([&] { return intents.Count(store_); }));
+  if (!intents.Take(page)) {
+    co_return JobStep::Continue({.position = fmt::format("{} intents counted", intents.seen())});
+  }
+  if (!intents.holders().empty()) {
+    round_->stage = Stage::kInquiring;
+    round_->recount_at =
+        world_.Now() + static_cast<std::int64_t>(intents.seen()) * kRecountAfterIntent;
+    co_return JobStep::Continue({});
+  }
+  const bool young_ones = intents.seen() > 0;
+  round_.reset();
+  co_return young_ones ? JobStep::IdleFor(kIntentLookInterval)
+                       : JobStep::IdleUntil(replica().applied_changed(), kIntentLookInterval);
+}
+
+// An owner about which nothing can be found out counts as living, so that it holds up no other.
+runtime::Task<Result<runtime::JobStep>> RangeGroup::InquireSome() {
+  using runtime::JobStep;
+  IntentRound& round = *round_;
+  ranges::OldIntents::Holders& holders = round.intents.holders();
+  const auto next = round.asked ? holders.upper_bound(*round.asked) : holders.begin();
+  if (next != holders.end()) {
+    round.asked = next->first;
+    // Its coordinator is resolving them, and the same commands would be in the log twice.
+    const bool swept =
+        next->first.number == swept_by_ && swept_at_ + kIntentLookInterval > world_.Now();
+    if (!swept) {
+      const auto verdict = co_await among_.inquire(next->second.owner);
+      if (verdict) next->second.verdict = *verdict;
+      if (!verdict) round.error = verdict.error();
+    }
+    co_return JobStep::Continue({.backlog = round.intents.backlog()});
+  }
+  round.asked.reset();
+  std::optional<Error> error = std::exchange(round.error, std::nullopt);
+  if (round.intents.backlog() > 0) {
+    round.stage = IntentRound::Stage::kResolving;
+    co_return JobStep::Continue({.backlog = round.intents.backlog()});
+  }
+  const bool all_prepared = std::ranges::all_of(
+      holders, [](const auto& holder) { return txn::IsPrepared(holder.second.owner); });
+  const Duration pause = all_prepared ? kPreparedLookInterval : kIntentLookInterval;
+  if (world_.Now() + pause >= round.recount_at) round_.reset();
+  if (error) co_return std::unexpected(std::move(*error));
+  co_return JobStep::IdleFor(pause);
+}
+
+runtime::Task<Result<runtime::JobStep>> RangeGroup::ResolveSome(Term term) {
+  using runtime::JobStep;
+  ranges::OldIntents& intents = round_->intents;
+  if (storage::StallOf(world_) != storage::WriteStall::kNone) co_return storage::WriteStalled();
+  COT_CO_ASSIGN(const auto page,
+                co_await storage::ReadWithoutBlocking([&] { return intents.Resolve(store_); }));
+  std::uint64_t done = 0;
+  for (const txn::Resolve& command : page.commands) {
+    txn::Request request;
+    *request.mutable_resolve() = command;
+    COT_CO_ASSIGN(const txn::Reply reply, co_await Answer(std::move(request), term, world_.Now(),
+                                                          world_.Now() + kResolveTimeout));
+    if (reply.result() != txn::Reply::DONE) co_return Fail(ErrorCode::kStaleEpoch, "a split");
+    done += static_cast<std::uint64_t>(command.keys_size());
+  }
+  if (!intents.Take(page)) {
+    co_return JobStep::Continue({.done = done,
+                                 .backlog = intents.backlog(),
+                                 .position = fmt::format("{} intents seen", intents.seen())});
+  }
+  round_.reset();
+  co_return JobStep::IdleFor(kIntentLookInterval, {.done = done});
+}
+
+}  // namespace coterie::node
