@@ -14,8 +14,8 @@ class LargeTransaction {
 
   /// Whether the cluster's active version allows it. Nothing else here may be called otherwise.
   virtual bool IsAvailable() const = 0;
-  /// Whether it is time to Flush: the buffered writes are near a limit, or exceed `bytes_max`.
-  /// While a savepoint exists only the limits count.
+  /// Whether it is time to Flush: the buffered writes are near a limit, or exceed `bytes_max`,
+  /// or the node is short of memory. While a savepoint exists only the limits count.
   virtual bool IsFull(std::size_t bytes_max) const = 0;
   /// Sends the buffered writes within `span` to their shards, where they stay invisible to others
   /// until the commit. Afterwards the transaction cannot be prepared, or rolled back to a savepoint

@@ -18,6 +18,10 @@
 #include "runtime/task.h"
 #include "txn/options.h"
 
+namespace coterie::runtime {
+class MemoryAccount;
+}
+
 namespace coterie::node {
 
 class LargeTransaction;
@@ -77,7 +81,7 @@ class RangeTransaction {
 
   /// Take effect when it commits: until then they are kept here, and no shard is asked. Errors:
   /// kEmptyKey, kTooLarge (64 MiB together),
-  /// kTooManyOperations (262,144 keys), kOverloaded (of all transactions of this node),
+  /// kTooManyOperations (262,144 keys), kOverloaded (the node's request_memory is used up),
   /// kInvalidArgument (it reads the past).
   virtual Status Put(std::string key, std::string value) = 0;
   virtual Status Remove(std::string key) = 0;
@@ -107,6 +111,9 @@ class RangeTransaction {
   /// Nobody goes back to it any more, or to those after it.
   virtual void Release(Savepoint savepoint) = 0;
 
+  /// From now on its buffered writes, read set, locks and pages in flight count in `account`, which
+  /// belongs to this reactor, and not in one of its own. What it returns is the caller's to count.
+  virtual void ChargeTo(const runtime::MemoryAccount& /*account*/) {}
   /// From version 10 on, raises the limit on a key with its value from 1 MiB to 3 MiB.
   virtual void AllowLargeValues() {}
   /// Its puts of keys with this prefix ("": all keys) are part of a deletion, so from version 11 on

@@ -1,7 +1,5 @@
 // Coordinators ask each other about transactions: whom they wait for, and if they still exist.
 
-#include <fmt/format.h>
-
 #include <utility>
 
 #include "base/feature.h"
@@ -17,7 +15,6 @@ constexpr Duration kSilentFor = 3s;
 constexpr Duration kCutOffFor = 500ms;  // without a connection
 constexpr Duration kAskedLately = 3s;
 constexpr Duration kHolderCheckInterval = 1s;
-constexpr std::size_t kBufferedMax = 256u << 20;
 }  // namespace
 
 Transactions::Transactions(Host host) : host_(std::move(host)), settle_(host_.world.executor()) {
@@ -109,13 +106,6 @@ runtime::Task<void> Transactions::ReleaseIfOrphaned(ShardId shard, txn::Owner ho
 
 bool Transactions::AllKnowLocks() const {
   return HasFeature(host_.control.map()->active_version, Feature::kLocks);
-}
-
-Status Transactions::HasRoom(std::size_t bytes) const {
-  if (buffered_ + bytes <= kBufferedMax) return Ok();
-  return Fail(
-      ErrorCode::kOverloaded,
-      fmt::format("transactions of this node are about to write {} MiB", buffered_.load() >> 20));
 }
 
 }  // namespace coterie::node

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/feature.h"
+#include "resilience/backoff.h"
 #include "service/txn/transactions.h"
 #include "txn/range_removal.h"
 
@@ -29,7 +30,7 @@ runtime::Task<Status> Transactions::DeleteRange(std::string keyspace, std::strin
   txn::Span span;
   span.set_begin(std::move(begin));
   COT_CO_ASSIGN(const RoutesPtr first, RoutesOf(keyspace));
-  Backoff backoff;
+  resilience::Backoff backoff(resilience::kRoutingRetry);
   while (host_.world.Now() < deadline) {
     COT_CO_ASSIGN(const RoutesPtr routes, RoutesOf(keyspace));
     // It was dropped, and another one has its name.

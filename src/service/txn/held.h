@@ -54,6 +54,7 @@ class Held final : public OpenTransaction, public LargeTransaction {
   }
   void Release(Savepoint savepoint) override { session_->Release(savepoint); }
   void AllowWhenFull(std::string_view prefix) override { session_->AllowWhenFull(prefix); }
+  void ChargeTo(const runtime::MemoryAccount& account) override { session_->ChargeTo(account); }
   void AllowLargeValues() override { session_->AllowLargeValues(); }
 
   // OpenTransaction

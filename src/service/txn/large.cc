@@ -16,7 +16,8 @@ constexpr std::size_t kFirstFlushBytes = txn::kMutationBytesMax / 8 * 7;
 constexpr std::size_t kFirstFlushLocks = 100'000;
 constexpr Knob kFlushKeys("txn.flush_keys", 4096, 8);
 constexpr Knob kFlushBytes("txn.flush_bytes", 2u << 20, 1024);
-constexpr std::size_t kNodeBufferedBytes = 128u << 20;  // of all transactions: large ones flush
+constexpr Knob kShortFlushBytes("txn.short_flush_bytes", 256U << 10,
+                                1024);  // under memory pressure
 }  // namespace
 
 bool Session::AllStream() const {
@@ -28,18 +29,17 @@ bool Session::IsFull(std::size_t bytes_max) const {
   if (writes.all().size() >= kFirstFlushKeys || writes.bytes() >= kFirstFlushBytes) return true;
   if (writes.has_savepoint()) return false;
   if (writes.bytes() >= bytes_max) return true;
+  if (writes.bytes() >= kShortFlushBytes.value() && memory_.IsShort()) return true;
   if (writes.all().size() < kFlushKeys.value() && writes.bytes() < kFlushBytes.value())
     return false;
-  return core_.streams() || core_.locked_keys() >= kFirstFlushLocks ||
-         owner_.buffered_ >= kNodeBufferedBytes;
+  return core_.streams() || core_.locked_keys() >= kFirstFlushLocks;
 }
 
 runtime::Task<Status> Session::Flush(txn::Span span) {
   COT_CO_TRY(Usable());
   core_.Flush(std::move(span), owner_.Tick());
   if (core_.streams() && !std::exchange(beats_, true)) scope_.Spawn(BeatLoop());
-  Status done = co_await Drive();
-  co_return Noted(std::move(done));
+  co_return co_await Drive();
 }
 
 runtime::Task<Result<bool>> Session::LockSpan(txn::Span span, bool ignores_writers) {

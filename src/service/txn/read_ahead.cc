@@ -11,6 +11,7 @@ namespace coterie::node {
 
 namespace {
 constexpr std::size_t kEarlyPagesMax = 32;
+constexpr std::size_t kEarlyPageBytes = 256U << 10;  // of a full one
 constexpr Duration kEarlyPageWithin = 1s;
 
 bool IsSameRead(const txn::Read& a, const txn::Read& b) {
@@ -37,7 +38,7 @@ runtime::Task<void> Session::DeliverEarly(txn::Transaction::Call call) {
     co_return;
   }
   ReadAheadOf(call.number, call.shard, *page->reply);
-  core_.Step(call.number, *page->reply);
+  Step(call.number, *page->reply);
   Dispatch();
   changed_.NotifyAll();
 }
@@ -52,6 +53,8 @@ void Session::ReadAheadOf(std::uint64_t call, ShardId shard, const txn::Reply& r
     early_pages_.erase(early_pages_.begin());
   }
   const auto page = std::make_shared<EarlyPage>(owner_.host_.world.executor());
+  page->memory = runtime::Reservation(memory_.account());
+  if (!page->memory.TryGrowOptional(kEarlyPageBytes)) return;
   page->shard = shard;
   page->read = asked->read();
   page->read.clear_passed();
@@ -70,6 +73,7 @@ runtime::Task<void> Session::FetchEarly(std::shared_ptr<EarlyPage> page) {
   auto reply =
       co_await owner_.AskLeader(page->shard, std::move(request), world.Now() + kEarlyPageWithin);
   if (reply && reply->result() == txn::Reply::DONE) page->reply = std::move(*reply);
+  page->memory.Resize(page->reply ? page->reply->ByteSizeLong() : 0);
   page->done = true;
   page->arrived.NotifyAll();
 }

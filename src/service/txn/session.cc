@@ -13,6 +13,7 @@ namespace {
 constexpr Duration kBeatInterval = 1s;
 constexpr Duration kAnswerWithin = 1s;  // a leader that is cut off never answers
 constexpr std::size_t kScanBytesMax = 64u << 20;
+constexpr std::size_t kScannedItemOverhead = 128;
 constexpr std::size_t kPartsMax = 1000;
 constexpr Knob kUndoneAtOnce("txn.undone_writes", 5000);
 constexpr std::size_t kAheadMax = 100;             // keys that are locked ahead,
@@ -56,15 +57,13 @@ Session::Session(Transactions& owner, std::string keyspace, const txn::Id& id,
       reads_the_past_(options.as_of != clock::HybridTime()),
       strict_(options.not_before != clock::HybridTime()),
       core_(id, std::move(routes), options),
+      memory_(owner.host_.world, core_),
       deadline_(deadline),
       changed_(owner.host_.world.executor()) {
   owner_.sessions_.emplace(id_.number(), this);
 }
 
-Session::~Session() {
-  owner_.sessions_.erase(id_.number());
-  if (buffered_ != 0) owner_.buffered_ -= buffered_;
-}
+Session::~Session() { owner_.sessions_.erase(id_.number()); }
 
 Status Session::Usable() const {
   if (failed_ || core_.fate() != txn::Fate::kOpen) {
@@ -150,6 +149,7 @@ runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, s
                                                             std::uint32_t limit) {
   std::vector<txn::Item> all;
   std::size_t bytes = 0;
+  runtime::Reservation collected(memory_.account());
   for (ScanPart part{.begin = std::move(begin), .end = std::move(end), .limit = limit};;) {
     COT_CO_ASSIGN(ScanPage page, co_await ScanSome(part));
     for (txn::Item& item : page.items) {
@@ -161,31 +161,41 @@ runtime::Task<Result<std::vector<txn::Item>>> Session::Scan(std::string begin, s
       co_return Fail(ErrorCode::kTooLarge, "The scan exceeds " + std::to_string(kScanBytesMax) +
                                                " bytes; read the range in pages.");
     }
+    const std::size_t held = bytes + (all.size() * kScannedItemOverhead);
+    COT_CO_TRY(co_await collected.Grow(held - collected.bytes(), deadline_));
     part.begin = std::move(page.next);
     if (limit > 0) part.limit = limit - static_cast<std::uint32_t>(all.size());
   }
 }
 
-/// All that transactions of this node keep to themselves counts together.
-Status Session::Noted(Status set) {
-  const std::size_t bytes = core_.writes().bytes();
-  if (bytes != buffered_) owner_.buffered_ += bytes - buffered_;
-  buffered_ = bytes;
-  return set;
+void Session::Detach() {
+  early_pages_.clear();
+  memory_.Detach();
+}
+
+void Session::Step(std::uint64_t call, const txn::Reply& reply) {
+  if (!reply.items().empty() && core_.RequestOf(call) != nullptr && core_.may_end() &&
+      !core_.deciding()) {
+    if (Status room = memory_.ReserveReply(reply); !room) {
+      out_of_memory_ = std::move(room.error());
+      return core_.Abandon();
+    }
+  }
+  core_.Step(call, reply);
 }
 
 Status Session::Put(std::string key, std::string value) {
   COT_TRY(Usable());
-  COT_TRY(owner_.HasRoom(key.size() + value.size()));
+  COT_TRY(memory_.ReserveWrite(key.size() + value.size()));
   if (written_.size() < kAheadMax) written_.push_back(key);
-  return Noted(core_.Put(std::move(key), std::move(value)));
+  return core_.Put(std::move(key), std::move(value));
 }
 
 Status Session::Remove(std::string key) {
   COT_TRY(Usable());
-  COT_TRY(owner_.HasRoom(key.size()));
+  COT_TRY(memory_.ReserveWrite(key.size()));
   if (written_.size() < kAheadMax) written_.push_back(key);
-  return Noted(core_.Remove(std::move(key)));
+  return core_.Remove(std::move(key));
 }
 
 runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<std::string> keys,
@@ -195,6 +205,7 @@ runtime::Task<Result<std::vector<Session::Locked>>> Session::Lock(std::vector<st
   if (!owner_.AllKnowLocks()) {
     co_return Fail(ErrorCode::kUnimplemented, "locks, before all nodes are upgraded");
   }
+  COT_CO_TRY(memory_.ReserveLocks(keys));
   COT_CO_TRY(core_.Lock(std::move(keys), mode, if_locked));
   COT_CO_TRY(co_await Drive());
   auto taken = core_.TakeLocked();
@@ -230,7 +241,7 @@ runtime::Task<Status> Session::RollBackTo(Savepoint savepoint) {
     done = core_.UnlockSome(savepoint);
     COT_CO_TRY(co_await Drive());
   }
-  co_return Noted(Ok());
+  co_return Ok();
 }
 
 runtime::Task<Status> Session::Commit() {
@@ -279,7 +290,12 @@ runtime::Task<Status> Session::Drive() {
     core_.Abandon();
     Dispatch();
   }
+  memory_.Settle();
   if (core_.fate() != txn::Fate::kRestart) co_return Ok();
+  if (out_of_memory_) {
+    failed_ = true;
+    co_return std::unexpected(*out_of_memory_);
+  }
   const bool stalled = last_error_ && IsRefusedForSpace(*last_error_) &&
                        owner_.host_.world.Now() <= failed_at_ + kAnswerWithin;
   if (ending || stalled) co_return fail(Outcome::kNotApplied);
@@ -344,7 +360,7 @@ runtime::Task<void> Session::DeliverTogether(std::vector<txn::Transaction::Call>
     } else if (answered) {
       const txn::Reply& one = reply->replies(static_cast<int>(n));
       if (IsEmptyPage(one)) deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
-      core_.Step(calls[n].number, one);
+      Step(calls[n].number, one);
     } else {
       core_.Lost(calls[n].number, Outcome::kNotApplied);
     }
@@ -383,7 +399,7 @@ runtime::Task<void> Session::Deliver(txn::Transaction::Call call) {
     if (reads && IsEmptyPage(*reply))
       deadline_ = std::max(deadline_, world.Now() + kNextPageWithin);
     if (call.read_ahead) ReadAheadOf(number, call.shard, *reply);
-    core_.Step(number, *reply);
+    Step(number, *reply);
   } else if (once && IsRefusedForSpace(reply.error())) {
     // Waiting would not help. A retry cut off by the deadline would have no known outcome.
     last_error_ = reply.error();

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "node/kind/ranges.h"
+#include "resilience/backoff.h"
 #include "runtime/sync.h"
+#include "service/txn/session_memory.h"
 #include "service/txn/transactions.h"
 
 namespace coterie::node {
@@ -47,6 +49,9 @@ class Session final : public RangeTransaction {
   runtime::Task<Result<bool>> SameSince(std::vector<txn::Span> spans,
                                         clock::HybridTime since) override;
   void AllowWhenFull(std::string_view prefix) override { reclaiming_.emplace(prefix); }
+  void ChargeTo(const runtime::MemoryAccount& account) override { memory_.ChargeTo(account); }
+  /// Only its cleanup is left.
+  void Detach();
 
   /// Keys that it has written, 100 at most: who begins anew may lock them first.
   std::vector<std::string> TakeWritten() { return std::move(written_); }
@@ -97,7 +102,8 @@ class Session final : public RangeTransaction {
  private:
   /// Whether anything more may be asked of it.
   Status Usable() const;
-  Status Noted(Status set);
+  /// Gives the core a reply, unless there is no memory for it. Then the transaction fails.
+  void Step(std::uint64_t call, const txn::Reply& reply);
   /// What LockAhead has found, if it has not written the key since; else null.
   const std::optional<std::string>* KnownOf(const std::string& key);
   /// Until the core has done what it was asked for.
@@ -120,6 +126,7 @@ class Session final : public RangeTransaction {
     bool done = false;
     std::optional<txn::Reply> reply{};  // nullopt: it is to be asked for again
     runtime::Notification arrived;
+    runtime::Reservation memory{};
   };
   /// As Deliver, but takes the page that was fetched early if there is one.
   runtime::Task<void> DeliverEarly(txn::Transaction::Call call);
@@ -137,18 +144,19 @@ class Session final : public RangeTransaction {
   const bool reads_the_past_;
   const bool strict_;
   txn::Transaction core_;
+  SessionMemory memory_;
+  std::optional<Error> out_of_memory_;
   Instant deadline_;
   bool failed_ = false;  // for another reason than that others were faster
   bool settling_ = false;
   bool beats_ = false;
-  bool awaited_ = false;      // somebody waits for it, perhaps since before it was committed
-  std::size_t buffered_ = 0;  // of what it writes, as its owner knows
+  bool awaited_ = false;  // somebody waits for it, perhaps since before it was committed
   std::vector<std::string> written_;
   std::set<std::string> reclaiming_;  // prefixes
   std::map<std::string, std::optional<std::string>> known_;
   std::vector<std::shared_ptr<EarlyPage>> early_pages_;  // the oldest first
   runtime::Notification changed_;
-  Backoff backoff_;
+  resilience::Backoff backoff_{resilience::kRoutingRetry};
   std::optional<Error> last_error_;
   Instant failed_at_{};  // that
   runtime::Scope scope_;

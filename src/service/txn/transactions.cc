@@ -11,10 +11,6 @@
 
 namespace coterie::node {
 
-namespace {
-constexpr std::int64_t kPauseMaxMs = 64;
-}  // namespace
-
 clock::HybridTime Transactions::Tick() {
   runtime::World& world = host_.world;
   const Instant boot = world.BootNow();
@@ -68,7 +64,9 @@ Result<std::unique_ptr<OpenTransaction>> Transactions::Begin(const std::string& 
 }
 
 void Transactions::LetGo(std::shared_ptr<Session> session) {
-  if (!session->finished()) scope_.Spawn(CleanUp(std::move(session)));
+  if (session->finished()) return;
+  session->Detach();
+  scope_.Spawn(CleanUp(std::move(session)));
 }
 
 runtime::Task<Result<clock::HybridTime>> Transactions::Run(std::string keyspace, Body body,
@@ -78,7 +76,8 @@ runtime::Task<Result<clock::HybridTime>> Transactions::Run(std::string keyspace,
   const std::uint64_t began = Tick().value;
   // Where others were faster it stands in line the next time.
   std::vector<std::string> contended;
-  for (std::int64_t pause_ms = 0;; pause_ms = std::clamp(2 * pause_ms, 1L, kPauseMaxMs)) {
+  resilience::Backoff backoff(resilience::kConflictRetry);
+  for (bool first = true;; first = false) {
     COT_CO_ASSIGN(RoutesPtr routes, RoutesOf(keyspace));
     txn::Options how;
     if (AllKnowLocks()) how.isolation = isolation;
@@ -94,8 +93,9 @@ runtime::Task<Result<clock::HybridTime>> Transactions::Run(std::string keyspace,
     }
     LetGo(session);
     if (done) co_return session->at();
+    // The second attempt waits for its locks, and so needs no pause.
     const Instant next =
-        host_.world.Now() + std::chrono::milliseconds(host_.world.random().Between(0, pause_ms));
+        host_.world.Now() + (first ? Duration::zero() : backoff.Next(host_.world.random()));
     if (!again || next >= deadline) co_return std::unexpected(std::move(done.error()));
     co_await runtime::SleepUntil(host_.world.executor(), next);
   }

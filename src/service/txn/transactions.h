@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -41,9 +40,6 @@ class Transactions final : public Ranges, public TwoSteps {
     ShardClient& shards;
     /// Whether a keyspace's transactions are ordered as in time; null: none's are.
     std::function<bool(const std::string& keyspace)> is_strict{};
-    /// Bytes that transactions are about to write, over all reactors of the node.
-    std::shared_ptr<std::atomic<std::size_t>> buffered =
-        std::make_shared<std::atomic<std::size_t>>(0);
   };
   /// One for each reactor at a time: it answers those of others that ask whom a transaction waits
   /// for.
@@ -112,8 +108,6 @@ class Transactions final : public Ranges, public TwoSteps {
   /// No node is there of a version that knows no locks, nor isolation that is less than
   /// serializable.
   bool AllKnowLocks() const;
-  /// Error kOverloaded: transactions of this node keep too much to themselves already.
-  Status HasRoom(std::size_t bytes) const;
 
   /// As the newest map has them.
   Result<RoutesPtr> RoutesOf(const std::string& keyspace);
@@ -136,7 +130,6 @@ class Transactions final : public Ranges, public TwoSteps {
   placement::ClusterMapPtr map_;  // that routes_ are made of, by keyspace
   std::map<std::string, RoutesPtr> routes_;
   std::map<std::uint64_t, Session*> sessions_;  // by the number of the transaction
-  std::atomic<std::size_t>& buffered_ = *host_.buffered;
   struct Silence {
     Instant since;
     Instant last;  // that it was asked

@@ -16,7 +16,6 @@ namespace coterie::node {
 
 namespace {
 constexpr Knob kKeptAtOnce("txn.kept_keys", 1000);
-constexpr Duration kPause = 5ms;
 
 std::string WithId(std::string name, const txn::Id& id) {
   PutBigEndian64(name, id.began());
@@ -110,7 +109,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
   }
   const std::string key = WithId(name, session.id());
   const std::string value = ValueOf(std::move(note), writes);
-  for (;;) {
+  for (resilience::Backoff backoff(resilience::kConflictRetry);;) {
     // Who meets what is being prepared looks for the key, and waits for what becomes of this.
     COT_CO_ASSIGN(const auto held, Begin(session.keyspace(), {}, deadline));
     Session& record = static_cast<Held*>(held.get())->session();
@@ -122,8 +121,9 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
     const Status announced = co_await record.Announce();
     if (!announced) {
       const bool again = announced.error().code == ErrorCode::kContended;
-      if (!again || host_.world.Now() + kPause >= deadline) co_return announced;
-      co_await runtime::Sleep(host_.world.executor(), kPause);
+      const Instant next = host_.world.Now() + backoff.Next(host_.world.random());
+      if (!again || next >= deadline) co_return announced;
+      co_await runtime::SleepUntil(host_.world.executor(), next);
       continue;
     }
     COT_CO_TRY(co_await session.Prepare(key, record.at()));
@@ -137,6 +137,7 @@ runtime::Task<Status> Transactions::Prepare(OpenTransaction* transaction, std::s
 runtime::Task<Result<clock::HybridTime>> Transactions::CommitPrepared(std::string keyspace,
                                                                       std::string key,
                                                                       Instant deadline) {
+  resilience::Backoff backoff(resilience::kConflictRetry);
   for (bool missed = false;;) {
     const auto session = SessionOf(keyspace, key, deadline);
     if (!session) co_return std::unexpected(session.error());
@@ -147,8 +148,9 @@ runtime::Task<Result<clock::HybridTime>> Transactions::CommitPrepared(std::strin
     missed = missed || misses;
     LetGo(*session);
     if (done) co_return (*session)->at();
-    if (!again || host_.world.Now() + kPause >= deadline) co_return std::unexpected(done.error());
-    co_await runtime::Sleep(host_.world.executor(), kPause);
+    const Instant next = host_.world.Now() + backoff.Next(host_.world.random());
+    if (!again || next >= deadline) co_return std::unexpected(done.error());
+    co_await runtime::SleepUntil(host_.world.executor(), next);
   }
 }
 
