@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/json_quote.h"
 #include "clock/hybrid.h"
+#include "json/writer.h"
 #include "model/cells/layout.h"
 
 namespace coterie::node {
@@ -17,43 +17,43 @@ using cells::Kind;
 
 namespace {
 
-std::string FieldsJson(std::string_view encoded) {
+json::Array FieldsJson(std::string_view encoded) {
   std::vector<std::pair<std::string, std::string>> fields;
   (void)cells::DecodeFields(encoded, &fields);
-  std::string list;
-  for (const auto& [name, value] : fields) {
-    list += (list.empty() ? "" : ",") + Quote(name) + "," + Quote(value);
-  }
+  json::Array list;
+  for (const auto& [name, value] : fields) list.Add(name).Add(value);
   return list;
 }
 
-std::string ScoreJson(double score) {
-  return std::isinf(score) ? Quote(score > 0 ? "inf" : "-inf") : fmt::format("{}", score);
+json::Value ScoreJson(double score) {
+  if (std::isinf(score)) return score > 0 ? "inf" : "-inf";
+  return json::Value::Raw(fmt::to_string(score));
 }
 
 struct Row {
   const char* table;
-  std::string key{};   // behind the object's own
-  std::string more{};  // what is there besides
+  json::Object key{};   // behind the object's own
+  json::Object more{};  // what is there besides
 };
 
 Row RowOf(const cells::CellName& name, const std::optional<std::string>& text) {
-  const std::string value = text ? R"(,"value":)" + Quote(*text) : "";
+  json::Object more;
   switch (name.kind) {
     case Kind::kRegister:
-      return {"string", "", value};
+      if (text) more.Add("value", *text);
+      return {"string", {}, more};
     case Kind::kField:
-      return {"hash", R"(,"field":)" + Quote(name.element), value};
+      if (text) more.Add("value", *text);
+      return {"hash", json::Object({{"field", name.element}}), more};
     case Kind::kMember:
-      return {"set", R"(,"member":)" + Quote(name.element)};
+      return {"set", json::Object({{"member", name.element}})};
     case Kind::kScored:
-      return {
-          "zset", R"(,"member":)" + Quote(name.element),
-          text && text->size() == 8 ? R"(,"score":)" + ScoreJson(cells::DecodeScore(*text)) : ""};
+      if (text && text->size() == 8) more.Add("score", ScoreJson(cells::DecodeScore(*text)));
+      return {"zset", json::Object({{"member", name.element}}), more};
     case Kind::kEntry: {
       const cells::StreamId id = cells::DecodeId(name.element);
-      return {"stream", fmt::format(R"(,"id":"{}-{}")", id.ms, id.sequence),
-              text ? fmt::format(R"(,"fields":[{}])", FieldsJson(*text)) : ""};
+      if (text) more.Add("fields", FieldsJson(*text));
+      return {"stream", json::Object({{"id", fmt::format("{}-{}", id.ms, id.sequence)}}), more};
     }
     default:
       return {"hyperloglog"};
@@ -67,12 +67,13 @@ std::optional<feed::Change> RowOfCell(const leaderless::ChangesReply::Change& ce
   const auto name = cells::ParseCellKey(cell.cell, scratch);
   if (!name) return std::nullopt;
   const Row row = RowOf(*name, cell.text);
-  const std::string key = R"({"key":)" + Quote(name->key) + row.key;
+  json::Object object;
+  object.Add("key", name->key).Merge(row.key);
   feed::Change change;
   change.set_table(row.table);
-  change.set_key(key + "}");
+  change.set_key(object.text());
   if (!scanned) change.set_before(change.key());
-  if (cell.text) change.set_after(key + row.more + "}");
+  if (cell.text) change.set_after(object.Merge(row.more).text());
   change.set_scanned(scanned);
   change.set_at(cell.at);
   change.set_time_ms(clock::PhysicalMs(clock::HybridTime(cell.at)));

@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "base/coding.h"
+#include "base/text.h"
 #include "service/feeds/position.h"
 
 namespace coterie::node {
@@ -47,7 +48,7 @@ std::optional<CellsPosition> ParseCellsPosition(std::string_view text) {
   const char* const end = text.data() + text.size();
   const auto [rest, error] = std::from_chars(text.data(), end, position.shard);
   if (error != std::errc{} || rest == end || *rest != '~') return std::nullopt;
-  const auto bytes = ParseHex(text.substr(static_cast<std::size_t>(rest - text.data()) + 1));
+  const auto bytes = text::HexDecode(text.substr(static_cast<std::size_t>(rest - text.data()) + 1));
   if (!bytes) return std::nullopt;
   for (std::string_view in = *bytes; !in.empty();) {
     if (!TakeShard(in, position.shards.emplace_back())) return std::nullopt;

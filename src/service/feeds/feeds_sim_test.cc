@@ -254,6 +254,32 @@ TEST(RangeFeed, TellsEverybodyEverythingOnce) {
   EXPECT_GT(changes, 2000u);
 }
 
+/// Follows `bank` for so long, and returns the number of changes.
+Task<Result<int>> FollowFor(Node* node, Duration time) {
+  Parts parts(*node);
+  COT_CO_ASSIGN(const auto feed, parts.feeds.Open("bank", std::string(Feeds::kNow)));
+  COT_CO_ASSIGN(const feed::Page page, co_await feed->Next(1U << 20, node->world().Now() + time));
+  co_return page.changes_size();
+}
+
+/// The events of the simulation while the keyspace is idle, with or without a feed.
+std::uint64_t EventsWhileIdle(bool followed) {
+  RangeCluster ranges(1);
+  ranges.Start();
+  ranges.sim().RunFor(5s);
+  const std::uint64_t before = ranges.sim().events();
+  const auto follow = [](Node* node) -> Task<void> { std::ignore = co_await FollowFor(node, 60s); };
+  if (followed) ranges.nodes().On(NodeId(1), [&](Node& node) { return follow(&node); });
+  ranges.sim().RunFor(30s);
+  return ranges.sim().events() - before;
+}
+
+// Ten windows a second would be 900 requests to shards, with several events each.
+TEST(RangeFeed, AnIdleOneCostsAlmostNothing) {
+  const std::uint64_t without = EventsWhileIdle(false);
+  EXPECT_LT(EventsWhileIdle(true), without + (without / 20) + 2000);
+}
+
 TEST(RangeFeed, MistakesAreNoticed) {
   for (const FeedMutant mutant : {FeedMutant::kLoseRightSide, FeedMutant::kRepeat}) {
     std::string noticed;

@@ -35,6 +35,7 @@ KvFeed::KvFeed(KvClient keyspace, Position from, bool forgets)
       keyspace_(std::move(keyspace)),
       forgets_(forgets),
       position_(std::move(from)),
+      buffer_(world_, runtime::MemoryConsumer::kBackground),
       wake_(world_.executor()) {}
 
 void KvFeed::Tell(feed::Change change) {
@@ -58,6 +59,11 @@ Task<Result<feed::Page>> KvFeed::Next(std::size_t bytes, Instant until) {
     page.set_next(ready_.front().position());
     *page.add_changes() = std::move(ready_.front());
   }
+  std::size_t kept = 0;
+  for (const feed::Change& change : ready_) {
+    kept += sizeof(change) + change.key().size() + change.before().size() + change.after().size();
+  }
+  buffer_.Resize(kept);
   co_return page;
 }
 

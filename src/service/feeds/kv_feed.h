@@ -7,6 +7,7 @@
 #include "etcd/rpc.pb.h"
 #include "node/kind/feeds.h"
 #include "node/route/kv_client.h"
+#include "runtime/memory_budget.h"
 #include "runtime/scope.h"
 #include "runtime/sync.h"
 #include "runtime/world.h"
@@ -46,6 +47,7 @@ class KvFeed final : public Feed {
   bool known_ = false;  // the last change that was taken is there
   kv::Store::VisitProgress scanning_;
   std::deque<feed::Change> ready_;
+  runtime::Reservation buffer_;  // for what stays in ready_ between two pages
 
   runtime::Notification wake_;
   std::unique_ptr<kv::Watcher> watcher_;  // null: there is none now

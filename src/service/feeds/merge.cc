@@ -14,6 +14,10 @@ constexpr std::size_t kPartBytesMin = 16u << 10;
 constexpr std::size_t kPartBytesMax = 256u << 10;
 
 Merge::Place PlaceOf(const feed::Change& change) { return {change.at(), change.key()}; }
+
+std::size_t MemoryOf(const feed::Change& change) {
+  return sizeof(change) + change.key().size() + change.before().size() + change.after().size();
+}
 }  // namespace
 
 void Merge::Begin(const txn::Routes& routes, std::uint64_t from, std::uint64_t before) {
@@ -51,7 +55,10 @@ feed::Wanted Merge::WantedOf(const Part& part) const {
 void Merge::Take(Part& part, feed::Found found) {
   COT_ASSERT(IsHungry(part));
   part.next = {found.at(), found.key()};
-  for (feed::Change& change : *found.mutable_changes()) part.ready.push_back(std::move(change));
+  for (feed::Change& change : *found.mutable_changes()) {
+    bytes_ += MemoryOf(change);
+    part.ready.push_back(std::move(change));
+  }
   if (IsHungry(part)) return;
   --open_;
   if (!part.ready.empty()) fronts_.emplace(PlaceOf(part.ready.front()), &part);
@@ -74,6 +81,7 @@ std::optional<feed::Change> Merge::Next() {
   Part& part = *fronts_.extract(fronts_.begin()).mapped();
   feed::Change change = std::move(part.ready.front());
   part.ready.pop_front();
+  bytes_ -= MemoryOf(change);
   if (!part.ready.empty()) {
     fronts_.emplace(PlaceOf(part.ready.front()), &part);
   } else if (IsHungry(part)) {

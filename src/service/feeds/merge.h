@@ -38,6 +38,8 @@ class Merge {
   /// Those that are to be asked before Next can go on. Valid until Begin or Divide.
   std::vector<Part*> Hungry();
   feed::Wanted WantedOf(const Part& part) const;
+  /// Of the changes that are ready, about.
+  std::size_t bytes() const { return bytes_; }
   /// What is before found.at() and found.key() was told.
   void Take(Part& part, feed::Found found);
   /// Its keys are in several shards by now: there are more parts instead. False: in one.
@@ -50,6 +52,7 @@ class Merge {
   bool IsHungry(const Part& part) const { return part.ready.empty() && part.next.at < before_; }
 
   std::uint64_t before_ = 0;
+  std::size_t bytes_ = 0;
   std::list<Part> parts_;
   std::size_t open_ = 0;           // parts that are hungry
   std::map<Place, Part*> fronts_;  // the first change that is ready of each other part

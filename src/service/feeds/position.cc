@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "base/coding.h"
+#include "base/text.h"
 
 namespace coterie::node {
 
@@ -23,18 +24,6 @@ std::optional<std::uint64_t> TakeNumber(std::string_view& text, char end, int ba
 
 }  // namespace
 
-std::optional<std::string> ParseHex(std::string_view text) {
-  if (text.size() % 2 != 0) return std::nullopt;
-  std::string bytes;
-  for (; !text.empty(); text.remove_prefix(2)) {
-    unsigned byte = 0;
-    const auto [last, error] = std::from_chars(text.data(), text.data() + 2, byte, 16);
-    if (error != std::errc{} || last != text.data() + 2) return std::nullopt;
-    bytes.push_back(static_cast<char>(byte));
-  }
-  return bytes;
-}
-
 std::string ToText(const Position& position) {
   std::string text = fmt::format("{}-{}", position.shard, position.number());
   if (position.mark != 0) text += fmt::format("-{:x}", position.mark);
@@ -51,7 +40,7 @@ std::optional<Position> ParsePosition(std::string_view text) {
   Position position;
   const std::size_t scan = text.find('~');
   if (scan != std::string_view::npos) {
-    position.scan = ParseHex(text.substr(scan + 1));
+    position.scan = text::HexDecode(text.substr(scan + 1));
     if (!position.scan) return std::nullopt;
     text = text.substr(0, scan);
   }

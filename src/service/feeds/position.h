@@ -38,7 +38,5 @@ struct Position {
 /// "17-14882938473988096", then "-" and the mark, then "~" and the key, both in hexadecimal.
 std::string ToText(const Position& position);
 std::optional<Position> ParsePosition(std::string_view text);
-/// The bytes that Hex has written; nullopt: it has not.
-std::optional<std::string> ParseHex(std::string_view text);
 
 }  // namespace coterie::node

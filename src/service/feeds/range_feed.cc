@@ -4,9 +4,11 @@
 #include <chrono>
 #include <utility>
 
+#include "base/feature.h"
 #include "clock/hybrid_source.h"
 #include "clock/wall_interval.h"
 #include "node/kind/ranges.h"
+#include "resilience/backoff.h"
 #include "runtime/at_once.h"
 #include "service/feeds/mutants.h"
 #include "service/txn/routes.h"
@@ -24,6 +26,10 @@ constexpr Duration kClockPoll = 20ms;
 constexpr Duration kAnswerWithin = 5s;  // one that is asked first may have to look at all its keys
 constexpr Duration kPatience = 10s;
 constexpr Duration kSettleWithin = 1s;
+// A replica that is cut off hears of no write, so an idle feed takes a window this often.
+constexpr Duration kQuietMax = 5s;
+constexpr Duration kShardWatchFor = 10s;
+constexpr std::uint32_t kSmallFeedPageBytes = 16U << 10;
 
 /// The cluster's: what became of transactions and sagas.
 bool IsOwn(std::string_view key) { return key.starts_with('\0'); }
@@ -51,7 +57,9 @@ RangeFeed::RangeFeed(runtime::World& world, ShardClient& shards, std::string key
       shards_(shards),
       keyspace_(std::move(keyspace)),
       position_(std::move(from)),
-      taken_(COT_FEED_MUTANT(kRepeat) ? 0 : position_.given) {}
+      taken_(COT_FEED_MUTANT(kRepeat) ? 0 : position_.given),
+      buffer_(world, runtime::MemoryConsumer::kBackground),
+      watch_ended_(world.executor()) {}
 
 Result<std::shared_ptr<const txn::Routes>> RangeFeed::RoutesNow() {
   const View view = directory_.Find(keyspace_);
@@ -79,19 +87,24 @@ Task<Result<feed::Page>> RangeFeed::Next(std::size_t bytes, Instant until) {
         position_.given = taken_ = 0;
       }
       if (page.changes_size() > 0) break;
+      if (quiet_) co_await AwaitWrite(until);
       COT_CO_ASSIGN(const bool begun, co_await BeginWindow(until));
       if (!begun) break;
+      quiet_ = true;
     }
+    if (small_pages_ && taken >= kSmallFeedPageBytes) break;
     const Status told = co_await AskHungry();
     if (!told && page.changes_size() > 0) break;  // the next call says so, if it is still so
     if (!told) co_return std::unexpected(told.error());
     for (auto change = merge_.Next(); change; change = merge_.Next()) {
+      quiet_ = false;
       if (!Number(*change)) continue;
       taken += change->ByteSizeLong();
       *page.add_changes() = std::move(*change);
       if (taken >= bytes) break;
     }
   }
+  buffer_.Resize(merge_.bytes());
   page.set_next(ToText(position_));
   page.set_resolved_ms(position_.at);
   co_return page;
@@ -187,18 +200,48 @@ Task<Result<bool>> RangeFeed::BeginWindow(Instant until) {
   }
 }
 
+Task<void> RangeFeed::AwaitWrite(Instant until) {
+  if (!HasFeature(directory_.map()->active_version, Feature::kFeedWaits)) co_return;
+  until = std::min(until, world_.Now() + kQuietMax);
+  for (written_ = false; !written_ && world_.Now() < until;) {
+    const auto routes = RoutesNow();
+    if (!routes) co_return;
+    for (const txn::Routes::Part& part : (*routes)->parts) {
+      if (!watched_.insert(part.shard).second) continue;
+      feed::Wanted wanted;
+      wanted.set_begin(part.begin);
+      wanted.set_end((*routes)->EndOf(part.begin));
+      wanted.set_at(TimeOf(position_.at));
+      wanted.set_wait_ms(kShardWatchFor / 1ms);
+      scope_.Spawn(WatchShard(part.shard, std::move(wanted)));
+    }
+    if (!written_) std::ignore = co_await watch_ended_.WaitUntil(until);
+  }
+}
+
+Task<void> RangeFeed::WatchShard(ShardId shard, feed::Wanted wanted) {
+  const auto found = co_await Call(shard, std::move(wanted), kShardWatchFor + kAnswerWithin);
+  written_ = written_ || !found || found->at() != 0;
+  watched_.erase(shard);
+  watch_ended_.NotifyAll();
+}
+
 Task<Status> RangeFeed::AskHungry() {
   const std::vector<Merge::Part*> hungry = merge_.Hungry();
+  if (hungry.empty()) co_return Ok();
+  buffer_.Resize(merge_.bytes());
+  small_pages_ = !buffer_.TryGrowOptional(hungry.size() * merge_.WantedOf(*hungry[0]).bytes());
   std::optional<Error> failure;
   const auto ask = [&](std::size_t i) { return AskFor(hungry[i], &failure); };
   co_await runtime::ForEachAtOnce(&world_.executor(), hungry.size(), hungry.size(), &ask);
+  buffer_.Resize(merge_.bytes());
   if (failure) co_return std::unexpected(std::move(*failure));
   co_return Ok();
 }
 
 Task<void> RangeFeed::AskFor(Merge::Part* part, std::optional<Error>* failure) {
   const Instant patience = world_.Now() + kPatience;
-  for (Backoff backoff;;) {
+  for (resilience::Backoff backoff(resilience::kRoutingRetry);;) {
     auto told = co_await AskOnce(part);
     if (told && *told) break;
     const bool late = world_.Now() >= patience;
@@ -215,7 +258,9 @@ Task<Result<bool>> RangeFeed::AskOnce(Merge::Part* part) {
   COT_CO_ASSIGN(const auto routes, RoutesNow());
   if (merge_.Divide(*part, *routes)) co_return true;
   const ShardId shard = routes->ShardOf(part->begin);
-  COT_CO_ASSIGN(feed::Found found, co_await Call(shard, merge_.WantedOf(*part), kAnswerWithin));
+  feed::Wanted wanted = merge_.WantedOf(*part);
+  if (small_pages_) wanted.set_bytes(std::min(wanted.bytes(), kSmallFeedPageBytes));
+  COT_CO_ASSIGN(feed::Found found, co_await Call(shard, std::move(wanted), kAnswerWithin));
   if (found.blocked_size() > 0) {
     co_await Settle({found.blocked().begin(), found.blocked().end()});
     co_return false;

@@ -2,12 +2,16 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "clock/hybrid.h"
 #include "node/kind/feeds.h"
 #include "node/route/shard_client.h"
+#include "runtime/memory_budget.h"
+#include "runtime/scope.h"
+#include "runtime/sync.h"
 #include "runtime/world.h"
 #include "service/feeds/merge.h"
 #include "service/feeds/position.h"
@@ -31,6 +35,10 @@ class RangeFeed final : public Feed {
   runtime::Task<Result<feed::Page>> Scan();
   /// False: there is no time yet that is over, nor will be until then.
   runtime::Task<Result<bool>> BeginWindow(Instant until);
+  /// Until a shard may have a write beyond the position, or `until` comes. It only saves windows:
+  /// what is told does not depend on it.
+  runtime::Task<void> AwaitWrite(Instant until);
+  runtime::Task<void> WatchShard(ShardId shard, feed::Wanted wanted);
   /// Until every shard has told what comes next there.
   runtime::Task<Status> AskHungry();
   runtime::Task<void> AskFor(Merge::Part* part, std::optional<Error>* failure);
@@ -52,6 +60,14 @@ class RangeFeed final : public Feed {
   std::shared_ptr<const txn::Routes> routes_;
   std::uint64_t routes_map_ = 0;  // the version of the map that they are made of
   std::uint64_t window_ms_ = 0;   // it ends where this millisecond begins
+  // For what merge_ holds and what is on its way there.
+  runtime::Reservation buffer_;
+  bool small_pages_ = false;   // the node is short of memory
+  bool quiet_ = false;         // the last window had no change
+  bool written_ = false;       // a watch has ended that may have seen a write
+  std::set<ShardId> watched_;  // a watch that is under way also serves the next wait
+  runtime::Notification watch_ended_;
+  runtime::Scope scope_;
 };
 
 }  // namespace coterie::node
