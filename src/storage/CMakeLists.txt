@@ -7,7 +7,8 @@ coterie_library(coterie_storage
 # Apart, so that a simulation is never linked with RocksDB's threads and clocks.
 find_package(RocksDB REQUIRED)
 coterie_library(coterie_storage_rocksdb
-  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+  SOURCES engine_rocksdb.cc entry_blocks.cc rocks_deletions.cc rocks_files.cc rocks_garbage.cc rocks_memtable.cc rocks_read_pool.cc rocks_reads.cc rocks_stalls.cc
+          table_file.cc
   DEPS coterie_storage coterie_runtime_real)
 # Its archive: in the shared library each of its many thread-local counters costs a call.
 target_link_libraries(coterie_storage_rocksdb PRIVATE RocksDB::rocksdb)
@@ -21,7 +22,7 @@ coterie_test(storage_test
   DEPS coterie_storage_testing coterie_storage_rocksdb coterie_runtime_sim)
 
 coterie_test(storage_limits_test
-  SOURCES limits_test.cc rocks_read_pool_test.cc
+  SOURCES limits_test.cc rocks_costs_test.cc rocks_read_pool_test.cc
   DEPS coterie_storage_rocksdb coterie_runtime_real)
 
 coterie_test(storage_wal_mutants_test SOURCES wal_mutant_test.cc testing/wal_trace.cc

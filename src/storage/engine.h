@@ -134,7 +134,10 @@ struct RocksOptions {
   /// Of all engines that come of one factory: blocks that were read, and memtables.
   std::size_t memory_bytes = 128u << 20;
   std::size_t memtable_bytes = 16u << 20;  ///< of one engine, before it is written to a table
-  int files_max = 512;                     ///< kept open by one engine
+  std::size_t files_max = 512;  ///< table files that all engines of one factory keep open
+  /// Of the process. They start when the first engine opens; error kNoThreads.
+  int compaction_threads = 1;
+  int flush_threads = 1;
 };
 EngineFactory RocksEngineFactory(RocksOptions options = {});
 

@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "storage/rocks_garbage.h"
 #include "crdt/lww_map.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
@@ -47,6 +48,10 @@ constexpr Duration kFlushLook = 1ms;
 constexpr Duration kFlushLookMax = 100ms;
 constexpr int kCompactionNiceness = 5;
 constexpr std::size_t kFirstLevelBytes = 256u << 20;
+/// Tables whose readers one engine keeps in memory. Their descriptors have a bound of their own.
+constexpr int kTableReadersMax = 512;
+/// Less garbage is not worth a compaction.
+constexpr std::uint64_t kEarlyMergeBytesMin = 4u << 20;
 constexpr std::uint64_t kSeeksBeforeMerge = 20'000;
 /// Of a value that is written to a file for such, where the Engine has them.
 constexpr std::size_t kLargeValueBytes = 4u << 10;
@@ -112,12 +117,16 @@ class WithoutVersion final : public rocksdb::SliceTransform {
   }
 };
 
+/// How many operands this thread has joined. RocksDB does not count those of a lookup.
+thread_local std::uint64_t joined_operands = 0;
+
 class JoinLwwMaps final : public rocksdb::AssociativeMergeOperator {
  public:
   const char* Name() const override { return "coterie.JoinLwwMaps"; }
   bool Merge(const rocksdb::Slice&, const rocksdb::Slice* stored, const rocksdb::Slice& map,
              std::string* joined, rocksdb::Logger*) const override {
     if (stored != nullptr) {
+      ++joined_operands;
       return crdt::JoinLwwMaps(stored->ToStringView(), map.ToStringView(), *joined);
     }
     joined->assign(map.data(), map.size());
@@ -157,11 +166,10 @@ rocksdb::Options DbOptions(const RocksOptions& options,
   db.level0_file_num_compaction_trigger = files;
   db.level0_slowdown_writes_trigger = 3 * files;
   db.level0_stop_writes_trigger = 4 * files;
-  db.max_open_files = options.files_max;
+  db.max_open_files = kTableReadersMax;
   // Opening takes no threads of its own: RocksDB does not survive it if one cannot be started.
   db.max_file_opening_threads = 1;
   db.level_compaction_dynamic_level_bytes = true;
-  db.table_properties_collector_factories.push_back(CompactionOnDeletions());
   // New data is rewritten soon; what stays is worth compressing.
   db.compression_per_level = {rocksdb::kNoCompression, rocksdb::kNoCompression,
                               rocksdb::kLZ4Compression};
@@ -209,10 +217,22 @@ const rocksdb::Snapshot* SnapshotOf(const ReadView* view) {
   return view == nullptr ? nullptr : static_cast<const RocksView*>(view)->snapshot();
 }
 
+/// Whether the first level is larger than all others, so that most of the database may be garbage.
+/// Merging it then rewrites no more old bytes than new ones.
+bool IsMostlyUnmerged(rocksdb::DB& db) {
+  std::uint64_t all = 0;
+  db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &all);
+  if (all < kEarlyMergeBytesMin || all > 2 * kFirstLevelBytes) return false;
+  rocksdb::ColumnFamilyMetaData levels;
+  db.GetColumnFamilyMetaData(&levels);
+  return levels.levels.front().size >= std::max(kEarlyMergeBytesMin, levels.size / 2);
+}
+
 /// What RocksDB's own threads report: kept until the reactor asks.
 class Events final : public rocksdb::EventListener {
  public:
-  void OnFlushCompleted(rocksdb::DB*, const rocksdb::FlushJobInfo& flush) override {
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo& flush) override {
+    if (IsMostlyUnmerged(*db)) *compact_next_flush = true;
     ++flushes_;
     rocksdb::SequenceNumber before = flushed_;
     while (before < flush.largest_seqno &&
@@ -237,6 +257,9 @@ class Events final : public rocksdb::EventListener {
     const std::shared_ptr<const rocksdb::Status> error = error_;
     return error == nullptr ? rocksdb::Status() : *error;
   }
+
+  const std::shared_ptr<std::atomic<bool>> compact_next_flush =
+      std::make_shared<std::atomic<bool>>(false);
 
  private:
   std::atomic<rocksdb::SequenceNumber> flushed_ = 0;
@@ -289,7 +312,9 @@ class RocksEngine final : public Engine {
         database_(std::move(database)),
         db_(database_->db.get()),
         pool_(ReadPool::Of(world)),
-        reads_(world, *db_, *pool_,
+        garbage_(world, *db_, database_->events->compact_next_flush),
+        written_bytes_(world.metrics().counter(Metric::kEngineWritten)),
+        reads_(world, *db_, *pool_, garbage_,
                [this](const rocksdb::Status& status) { return Checked(status); }),
         stalls_(world, *db_, database_->stall_limits,
                 [this] { return !database_->events->error().ok(); }),
@@ -315,7 +340,9 @@ class RocksEngine final : public Engine {
           added = out.Delete(change.key);
           break;
         case Batch::Kind::kDeleteRange:
-          if (change.key < change.value) added = out.DeleteRange(change.key, change.value);
+          if (change.key >= change.value) break;
+          added = out.DeleteRange(change.key, change.value);
+          garbage_.OnRangeDeletion(database_->events->flushes());
           break;
         case Batch::Kind::kMerge:
           added = out.Merge(change.key, change.value);
@@ -327,6 +354,7 @@ class RocksEngine final : public Engine {
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     COT_TRY(Checked(db_->Write(options, &out)));
+    written_bytes_.Add(batch.bytes());
     stalls_.OnWritten(out.GetDataSize());
     return Ok();
   }
@@ -337,8 +365,11 @@ class RocksEngine final : public Engine {
     rocksdb::ReadOptions options;
     options.snapshot = SnapshotOf(view);
     rocksdb::Status got;
+    joined_operands = 0;
     const bool cached = pool_->Try(
         [&] { got = db_->Get(options, db_->DefaultColumnFamily(), SliceOf(key), &value); });
+    garbage_.OnRead(joined_operands);
+    if (joined_operands > RocksGarbage::kLongRun) garbage_.OnLongRun(joined_operands, key, key);
     if (!cached) return CacheMiss();
     if (got.IsNotFound()) return std::optional<std::string>();
     COT_TRY(Checked(got));
@@ -442,6 +473,8 @@ class RocksEngine final : public Engine {
   const std::shared_ptr<Database> database_;
   rocksdb::DB* const db_;
   const std::shared_ptr<ReadPool> pool_;
+  mutable RocksGarbage garbage_;
+  Counter& written_bytes_;
   mutable RocksReads reads_;
   mutable std::uint64_t seeks_ = 0;
   mutable std::uint64_t flushes_seen_ = 0;  // when seeks_ was last looked at
@@ -457,11 +490,12 @@ struct Opening {
 
 Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string dir,
                                                       RocksOptions options,
-                                                      std::shared_ptr<rocksdb::Cache> cache) {
+                                                      std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<DescriptorCache> descriptors) {
   COT_CO_TRY(co_await MakeDirDurable(world.disk(), dir));
   // Otherwise it counts, for each thread, every comparison.
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);
   auto opening = std::make_shared<Opening>();
+  opening->database->space->descriptors = std::move(descriptors);
   std::function<void()> work = [opening, dir, options, cache] {
     Database& database = *opening->database;
     rocksdb::Options db_options = DbOptions(options, cache);
@@ -469,8 +503,13 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string 
     database.stall_limits = TakeOverStalls(db_options);
     db_options.env = database.env.get();
     db_options.listeners.push_back(database.events);
+    db_options.table_properties_collector_factories.push_back(
+        CompactionOnDeletions(database.events->compact_next_flush));
     rocksdb::DB* db = nullptr;
     try {
+      // The pools are the process's. Each engine uses at most one thread of each at a time.
+      database.env->IncBackgroundThreadsIfNeeded(options.compaction_threads, rocksdb::Env::LOW);
+      database.env->IncBackgroundThreadsIfNeeded(options.flush_threads, rocksdb::Env::HIGH);
       opening->status = rocksdb::DB::Open(db_options, dir, &db);
     } catch (const std::system_error& error) {  // a thread could not be started
       const ErrorCode code = error.code() == std::errc::resource_unavailable_try_again
@@ -479,7 +518,7 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string 
       opening->thrown = Error{code, Outcome::kNotApplied, dir + ": " + error.what()};
     }
     database.db.reset(db);
-    if (db != nullptr) OpenTables(*db, static_cast<std::size_t>(options.files_max) / 2);
+    if (db != nullptr) OpenTables(*db, kTableReadersMax / 2);
     database.space->patient = true;
   };
   co_await world.Offload(std::move(work));
@@ -495,8 +534,9 @@ Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string 
 
 EngineFactory RocksEngineFactory(RocksOptions options) {
   const auto cache = rocksdb::NewLRUCache(options.memory_bytes, /*num_shard_bits=*/2);
-  return [options, cache](World& world, std::string dir) {
-    return OpenRocksEngine(world, std::move(dir), options, cache);
+  const auto descriptors = std::make_shared<DescriptorCache>(options.files_max);
+  return [options, cache, descriptors](World& world, std::string dir) {
+    return OpenRocksEngine(world, std::move(dir), options, cache, descriptors);
   };
 }
 

@@ -4,7 +4,6 @@
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -78,8 +77,8 @@ ReadPool* PoolOfThisThread(const RocksSpace& space) {
 
 class PooledFile final : public rocksdb::FSRandomAccessFile {
  public:
-  PooledFile(std::string path, std::shared_ptr<TableFile> file, std::shared_ptr<RocksSpace> space)
-      : path_(std::move(path)), file_(std::move(file)), space_(std::move(space)) {}
+  PooledFile(std::shared_ptr<TableFile> file, std::shared_ptr<RocksSpace> space)
+      : file_(std::move(file)), space_(std::move(space)) {}
 
   IOStatus Read(std::uint64_t offset, std::size_t bytes, const IOOptions&, Slice* result,
                 char* scratch, IODebugContext*) const override {
@@ -89,26 +88,24 @@ class PooledFile final : public rocksdb::FSRandomAccessFile {
     *result = Slice(scratch, read < 0 ? 0 : static_cast<std::size_t>(read));
     if (read >= 0) return IOStatus::OK();
     if (read == ReadPool::kMissed) return IOStatus::IOError("cache miss");
-    return IOStatus::IOError("While pread offset " + std::to_string(offset) + ": " + path_,
+    return IOStatus::IOError("While pread offset " + std::to_string(offset) + ": " + file_->path,
                              std::generic_category().message(static_cast<int>(-read)));
   }
   IOStatus Prefetch(std::uint64_t offset, std::size_t bytes, const IOOptions&,
                     IODebugContext*) override {
     // This call may wait for the disk too, and the pool has read-ahead of its own.
-    if (PoolOfThisThread(*space_) == nullptr) {
-      ::readahead(file_->fd, static_cast<off_t>(offset), bytes);
-    }
+    if (PoolOfThisThread(*space_) != nullptr) return IOStatus::OK();
+    if (const auto open = file_->Pin()) ::readahead(open->fd, static_cast<off_t>(offset), bytes);
     return IOStatus::OK();
   }
   void Hint(AccessPattern pattern) override {
     const int advice = pattern == kRandom       ? POSIX_FADV_RANDOM
                        : pattern == kSequential ? POSIX_FADV_SEQUENTIAL
                                                 : POSIX_FADV_NORMAL;
-    ::posix_fadvise(file_->fd, 0, 0, advice);
+    if (const auto open = file_->Pin()) ::posix_fadvise(open->fd, 0, 0, advice);
   }
 
  private:
-  const std::string path_;
   const std::shared_ptr<TableFile> file_;
   const std::shared_ptr<RocksSpace> space_;
 };
@@ -130,14 +127,10 @@ class PatientFiles final : public rocksdb::FileSystemWrapper {
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext* debug) override {
     if (ReadPool* const pool = PoolOfThisThread(*space_)) pool->OnOpen();
-    const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-    struct stat about{};
-    if (fd < 0 || ::fstat(fd, &about) != 0) {
-      if (fd >= 0) ::close(fd);
-      return target()->NewRandomAccessFile(path, options, file, debug);  // for its error
-    }
-    auto table = std::make_shared<TableFile>(fd, static_cast<std::uint64_t>(about.st_size));
-    *file = std::make_unique<PooledFile>(path, std::move(table), space_);
+    std::shared_ptr<TableFile> table = TableFile::Open(space_->descriptors, path);
+    // RocksDB's own attempt gives the error.
+    if (table == nullptr) return target()->NewRandomAccessFile(path, options, file, debug);
+    *file = std::make_unique<PooledFile>(std::move(table), space_);
     return IOStatus::OK();
   }
 

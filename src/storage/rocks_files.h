@@ -12,6 +12,7 @@ class Env;
 
 namespace coterie::storage {
 
+class DescriptorCache;
 class ReadPool;
 
 /// What an Engine and its files share.
@@ -24,6 +25,7 @@ struct RocksSpace {
   /// The thread whose reads go through `reads`; none while the Engine opens or closes.
   std::atomic<std::thread::id> reactor;
   ReadPool* reads = nullptr;
+  std::shared_ptr<DescriptorCache> descriptors;  ///< set before the Engine opens
 };
 
 /// The machine's files, but that writing one waits where there is no space: a flush or compaction

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -24,11 +23,6 @@ constexpr std::size_t kKeptExtentBytes = 8u << 20;
 // Where the page cache cannot be asked, a read that takes this long came from a slow disk.
 constexpr Duration kSlowRead = 1ms;
 
-std::uint64_t NextTableFileId() {
-  static std::atomic<std::uint64_t> last = 0;
-  return ++last;
-}
-
 struct ExtentBytes {
   std::string bytes;  // fewer than asked for after an error
   Duration took;
@@ -43,21 +37,6 @@ ExtentBytes ReadExtent(const TableFile& file, std::uint64_t offset, std::size_t 
 }
 
 }  // namespace
-
-TableFile::TableFile(int descriptor, std::uint64_t bytes)
-    : fd(descriptor), size(bytes), id(NextTableFileId()) {}
-TableFile::~TableFile() { ::close(fd); }
-
-std::int64_t TableFile::Read(std::uint64_t offset, std::size_t bytes, char* out) const {
-  std::size_t done = 0;
-  while (done < bytes) {
-    const ssize_t read = ::pread(fd, out + done, bytes - done, static_cast<off_t>(offset + done));
-    if (read == 0) break;
-    if (read < 0 && errno != EINTR) return -errno;
-    if (read > 0) done += static_cast<std::size_t>(read);
-  }
-  return static_cast<std::int64_t>(done);
-}
 
 struct ReadPool::Extent : DiskRead {
   Extent(runtime::Executor& executor, std::uint64_t from, std::uint64_t to)
@@ -132,8 +111,10 @@ ReadPool::ExtentPtr ReadPool::Find(const TableFile& file, std::uint64_t offset,
 bool ReadPool::ReadPageCache(const TableFile& file, std::uint64_t offset, std::size_t bytes,
                              char* out) {
   if (!nowait_) return false;
+  const TableFile::DescriptorPtr descriptor = file.Pin();
+  if (descriptor == nullptr) return false;
   const iovec buffer{out, bytes};
-  const ssize_t read = ::preadv2(file.fd, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+  const ssize_t read = ::preadv2(descriptor->fd, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
   if (read == static_cast<ssize_t>(bytes)) return true;
   if (read >= 0 || errno == EAGAIN) {
     pressure_.NoteDiskRead();

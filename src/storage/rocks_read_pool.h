@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "runtime/scope.h"
+#include "storage/table_file.h"
 #include "runtime/world.h"
 #include "storage/nonblocking_read.h"
 #include "storage/write_stall.h"
@@ -18,22 +19,6 @@ class OffloadPool;
 }
 
 namespace coterie::storage {
-
-/// An open table or blob file. Such files never change.
-struct TableFile {
-  TableFile(int descriptor, std::uint64_t bytes);
-  TableFile(const TableFile&) = delete;
-  ~TableFile();
-
-  /// Blocks; on any thread. Returns the bytes read, fewer at the file's end, or -errno.
-  std::int64_t Read(std::uint64_t offset, std::size_t bytes, char* out) const;
-
-  const int fd;
-  const std::uint64_t size;
-  const std::uint64_t id;  ///< never given twice by one process
-  /// Where the reactor's last read from the disk ended. Only the reactor uses it.
-  std::uint64_t last_end = UINT64_MAX;
-};
 
 /// The file reads of one reactor's RocksDB engines. What is in the kernel's page cache is read at
 /// once; the rest is fetched by threads that do nothing else, so they delay no fsync. They only

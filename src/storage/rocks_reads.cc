@@ -3,6 +3,8 @@
 #include <rocksdb/db.h>
 #include <rocksdb/iterator.h>
 #include <rocksdb/options.h>
+#include <rocksdb/perf_context.h>
+#include <rocksdb/perf_level.h>
 #include <rocksdb/slice.h>
 #include <rocksdb/snapshot.h>
 
@@ -10,6 +12,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/prefix_end.h"
+#include "storage/rocks_garbage.h"
 #include "storage/rocks_read_pool.h"
 #include "storage/skip_limit.h"
 
@@ -20,6 +24,33 @@ constexpr Duration kKept = 100ms;
 
 rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
 std::string_view ViewOf(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
+
+/// Has RocksDB count, while this exists, the entries that this thread's iterators pass. It does not
+/// count otherwise, since it would count every comparison of a write too.
+class PassedEntries {
+ public:
+  PassedEntries() : counts_(*rocksdb::get_perf_context()) {
+    counts_.internal_key_skipped_count = counts_.internal_delete_skipped_count = 0;
+    counts_.internal_merge_count = 0;
+    counts_.next_on_memtable_count = counts_.prev_on_memtable_count = 0;
+    rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  }
+  PassedEntries(const PassedEntries&) = delete;
+  ~PassedEntries() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
+
+  /// Without `live` entries, which RocksDB counts too when it steps off them.
+  std::uint64_t Beyond(std::uint64_t live) const {
+    // Entries that a range deletion hides show only as steps in the memtable.
+    const std::uint64_t passed =
+        std::max(counts_.internal_key_skipped_count + counts_.internal_delete_skipped_count +
+                     counts_.internal_merge_count,
+                 counts_.next_on_memtable_count + counts_.prev_on_memtable_count);
+    return passed - std::min(passed, live);
+  }
+
+ private:
+  rocksdb::PerfContext& counts_;
+};
 
 }  // namespace
 
@@ -70,22 +101,25 @@ class RocksReads::RangeIterator final : public Iterator {
   bool Valid() const override { return valid_; }
   void Seek(std::string_view key) override {
     key = std::max(key, std::string_view(lower_));
+    // `key` may be a view into this iterator's own entry, which the move replaces.
+    const std::string& sought = reads_.sought_ = key;
     Move([&] {
       if (!IsNear(key)) it_.Seek(SliceOf(key));
-    });
+    }, sought);
   }
   void SeekForPrev(std::string_view key) override {
     if (!range_->upper.empty() && key >= std::string_view(range_->upper)) return SeekToLast();
     MoveBack([&] { it_.SeekForPrev(SliceOf(key)); });
   }
   void SeekToFirst() override {
-    Move([&] { it_.Seek(SliceOf(lower_)); });
+    Move([&] { it_.Seek(SliceOf(lower_)); }, lower_);
   }
   void SeekToLast() override {
     MoveBack([&] { it_.SeekToLast(); });
   }
   void Next() override {
     COT_ASSERT(valid_);
+    live_steps_ = 1;
     Move([&] { it_.Next(); });
   }
   void Prev() override {
@@ -111,15 +145,24 @@ class RocksReads::RangeIterator final : public Iterator {
 
   /// Keeps Valid and the key: both are asked for several times at each place, and RocksDB goes
   /// through three iterators of its own. A miss is final, so that a later seek cannot hide it.
+  /// `from`: where a forward seek begins.
   template <class Step>
-  void Move(Step step) {
+  void Move(Step step, std::optional<std::string_view> from = std::nullopt, bool back = false) {
+    const PassedEntries passed;
     missed_ = missed_ || !reads_.pool_.Try(step);
     valid_ = !missed_ && it_.Valid();
     if (valid_) key_ = ViewOf(it_.key());
+    const std::uint64_t skipped = passed.Beyond(std::exchange(live_steps_, 0));
+    reads_.garbage_.OnRead(skipped);
+    if (skipped <= RocksGarbage::kLongRun) return;
+    const std::string_view bound = back ? lower_ : range_->upper;
+    const std::string_view end = valid_ ? key_ : bound;
+    reads_.garbage_.OnLongRun(skipped, from.value_or(end), end);
   }
   template <class Step>
   void MoveBack(Step step) {
-    Move(step);
+    live_steps_ = 1;
+    Move(step, std::nullopt, /*back=*/true);
     valid_ = valid_ && key_ >= lower_;
   }
   /// Steps to the first key from `key` on if the range was left a little in front of that: a search
@@ -129,6 +172,7 @@ class RocksReads::RangeIterator final : public Iterator {
     if (!std::exchange(left_, false) || !it_.Valid() || ViewOf(it_.key()) > key) return false;
     for (int steps = 0; it_.Valid() && ViewOf(it_.key()) < key; ++steps) {
       if (steps == kStepsMax) return false;
+      ++live_steps_;
       it_.Next();
     }
     return it_.Valid();
@@ -142,11 +186,12 @@ class RocksReads::RangeIterator final : public Iterator {
   bool left_;
   bool missed_;
   bool valid_ = false;
+  std::uint64_t live_steps_ = 0;  // of the current move
   std::string_view key_;
 };
 
-RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, Check check)
-    : world_(world), db_(db), pool_(pool), check_(std::move(check)) {}
+RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, RocksGarbage& garbage, Check check)
+    : world_(world), db_(db), pool_(pool), garbage_(garbage), check_(std::move(check)) {}
 RocksReads::~RocksReads() = default;
 
 void RocksReads::Forget() {
@@ -174,6 +219,7 @@ std::unique_ptr<Iterator> RocksReads::Iterate(std::string lower, std::string upp
 }
 
 Result<std::optional<Engine::Record>> RocksReads::FirstVersion(std::string_view prefix) {
+  const PassedEntries passed;
   const bool cached = pool_.Try([&] {
     if (first_versions_ == nullptr) {
       rocksdb::ReadOptions options;
@@ -183,6 +229,9 @@ Result<std::optional<Engine::Record>> RocksReads::FirstVersion(std::string_view 
     }
     first_versions_->Seek(std::string(prefix) + std::string(Engine::kVersionBytes, '\0'));
   });
+  const std::uint64_t skipped = passed.Beyond(0);
+  garbage_.OnRead(skipped);
+  if (skipped > RocksGarbage::kLongRun) garbage_.OnLongRun(skipped, prefix, PrefixEnd(prefix));
   if (!cached) {
     first_versions_.reset();  // it would remember an index that it failed to read
     return CacheMiss();

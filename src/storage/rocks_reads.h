@@ -19,6 +19,7 @@ class Status;
 namespace coterie::storage {
 
 class ReadPool;
+class RocksGarbage;
 
 /// How a RocksDB is read. What a read was made with is kept for those that come before the next
 /// write: to make an iterator costs more than a short read does, the more the more files are in the
@@ -27,7 +28,7 @@ class RocksReads final : public runtime::Timer {
  public:
   /// Notes what RocksDB says is wrong.
   using Check = std::function<Status(const rocksdb::Status&)>;
-  RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, Check check);
+  RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, RocksGarbage& garbage, Check check);
   ~RocksReads();
 
   /// See Engine. `snapshot` nullptr: of the newest state. Who begins behind where the range before
@@ -47,9 +48,11 @@ class RocksReads final : public runtime::Timer {
   runtime::World& world_;
   rocksdb::DB& db_;
   ReadPool& pool_;
+  RocksGarbage& garbage_;
   const Check check_;
   std::unique_ptr<rocksdb::Iterator> first_versions_;
   std::unique_ptr<Range> range_;  // that was read last
+  std::string sought_;  // by the latest seek
   std::uint64_t states_ = 0;      // so many were read, and forgotten
 };
 

@@ -1,17 +1,14 @@
 #include "cli/start/log_line.h"
 
-#include <fmt/format.h>
-
-#include "base/json_quote.h"
 #include "client/version.h"
+#include "json/writer.h"
 
 namespace coterie::cli {
 
 std::string JsonLogLine(std::string_view date, LogLevel level, std::string_view room,
                         std::string_view message, std::string_view node) {
-  return fmt::format(
-      R"({{"time":"{}","level":"{}","room":{},"message":{},"node":{},"version":"{}"}})", date,
-      NameOf(level), Quote(room), Quote(message), Quote(node), kVersion);
+  return json::Object{{"time", date}, {"level", NameOf(level)}, {"room", room}, {"message", message},
+                      {"node", node}, {"version", kVersion}}.text();
 }
 
 }  // namespace coterie::cli

@@ -34,8 +34,8 @@ namespace coterie::cli {
 namespace {
 
 constexpr Duration kStopPatience = 3s;
-// RocksDB's, of all engines together: flushes, merges, its timer; and one to spare.
-constexpr int kEngineThreads = 4;
+// Beside RocksDB's pools: its timer, and one to spare.
+constexpr int kOtherEngineThreads = 2;
 constexpr std::size_t kMemtablesReserved = 3;  // one engine holds at most three
 
 /// What the process writes into its log: it may change while it runs.
@@ -78,10 +78,6 @@ runtime::RealOptions OptionsOf(const node::NodeConfig& config, const LogLevelPtr
 }
 
 runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes engine) {
-  if (config.reactors == 0) {
-    config.reactors = node::AutomaticReactors(runtime::ProcessorsNow(), config.memory,
-                                              life->world.DescriptorsMax());
-  }
   storage::RocksOptions rocks;
   const node::MemoryShares memory = node::SharesOfMemory(config.memory, config.reactors);
   rocks.memtable_bytes = engine.memtable_bytes == 0 ? memory.memtable : engine.memtable_bytes;
@@ -89,7 +85,11 @@ runtime::Task<void> StartServer(Life* life, node::NodeConfig config, EngineSizes
   const std::size_t memtables = kMemtablesReserved * rocks.memtable_bytes;
   rocks.memory_bytes = engine.cache_bytes == 0 ? std::max(memory.engines, 2 * memtables)
                                                : engine.cache_bytes + memtables;
-  rocks.files_max = static_cast<int>(node::SharesOf(life->world.DescriptorsMax()).engine_files);
+  rocks.files_max = node::SharesOf(life->world.DescriptorsMax()).table_files;
+  const node::EngineThreads threads =
+      node::EngineThreadsFor(config.reactors, runtime::ProcessorsNow());
+  rocks.compaction_threads = threads.compactions;
+  rocks.flush_threads = threads.flushes;
   runtime::NewGround grounds =
       runtime::ReactorGrounds(life->world, OptionsOf(config, life->log_level));
   auto started = co_await server::Server::Start(
@@ -208,7 +208,14 @@ int RunNode(node::NodeConfig config, EngineSizes engine) {
   options.handle_signals = true;
   auto world = runtime::RealWorld::Create(std::move(options));
   if (!world) return Complain(world.error());
-  if (Status threads = runtime::CheckThreads(kEngineThreads); !threads) {
+  const std::size_t processors = runtime::ProcessorsNow();
+  if (config.reactors == 0) {
+    config.reactors =
+        node::AutomaticReactors(processors, config.memory, (*world)->DescriptorsMax());
+  }
+  const node::EngineThreads pools = node::EngineThreadsFor(config.reactors, processors);
+  const int engine_threads = pools.compactions + pools.flushes + kOtherEngineThreads;
+  if (Status threads = runtime::CheckThreads(engine_threads); !threads) {
     return Complain(threads.error());
   }
   runtime::RealWorld* const real = world->get();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/feature.h"
+#include "storage/temporary_files.h"
 #include "keyspace/traits.h"
 #include "node/host/config.h"
 #include "runtime/connections.h"
@@ -19,15 +20,19 @@ constexpr std::size_t kOwn = 64;
 constexpr std::size_t kPerPeer = 3;
 // Of an engine: its log, manifest, lock and directory, and what a flush and a merge write.
 constexpr std::size_t kEngineOwn = 16;
-constexpr std::size_t kEngineFilesMin = 20;  // what RocksDB takes at least
-constexpr std::size_t kEngineFilesMax = 512;
+constexpr std::size_t kTableFilesMin = 32;
+constexpr std::size_t kTableFilesMax = 8192;
+constexpr std::size_t kTransferDescriptorsMin = 32;
+constexpr std::size_t kTransferDescriptorsMax = 16'384;
 constexpr std::size_t kAcceptedMin = 16;
 constexpr std::size_t kAcceptedMax = 256;
 }  // namespace
 
 DescriptorShares SharesOf(std::size_t max) {
   return {.max = max,
-          .engine_files = std::clamp(max / 32, kEngineFilesMin, kEngineFilesMax),
+          .table_files = std::clamp(max / 16, kTableFilesMin, kTableFilesMax),
+          .transfers = std::clamp(max / 8, kTransferDescriptorsMin, kTransferDescriptorsMax),
+          .temporary_files = storage::TemporaryFileSlot::ShareOf(max),
           .accepted_peers = std::clamp(max / 8, kAcceptedMin, kAcceptedMax)};
 }
 
@@ -47,7 +52,7 @@ std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self) {
 
 Result<std::size_t> RoomForClients(const DescriptorShares& shares, std::size_t engines,
                                    std::size_t peers) {
-  const std::size_t kept = kOwn + engines * (shares.engine_files + kEngineOwn) +
+  const std::size_t kept = kOwn + engines * kEngineOwn + shares.table_files + shares.transfers + shares.temporary_files +
                            shares.accepted_peers + peers * kPerPeer +
                            runtime::Connections::kOperatorsMax + runtime::Connections::kRefusalsMax;
   if (shares.max >= kept + kClientsMin) return shares.max - kept;

@@ -8,15 +8,17 @@
 
 namespace coterie::node {
 
-/// How a node shares out the descriptors that its process may have. What the log, the engines and
-/// the other nodes need is kept free for them; the rest is for clients.
+/// How a node shares out the descriptors that its process may have. Each share is a bound for all
+/// reactors together, so that the log always finds a descriptor. The rest is for clients.
 struct DescriptorShares {
-  std::size_t max = 0;             ///< of the process
-  std::size_t engine_files = 0;    ///< kept open by each engine
-  std::size_t accepted_peers = 0;  ///< connections that other nodes make to this one
+  std::size_t max = 0;              ///< of the process
+  std::size_t table_files = 0;      ///< kept open by the engines
+  std::size_t transfers = 0;        ///< fragments of files, and the connections that carry them
+  std::size_t temporary_files = 0;  ///< storage/temporary_files.h
+  std::size_t accepted_peers = 0;   ///< connections that other nodes make to this one
 };
-/// Of `max` descriptors: an engine is given a thirty-second part, the peers an eighth, neither more
-/// than it can use.
+/// Of `max` descriptors: transfers and peers get an eighth each, and table files and temporary
+/// files a sixteenth each, but none more than it can use.
 DescriptorShares SharesOf(std::size_t max);
 
 /// Engines that a node has open: those of the control keyspace, the cells, the registers and the

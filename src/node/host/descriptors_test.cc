@@ -4,6 +4,7 @@
 
 #include "base/feature.h"
 #include "node/host/config.h"
+#include "node/host/reactor_count.h"
 
 namespace coterie::node {
 namespace {
@@ -16,9 +17,16 @@ TEST(Descriptors, SharesAreWithinTheLimit) {
       const auto clients = RoomForClients(shares, engines, 3);
       if (!clients) continue;
       EXPECT_GE(*clients, kClientsMin);
-      EXPECT_LT(*clients + engines * shares.engine_files + shares.accepted_peers + 3, max);
+      EXPECT_LT(*clients + engines + shares.table_files + shares.transfers + shares.temporary_files + shares.accepted_peers + 3, max);
     }
   }
+}
+
+// The manual's 4,096 descriptors leave room for over a thousand clients with eight reactors.
+TEST(Descriptors, ReactorsShareTheTableFiles) {
+  const std::size_t engines = 4 + EnginesOfReactors(8);
+  EXPECT_GT(RoomForClients(SharesOf(4096), engines, std::size_t{5} * 8).value_or(0), 1000u);
+  EXPECT_EQ(AutomaticReactors(8, 8 * kMemoryPerReactor, 4096), 8u);
 }
 
 // Each peer has a descriptor for the main connection and two for bulk connections.
@@ -31,7 +39,7 @@ TEST(Descriptors, BulkConnectionsAreReserved) {
 // with too few says how many it needs.
 TEST(Descriptors, ALimitThatIsTooLowIsNamed) {
   EXPECT_GT(RoomForClients(SharesOf(1024), 5, 3).value_or(0), 400u);
-  EXPECT_GT(RoomForClients(SharesOf(1u << 20), 5, 99).value_or(0), 1'000'000u);
+  EXPECT_GT(RoomForClients(SharesOf(1u << 20), 5, 99).value_or(0), 900'000u);
   const auto none = RoomForClients(SharesOf(256), 4, 3);
   ASSERT_FALSE(none);
   EXPECT_EQ(none.error().code, ErrorCode::kNoDescriptors);

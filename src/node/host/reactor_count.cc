@@ -13,6 +13,13 @@ std::size_t EnginesOfReactors(std::size_t reactors) {
   return 5 * (std::max<std::size_t>(reactors, 1) - 1);
 }
 
+EngineThreads EngineThreadsFor(std::size_t reactors, std::size_t processors) {
+  // An engine runs one compaction at a time, and a reactor has four engines.
+  const auto compactions =
+      static_cast<int>(std::clamp(processors / 4, reactors, 4 * reactors));
+  return {.compactions = compactions, .flushes = (compactions + 1) / 2};
+}
+
 std::uint32_t AutomaticReactors(std::size_t processors, std::size_t memory,
                                 std::size_t descriptors) {
   const auto clients_with = [descriptors](std::size_t reactors) {

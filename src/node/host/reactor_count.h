@@ -13,6 +13,15 @@ inline constexpr std::size_t kMemoryPerReactor = std::size_t{256} << 20;
 std::uint32_t AutomaticReactors(std::size_t processors, std::size_t memory,
                                 std::size_t descriptors);
 
+/// The threads that the storage engines of a node share.
+struct EngineThreads {
+  int compactions = 1;
+  int flushes = 1;
+};
+/// A compaction thread for each reactor, or for every four processors if that is more, and half as
+/// many for flushes.
+EngineThreads EngineThreadsFor(std::size_t reactors, std::size_t processors);
+
 /// The descriptors of `reactors` beyond those of the first, as a number of engines.
 std::size_t EnginesOfReactors(std::size_t reactors);
 
