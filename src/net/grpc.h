@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "net/request_memory.h"
 #include "runtime/task.h"
 
 namespace coterie::net {
@@ -69,6 +70,7 @@ struct GrpcContext {
   std::string_view client = {};       ///< its address
   std::string_view certificate = {};  ///< whose it showed; "": none
   std::string_view user = {};         ///< as whom it is served; "": nobody asked
+  RequestMemory* memory = nullptr;    ///< for ReserveIn
   /// The first value of a header, or "".
   std::string_view Header(std::string_view name) const;
 };

@@ -46,6 +46,7 @@ struct HttpRequest {
   std::string client = {};       ///< of a request that is served: its address
   std::string certificate = {};  ///< and whose it showed; "": none
   bool tls = false;              ///< of a request that is served: it arrived over TLS
+  RequestMemory* memory = nullptr;  ///< of a request that is served: for ReserveIn
 };
 struct HttpResponse {
   int status = 200;
@@ -55,6 +56,9 @@ struct HttpResponse {
   Headers headers = {};        ///< others to send, with names in lower case; never a client's text
 };
 using HttpHandler = std::function<runtime::Task<HttpResponse>(HttpRequest)>;
+
+/// 503 with Retry-After, for a request that was not applied.
+HttpResponse OverloadedResponse(const Error& why);
 
 /// Every bound has a number.
 struct HttpLimits {
@@ -73,6 +77,13 @@ struct HttpLimits {
   Duration idle_timeout = Duration::zero();  ///< without a call; zero: none
   Duration keepalive_interval = 7200s;       ///< HTTP/2: a ping after this long without a word
   Duration keepalive_timeout = 20s;          ///< the connection ends if that brings nothing
+  runtime::MemoryConsumer consumer = runtime::MemoryConsumer::kAdmin;
+  /// A request reserves this many times its size: as it arrived, parsed, as a command, in the log.
+  std::size_t request_copies = 4;
+  Duration admission_timeout = 10s;  ///< a request waits so long for memory, and is then refused
+  /// The refusals for lack of memory. Null: OverloadedResponse, and kResourceExhausted.
+  HttpResponse (*overloaded_http)(const Error&) = nullptr;
+  GrpcStatus (*overloaded_grpc)(const Error&) = nullptr;
 };
 
 /// As StreamServer::protocols.

@@ -22,8 +22,13 @@ QueryParameters ParseQuery(std::string_view query);
 /// One request and its response. Errors of all calls: kTimedOut, kConnectionClosed.
 class HttpExchange {
  public:
-  HttpExchange(TimedStream& stream, Http1Parser& parser, Http1Message head)
-      : stream_(stream), parser_(parser), head_(std::move(head)) {}
+  HttpExchange(TimedStream& stream, Http1Parser& parser, Http1Message head,
+               RequestMemory* memory = nullptr)
+      : stream_(stream), parser_(parser), head_(std::move(head)), memory_(memory) {}
+
+  /// For ReserveIn. The handler reserves its buffers. While a call below waits for the client, the
+  /// account has a ClientWait.
+  RequestMemory* memory() const { return memory_; }
 
   const std::string& method() const { return head_.method; }
   /// Both as they were sent.
@@ -56,10 +61,12 @@ class HttpExchange {
 
  private:
   runtime::Task<void> SkipSmallBody();
+  void AwaitClient(std::optional<runtime::ClientWait>& wait, std::size_t bytes);
 
   TimedStream& stream_;
   Http1Parser& parser_;
   Http1Message head_;
+  RequestMemory* const memory_;
   std::string response_headers_;
   int status_ = 0;
   std::uint64_t unsent_ = 0;
@@ -68,14 +75,15 @@ class HttpExchange {
 class StreamingHttpServer final : public StreamServer {
  public:
   /// Returns the name under which the request is counted, which must be static. `refusal`, unless
-  /// null, is why the client is not served.
+  /// null, is why the client is not served; kOverloaded for lack of memory.
   using Handler =
       std::function<runtime::Task<std::string_view>(HttpExchange* exchange, const Error* refusal)>;
   /// A client that neither sends nor reads for this long is disconnected.
   static constexpr Duration kIdleTimeout = 60s;
 
-  StreamingHttpServer(runtime::World& world, std::string_view protocol, Handler handler)
-      : world_(world), protocol_(protocol), handler_(std::move(handler)) {}
+  StreamingHttpServer(runtime::World& world, std::string_view protocol, Handler handler,
+                      runtime::MemoryConsumer consumer = runtime::MemoryConsumer::kFiles)
+      : world_(world), protocol_(protocol), handler_(std::move(handler)), consumer_(consumer) {}
 
   std::unique_ptr<Connection> Open(std::unique_ptr<runtime::Stream> stream) override;
   std::unique_ptr<Connection> Refuse(std::unique_ptr<runtime::Stream> stream,
@@ -87,6 +95,7 @@ class StreamingHttpServer final : public StreamServer {
   runtime::World& world_;
   const std::string_view protocol_;
   const Handler handler_;
+  const runtime::MemoryConsumer consumer_;
 };
 
 }  // namespace coterie::net
