@@ -25,13 +25,14 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "storage/rocks_garbage.h"
 #include "crdt/lww_map.h"
+#include "resilience/backoff.h"
 #include "storage/durable_dir.h"
 #include "storage/engine.h"
 #include "storage/large_values.h"
 #include "storage/rocks_deletions.h"
 #include "storage/rocks_files.h"
+#include "storage/rocks_garbage.h"
 #include "storage/rocks_memtable.h"
 #include "storage/rocks_read_pool.h"
 #include "storage/rocks_reads.h"
@@ -43,9 +44,6 @@ namespace {
 using runtime::Task;
 using runtime::World;
 
-// A flush is looked at so often.
-constexpr Duration kFlushLook = 1ms;
-constexpr Duration kFlushLookMax = 100ms;
 constexpr int kCompactionNiceness = 5;
 constexpr std::size_t kFirstLevelBytes = 256u << 20;
 /// Tables whose readers one engine keeps in memory. Their descriptors have a bound of their own.
@@ -400,7 +398,7 @@ class RocksEngine final : public Engine {
     };
     co_await world_.Offload(std::move(work));
     if (!result->ok()) co_return Checked(*result);
-    Duration pause = kFlushLook;
+    resilience::Backoff backoff(resilience::kConflictRetry);
     for (;;) {
       std::uint64_t left = 0;
       database->db->GetIntProperty(rocksdb::DB::Properties::kNumImmutableMemTable, &left);
@@ -409,8 +407,7 @@ class RocksEngine final : public Engine {
         co_return Checked(error);
       if (database->space->waiting > 0)
         world_.Raise(ConditionKind::kDiskFull, dir_, "a flush or compaction waits for space");
-      co_await runtime::Sleep(world_.executor(), pause);
-      pause = std::min(2 * pause, kFlushLookMax);
+      co_await runtime::Sleep(world_.executor(), backoff.Next());
     }
     world_.Clear(ConditionKind::kDiskFull, dir_);
     co_return Checked(database->events->error());
@@ -488,9 +485,9 @@ struct Opening {
   std::shared_ptr<Database> database = std::make_shared<Database>();
 };
 
-Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(World& world, std::string dir,
-                                                      RocksOptions options,
-                                                      std::shared_ptr<rocksdb::Cache> cache, std::shared_ptr<DescriptorCache> descriptors) {
+Task<Result<std::unique_ptr<Engine>>> OpenRocksEngine(
+    World& world, std::string dir, RocksOptions options, std::shared_ptr<rocksdb::Cache> cache,
+    std::shared_ptr<DescriptorCache> descriptors) {
   COT_CO_TRY(co_await MakeDirDurable(world.disk(), dir));
   // Otherwise it counts, for each thread, every comparison.
   rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable);

@@ -60,7 +60,8 @@ class DeletionCollectors final : public rocksdb::TablePropertiesCollectorFactory
 
 }  // namespace
 
-std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> CompactionOnDeletions(std::shared_ptr<std::atomic<bool>> compact_next_flush) {
+std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> CompactionOnDeletions(
+    std::shared_ptr<std::atomic<bool>> compact_next_flush) {
   return std::make_shared<DeletionCollectors>(std::move(compact_next_flush));
 }
 

@@ -114,7 +114,8 @@ bool ReadPool::ReadPageCache(const TableFile& file, std::uint64_t offset, std::s
   const TableFile::DescriptorPtr descriptor = file.Pin();
   if (descriptor == nullptr) return false;
   const iovec buffer{out, bytes};
-  const ssize_t read = ::preadv2(descriptor->fd, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+  const ssize_t read =
+      ::preadv2(descriptor->fd, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
   if (read == static_cast<ssize_t>(bytes)) return true;
   if (read >= 0 || errno == EAGAIN) {
     pressure_.NoteDiskRead();

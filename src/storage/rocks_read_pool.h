@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "runtime/scope.h"
-#include "storage/table_file.h"
 #include "runtime/world.h"
 #include "storage/nonblocking_read.h"
+#include "storage/table_file.h"
 #include "storage/write_stall.h"
 
 namespace coterie::runtime {

@@ -103,9 +103,11 @@ class RocksReads::RangeIterator final : public Iterator {
     key = std::max(key, std::string_view(lower_));
     // `key` may be a view into this iterator's own entry, which the move replaces.
     const std::string& sought = reads_.sought_ = key;
-    Move([&] {
-      if (!IsNear(key)) it_.Seek(SliceOf(key));
-    }, sought);
+    Move(
+        [&] {
+          if (!IsNear(key)) it_.Seek(SliceOf(key));
+        },
+        sought);
   }
   void SeekForPrev(std::string_view key) override {
     if (!range_->upper.empty() && key >= std::string_view(range_->upper)) return SeekToLast();
@@ -190,7 +192,8 @@ class RocksReads::RangeIterator final : public Iterator {
   std::string_view key_;
 };
 
-RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, RocksGarbage& garbage, Check check)
+RocksReads::RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool,
+                       RocksGarbage& garbage, Check check)
     : world_(world), db_(db), pool_(pool), garbage_(garbage), check_(std::move(check)) {}
 RocksReads::~RocksReads() = default;
 
@@ -231,7 +234,8 @@ Result<std::optional<Engine::Record>> RocksReads::FirstVersion(std::string_view 
   });
   const std::uint64_t skipped = passed.Beyond(0);
   garbage_.OnRead(skipped);
-  if (skipped > RocksGarbage::kLongRun) garbage_.OnLongRun(skipped, prefix, PrefixEnd(prefix));
+  if (skipped > RocksGarbage::kLongRun)
+    garbage_.OnLongRun(skipped, prefix, PrefixEnd(std::string(prefix)));
   if (!cached) {
     first_versions_.reset();  // it would remember an index that it failed to read
     return CacheMiss();

@@ -28,7 +28,8 @@ class RocksReads final : public runtime::Timer {
  public:
   /// Notes what RocksDB says is wrong.
   using Check = std::function<Status(const rocksdb::Status&)>;
-  RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, RocksGarbage& garbage, Check check);
+  RocksReads(runtime::World& world, rocksdb::DB& db, ReadPool& pool, RocksGarbage& garbage,
+             Check check);
   ~RocksReads();
 
   /// See Engine. `snapshot` nullptr: of the newest state. Who begins behind where the range before
@@ -52,7 +53,7 @@ class RocksReads final : public runtime::Timer {
   const Check check_;
   std::unique_ptr<rocksdb::Iterator> first_versions_;
   std::unique_ptr<Range> range_;  // that was read last
-  std::string sought_;  // by the latest seek
+  std::string sought_;            // by the latest seek
   std::uint64_t states_ = 0;      // so many were read, and forgotten
 };
 

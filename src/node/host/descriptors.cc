@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "base/feature.h"
-#include "storage/temporary_files.h"
 #include "keyspace/traits.h"
 #include "node/host/config.h"
 #include "runtime/connections.h"
+#include "storage/temporary_files.h"
 
 namespace coterie::node {
 
@@ -52,8 +52,8 @@ std::size_t EnginesOf(const placement::ClusterMap& map, NodeId self) {
 
 Result<std::size_t> RoomForClients(const DescriptorShares& shares, std::size_t engines,
                                    std::size_t peers) {
-  const std::size_t kept = kOwn + engines * kEngineOwn + shares.table_files + shares.transfers + shares.temporary_files +
-                           shares.accepted_peers + peers * kPerPeer +
+  const std::size_t kept = kOwn + engines * kEngineOwn + shares.table_files + shares.transfers +
+                           shares.temporary_files + shares.accepted_peers + peers * kPerPeer +
                            runtime::Connections::kOperatorsMax + runtime::Connections::kRefusalsMax;
   if (shares.max >= kept + kClientsMin) return shares.max - kept;
   return Fail(ErrorCode::kNoDescriptors,

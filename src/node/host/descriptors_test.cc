@@ -17,7 +17,9 @@ TEST(Descriptors, SharesAreWithinTheLimit) {
       const auto clients = RoomForClients(shares, engines, 3);
       if (!clients) continue;
       EXPECT_GE(*clients, kClientsMin);
-      EXPECT_LT(*clients + engines + shares.table_files + shares.transfers + shares.temporary_files + shares.accepted_peers + 3, max);
+      EXPECT_LT(*clients + engines + shares.table_files + shares.transfers +
+                    shares.temporary_files + shares.accepted_peers + 3,
+                max);
     }
   }
 }

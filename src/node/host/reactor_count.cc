@@ -15,8 +15,7 @@ std::size_t EnginesOfReactors(std::size_t reactors) {
 
 EngineThreads EngineThreadsFor(std::size_t reactors, std::size_t processors) {
   // An engine runs one compaction at a time, and a reactor has four engines.
-  const auto compactions =
-      static_cast<int>(std::clamp(processors / 4, reactors, 4 * reactors));
+  const auto compactions = static_cast<int>(std::clamp(processors / 4, reactors, 4 * reactors));
   return {.compactions = compactions, .flushes = (compactions + 1) / 2};
 }
 

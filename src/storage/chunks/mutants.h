@@ -16,6 +16,7 @@ enum class Mutant {
   kCopyUnchecked,     ///< a copy commits bytes that its source no longer has
   kCollectShared,     ///< a shared blob is collected when the first of its objects goes
   kConvertInPlace,    ///< a conversion replaces the old fragments before the new ones are written
+  kForgetScrubs,      ///< a restart skips the fragments that became due for scrubbing meanwhile
 };
 inline Mutant active_mutant = Mutant::kNone;
 }  // namespace coterie::chunks
